@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 )
 
 // MigrateOptions holds the decisions that a change of the pipeline needs.
@@ -48,17 +49,17 @@ type Migration struct {
 //
 // If the pipeline has an engine.WithMigration that the store has not applied, its decisions are added to o.
 func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error) {
-	var m datadir.Migration
-	a, migrate := changes, datadir.Migrate
+	var m migrate.Result
+	a, operation := changes, datadir.Migrate
 	if o.DryRun {
-		a, migrate = reads, datadir.PlanMigration
+		a, operation = reads, datadir.PlanMigration
 	}
 	err := t.do(ctx, a, func(target *datadir.Target) error {
 		decisions, err := o.decisions()
 		if err != nil {
 			return err
 		}
-		if m, err = migrate(ctx, target, decisions); err != nil {
+		if m, err = operation(ctx, target, decisions); err != nil {
 			return err
 		}
 		return m.Undecided()
@@ -73,8 +74,8 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 	return result, err
 }
 
-func (o *MigrateOptions) decisions() (datadir.MigrateOptions, error) {
-	d := datadir.MigrateOptions{
+func (o *MigrateOptions) decisions() (migrate.Options, error) {
+	d := migrate.Options{
 		Accept: o.Accept, Rebuild: o.Rebuild, RebuildAll: o.RebuildAll, Backfill: o.Backfill, FromInput: o.FromInput,
 		Drop: o.Drop,
 	}
@@ -82,7 +83,7 @@ func (o *MigrateOptions) decisions() (datadir.MigrateOptions, error) {
 		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
 	}
 	for _, old := range slices.Sorted(maps.Keys(o.Rename)) {
-		r := datadir.Rename{Old: old, New: o.Rename[old]}
+		r := migrate.Rename{Old: old, New: o.Rename[old]}
 		if kind, name, ok := strings.Cut(old, ":"); ok && (kind == plandiff.State || kind == plandiff.Source) {
 			r.Kind, r.Old = kind, name
 		}

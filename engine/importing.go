@@ -2,17 +2,10 @@ package engine
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -41,25 +34,9 @@ type ImportedRow = compute.ImportedRow
 // ImportInto writes initial positions and rows as txid 1, in one synced write. The store must be empty and open for
 // writing; otherwise nothing changes.
 func ImportInto(ctx context.Context, p *Pipeline, db *pebblestate.DB, in Import) (txstate.Entry, error) {
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.runnable()
 	if err != nil {
 		return txstate.Entry{}, err
 	}
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return txstate.Entry{}, err
-	}
-	if snap.Txid > 0 || len(snap.Positions) > 0 || len(snap.Recorded) > 0 {
-		return txstate.Entry{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import",
-			fmt.Errorf("the store is not empty: it is at txid %d", snap.Txid),
-			"import into another data directory, reset the offsets instead, or remove the data directory if its data is not needed")
-	}
-	if in.From == "" || len(in.Moves) == 0 {
-		return txstate.Entry{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import", errors.New("the import has no positions or no origin"), "set Import.Moves and Import.From")
-	}
-	states := slices.Clone(in.States)
-	sorting.Sort(states, func(a, b ImportedState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
-	return edit.Reset(ctx, db, in.Moves, edit.ResetOptions{
-		Build: Build(), PlanSum: pl.Sum(), Now: time.Now(), Imported: in.From, States: states,
-	})
+	return reset.Import(ctx, pl, db, reset.Initial(in), time.Now())
 }

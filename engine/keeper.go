@@ -5,7 +5,6 @@ import (
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -45,7 +44,7 @@ func PlanKeeper(pipeline string, k Keeper) *plan.Keeper { return plan.NewKeeper(
 func ExportRecord(
 	ctx context.Context, p *Pipeline, db *pebblestate.DB, env emitter.Env,
 ) (name string, at txstate.Point, err error) {
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.runnable()
 	if err != nil {
 		return "", txstate.Point{}, err
 	}

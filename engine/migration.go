@@ -37,8 +37,6 @@ type Migration struct {
 //
 // A new store, and one that has applied a migration of this name, ignore it. The workers of a cluster do not apply it;
 // stop them and call admin.Migrate, which does.
-//
-// The program must import package admin, cli or daemon, which contain the code that migrates.
 func WithMigration(m Migration) PipelineOption {
 	return func(p *Pipeline) {
 		p.checkName("migration", m.Name)

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -36,7 +35,7 @@ type QueryStream[A, R any] struct {
 // [PartitionPersist]. Call the query with [QueryStream.Ask], with the command query --call, or over HTTP.
 func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R]) *QueryStream[A, R] {
 	q := &QueryStream[A, R]{name: name, answers: sync.OnceValues(func() (*query.Answers, error) {
-		pl, err := released.Unwrap(p.Plan())
+		pl, err := p.runnable()
 		if err != nil {
 			return nil, err
 		}

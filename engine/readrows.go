@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -52,7 +51,7 @@ var errLoopEnded = errors.New("the loop has ended")
 func (p *Pipeline) readRows(
 	ctx context.Context, snap *pebblestate.Snapshot, name string, rows reflect.Type, key []any, take func(left any) error,
 ) error {
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.runnable()
 	if err != nil {
 		return err
 	}

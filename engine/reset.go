@@ -2,16 +2,10 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -20,17 +14,17 @@ import (
 //
 //	Position batch.Position  embedded; its Next is the new offset
 //	From     int64           where a partition that the store does not know would have started
-type Move = edit.Move
+type Move = reset.Move
 
 // Reset changes source positions of a stopped pipeline, whose store db is open for writing, so that the next run skips
 // or rereads records. It writes the positions and a ledger entry in one synced write, and returns the entry.
 // admin.ResetOffsets is easier to use: it opens the store and finds the offsets.
 func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (txstate.Entry, error) {
-	pl, err := p.planOn(ctx, db)
+	pl, err := p.runnable()
 	if err != nil {
 		return txstate.Entry{}, err
 	}
-	return edit.Reset(ctx, db, moves, edit.ResetOptions{Build: Build(), PlanSum: pl.Sum(), Now: time.Now()})
+	return reset.Positions(ctx, pl, db, moves, time.Now())
 }
 
 // Abandon discards the batches of a stopped pipeline that are recorded but not committed, such as one that a sink
@@ -38,22 +32,9 @@ func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (
 // recorded them. Abandon fails if a sink holds one of them. An at-least-once sink may receive their records twice.
 // admin.Abandon also opens the store.
 func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
-	pl, err := p.planOn(ctx, db)
+	pl, err := p.runnable()
 	if err != nil {
 		return err
 	}
-	x := exec.New(exec.Config{
-		Plan: pl, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: pl.Sum(), Now: time.Now,
-		Delivery: exec.Delivery{Deliver: true},
-	})
-	return errors.Join(x.Abandon(ctx), x.Close(ctx))
-}
-
-// planOn compiles the pipeline under the semantics that a store keeps.
-func (p *Pipeline) planOn(ctx context.Context, db *pebblestate.DB) (*plan.Plan, error) {
-	pl, err := released.Unwrap(p.Plan())
-	if err != nil {
-		return nil, err
-	}
-	return definition.PlanOn(ctx, db, pl, hclog.NewNullLogger())
+	return exec.Abandon(ctx, pl, db, time.Now)
 }

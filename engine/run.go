@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -44,7 +45,7 @@ type Handle struct {
 // of opening the store, and batch.CodePlanChanged if the pipeline has changed in a way that needs a migration. If
 // the store is opened late ([Handle.OpensLate]), [Handle.Wait] returns the last two kinds, as it does all other errors.
 func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.runnable()
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +79,9 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	}
 	return h, nil
 }
+
+// runnable returns the plan that the runtime executes. It reflects the caller's changes to the result of Plan.
+func (p *Pipeline) runnable() (*plan.Plan, error) { return released.Unwrap(p.Plan()) }
 
 // adapt rewrites the remedies in err for a program that has no command line.
 func (h *Handle) adapt(err error) error {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 )
 
 // FuzzRecording: what isn't a recording is refused with the file's name; what is can be written and read again.
@@ -49,7 +49,7 @@ func FuzzRecording(f *testing.F) {
 	})
 }
 
-func partsWithRecords(s *rerun.Source) (all []*rerun.Part) {
+func partsWithRecords(s *memsource.Source) (all []*memsource.Part) {
 	for _, p := range s.Parts {
 		if len(p.Records) > 0 {
 			all = append(all, p)

@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -111,7 +112,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	rec := &recording{plan: pl, in: &rerun.Input{Sources: map[string]*rerun.Source{}}}
+	rec := &recording{plan: pl, in: &rerun.Input{Sources: map[string]*memsource.Source{}}}
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return rerun.Clock },
 		Overrides: exec.Overrides{Sources: rec.tee},
@@ -233,7 +234,7 @@ func (r *recording) tee(id string) (emitter.Emitter, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := rerun.NewSource(id)
+	s := memsource.New(id)
 	r.in.Sources[id] = s
 	return &tee{Emitter: em, s: s}, nil
 }
@@ -261,7 +262,7 @@ func (r *recording) again(id string) (emitter.Emitter, error) {
 type tee struct {
 	emitter.Emitter
 	mu sync.Mutex
-	s  *rerun.Source
+	s  *memsource.Source
 }
 
 func (e *tee) Open(ctx context.Context, saved []batch.Position, first bool) ([]batch.Position, error) {
@@ -299,7 +300,7 @@ func (e *tee) keep(p batch.Partition, c *batch.Chunk) {
 		e.s.Fields = slices.Clone(c.Fields)
 	}
 	part := e.s.Part(p)
-	for _, rec := range rerun.Clone(c.Records) {
+	for _, rec := range memsource.Clone(c.Records) {
 		if rec.Offset >= part.End() {
 			part.Records = append(part.Records, rec)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -208,7 +209,7 @@ func writeLines(path string, lines []any) (err error) {
 
 // read reads a recording of sources.
 func read(dir string, sources []string) (*rerun.Input, error) {
-	in := &rerun.Input{Sources: map[string]*rerun.Source{}}
+	in := &rerun.Input{Sources: map[string]*memsource.Source{}}
 	for _, id := range sources {
 		path := filepath.Join(dir, id+recordsExt)
 		b, err := os.ReadFile(path)
@@ -270,8 +271,8 @@ func eachLine[T any](path string, b []byte, each func(l *T) error) error {
 	return nil
 }
 
-func parseRecords(id, path string, b []byte) (*rerun.Source, error) {
-	s := rerun.NewSource(id)
+func parseRecords(id, path string, b []byte) (*memsource.Source, error) {
+	s := memsource.New(id)
 	err := eachLine(path, b, func(l *recordLine) error {
 		if l.Fields != nil {
 			if s.Fields != nil || len(s.Parts) > 0 {
@@ -311,7 +312,7 @@ const maxOffset = 1<<62 - 1
 // parseBatches reads batches, each of which must start where the previous one ended.
 func parseBatches(in *rerun.Input, path string, b []byte) error {
 	next := map[batch.Partition]int64{}
-	known := func(l *rangeLine) (*rerun.Source, error) {
+	known := func(l *rangeLine) (*memsource.Source, error) {
 		s := in.Sources[l.Source]
 		if s == nil {
 			return nil, fmt.Errorf("the pipeline has no source %q", l.Source)
@@ -382,13 +383,13 @@ func rising(lines []rangeLine) bool {
 
 // cut splits the records into batches when the recording defines none.
 func cut(in *rerun.Input) {
-	var parts []*rerun.Part
+	var parts []*memsource.Part
 	for _, s := range in.Sources {
 		for _, p := range s.Parts {
 			parts = append(parts, p)
 		}
 	}
-	slices.SortFunc(parts, func(a, b *rerun.Part) int { return a.Start.Compare(b.Start.Partition) })
+	slices.SortFunc(parts, func(a, b *memsource.Part) int { return a.Start.Compare(b.Start.Partition) })
 	done := make([]int, len(parts))
 	for {
 		n := len(in.Batches)

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -58,7 +59,7 @@ func migrateCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (f *migrateFlags) options() (o datadir.MigrateOptions, _ error) {
+func (f *migrateFlags) options() (o migrate.Options, _ error) {
 	m := plan.Migration{Accept: f.accept, Rebuild: f.rebuild, Backfill: f.backfill, Drop: f.drop, FromInput: f.fromInput}
 	if f.fromInput && len(f.rebuild)+len(f.backfill) == 0 {
 		return o, usage.Errorf("--from-input is for --rebuild and --backfill")
@@ -112,7 +113,7 @@ var migrationColumns = []state.Column{
 }
 
 // printMigration prints the steps, then the differences that no decision settles.
-func printMigration(w io.Writer, format string, m *datadir.Migration) error {
+func printMigration(w io.Writer, format string, m *migrate.Result) error {
 	if format == FormatTable {
 		_, err := io.WriteString(w, m.String())
 		return err

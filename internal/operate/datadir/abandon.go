@@ -3,9 +3,10 @@ package datadir
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
 // Uncommitted describes the batches that a store has recorded but not committed.
@@ -42,5 +43,5 @@ func Abandon(ctx context.Context, t *Target, approve func(Uncommitted) error) (u
 			return u, err
 		}
 	}
-	return u, afterWrites(engine.Abandon(ctx, t.Pipeline, db))
+	return u, afterWrites(exec.Abandon(ctx, t.Plan, db, time.Now))
 }

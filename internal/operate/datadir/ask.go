@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -30,6 +31,13 @@ func running(dir string) bool {
 		client.Close()
 	}
 	return err == nil
+}
+
+func (t *Target) refuseRunning() error {
+	if running(t.Dir) {
+		return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
+	}
+	return nil
 }
 
 // question asks a running process. began reports whether it has passed on a part of the answer.

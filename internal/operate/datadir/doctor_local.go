@@ -14,7 +14,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
@@ -224,7 +223,7 @@ func checkMemory(own int64, limits plan.Limits) []doctor.Finding {
 		return nil
 	}
 	flight := cmp.Or(limits.MaxBytes, plan.DefaultMaxBytes)
-	room := engine.BytesInFlight(limit, limits.MaxBytes)
+	room := exec.NewBudget(limit, 0, limits.MaxBytes).InFlight
 	f := doctor.Finding{Subject: "memory", Text: fmt.Sprintf("a run may use %s, of which %s for batches in flight", doctor.Bytes(limit), doctor.Bytes(room))}
 	if room < flight {
 		f.Level, f.Code = doctor.Warn, doctor.CodeMemory

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -78,7 +78,7 @@ func ExportToZooKeeper(ctx context.Context, t *Target, head *Head) (Exported, er
 	if err != nil {
 		return Exported{}, err
 	}
-	name, at, err := engine.ExportRecord(ctx, t.Pipeline, db, quiet())
+	name, at, err := run.ExportRecord(ctx, t.Plan, db, quiet())
 	return Exported{name, len(at.Positions), at.Txid}, errors.Join(err, db.Close())
 }
 

@@ -164,20 +164,9 @@ func (h *history) txidAt(ctx context.Context, at time.Time) (batch.Txid, error) 
 	return found, nil
 }
 
-// inHistory reports whether the ledger of db contains the txid and digest chain of a savepoint.
-func inHistory(ctx context.Context, db ledgerReader, info *savepoint.Info) (bool, error) {
-	if info.Txid == 0 {
-		return false, nil
-	}
-	for e, err := range db.Store().Entries(ctx, info.Txid, info.Txid) {
-		return err == nil && fmt.Sprintf("%016x", e.Chain) == info.Chain, err
-	}
-	return false, nil
-}
-
 // restoreOurs restores a savepoint to dir if it belongs to the history of db and is intact. It reports whether it did.
 func restoreOurs(ctx context.Context, db ledgerReader, place savepoint.Place, info *savepoint.Info, dir string) (bool, error) {
-	if ours, err := inHistory(ctx, db, info); !ours {
+	if ours, err := replay.InHistory(ctx, db, info); !ours {
 		return false, err
 	}
 	if _, err := place.Restore(ctx, info.Name, dir); err != nil {

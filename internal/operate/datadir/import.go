@@ -10,12 +10,14 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -46,7 +48,7 @@ type ImportMove struct {
 // Import is the planned first ledger entry of a pipeline.
 type Import struct {
 	Moves  []ImportMove // in partition order
-	States []engine.ImportedState
+	States []compute.ImportedState
 
 	target *Target
 	origin string
@@ -87,13 +89,13 @@ func (im *Import) Apply(ctx context.Context) (txstate.Entry, error) {
 	if err != nil {
 		return txstate.Entry{}, usage.IfConfiguration(err)
 	}
-	in := engine.Import{From: im.origin, States: im.States}
+	in := reset.Initial{From: im.origin, States: im.States}
 	for i := range im.Moves {
-		in.Moves = append(in.Moves, im.Moves[i].forEngine())
+		in.Moves = append(in.Moves, im.Moves[i].toWrite())
 	}
 	var e txstate.Entry
 	if err = t.gatherToChange(ctx, db); err == nil {
-		e, err = engine.ImportInto(ctx, t.Pipeline, db, in)
+		e, err = reset.Import(ctx, t.Plan, db, in, time.Now())
 	}
 	return e, usage.IfConfiguration(errors.Join(err, db.Close()))
 }
@@ -119,7 +121,7 @@ func (o *ImportOptions) positions(ctx context.Context, t *Target) ([]ImportMove,
 	if len(left.Positions) == 0 && !o.fromStart() {
 		return nil, usage.Errorf("%s knows no topic of --topic %s", o.Origin, strings.Join(o.Topics, ","))
 	}
-	return o.match(left.Positions, survey(ctx, sources, &Head{}, emitter.SurveyQuery{}))
+	return o.match(left.Positions, exec.Survey(ctx, sources, nil, emitter.SurveyQuery{}))
 }
 
 func (o *ImportOptions) fromStart() bool {
@@ -135,7 +137,7 @@ type topicPartition struct {
 
 // match assigns the origin's positions to the partitions of the sources. If one partition of a source gets a position,
 // all of them do: a run would take the others for newly added partitions, and read them from the beginning.
-func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([]ImportMove, error) {
+func (o *ImportOptions) match(positions []storm.Position, sources []exec.Surveyed) ([]ImportMove, error) {
 	streams := map[topicPartition][]*storm.Position{}
 	for i, p := range positions {
 		at := topicPartition{p.Topic, p.Partition}
@@ -155,12 +157,12 @@ func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([
 	var moves []ImportMove
 	var errs []error
 	for _, source := range sources {
-		if source.err != nil {
-			errs = append(errs, source.err)
+		if source.Err != nil {
+			errs = append(errs, source.Err)
 			continue
 		}
 		known := o.fromStart()
-		for _, s := range source.parts {
+		for _, s := range source.Parts {
 			at := found(&s)
 			if at == nil {
 				continue
@@ -174,8 +176,8 @@ func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([
 		if !known {
 			continue // the first run starts this source as usual
 		}
-		for i, s := range source.parts {
-			m, err := o.move(&source.parts[i], found(&s))
+		for i, s := range source.Parts {
+			m, err := o.move(&source.Parts[i], found(&s))
 			if err != nil {
 				errs = append(errs, err)
 			}

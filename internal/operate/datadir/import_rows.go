@@ -11,11 +11,11 @@ import (
 	"os"
 	"slices"
 
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/state"
 )
@@ -23,8 +23,8 @@ import (
 // importedStates reads the rows of each state from its file. Errors name the line.
 func importedStates(
 	pl *plan.Plan, files map[string]string, form storm.Format, moves []ImportMove,
-) ([]engine.ImportedState, error) {
-	var all []engine.ImportedState
+) ([]compute.ImportedState, error) {
+	var all []compute.ImportedState
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		schema, zero, err := importable(pl, name)
 		if err != nil {
@@ -46,7 +46,7 @@ func importedStates(
 		if err = errors.Join(err, f.Close()); err != nil {
 			return nil, err
 		}
-		all = append(all, engine.ImportedState{Schema: schema, Rows: rows})
+		all = append(all, compute.ImportedState{Schema: schema, Rows: rows})
 	}
 	return all, nil
 }
@@ -104,8 +104,8 @@ func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error)
 }
 
 // readRows reads one JSON object per line.
-func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, current int64) ([]engine.ImportedRow, error) {
-	var rows []engine.ImportedRow
+func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, current int64) ([]compute.ImportedRow, error) {
+	var rows []compute.ImportedRow
 	var errs []error
 	lines := map[string]int{} // the line of each key
 	b := bufio.NewReader(r)
@@ -137,7 +137,7 @@ func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, c
 }
 
 // importedRow encodes one line. ok is false for a key that only an uncommitted Trident transaction has written.
-func importedRow(line []byte, enc *query.Encoder, form storm.Format, current int64) (row engine.ImportedRow, ok bool, err error) {
+func importedRow(line []byte, enc *query.Encoder, form storm.Format, current int64) (row compute.ImportedRow, ok bool, err error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
 		return row, false, fmt.Errorf("not a JSON object: %w", err)

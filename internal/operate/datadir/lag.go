@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
 // Lag is the unprocessed input of one partition. Unknown offsets and counts are -1.
@@ -66,15 +67,15 @@ func checkPosition(s *emitter.Survey, p batch.Position) error {
 // Lags queries the sources and returns the lag of every partition. If some lag is unknown because a query fails or a
 // position is invalid, it also returns those errors.
 func Lags(ctx context.Context, t *Target, st *Head) ([]Lag, error) {
-	all := survey(ctx, t.Plan.Sources, st, emitter.SurveyQuery{Oldest: true})
+	all := exec.Survey(ctx, t.Plan.Sources, st.Positions, emitter.SurveyQuery{Oldest: true})
 	saved := map[batch.Partition]batch.Position{}
 	for _, p := range st.Positions {
 		saved[p.Partition] = p.Position
 	}
 	var ls []Lag
 	for i := range all {
-		for j := range all[i].parts {
-			s := &all[i].parts[j]
+		for j := range all[i].Parts {
+			s := &all[i].Parts[j]
 			committed := int64(-1)
 			if p, ok := saved[s.Partition]; ok {
 				committed = p.Next
@@ -84,11 +85,11 @@ func Lags(ctx context.Context, t *Target, st *Head) ([]Lag, error) {
 			}
 			ls = append(ls, lagOf(s, committed))
 		}
-		if all[i].err == nil {
+		if all[i].Err == nil {
 			continue
 		}
-		for _, p := range st.of(all[i].source.ID, false) {
-			s := emitter.Unasked(p.Partition, all[i].err)
+		for _, p := range st.of(all[i].Source.ID, false) {
+			s := emitter.Unasked(p.Partition, all[i].Err)
 			ls = append(ls, lagOf(&s, p.Next))
 		}
 	}

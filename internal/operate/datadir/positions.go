@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -75,49 +73,16 @@ func (s *Head) of(source string, all bool) []txstate.SavedPosition {
 	return mine
 }
 
-// surveyed is what one source reports about its partitions.
-type surveyed struct {
-	source *plan.Source
-	parts  []emitter.Survey
-	err    error // the source did not answer
-}
-
-// survey queries the sources concurrently and returns their answers in the same order.
-func survey(ctx context.Context, sources []*plan.Source, s *Head, q emitter.SurveyQuery) []surveyed {
-	all := make([]surveyed, len(sources))
-	var wg sync.WaitGroup
-	for i, src := range sources {
-		all[i].source = src
-		if src.Survey == nil {
-			all[i].err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "survey", fmt.Errorf("source %s cannot report its available offsets", src.ID), "")
-			continue
-		}
-		mine := q
-		mine.Saved = nil
-		for _, p := range s.of(src.ID, true) {
-			mine.Saved = append(mine.Saved, p.Position)
-		}
-		wg.Go(func() {
-			all[i].parts, all[i].err = src.Survey(ctx, quiet(), mine)
-			if all[i].err != nil {
-				all[i].err = fmt.Errorf("source %s: %w", src.ID, all[i].err)
-			}
-		})
-	}
-	wg.Wait()
-	return all
-}
-
 // failures joins the errors of sources and partitions.
-func failures(all []surveyed) error {
+func failures(all []exec.Surveyed) error {
 	var errs []error
 	for i := range all {
-		if all[i].err != nil {
-			errs = append(errs, all[i].err)
+		if all[i].Err != nil {
+			errs = append(errs, all[i].Err)
 			continue
 		}
-		for j := range all[i].parts {
-			if err := all[i].parts[j].Err; err != nil {
+		for j := range all[i].Parts {
+			if err := all[i].Parts[j].Err; err != nil {
 				errs = append(errs, err)
 			}
 		}

@@ -19,23 +19,13 @@ import (
 	"github.com/tridentd/tridentd/savepoint"
 )
 
-// Progress is called before a replay and sets the callbacks of its options. stop is called when the replay has ended.
-type Progress func(o *replay.Options) (stop func())
-
-func (p Progress) watch(o *replay.Options) (stop func()) {
-	if p == nil {
-		return func() {}
-	}
-	return p(o)
-}
-
 // ReplayOptions configures Verify, ReplayInto, Follow and Dump. The fields mean the same as in replay.Options.
 type ReplayOptions struct {
 	From, To batch.Txid
 	Procs    int
 	AnyPlan  bool
 	Logger   hclog.Logger
-	Progress Progress // may be nil
+	Progress replay.Progress // may be nil
 }
 
 func (o *ReplayOptions) of(t *Target, db *pebblestate.DB) replay.Options {
@@ -101,7 +91,7 @@ func ReplayInto(ctx context.Context, t *Target, root string, o ReplayOptions) (r
 
 // verify runs one replay. Unless that continues an earlier one, it may start at a savepoint, and verify notes which
 // batches it left out.
-func (t *Target) verify(ctx context.Context, o replay.Options, progress Progress) (replay.Report, error) {
+func (t *Target) verify(ctx context.Context, o replay.Options, progress replay.Progress) (replay.Report, error) {
 	var start *savepoint.Info
 	if !o.Base {
 		o.Savepoint = func(ctx context.Context, from, to batch.Txid, dir string) (ok bool, err error) {
@@ -110,7 +100,7 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress Progress
 			return found != nil, err
 		}
 	}
-	stop := progress.watch(&o)
+	stop := progress.Watch(&o)
 	rep, err := replay.Verify(ctx, t.Plan, o)
 	stop()
 	if err != nil || o.Base {
@@ -173,7 +163,7 @@ func (t *Target) keepReplayed(ctx context.Context, dir, to string) error {
 	if err := platform.SyncDir(dir); err != nil {
 		return err
 	}
-	return renameDurably(dir, to)
+	return platform.RenameDurably(dir, to)
 }
 
 // makeDir is like os.MkdirAll, and syncs the parent of each directory that it creates.

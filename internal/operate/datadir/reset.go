@@ -10,8 +10,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -53,9 +54,9 @@ type Move struct {
 	identity string // of the topic or file that the offsets refer to
 }
 
-func (m *Move) forEngine() engine.Move {
+func (m *Move) toWrite() reset.Move {
 	to := batch.Position{Partition: m.Partition, Next: m.To, Identity: m.identity, LeaderEpoch: batch.NoEpoch}
-	return engine.Move{Position: to, From: m.From}
+	return reset.Move{Position: to, From: m.From}
 }
 
 // ResetMove is a Move with its consequences.
@@ -97,12 +98,12 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 	defer cancel()
 	var moves []ResetMove
 	var errs []error
-	for _, source := range survey(ctx, sources, &head, emitter.SurveyQuery{Time: o.To.Time}) {
-		if source.err != nil {
-			errs = append(errs, source.err)
+	for _, source := range exec.Survey(ctx, sources, head.Positions, emitter.SurveyQuery{Time: o.To.Time}) {
+		if source.Err != nil {
+			errs = append(errs, source.Err)
 		}
-		for i := range source.parts {
-			s := &source.parts[i]
+		for i := range source.Parts {
+			s := &source.Parts[i]
 			if o.Topic != "" && s.Topic != o.Topic || o.Partition != nil && s.Number != *o.Partition {
 				continue
 			}
@@ -139,14 +140,14 @@ func (r *Reset) Apply(ctx context.Context) (e txstate.Entry, err error) {
 		return e, fmt.Errorf("pipeline %s has run meanwhile: it is at txid %d, and was at %d; nothing was changed, try again",
 			t.Plan.Name, snap.Txid, r.Head.Txid)
 	}
-	moves := make([]engine.Move, len(r.Moves))
+	moves := make([]reset.Move, len(r.Moves))
 	for i := range moves {
-		moves[i] = r.Moves[i].forEngine()
+		moves[i] = r.Moves[i].toWrite()
 	}
 	if err := t.gatherToChange(ctx, db); err != nil {
 		return e, err
 	}
-	e, err = engine.Reset(ctx, t.Pipeline, db, moves)
+	e, err = reset.Positions(ctx, t.Plan, db, moves, time.Now())
 	return e, afterWrites(err)
 }
 

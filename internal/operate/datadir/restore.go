@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -51,30 +52,32 @@ func Restore(ctx context.Context, t *Target, o RestoreOptions) (_ Restored, err 
 	if err := t.refuseRunning(); err != nil {
 		return Restored{}, err
 	}
-	rp, err := newReplacement(t)
+	swap, err := dirswap.New(t.Dir, t.notef)
 	if err != nil {
 		return Restored{}, err
 	}
-	r := &restore{replacement: rp, o: o}
+	r := &restore{Target: *t, swap: swap, o: o}
+	r.Dir = swap.Dir()
 	occupied, err := r.checkDestination()
 	if err != nil {
 		return Restored{}, err
 	}
-	defer func() { err = errors.Join(err, r.unlock()) }()
-	if err := r.begin(ctx, occupied); err != nil {
+	defer func() { err = errors.Join(err, swap.Unlock()) }()
+	if err := swap.Begin(ctx, occupied); err != nil {
 		return Restored{}, err
 	}
-	if err := r.stage(func(dir string) error { return r.build(ctx, dir) }); err != nil {
+	if err := swap.Stage(func(dir string) error { return r.build(ctx, dir) }); err != nil {
 		return Restored{}, err
 	}
-	return Restored{Dir: r.Dir, Txid: *cmp.Or(o.To, &r.from.Txid)}, r.install("")
+	return Restored{Dir: r.Dir, Txid: *cmp.Or(o.To, &r.from.Txid)}, swap.Install("")
 }
 
 // restore is one call of Restore.
 type restore struct {
-	*replacement
-	o    RestoreOptions
-	from savepoint.Info // set by build
+	Target // Dir is not a link
+	swap   *dirswap.Swap
+	o      RestoreOptions
+	from   savepoint.Info // set by build
 }
 
 // checkDestination checks that the data directory may be replaced, and reports whether it has any entries.
@@ -121,8 +124,8 @@ func (r *restore) build(ctx context.Context, dir string) (err error) {
 		}
 	}
 	var old txstate.Snapshot
-	if r.lock != nil {
-		old = headOf(ctx, r.Dir, r.lock)
+	if r.swap.Held() != nil {
+		old = headOf(ctx, r.Dir, r.swap.Held())
 	}
 	if err := r.checkSinks(ctx, dir, &old); err != nil {
 		return err
@@ -134,10 +137,10 @@ func (r *restore) build(ctx context.Context, dir string) (err error) {
 // the same digest chain at the savepoint's txid, such as a store and its replay, count as one. A store without a
 // commit, which a refused start leaves, has counted nothing.
 func (r *restore) checkIdentity(ctx context.Context) error {
-	if r.o.OtherStore || r.lock == nil || r.from.Identity == "" {
+	if r.o.OtherStore || r.swap.Held() == nil || r.from.Identity == "" {
 		return nil
 	}
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, ReadOnly: true, CacheBytes: offlineCache, Lock: r.lock})
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, ReadOnly: true, CacheBytes: offlineCache, Lock: r.swap.Held()})
 	if err != nil {
 		return nil // a corrupt store must not prevent a restore
 	}
@@ -159,7 +162,7 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 	if to < r.from.Txid {
 		return usage.Errorf("--to-txid %d is before the savepoint's txid %d: choose an older savepoint", to, r.from.Txid)
 	}
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: r.Plan.Name, ReadOnly: true, CacheBytes: offlineCache, Lock: r.lock})
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: r.Plan.Name, ReadOnly: true, CacheBytes: offlineCache, Lock: r.swap.Held()})
 	if err != nil {
 		return err
 	}
@@ -172,7 +175,7 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 		return err
 	}
 	// A replay cannot cross a change of plan, but the change left a base snapshot to start from.
-	if ours, herr := inHistory(ctx, db, &r.from); !ours {
+	if ours, herr := replay.InHistory(ctx, db, &r.from); !ours {
 		return errors.Join(err, herr)
 	}
 	if err := os.RemoveAll(dir); err != nil {
@@ -229,7 +232,7 @@ func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration
 // raiseEpoch raises the epoch of the restored store in dir to that of the old store, or if there is none to the highest
 // of the stores that were moved aside. Otherwise what those wrote to mirrors and sinks would fence the restored store.
 func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) error {
-	if r.lock == nil {
+	if r.swap.Held() == nil {
 		aside, err := pebblestate.Aside(r.Dir)
 		if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
@@ -101,6 +102,6 @@ func hasPassed(ctx context.Context, db ledgerReader, info *savepoint.Info) bool 
 		id, err := db.Identity(ctx)
 		return err == nil && id == info.Identity
 	}
-	ours, _ := inHistory(ctx, db, info) // false on an error
+	ours, _ := replay.InHistory(ctx, db, info) // false on an error
 	return ours
 }

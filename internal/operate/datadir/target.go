@@ -30,10 +30,12 @@ import (
 
 // Target is a compiled pipeline and the location of its data.
 type Target struct {
+	// Pipeline is what Plan was compiled from, for a command that starts it. No operation needs it, and it may be nil.
 	Pipeline *engine.Pipeline
-	Plan     *plan.Plan
-	Root     string // holds the data directories of pipelines
-	Dir      string // this pipeline's data directory
+
+	Plan *plan.Plan
+	Root string // holds the data directories of pipelines
+	Dir  string // this pipeline's data directory
 
 	// Live is the pipeline's run in this process, or nil. Operations that need a copy of the running store use it instead
 	// of the control socket.

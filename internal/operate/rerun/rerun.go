@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -33,7 +34,7 @@ var Clock = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // Input is what batches are made of: the records of each source, by its id, and for each txid from 1 on the ranges, the clock
 // and the seed. Entries of a ledger serve as batches; where one has a Chain, the batch must come to that.
 type Input struct {
-	Sources map[string]*Source
+	Sources map[string]*memsource.Source
 	Batches []txstate.Entry
 }
 

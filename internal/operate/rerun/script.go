@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -65,9 +66,9 @@ func ParsePartition(pl *plan.Plan, text string) (batch.Partition, error) {
 
 // NewScript returns the script of some batches for a plan. name decides their seeds; fields are the columns of delimited sources.
 func NewScript(pl *plan.Plan, name string, fields map[string][]string, steps []Step) (*Script, error) {
-	s := &Script{in: &Input{Sources: map[string]*Source{}}, name: name, clock: Clock, timed: map[string]time.Duration{}, marks: map[mark]int64{}}
+	s := &Script{in: &Input{Sources: map[string]*memsource.Source{}}, name: name, clock: Clock, timed: map[string]time.Duration{}, marks: map[mark]int64{}}
 	for _, src := range pl.Sources {
-		to := NewSource(src.ID)
+		to := memsource.New(src.ID)
 		to.Fields = fields[src.ID]
 		to.Part(batch.Partition{Source: src.ID, Topic: src.ID})
 		s.in.Sources[src.ID] = to
@@ -268,7 +269,7 @@ func rfc(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // OpenTable returns what opens a static table with given content.
 func OpenTable(id string, fields []string, records []batch.Record) func(plan.Env) (emitter.Emitter, error) {
-	src := NewSource(id)
+	src := memsource.New(id)
 	src.Fields = fields
 	part := src.Part(batch.Partition{Source: id, Topic: id})
 	for i, r := range records {

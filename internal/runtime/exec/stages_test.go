@@ -21,11 +21,11 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -654,7 +654,7 @@ func TestMigrationTakesTimersAlong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = edit.Migrate(t.Context(), db, edit.Migration{
+	_, err = migrate.Apply(t.Context(), db, migrate.Edits{
 		Plan: pebblestate.Plan{Definition: []byte("{}")}, Did: []string{"test"}, Rename: map[string]string{"gaps": "spans"}, Drop: []string{"quiet"}, Now: clock0,
 	})
 	if err != nil {

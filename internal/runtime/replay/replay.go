@@ -51,6 +51,17 @@ type Options struct {
 	Logger         hclog.Logger
 }
 
+// Progress is called before a replay and sets the callbacks of its options. stop is called when the replay has ended.
+type Progress func(o *Options) (stop func())
+
+// Watch calls p, which may be nil.
+func (p Progress) Watch(o *Options) (stop func()) {
+	if p == nil {
+		return func() {}
+	}
+	return p(o)
+}
+
 // Report is the result of a replay. The public type of this name documents the fields.
 type Report struct {
 	From, To       batch.Txid

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -31,7 +35,7 @@ func examine(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 				"process's disk", p.Migration.Name),
 			"set savepoints.to to a bucket or a lasting volume")
 	default:
-		err = operations.CheckMigration(ctx, p, db)
+		err = migrate.CheckDeclared(ctx, p, db)
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged {
 		e.Pipeline = p.Name
@@ -123,21 +127,47 @@ func (c *comparison) withLeader(ctx context.Context, lock txstate.Lock) {
 			return
 		}
 	}
-	if operations != nil {
-		limited, cancel := context.WithTimeout(ctx, directoryCheckLimit)
-		defer cancel()
-		p := c.s.cfg.Plan
-		err := operations.ReadRunning(limited, p, c.s.cfg.Dir, func(db *pebblestate.DB) error {
-			_, err := examine(limited, db, p)
-			return err
-		})
-		if batch.CodeOf(err) == batch.CodePlanChanged {
-			c.refuse(err)
-			return
-		}
-		if err != nil && ctx.Err() == nil {
-			c.s.log.Warn("standby: the pipeline is compared with the stored one only when this process takes over", "reason", err)
-		}
+	limited, cancel := context.WithTimeout(ctx, directoryCheckLimit)
+	defer cancel()
+	err := examineLeader(limited, c.s.cfg.Dir, c.s.cfg.Plan)
+	if batch.CodeOf(err) == batch.CodePlanChanged {
+		c.refuse(err)
+		return
+	}
+	if err != nil && ctx.Err() == nil {
+		c.s.log.Warn("standby: the pipeline is compared with the stored one only when this process takes over", "reason", err)
 	}
 	c.passed()
+}
+
+// copyCache is the size of each cache of the copy that examineLeader reads.
+const copyCache = 8 << 20
+
+// examineLeader calls examine with a copy of the store that another process has open in dir. It requests the copy
+// through that process's control socket.
+func examineLeader(ctx context.Context, dir string, p *plan.Plan) (err error) {
+	leader, err := server.Dial(dir)
+	if err != nil {
+		return err
+	}
+	defer leader.Close()
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	tmp, remove, err := savepoint.MakeCopies(dir) // next to the store, where hard links make the copy cheap
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	copied := filepath.Join(tmp, "store")
+	if _, err := leader.Checkpoint(ctx, copied); err != nil {
+		return err
+	}
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: copied, ReadOnly: true, CacheBytes: copyCache})
+	if err != nil {
+		return err
+	}
+	defer db.Close() //nolint:errcheck // nothing was written
+	_, err = examine(ctx, db, p)
+	return err
 }

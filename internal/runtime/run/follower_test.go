@@ -6,7 +6,6 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -160,11 +159,4 @@ func TestImageWaitsForFollowers(t *testing.T) {
 		cancel()
 		replace(ctx, 0, context.Canceled)
 	})
-}
-
-func TestADeclaredMigrationNeedsTheCodeThatAppliesIt(t *testing.T) {
-	_, err := Start(t.Context(), Config{Plan: &plan.Plan{Name: "p", Migration: &plan.Migration{Name: "m", Accept: true}}})
-	if batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), "tridentd/admin") {
-		t.Errorf("got %v", err)
-	}
 }

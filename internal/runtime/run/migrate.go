@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"sync"
 	"time"
@@ -13,52 +12,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
-
-// Operations are those on a data directory that a run needs. They are built on package engine, which imports this one,
-// so package datadir registers them when a program links it.
-type Operations interface {
-	// CheckMigration returns the reason why the migration that p declares does not fit db, as far as that is known
-	// without reading any record. It writes nothing.
-	CheckMigration(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error
-	// StageMigration creates a savepoint of m.DB, and then a migrated copy. It does not change m.DB.
-	StageMigration(ctx context.Context, m Migration) (Staged, error)
-	// ReadRunning calls f with a copy of the store that another process has open in dir.
-	ReadRunning(ctx context.Context, p *plan.Plan, dir string, f func(*pebblestate.DB) error) error
-}
-
-// Migration asks for the migration that a plan declares.
-type Migration struct {
-	Plan        *plan.Plan
-	DB          *pebblestate.DB // the whole store, open in Dir
-	Dir         string
-	MemoryLimit int64
-	Logger      hclog.Logger
-	// Progress is called with a short description of the current step. It does not block.
-	Progress func(text string)
-}
-
-// Staged is a migrated store next to the data directory.
-type Staged struct {
-	Dir string
-	// Install makes it the data directory. The store there must be closed.
-	Install func(context.Context) error
-}
-
-var operations Operations // nil if the program does not link them
-
-// RegisterOperations must be called from an init function.
-func RegisterOperations(o Operations) { operations = o }
-
-func errNoOperations(p *plan.Plan) error {
-	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "start",
-		fmt.Errorf("the pipeline declares the migration %s, but the program lacks the code that applies it", p.Migration.Name),
-		`add import _ "github.com/tridentd/tridentd/admin" to the program`)
-	e.Pipeline = p.Name
-	return e
-}
 
 const (
 	// progressEvery is the time between two log lines of a migration.
@@ -127,7 +84,7 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
 	defer s.health.update(func(c *condition) { c.migrating = "" })
 	defer logMigration(s.health, log)()
 
-	staged, err := operations.StageMigration(ctx, Migration{
+	staged, err := migrate.StageDeclared(ctx, migrate.Declared{
 		Plan: p, DB: db, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: log, Progress: progress,
 	})
 	if err != nil {
@@ -135,7 +92,7 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
 	}
 	progress("replacing the store")
 	if err := t.replaceStore(ctx, db, staged); err != nil {
-		return errors.Join(err, os.RemoveAll(staged.Dir))
+		return errors.Join(err, os.RemoveAll(staged.Dir()))
 	}
 	at, _ := s.progress.get()
 	log.Info("the declared migration is applied", "txid", uint64(at.txid))
@@ -173,7 +130,7 @@ func logMigration(h *health, log hclog.Logger) (stop func()) {
 //
 // Standbys cannot answer while they load the new image, so this process answers from a copy of the old store until it
 // has opened the new one.
-func (t *term) replaceStore(ctx context.Context, old *pebblestate.DB, staged Staged) error {
+func (t *term) replaceStore(ctx context.Context, old *pebblestate.DB, staged migrate.Staged) error {
 	s := t.s
 	bridge, err := s.store.copyOpen(ctx, old)
 	if err != nil {
@@ -184,7 +141,7 @@ func (t *term) replaceStore(ctx context.Context, old *pebblestate.DB, staged Sta
 	defer t.discard(bridge)
 
 	if j := s.store.options.Journal; j != nil {
-		err = pebblestate.Push(ctx, pebblestate.Options{Dir: staged.Dir, Pipeline: s.cfg.Plan.Name, Journal: j, Logger: s.log})
+		err = pebblestate.Push(ctx, pebblestate.Options{Dir: staged.Dir(), Pipeline: s.cfg.Plan.Name, Journal: j, Logger: s.log})
 	}
 	if err = errors.Join(err, old.Close()); err == nil {
 		err = staged.Install(context.WithoutCancel(ctx))

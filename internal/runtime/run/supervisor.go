@@ -45,9 +45,6 @@ type Supervisor struct {
 
 // Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
 func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
-	if cfg.Plan.Migration != nil && operations == nil { // also with a new store, so that the program's tests find it
-		return nil, errNoOperations(cfg.Plan)
-	}
 	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
 	s := &Supervisor{
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -68,7 +69,7 @@ func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 	before := &rerun.Input{Sources: all.Sources, Batches: all.Batches[:m.at]}
 	m.run(pl, before)
 
-	var o datadir.MigrateOptions
+	var o migrate.Options
 	if o.Accept = seed%3 == 0; o.Accept {
 		const step = "      - keep: [id, g, v, at]\n"
 		pl = m.compile(strings.ReplaceAll(text, step, "      - filter: id == id\n"+step))
@@ -130,7 +131,7 @@ func (m *migrated) withoutAbsent(text string) string {
 
 // needsPrunedFields reports whether the added checks read a field that an operator did not store. The migration must
 // then be refused, because that operator needs a rebuild.
-func (m *migrated) needsPrunedFields(target *datadir.Target, o datadir.MigrateOptions) bool {
+func (m *migrated) needsPrunedFields(target *datadir.Target, o migrate.Options) bool {
 	open := must(datadir.PlanMigration(m.t.Context(), target, o)).Open
 	if !slices.ContainsFunc(open, func(d plandiff.Difference) bool { return d.Aspect == "what it keeps" }) {
 		return false
@@ -152,7 +153,7 @@ func (m *migrated) derivable(target *datadir.Target) (states []string) {
 			continue
 		}
 		more := append(slices.Clip(states), c.state)
-		planned, err := datadir.PlanMigration(m.t.Context(), target, datadir.MigrateOptions{Rebuild: more})
+		planned, err := datadir.PlanMigration(m.t.Context(), target, migrate.Options{Rebuild: more})
 		if err == nil && slices.ContainsFunc(planned.Steps, func(s plandiff.Step) bool { return strings.Contains(s.Means, "stored states") }) {
 			states = more
 		}

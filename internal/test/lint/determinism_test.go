@@ -15,7 +15,7 @@ import (
 var pure = []string{
 	"agg", "batch", "codec", "coordinator", "decimal", "emitter", "spec", "state", "txstate", "window",
 	"internal/base/", "internal/format/", "internal/plan/", "internal/compile/", "internal/op/", "internal/lang/",
-	"internal/runtime/", "internal/operate/datadir/edit",
+	"internal/runtime/",
 }
 
 // ordered are the packages that may use a clock, but in which the order of a map's keys must not show either.

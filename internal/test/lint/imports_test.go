@@ -11,6 +11,12 @@ import (
 // through a public package.
 var folders = []string{"base", "format", "client", "plan", "compile", "op", "lang", "runtime", "operate", "test"}
 
+// ceilings says for public packages which is the highest folder that they may depend on. Package engine wraps the
+// runtime, and the operations are built on top of both.
+var ceilings = map[string]string{
+	"pebblestate": "op", "savepoint": "op", "server": "base", "engine": "runtime", "replay": "runtime",
+}
+
 // common are the libraries that any package may import, except for the coordinator.
 var common = []string{
 	"github.com/cenkalti/backoff", "github.com/cespare/xxhash", "github.com/hashicorp/go-hclog",
@@ -136,6 +142,12 @@ func (g graph) faults(name string) (all []string) {
 		if height(name) >= 0 && height(dep) > height(name) || within(dep, "internal/test") && !within(name, tools...) {
 			all = append(all, "may not depend on "+dep+", which is in a higher folder")
 		}
+		if ceiling, ok := ceilings[name]; ok && height(dep) > slices.Index(folders, ceiling) {
+			all = append(all, "may not depend on "+dep+", which is above internal/"+ceiling)
+		}
+		if dep == "engine" && within(name, "internal/runtime") {
+			all = append(all, "may not depend on engine, which wraps the runtime")
+		}
 	}
 	if allowed, ok := light[name]; ok {
 		for _, dep := range g.reach(name) {
@@ -197,6 +209,10 @@ func TestWhichImportsAreRefused(t *testing.T) {
 		{"internal/plan", module + "/internal/op/b", true},
 		{"internal/op/a", module + "/spec", true},
 		{"internal/operate/a", module + "/spec", false},
+		{"internal/runtime/a", module + "/engine", true},
+		{"internal/operate/a", module + "/engine", false},
+		{"engine", module + "/internal/runtime/a", false},
+		{"engine", module + "/internal/operate/a", true},
 		{"internal/new", "fmt", true},
 		{"daemon", module + "/internal/test/testenv", true},
 		{"emitter/kafka", kafka, false},

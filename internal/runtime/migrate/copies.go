@@ -1,4 +1,4 @@
-package datadir
+package migrate
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -166,7 +165,7 @@ func (m *migration) writeCopies(ctx context.Context, db *pebblestate.DB, e *copy
 		return fmt.Errorf("computing the copies with the previous pipeline: %w", err)
 	}
 	for _, s := range e.written {
-		err = cmp.Or(err, edit.Load(ctx, db, from, s))
+		err = cmp.Or(err, loadState(ctx, db, from, s))
 	}
 	return errors.Join(err, from.Close())
 }

@@ -1,4 +1,6 @@
-package rerun
+// Package memsource is a source whose records are in memory. A migration feeds stored rows to a plan through it, and
+// the test kits their input.
+package memsource
 
 import (
 	"context"
@@ -24,8 +26,8 @@ type Part struct {
 	Records []batch.Record
 }
 
-// NewSource returns a source without partitions.
-func NewSource(id string) *Source { return &Source{ID: id, Parts: map[batch.Partition]*Part{}} }
+// New returns a source without partitions.
+func New(id string) *Source { return &Source{ID: id, Parts: map[batch.Partition]*Part{}} }
 
 // Part returns a partition, which is added if it isn't there.
 func (s *Source) Part(p batch.Partition) *Part {
@@ -135,7 +137,7 @@ func (m *memory) Status() []emitter.Status {
 
 func (m *memory) Ends(context.Context) (map[batch.Partition]int64, error) {
 	ends := map[batch.Partition]int64{}
-	for p, part := range m.s.Parts {
+	for p, part := range m.s.Parts { // order: it fills a map
 		ends[p] = part.End()
 	}
 	return ends, nil

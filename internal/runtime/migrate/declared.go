@@ -1,51 +1,32 @@
-package datadir
+package migrate
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/dirswap"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
-	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-func init() { run.RegisterOperations(runOperations{}) }
-
-// With returns the options with the decisions of m added.
-func (o MigrateOptions) With(m *plan.Migration) MigrateOptions {
-	union := func(a, b []string) []string {
-		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-	}
-	o.Accept, o.FromInput = o.Accept || m.Accept, o.FromInput || m.FromInput
-	o.RebuildAll = o.RebuildAll || slices.Contains(m.Rebuild, plan.EveryState)
-	o.Rebuild = union(o.Rebuild, slices.DeleteFunc(slices.Clone(m.Rebuild), func(name string) bool { return name == plan.EveryState }))
-	o.Rename, o.Backfill, o.Drop = slices.Concat(o.Rename, m.Rename), union(o.Backfill, m.Backfill), union(o.Drop, m.Drop)
-	return o
-}
-
-// runOperations implements run.Operations.
-type runOperations struct{}
-
-func targetOfRun(p *plan.Plan, dir string) *Target {
-	return &Target{Pipeline: engine.Wrap(released.Of(p)), Plan: p, Root: filepath.Dir(dir), Dir: dir}
-}
-
-func (runOperations) CheckMigration(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
-	r, err := MigrateOptions{}.resolve(ctx, p, db)
+// CheckDeclared returns the reason why the migration that p declares does not fit db, as far as that is known without
+// reading any record. It writes nothing.
+func CheckDeclared(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
+	r, err := Options{}.resolve(ctx, p, db)
 	switch {
 	case err != nil:
 		return misfit(p, err)
@@ -63,9 +44,12 @@ func (runOperations) CheckMigration(ctx context.Context, p *plan.Plan, db *pebbl
 	return err
 }
 
+// surveyLimit bounds the wait for the sources in lostInput.
+const surveyLimit = 10 * time.Second
+
 // lostInput describes a partition whose source has deleted the first records that a whole ledger has read, or returns "".
 // It leaves a source that does not answer to the migration itself.
-func lostInput(ctx context.Context, p *plan.Plan, db ledgerReader) (string, error) {
+func lostInput(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (string, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil {
 		return "", err
@@ -91,10 +75,10 @@ func lostInput(ctx context.Context, p *plan.Plan, db ledgerReader) (string, erro
 			}
 		}
 	}
-	asking, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	asking, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
-	for _, source := range survey(asking, p.Sources, &Head{Positions: snap.Positions}, emitter.SurveyQuery{}) {
-		for _, s := range source.parts {
+	for _, source := range exec.Survey(asking, p.Sources, snap.Positions, emitter.SurveyQuery{}) {
+		for _, s := range source.Parts {
 			if at, known := began[partition{s.Topic, s.Number}]; known && s.Start > at {
 				return fmt.Sprintf("%s now begins at offset %d, and was read from offset %d on", s.Partition, s.Start, at), nil
 			}
@@ -113,35 +97,60 @@ func misfit(p *plan.Plan, err error) error {
 		"correct its declaration, and check it with `tridentd migrate FILE --dry-run`")
 }
 
-func (runOperations) StageMigration(ctx context.Context, m run.Migration) (run.Staged, error) {
-	t := targetOfRun(m.Plan, m.Dir)
-	t.MemoryLimit = m.MemoryLimit
+// Declared asks for the migration that a plan declares.
+type Declared struct {
+	Plan        *plan.Plan
+	DB          *pebblestate.DB // the whole store, open in Dir
+	Dir         string
+	MemoryLimit int64
+	Logger      hclog.Logger
+	// Progress is called with a short description of the current step. It does not block.
+	Progress func(text string)
+}
+
+// Staged is a migrated store next to the data directory.
+type Staged struct {
+	target *Target
+	swap   *dirswap.Swap
+}
+
+// StageDeclared is like Stage, for a run that holds the store. A repeated call reuses the savepoint.
+func StageDeclared(ctx context.Context, d Declared) (Staged, error) {
+	t := &Target{Plan: d.Plan, Root: filepath.Dir(d.Dir), MemoryLimit: d.MemoryLimit}
 	t.Notify = func(text string) {
 		if warning, ok := strings.CutPrefix(text, "warning: "); ok {
-			m.Logger.Warn(warning)
+			d.Logger.Warn(warning)
 		} else {
-			m.Logger.Info(text)
+			d.Logger.Info(text)
 		}
 	}
-	r, err := newReplacement(t)
+	swap, err := dirswap.New(d.Dir, t.notef)
 	if err != nil {
-		return run.Staged{}, err
+		return Staged{}, err
 	}
-	job := &migration{replacement: r, o: MigrateOptions{Progress: replayProgress(m.Progress)}, db: m.DB, step: m.Progress, repeats: true}
-	if _, err := job.prepare(ctx); err != nil {
-		return run.Staged{}, misfit(m.Plan, err)
+	t.Dir = swap.Dir()
+	o := Options{Progress: replayProgress(d.Progress)}
+	m := &migration{Target: t, swap: swap, o: o, db: d.DB, step: d.Progress, repeats: true}
+	if _, err := m.prepare(ctx); err != nil {
+		return Staged{}, misfit(d.Plan, err)
 	}
-	return run.Staged{Dir: r.staging(), Install: func(ctx context.Context) error {
-		err := r.begin(ctx, true)
-		if err == nil {
-			err = r.installMigrated()
-		}
-		return errors.Join(err, r.unlock())
-	}}, nil
+	return Staged{t, swap}, nil
+}
+
+// Dir returns the directory of the migrated store.
+func (s Staged) Dir() string { return s.swap.Staging() }
+
+// Install makes the migrated store the data directory. The store there must be closed.
+func (s Staged) Install(ctx context.Context) error {
+	err := s.swap.Begin(ctx, true)
+	if err == nil {
+		err = Install(s.target, s.swap)
+	}
+	return errors.Join(err, s.swap.Unlock())
 }
 
 // replayProgress reports how many batches a replay has rerun.
-func replayProgress(report func(text string)) Progress {
+func replayProgress(report func(text string)) replay.Progress {
 	return func(o *replay.Options) (stop func()) {
 		var total, done atomic.Int64
 		o.Begins = func(batches int64) { total.Add(batches) }
@@ -150,11 +159,4 @@ func replayProgress(report func(text string)) Progress {
 		}
 		return func() { report("storing the recomputed states") }
 	}
-}
-
-func (runOperations) ReadRunning(ctx context.Context, p *plan.Plan, dir string, f func(*pebblestate.DB) error) error {
-	if !running(dir) {
-		return fmt.Errorf("%w in %s", server.ErrNotRunning, dir)
-	}
-	return targetOfRun(p, dir).withLedgerOnce(ctx, f)
 }

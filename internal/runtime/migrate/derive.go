@@ -1,19 +1,19 @@
-package datadir
+package migrate
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,7 +21,7 @@ import (
 
 // derivation returns the plan that computes the states to refill from states that the migration leaves as they are. It
 // returns nil if the recorded batches must be run instead.
-func (o MigrateOptions) derivation(pl *plan.Plan, r *plandiff.Resolution) *plan.Plan {
+func (o Options) derivation(pl *plan.Plan, r *plandiff.Resolution) *plan.Plan {
 	if o.FromInput {
 		return nil
 	}
@@ -68,16 +68,16 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 	if err != nil {
 		return nil, err
 	}
-	r := &deriver{plan: d, db: db, in: rerun.Input{Sources: map[string]*rerun.Source{}}}
+	r := &deriver{plan: d, db: db, sources: map[string]*memsource.Source{}}
 	for _, s := range d.Sources {
-		r.in.Sources[s.ID] = rerun.NewSource(s.ID)
+		r.sources[s.ID] = memsource.New(s.ID)
 	}
 	for _, s := range d.Sources {
 		if err := r.feed(ctx, snap, s); err != nil {
 			return nil, errors.Join(err, db.Close())
 		}
 	}
-	if len(r.in.Batches) == 0 { // a total has its row from the first batch on
+	if r.last == 0 { // a total has its row from the first batch on
 		if err := r.commit(ctx, txstate.Entry{}); err != nil {
 			return nil, errors.Join(err, db.Close())
 		}
@@ -87,14 +87,15 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 
 // deriver runs a derivation, and holds the records of one batch at a time.
 type deriver struct {
-	plan *plan.Plan
-	db   *pebblestate.DB
-	in   rerun.Input
+	plan    *plan.Plan
+	db      *pebblestate.DB
+	sources map[string]*memsource.Source // by ID
+	last    batch.Txid                   // committed
 }
 
 // feed passes the current results of a stored operator to its source.
 func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot, s *plan.Source) error {
-	part := r.in.Sources[s.ID].Part(batch.Partition{Source: s.ID, Topic: s.ID})
+	part := r.sources[s.ID].Part(batch.Partition{Source: s.ID, Topic: s.ID})
 	var offset int64
 	size := 0
 	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{}, func(key, row []byte) error {
@@ -112,7 +113,7 @@ func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot, s *plan.
 }
 
 // run makes a batch of a partition's records, and removes them.
-func (r *deriver) run(ctx context.Context, part *rerun.Part) error {
+func (r *deriver) run(ctx context.Context, part *memsource.Part) error {
 	if len(part.Records) == 0 {
 		return nil
 	}
@@ -128,7 +129,16 @@ func (r *deriver) run(ctx context.Context, part *rerun.Part) error {
 
 // commit runs the next batch.
 func (r *deriver) commit(ctx context.Context, e txstate.Entry) error {
-	e.Txid, e.Time = batch.Txid(len(r.in.Batches)+1), time.Unix(0, 0).UTC()
-	r.in.Batches = append(r.in.Batches, e)
-	return r.in.Run(ctx, r.plan, r.db, rerun.Circumstances{Procs: runtime.GOMAXPROCS(0), Pending: 1})
+	at := time.Unix(0, 0).UTC()
+	x := exec.New(exec.Config{
+		Plan: r.plan, PlanSum: r.plan.Sum(), Build: exec.Build(), DB: r.db, Shards: r.db.Shards(),
+		Now:       func() time.Time { return at },
+		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return r.sources[id].Open(), nil }},
+	})
+	if _, err := x.Open(ctx); err != nil {
+		return errors.Join(err, x.Close(ctx))
+	}
+	r.last++
+	e.Txid, e.Attempt, e.Time = r.last, batch.Attempt{Epoch: x.Epoch(), N: 1}, at
+	return errors.Join(x.Drive(ctx, []txstate.Entry{e}, 1), x.Close(ctx))
 }

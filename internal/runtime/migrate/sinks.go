@@ -1,4 +1,4 @@
-package datadir
+package migrate
 
 import (
 	"slices"
@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
-	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
 )
@@ -16,15 +15,15 @@ import (
 // the next batch write the difference. That batch is recorded, delivered and replayed like any other.
 
 // resends returns the edits for the sinks whose states are refilled, by state.
-func resends(r *plandiff.Resolution) map[string]edit.Resend {
-	all := map[string]edit.Resend{}
+func resends(r *plandiff.Resolution) map[string]Resend {
+	all := map[string]Resend{}
 	for _, s := range r.Resends {
 		merge := func(was, is []byte) ([]byte, error) { return updating.Resend(was, is), nil }
 		if s.Upserts {
 			convert := rowConverter(s.Written, s.Columns)
 			merge = func(was, is []byte) ([]byte, error) { return upsert.Resend(was, is, convert) }
 		}
-		all[s.State] = edit.Resend{Deletes: s.Written != nil, Merge: merge}
+		all[s.State] = Resend{Deletes: s.Written != nil, Merge: merge}
 	}
 	return all
 }

@@ -1,4 +1,4 @@
-package datadir
+package dirswap
 
 import (
 	"os"
@@ -10,9 +10,9 @@ import (
 
 // Windows and some file systems cannot exchange directories, so both ways must leave the same result.
 func TestInstallKeepsTheOldDirectory(t *testing.T) {
-	for name, install := range map[string]func(*replacement) error{
-		"preferred":   func(r *replacement) error { return r.install(".x") },
-		"two renames": func(r *replacement) error { return r.installByRenames(r.staging(), ".x") },
+	for name, install := range map[string]func(*Swap) error{
+		"preferred":   func(s *Swap) error { return s.Install(".x") },
+		"two renames": func(s *Swap) error { return s.installByRenames(s.Staging(), ".x") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fill := func(dir, text string) error {
@@ -29,12 +29,12 @@ func TestInstallKeepsTheOldDirectory(t *testing.T) {
 			}
 			dir := filepath.Join(t.TempDir(), "p")
 			must(fill(dir, "old"))
-			r, err := newReplacement(&Target{Dir: dir})
+			s, err := New(dir, t.Logf)
 			must(err)
-			must(r.begin(t.Context(), true))
-			must(r.stage(func(dir string) error { return fill(dir, "new") }))
-			must(install(r))
-			must(r.unlock())
+			must(s.Begin(t.Context(), true))
+			must(s.Stage(func(dir string) error { return fill(dir, "new") }))
+			must(install(s))
+			must(s.Unlock())
 
 			aside, err := pebblestate.Aside(dir)
 			if err != nil || len(aside) != 1 || filepath.Ext(aside[0]) != ".x" {

@@ -1,4 +1,4 @@
-package datadir
+package migrate
 
 import (
 	"cmp"
@@ -10,14 +10,14 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
-// MigrationRow describes a step of a migration, or a difference that needs a decision. Only Action and What are always set.
-type MigrationRow struct{ Action, What, Differs, Was, Is, Means string }
+// Row describes a step of a migration, or a difference that needs a decision. Only Action and What are always set.
+type Row struct{ Action, What, Differs, Was, Is, Means string }
 
 // Rows lists the steps, then the differences that no decision settles.
-func (m *Migration) Rows() (rows []MigrationRow) {
+func (m *Result) Rows() (rows []Row) {
 	for i := range m.Steps {
 		s := &m.Steps[i]
-		row := MigrationRow{Action: s.Action, What: s.What, Means: s.Means}
+		row := Row{Action: s.Action, What: s.What, Means: s.Means}
 		if d := s.Difference; d != nil {
 			row.Differs, row.Was, row.Is = d.Aspect, d.Was, d.Is
 		} else if s.Action == plandiff.ActionRename || s.Action == plandiff.ActionRenameSource {
@@ -27,7 +27,7 @@ func (m *Migration) Rows() (rows []MigrationRow) {
 	}
 	for _, d := range m.Open {
 		means := cmp.Or(d.Means, "it changes the rows of "+strings.Join(d.States, ", "))
-		rows = append(rows, MigrationRow{"decide", d.Subject(), d.Aspect, d.Was, d.Is, means})
+		rows = append(rows, Row{"decide", d.Subject(), d.Aspect, d.Was, d.Is, means})
 	}
 	return rows
 }
@@ -38,7 +38,7 @@ const (
 )
 
 // String describes the rows for people, in lines that fit a terminal.
-func (m *Migration) String() string {
+func (m *Result) String() string {
 	var b strings.Builder
 	indent := strings.Repeat(" ", actionColumn)
 	for _, r := range m.Rows() {

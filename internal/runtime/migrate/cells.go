@@ -1,4 +1,4 @@
-package datadir
+package migrate
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 
 // checkCells refuses to keep rows that the pipeline could not add to. Comparing definitions does not find those of a
 // store whose definition has no kinds of cells, or of a state that returns to the pipeline.
-func checkCells(ctx context.Context, db rowReader, is plan.Definition, r *plandiff.Resolution) error {
+func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *plandiff.Resolution) error {
 	if len(r.Open) > 0 {
 		return nil // these are reported first
 	}

@@ -1,4 +1,4 @@
-package edit
+package migrate
 
 import (
 	"context"
@@ -24,8 +24,8 @@ import (
 
 // A migration has a txid of its own. Its ledger entry lists what it did to the states.
 
-// Migration is what Migrate does to a store.
-type Migration struct {
+// Edits are the changes that Apply makes to a store.
+type Edits struct {
 	Plan            pebblestate.Plan // of the pipeline as it is from now on
 	Did             []string         // what is done, for the ledger; not empty
 	Drop            []string         // states
@@ -51,15 +51,15 @@ type Reordered struct {
 	Order  []int
 }
 
-// Migrate applies a migration and returns its ledger entry. It may take several writes, so db must be a copy that is not
-// used until Migrate has returned.
-func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entry, error) {
+// Apply applies a migration and returns its ledger entry. It may take several writes, so db must be a copy that is not
+// used until Apply has returned.
+func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
 	if err != nil {
 		return txstate.Entry{}, err
 	}
-	if err := Settled(&snap); err != nil {
+	if err := checkSettled(&snap); err != nil {
 		return txstate.Entry{}, err
 	}
 	e := txstate.Entry{
@@ -147,8 +147,8 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// Load makes a state's rows in db those that it has in from.
-func Load(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
+// loadState makes a state's rows in db those that it has in from.
+func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
 	return load(ctx, db, from, s, nil)
 }
 
@@ -176,7 +176,7 @@ func load(ctx context.Context, db, from *pebblestate.DB, s state.Schema, order [
 
 // retime gives e the refill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
 // refill's event times.
-func (m *Migration) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
+func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
 	if m.From == nil {
 		return nil, nil
 	}
@@ -223,8 +223,9 @@ func (m *Migration) retime(ctx context.Context, e *txstate.Entry, saved []txstat
 	return positions, nil
 }
 
-// Settled refuses a store with batches that are recorded and haven't committed: the pipeline that recorded them settles them.
-func Settled(snap *txstate.Snapshot) error {
+// checkSettled refuses a store with batches that are recorded and haven't committed: the pipeline that recorded them
+// settles them.
+func checkSettled(snap *txstate.Snapshot) error {
 	n := len(snap.Recorded)
 	if n == 0 {
 		return nil
@@ -236,7 +237,7 @@ func Settled(snap *txstate.Snapshot) error {
 }
 
 // digests tells what the refilled states hold, by name.
-func (m *Migration) digests(ctx context.Context) (refilled []txstate.StateDigest, err error) {
+func (m *Edits) digests(ctx context.Context) (refilled []txstate.StateDigest, err error) {
 	if m.From == nil {
 		return nil, nil
 	}
@@ -249,12 +250,12 @@ func (m *Migration) digests(ctx context.Context) (refilled []txstate.StateDigest
 	return refilled, err
 }
 
-func (m *Migration) refills(name string) bool {
+func (m *Edits) refills(name string) bool {
 	return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
 }
 
 // index brings what the store remembers of windows, or timers, in line with the states, whose names lead the keys there.
-func (m *Migration) index(ctx context.Context, db *pebblestate.DB, index state.Schema) error {
+func (m *Edits) index(ctx context.Context, db *pebblestate.DB, index state.Schema) error {
 	kept := func(name string) (string, bool) {
 		if slices.Contains(m.Drop, name) {
 			return name, false

@@ -1,6 +1,15 @@
-package datadir
+// Package migrate adapts a store to a changed pipeline.
+//
+// Package plandiff resolves the differences between the two pipelines with the user's decisions. [Stage] then creates a
+// savepoint, copies the store next to the data directory, computes the states that need new rows, and calls [Apply] on
+// the copy. New rows come from stored states upstream where those suffice, and otherwise from a replay of the ledger.
+// [Install] makes the copy the data directory. The old store is never changed.
+//
+// The command migrate takes these steps for a stopped pipeline, and a run for the migration that its pipeline declares.
+package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,40 +19,72 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/dirswap"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/state"
 )
 
-// MigrateOptions holds the decisions that a change of the pipeline needs.
-type MigrateOptions struct {
-	Accept     bool     // states continue although the steps that feed them have changed
-	Rename     []Rename // states and sources with a new name
-	Rebuild    []string // existing states to recompute from the recorded batches
-	RebuildAll bool     // recompute every state
-	Backfill   []string // new states to compute from the recorded batches
-	FromInput  bool     // rebuild and backfill from what the sources still hold
-	Drop       []string // states to remove, with their rows
-	Progress   Progress // may be nil
+// Target is a changed pipeline and the location of its data.
+type Target struct {
+	Plan *plan.Plan
+	Root string // holds the data directories of pipelines, and by default their savepoints
+	Dir  string // this pipeline's data directory
+
+	// MemoryLimit bounds the computation of states, in bytes. Zero means the default.
+	MemoryLimit int64
+	// Notify receives warnings and intermediate steps as they happen, one sentence at a time. It may be nil.
+	Notify func(text string)
+}
+
+func (t *Target) notef(format string, args ...any) {
+	if t.Notify != nil {
+		t.Notify(fmt.Sprintf(format, args...))
+	}
+}
+
+// Options holds the decisions that a change of the pipeline needs.
+type Options struct {
+	Accept     bool            // states continue although the steps that feed them have changed
+	Rename     []Rename        // states and sources with a new name
+	Rebuild    []string        // existing states to recompute from the recorded batches
+	RebuildAll bool            // recompute every state
+	Backfill   []string        // new states to compute from the recorded batches
+	FromInput  bool            // rebuild and backfill from what the sources still hold
+	Drop       []string        // states to remove, with their rows
+	Progress   replay.Progress // may be nil
+}
+
+// With returns the options with the decisions of m added.
+func (o Options) With(m *plan.Migration) Options {
+	union := func(a, b []string) []string {
+		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+	}
+	o.Accept, o.FromInput = o.Accept || m.Accept, o.FromInput || m.FromInput
+	o.RebuildAll = o.RebuildAll || slices.Contains(m.Rebuild, plan.EveryState)
+	o.Rebuild = union(o.Rebuild, slices.DeleteFunc(slices.Clone(m.Rebuild), func(name string) bool { return name == plan.EveryState }))
+	o.Rename, o.Backfill, o.Drop = slices.Concat(o.Rename, m.Rename), union(o.Backfill, m.Backfill), union(o.Drop, m.Drop)
+	return o
 }
 
 // Rename maps the stored name of a state or source to its name in the pipeline.
 type Rename = plan.Rename
 
-// Migration is the result of PlanMigration and Migrate.
-type Migration struct {
+// Result describes a migration.
+type Result struct {
 	Steps []plandiff.Step       // what is done, automatically or by decision
 	Open  []plandiff.Difference // differences that still need a decision
 	Dir   string                // the data directory, after following links
@@ -53,62 +94,38 @@ type Migration struct {
 }
 
 // Undecided returns the error with which a run refuses the open differences, or nil if there are none.
-func (m *Migration) Undecided() error { return m.refusal }
+func (m *Result) Undecided() error { return m.refusal }
 
-// PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
-func PlanMigration(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
-	err = t.withLedger(ctx, func(db *pebblestate.DB) error {
-		r, err := o.resolve(ctx, t.Plan, db)
-		if err == nil {
-			m = t.announce(r)
-			t.reportSinks(r.Resolution)
-		}
-		return err
-	})
-	return m, err
+// Preview compares the pipeline with the one that wrote db, and returns what Stage would do.
+func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Result, error) {
+	r, err := o.resolve(ctx, t.Plan, db)
+	if err != nil {
+		return Result{}, err
+	}
+	result := t.announce(r)
+	t.reportSinks(r.Resolution)
+	return result, nil
+}
+
+// Stage creates a savepoint of db, and then a migrated copy in the staging directory of swap. It does neither if no
+// step needs a migration. db is the whole store of t, open for writing. If the pipeline declares a migration that the
+// store has not applied, its decisions are added to o.
+func Stage(ctx context.Context, t *Target, db *pebblestate.DB, swap *dirswap.Swap, o Options) (Result, error) {
+	m := &migration{Target: t, swap: swap, o: o, db: db, step: func(string) {}}
+	return m.prepare(ctx)
 }
 
 // migratedSuffix ends the name of a store that a migration replaced. The next migration removes it.
 const migratedSuffix = ".migrated"
 
-// Migrate adapts the store of a stopped pipeline to the changed pipeline. It creates a savepoint, migrates a copy of
-// the store and then replaces the store with the copy. No other process can open the store meanwhile. If the pipeline
-// declares a migration that the store has not applied, its decisions are added to o.
-func Migrate(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
-	if err := t.refuseRunning(); err != nil {
-		return m, err
-	}
-	if err := requireStore(ctx, t.Dir); err != nil {
-		return m, err
-	}
-	r, err := newReplacement(t)
-	if err != nil {
-		return m, err
-	}
-	defer func() { err = errors.Join(err, r.unlock()) }()
-	if err := r.begin(ctx, true); err != nil {
-		return m, err
-	}
-	err = r.withWritable(ctx, r.lock, func(db *pebblestate.DB) (err error) {
-		if err := deliver.CheckSettled(ctx, t.Plan, quiet().Logger); err != nil {
-			return err
-		}
-		m, err = (&migration{replacement: r, o: o, db: db, step: func(string) {}}).prepare(ctx)
-		return err
-	})
-	if err != nil || m.Txid == 0 {
-		return m, err
-	}
-	return m, r.installMigrated()
-}
-
-// installMigrated installs the staged store, and removes those that earlier migrations have replaced.
-func (r *replacement) installMigrated() error {
-	earlier, err := pebblestate.Aside(r.Dir)
+// Install makes the staged store the data directory, and removes those that earlier migrations have replaced. The
+// caller has begun the swap, and has closed the old store.
+func Install(t *Target, swap *dirswap.Swap) error {
+	earlier, err := pebblestate.Aside(swap.Dir())
 	if err != nil {
 		return err
 	}
-	if err := r.install(migratedSuffix); err != nil {
+	if err := swap.Install(migratedSuffix); err != nil {
 		return err
 	}
 	for _, dir := range earlier {
@@ -118,7 +135,7 @@ func (r *replacement) installMigrated() error {
 		if err := os.RemoveAll(dir); err != nil { // its migration made a savepoint of it
 			return err
 		}
-		r.notef("%s, which an earlier migration had replaced, is removed", dir)
+		t.notef("%s, which an earlier migration had replaced, is removed", dir)
 	}
 	return nil
 }
@@ -127,23 +144,23 @@ func (r *replacement) installMigrated() error {
 type resolution struct {
 	*plandiff.Resolution
 	change    *definition.Change
-	declared  bool           // the pipeline declares a migration that the store has not applied
-	options   MigrateOptions // with the decisions of that migration
+	declared  bool    // the pipeline declares a migration that the store has not applied
+	options   Options // with the decisions of that migration
 	decisions plandiff.Decisions
 	copies    copyEdits
 	refusal   error // nil unless a difference is open
 }
 
 // announce returns the result of a migration that has written nothing yet.
-func (t *Target) announce(r *resolution) Migration {
+func (t *Target) announce(r *resolution) Result {
 	if r.declared {
 		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
 	}
-	return Migration{Steps: r.Steps, Open: r.Open, Dir: t.Dir, refusal: r.refusal}
+	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, refusal: r.refusal}
 }
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db.
-func (o MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	c, err := definition.ChangeOf(ctx, db, pl)
 	if err != nil {
 		return nil, err
@@ -198,7 +215,7 @@ func (o MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebblest
 }
 
 // decisions converts the options, and determines whether each rename is of a state or of a source.
-func (o MigrateOptions) decisions(was, is plan.Definition, stored []state.Schema) (plandiff.Decisions, error) {
+func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plandiff.Decisions, error) {
 	d := plandiff.Decisions{
 		Accept: o.Accept, Rename: map[string]string{}, Sources: map[string]string{}, Rebuild: o.Rebuild,
 		RebuildAll: o.RebuildAll, Backfill: o.Backfill, Drop: o.Drop, FromInput: o.FromInput,
@@ -227,28 +244,29 @@ func (o MigrateOptions) decisions(was, is plan.Definition, stored []state.Schema
 	return d, nil
 }
 
-// migration is one call of Migrate.
+// migration stages one migrated store.
 type migration struct {
-	*replacement
-	o    MigrateOptions
-	db   *pebblestate.DB   // the old store
-	step func(text string) // is called when the next step begins
+	*Target // Dir is that of swap
+	swap    *dirswap.Swap
+	o       Options
+	db      *pebblestate.DB   // the old store
+	step    func(text string) // is called when the next step begins
 	// repeats is set if a failure is retried automatically, so that a new savepoint each time would fill the disk.
 	repeats bool
 }
 
 // prepare creates the savepoint and stages the migrated store, unless no step needs a migration.
-func (m *migration) prepare(ctx context.Context) (Migration, error) {
+func (m *migration) prepare(ctx context.Context) (Result, error) {
 	snap, err := m.db.Store().Load(ctx)
 	if err == nil {
-		err = edit.Settled(&snap)
+		err = checkSettled(&snap)
 	}
 	if err != nil {
-		return Migration{}, err
+		return Result{}, err
 	}
 	r, err := m.o.resolve(ctx, m.Plan, m.db)
 	if err != nil {
-		return Migration{}, err
+		return Result{}, err
 	}
 	m.o = r.options
 	result, edits := m.announce(r), m.edits(r)
@@ -269,7 +287,7 @@ func (m *migration) prepare(ctx context.Context) (Migration, error) {
 	m.reportSinks(r.Resolution)
 	m.step("changing a copy of the store")
 	result.Txid = snap.Txid + 1
-	return result, m.stage(func(dir string) error { return m.build(ctx, dir, edits, r.Resolution, &r.copies) })
+	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r.Resolution, &r.copies) })
 }
 
 func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
@@ -277,7 +295,8 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 	if err != nil {
 		return savepoint.Info{}, err
 	}
-	place, err := m.Savepoints(ctx, "")
+	where := cmp.Or(m.Plan.Savepoints.To, filepath.Join(m.Root, names.Savepoints))
+	place, err := savepoint.Open(ctx, where, m.Plan.Name)
 	if err != nil {
 		return savepoint.Info{}, err
 	}
@@ -286,21 +305,21 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 		all, _ := place.List(ctx) // one that cannot be read is of no use
 		_, last := m.db.Ledger()
 		for i := range all {
-			if ours, _ := inHistory(ctx, m.db, &all[i]); ours && all[i].Txid == last && all[i].Made == savepoint.ForMigration {
+			if ours, _ := replay.InHistory(ctx, m.db, &all[i]); ours && all[i].Txid == last && all[i].Made == savepoint.ForMigration {
 				return all[i], nil
 			}
 		}
 	}
-	return place.BeforeMigration(ctx, m.db, abs, time.Now())
+	return place.BeforeMigration(ctx, m.db, abs, time.Now()) // clock: for the savepoint's description
 }
 
 // edits translates a resolution into changes to the store.
-func (m *migration) edits(r *resolution) edit.Migration {
+func (m *migration) edits(r *resolution) Edits {
 	is, copies := r.change.Is, &r.copies
 	is.Migrations = r.change.Applied()
-	e := edit.Migration{
+	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
-		Rename: map[string]string{}, Sources: map[string]string{}, Build: engine.Build(),
+		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
 		Refill: copies.refilled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
 	}
 	for _, s := range copies.refilled {
@@ -322,7 +341,7 @@ func (m *migration) edits(r *resolution) edit.Migration {
 		case plandiff.ActionAccept:
 			for _, schema := range schemas {
 				if schema.Name == s.Name && s.Difference.Order != nil {
-					e.Reorder = append(e.Reorder, edit.Reordered{Schema: schema, Order: s.Difference.Order})
+					e.Reorder = append(e.Reorder, Reordered{Schema: schema, Order: s.Difference.Order})
 				}
 			}
 		case plandiff.ActionDrop:
@@ -338,7 +357,7 @@ func (m *migration) edits(r *resolution) edit.Migration {
 }
 
 // build creates a copy of the old store in dir and applies a resolution to it.
-func (m *migration) build(ctx context.Context, dir string, e edit.Migration, r *plandiff.Resolution, copies *copyEdits) (err error) {
+func (m *migration) build(ctx context.Context, dir string, e Edits, r *plandiff.Resolution, copies *copyEdits) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
@@ -348,7 +367,7 @@ func (m *migration) build(ctx context.Context, dir string, e edit.Migration, r *
 	if err := pebblestate.LinkBases(ctx, m.Dir, dir); err != nil { // for replays with the old pipeline
 		return err
 	}
-	copied, err := m.open(ctx, dir)
+	copied, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name})
 	if err != nil {
 		return err
 	}
@@ -357,13 +376,13 @@ func (m *migration) build(ctx context.Context, dir string, e edit.Migration, r *
 	unchanged := func(name string) bool {
 		return r.Keeps(plandiff.Owner(name)) && len(e.Rename) == 0 && !slices.Contains(r.Refill, name)
 	}
-	if err := convert.Store(ctx, copied, m.Plan, unchanged, quiet().Logger); err != nil {
+	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err
 	}
 	if err := m.writeCopies(ctx, copied, copies); err != nil {
 		return err
 	}
-	e.Now = time.Now()
+	e.Now = time.Now() // clock: the ledger entry records it
 	if len(e.Refill) > 0 {
 		tmp, remove, serr := scratch.Make("", "tridentd-migrate-")
 		if serr != nil {
@@ -380,10 +399,10 @@ func (m *migration) build(ctx context.Context, dir string, e edit.Migration, r *
 		}
 		defer func() { err = errors.Join(err, e.From.Close()) }()
 	}
-	if _, err = edit.Migrate(ctx, copied, e); err != nil {
+	if _, err = Apply(ctx, copied, e); err != nil {
 		return err
 	}
-	if err := convert.Store(ctx, copied, m.Plan, nil, quiet().Logger); err != nil {
+	if err := convert.Store(ctx, copied, m.Plan, nil, hclog.NewNullLogger()); err != nil {
 		return err
 	}
 	// A migration cannot be replayed from the ledger, so later replays start at this base.
@@ -391,17 +410,20 @@ func (m *migration) build(ctx context.Context, dir string, e edit.Migration, r *
 	return err
 }
 
+// refilledCache is the size of each cache of a refilled store, which is only scanned.
+const refilledCache = 8 << 20
+
 // refill replays the ledger with the changed pipeline into dir, and opens the result.
-func (m *migration) refill(ctx context.Context, dir string, e *edit.Migration) (*pebblestate.DB, error) {
+func (m *migration) refill(ctx context.Context, dir string, e *Edits) (*pebblestate.DB, error) {
 	o := replay.Options{Store: m.db, Dir: dir, MemoryLimit: m.MemoryLimit}
-	stop := m.o.Progress.watch(&o)
+	stop := m.o.Progress.Watch(&o)
 	err := replay.Refill(ctx, m.Plan, o, replay.Refilling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: m.o.FromInput,
 		Note: func(text string) { m.notef("%s", text) },
 	})
 	stop()
 	if err == nil {
-		return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name, ReadOnly: true, CacheBytes: offlineCache})
+		return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name, ReadOnly: true, CacheBytes: refilledCache})
 	}
 	if batch.CodeOf(err) == batch.CodeBadRecord {
 		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)

@@ -1,4 +1,9 @@
-package edit
+// Package reset sets the source positions of a stopped pipeline, and imports the positions and rows of a new one.
+//
+// A reset has a txid of its own. It moves positions and processes nothing. Each of its ranges starts at the partition's
+// old offset and ends at the new one: a higher end skips records, a lower end rereads them, and an equal end changes
+// only the Identity. Event times and watermarks stay as they are. An import is a reset at txid 1 that may write rows.
+package reset
 
 import (
 	"context"
@@ -6,17 +11,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
-
-// A reset has a txid of its own. It moves positions and processes nothing. Each of its ranges starts at the partition's
-// old offset and ends at the new one: a higher end skips records, a lower end rereads them, and an equal end changes only
-// the Identity. Event times and watermarks stay as they are.
 
 // Move sets the position of one partition.
 type Move struct {
@@ -25,18 +30,20 @@ type Move struct {
 	From int64
 }
 
-// ResetOptions are what a reset's ledger entry says besides the positions.
-type ResetOptions struct {
-	Build   string
-	PlanSum uint64
-	Now     time.Time
-	// Imported says where the positions, and States, come from: for an import. It isn't empty if there are States.
-	Imported string
-	States   []compute.ImportedState
+// Positions moves positions in the store of p, and returns the ledger entry.
+func Positions(
+	ctx context.Context, p *plan.Plan, db *pebblestate.DB, moves []Move, now time.Time,
+) (txstate.Entry, error) {
+	p, err := definition.PlanOn(ctx, db, p, hclog.NewNullLogger())
+	if err != nil {
+		return txstate.Entry{}, err
+	}
+	return write(ctx, db, p.Sum(), Initial{Moves: moves}, now)
 }
 
-// Reset raises the epoch, then stores the positions and a ledger entry in one synced write. It returns the entry.
-func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions) (txstate.Entry, error) {
+// write raises the epoch, then stores the positions, the rows and a ledger entry in one synced write. in.From is empty
+// unless it is an import.
+func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, now time.Time) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
 	if err != nil {
@@ -49,8 +56,8 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 		return txstate.Entry{}, e
 	}
 	e := txstate.Entry{
-		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: o.Now.UTC().Truncate(time.Millisecond),
-		Reset: true, Imported: o.Imported, Build: o.Build, Plan: o.PlanSum, Committed: o.Now.UTC(),
+		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: now.UTC().Truncate(time.Millisecond),
+		Reset: true, Imported: in.From, Build: exec.Build(), Plan: planSum, Committed: now.UTC(),
 	}
 	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
 		return e, err
@@ -70,11 +77,11 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 	for _, p := range snap.Positions {
 		saved[p.Partition] = p
 	}
-	moves = slices.Clone(moves)
+	moves := slices.Clone(in.Moves)
 	sorting.Sort(moves, func(a, b Move) int { return a.Compare(b.Partition) })
 	for _, m := range moves {
 		if m.Topic == "" {
-			panic("edit: a reset of a partition without a topic")
+			panic("reset: a reset of a partition without a topic")
 		}
 		was, ok := saved[m.Partition]
 		if !ok {
@@ -90,13 +97,13 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 		})
 	}
 	var c pebblestate.Commit
-	for _, s := range o.States {
+	for _, s := range in.States {
 		compute.AddImport(&c, &e, s, db.Shards())
 	}
 	e.Chain = compute.Chain(snap.Chain, &e)
 	// The input before a reset is often gone, so a replay of the batches after it needs a starting point.
 	if snap.Txid > 0 {
-		if _, err := db.MakeBase(ctx, o.Now); err != nil {
+		if _, err := db.MakeBase(ctx, now); err != nil {
 			return e, err
 		}
 	}

@@ -1,0 +1,58 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/dirswap"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
+func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
+	err = t.withLedger(ctx, func(db *pebblestate.DB) (err error) {
+		m, err = migrate.Preview(ctx, t.toMigrate(), db, o)
+		return err
+	})
+	return m, err
+}
+
+// Migrate adapts the store of a stopped pipeline to the changed pipeline. It creates a savepoint, migrates a copy of
+// the store and then replaces the store with the copy. No other process can open the store meanwhile. If the pipeline
+// declares a migration that the store has not applied, its decisions are added to o.
+func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
+	if err := t.refuseRunning(); err != nil {
+		return m, err
+	}
+	if err := requireStore(ctx, t.Dir); err != nil {
+		return m, err
+	}
+	swap, err := dirswap.New(t.Dir, t.notef)
+	if err != nil {
+		return m, err
+	}
+	defer func() { err = errors.Join(err, swap.Unlock()) }()
+	if err := swap.Begin(ctx, true); err != nil {
+		return m, err
+	}
+	resolved := *t
+	resolved.Dir = swap.Dir()
+	target := resolved.toMigrate()
+	err = resolved.withWritable(ctx, swap.Held(), func(db *pebblestate.DB) (err error) {
+		if err := deliver.CheckSettled(ctx, t.Plan, quiet().Logger); err != nil {
+			return err
+		}
+		m, err = migrate.Stage(ctx, target, db, swap, o)
+		return err
+	})
+	if err != nil || m.Txid == 0 {
+		return m, err
+	}
+	return m, migrate.Install(target, swap)
+}
+
+func (t *Target) toMigrate() *migrate.Target {
+	return &migrate.Target{Plan: t.Plan, Root: t.Root, Dir: t.Dir, MemoryLimit: t.MemoryLimit, Notify: t.Notify}
+}

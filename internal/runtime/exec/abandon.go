@@ -1,0 +1,26 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Abandon discards the batches that the store of a stopped pipeline has recorded but not committed. It fails if a sink
+// holds one of them.
+func Abandon(ctx context.Context, p *plan.Plan, db *pebblestate.DB, now func() time.Time) error {
+	p, err := definition.PlanOn(ctx, db, p, hclog.NewNullLogger())
+	if err != nil {
+		return err
+	}
+	x := New(Config{
+		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: now, Delivery: Delivery{Deliver: true},
+	})
+	return errors.Join(x.Abandon(ctx), x.Close(ctx))
+}
