@@ -50,7 +50,7 @@ linters:
             - {pkg: github.com/hashicorp/go-hclog, desc: the coordinator logs nothing}
         pebble:
           list-mode: lax
-          files: ["!**/pebblestate/**", "!**/bench/**", "!**/engine/enginetest/**", "!**/internal/operate/rerun/**", "!**/replay/replaytest/**", "!$test"]
+          files: ["!**/pebblestate/**", "!**/bench/**", "!**/engine/enginetest/**", "!**/internal/operate/scripted/**", "!**/replay/replaytest/**", "!$test"]
           deny:
             - {pkg: github.com/cockroachdb/pebble/v2, desc: package pebblestate owns the one database}
         kafka:

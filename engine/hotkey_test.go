@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -54,7 +54,7 @@ func BenchmarkHotKey(b *testing.B) {
 			var took [2]time.Duration
 			for b.Loop() {
 				for i, batches := range [...]int{20, 200} {
-					steps := make([]rerun.Step, batches)
+					steps := make([]scripted.Step, batches)
 					for n := range steps {
 						records := make([]batch.Record, 1000)
 						for row := range records {
@@ -64,7 +64,7 @@ func BenchmarkHotKey(b *testing.B) {
 					}
 					p := engine.New("test")
 					c.build(timedWords(p, "in", 0))
-					took[i] += cpuOfRun(b, p, append(steps, rerun.Step{Watermark: time.Unix(0, 0).Add(2 * year)}))
+					took[i] += cpuOfRun(b, p, append(steps, scripted.Step{Watermark: time.Unix(0, 0).Add(2 * year)}))
 				}
 			}
 			b.ReportMetric(float64(took[1])/float64(took[0]), "times")
@@ -73,7 +73,7 @@ func BenchmarkHotKey(b *testing.B) {
 }
 
 // cpuOfRun returns the CPU time of some batches.
-func cpuOfRun(b *testing.B, p *engine.Pipeline, steps []rerun.Step) time.Duration {
+func cpuOfRun(b *testing.B, p *engine.Pipeline, steps []scripted.Step) time.Duration {
 	cpu := func() time.Duration {
 		var u syscall.Rusage
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -81,15 +81,15 @@ func cpuOfRun(b *testing.B, p *engine.Pipeline, steps []rerun.Step) time.Duratio
 		}
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
-	pl, in := scripted(b, p, steps)
-	db, err := rerun.OpenMemory(b.Context(), pl)
+	pl, in := scriptedRun(b, p, steps)
+	db, err := scripted.OpenMemory(b.Context(), pl)
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer db.Close()
 	runtime.GC()
 	began := cpu()
-	if err := in.Run(b.Context(), pl, db, rerun.Circumstances{Pending: 2}); err != nil {
+	if err := in.Run(b.Context(), pl, db, scripted.Circumstances{Pending: 2}); err != nil {
 		b.Fatal(err)
 	}
 	return cpu() - began

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -56,13 +56,13 @@ func listWindows(w window.Windows) func(engine.Stream[string]) {
 	}
 }
 
-func scripted(t testing.TB, p *engine.Pipeline, steps []rerun.Step) (*plan.Plan, *rerun.Input) {
+func scriptedRun(t testing.TB, p *engine.Pipeline, steps []scripted.Step) (*plan.Plan, *scripted.Input) {
 	t.Helper()
 	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		t.Fatal(err)
 	}
-	script, err := rerun.NewScript(pl, "lists", nil, steps)
+	script, err := scripted.NewScript(pl, "lists", nil, steps)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,15 +77,15 @@ type listRun struct {
 	written []int // bytes, by batch
 }
 
-func runLists(t *testing.T, pl *plan.Plan, in *rerun.Input) *listRun {
+func runLists(t *testing.T, pl *plan.Plan, in *scripted.Input) *listRun {
 	t.Helper()
-	db, err := rerun.OpenMemory(t.Context(), pl)
+	db, err := scripted.OpenMemory(t.Context(), pl)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { db.Close() })
 	r := &listRun{db: db}
-	c := rerun.Circumstances{Procs: 2, Pending: 3, Check: true}
+	c := scripted.Circumstances{Procs: 2, Pending: 3, Check: true}
 	c.OnWrites = func(_ batch.Txid, sets []*state.WriteSet) {
 		n := 0
 		for _, set := range sets {
@@ -118,9 +118,9 @@ func needWholeRows(pl *plan.Plan) {
 }
 
 // unevenSteps has bursts of large rows out of order, so that long sessions merge and close, and long rows expire.
-func unevenSteps(seed uint64, batches int) []rerun.Step {
+func unevenSteps(seed uint64, batches int) []scripted.Step {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	steps := make([]rerun.Step, batches)
+	steps := make([]scripted.Step, batches)
 	for n := range steps {
 		steps[n].Records = map[batch.Partition][]batch.Record{}
 		for range 4 {
@@ -139,10 +139,10 @@ func TestLongListsChangeNoResult(t *testing.T) {
 	for name, build := range listStates {
 		t.Run(name, func(t *testing.T) {
 			steps := unevenSteps(1, 20)
-			compile := func() (*plan.Plan, *rerun.Input) {
+			compile := func() (*plan.Plan, *scripted.Input) {
 				p := engine.New("test")
 				build(timedWords(p, "in", 150*time.Second))
-				return scripted(t, p, steps)
+				return scriptedRun(t, p, steps)
 			}
 			pl, in := compile()
 			got := runLists(t, pl, in)
@@ -168,12 +168,12 @@ func TestLongListsChangeNoResult(t *testing.T) {
 			if testing.Short() {
 				return
 			}
-			if diff, err := in.OnSlots(t.Context(), pl, got.db, 2, rerun.Circumstances{Pending: 3}); diff != "" || err != nil {
+			if diff, err := in.OnSlots(t.Context(), pl, got.db, 2, scripted.Circumstances{Pending: 3}); diff != "" || err != nil {
 				t.Errorf("in a cluster: %s %v", diff, err)
 			}
 			if testenv.Full() {
 				again := func() (*plan.Plan, error) { pl, _ := compile(); return pl, nil }
-				if diffs, err := in.Verify(t.Context(), again, rerun.Options{}); len(diffs) > 0 || err != nil {
+				if diffs, err := in.Verify(t.Context(), again, scripted.Options{}); len(diffs) > 0 || err != nil {
 					t.Error(diffs, err)
 				}
 			}
@@ -187,7 +187,7 @@ func TestAnOutdatedTTLKeepsItsResults(t *testing.T) {
 		p := engine.New("test")
 		byKey := engine.GroupBy(timedWords(p, "in", 150*time.Second), initial)
 		engine.Aggregate(byKey, "lists", agg.Fields(func(a *lists, v string) { a.Rows.Add(v) })).TTL(100 * time.Second)
-		pl, in := scripted(t, p, unevenSteps(1, 20))
+		pl, in := scriptedRun(t, p, unevenSteps(1, 20))
 		pl, err := pl.WithOutdated([]string{"lists"})
 		if err != nil {
 			t.Fatal(err)
@@ -201,7 +201,7 @@ func TestAnOutdatedTTLKeepsItsResults(t *testing.T) {
 }
 
 func TestABatchWritesOnlyTheNewValuesOfALongList(t *testing.T) {
-	steps := make([]rerun.Step, 12)
+	steps := make([]scripted.Step, 12)
 	for n := range steps {
 		record := batch.Record{Value: fmt.Appendf(nil, "%s@%d", strings.Repeat("x", 1000), n)}
 		records := slices.Repeat([]batch.Record{record}, 10)
@@ -210,7 +210,7 @@ func TestABatchWritesOnlyTheNewValuesOfALongList(t *testing.T) {
 	for name, build := range listStates {
 		p := engine.New("test")
 		build(timedWords(p, "in", 0))
-		pl, in := scripted(t, p, steps)
+		pl, in := scriptedRun(t, p, steps)
 		if written := runLists(t, pl, in).written; slices.Max(written) > 11_000 {
 			t.Errorf("%s: batches of 10,000 bytes wrote %v", name, written)
 		}
@@ -219,7 +219,7 @@ func TestABatchWritesOnlyTheNewValuesOfALongList(t *testing.T) {
 
 func TestALongRowGetsNoOperandThatCannotBeMerged(t *testing.T) {
 	record := batch.Record{Value: []byte(strings.Repeat("x", 20_000) + "@1")}
-	step := rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: {record}}}
+	step := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: {record}}}
 	type intMean struct {
 		Rows agg.Collect[string]
 		Mean agg.Mean[int]
@@ -228,15 +228,15 @@ func TestALongRowGetsNoOperandThatCannotBeMerged(t *testing.T) {
 		Rows agg.Collect[string]
 		Mean agg.Mean[float64]
 	}
-	compile := func(a agg.Aggregation[string], steps ...rerun.Step) (*plan.Plan, *rerun.Input) {
+	compile := func(a agg.Aggregation[string], steps ...scripted.Step) (*plan.Plan, *scripted.Input) {
 		p := engine.New("test")
 		engine.Aggregate(engine.GroupBy(timedWords(p, "in", 0), initial), "lists", a).TTL(time.Hour)
-		return scripted(t, p, steps)
+		return scriptedRun(t, p, steps)
 	}
 	pl, in := compile(agg.Fields(func(a *intMean, v string) { a.Rows.Add(v); a.Mean.Add(1) }), step)
 	db := runLists(t, pl, in).db
 	pl, in = compile(agg.Fields(func(a *floatMean, v string) { a.Rows.Add(v); a.Mean.Add(1) }), step, step)
-	if err := in.Run(t.Context(), pl, db, rerun.Circumstances{Pending: 1}); !strings.Contains(fmt.Sprint(err), "combined") {
+	if err := in.Run(t.Context(), pl, db, scripted.Circumstances{Pending: 1}); !strings.Contains(fmt.Sprint(err), "combined") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := db.Digest(t.Context()); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -47,15 +47,15 @@ func runBatch(t *testing.T, pl *plan.Plan, version txstate.Semantics, values ...
 	for _, v := range values {
 		records = append(records, batch.Record{Value: []byte(v)})
 	}
-	script, err := rerun.NewScript(pl, "test", nil, []rerun.Step{{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: records}}, {}})
+	script, err := scripted.NewScript(pl, "test", nil, []scripted.Step{{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: records}}, {}})
 	mustSucceed(t, err)
 	for i := range script.Input().Batches {
 		script.Input().Batches[i].Semantics = version
 	}
-	db, err := rerun.OpenMemory(t.Context(), pl)
+	db, err := scripted.OpenMemory(t.Context(), pl)
 	mustSucceed(t, err)
 	t.Cleanup(func() { mustSucceed(t, db.Close()) })
-	mustSucceed(t, script.Input().Run(t.Context(), script.Plan(pl), db, rerun.Circumstances{Procs: 1, Pending: 1}))
+	mustSucceed(t, script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}))
 	return db
 }
 

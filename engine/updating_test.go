@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/sink/sqlsink"
@@ -146,14 +146,14 @@ func TestRowsOfClosedWindowsAreForgottenNotRetracted(t *testing.T) {
 
 // storedRows runs a pipeline with the source "in", and counts the rows of a state that the test kit cannot decode.
 func storedRows(t *testing.T, p *engine.Pipeline, state string, in []feed) (n int) {
-	var steps []rerun.Step
+	var steps []scripted.Step
 	for _, lines := range in {
 		var records []batch.Record
 		for _, line := range lines["in"] {
 			records = append(records, batch.Record{Value: []byte(line)})
 		}
 		part := batch.Partition{Source: "in", Topic: "in"}
-		steps = append(steps, rerun.Step{Records: map[batch.Partition][]batch.Record{part: records}})
+		steps = append(steps, scripted.Step{Records: map[batch.Partition][]batch.Record{part: records}})
 	}
 	check := func(err error) {
 		if t.Helper(); err != nil {
@@ -162,12 +162,12 @@ func storedRows(t *testing.T, p *engine.Pipeline, state string, in []feed) (n in
 	}
 	pl, err := released.Unwrap(p.Plan())
 	check(err)
-	script, err := rerun.NewScript(pl, "test", nil, steps)
+	script, err := scripted.NewScript(pl, "test", nil, steps)
 	check(err)
-	db, err := rerun.OpenMemory(t.Context(), pl)
+	db, err := scripted.OpenMemory(t.Context(), pl)
 	check(err)
 	defer db.Close()
-	check(script.Input().Run(t.Context(), pl, db, rerun.Circumstances{Procs: 1, Pending: 1}))
+	check(script.Input().Run(t.Context(), pl, db, scripted.Circumstances{Procs: 1, Pending: 1}))
 	snap, err := db.Snapshot()
 	check(err)
 	defer snap.Close()

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 )
@@ -29,7 +29,7 @@ func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 		}
 		return w.script.Plan(pl), nil
 	}
-	differences, err := w.script.Input().Verify(t.Context(), again, rerun.Options{})
+	differences, err := w.script.Input().Verify(t.Context(), again, scripted.Options{})
 	for _, d := range differences {
 		t.Errorf("%s", d)
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -39,7 +39,7 @@ import (
 type Input map[string][]string
 
 // Clock is the time of the first batch.
-var Clock = rerun.Clock
+var Clock = scripted.Clock
 
 // Keys of an Input that hold settings instead of records. No source can have such a name.
 const (
@@ -104,7 +104,7 @@ type Result struct {
 	Entries []txstate.Entry
 	// snaps holds what each batch left; snaps[0] is the empty store.
 	snaps    []*pebblestate.Snapshot
-	outputs  rerun.Outputs
+	outputs  scripted.Outputs
 	sinks    []string
 	persists []string
 }
@@ -126,11 +126,11 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, err := rerun.OpenMemory(t.Context(), w.plan)
+	db, err := scripted.OpenMemory(t.Context(), w.plan)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Result{t: t, db: db, outputs: rerun.Outputs{}}
+	r := &Result{t: t, db: db, outputs: scripted.Outputs{}}
 	for _, s := range w.plan.Sinks {
 		r.sinks = append(r.sinks, s.Name)
 	}
@@ -157,7 +157,7 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 		r.snaps = append(r.snaps, snap)
 	}
 	keep()
-	runErr := w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, rerun.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
+	runErr := w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, scripted.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
 		if keep(); len(r.snaps) != int(e.Txid)+1 && snapErr == nil {
 			panic(fmt.Sprintf("enginetest: txid %d committed as number %d", e.Txid, len(r.snaps)-1))
 		}
@@ -165,7 +165,7 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	if snapErr != nil {
 		t.Fatal(snapErr)
 	}
-	if r.Entries, err = rerun.Entries(t.Context(), db); err != nil {
+	if r.Entries, err = scripted.Entries(t.Context(), db); err != nil {
 		t.Fatal(err)
 	}
 	return r, runErr
@@ -252,7 +252,7 @@ func Changes[K comparable, V any](r *Result, name string) map[K]Change[V] {
 // world is a pipeline with its input.
 type world struct {
 	plan   *plan.Plan
-	script *rerun.Script
+	script *scripted.Script
 }
 
 func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
@@ -266,9 +266,9 @@ func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
 		isCSV[s.ID] = s.Framing == emitter.CSV
 	}
 	fields := map[string][]string{}
-	var steps []rerun.Step
+	var steps []scripted.Step
 	for i, values := range in {
-		step := rerun.Step{Records: map[batch.Partition][]batch.Record{}}
+		step := scripted.Step{Records: map[batch.Partition][]batch.Record{}}
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			if err := readInput(&step, pl, key, values[key], isCSV, fields); err != nil {
 				return nil, fmt.Errorf("input %d: %w", i, err)
@@ -276,12 +276,12 @@ func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
 		}
 		steps = append(steps, step)
 	}
-	w.script, err = rerun.NewScript(pl, "enginetest", fields, steps)
+	w.script, err = scripted.NewScript(pl, "enginetest", fields, steps)
 	return w, err
 }
 
 // readInput adds one key of an Input to a step.
-func readInput(step *rerun.Step, pl *plan.Plan, key string, values []string, isCSV map[string]bool, fields map[string][]string) (err error) {
+func readInput(step *scripted.Step, pl *plan.Plan, key string, values []string, isCSV map[string]bool, fields map[string][]string) (err error) {
 	switch key {
 	case clockKey:
 		step.Clock, err = time.Parse(time.RFC3339Nano, values[0])
@@ -293,7 +293,7 @@ func readInput(step *rerun.Step, pl *plan.Plan, key string, values []string, isC
 		step.Watermark, err = time.Parse(time.RFC3339Nano, values[0])
 		return err
 	}
-	p, err := rerun.ParsePartition(pl, key)
+	p, err := scripted.ParsePartition(pl, key)
 	if err != nil {
 		return err
 	}

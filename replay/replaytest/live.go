@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -86,13 +86,13 @@ func (l Live) verify(ctx context.Context, build func() *engine.Pipeline) ([]stri
 	if err != nil {
 		return nil, err
 	}
-	return verify(ctx, build, rec.in, rerun.Circumstances{Procs: 2, Pending: 4, Open: rec.again})
+	return verify(ctx, build, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.again})
 }
 
 // recording is what has been read of live sources.
 type recording struct {
 	plan  *plan.Plan
-	in    *rerun.Input
+	in    *scripted.Input
 	saved []txstate.SavedPosition // where the reading ended
 }
 
@@ -107,14 +107,14 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	ctx, cancel := context.WithTimeoutCause(ctx, l.Timeout, batch.NewError(batch.Transient, batch.CodeTimeout, "record",
 		fmt.Errorf("the sources weren't read within %s", l.Timeout), "ask for fewer Records, or raise Live.Timeout"))
 	defer cancel()
-	db, err := rerun.OpenStore(ctx, pl, vfs.NewMem())
+	db, err := scripted.OpenStore(ctx, pl, vfs.NewMem())
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	rec := &recording{plan: pl, in: &rerun.Input{Sources: map[string]*memsource.Source{}}}
+	rec := &recording{plan: pl, in: &scripted.Input{Sources: map[string]*memsource.Source{}}}
 	cfg := exec.Config{
-		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return rerun.Clock },
+		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return scripted.Clock },
 		Overrides: exec.Overrides{Sources: rec.tee},
 	}
 	if check {
@@ -132,7 +132,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	if err := l.run(ctx, x); err != nil {
 		return nil, err
 	}
-	if rec.in.Batches, err = rerun.Entries(ctx, db); err != nil {
+	if rec.in.Batches, err = scripted.Entries(ctx, db); err != nil {
 		return nil, err
 	}
 	if len(rec.in.Batches) == 0 {

@@ -20,7 +20,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
@@ -146,7 +146,7 @@ type batchLine struct {
 }
 
 // write makes a recording of in.
-func write(dir string, in *rerun.Input) error {
+func write(dir string, in *scripted.Input) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
@@ -208,8 +208,8 @@ func writeLines(path string, lines []any) (err error) {
 }
 
 // read reads a recording of sources.
-func read(dir string, sources []string) (*rerun.Input, error) {
-	in := &rerun.Input{Sources: map[string]*memsource.Source{}}
+func read(dir string, sources []string) (*scripted.Input, error) {
+	in := &scripted.Input{Sources: map[string]*memsource.Source{}}
 	for _, id := range sources {
 		path := filepath.Join(dir, id+recordsExt)
 		b, err := os.ReadFile(path)
@@ -310,7 +310,7 @@ func parseRecords(id, path string, b []byte) (*memsource.Source, error) {
 const maxOffset = 1<<62 - 1
 
 // parseBatches reads batches, each of which must start where the previous one ended.
-func parseBatches(in *rerun.Input, path string, b []byte) error {
+func parseBatches(in *scripted.Input, path string, b []byte) error {
 	next := map[batch.Partition]int64{}
 	known := func(l *rangeLine) (*memsource.Source, error) {
 		s := in.Sources[l.Source]
@@ -382,7 +382,7 @@ func rising(lines []rangeLine) bool {
 }
 
 // cut splits the records into batches when the recording defines none.
-func cut(in *rerun.Input) {
+func cut(in *scripted.Input) {
 	var parts []*memsource.Part
 	for _, s := range in.Sources {
 		for _, p := range s.Parts {
@@ -393,7 +393,7 @@ func cut(in *rerun.Input) {
 	done := make([]int, len(parts))
 	for {
 		n := len(in.Batches)
-		e := txstate.Entry{Txid: batch.Txid(n + 1), Time: rerun.Clock.Add(time.Duration(n) * time.Second), Seed: xxhash.Sum64String(fmt.Sprint("recorded", n))}
+		e := txstate.Entry{Txid: batch.Txid(n + 1), Time: scripted.Clock.Add(time.Duration(n) * time.Second), Seed: xxhash.Sum64String(fmt.Sprint("recorded", n))}
 		for i, p := range parts {
 			if n == 0 {
 				e.Joined = append(e.Joined, p.Start)

@@ -22,7 +22,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -51,8 +51,8 @@ func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 // Crashes is the number of crash points to test, spread evenly over the run.
 const Crashes = 20
 
-func verify(ctx context.Context, build func() *engine.Pipeline, in *rerun.Input, more ...rerun.Circumstances) ([]string, error) {
-	return in.Verify(ctx, func() (*plan.Plan, error) { return released.Unwrap(build().Plan()) }, rerun.Options{Crashes: Crashes, More: more})
+func verify(ctx context.Context, build func() *engine.Pipeline, in *scripted.Input, more ...scripted.Circumstances) ([]string, error) {
+	return in.Verify(ctx, func() (*plan.Plan, error) { return released.Unwrap(build().Plan()) }, scripted.Options{Crashes: Crashes, More: more})
 }
 
 // Ledger is the parent of a pipeline's data directory. The recorded batches are rerun and compared with the ledger and

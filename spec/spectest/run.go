@@ -9,7 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -23,16 +23,16 @@ type run struct {
 	p      *spec.Pipeline
 	test   *spec.Test
 	plan   *plan.Plan
-	script *rerun.Script
+	script *scripted.Script
 	tables map[string]func(plan.Env) (emitter.Emitter, error)
 	fails  bool // the last batch is expected to
 	// outputs is what the batches have for sinks.
-	outputs rerun.Outputs
+	outputs scripted.Outputs
 	answers *query.Answers // reads the states and the streams
 }
 
 func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
-	r := &run{p: p, test: test, tables: map[string]func(plan.Env) (emitter.Emitter, error){}, outputs: rerun.Outputs{}}
+	r := &run{p: p, test: test, tables: map[string]func(plan.Env) (emitter.Emitter, error){}, outputs: scripted.Outputs{}}
 	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
 			}
 			records = append(records, rec)
 		}
-		r.tables[name] = rerun.OpenTable(name, w.columns(), records)
+		r.tables[name] = scripted.OpenTable(name, w.columns(), records)
 	}
 	if r.script, err = r.newScript(); err != nil {
 		return nil, err
@@ -65,10 +65,10 @@ func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
 }
 
 // newScript writes the test's records.
-func (r *run) newScript() (*rerun.Script, error) {
+func (r *run) newScript() (*scripted.Script, error) {
 	writers := map[string]*writer{}
 	place := func(text string) (p batch.Partition, w *writer, err error) {
-		if p, err = rerun.ParsePartition(r.plan, text); err != nil {
+		if p, err = scripted.ParsePartition(r.plan, text); err != nil {
 			return p, nil, r.test.ProblemAt(nil, "", "records: %v", err)
 		}
 		if w = writers[p.Source]; w == nil {
@@ -88,9 +88,9 @@ func (r *run) newScript() (*rerun.Script, error) {
 		}
 		r.fails = b.Expect.Error != nil
 	}
-	var steps []rerun.Step
+	var steps []scripted.Step
 	for _, b := range r.test.Batches {
-		step := rerun.Step{Clock: b.Clock, Watermark: b.Watermark, Idle: b.Idle, Records: map[batch.Partition][]batch.Record{}}
+		step := scripted.Step{Clock: b.Clock, Watermark: b.Watermark, Idle: b.Idle, Records: map[batch.Partition][]batch.Record{}}
 		for _, key := range b.RecordKeys {
 			p, w, err := place(key)
 			if err != nil {
@@ -110,7 +110,7 @@ func (r *run) newScript() (*rerun.Script, error) {
 	for id, w := range writers { // order: each source by itself
 		fields[id] = w.columns()
 	}
-	script, err := rerun.NewScript(r.plan, r.test.Name, fields, steps)
+	script, err := scripted.NewScript(r.plan, r.test.Name, fields, steps)
 	if err != nil {
 		return nil, r.test.ProblemAt(nil, "", "%v", err)
 	}
@@ -134,7 +134,7 @@ func (r *run) build() (*plan.Plan, error) {
 }
 
 func (r *run) verify(ctx context.Context) ([]string, error) {
-	return r.script.Input().Verify(ctx, r.build, rerun.Options{})
+	return r.script.Input().Verify(ctx, r.build, scripted.Options{})
 }
 
 // run runs the batches and notes in out what isn't as expected.
@@ -143,7 +143,7 @@ func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 	if err != nil {
 		return err
 	}
-	db, err := rerun.OpenMemory(ctx, pl)
+	db, err := scripted.OpenMemory(ctx, pl)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 		}
 	}()
 	var snapErr error
-	stopped := r.script.Input().Run(ctx, pl, db, rerun.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
+	stopped := r.script.Input().Run(ctx, pl, db, scripted.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
 		snap, err := db.Snapshot()
 		if err != nil {
 			snapErr = err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 )
 
 // changingRow is a row of the table of timedTable.
@@ -232,11 +232,11 @@ func TestRowsBeyondTheRetentionAreForgotten(t *testing.T) {
 	if got := causes(r); len(r.RejectedIn(3)) != 6 || strings.Count(got, "more than the retention of 1m") != 6 {
 		t.Errorf("rejected:\n%s", got)
 	}
-	load := rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {
+	load := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {
 		{Value: []byte(timedRecord("order", 1, 0))}, {Value: []byte(timedRecord("payment", 8, 3))},
 	}}}
-	before := storedRows(t, text, load, rerun.Step{Watermark: time.Unix(60, 0)})
-	after := storedRows(t, text, load, rerun.Step{Watermark: time.Unix(60, 0)}, rerun.Step{Watermark: time.Unix(90, 0)})
+	before := storedRows(t, text, load, scripted.Step{Watermark: time.Unix(60, 0)})
+	after := storedRows(t, text, load, scripted.Step{Watermark: time.Unix(60, 0)}, scripted.Step{Watermark: time.Unix(90, 0)})
 	for _, state := range []string{"paid.join", "framed.over"} {
 		if before[state] == 0 || after[state] > 0 {
 			t.Errorf("state %s: the rows within the retention are %v, and after it %v", state, before, after)

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -45,13 +45,13 @@ streams:
 		old, err := current.WithOutdated([]string{c.state})
 		check(err)
 		record := batch.Record{Value: []byte(timedRecord("a", 1, 100))}
-		steps := []rerun.Step{{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {record}}}}
+		steps := []scripted.Step{{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {record}}}}
 		for _, ran := range []*plan.Plan{old, current} {
 			db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: "d", FS: vfs.NewMem(), Pipeline: "p", Shards: 2, CreateIfMissing: true})
 			check(err)
-			script, err := rerun.NewScript(ran, "outdated", nil, steps)
+			script, err := scripted.NewScript(ran, "outdated", nil, steps)
 			check(err)
-			check(script.Input().Run(t.Context(), script.Plan(ran), db, rerun.Circumstances{Procs: 1, Pending: 1}))
+			check(script.Input().Run(t.Context(), script.Plan(ran), db, scripted.Circumstances{Procs: 1, Pending: 1}))
 			var log strings.Builder
 			got, err := definition.PlanOn(t.Context(), db, current, hclog.New(&hclog.LoggerOptions{Output: &log}))
 			check(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -235,11 +235,11 @@ func TestTableOfChangeEventsRunsOnSlots(t *testing.T) {
 		check(err)
 		steps := stepsOf(t, pl, in)
 		steps[len(steps)-1].Clock = enginetest.Clock.Add(26 * time.Hour)
-		script, err := rerun.NewScript(pl, "slots", nil, steps)
+		script, err := scripted.NewScript(pl, "slots", nil, steps)
 		check(err)
-		db, err := rerun.OpenMemory(t.Context(), pl)
+		db, err := scripted.OpenMemory(t.Context(), pl)
 		check(err)
-		c := rerun.Circumstances{Procs: 2, Pending: 3}
+		c := scripted.Circumstances{Procs: 2, Pending: 3}
 		check(script.Input().Run(t.Context(), pl, db, c))
 		diff, err := script.Input().OnSlots(t.Context(), pl, db, 3, c)
 		if check(errors.Join(err, db.Close())); diff != "" {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -124,7 +124,7 @@ func TestALookupAfterWindowsHasARetention(t *testing.T) {
 
 // to_events needs a copy of the results of the operator before it.
 func TestCopiesDownstreamForgetRowsWithTheirRetention(t *testing.T) {
-	load := rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {
+	load := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {
 		{Value: []byte(timedRecord("a", 1, 0))}, {Value: []byte(timedRecord("b", 1, 3))}, {Value: []byte(timedRecord("c", 2, 20))},
 	}}}
 	for _, step := range []string{
@@ -144,11 +144,11 @@ func TestCopiesDownstreamForgetRowsWithTheirRetention(t *testing.T) {
 			}
 			return copied, own
 		}
-		within := rerun.Step{Watermark: time.Unix(50, 0)}
+		within := scripted.Step{Watermark: time.Unix(50, 0)}
 		if copied, own := private(storedRows(t, text, load, within)); copied < 3 || own == 0 {
 			t.Errorf("%s: within the retention, it has %d rows and the copy %d", step, own, copied)
 		}
-		if copied, own := private(storedRows(t, text, load, within, rerun.Step{Watermark: time.Unix(200, 0)})); copied+own > 0 {
+		if copied, own := private(storedRows(t, text, load, within, scripted.Step{Watermark: time.Unix(200, 0)})); copied+own > 0 {
 			t.Errorf("%s: after the retention, it has %d rows and the copy %d", step, own, copied)
 		}
 	}

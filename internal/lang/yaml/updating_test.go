@@ -11,7 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -71,7 +71,7 @@ func mustPlan(t *testing.T, text string) *plan.Plan {
 }
 
 // storedRows runs batches and returns the number of rows in each state that is not empty.
-func storedRows(t *testing.T, text string, steps ...rerun.Step) map[string]int {
+func storedRows(t *testing.T, text string, steps ...scripted.Step) map[string]int {
 	t.Helper()
 	check := func(err error) {
 		if t.Helper(); err != nil {
@@ -79,12 +79,12 @@ func storedRows(t *testing.T, text string, steps ...rerun.Step) map[string]int {
 		}
 	}
 	pl := mustPlan(t, text)
-	script, err := rerun.NewScript(pl, "stored", nil, steps)
+	script, err := scripted.NewScript(pl, "stored", nil, steps)
 	check(err)
 	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: "d", FS: vfs.NewMem(), Pipeline: pl.Name, Shards: 2, CreateIfMissing: true})
 	check(err)
 	defer db.Close()
-	check(script.Input().Run(t.Context(), script.Plan(pl), db, rerun.Circumstances{Procs: 1, Pending: 1}))
+	check(script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}))
 	snap, err := db.Snapshot()
 	check(err)
 	defer snap.Close()
@@ -104,8 +104,8 @@ func TestStateEndsWithItsWindow(t *testing.T) {
 	for n := range 300 {
 		records = append(records, batch.Record{Value: []byte(timedRecord("a", n, 100+n/100))})
 	}
-	load := rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: records}}
-	steps := []rerun.Step{load, {Watermark: time.Unix(103, 0)}, {Watermark: time.Unix(200, 0)}, {Clock: rerun.Clock.Add(time.Hour)}, {Clock: rerun.Clock.Add(3 * time.Hour)}}
+	load := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: records}}
+	steps := []scripted.Step{load, {Watermark: time.Unix(103, 0)}, {Watermark: time.Unix(200, 0)}, {Clock: scripted.Clock.Add(time.Hour)}, {Clock: scripted.Clock.Add(3 * time.Hour)}}
 	const sums = ", retention: 1h}}, {aggregate: {x: sum(n)}, emit: updates}"
 	for _, c := range []struct{ steps, state string }{
 		{"{window: {tumbling: 10s" + sums, "total.inputs"},

@@ -21,7 +21,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
@@ -29,12 +29,12 @@ import (
 )
 
 // stepsOf converts the input of enginetest to that of rerun.
-func stepsOf(t *testing.T, pl *plan.Plan, in []enginetest.Input) []rerun.Step {
-	steps := make([]rerun.Step, len(in))
+func stepsOf(t *testing.T, pl *plan.Plan, in []enginetest.Input) []scripted.Step {
+	steps := make([]scripted.Step, len(in))
 	for i, records := range in {
 		steps[i].Records = map[batch.Partition][]batch.Record{}
 		for name, texts := range records {
-			p, err := rerun.ParsePartition(pl, name)
+			p, err := scripted.ParsePartition(pl, name)
 			for _, text := range texts {
 				r := batch.Record{Value: []byte(text)}
 				if text[0] != '{' {
@@ -61,12 +61,12 @@ func warningsOf(t *testing.T, p *engine.Pipeline, in ...enginetest.Input) string
 	}
 	pl, err := released.Unwrap(p.Plan())
 	check(err)
-	script, err := rerun.NewScript(pl, "warnings", nil, stepsOf(t, pl, in))
+	script, err := scripted.NewScript(pl, "warnings", nil, stepsOf(t, pl, in))
 	check(err)
-	db, err := rerun.OpenMemory(t.Context(), pl)
+	db, err := scripted.OpenMemory(t.Context(), pl)
 	check(err)
 	board := notice.New(notice.Config{Plan: pl, Logger: hclog.NewNullLogger(), Now: time.Now, Bounded: true})
-	check(errors.Join(script.Input().Run(t.Context(), pl, db, rerun.Circumstances{Procs: 1, Pending: 1, Notices: board}), db.Close()))
+	check(errors.Join(script.Input().Run(t.Context(), pl, db, scripted.Circumstances{Procs: 1, Pending: 1, Notices: board}), db.Close()))
 	board.Close()
 	_, warnings := board.Report()
 	return strings.Join(warnings, "\n")

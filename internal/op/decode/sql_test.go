@@ -23,7 +23,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter/file/container"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/spec"
@@ -63,11 +63,11 @@ func (in input) rows(t *testing.T, columns, selected string) string {
 		t.Fatal(err)
 	}
 	pl := must(released.Unwrap(p.Plan()))
-	step := rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "t", Topic: "t"}: in.records}}
-	script := must(rerun.NewScript(pl, "p", map[string][]string{"t": in.header}, []rerun.Step{step}))
-	db := must(rerun.OpenMemory(t.Context(), pl))
+	step := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "t", Topic: "t"}: in.records}}
+	script := must(scripted.NewScript(pl, "p", map[string][]string{"t": in.header}, []scripted.Step{step}))
+	db := must(scripted.OpenMemory(t.Context(), pl))
 	defer db.Close() //nolint:errcheck // it is in memory
-	if err := script.Input().Run(t.Context(), script.Plan(pl), db, rerun.Circumstances{Procs: 1, Pending: 1}); err != nil {
+	if err := script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}); err != nil {
 		if batch.CodeOf(err) != batch.CodeBadRecord {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/rules"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -76,20 +76,20 @@ func records(values ...string) []batch.Record {
 func TestPlanRunsWithoutAFrontEnd(t *testing.T) {
 	p := totalsPlan()
 	p.Name = "totals"
-	orders := must(rerun.ParsePartition(p, "orders"))
-	script := must(rerun.NewScript(p, t.Name(), nil, []rerun.Step{
+	orders := must(scripted.ParsePartition(p, "orders"))
+	script := must(scripted.NewScript(p, t.Name(), nil, []scripted.Step{
 		{Records: map[batch.Partition][]batch.Record{orders: records(
 			`{"customer":"ann","amount":2}`, `{"customer":"bob","amount":-1}`, `{"customer":"ann","amount":3}`,
 		)}},
 		{Records: map[batch.Partition][]batch.Record{orders: records(`{"customer":"ann","amount":4}`, `{"amount":"x"}`)}},
 	}))
 	p = script.Plan(p)
-	db := must(rerun.OpenMemory(t.Context(), p))
+	db := must(scripted.OpenMemory(t.Context(), p))
 	defer db.Close()
 
-	out := rerun.Outputs{}
+	out := scripted.Outputs{}
 	var counts []txstate.Counts
-	err := script.Input().Run(t.Context(), p, db, rerun.Circumstances{
+	err := script.Input().Run(t.Context(), p, db, scripted.Circumstances{
 		Pending: 1, OnOutput: out.Add, OnCommit: func(e *txstate.Entry) { counts = append(counts, e.Counts) },
 	})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -61,10 +61,10 @@ func newWorld(t *testing.T) *world {
 		at := time.Date(2026, 1, 1, 0, 0, 0, 400*id, time.UTC).Format(time.RFC3339Nano)
 		records = append(records, batch.Record{Value: fmt.Appendf(nil, `{"id":%d,"g":"g%d","at":%q,"text":"%0100d","tag":"x"}`, id, id%10, at, id)})
 	}
-	script := must(rerun.NewScript(pl, "p", nil, []rerun.Step{{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: records}}}))
-	db := must(rerun.OpenMemory(t.Context(), pl))
+	script := must(scripted.NewScript(pl, "p", nil, []scripted.Step{{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: records}}}))
+	db := must(scripted.OpenMemory(t.Context(), pl))
 	t.Cleanup(func() { _ = db.Close() })
-	if err := script.Input().Run(t.Context(), script.Plan(pl), db, rerun.Circumstances{Procs: 1, Pending: 1}); err != nil {
+	if err := script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}); err != nil {
 		t.Fatal(err)
 	}
 	return &world{t, db, query.NewAnswers(pl)}

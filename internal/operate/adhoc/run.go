@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/op/vecop"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
@@ -33,7 +33,7 @@ func (c *compiled) run(ctx context.Context, space *spill.Space) error {
 	pl := vecop.Compile(c.logical, &c.catalog)
 	pl.Name = "query"
 	c.guardKeys(pl, space)
-	empty, err := rerun.OpenMemory(ctx, pl)
+	empty, err := scripted.OpenMemory(ctx, pl)
 	if err != nil {
 		return err
 	}

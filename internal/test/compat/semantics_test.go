@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/flights"
@@ -126,19 +126,19 @@ func TestExamplesThroughAnEncodedExchange(t *testing.T) {
 			stored, err := pebblestate.Open(ctx, pebblestate.Options{Dir: w.path(dataDir, pl.Name), Pipeline: pl.Name, ReadOnly: true})
 			check(t, err)
 			defer stored.Close()
-			want, err := rerun.Entries(ctx, stored)
+			want, err := scripted.Entries(ctx, stored)
 			check(t, err)
 
-			db, err := rerun.OpenMemory(ctx, pl)
+			db, err := scripted.OpenMemory(ctx, pl)
 			check(t, err)
 			defer db.Close()
 			open := func(id string) (emitter.Emitter, error) {
 				i := slices.IndexFunc(pl.Sources, func(s *plan.Source) bool { return s.ID == id })
 				return pl.Sources[i].Open(plan.Env{Logger: hclog.NewNullLogger()})
 			}
-			in := rerun.Input{Batches: want}
-			check(t, in.Run(ctx, pl, db, rerun.Circumstances{Pending: 2, Wire: true, Open: open}))
-			got, err := rerun.Entries(ctx, db)
+			in := scripted.Input{Batches: want}
+			check(t, in.Run(ctx, pl, db, scripted.Circumstances{Pending: 2, Wire: true, Open: open}))
+			got, err := scripted.Entries(ctx, db)
 			check(t, err)
 			if len(got) != len(want) || len(want) == 0 {
 				t.Fatalf("%d batches, the release has %d", len(got), len(want))

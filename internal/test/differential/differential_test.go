@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -96,7 +96,7 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int) {
 	for _, front := range []frontEnd{{"YAML", parsed.Plan}, {"Go", p.golang.Plan}} {
 		all := front.run(t, p, in)
 		if seed%200 == 199 { // other schedules, and crashes at any sync, must leave the same bytes
-			differences := must(all.Verify(t.Context(), front.plan, rerun.Options{Crashes: 3}))
+			differences := must(all.Verify(t.Context(), front.plan, scripted.Options{Crashes: 3}))
 			if len(differences) > 0 {
 				t.Error(front.name, differences)
 			}
@@ -113,7 +113,7 @@ type frontEnd struct {
 func (f frontEnd) plan() (*plan.Plan, error) {
 	pl, err := released.Unwrap(f.compile())
 	if err == nil && len(pl.Statics) > 0 {
-		pl.Statics[0].Open = rerun.OpenTable(staticTable, nil, staticRecords())
+		pl.Statics[0].Open = scripted.OpenTable(staticTable, nil, staticRecords())
 	}
 	return pl, err
 }
@@ -125,14 +125,14 @@ func (p *pipeline) spillBudget() int64 {
 
 // run compares the states with SQL after every commit. The machine crashes after a random one, while later batches are
 // in flight, and the run continues with what the disk holds then. Some cases then run on the slots of a cluster.
-func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
+func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *scripted.Input {
 	pl, err := f.plan()
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := must(rerun.NewScript(pl, "differential", nil, in.steps)).Input()
+	all := must(scripted.NewScript(pl, "differential", nil, in.steps)).Input()
 	disk, crashAt := vfs.NewCrashableMem(), batch.Txid(1+p.r.IntN(len(in.steps)))
-	c := rerun.Circumstances{Procs: 2, Pending: 1 + p.r.IntN(3), Wire: p.r.IntN(2) == 0}
+	c := scripted.Circumstances{Procs: 2, Pending: 1 + p.r.IntN(3), Wire: p.r.IntN(2) == 0}
 	c.Spill = p.spillBudget()
 	crash := vfs.CrashCloneCfg{UnsyncedDataPercent: pick(p.r, 0, 50), RNG: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
 	beforeCrash := min(int(crashAt)+c.Pending-1, len(in.steps))
@@ -159,7 +159,7 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
 				disk = disk.CrashClone(crash)
 			}
 		}
-		part := rerun.Input{Sources: all.Sources, Batches: all.Batches[:batches]}
+		part := scripted.Input{Sources: all.Sources, Batches: all.Batches[:batches]}
 		err := part.Run(t.Context(), pl, db, c)
 		committed := must(db.Store().Load(t.Context())).Txid
 		if err == nil && batches == len(in.steps) && slots > 0 {

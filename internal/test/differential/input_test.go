@@ -11,7 +11,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 )
 
 // record is a record of a source. At is its event time in seconds.
@@ -44,7 +44,7 @@ WITH RECURSIVE i(n) AS (SELECT -100 UNION ALL SELECT n + 1 FROM i WHERE n < 200)
 
 // input is the batches of a case and, for each of them, what SQLite computes for each check.
 type input struct {
-	steps []rerun.Step
+	steps []scripted.Step
 	want  [][][]string
 }
 
@@ -82,7 +82,7 @@ func (p *pipeline) input(t *testing.T) *input {
 	for txid := range 3 + p.r.IntN(6) {
 		marks := map[string]int64{"a": latest[0] - lateness, "b": min(latest[1], latest[2]) - lateness}
 		exec("INSERT INTO batches VALUES (?1, ?2, ?3, min(?2, ?3))", txid+1, marks["a"]*1000, marks["b"]*1000)
-		step := rerun.Step{Records: map[batch.Partition][]batch.Record{}}
+		step := scripted.Step{Records: map[batch.Partition][]batch.Record{}}
 		for i, part := range partitions {
 			step.Records[part] = nil
 			for range p.r.IntN(size + 1) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -64,9 +64,9 @@ func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 		}
 	}()
 	pl := m.compile(text)
-	all := must(rerun.NewScript(pl, "differential", nil, in.steps)).Input()
+	all := must(scripted.NewScript(pl, "differential", nil, in.steps)).Input()
 	m.at = 1 + p.r.IntN(len(in.steps))
-	before := &rerun.Input{Sources: all.Sources, Batches: all.Batches[:m.at]}
+	before := &scripted.Input{Sources: all.Sources, Batches: all.Batches[:m.at]}
 	m.run(pl, before)
 
 	var o migrate.Options
@@ -162,7 +162,7 @@ func (m *migrated) derivable(target *datadir.Target) (states []string) {
 }
 
 // run runs the batches that the store lacks. It compares the states with SQL before them and after each.
-func (m *migrated) run(pl *plan.Plan, batches *rerun.Input) {
+func (m *migrated) run(pl *plan.Plan, batches *scripted.Input) {
 	t := m.t
 	db := must(pebblestate.Open(t.Context(), pebblestate.Options{
 		Dir: m.root + "/" + pl.Name, Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
@@ -183,7 +183,7 @@ func (m *migrated) run(pl *plan.Plan, batches *rerun.Input) {
 		}
 	}
 	compare(int(must(db.Store().Load(t.Context())).Txid))
-	c := rerun.Circumstances{Procs: 2, Pending: 2, OnCommit: func(e *txstate.Entry) { compare(int(e.Txid)) }}
+	c := scripted.Circumstances{Procs: 2, Pending: 2, OnCommit: func(e *txstate.Entry) { compare(int(e.Txid)) }}
 	c.Spill = m.p.spillBudget()
 	if err := batches.Run(t.Context(), must(definition.PlanOn(t.Context(), db, pl, hclog.NewNullLogger())), db, c); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
@@ -25,7 +25,7 @@ type call struct{ slots, frameBytes int }
 // digests with those of one process. The first batch tells the master that no timer is set.
 func callsOfSecondBatch(t *testing.T, pl *plan.Plan, n int) (calls []call) {
 	t.Helper()
-	steps := make([]rerun.Step, 2)
+	steps := make([]scripted.Step, 2)
 	for i := range steps {
 		steps[i].Records = map[batch.Partition][]batch.Record{}
 		for _, s := range pl.Sources {
@@ -37,10 +37,10 @@ func callsOfSecondBatch(t *testing.T, pl *plan.Plan, n int) (calls []call) {
 			}
 		}
 	}
-	in, db := must(rerun.NewScript(pl, "rounds", nil, steps)).Input(), must(rerun.OpenMemory(t.Context(), pl))
+	in, db := must(scripted.NewScript(pl, "rounds", nil, steps)).Input(), must(scripted.OpenMemory(t.Context(), pl))
 	defer func() { must(0, db.Close()) }()
-	must(0, in.Run(t.Context(), pl, db, rerun.Circumstances{Pending: 1}))
-	diff, err := in.OnSlots(t.Context(), pl, db, roundSlots, rerun.Circumstances{Pending: 1, OnCall: func(txid batch.Txid, slots, bytes int) {
+	must(0, in.Run(t.Context(), pl, db, scripted.Circumstances{Pending: 1}))
+	diff, err := in.OnSlots(t.Context(), pl, db, roundSlots, scripted.Circumstances{Pending: 1, OnCall: func(txid batch.Txid, slots, bytes int) {
 		if txid == 2 {
 			calls = append(calls, call{slots, bytes})
 		}

@@ -36,7 +36,7 @@ var owners = map[string][]string{
 	"C":      {"internal/base/malloc"},
 
 	// Stores and servers. The test kits import Pebble for its file systems.
-	pebble:                      {"pebblestate", "internal/operate/rerun", "replay/replaytest"},
+	pebble:                      {"pebblestate", "internal/operate/scripted", "replay/replaytest"},
 	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
 	"github.com/jcmturner":      {"emitter/kafka"},
 	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},

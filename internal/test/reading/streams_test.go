@@ -16,7 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -129,11 +129,11 @@ func compile(t *testing.T, text string) *plan.Plan {
 // run returns the store that the batches leave, and a snapshot after each.
 func run(t *testing.T, pl *plan.Plan, batches [][]batch.Record, slots pebblestate.Remote) (db *pebblestate.DB, snaps []*pebblestate.Snapshot) {
 	t.Helper()
-	var steps []rerun.Step
+	var steps []scripted.Step
 	for _, records := range batches {
-		steps = append(steps, rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "changes", Topic: "changes"}: records}})
+		steps = append(steps, scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "changes", Topic: "changes"}: records}})
 	}
-	script := must(rerun.NewScript(pl, "p", nil, steps))
+	script := must(scripted.NewScript(pl, "p", nil, steps))
 	db = must(pebblestate.Open(t.Context(), pebblestate.Options{Dir: "d", FS: vfs.NewMem(), Pipeline: pl.Name, CreateIfMissing: true, Remote: slots}))
 	t.Cleanup(func() {
 		for _, s := range snaps {
@@ -141,7 +141,7 @@ func run(t *testing.T, pl *plan.Plan, batches [][]batch.Record, slots pebblestat
 		}
 		_ = db.Close()
 	})
-	c := rerun.Circumstances{Procs: 1, Pending: 1, OnCommit: func(*txstate.Entry) { snaps = append(snaps, must(db.Snapshot())) }}
+	c := scripted.Circumstances{Procs: 1, Pending: 1, OnCommit: func(*txstate.Entry) { snaps = append(snaps, must(db.Snapshot())) }}
 	if err := script.Input().Run(t.Context(), script.Plan(pl), db, c); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	_ "github.com/tridentd/tridentd/internal/operate/adhoc"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/state"
@@ -105,16 +105,16 @@ func adHocCase(t *testing.T, pg *pgx.Conn, r *rand.Rand) func(text, oracle strin
 		}
 	}
 	pl := compile(t, file.String())
-	script, err := rerun.NewScript(pl, "p", nil, h.steps)
+	script, err := scripted.NewScript(pl, "p", nil, h.steps)
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, err := rerun.OpenMemory(t.Context(), pl)
+	db, err := scripted.OpenMemory(t.Context(), pl)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	if err := script.Input().Run(t.Context(), script.Plan(pl), db, rerun.Circumstances{Procs: 1, Pending: 1}); err != nil {
+	if err := script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}); err != nil {
 		t.Fatal(err)
 	}
 	sql := query.NewSQL(query.NewAnswers(pl), query.SQLOptions{})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 )
 
 // table is one of the tables that all cases have. Its values come from small sets, so that rows match and tie often.
@@ -85,7 +85,7 @@ type row = map[string]any
 
 // history is the input of a case.
 type history struct {
-	steps   []rerun.Step
+	steps   []scripted.Step
 	content []map[string][]row // of each table, after each step
 }
 
@@ -102,7 +102,7 @@ type dataGenerator struct {
 func newHistory(r *rand.Rand, batches int) (h history) {
 	g := &dataGenerator{Rand: r, rows: map[string][]row{}, clock: epoch}
 	for i := range batches + 2 {
-		step := rerun.Step{Records: map[batch.Partition][]batch.Record{}}
+		step := scripted.Step{Records: map[batch.Partition][]batch.Record{}}
 		changes := []int{0, 3, 10, 20, 30, 40}[r.IntN(6)]
 		if i == 0 && r.IntN(4) > 0 {
 			changes = 30

@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -176,7 +176,7 @@ func (l *logicRun) pipeline(t *testing.T, views []view) (text string, h history)
 		text += fmt.Sprintf("CREATE MATERIALIZED VIEW %s AS %s;\n", v.name, v.query)
 	}
 	words := regexp.MustCompile(`\w+`).FindAllString(strings.ToLower(text), -1)
-	h.steps = []rerun.Step{{Records: map[batch.Partition][]batch.Record{}}, {Records: map[batch.Partition][]batch.Record{}}}
+	h.steps = []scripted.Step{{Records: map[batch.Partition][]batch.Record{}}, {Records: map[batch.Partition][]batch.Record{}}}
 	for n, table := range l.tables {
 		if !slices.Contains(words, table.Name) && n > 0 { // a pipeline needs a source
 			continue

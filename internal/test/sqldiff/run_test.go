@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -164,18 +164,18 @@ func compile(t *testing.T, text string) *plan.Plan {
 // outcome is what a run has left after each batch.
 type outcome struct {
 	snapshots []*pebblestate.Snapshot
-	outputs   rerun.Outputs
+	outputs   scripted.Outputs
 }
 
 // run runs the batches, and restarts in between. At times it compiles the plan again for that, or spills, or also runs
 // the batches on a cluster.
 func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
-	pl, o := compile(t, text), &outcome{outputs: rerun.Outputs{}}
-	script, err := rerun.NewScript(pl, "p", nil, h.steps)
+	pl, o := compile(t, text), &outcome{outputs: scripted.Outputs{}}
+	script, err := scripted.NewScript(pl, "p", nil, h.steps)
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, err := rerun.OpenMemory(t.Context(), pl)
+	db, err := scripted.OpenMemory(t.Context(), pl)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 			t.Error(failed)
 		}
 	})
-	c := rerun.Circumstances{Procs: 1 + r.IntN(2), Pending: 1 + r.IntN(3), OnOutput: o.outputs.Add, OnCommit: func(*txstate.Entry) {
+	c := scripted.Circumstances{Procs: 1 + r.IntN(2), Pending: 1 + r.IntN(3), OnOutput: o.outputs.Add, OnCommit: func(*txstate.Entry) {
 		snap, err := db.Snapshot()
 		o.snapshots, failed = append(o.snapshots, snap), errors.Join(failed, err)
 	}}
@@ -196,7 +196,7 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 		c.Wire, c.Spill = true, 4<<10
 	}
 	all := script.Input()
-	part := &rerun.Input{Sources: all.Sources, Batches: all.Batches[:1+r.IntN(len(all.Batches))]}
+	part := &scripted.Input{Sources: all.Sources, Batches: all.Batches[:1+r.IntN(len(all.Batches))]}
 	if err = part.Run(t.Context(), script.Plan(pl), db, c); err == nil {
 		if r.IntN(4) == 0 {
 			pl = compile(t, text)
@@ -207,7 +207,7 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 		t.Fatalf("%v\n%s", err, text)
 	}
 	if r.IntN(12) == 0 {
-		if diff, err := all.OnSlots(t.Context(), script.Plan(pl), db, 2, rerun.Circumstances{Pending: 2}); diff != "" || err != nil {
+		if diff, err := all.OnSlots(t.Context(), script.Plan(pl), db, 2, scripted.Circumstances{Pending: 2}); diff != "" || err != nil {
 			t.Fatalf("on a cluster: %s%v\n%s", diff, err, text)
 		}
 	}
@@ -217,12 +217,12 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 // crash runs the batches under several schedules, and with crashes that lose what has not been synced.
 func crash(t *testing.T, text string, h history) {
 	pl := compile(t, text)
-	script, err := rerun.NewScript(pl, "p", nil, h.steps)
+	script, err := scripted.NewScript(pl, "p", nil, h.steps)
 	if err != nil {
 		t.Fatal(err)
 	}
 	build := func() (*plan.Plan, error) { return script.Plan(pl), nil }
-	if diffs, err := script.Input().Verify(t.Context(), build, rerun.Options{Crashes: 2}); diffs != nil || err != nil {
+	if diffs, err := script.Input().Verify(t.Context(), build, scripted.Options{Crashes: 2}); diffs != nil || err != nil {
 		t.Fatalf("with crashes: %q %v\n%s", diffs, err, text)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -46,7 +46,7 @@ func TestUpsertsIntoPostgreSQL(t *testing.T) {
 	// The sinks' queries in each step. The third has no records, so only the migration leads to a batch.
 	forms := []string{"", "SELECT * FROM (%s) q WHERE %s %% 2 = 0", "SELECT 1 AS extra, * FROM (%s) q WHERE %s %% 3 > 0"}
 	forms = append(forms, forms[2], "SELECT *, 2 AS extra FROM (%s) q WHERE %s <> 1")
-	h.steps, h.content = slices.Insert(h.steps, 2, rerun.Step{}), slices.Insert(h.content, 2, h.content[1])
+	h.steps, h.content = slices.Insert(h.steps, 2, scripted.Step{}), slices.Insert(h.content, 2, h.content[1])
 	for step, form := range forms {
 		file, queries, content := text, []string(nil), h.content[step]
 		for i := 0; i < len(sinks) && form != ""; i++ {

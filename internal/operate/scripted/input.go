@@ -1,8 +1,9 @@
-// Package rerun runs the same batches repeatedly under different conditions, and compares the results byte for byte. It
-// varies the number of procs and of batches in flight, and simulates a crash at any sync of the store.
+// Package scripted runs batches that are given with their records, for the test kits and the command test. It can run
+// them repeatedly under different conditions, and compare the results byte for byte: it varies the number of procs and
+// of batches in flight, and simulates a crash at any sync of the store.
 //
 // A mismatch is reported as a difference. An error means that the batches could not be run.
-package rerun
+package scripted
 
 import (
 	"context"
