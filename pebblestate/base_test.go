@@ -90,7 +90,7 @@ func TestBase(t *testing.T) {
 				}
 				mustHold(t, c, models[300])
 				mustCommit(t, c, commitOf(301, setOf("s", o.Shards, set("k001", fmt.Sprint("other", round)))))
-				if err := c.pebble.Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
+				if err := pebbleOf(c).Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
 					t.Fatal(err)
 				}
 				mustClose(t, c)

@@ -58,7 +58,7 @@ func BenchmarkGet(b *testing.B) {
 				ws[i] = set(fmt.Sprintf("user-%08d", i), "0123456789")
 			}
 			mustCommit(b, db, commitOf(1, setOf("s", o.Shards, ws...)))
-			if err := db.pebble.Flush(); err != nil {
+			if err := pebbleOf(db).Flush(); err != nil {
 				b.Fatal(err)
 			}
 			r, err := db.State("s")

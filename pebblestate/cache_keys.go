@@ -101,7 +101,7 @@ func (f *keyFilter) build(b *budget, hashes []uint64, shards int) {
 func (db *DB) noteSize(t *table) {
 	t.cache.sized.Do(func() {
 		_ = db.background(func() error { // the read reports a failure of the database
-			size, err := db.pebble.EstimateDiskUsage(t.prefix, appendShard(slices.Clone(t.prefix), MaxShards-1))
+			size, err := pebbleOf(db).EstimateDiskUsage(t.prefix, appendShard(slices.Clone(t.prefix), MaxShards-1))
 			t.cache.small.Store(err == nil && size <= uint64(smallShardBytes*db.format.Shards))
 			return nil
 		})
@@ -114,7 +114,7 @@ func (db *DB) keyHashes(v *version, t *table, shard, limit int) (hashes []uint64
 		limit = int(b.limit / 8)
 	}
 	prefix := appendShard(slices.Clone(t.prefix), shard)
-	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+	it, err := snapshotOf(v).NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {
 		return nil, false, db.failedRead(err)
 	}

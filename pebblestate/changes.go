@@ -116,7 +116,7 @@ func (db *DB) Changes(ctx context.Context, txid batch.Txid) (sets []*state.Write
 		return nil, false, err
 	}
 	defer db.release(v)
-	it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: txidKey(kindChanges, txid), UpperBound: txidKey(kindChanges, txid+1)})
+	it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: txidKey(kindChanges, txid), UpperBound: txidKey(kindChanges, txid+1)})
 	if err != nil {
 		return nil, false, db.failedRead(err)
 	}

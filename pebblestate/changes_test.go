@@ -64,7 +64,7 @@ func TestChangesAreKept(t *testing.T) {
 		t.Errorf("trimmed changes: %t, %v", ok, err)
 	}
 	keptChanges(t, db, 2)
-	value, closer, err := db.pebble.Get(changesKey(2, 1))
+	value, closer, err := pebbleOf(db).Get(changesKey(2, 1))
 	if err != nil {
 		t.Fatalf("no second chunk: %v", err)
 	}
@@ -94,9 +94,9 @@ func change(t testing.TB, db *DB, key, value []byte) {
 	t.Helper()
 	var err error
 	if value == nil {
-		err = db.pebble.Delete(key, pebble.Sync)
+		err = pebbleOf(db).Delete(key, pebble.Sync)
 	} else {
-		err = db.pebble.Set(key, value, pebble.Sync)
+		err = pebbleOf(db).Set(key, value, pebble.Sync)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +108,7 @@ func change(t testing.TB, db *DB, key, value []byte) {
 
 func TestChangesDamaged(t *testing.T) {
 	raw := func(db *DB, key []byte) []byte {
-		v, closer, err := db.pebble.Get(key)
+		v, closer, err := pebbleOf(db).Get(key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +154,7 @@ func TestChangesDamaged(t *testing.T) {
 func TestChangesAllTheSame(t *testing.T) {
 	db, want := kept(t)
 	key := changesKey(1, 0)
-	v, closer, err := db.pebble.Get(key)
+	v, closer, err := pebbleOf(db).Get(key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func TestChangesAllTheSame(t *testing.T) {
 
 func TestGoldenChanges(t *testing.T) {
 	db, _ := kept(t)
-	v, closer, err := db.pebble.Get(changesKey(1, 0))
+	v, closer, err := pebbleOf(db).Get(changesKey(1, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestGoldenChanges(t *testing.T) {
 func FuzzChanges(f *testing.F) {
 	db, _ := kept(f)
 	for _, at := range [][]byte{changesKey(1, 0), changesKey(2, 1)} {
-		v, closer, err := db.pebble.Get(at)
+		v, closer, err := pebbleOf(db).Get(at)
 		if err != nil {
 			f.Fatal(err)
 		}

@@ -43,7 +43,7 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 		return 0, err
 	}
 	// The logs are copied while commits wait: of what is in tables there are none.
-	if err := db.background(func() error { return db.pebble.Flush() }); err != nil {
+	if err := db.background(func() error { return pebbleOf(db).Flush() }); err != nil {
 		return 0, err
 	}
 	v, err := db.checkpoint(ctx, o.FS.PathJoin(dir, dbName))
@@ -95,13 +95,13 @@ func (db *DB) copyLocked(dir string) (v *version, held time.Duration, err error)
 	fence := db.fence
 	err = db.orFailed(func() error {
 		if !db.manifested.Load() {
-			if err := db.pebble.Flush(); err != nil {
+			if err := pebbleOf(db).Flush(); err != nil {
 				return err
 			}
 		}
 		fence.copying.Store(&dir)
 		defer fence.copying.Store(nil)
-		return copyPebble(db.pebble, dir)
+		return copyPebble(pebbleOf(db), dir)
 	})
 	return v, time.Since(began), err
 }

@@ -87,7 +87,7 @@ func TestCheckpointBeforeTheFirstFlush(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db.pebble.TestOnlyWaitForCleaning() // Pebble deletes the log of its creation in the background
+	pebbleOf(db).TestOnlyWaitForCleaning() // Pebble deletes the log of its creation in the background
 	flushed := logsOf(t, o.FS, db.pebbleDir())
 	if len(flushed) != 1 {
 		t.Fatalf("logs: %q", flushed)
@@ -95,7 +95,7 @@ func TestCheckpointBeforeTheFirstFlush(t *testing.T) {
 	if err := o.FS.Link(flushed[0], flushed[0]+".kept"); err != nil {
 		t.Fatal(err)
 	}
-	if err := db.pebble.Flush(); err != nil {
+	if err := pebbleOf(db).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, db)

@@ -85,7 +85,7 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	if current.placement.Seeded && slices.ContainsFunc(commits, func(c Commit) bool { return c.Entry.Reset }) {
 		return current.placement.refuse("reset", "it cannot take a txid without them")
 	}
-	writes, err := db.buildWrites(current.withoutRemoteRows(commits, db.format.Shards), current.states)
+	writes, err := buildWrites(db, current.withoutRemoteRows(commits, db.format.Shards), current.states)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 		return err
 	}
 	for i, w := range writes {
-		if err := db.commit(w); err != nil {
+		if err := commitWrite(db, w); err != nil {
 			if i > 0 && !errors.Is(err, ErrUnknownOutcome) {
 				err = fmt.Errorf("txids up to %d of this commit have been written: %w: %w", writes[i-1].committed.txid, ErrUnknownOutcome, err)
 			}
@@ -116,7 +116,7 @@ func (db *DB) Fits(c Commit) error {
 	if current == nil {
 		return ErrClosed
 	}
-	_, err := db.buildWrite(current.withoutRemoteRows([]Commit{c}, db.format.Shards), current.states, limit-limit/16)
+	_, err := buildWrite(db, current.withoutRemoteRows([]Commit{c}, db.format.Shards), current.states, limit-limit/16)
 	return err
 }
 
@@ -132,29 +132,29 @@ type write struct {
 }
 
 // buildWrites encodes commits as one write, or, if that would be too large, each half by itself. Nothing of the database changes by it.
-func (db *DB) buildWrites(commits []Commit, states map[string]*table) ([]*write, error) {
+func buildWrites(db *DB, commits []Commit, states map[string]*table) ([]*write, error) {
 	if len(commits) == 0 {
 		return nil, nil
 	}
-	w, err := db.buildWrite(commits, states, db.opts.MaxBatchBytes)
+	w, err := buildWrite(db, commits, states, db.opts.MaxBatchBytes)
 	if err == nil {
 		return []*write{w}, nil
 	}
 	if len(commits) == 1 {
 		return nil, err
 	}
-	first, err := db.buildWrites(commits[:len(commits)/2], states)
+	first, err := buildWrites(db, commits[:len(commits)/2], states)
 	if err != nil {
 		return nil, err
 	}
-	rest, err := db.buildWrites(commits[len(commits)/2:], first[len(first)-1].states)
+	rest, err := buildWrites(db, commits[len(commits)/2:], first[len(first)-1].states)
 	return append(first, rest...), err
 }
 
 var errApart = errors.New("a streamed commit is written alone")
 
 // buildWrite encodes commits as one write of at most limit bytes, not counting rows that are streamed.
-func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64) (_ *write, err error) {
+func buildWrite(db *DB, commits []Commit, states map[string]*table, limit int64) (_ *write, err error) {
 	e := &commits[len(commits)-1].Entry
 	var size, rowBytes int64
 	for i := range commits {
@@ -163,7 +163,7 @@ func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64
 			if len(commits) > 1 {
 				return nil, errApart
 			}
-			return db.buildStream(commits[i], states, limit)
+			return buildStream(db, commits[i], states, limit)
 		}
 		if size += entryBytes * int64(1+len(commits[i].Positions)); commits[i].Keep {
 			size += rows
@@ -176,7 +176,7 @@ func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64
 		size += rowBytes
 	}
 	// Left to itself, a batch of Pebble grows by doubling: up to four times its size in memory.
-	w := db.newWriter(e.Txid, int(min(size, limit)))
+	w := newWriter(db, e.Txid, int(min(size, limit)))
 	w.limit, w.held = limit, commits[0].held
 	last := committed{txid: e.Txid, chain: e.Chain, time: e.Time}
 	if err := w.set(keyCommitted, last.append(nil)); err != nil {
@@ -247,8 +247,8 @@ type writer struct {
 }
 
 // newWriter has room for size bytes from the start.
-func (db *DB) newWriter(txid batch.Txid, size int) *writer {
-	return &writer{b: db.pebble.NewBatchWithSize(size), txid: txid, limit: db.opts.MaxBatchBytes, shards: db.format.Shards, db: db}
+func newWriter(db *DB, txid batch.Txid, size int) *writer {
+	return &writer{b: pebbleOf(db).NewBatchWithSize(size), txid: txid, limit: db.opts.MaxBatchBytes, shards: db.format.Shards, db: db}
 }
 
 // opBytes is at least what an operation costs in a batch beyond key and value: kind and two lengths.
@@ -379,9 +379,9 @@ func (w *writer) putSets(t *table, run []*state.WriteSet) error {
 	return nil
 }
 
-// commit syncs one write, then makes it visible. REQUIRES: db.writing is held.
-func (db *DB) commit(w *write) error {
-	if err := db.syncWrite(w); err != nil {
+// commitWrite syncs one write, then makes it visible. REQUIRES: db.writing is held.
+func commitWrite(db *DB, w *write) error {
+	if err := syncWrite(db, w); err != nil {
 		return err
 	}
 	if err := db.floor.write(floorMark{txid: w.committed.txid}); err != nil {
@@ -420,33 +420,33 @@ func (db *DB) updateCaches(states map[string]*table, commits []Commit) {
 // failureGrace is how long a write under way may still end after the database has failed in the background.
 const failureGrace = 2 * time.Second
 
-// sync applies a batch of Pebble and returns when it has been synced. It fails before anything is written, or with
+// syncBatch applies a batch of Pebble and returns when it has been synced. It fails before anything is written, or with
 // ErrUnknownOutcome. txid is the last committed with it. REQUIRES: db.writing is held.
-func (db *DB) sync(b *pebble.Batch, txid batch.Txid) error {
+func syncBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 	if err := db.writable(int64(b.Len())); err != nil {
 		return err
 	}
 	switch {
 	case db.journal != nil:
-		return db.journaled(b, txid)
+		return journalBatch(db, b, txid)
 	case db.rec.mark != txstate.Mark{}:
-		return db.applyAt(b, txstate.Mark{})
+		return applyAt(db, b, txstate.Mark{})
 	}
-	return db.apply(b)
+	return applyBatch(db, b)
 }
 
 // syncWrite is sync for a write whose rows may be outside its batch.
-func (db *DB) syncWrite(w *write) error {
+func syncWrite(db *DB, w *write) error {
 	if w.stream != nil {
-		return db.syncStream(w)
+		return syncStream(db, w)
 	}
 	if w.rows == nil {
-		return db.sync(w.b, w.committed.txid)
+		return syncBatch(db, w.b, w.committed.txid)
 	}
 	if err := db.writable(int64(w.b.Len()) + w.rows.size); err != nil {
 		return err
 	}
-	return db.applyWith(w.b, w.rows)
+	return applyWithRows(db, w.b, w.rows)
 }
 
 // writable fails if the database cannot take a write of n bytes.
@@ -463,17 +463,17 @@ func (db *DB) writable(n int64) error {
 	return checkFree(&db.opts, n)
 }
 
-// apply is sync in Pebble alone. Each error wraps ErrUnknownOutcome.
-func (db *DB) apply(b *pebble.Batch) error { return db.applyWith(b, nil) }
+// applyBatch is sync in Pebble alone. Each error wraps ErrUnknownOutcome.
+func applyBatch(db *DB, b *pebble.Batch) error { return applyWithRows(db, b, nil) }
 
-// applyWith is apply for a batch and further rows, which may be nil.
-func (db *DB) applyWith(b *pebble.Batch, rows *tableRows) error {
-	return db.guarded(b, func() error { return db.store(b, rows) })
+// applyWithRows is apply for a batch and further rows, which may be nil.
+func applyWithRows(db *DB, b *pebble.Batch, rows *tableRows) error {
+	return guardWrite(db, b, func() error { return storeBatch(db, b, rows) })
 }
 
-// guarded runs a write of Pebble that may never return if the database fails, and then closes its batch. Each error wraps
+// guardWrite runs a write of Pebble that may never return if the database fails, and then closes its batch. Each error wraps
 // ErrUnknownOutcome.
-func (db *DB) guarded(b *pebble.Batch, write func() error) error {
+func guardWrite(db *DB, b *pebble.Batch, write func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		err := errors.New("Pebble ended the write") // stands if Goexit ends it
@@ -529,10 +529,10 @@ const flushBytes = 1 << 20
 // only an optimization.
 func (db *DB) Flush(ctx context.Context) error {
 	return db.background(func() error {
-		if n := int64(db.pebble.Metrics().WAL.Size); n < flushBytes || checkFree(&db.opts, n) != nil {
+		if n := int64(pebbleOf(db).Metrics().WAL.Size); n < flushBytes || checkFree(&db.opts, n) != nil {
 			return nil
 		}
-		flushed, err := db.pebble.AsyncFlush()
+		flushed, err := pebbleOf(db).AsyncFlush()
 		if err != nil {
 			return err
 		}

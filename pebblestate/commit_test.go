@@ -133,7 +133,7 @@ func TestModel(t *testing.T) {
 				}
 			},
 			"flush": func(rt *rapid.T) {
-				if err := db.pebble.Flush(); err != nil {
+				if err := pebbleOf(db).Flush(); err != nil {
 					rt.Fatal(err)
 				}
 			},

@@ -15,7 +15,7 @@ func (db *DB) Behind(again func()) bool {
 	// Loop, because a change that happened before behind was stored did not trigger the callback.
 	for db.reshaped.Swap(false) {
 		err := db.background(func() error {
-			db.behind.Store(int64(db.pebble.Metrics().Levels[0].Sublevels) >= db.opts.MaxSublevels)
+			db.behind.Store(int64(pebbleOf(db).Metrics().Levels[0].Sublevels) >= db.opts.MaxSublevels)
 			return nil
 		})
 		if err != nil {

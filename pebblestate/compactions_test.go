@@ -115,7 +115,7 @@ func TestClosingBesideACompaction(t *testing.T) {
 				t.Fatal(err)
 			}
 			tables := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".sst") })
-			if want := db.pebble.Metrics().Total().TablesCount; int64(len(tables)) != want {
+			if want := pebbleOf(db).Metrics().Total().TablesCount; int64(len(tables)) != want {
 				t.Errorf("%d tables are in use, the directory has %v", want, tables)
 			}
 		})
@@ -143,7 +143,7 @@ func TestTablesWaitForCompaction(t *testing.T) {
 			}
 		})
 		synctest.Wait()
-		if depth := db.pebble.Metrics().Levels[0].Sublevels; depth < halt || depth > halt+2 || !db.Behind(func() {}) || db.current.Load().txid == commits {
+		if depth := pebbleOf(db).Metrics().Levels[0].Sublevels; depth < halt || depth > halt+2 || !db.Behind(func() {}) || db.current.Load().txid == commits {
 			t.Errorf("level 0 is %d deep at txid %d", depth, db.current.Load().txid)
 		}
 		close(fs.let)

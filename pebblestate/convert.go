@@ -86,14 +86,14 @@ func (c *conversion) writeLocked(complete func(*version) error) error {
 		return err
 	}
 	if c.b == nil {
-		c.b = c.db.pebble.NewBatch()
+		c.b = pebbleOf(c.db).NewBatch()
 	}
 	if err := complete(v); err != nil {
 		return err
 	}
 	full := c.b
-	c.b = c.db.pebble.NewBatch()
-	return c.db.sync(full, v.txid)
+	c.b = pebbleOf(c.db).NewBatch()
+	return syncBatch(c.db, full, v.txid)
 }
 
 // reserve assigns the new ids, so that no release gives them to other states. It removes the rows that an interrupted

@@ -20,7 +20,7 @@ func createEarlier(t *testing.T, o Options) model {
 	}
 	if err == nil {
 		err = create(&o, func(p *pebble.DB) (format, error) {
-			f, err := o.empty(p)
+			f, err := fillEmpty(&o, p)
 			f.Format = 1
 			return f, also(err, p.Set(keyFormat, f.encode(), pebble.Sync))
 		})

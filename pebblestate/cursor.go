@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"bytes"
+	"io"
 	"slices"
 	"sort"
 
@@ -15,8 +16,8 @@ import (
 // ascend from one call to the next. It must be closed before its snapshot, and is not safe for concurrent use.
 type Cursor struct {
 	snap  *Snapshot
-	table *table // nil if the state has no rows
-	it    *pebble.Iterator
+	table *table    // nil if the state has no rows
+	it    io.Closer // see iteratorOf; nil before the first seek
 	shard int
 	lead  int    // the length of what precedes a row's key in Pebble
 	buf   []byte // the key of a seek in Pebble
@@ -43,7 +44,7 @@ func (c *Cursor) Close() error {
 }
 
 // enter limits the iterator to a shard.
-func (c *Cursor) enter(shard int) (err error) {
+func (c *Cursor) enter(shard int) error {
 	if shard == c.shard {
 		return nil
 	}
@@ -51,9 +52,13 @@ func (c *Cursor) enter(shard int) (err error) {
 	c.lead, c.sought, c.gaps = len(c.buf), false, c.table.cache.gaps(shard, c.snap.v.txid)
 	upper, lower := enc.PrefixEnd(c.buf), append(slices.Clone(c.buf), state.IndexMark)
 	if c.it != nil {
-		c.it.SetBounds(lower, upper)
-	} else if c.it, err = c.snap.v.snap.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper}); err != nil {
-		return c.snap.db.failedRead(err)
+		iteratorOf(c).SetBounds(lower, upper)
+	} else {
+		it, err := snapshotOf(c.snap.v).NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		if err != nil {
+			return c.snap.db.failedRead(err)
+		}
+		c.it = it
 	}
 	c.shard = shard
 	return nil
@@ -99,7 +104,7 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 
 // wasCostly reports whether the range that the last seek has crossed is worth remembering as one gap.
 func (c *Cursor) wasCostly(skippedGaps int) bool {
-	stats, before := c.it.Stats(), c.steps
+	stats, before := iteratorOf(c).Stats(), c.steps
 	c.steps = stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
 	return c.steps-before >= minGapEntries || skippedGaps > 1
 }
@@ -119,9 +124,9 @@ func (c *Cursor) advance(next bool) (valid bool, skipped int) {
 		}
 		var found pebble.IterValidityState
 		if next {
-			found = c.it.NextWithLimit(limit)
+			found = iteratorOf(c).NextWithLimit(limit)
 		} else {
-			found = c.it.SeekGEWithLimit(c.stored(from), limit)
+			found = iteratorOf(c).SeekGEWithLimit(c.stored(from), limit)
 		}
 		if found != pebble.IterAtLimit {
 			return found == pebble.IterValid, skipped
@@ -163,7 +168,7 @@ func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, err error)
 
 // retreat is advance for the last row before to.
 func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
-	previous := c.it.Valid() && bytes.Equal(c.it.Key()[c.lead:], to)
+	previous := iteratorOf(c).Valid() && bytes.Equal(iteratorOf(c).Key()[c.lead:], to)
 	behind := c.gaps[:sort.Search(len(c.gaps), func(i int) bool { return bytes.Compare(c.gaps[i].from, to) >= 0 })]
 	for {
 		var limit []byte
@@ -178,9 +183,9 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 		}
 		var found pebble.IterValidityState
 		if previous {
-			found = c.it.PrevWithLimit(limit)
+			found = iteratorOf(c).PrevWithLimit(limit)
 		} else {
-			found = c.it.SeekLTWithLimit(c.stored(to), limit)
+			found = iteratorOf(c).SeekLTWithLimit(c.stored(to), limit)
 		}
 		if found != pebble.IterAtLimit {
 			return found == pebble.IterValid, skipped
@@ -192,11 +197,11 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 // load takes the row at which the iterator is.
 func (c *Cursor) load(valid bool) (err error) {
 	if c.key, c.value, c.sought = nil, nil, false; !valid {
-		return c.snap.db.failedRead(c.it.Error())
+		return c.snap.db.failedRead(iteratorOf(c).Error())
 	}
-	if c.value, err = c.it.ValueAndErr(); c.value == nil {
+	if c.value, err = iteratorOf(c).ValueAndErr(); c.value == nil {
 		c.value = []byte{}
 	}
-	c.key = c.it.Key()[c.lead:]
+	c.key = iteratorOf(c).Key()[c.lead:]
 	return c.snap.db.failedRead(err)
 }

@@ -47,7 +47,7 @@ func (w *weights) set(f func(row int) int64) {
 	}
 	w.txid++
 	mustCommit(w.t, w.db, commitOf(w.txid, setOf("s", 1, writes...)))
-	if err := w.db.pebble.Flush(); err != nil {
+	if err := pebbleOf(w.db).Flush(); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -70,7 +70,7 @@ func (w *weights) read(snap *Snapshot, want []int64, first int) (steps int) {
 		}
 		from = append(bytes.Clone(key), 0)
 	}
-	return c.it.Stats().ForwardStepCount[pebble.InternalIterCall]
+	return iteratorOf(c).Stats().ForwardStepCount[pebble.InternalIterCall]
 }
 
 // readBack is read in descending order, for the rows before end.
@@ -91,7 +91,7 @@ func (w *weights) readBack(snap *Snapshot, want []int64, end int) (steps int) {
 		}
 		to = bytes.Clone(key)
 	}
-	return c.it.Stats().ReverseStepCount[pebble.InternalIterCall]
+	return iteratorOf(c).Stats().ReverseStepCount[pebble.InternalIterCall]
 }
 
 func (w *weights) snapshot() *Snapshot {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"regexp"
 	"slices"
@@ -87,7 +88,7 @@ func also(err, cleanup error) error {
 }
 
 // closed closes an iterator and returns err, or else what the iterator met.
-func (db *DB) closed(it *pebble.Iterator, err error) error {
+func (db *DB) closed(it io.Closer, err error) error {
 	if e := db.failedRead(it.Close()); err == nil {
 		err = e
 	}

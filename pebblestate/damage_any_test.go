@@ -139,7 +139,7 @@ func damagedBase(t testing.TB, kill bool) (Options, files, holding) {
 		}
 		mustCommit(t, db, c)
 		if txid == 12 {
-			if err := db.pebble.Flush(); err != nil {
+			if err := pebbleOf(db).Flush(); err != nil {
 				t.Fatal(err)
 			}
 		}

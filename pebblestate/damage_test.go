@@ -53,13 +53,13 @@ func build(t *testing.T, kill bool) Options {
 	for txid := batch.Txid(1); txid <= 100; txid++ {
 		mustCommit(t, db, commitOf(txid, setOf("s", 4, add("a", 1), set(fmt.Sprint(txid), "x"))))
 		if txid == 40 || txid == 90 {
-			if err := db.pebble.Flush(); err != nil {
+			if err := pebbleOf(db).Flush(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	if kill {
-		db.pebble.TestOnlyWaitForCleaning() // files must not vanish while they are copied
+		pebbleOf(db).TestOnlyWaitForCleaning() // files must not vanish while they are copied
 		if err := os.CopyFS(o.Dir, os.DirFS(work.Dir)); err != nil {
 			t.Fatal(err)
 		}

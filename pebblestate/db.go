@@ -24,7 +24,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/platform"
@@ -37,9 +36,9 @@ type DB struct {
 	format format // as at the opening; its version may have risen since
 	fence  *fence
 	lock   io.Closer
-	pebble *pebble.DB
-	tables sstable.WriterOptions // of those that are ingested
-	floor  *floor                // nil if read-only
+	pebble io.Closer // see pebbleOf
+	tables any       // see tableOptionsOf
+	floor  *floor    // nil if read-only
 	// journal is nil without one. It is set before the database is handed out.
 	journal *journaling
 
@@ -78,7 +77,7 @@ type version struct {
 	placement Placement // immutable
 	format    format
 
-	snap   *pebble.Snapshot
+	snap   io.Closer // see snapshotOf
 	txid   batch.Txid
 	states map[string]*table // immutable
 	refs   atomic.Int64
@@ -191,7 +190,7 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 				panic(r)
 			}
 		}()
-		taken <- db.pebble.NewSnapshot() // panics if the failed database is closed meanwhile
+		taken <- pebbleOf(db).NewSnapshot() // panics if the failed database is closed meanwhile
 	}()
 	v := &version{txid: txid, states: states, placement: db.rec.placement, format: db.rec.format}
 	select {
@@ -370,10 +369,10 @@ func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok
 	var buf [128]byte
 	k := append(appendShard(append(buf[:0], t.prefix...), shard), key...)
 	if v.probes.wanted() {
-		value, ok, err = v.probes.get(v.snap, t, k)
+		value, ok, err = probe(v, t, k)
 		return value, ok, db.failedRead(err)
 	}
-	b, closer, err := v.snap.Get(k)
+	b, closer, err := snapshotOf(v).Get(k)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
 	}

@@ -19,7 +19,7 @@ func (s *Snapshot) LastKey(ctx context.Context, name string) (last []byte, err e
 	if t == nil {
 		return nil, nil
 	}
-	it, err := s.v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix)})
+	it, err := snapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix)})
 	if err != nil {
 		return nil, s.db.failedRead(err)
 	}
@@ -69,7 +69,7 @@ func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size,
 func (s *Snapshot) sizeOnDisk(prefix []byte) (Size, error) {
 	found := make(chan uint64, 1) // background may return before its function does
 	err := s.db.background(func() error {
-		n, err := s.db.pebble.EstimateDiskUsage(prefix, enc.PrefixEnd(prefix))
+		n, err := pebbleOf(s.db).EstimateDiskUsage(prefix, enc.PrefixEnd(prefix))
 		found <- n
 		return err
 	})

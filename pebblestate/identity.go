@@ -44,7 +44,7 @@ func (db *DB) identity() (string, error) {
 		return "", err
 	}
 	defer db.release(v)
-	b, closer, err := v.snap.Get(keyIdentity)
+	b, closer, err := snapshotOf(v).Get(keyIdentity)
 	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 		return "", nil

@@ -30,14 +30,14 @@ func (db *DB) isLarge(keys, size int64) bool {
 	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/8, minIngestBytes)
 }
 
-// store makes a batch and further rows, which may be nil, durable: through the log or as a table. Pebble may show them
+// storeBatch makes a batch and further rows, which may be nil, durable: through the log or as a table. Pebble may show them
 // before they are synced; the version that readers have does not.
-func (db *DB) store(b *pebble.Batch, rows *tableRows) error {
+func storeBatch(db *DB, b *pebble.Batch, rows *tableRows) error {
 	// Pebble holds back only writes to the log when level 0 is too deep.
 	large := rows != nil || db.isLarge(int64(b.Count()), int64(b.Len()))
-	if large && int64(db.pebble.Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
+	if large && int64(pebbleOf(db).Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
 		if rest, ok := besideRows(b.Reader()); ok {
-			return db.ingest(rest, b.Reader(), rows)
+			return ingestBatch(db, rest, b.Reader(), rows)
 		}
 	}
 	if rows != nil {
@@ -45,11 +45,11 @@ func (db *DB) store(b *pebble.Batch, rows *tableRows) error {
 			return err
 		}
 	}
-	if err := db.limitRangeDeletions(b); err != nil {
+	if err := limitRangeDeletions(db, b); err != nil {
 		return err
 	}
 	// Apply would report a failed sync by Fatalf.
-	if err := db.pebble.ApplyNoSyncWait(b, pebble.Sync); err != nil {
+	if err := pebbleOf(db).ApplyNoSyncWait(b, pebble.Sync); err != nil {
 		return err
 	}
 	return b.SyncWait()
@@ -83,8 +83,8 @@ func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
 	return slices.SortedFunc(maps.Values(last), func(a, b operation) int { return bytes.Compare(a.key, b.key) }), true
 }
 
-// ingest writes rest and the rows of a batch, or else the given rows, as tables, and has Pebble take those.
-func (db *DB) ingest(rest []operation, batch batchrepr.Reader, rows *tableRows) error {
+// ingestBatch writes rest and the rows of a batch, or else the given rows, as tables, and has Pebble take those.
+func ingestBatch(db *DB, rest []operation, batch batchrepr.Reader, rows *tableRows) error {
 	t := &stagedTables{db: db}
 	err := t.addAll(rest)
 	for err == nil && len(batch) > 0 {
@@ -99,7 +99,7 @@ func (db *DB) ingest(rest []operation, batch batchrepr.Reader, rows *tableRows) 
 	if err := cmp.Or(err, t.endTable()); err != nil {
 		return also(err, t.remove())
 	}
-	return db.pebble.Ingest(context.Background(), t.paths)
+	return pebbleOf(db).Ingest(context.Background(), t.paths)
 }
 
 // stagedOptions are those of level 0.

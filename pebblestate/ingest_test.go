@@ -51,9 +51,9 @@ func TestWhatIsIngested(t *testing.T) {
 				m.apply(s)
 			}
 		}
-		before := db.pebble.Metrics().Ingest.Count
+		before := pebbleOf(db).Metrics().Ingest.Count
 		mustCommit(t, db, commits...)
-		if got := db.pebble.Metrics().Ingest.Count - before; got != c.tables {
+		if got := pebbleOf(db).Metrics().Ingest.Count - before; got != c.tables {
 			t.Errorf("%s: %d tables were ingested, want %d", c.name, got, c.tables)
 		}
 		if ps := positionsOf(t, db); len(ps) != 1 || ps[0] != commits[len(commits)-1].Positions[0] {
@@ -78,7 +78,7 @@ func TestLargeStatesHaveTablesOfTheirOwn(t *testing.T) {
 	}
 	mustHold(t, db, m)
 	prefix := db.current.Load().states["small"].prefix
-	levels, err := db.pebble.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(prefix, enc.PrefixEnd(prefix)))
+	levels, err := pebbleOf(db).SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(prefix, enc.PrefixEnd(prefix)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,7 @@ func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
 	if at.Journal == 0 {
 		at.Journal = random()
 	}
-	if err := db.applyAt(db.pebble.NewBatch(), at); err != nil {
+	if err := applyAt(db, pebbleOf(db).NewBatch(), at); err != nil {
 		return err
 	}
 	if err := db.publish(at.Txid, db.current.Load().states); err != nil {
@@ -150,13 +150,13 @@ func random() uint64 {
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
-// journaled makes a write durable in the journal, then in Pebble. txid is the last committed with it. REQUIRES: db.writing is held.
-func (db *DB) journaled(b *pebble.Batch, txid batch.Txid) error {
+// journalBatch makes a write durable in the journal, then in Pebble. txid is the last committed with it. REQUIRES: db.writing is held.
+func journalBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 	to, err := db.appendRecord(b.Repr(), txid)
 	if err != nil {
 		return err
 	}
-	return db.applyAt(b, to)
+	return applyAt(db, b, to)
 }
 
 // appendRecord adds a record to the journal, and returns the mark at which that then ends.
@@ -172,11 +172,11 @@ func (db *DB) appendRecord(content []byte, txid batch.Txid) (txstate.Mark, error
 }
 
 // applyAt syncs a batch after which the database equals the journal at a mark.
-func (db *DB) applyAt(b *pebble.Batch, at txstate.Mark) error {
+func applyAt(db *DB, b *pebble.Batch, at txstate.Mark) error {
 	if err := b.Set(keyMark, appendMark(nil, at), nil); err != nil {
 		return err
 	}
-	if err := db.apply(b); err != nil {
+	if err := applyBatch(db, b); err != nil {
 		return err
 	}
 	db.rec.mark = at
@@ -226,12 +226,12 @@ func (db *DB) sendImage(ctx context.Context) error {
 		return err
 	}
 	defer db.release(v)
-	at, err := db.markOf(v.snap)
+	at, err := markOf(db, snapshotOf(v))
 	if err != nil {
 		return err
 	}
 	var sent int64
-	if err := j.Replace(ctx, at, db.imageOf(v.snap, &sent)); err != nil {
+	if err := j.Replace(ctx, at, imageOf(db, snapshotOf(v), &sent)); err != nil {
 		return err
 	}
 	j.image, j.imageBytes = at.Offset, sent
@@ -242,7 +242,7 @@ func (db *DB) sendImage(ctx context.Context) error {
 const imageRecordBytes = 4 << 20
 
 // imageOf yields all keys of a snapshot as batches of Pebble, and an empty record that says that these were all. It adds their sizes to total.
-func (db *DB) imageOf(snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, error] {
+func imageOf(db *DB, snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		var at txstate.Mark
 		send := func(repr []byte) bool {
@@ -255,7 +255,7 @@ func (db *DB) imageOf(snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, err
 		for from := []byte{0}; from != nil; { // not empty: Pebble's invariant checks index the seek key
 			var b pebble.Batch
 			var err error
-			if from, err = db.copyKeys(&b, snap, from); err != nil {
+			if from, err = copyKeys(db, &b, snap, from); err != nil {
 				yield(nil, err)
 				return
 			}
@@ -268,7 +268,7 @@ func (db *DB) imageOf(snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, err
 }
 
 // copyKeys fills b with a record's worth of keys from one on, and returns the next key; nil if there is none.
-func (db *DB) copyKeys(b *pebble.Batch, snap *pebble.Snapshot, from []byte) (next []byte, err error) {
+func copyKeys(db *DB, b *pebble.Batch, snap *pebble.Snapshot, from []byte) (next []byte, err error) {
 	it, err := snap.NewIter(nil)
 	if err != nil {
 		return nil, db.failedRead(err)
@@ -284,7 +284,7 @@ func (db *DB) copyKeys(b *pebble.Batch, snap *pebble.Snapshot, from []byte) (nex
 }
 
 // markOf reads where in its journal a database stands; the zero value if nowhere.
-func (db *DB) markOf(r pebble.Reader) (txstate.Mark, error) {
+func markOf(db *DB, r pebble.Reader) (txstate.Mark, error) {
 	b, closer, err := r.Get(keyMark)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return txstate.Mark{}, nil

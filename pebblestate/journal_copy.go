@@ -132,7 +132,7 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 	if from == head.End {
 		return nil
 	}
-	at, b := from, db.pebble.NewBatch()
+	at, b := from, pebbleOf(db).NewBatch()
 	misfit := func(err error) error {
 		if at == from && !loaded && !errors.Is(err, errRecord) {
 			return db.diverged(head, "it has writes that the journal lacks, as after a restore of the database or a failover to a lagging replica")
@@ -153,23 +153,23 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 		before := at
 		switch at = behind(at, record); {
 		case closing: // the parts must be stored first
-			if err = db.applyAt(b, before); err == nil {
-				err = db.closeParts(writes, at)
+			if err = applyAt(db, b, before); err == nil {
+				err = closeParts(db, writes, at)
 			}
 		case b.Len() >= loadBytes:
-			err = db.applyAt(b, at)
+			err = applyAt(db, b, at)
 		default:
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		b = db.pebble.NewBatch()
+		b = pebbleOf(db).NewBatch()
 	}
 	if at != head.End {
 		return misfit(errors.New("its last writes are missing"))
 	}
-	if err := db.applyAt(b, at); err != nil {
+	if err := applyAt(db, b, at); err != nil {
 		return err
 	}
 	return db.reload()

@@ -33,16 +33,16 @@ var (
 func partKey(n uint64) []byte { return enc.AppendUint64([]byte{kindPart}, n) }
 
 // journalStream makes a streamed write durable in the journal, then in Pebble. REQUIRES: db.writing is held.
-func (db *DB) journalStream(w *write) error {
+func journalStream(db *DB, w *write) error {
 	var part []byte
 	var n uint64
 	flush := func() error {
-		b := db.pebble.NewBatchWithSize(len(part) + entryBytes)
+		b := pebbleOf(db).NewBatchWithSize(len(part) + entryBytes)
 		if err := b.Set(partKey(n), part, nil); err != nil {
 			return err
 		}
 		db.rec.hasParts, part, n = true, part[:0], n+1
-		return db.sync(b, db.rec.committed.txid)
+		return syncBatch(db, b, db.rec.committed.txid)
 	}
 	err := w.stream(func(kind pebble.InternalKeyKind, key, value []byte) error {
 		if part = enc.AppendBytes(enc.AppendBytes(append(part, byte(kind)), key), value); len(part) < db.opts.partBytes {
@@ -60,7 +60,7 @@ func (db *DB) journalStream(w *write) error {
 	if err != nil {
 		return err
 	}
-	if err := db.closeParts(w.b, to); err != nil {
+	if err := closeParts(db, w.b, to); err != nil {
 		db.fail(err) // the journal has the write, so the database must catch up
 		return unknown(err)
 	}
@@ -68,8 +68,8 @@ func (db *DB) journalStream(w *write) error {
 }
 
 // closeParts applies the batch of a closing record and the stored parts, after which the database is at a mark.
-func (db *DB) closeParts(b *pebble.Batch, at txstate.Mark) error {
-	err := db.ingestAt(b, func(emit emitFunc) error {
+func closeParts(db *DB, b *pebble.Batch, at txstate.Mark) error {
+	err := ingestAt(db, b, func(emit emitFunc) error {
 		if err := db.emitParts(emit); err != nil {
 			return err
 		}
@@ -80,13 +80,13 @@ func (db *DB) closeParts(b *pebble.Batch, at txstate.Mark) error {
 }
 
 // ingestAt is applyAt for a batch and a stream.
-func (db *DB) ingestAt(b *pebble.Batch, s stream, at txstate.Mark) error {
+func ingestAt(db *DB, b *pebble.Batch, s stream, at txstate.Mark) error {
 	if at != db.rec.mark {
 		if err := b.Set(keyMark, appendMark(nil, at), nil); err != nil {
 			return err
 		}
 	}
-	if err := db.ingestStream(b, s); err != nil {
+	if err := ingestStream(db, b, s); err != nil {
 		return err
 	}
 	db.rec.mark = at
@@ -95,7 +95,7 @@ func (db *DB) ingestAt(b *pebble.Batch, s stream, at txstate.Mark) error {
 
 // emitParts emits the operations in the stored parts.
 func (db *DB) emitParts(emit emitFunc) error {
-	it, err := db.pebble.NewIter(&pebble.IterOptions{LowerBound: partsStart, UpperBound: partsEnd})
+	it, err := pebbleOf(db).NewIter(&pebble.IterOptions{LowerBound: partsStart, UpperBound: partsEnd})
 	if err != nil {
 		return db.failedRead(err)
 	}
@@ -115,7 +115,7 @@ func (db *DB) emitParts(emit emitFunc) error {
 
 // findParts reports whether any part is stored.
 func (db *DB) findParts() (bool, error) {
-	it, err := db.pebble.NewIter(&pebble.IterOptions{LowerBound: partsStart, UpperBound: partsEnd})
+	it, err := pebbleOf(db).NewIter(&pebble.IterOptions{LowerBound: partsStart, UpperBound: partsEnd})
 	if err != nil {
 		return false, db.failedRead(err)
 	}
@@ -128,8 +128,8 @@ func (db *DB) dropParts() error {
 	if !db.rec.hasParts {
 		return nil
 	}
-	b := db.pebble.NewBatch()
-	err := cmp.Or(b.DeleteRange(partsStart, partsEnd, nil), db.sync(b, db.rec.committed.txid))
+	b := pebbleOf(db).NewBatch()
+	err := cmp.Or(b.DeleteRange(partsStart, partsEnd, nil), syncBatch(db, b, db.rec.committed.txid))
 	db.rec.hasParts = err != nil
 	return err
 }

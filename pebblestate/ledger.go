@@ -30,7 +30,7 @@ func (db *DB) Ledger() (first, last batch.Txid) {
 func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 	err = db.background(func() error {
 		for _, kind := range ledgerKinds {
-			n, err := db.pebble.EstimateDiskUsage(txidKey(kind, from), []byte{kind + 1})
+			n, err := pebbleOf(db).EstimateDiskUsage(txidKey(kind, from), []byte{kind + 1})
 			if err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ func (db *DB) CompactLedger(ctx context.Context) error {
 	db.writing.Unlock()
 	return db.background(func() error {
 		for _, kind := range ledgerKinds {
-			if err := db.pebble.Compact(ctx, []byte{kind}, txidKey(kind, keepFrom), false); err != nil {
+			if err := pebbleOf(db).Compact(ctx, []byte{kind}, txidKey(kind, keepFrom), false); err != nil {
 				return err
 			}
 		}

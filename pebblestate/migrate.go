@@ -47,7 +47,7 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if current.placement.Seeded {
 		return current.placement.refuse("migrate", "it cannot be migrated")
 	}
-	w := db.newWriter(m.Entry.Txid, 0)
+	w := newWriter(db, m.Entry.Txid, 0)
 	states, err := w.migrateStates(&m, current.states)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if err := w.putPlan(&m.Plan); err != nil {
 		return err
 	}
-	return db.commit(&write{b: w.b, committed: last, states: states})
+	return commitWrite(db, &write{b: w.b, committed: last, states: states})
 }
 
 // migrateStates drops, renames and redefines, and returns the states as they are then.
@@ -132,7 +132,7 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 	if len(sources) == 0 {
 		return nil
 	}
-	it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: []byte{kindPosition}, UpperBound: []byte{kindPosition + 1}})
+	it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: []byte{kindPosition}, UpperBound: []byte{kindPosition + 1}})
 	if err != nil {
 		return w.db.failedRead(err)
 	}
@@ -180,7 +180,7 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 	if current == nil {
 		return 0, ErrClosed
 	}
-	w := db.newWriter(current.txid, 0)
+	w := newWriter(db, current.txid, 0)
 	states := current.states
 	if t := states[schema.Name]; t != nil {
 		states = maps.Clone(states)
@@ -195,10 +195,10 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 	}
 	t := states[schema.Name]
 	flush := func() error {
-		if err := db.sync(w.b, current.txid); err != nil {
+		if err := syncBatch(db, w.b, current.txid); err != nil {
 			return err
 		}
-		w = db.newWriter(current.txid, 0)
+		w = newWriter(db, current.txid, 0)
 		return nil
 	}
 	for row, err := range rows {

@@ -147,7 +147,7 @@ func TestAGarbledPlanIsRefused(t *testing.T) {
 	if err := db.SetPlan(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	if err := db.pebble.Delete(planKey(7), nil); err != nil {
+	if err := pebbleOf(db).Delete(planKey(7), nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := db.publish(0, db.current.Load().states); err != nil {

@@ -78,7 +78,7 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		if o.ReadOnly || !o.CreateIfMissing {
 			return nil, notExist(&o)
 		}
-		if err := create(&o, o.empty); err != nil {
+		if err := createEmpty(&o); err != nil {
 			return nil, createError(&o, err)
 		}
 	}
@@ -126,8 +126,13 @@ func find(o *Options) (bool, error) {
 	return false, nil
 }
 
-// empty writes what a new database begins with.
-func (o *Options) empty(p *pebble.DB) (format, error) {
+// createEmpty replaces the directory's contents with a new database.
+func createEmpty(o *Options) error {
+	return create(o, func(p *pebble.DB) (format, error) { return fillEmpty(o, p) })
+}
+
+// fillEmpty writes what a new database begins with.
+func fillEmpty(o *Options, p *pebble.DB) (format, error) {
 	f := format{Format: FormatVersion, Pipeline: o.Pipeline, Shards: o.Shards, Created: time.Now().UTC().Truncate(time.Second)}
 	return f, p.Set(keyFormat, f.encode(), pebble.Sync)
 }
@@ -149,7 +154,7 @@ func create(o *Options, fill func(*pebble.DB) (format, error)) error {
 		return err
 	}
 	fence := newFence(o, dir, func(error) {})
-	po := o.pebbleOptions(fence, logger{o.Logger, o.Fatal}, nil)
+	po := pebbleOptions(o, fence, logger{o.Logger, o.Fatal}, nil)
 	po.ErrorIfNotExists = false
 	p, err := openPebble(dir, po)
 	if err != nil {
@@ -270,12 +275,12 @@ func (db *DB) open(ctx context.Context) error {
 func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files manifest) error {
 	malloc.ReturnLarge()
 	db.fence = newFence(&db.opts, db.pebbleDir(), db.fail)
-	po := db.opts.pebbleOptions(db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
+	po := pebbleOptions(&db.opts, db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
 	po.ReadOnly = readOnly
 	db.tables = stagedOptions(po)
 	db.manifested.Store(false)
 	db.reshaped.Store(true)
-	p, err := db.openOrFail(po)
+	p, err := openOrFail(db, po)
 	if err != nil {
 		if files.torn {
 			err = fmt.Errorf("%s ends with a broken record: %w", files.path, err)
@@ -299,7 +304,7 @@ func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files m
 
 // openOrFail opens Pebble. Where its background work fails meanwhile, Pebble would try again for ever; it is left
 // to that behind the closed fence.
-func (db *DB) openOrFail(po *pebble.Options) (*pebble.DB, error) {
+func openOrFail(db *DB, po *pebble.Options) (*pebble.DB, error) {
 	type result struct {
 		p   *pebble.DB
 		err error
@@ -346,7 +351,7 @@ func (db *DB) load() (map[string]*table, error) {
 	db.rec = record{format: f}
 	db.rec.rangeDeletions.Store(rangeDeletions)
 	db.rec.budget.limit = db.opts.CacheBytes
-	if db.rec.mark, err = db.markOf(db.pebble); err != nil {
+	if db.rec.mark, err = markOf(db, pebbleOf(db)); err != nil {
 		return nil, err
 	}
 	if db.rec.hasParts, err = db.findParts(); err != nil {
@@ -405,7 +410,7 @@ func (db *DB) load() (map[string]*table, error) {
 
 // value returns a copy of the value of a key; nil if it is absent.
 func (db *DB) value(key []byte) ([]byte, error) {
-	b, closer, err := db.pebble.Get(key)
+	b, closer, err := pebbleOf(db).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
 	}
@@ -417,7 +422,7 @@ func (db *DB) value(key []byte) ([]byte, error) {
 
 // each calls f for every key of a kind, in order.
 func (db *DB) each(kind byte, f func(key, value []byte) error) error {
-	it, err := db.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
+	it, err := pebbleOf(db).NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
 	if err != nil {
 		return db.failedRead(err)
 	}
@@ -446,7 +451,7 @@ func (db *DB) check(ctx context.Context, mark floorMark, files manifest) error {
 	if last >= checkedEntries {
 		first = max(first, last-checkedEntries+1)
 	}
-	it, err := db.pebble.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: txidKey(kindLedger, first), UpperBound: []byte{kindLedger + 1}})
+	it, err := pebbleOf(db).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: txidKey(kindLedger, first), UpperBound: []byte{kindLedger + 1}})
 	if err != nil {
 		return db.failedRead(err)
 	}

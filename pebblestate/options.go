@@ -191,7 +191,7 @@ const spareSublevels = 32
 //
 // As by default, the log is synced with each commit without a minimum interval between syncs, and all levels are
 // compressed alike. Retention measures the ledger on disk, so its size must not depend on its level.
-func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebble.EventListener) *pebble.Options {
+func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble.EventListener) *pebble.Options {
 	p := &pebble.Options{
 		FS:                          fs,
 		Logger:                      logger,

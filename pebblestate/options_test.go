@@ -31,7 +31,7 @@ func TestReadOnlyBlockCacheHasNoRoomForMemTables(t *testing.T) {
 	db = mustOpen(t, o)
 	defer mustClose(t, db)
 	missesOfScan(t, db)
-	if size := db.pebble.Metrics().BlockCache.Size; size > o.CacheBytes || size < o.CacheBytes/2 {
+	if size := pebbleOf(db).Metrics().BlockCache.Size; size > o.CacheBytes || size < o.CacheBytes/2 {
 		t.Fatalf("the block cache holds %d bytes, want nearly %d", size, o.CacheBytes)
 	}
 }
@@ -42,9 +42,9 @@ func fillTables(t *testing.T, db *DB, size int64) {
 	var err error
 	value := make([]byte, 1<<10)
 	for i := range size / int64(len(value)) {
-		err = errors.Join(err, db.pebble.Set(fmt.Appendf(nil, "test%06d", i), value, pebble.NoSync))
+		err = errors.Join(err, pebbleOf(db).Set(fmt.Appendf(nil, "test%06d", i), value, pebble.NoSync))
 	}
-	if err := errors.Join(err, db.pebble.Flush(), db.pebble.Flush()); err != nil {
+	if err := errors.Join(err, pebbleOf(db).Flush(), pebbleOf(db).Flush()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -52,8 +52,8 @@ func fillTables(t *testing.T, db *DB, size int64) {
 // missesOfScan reads all keys, and returns how often that missed the block cache.
 func missesOfScan(t *testing.T, db *DB) int64 {
 	t.Helper()
-	before := db.pebble.Metrics().BlockCache.Misses
-	it, err := db.pebble.NewIter(nil)
+	before := pebbleOf(db).Metrics().BlockCache.Misses
+	it, err := pebbleOf(db).NewIter(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,5 +63,5 @@ func missesOfScan(t *testing.T, db *DB) int64 {
 	if err := it.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return db.pebble.Metrics().BlockCache.Misses - before
+	return pebbleOf(db).Metrics().BlockCache.Misses - before
 }

@@ -29,7 +29,7 @@ func CreatePart(ctx context.Context, o Options) (_ Part, err error) {
 	if err != nil {
 		return Part{}, err
 	}
-	if err := create(&o, o.empty); err != nil {
+	if err := createEmpty(&o); err != nil {
 		return Part{}, also(createError(&o, err), lock.Close())
 	}
 	o.Lock = &Lock{lock}
@@ -57,7 +57,7 @@ func (p Part) Fill(ctx context.Context, txid batch.Txid, note []byte, fill func(
 	if v == nil {
 		return ErrClosed
 	}
-	l := &loader{ctx: ctx, w: p.newWriter(0, 0), states: v.states}
+	l := &loader{ctx: ctx, w: newWriter(p.DB, 0, 0), states: v.states}
 	if err := fill(l.put); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (p Part) Fill(ctx context.Context, txid batch.Txid, note []byte, fill func(
 			return err
 		}
 	}
-	if err := p.commit(&write{b: l.w.b, committed: at, states: l.states}); err != nil {
+	if err := commitWrite(p.DB, &write{b: l.w.b, committed: at, states: l.states}); err != nil {
 		return err
 	}
 	p.rec.trimmed = trimmed
@@ -116,9 +116,9 @@ func (l *loader) put(name string, rows []Row) (err error) {
 	db := l.w.db
 	if l.w.b.Len() >= loadBytes {
 		// Nobody sees the rows yet, so they do not end the database's being a copy of a journal.
-		write := db.apply
+		write := func(b *pebble.Batch) error { return applyBatch(db, b) }
 		if db.journal != nil || db.opts.ReadOnly {
-			write = func(b *pebble.Batch) error { return db.sync(b, l.w.txid) }
+			write = func(b *pebble.Batch) error { return syncBatch(db, b, l.w.txid) }
 		}
 		if err := cmp.Or(db.Err(), checkFree(&db.opts, int64(l.w.b.Len()))); err != nil {
 			return err
@@ -126,7 +126,7 @@ func (l *loader) put(name string, rows []Row) (err error) {
 		if err := write(l.w.b); err != nil {
 			return err
 		}
-		l.w = db.newWriter(l.w.txid, 0)
+		l.w = newWriter(db, l.w.txid, 0)
 	}
 	if l.states, err = l.w.putSchemas(&Commit{Sets: []*state.WriteSet{{State: name}}}, l.states); err != nil {
 		return err

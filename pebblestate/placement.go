@@ -99,7 +99,7 @@ func (db *DB) Place(ctx context.Context, p Placement) error {
 	}
 	slices.Sort(p.States)
 	p.States = slices.Compact(p.States)
-	w := db.newWriter(v.txid, 0)
+	w := newWriter(db, v.txid, 0)
 	for _, name := range p.States {
 		switch t := v.states[name]; {
 		case t == nil || !p.Seeded || was.remote(name):
@@ -142,7 +142,7 @@ func (w *writer) place(p Placement, states map[string]*table) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := db.sync(w.b, w.txid); err != nil {
+	if err := syncBatch(db, w.b, w.txid); err != nil {
 		return err
 	}
 	states = maps.Clone(states)
@@ -176,9 +176,9 @@ func Unplace(ctx context.Context, db *DB, fill func(PutRows) error) error {
 	if v.placement.Generation == 0 {
 		return nil
 	}
-	l := &loader{ctx: ctx, w: db.newWriter(v.txid, 0), states: v.states}
+	l := &loader{ctx: ctx, w: newWriter(db, v.txid, 0), states: v.states}
 	if v.placement.Seeded {
-		if err := v.deleteRemote(l.w.b); err != nil {
+		if err := deleteRemote(v, l.w.b); err != nil {
 			return err
 		}
 		if err := fill(l.put); err != nil {
@@ -189,7 +189,7 @@ func Unplace(ctx context.Context, db *DB, fill func(PutRows) error) error {
 }
 
 // deleteRemote deletes what an interrupted Unplace may have left.
-func (v *version) deleteRemote(b *pebble.Batch) error {
+func deleteRemote(v *version, b *pebble.Batch) error {
 	for _, name := range v.placement.States {
 		if t := v.states[name]; t != nil && v.placement.Seeded {
 			if err := deleteRows(b, t); err != nil {
@@ -252,13 +252,13 @@ func (r noRemote) Copy(context.Context, Point, PutRows) error             { retu
 // completeCopy makes dir, a Pebble checkpoint of the snapshot, a whole store that is no copy of a journal.
 func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 	o := &s.db.opts
-	p, err := openPebble(dir, o.pebbleOptions(newFence(o, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))
+	p, err := openPebble(dir, pebbleOptions(o, newFence(o, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))
 	if err != nil {
 		return err
 	}
 	defer func() { err = also(err, p.Close()) }()
 	b := p.NewBatch()
-	if err := errors.Join(s.v.deleteRemote(b), b.Delete(keyPlacement, nil), b.Delete(keyMark, nil)); err != nil {
+	if err := errors.Join(deleteRemote(s.v, b), b.Delete(keyPlacement, nil), b.Delete(keyMark, nil)); err != nil {
 		return err
 	}
 	put := func(name string, rows []Row) error {

@@ -113,7 +113,7 @@ func (db *DB) planWith(v *version, sum uint64) (p Plan, ok bool, err error) {
 
 // read returns a copy of the value of a key.
 func (db *DB) read(v *version, key []byte) ([]byte, bool, error) {
-	b, closer, err := v.snap.Get(key)
+	b, closer, err := snapshotOf(v).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
 	}

@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"cmp"
+	"io"
 	"sync"
 	"sync/atomic"
 
@@ -20,11 +21,11 @@ type probes struct {
 	superseded atomic.Bool // the version is not the current one, whose probes alone are discarded when tables change
 
 	mu       sync.Mutex
-	idle     map[uint64][]*pebble.Iterator // by state, so that each mostly moves forward within the blocks that it holds
+	idle     map[uint64][]io.Closer // iterators by state, so that each mostly moves forward within the blocks that it holds
 	discards int
 }
 
-// wanted counts a read, and reports whether it should use get.
+// wanted counts a read, and reports whether it should call probe.
 func (p *probes) wanted() bool { return p.reads.Add(1) > readsBeforeProbes && !p.superseded.Load() }
 
 // discardProbes discards those of a version, and releases a reference to it. It does not wait for Pebble's locks.
@@ -35,12 +36,14 @@ func (db *DB) discardProbes(v *version) {
 	}()
 }
 
-// get returns a copy of a key's value.
-func (p *probes) get(snap *pebble.Snapshot, t *table, key []byte) (value []byte, ok bool, err error) {
-	it, discards := p.take(t)
-	if it == nil {
+// probe returns a copy of a key's value, which it reads with one of the version's probes.
+func probe(v *version, t *table, key []byte) (value []byte, ok bool, err error) {
+	p := &v.probes
+	idle, discards := p.take(t)
+	it, reused := idle.(*pebble.Iterator)
+	if !reused {
 		options := pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix), UseL6Filters: true}
-		if it, err = snap.NewIter(&options); err != nil {
+		if it, err = snapshotOf(v).NewIter(&options); err != nil {
 			return nil, false, err
 		}
 	}
@@ -59,7 +62,7 @@ func (p *probes) get(snap *pebble.Snapshot, t *table, key []byte) (value []byte,
 }
 
 // take returns an idle iterator or nil, and what put must be given.
-func (p *probes) take(t *table) (it *pebble.Iterator, discards int) {
+func (p *probes) take(t *table) (it io.Closer, discards int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if idle := p.idle[t.id]; len(idle) > 0 {
@@ -69,14 +72,14 @@ func (p *probes) take(t *table) (it *pebble.Iterator, discards int) {
 }
 
 // put keeps an iterator, unless discard has been called since take.
-func (p *probes) put(t *table, it *pebble.Iterator, discards int) bool {
+func (p *probes) put(t *table, it io.Closer, discards int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if discards != p.discards || p.superseded.Load() {
 		return false
 	}
 	if p.idle == nil {
-		p.idle = map[uint64][]*pebble.Iterator{}
+		p.idle = map[uint64][]io.Closer{}
 	}
 	p.idle[t.id] = append(p.idle[t.id], it)
 	return true
@@ -91,7 +94,7 @@ func (p *probes) discard() {
 	p.mu.Unlock()
 	for _, ofState := range idle { // order: they are independent
 		for _, it := range ofState {
-			_ = it.Close() // get has reported its errors
+			_ = it.Close() // probe has reported its errors
 		}
 	}
 }

@@ -84,7 +84,7 @@ func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.
 			return
 		}
 		m := merge{ctx: ctx, prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
-		err := m.open(s.v.snap)
+		err := m.open(snapshotOf(s.v))
 		for err == nil && len(m.cursors) > 0 {
 			row := m.cursors[0].rows[0]
 			if row.Value, err = s.db.whole(s.v, t, row.Value); err != nil {
@@ -120,7 +120,7 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 		if to != nil {
 			upper = append(slices.Clone(prefix), to...)
 		}
-		it, err := s.v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: append(slices.Clone(prefix), from...), UpperBound: upper})
+		it, err := snapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: append(slices.Clone(prefix), from...), UpperBound: upper})
 		if err != nil {
 			yield(Row{}, s.db.failedRead(err))
 			return
@@ -349,7 +349,7 @@ func (db *DB) localFingerprint(ctx context.Context) (uint64, error) {
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {
 		t := v.states[name]
 		prefix := t.prefix
-		it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+		it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 		if err != nil {
 			return 0, db.failedRead(err)
 		}

@@ -70,7 +70,7 @@ func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error
 		if err != nil {
 			return err
 		}
-		t.paths, t.w = append(t.paths, path), sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), t.db.tables)
+		t.paths, t.w = append(t.paths, path), sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), tableOptionsOf(t.db))
 	}
 	t.keys, t.bytes = t.keys+1, t.bytes+int64(len(key)+len(value))
 	if kind != pebble.InternalKeyKindRangeDelete {

@@ -79,7 +79,7 @@ func (db *DB) findStatic(ctx context.Context, name string, want func(*StaticTabl
 
 func (db *DB) findStaticIn(ctx context.Context, v *version, name string, want func(*StaticTable) bool, known *uint64) (t StaticTable, ok bool, err error) {
 	prefix := staticPrefix(kindStatic, name)
-	it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+	it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {
 		return t, false, db.failedRead(err)
 	}
@@ -109,7 +109,7 @@ func (db *DB) readStaticRows(ctx context.Context, v *version, t *StaticTable, co
 	for i := range t.Parts {
 		lower := staticRowKey(t.Name, t.Version, i, 0)
 		upper := staticRowKey(t.Name, t.Version, i+1, 0)
-		it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 		if err != nil {
 			return db.failedRead(err)
 		}

@@ -57,7 +57,7 @@ func (s store) Load(ctx context.Context) (snap txstate.Snapshot, err error) {
 	for i := range db.rec.recorded {
 		snap.Recorded = append(snap.Recorded, db.rec.recorded[i].Clone())
 	}
-	it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: []byte{kindPosition}, UpperBound: []byte{kindPosition + 1}})
+	it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: []byte{kindPosition}, UpperBound: []byte{kindPosition + 1}})
 	if err != nil {
 		return snap, db.failedRead(err)
 	}
@@ -87,7 +87,7 @@ func (s store) Admit(ctx context.Context, positions []batch.Position) error {
 	return s.write(ctx, func(w *writer) (func(), error) {
 		for _, p := range positions {
 			key := positionKey(p.Partition)
-			value, closer, err := s.db.pebble.Get(key)
+			value, closer, err := pebbleOf(s.db).Get(key)
 			if err == nil {
 				was, err := decodePosition(key, value)
 				if cerr := closer.Close(); err == nil {
@@ -146,12 +146,12 @@ func (s store) write(ctx context.Context, build func(w *writer) (done func(), er
 	if db.current.Load() == nil {
 		return ErrClosed
 	}
-	w := db.newWriter(0, 0)
+	w := newWriter(db, 0, 0)
 	done, err := build(w)
 	if err != nil {
 		return err
 	}
-	if err := db.sync(w.b, db.rec.committed.txid); err != nil {
+	if err := syncBatch(db, w.b, db.rec.committed.txid); err != nil {
 		return err
 	}
 	done()
@@ -174,7 +174,7 @@ func (s store) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txsta
 		if string(lower) >= string(upper) {
 			return
 		}
-		it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 		if err != nil {
 			yield(txstate.Entry{}, s.db.failedRead(err))
 			return

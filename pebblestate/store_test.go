@@ -43,7 +43,7 @@ func TestEntryOfAnother(t *testing.T) {
 	defer mustClose(t, db)
 	mustCommit(t, db, commitOf(1))
 	other := commitOf(2).Entry
-	if err := db.pebble.Set(txidKey(kindLedger, 1), appendEntry(nil, &other), pebble.Sync); err != nil {
+	if err := pebbleOf(db).Set(txidKey(kindLedger, 1), appendEntry(nil, &other), pebble.Sync); err != nil {
 		t.Fatal(err)
 	}
 	mustCommit(t, db, commitOf(2)) // readers see what was there with the last commit

@@ -32,9 +32,9 @@ type emitFunc func(kind pebble.InternalKeyKind, key, value []byte) error
 type stream func(emit emitFunc) error
 
 // buildStream encodes a commit as a batch with its ledger entry, and a stream of its kept changes and rows.
-func (db *DB) buildStream(c Commit, states map[string]*table, limit int64) (*write, error) {
+func buildStream(db *DB, c Commit, states map[string]*table, limit int64) (*write, error) {
 	e := &c.Entry
-	w := db.newWriter(e.Txid, entryBytes*(1+len(c.Positions)))
+	w := newWriter(db, e.Txid, entryBytes*(1+len(c.Positions)))
 	w.limit = limit
 	size := c.rowBytes()
 	if c.Keep {
@@ -148,23 +148,23 @@ func emitShard(s *state.WriteSet, shard int, prefix []byte, drops []state.Span, 
 }
 
 // syncStream makes a streamed write durable. REQUIRES: db.writing is held.
-func (db *DB) syncStream(w *write) error {
+func syncStream(db *DB, w *write) error {
 	size := int64(w.b.Len()) + w.streamBytes
 	if db.journal == nil {
 		if err := db.writable(size); err != nil {
 			return err
 		}
-		return db.ingestAt(w.b, w.stream, noMark)
+		return ingestAt(db, w.b, w.stream, noMark)
 	}
 	if err := db.writable(2 * size); err != nil { // as parts, and as tables
 		return err
 	}
-	return db.journalStream(w)
+	return journalStream(db, w)
 }
 
 // ingestStream applies a batch without rows, and a stream, as one atomic write. It fails before anything is applied, or
 // with ErrUnknownOutcome.
-func (db *DB) ingestStream(b *pebble.Batch, s stream) error {
+func ingestStream(db *DB, b *pebble.Batch, s stream) error {
 	head, ok := besideRows(b.Reader())
 	if !ok {
 		return errors.New("the head of a streamed write has operations that a table cannot hold")
@@ -177,5 +177,5 @@ func (db *DB) ingestStream(b *pebble.Batch, s stream) error {
 	if err = cmp.Or(err, t.endTable()); err != nil {
 		return also(db.failedWrite(err), t.remove())
 	}
-	return db.guarded(b, func() error { return db.pebble.Ingest(context.Background(), t.paths) })
+	return guardWrite(db, b, func() error { return pebbleOf(db).Ingest(context.Background(), t.paths) })
 }

@@ -170,7 +170,7 @@ func TestOlderReleasesStopAtAClosingRecord(t *testing.T) {
 	db := mustOpen(t, testOptions(vfs.NewMem()))
 	defer mustClose(t, db)
 	var record pebble.Batch
-	if err := cmp.Or(record.SetRepr(slices.Clone(closingHead)), db.pebble.NewBatch().Apply(&record, nil)); err == nil {
+	if err := cmp.Or(record.SetRepr(slices.Clone(closingHead)), pebbleOf(db).NewBatch().Apply(&record, nil)); err == nil {
 		t.Error("the record passes for a batch")
 	}
 }

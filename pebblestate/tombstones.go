@@ -10,7 +10,7 @@ import (
 const maxRangeDeletions = 16 * DefaultShards
 
 // limitRangeDeletions starts a flush if the memtable has no room for the range deletions of b, which is applied next.
-func (db *DB) limitRangeDeletions(b *pebble.Batch) error {
+func limitRangeDeletions(db *DB, b *pebble.Batch) error {
 	var n int64
 	for r := b.Reader(); len(r) > 0; {
 		kind, _, _, _, err := r.Next()
@@ -28,6 +28,6 @@ func (db *DB) limitRangeDeletions(b *pebble.Batch) error {
 		return nil
 	}
 	db.rec.rangeDeletions.Store(n)
-	_, err := db.pebble.AsyncFlush()
+	_, err := pebbleOf(db).AsyncFlush()
 	return err
 }

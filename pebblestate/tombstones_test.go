@@ -26,10 +26,10 @@ func TestRangeDeletionsDoNotPileUpInOneTable(t *testing.T) {
 	if digests, err := db.StateDigests(t.Context()); err != nil || len(digests) != 1 || digests[0].Rows != 1 {
 		t.Errorf("%v, %v; want the row of the last window", digests, err)
 	}
-	if err := db.pebble.Flush(); err != nil {
+	if err := pebbleOf(db).Flush(); err != nil {
 		t.Fatal(err)
 	}
-	levels, err := db.pebble.SSTables(pebble.WithProperties())
+	levels, err := pebbleOf(db).SSTables(pebble.WithProperties())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,23 @@
+package pebblestate
+
+import (
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+)
+
+// The compiler compiles the methods of an instantiated generic type again in every package that can reach the type
+// through the fields and methods of what it imports, whether they are exported or not. Pebble's DB, Batch, Snapshot and
+// Iterator lead to about 300 such methods.
+//
+// No exported type of this package may therefore lead to those. Fields hold them as interfaces, and the functions below
+// return them. What takes or returns one of them, or a write or writer, is a function and not a method of DB.
+// internal/test/lint checks that.
+
+func pebbleOf(db *DB) *pebble.DB { return db.pebble.(*pebble.DB) }
+
+func snapshotOf(v *version) *pebble.Snapshot { return v.snap.(*pebble.Snapshot) }
+
+func iteratorOf(c *Cursor) *pebble.Iterator { return c.it.(*pebble.Iterator) }
+
+// tableOptionsOf returns the options of the tables that are ingested.
+func tableOptionsOf(db *DB) sstable.WriterOptions { return db.tables.(sstable.WriterOptions) }
