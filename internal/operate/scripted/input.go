@@ -88,8 +88,8 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
 		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill}},
 	}
-	if cfg.Sources = c.Open; c.Open == nil {
-		cfg.Sources = func(id string) (emitter.Emitter, error) {
+	if cfg.Overrides.Sources = c.Open; c.Open == nil {
+		cfg.Overrides.Sources = func(id string) (emitter.Emitter, error) {
 			s := in.Sources[id]
 			if s == nil {
 				return nil, fmt.Errorf("there is no input for source %q", id)

@@ -71,7 +71,7 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 	if err != nil {
 		return nil, errors.Join(err, em.Close(ctx))
 	}
-	if first && (p.cfg.Mark == nil || p.cfg.Mark(s.ID)) {
+	if first && (p.cfg.Overrides.Mark == nil || p.cfg.Overrides.Mark(s.ID)) {
 		starts = append(starts, batch.Position{Partition: marker(s.ID), LeaderEpoch: batch.NoEpoch})
 	}
 	if err := p.admit(ctx, em, starts); err != nil {

@@ -35,7 +35,7 @@ const (
 
 // mayBeLarge reports whether the size of batches is the planner's choice.
 func (e *env) mayBeLarge() bool {
-	return e.cfg.BacklogBytes > 0 && e.plan.Batch.MaxRecords <= 0 && e.plan.Batch.MaxPending <= 0
+	return e.cfg.Limits.BacklogBytes > 0 && e.plan.Batch.MaxRecords <= 0 && e.plan.Batch.MaxPending <= 0
 }
 
 // backlog is what processed batches have shown about the size that the next ones should have.
@@ -74,7 +74,7 @@ func (p *planner) observe(res *compute.Result, deltaBytes int64) {
 	for _, t := range res.SourceTasks() {
 		input += t.Input.Bytes
 	}
-	if p.cfg.BacklogBytes <= plan.DefaultMaxBytes/2 && deltaBytes < input {
+	if p.cfg.Limits.BacklogBytes <= plan.DefaultMaxBytes/2 && deltaBytes < input {
 		p.backlog.large.Store(true)
 		return
 	}
@@ -102,7 +102,7 @@ func (p *planner) observe(res *compute.Result, deltaBytes int64) {
 func (p *planner) reserve(large bool) {
 	var bytes int64
 	if large {
-		bytes = p.cfg.BacklogBytes
+		bytes = p.cfg.Limits.BacklogBytes
 	}
 	busy := func(em emitter.Emitter) bool { return p.active[em.ID()] > 0 }
 	var sharing int64

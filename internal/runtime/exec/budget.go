@@ -103,7 +103,7 @@ func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit
 func (b Budget) Bound(c *Config) {
 	c.Limits = Limits{MaxBytes: b.InFlight, BacklogBytes: b.Backlog, MaxRecords: b.Records, Fetched: b.Fetched, Spill: b.Spill}
 	if b.Limit > 0 {
-		c.Pressed = b.pressed
+		c.Limits.Pressed = b.pressed
 	}
 }
 

@@ -30,7 +30,7 @@ func TestCheckEqual(t *testing.T) {
 		var checked atomic.Int64
 		fs := vfs.NewMem()
 		err := w.drive(fs, entries, 4, func(c *exec.Config) {
-			c.Check, c.Procs, c.OnChecked = 1, procs, func(batch.Txid) { checked.Add(1) }
+			c.Check, c.Procs, c.Hooks.OnChecked = 1, procs, func(batch.Txid) { checked.Add(1) }
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +51,7 @@ func TestCheckShare(t *testing.T) {
 	for i := range all {
 		all[i] = map[batch.Txid]bool{}
 		err := w.drive(vfs.NewMem(), entries, 1, func(c *exec.Config) {
-			c.Check, c.OnChecked = 0.3, func(txid batch.Txid) { all[i][txid] = true }
+			c.Check, c.Hooks.OnChecked = 0.3, func(txid batch.Txid) { all[i][txid] = true }
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ func NewWorker(cfg WorkerConfig) *remote.Worker {
 	computing := cfg.prepare()
 	return remote.NewWorker(remote.WorkerConfig{
 		Stages: computing, Plan: cfg.Plan, Logger: cfg.Logger, NewEmitter: cfg.newEmitter, AskTable: cfg.AskTable,
-		Ceiling: cfg.Spill.Ceiling,
+		Ceiling: cfg.Limits.Spill.Ceiling,
 	})
 }
 

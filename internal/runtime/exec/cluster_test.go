@@ -23,7 +23,7 @@ func TestWritesToTheStoreCanBeWatched(t *testing.T) {
 			}
 			seen = append(seen, [2]int{len(snap.Recorded), int(snap.Txid)})
 		}
-		c.OnStore = func() func() {
+		c.Hooks.OnStore = func() func() {
 			look()
 			return look
 		}

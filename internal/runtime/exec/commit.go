@@ -54,8 +54,8 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 
 // write reports a write to the store to Hooks.OnStore.
 func (c *committer) write(f func() error) error {
-	if c.cfg.OnStore != nil {
-		defer c.cfg.OnStore()()
+	if c.cfg.Hooks.OnStore != nil {
+		defer c.cfg.Hooks.OnStore()()
 	}
 	return f()
 }

@@ -53,15 +53,6 @@ type Config struct {
 	// Notices may be nil.
 	Notices compute.Notices
 
-	Transport
-	Delivery
-	Limits
-	Hooks
-	Overrides
-}
-
-// Transport says where the tasks of a batch run.
-type Transport struct {
 	// Exchange transports task outputs between stages. The default is an exchange.Memory.
 	Exchange exchange.Exchange
 	// Cluster, if set, runs the tasks on the slots of Plan.Cluster.
@@ -69,6 +60,11 @@ type Transport struct {
 	// AcceptsTable, if set, is called with the digest of each static table that has been read, or else of its stored
 	// version. If it returns false, the stored version stays in use.
 	AcceptsTable func(name string, digest uint64) bool
+
+	Delivery  Delivery
+	Limits    Limits
+	Hooks     Hooks
+	Overrides Overrides
 }
 
 // Delivery says how a run treats sinks and external states.
@@ -123,7 +119,7 @@ type Overrides struct {
 	Watermark func(txid batch.Txid, source string, own int64) int64
 }
 
-func (c *Config) replaying() bool { return c.Tables != nil }
+func (c *Config) replaying() bool { return c.Overrides.Tables != nil }
 
 // prepare fills in the defaults, and returns the configuration of the stages without their store.
 func (c *Config) prepare() compute.Config {
@@ -138,15 +134,15 @@ func (c *Config) prepare() compute.Config {
 	}
 	return compute.Config{
 		Program: compute.NewProgram(c.Plan, c.Shards), Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
-		Watermark: c.Watermark, WholeRows: c.replaying() && c.OnWrites != nil,
+		Watermark: c.Overrides.Watermark, WholeRows: c.replaying() && c.Hooks.OnWrites != nil,
 	}
 }
 
 // newEmitter returns an emitter of a source that is not open yet.
 func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
-	if c.Sources != nil {
-		return c.Sources(s.ID)
+	if c.Overrides.Sources != nil {
+		return c.Overrides.Sources(s.ID)
 	}
 	aligned := slices.ContainsFunc(c.Plan.Transactions, func(t *plan.Transactions) bool { return t.Commits == s.ID || t.Sources[s.ID] != nil })
-	return s.Open(plan.Env{Logger: c.Logger.With("source", s.ID), Buffer: c.Fetched / int64(len(c.Plan.Sources)), Aligned: aligned})
+	return s.Open(plan.Env{Logger: c.Logger.With("source", s.ID), Buffer: c.Limits.Fetched / int64(len(c.Plan.Sources)), Aligned: aligned})
 }

@@ -114,7 +114,7 @@ func (u *upgrade) process(fs vfs.FS, f func(string) []string, set func(*exec.Con
 		return p
 	}
 	return u.w.driven(fs, func(c *exec.Config) {
-		c.Build, c.Deliver, c.Logger = "new", true, hclog.New(&hclog.LoggerOptions{Output: &u.log})
+		c.Build, c.Delivery.Deliver, c.Logger = "new", true, hclog.New(&hclog.LoggerOptions{Output: &u.log})
 		set(c)
 	}, work)
 }
@@ -159,7 +159,7 @@ func (u *upgrade) expectReplay(f func(string) []string) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	err = u.process(vfs.NewMem(), f, func(c *exec.Config) { c.Deliver = false }, func(ctx context.Context, x *exec.Executor) error {
+	err = u.process(vfs.NewMem(), f, func(c *exec.Config) { c.Delivery.Deliver = false }, func(ctx context.Context, x *exec.Executor) error {
 		_, err := x.DriveWith(ctx, db.Store().Entries(ctx, 1, 3), exec.DriveOptions{Pending: 1})
 		if last, _ := x.Committed(); err == nil && last == 0 {
 			t.Error("nothing was replayed")

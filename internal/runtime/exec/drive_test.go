@@ -145,7 +145,7 @@ func TestDriveFindsTheDifference(t *testing.T) {
 	w.fill(60)
 	o := w.once(vfs.NewMem())
 	find := w.tablesOf(t, o)
-	tables := func(c *exec.Config) { c.Tables = find }
+	tables := func(c *exec.Config) { c.Overrides.Tables = find }
 	fs := vfs.NewMem()
 	if err := w.drive(fs, o.entries, 4, tables); err != nil {
 		t.Fatal(err)
@@ -284,7 +284,7 @@ func TestDriveTakesEntriesAsItGoes(t *testing.T) {
 	entries := w.split(rand.New(rand.NewPCG(3, 4)))
 	taken, committed := 0, 0
 	err := w.driven(vfs.NewMem(), func(c *exec.Config) {
-		c.OnCommit = func(*txstate.Entry) { committed++ }
+		c.Hooks.OnCommit = func(*txstate.Entry) { committed++ }
 	}, func(ctx context.Context, x *exec.Executor) error {
 		_, err := x.DriveWith(ctx, func(yield func(txstate.Entry, error) bool) {
 			for _, e := range entries {
@@ -331,10 +331,10 @@ func TestDriveWithinMemory(t *testing.T) {
 		most int
 	}{
 		{name: "no bound", set: func(*exec.Config) {}, most: 4},
-		{name: "short", set: func(c *exec.Config) { c.Pressed = func() bool { return true } }, most: 1},
-		{name: "bytes of one batch", set: func(c *exec.Config) { c.MaxBytes = 1 }, most: 1},
-		{name: "records of one batch", set: func(c *exec.Config) { c.MaxBytes, c.MaxRecords = 1<<30, 1 }, most: 1},
-		{name: "bytes of all batches", set: func(c *exec.Config) { c.MaxBytes = 1 << 30 }, most: 4},
+		{name: "short", set: func(c *exec.Config) { c.Limits.Pressed = func() bool { return true } }, most: 1},
+		{name: "bytes of one batch", set: func(c *exec.Config) { c.Limits.MaxBytes = 1 }, most: 1},
+		{name: "records of one batch", set: func(c *exec.Config) { c.Limits.MaxBytes, c.Limits.MaxRecords = 1<<30, 1 }, most: 1},
+		{name: "bytes of all batches", set: func(c *exec.Config) { c.Limits.MaxBytes = 1 << 30 }, most: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			most := 0

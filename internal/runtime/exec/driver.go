@@ -246,18 +246,19 @@ func (d *driver) ends(diff *verify.Difference) error {
 // crowded reports whether the next batch must wait for those in flight, which hold raw bytes.
 func (d *driver) crowded(raw int64, next *txstate.Entry) bool {
 	cfg := &d.x.cfg
-	return cfg.MaxBytes > 0 && raw+d.weight(next) > cfg.MaxBytes || cfg.Pressed != nil && cfg.Pressed()
+	return cfg.Limits.MaxBytes > 0 && raw+d.weight(next) > cfg.Limits.MaxBytes || cfg.Limits.Pressed != nil && cfg.Limits.Pressed()
 }
 
-// weight is what a batch takes of Config.MaxBytes: its bytes, or as large a share as it has of Config.MaxRecords, if that is more.
+// weight is what a batch takes of Limits.MaxBytes: its bytes, or as large a share as it has of Limits.MaxRecords, if
+// that is more.
 func (d *driver) weight(e *txstate.Entry) int64 {
 	cfg := &d.x.cfg
 	var n, records int64
 	for i := range e.Ranges {
 		n, records = n+e.Ranges[i].Bytes, records+e.Ranges[i].Records
 	}
-	if cfg.MaxRecords > 0 {
-		n = max(n, records*(cfg.MaxBytes/cfg.MaxRecords))
+	if cfg.Limits.MaxRecords > 0 {
+		n = max(n, records*(cfg.Limits.MaxBytes/cfg.Limits.MaxRecords))
 	}
 	return n
 }

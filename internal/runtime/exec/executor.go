@@ -66,7 +66,7 @@ func (e *env) located(err error, txid batch.Txid) error { return e.program.Locat
 // staticWith finds the version of a static table that a ledger entry names.
 func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error) {
 	if e.cfg.replaying() {
-		return e.cfg.Tables(ctx, name, digest)
+		return e.cfg.Overrides.Tables(ctx, name, digest)
 	}
 	return e.db().StaticWith(ctx, name, digest)
 }
@@ -80,10 +80,10 @@ func New(cfg Config) *Executor {
 	e.cfg, computing.Store = cfg, func() compute.Store { return e.db() }
 	if cfg.Cluster != nil {
 		e.remote = remote.NewDispatcher(cfg.Cluster, cfg.Plan, e.program, remote.Limits{
-			Bytes: e.maxBytes(), Records: cfg.MaxRecords, Batches: pressedShare * e.maxPending(),
+			Bytes: e.maxBytes(), Records: cfg.Limits.MaxRecords, Batches: pressedShare * e.maxPending(),
 		})
 	} else {
-		e.memory = spill.NewPool(cfg.Spill, cfg.Procs, e.newSpillFile)
+		e.memory = spill.NewPool(cfg.Limits.Spill, cfg.Procs, e.newSpillFile)
 	}
 	line, sources := newTimeline(), newSources()
 	all := deliver.New(deliver.Config{
@@ -164,7 +164,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	began = x.cfg.Now()
 	prior := compute.Past{Carry: before, Overlays: x.line.overlaysBefore(f)}
 	res, err := x.stages.StateStage(ctx, f.job, prior, read)
-	if err == nil && x.cfg.Deliver {
+	if err == nil && x.cfg.Delivery.Deliver {
 		res.Changes, err = deliver.Changes(x.plan, res)
 	}
 	if err != nil {
@@ -191,8 +191,8 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	again.Peeks, again.Space = nil, x.memory.NewSpace()
 	defer again.Space.Close()
 	defer x.remote.Again(&again)()
-	if err = verify.Twice(ctx, x.plan, x.stages, &again, prior, res); err == nil && x.cfg.OnChecked != nil {
-		x.cfg.OnChecked(again.Txid)
+	if err = verify.Twice(ctx, x.plan, x.stages, &again, prior, res); err == nil && x.cfg.Hooks.OnChecked != nil {
+		x.cfg.Hooks.OnChecked(again.Txid)
 	}
 	return err
 }
@@ -254,16 +254,16 @@ func (x *Executor) Success(b *batch.Batch) {
 		}
 	}
 	for i, out := range f.result.Outputs {
-		if out != nil && x.cfg.OnOutput != nil {
-			x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
+		if out != nil && x.cfg.Hooks.OnOutput != nil {
+			x.cfg.Hooks.OnOutput(x.plan.Sinks[i].Name, out)
 		}
 	}
 	x.profiler.Add(x.program, f.result, f.entry)
-	if x.cfg.OnWrites != nil {
-		x.cfg.OnWrites(b.Txid, f.result.Sets)
+	if x.cfg.Hooks.OnWrites != nil {
+		x.cfg.Hooks.OnWrites(b.Txid, f.result.Sets)
 	}
-	if x.cfg.OnCommit != nil {
-		x.cfg.OnCommit(f.entry)
+	if x.cfg.Hooks.OnCommit != nil {
+		x.cfg.Hooks.OnCommit(f.entry)
 	}
 	if n := f.result.Job.Space.Written(); n > 0 {
 		x.log.Debug("the batch has spilled to disk", "txid", uint64(b.Txid), "bytes", n)

@@ -227,7 +227,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		}
 		return ok, err
 	}
-	pressed := p.cfg.Pressed != nil && p.cfg.Pressed()
+	pressed := p.cfg.Limits.Pressed != nil && p.cfg.Limits.Pressed()
 	large := p.backlog.large.Load() && !pressed
 	p.reserve(large)
 	if p.backpressure(pressed || p.remote.RunsAlone(), large) {
@@ -286,15 +286,15 @@ func (p *planner) backpressure(pressed, large bool) bool {
 	_, n := p.line.state()
 	wait := behind || pressed && n > 0 || large && n >= largeBatches ||
 		n > 1 && int64(n+1)*deltaCopies*p.backlog.deltaBytes.Load() > p.maxBytes()
-	if wait && !p.waiting && p.cfg.OnPutOff != nil {
-		p.cfg.OnPutOff()
+	if wait && !p.waiting && p.cfg.Hooks.OnPutOff != nil {
+		p.cfg.Hooks.OnPutOff()
 	}
 	p.waiting = wait || p.backlog.probe.Load() > 0 && n > 0
 	return p.waiting
 }
 
 func (e *env) maxBytes() int64 {
-	return cmp.Or(e.cfg.MaxBytes, e.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
+	return cmp.Or(e.cfg.Limits.MaxBytes, e.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
 }
 
 func (e *env) maxPending() int64 {
@@ -308,13 +308,13 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 	if pressed {
 		batches *= pressedShare
 	} else if large {
-		batches, bytes = largeBatches, p.cfg.BacklogBytes
+		batches, bytes = largeBatches, p.cfg.Limits.BacklogBytes
 	}
 	var active int64
 	for _, em := range p.sources.emitters {
 		active += int64(p.active[em.ID()])
 	}
-	records = cmp.Or(p.cfg.MaxRecords, math.MaxInt64) / batches
+	records = cmp.Or(p.cfg.Limits.MaxRecords, math.MaxInt64) / batches
 	workers := max(min(p.remote.Spread(), active), 1)
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }

@@ -58,11 +58,11 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	}
 	head.Times = x.stages.TimesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.Times, nil)
 	x.planner.finishReset(&e, head.Carry, c.Positions)
-	if x.cfg.OnWrites != nil {
-		x.cfg.OnWrites(e.Txid, c.Sets)
+	if x.cfg.Hooks.OnWrites != nil {
+		x.cfg.Hooks.OnWrites(e.Txid, c.Sets)
 	}
-	if x.cfg.OnCommit != nil {
-		x.cfg.OnCommit(&e)
+	if x.cfg.Hooks.OnCommit != nil {
+		x.cfg.Hooks.OnCommit(&e)
 	}
 	return d, nil
 }

@@ -467,7 +467,7 @@ func TestStaticTableChanges(t *testing.T) {
 	w.teams.set(0, 1, "bob,white")
 	find := w.tablesOf(t, o)
 	replayed := vfs.NewMem()
-	if err := w.drive(replayed, o.entries, 3, func(c *exec.Config) { c.Tables = find }); err != nil {
+	if err := w.drive(replayed, o.entries, 3, func(c *exec.Config) { c.Overrides.Tables = find }); err != nil {
 		t.Fatal(err)
 	}
 	w.same(o, w.outcomeOf(replayed), "replayed")

@@ -96,7 +96,7 @@ func TestAttemptDoesNotShow(t *testing.T) {
 		entries = append(entries, e)
 	}
 	fs := vfs.NewMem()
-	if err := w.drive(fs, entries, 2, func(c *exec.Config) { c.Tables = find }); err != nil {
+	if err := w.drive(fs, entries, 2, func(c *exec.Config) { c.Overrides.Tables = find }); err != nil {
 		t.Fatal(err)
 	}
 	w.same(o, w.outcomeOf(fs), "in another epoch")

@@ -229,7 +229,7 @@ func TestAnotherBuildRewritesTheExternalTable(t *testing.T) {
 			engine.WriteThrough(p, "points", memoryTable{table})
 			return p
 		}
-		return w.driven(fs, func(c *exec.Config) { c.Build, c.Deliver = build, true }, func(ctx context.Context, x *exec.Executor) error {
+		return w.driven(fs, func(c *exec.Config) { c.Build, c.Delivery.Deliver = build, true }, func(ctx context.Context, x *exec.Executor) error {
 			p := batch.Partition{Source: "lines", Topic: "lines"}
 			b := &batch.Batch{
 				Txid: 1, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: clock0,

@@ -233,7 +233,7 @@ func TestStagesSameBytes(t *testing.T) {
 	first := vfs.NewMem()
 	written, digested := map[string]int64{}, map[string]bool{}
 	err := w.drive(first, entries, 1, func(c *exec.Config) {
-		c.Procs, c.OnWrites = 1, func(_ batch.Txid, sets []*state.WriteSet) {
+		c.Procs, c.Hooks.OnWrites = 1, func(_ batch.Txid, sets []*state.WriteSet) {
 			for _, s := range sets {
 				written[s.State] += s.Writes
 			}

@@ -38,7 +38,7 @@ func (t *tables) take(i int, c *compute.TableVersion) *compute.TableVersion {
 // cannot be read at all, the stored copy is used.
 func loadTables(ctx context.Context, e *env) (tables, error) {
 	t := tables{make([]*compute.TableVersion, len(e.plan.Statics)), make([]*compute.TableVersion, len(e.plan.Statics))}
-	reader := StaticReader{Logger: e.log, Ceiling: e.cfg.Spill.Ceiling}
+	reader := StaticReader{Logger: e.log, Ceiling: e.cfg.Limits.Spill.Ceiling}
 	for i, s := range e.plan.Statics {
 		var table pebblestate.StaticTable
 		var readErr error

@@ -165,28 +165,18 @@ func (w *Worker) release(id protocol.Run, m *runMemory) {
 	}
 }
 
-// usage is one slot's part of a runMemory, other than what its tasks and shards hold.
-type usage struct {
-	memory   *runMemory
-	transit  spill.Account // the messages of the current call, and waiting
-	waiting  int           // the bytes of deltas whose exchange has not run yet
-	rows     spill.Account // of lookups and closing windows, which have come from other slots or are copied
-	rowBytes int
-	turn     turn // of the current call, if that is a round
-}
-
 // holdMessages counts the messages of the current call.
-func (u *usage) holdMessages(bytes int) error {
-	if !u.transit.Keep(u.waiting + bytes) {
-		return u.memory.overflow
+func (r *slotRun) holdMessages(bytes int) error {
+	if !r.transit.Keep(r.waiting + bytes) {
+		return r.memory.overflow
 	}
 	return nil
 }
 
 // holdRow counts a row until the run is released.
-func (u *usage) holdRow(key, val []byte) error {
-	if u.rowBytes += sentCopies * (spill.WriteBytes + len(key) + len(val)); u.rows.Over(u.rowBytes) {
-		return u.memory.overflow
+func (r *slotRun) holdRow(key, val []byte) error {
+	if r.rowBytes += sentCopies * (spill.WriteBytes + len(key) + len(val)); r.rows.Over(r.rowBytes) {
+		return r.memory.overflow
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -19,7 +20,6 @@ import (
 type slotRun struct {
 	*Slot
 	variant
-	usage
 	job   *compute.Job
 	share *compute.Share
 	// Once the run is prepared: its write sets, and the timer hints that it leaves.
@@ -34,6 +34,14 @@ type slotRun struct {
 	frames   [][]byte // of the current call, by slot
 	fed      []bool   // by exchange and slot: the current step has sent deltas there
 	output   slotOutput
+
+	// This slot's part of the run's memory, other than what its tasks and shards hold.
+	memory   *runMemory
+	transit  spill.Account // the messages of the current call, and waiting
+	waiting  int           // the bytes of deltas whose exchange has not run yet
+	rows     spill.Account // of lookups and closing windows, which have come from other slots or are copied
+	rowBytes int
+	turn     turn // of the current call, if that is a round
 }
 
 // exchangeInbox is what a slot has for an exchange that has not finished yet.

@@ -332,7 +332,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table},
 	}
 	if r.pace != nil {
-		cfg.Watermark = r.pace.watermark
+		cfg.Overrides.Watermark = r.pace.watermark
 	}
 	r.memory.Bound(&cfg)
 	x := exec.New(cfg)

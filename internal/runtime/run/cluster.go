@@ -262,7 +262,7 @@ func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Execu
 		}
 		return err
 	}
-	cfg.AcceptsTable, cfg.OnStore = t.s.member.AcceptsTable, t.s.member.WatchLedger
+	cfg.AcceptsTable, cfg.Hooks.OnStore = t.s.member.AcceptsTable, t.s.member.WatchLedger
 	x = exec.New(cfg)
 	if snap, err = x.Open(ctx); err == nil {
 		err = m.Place(ctx, t.s.cfg.Fresh)

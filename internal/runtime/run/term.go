@@ -176,14 +176,14 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Hooks:    exec.Hooks{OnWrites: s.feed.publish, OnCommit: t.committed, OnHeld: t.drainIfCaughtUp},
 		Delivery: s.cfg.Delivery,
 	}
-	cfg.Deliver = true
+	cfg.Delivery.Deliver = true
 	if cfg.Notices = s.notices; s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
 	}
 	s.cfg.Memory.Bound(&cfg)
 	if m := s.metrics; m != nil {
-		cfg.OnChecked, cfg.OnPutOff = func(batch.Txid) { m.checked.Inc() }, m.putOff.Inc
-		cfg.OnWrites = func(txid batch.Txid, sets []*state.WriteSet) {
+		cfg.Hooks.OnChecked, cfg.Hooks.OnPutOff = func(batch.Txid) { m.checked.Inc() }, m.putOff.Inc
+		cfg.Hooks.OnWrites = func(txid batch.Txid, sets []*state.WriteSet) {
 			m.written(sets)
 			s.feed.publish(txid, sets)
 		}
