@@ -274,30 +274,26 @@ func (p *Pipeline) watchColumns(pl *plan.Plan) {
 // changeDecoder is the part of a debezium.Format's decoder that the engine uses.
 type changeDecoder interface{ ChangeDecoder() *debezium.Decoder }
 
-// correctZones lets the stores of release 7c4376b5 keep ignoring the zones of change events: see cdc.CorrectZones.
-func correctZones(pl *plan.Plan) {
-	if !cdc.CorrectZones(pl) {
-		return
-	}
-	pl.Uncorrected = func(outdated []string) (*plan.Plan, error) {
-		old := *pl
-		old.Definition, old.Sources = cdc.WithoutZones(*pl.Definition, outdated), slices.Clone(pl.Sources)
-		for i, s := range pl.Sources {
-			if !slices.Contains(outdated, plan.OutdatedSource(s.ID)) {
-				continue
-			}
-			if t, ok := s.NewTask().(cdc.ChangeTask); !ok || t.ChangeDecoder() == nil {
-				return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-					fmt.Errorf("source %s wraps a debezium.Format with a declared zone, which the stored states have ignored", s.ID),
-					"run tridentd migrate with --rebuild for each state that the source feeds")
-			}
-			old.Sources[i] = new(*s)
-			old.Sources[i].NewTask = func() plan.Task {
-				t := s.NewTask()
-				t.(cdc.ChangeTask).ChangeDecoder().IgnoreZones()
-				return t
-			}
+// withoutZones returns the plan in which the outdated sources ignore the zones of change events, as they did in release
+// 7c4376b5. See cdc.CorrectZones.
+func withoutZones(pl *plan.Plan, outdated []string) (*plan.Plan, error) {
+	old := *pl
+	old.Definition, old.Sources = cdc.WithoutZones(*pl.Definition, outdated), slices.Clone(pl.Sources)
+	for i, s := range pl.Sources {
+		if !slices.Contains(outdated, plan.OutdatedSource(s.ID)) {
+			continue
 		}
-		return &old, nil
+		if t, ok := s.NewTask().(cdc.ChangeTask); !ok || t.ChangeDecoder() == nil {
+			return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+				fmt.Errorf("source %s wraps a debezium.Format with a declared zone, which the stored states have ignored", s.ID),
+				"run tridentd migrate with --rebuild for each state that the source feeds")
+		}
+		old.Sources[i] = new(*s)
+		old.Sources[i].NewTask = func() plan.Task {
+			t := s.NewTask()
+			t.(cdc.ChangeTask).ChangeDecoder().IgnoreZones()
+			return t
+		}
 	}
+	return &old, nil
 }

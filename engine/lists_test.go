@@ -160,7 +160,7 @@ func TestLongListsChangeNoResult(t *testing.T) {
 			if other, otherErr := want.db.Fingerprint(t.Context()); one != other || err != nil || otherErr != nil {
 				t.Errorf("the fingerprints are %x (%v) and %x (%v)", one, err, other, otherErr)
 			}
-			whole.KeepsInitial = true // no chunks and no sequences
+			whole.Choices.InitialSemantics = true // no chunks and no sequences
 			// A TTL has been corrected since: see TestAnOutdatedTTLKeepsItsResults.
 			if want := runLists(t, whole, in); slices.Equal(got.rows, want.rows) == (name == "ttl") {
 				t.Errorf("the rows, and those of the initial semantics:\n%v\n%v", got.rows, want.rows)
@@ -188,11 +188,11 @@ func TestAnOutdatedTTLKeepsItsResults(t *testing.T) {
 		byKey := engine.GroupBy(timedWords(p, "in", 150*time.Second), initial)
 		engine.Aggregate(byKey, "lists", agg.Fields(func(a *lists, v string) { a.Rows.Add(v) })).TTL(100 * time.Second)
 		pl, in := scriptedRun(t, p, unevenSteps(1, 20))
-		pl, err := pl.WithOutdated([]string{"lists"})
+		pl, err := pl.Compile(plan.Choices{Outdated: []string{"lists"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		pl.KeepsInitial = keepsInitial
+		pl.Choices.InitialSemantics = keepsInitial
 		return runLists(t, pl, in).rows
 	}
 	if got, want := rows(false), rows(true); !slices.Equal(got, want) {

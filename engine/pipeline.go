@@ -294,9 +294,12 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	slices.SortFunc(sources, func(a, b *sourceDef) int { return strings.Compare(a.plan.ID, b.plan.ID) })
 	at := map[*sourceDef]int{}
 	pl := &plan.Plan{
-		Name: p.name, Lines: p.lines, Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics,
-		Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,
-		Migration: p.migration, SpellMigration: spellMigration,
+		Name: p.name, Lines: p.lines,
+		Computation: plan.Computation{Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics},
+		RunSettings: plan.RunSettings{
+			Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,
+			Migration: p.migration, SpellMigration: spellMigration,
+		},
 	}
 	pl.Queries, pl.Streams = sortedQueries(p.queries), sync.OnceValue(p.readableStreams)
 	pl.Lines = append(slices.Clip(pl.Lines), describeQueries(pl.Queries)...)
@@ -353,9 +356,14 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	}
 	p.planTransactions(pl)
 	p.watchColumns(pl)
-	correctZones(pl)
+	cdc.CorrectZones(pl)
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
-	p.compiled = released.Of(p.variant(pl, nil, nil))
+	pl.Compiler = p.compiler(pl)
+	fresh, err := pl.Compiler(plan.Choices{})
+	if err != nil {
+		return nil, err
+	}
+	p.compiled = released.Of(fresh)
 	return p.compiled, nil
 }

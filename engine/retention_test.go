@@ -183,7 +183,7 @@ func TestOutdatedTTLsKeepTheirMeaning(t *testing.T) {
 	engine.Aggregate(engine.GroupBy(in, initial), "n", agg.Count[string]("n")).TTL(10 * time.Second)
 	current, err := released.Unwrap(p.Plan())
 	mustSucceed(t, err)
-	old, err := current.WithOutdated([]string{"n"})
+	old, err := current.Compile(plan.Choices{Outdated: []string{"n"}})
 	mustSucceed(t, err)
 	for ran, want := range map[*plan.Plan]int64{old: 2, current: 1} {
 		db := runBatch(t, ran, txstate.CurrentSemantics, "a@0", "a@100")

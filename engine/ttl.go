@@ -139,5 +139,3 @@ func correctTTLs(old *plan.Plan, outdated []string) *plan.Plan {
 	}})
 	return pl
 }
-
-func isTTLCorrection(c plan.Correction) bool { return c.Name == ttl.Correction }

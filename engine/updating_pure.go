@@ -173,19 +173,18 @@ func (t *retractTask) Row(key, row []byte) error {
 
 func (*retractTask) End() error { return nil }
 
-// variant returns the plan that keeps the named copies and those that it needs, and in which the outdated states keep their
-// old meaning. In base, all operators have copies.
-func (p *Pipeline) variant(base *plan.Plan, copies, outdated []string) *plan.Plan {
-	pl := correctTTLs(p.withCopies(base, copies), outdated)
-	if len(pl.Copies) > 0 {
-		pl.Recompile = func(copies []string) (*plan.Plan, error) { return p.variant(base, copies, outdated), nil }
+// compiler returns the plan.Compiler of the pipeline. In base, all operators have copies and no TTL is corrected.
+func (p *Pipeline) compiler(base *plan.Plan) plan.Compiler {
+	return func(c plan.Choices) (*plan.Plan, error) {
+		pl, err := withoutZones(base, c.Outdated)
+		if err != nil {
+			return nil, err
+		}
+		return correctTTLs(p.withCopies(pl, c.Copies), c.Outdated), nil
 	}
-	if slices.ContainsFunc(pl.Corrections, isTTLCorrection) {
-		pl.Uncorrected = func(states []string) (*plan.Plan, error) { return p.variant(base, copies, states), nil }
-	}
-	return pl
 }
 
+// withCopies returns the plan that keeps the named copies and those that it needs.
 func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 	var all []plan.Copy
 	uncopied, retracting := make([]bool, len(base.Exchanges)), map[*plan.Exchange]bool{}

@@ -23,8 +23,8 @@ type Copy struct {
 	Kept bool
 }
 
-// OptionalCopies returns the names of the copies that the plan keeps although it does not need them.
-func (p *Plan) OptionalCopies() (names []string) {
+// optionalCopies returns the names of the copies that the plan keeps although it does not need them.
+func (p *Plan) optionalCopies() (names []string) {
 	for _, c := range p.Copies {
 		if c.Kept && c.Needed == "" {
 			names = append(names, c.Schema.Name)
@@ -33,51 +33,11 @@ func (p *Plan) OptionalCopies() (names []string) {
 	return names
 }
 
-// WithCopies returns the plan that keeps the named copies and those that it needs, and no others. It has the text, the
-// definition, the connectors and the settings of p, which it does not modify.
-func (p *Plan) WithCopies(names []string) (*Plan, error) {
-	differs := func(c Copy) bool { return c.Needed == "" && c.Kept != slices.Contains(names, c.Schema.Name) }
-	if !slices.ContainsFunc(p.Copies, differs) {
-		return p, nil
-	}
-	other, err := p.Recompile(names)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range other.Exchanges {
-		if i := slices.IndexFunc(p.Exchanges, func(old *Exchange) bool { return old.Name == e.Name }); i >= 0 {
-			e.Parallel = p.Exchanges[i].Parallel
-		}
-	}
-	return p.withStagesOf(other), nil
-}
-
-// withStagesOf returns a copy of p that computes with the tasks and exchanges of another compilation of the pipeline.
-func (p *Plan) withStagesOf(other *Plan) *Plan {
-	q := p.WithExchanges(other.Exchanges)
-	q.Sources = nil
-	q.Copies, q.Recompile, q.Logical = other.Copies, other.Recompile, other.Logical
-	for n, s := range p.Sources {
-		src := *s
-		src.NewTask = other.Sources[n].NewTask
-		q.Sources = append(q.Sources, &src)
-	}
-	return q
-}
-
-// WithExchanges returns a copy of p with other exchanges. If it has persists, they must correspond to its own.
-func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
-	q := *p
-	q.Exchanges = exchanges
-	q.Persists = nil
-	for _, old := range p.Persists {
-		persist := *old
-		if i := slices.Index(p.Exchanges, old.Before); i >= 0 {
-			persist.Before = q.Exchanges[i]
-		}
-		q.Persists = append(q.Persists, &persist)
-	}
-	return &q
+// keepsCopies reports whether the optional copies that the plan keeps are exactly those among names.
+func (p *Plan) keepsCopies(names []string) bool {
+	return !slices.ContainsFunc(p.Copies, func(c Copy) bool {
+		return c.Needed == "" && c.Kept != slices.Contains(names, c.Schema.Name)
+	})
 }
 
 // explain says whether the copy is kept, and why.

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"iter"
-	"slices"
 
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -10,6 +9,10 @@ import (
 
 // ReadableInput is the correction that stands for all input that an earlier release rejected and this one reads.
 const ReadableInput = "readable-input"
+
+// Retractions names the correction that makes aggregates take retractions. The states that it affects are compiled as
+// Choices.NonRetracting.
+const Retractions = "retractions"
 
 // Correction is a change to results that older batches predate. A plan lists the corrections that can affect it, so
 // that a replay that differs names them instead of blaming the user's functions or disk.
@@ -51,43 +54,29 @@ type StoredSources interface {
 
 // Correct declares that a correction can affect the plan. Of several with the same name, the first counts.
 func (p *Plan) Correct(c Correction) {
-	if !slices.ContainsFunc(p.Corrections, func(have Correction) bool { return have.Name == c.Name }) {
+	if _, declared := p.Correction(c.Name); !declared {
 		p.Corrections = append(p.Corrections, c)
 	}
 }
 
-// UnderInitialSemantics returns the plan for a store that keeps the initial semantics. It has the connectors and the
-// settings of p, which it does not modify.
-func (p *Plan) UnderInitialSemantics(store Stored) (*Plan, error) {
-	old := *p
-	if old.KeepsInitial = true; p.Initial == nil {
-		return &old, nil
+// Correction returns the correction with the given name, if the plan declares it.
+func (p *Plan) Correction(name string) (_ Correction, declared bool) {
+	for _, c := range p.Corrections {
+		if c.Name == name {
+			return c, true
+		}
 	}
-	i, err := p.Initial(store)
-	if err != nil {
-		return nil, err
-	}
-	return old.withMeaningOf(i), nil
+	return Correction{}, false
 }
 
-// withMeaningOf returns a copy of p that computes what another compilation of the pipeline does.
-func (p *Plan) withMeaningOf(other *Plan) *Plan {
-	q := p.withStagesOf(other)
-	q.Text, q.Definition, q.Uncorrected = other.Text, other.Definition, other.Uncorrected
-	return q
-}
-
-// WithOutdated returns the plan in which the given states have their old meaning: see Correction.Outdated. It has the
-// connectors and the settings of p, which it does not modify.
-func (p *Plan) WithOutdated(states []string) (*Plan, error) {
-	if len(states) == 0 {
-		return p, nil
+// UnderInitialSemantics is Compile for a store that keeps semantics version 1.
+func (p *Plan) UnderInitialSemantics(store Stored) (_ *Plan, err error) {
+	choices := p.Choices
+	choices.InitialSemantics = true
+	if c, declared := p.Correction(Retractions); declared {
+		if choices.NonRetracting, err = c.Affects(store); err != nil {
+			return nil, err
+		}
 	}
-	old, err := p.Uncorrected(states)
-	if err != nil {
-		return nil, err
-	}
-	q := p.withMeaningOf(old)
-	q.OutdatedStates = states
-	return q, nil
+	return p.Compile(choices)
 }

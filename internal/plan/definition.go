@@ -17,7 +17,7 @@ type Definition struct {
 	Tables  []Part            `json:"tables,omitempty"`
 	States  []StateDefinition `json:"states"`          // by name, without the engine's own
 	Flows   []Flow            `json:"flows,omitempty"` // by name
-	// Queries are the plans that have been chosen for the views and sinks of SQL, by name: see Plan.WithChosen.
+	// Queries are the plans that have been chosen for the views and sinks of SQL, by name: see Choices.Queries.
 	Queries []QueryPlan `json:"queries,omitempty"`
 	Sinks   []QuerySink `json:"sinks,omitempty"` // of SQL, by name
 
@@ -55,21 +55,6 @@ type QueryPlan struct {
 // Equal reports whether both are the same plan of the same query.
 func (q QueryPlan) Equal(o QueryPlan) bool {
 	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan)
-}
-
-// WithChosen returns the plan in which each query that has not changed has the plan that was chosen for it before. It
-// has the connectors and the settings of p, which it does not modify.
-func (p *Plan) WithChosen(chosen []QueryPlan) (*Plan, error) {
-	if len(chosen) == 0 || p.Keeping == nil {
-		return p, nil
-	}
-	kept, err := p.Keeping(chosen)
-	if err != nil || kept == nil {
-		return p, err
-	}
-	q := p.withMeaningOf(kept)
-	q.Lines, q.Derive, q.Chosen = kept.Lines, kept.Derive, chosen
-	return q, nil
 }
 
 // Flow is a stream or a sink. Stored state stays valid when it changes, but batches produce different results: the

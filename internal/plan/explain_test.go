@@ -20,18 +20,20 @@ func TestExplain(t *testing.T) {
 	hourly := &Exchange{Name: "hourly", State: windowed, Next: func() StageTask { return nil }}
 	sum := func(dst, a, b []byte) ([]byte, error) { return dst, nil }
 	p := &Plan{
-		Sources: []*Source{{ID: "in", Parallel: 2}},
-		Exchanges: []*Exchange{
-			{Name: "counts", Merge: sum, State: &State{Schema: state.Schema{Name: "counts", Key: []state.Column{{Name: "k"}}}, Mergeable: true}},
-			hourly,
-			{Name: "sessions", State: &State{Schema: state.Schema{Name: "sessions.open"}}, Output: &State{Schema: state.Schema{Name: "sessions"}}, Operator: func() Operator { return waits{} }},
-			{Name: "other", State: &State{Schema: state.Schema{Name: "other"}}, Operator: func() Operator { return nil }},
-			{Name: "totals", Merge: sum, Next: func() StageTask { return nil }, Parallel: 3},
+		Computation: Computation{
+			Sources: []*Source{{ID: "in", Parallel: 2}},
+			Exchanges: []*Exchange{
+				{Name: "counts", Merge: sum, State: &State{Schema: state.Schema{Name: "counts", Key: []state.Column{{Name: "k"}}}, Mergeable: true}},
+				hourly,
+				{Name: "sessions", State: &State{Schema: state.Schema{Name: "sessions.open"}}, Output: &State{Schema: state.Schema{Name: "sessions"}}, Operator: func() Operator { return waits{} }},
+				{Name: "other", State: &State{Schema: state.Schema{Name: "other"}}, Operator: func() Operator { return nil }},
+				{Name: "totals", Merge: sum, Next: func() StageTask { return nil }, Parallel: 3},
+			},
+			Persists: []*Persist{{Name: "first", Schema: state.Schema{Name: "first"}, Before: hourly}, {Name: "last", Schema: state.Schema{Name: "last"}}},
+			Statics:  []*Static{{Name: "countries"}},
+			Sinks:    []*Sink{{Name: "out", Describe: "kafka topic out"}},
 		},
-		Persists: []*Persist{{Name: "first", Schema: state.Schema{Name: "first"}, Before: hourly}, {Name: "last", Schema: state.Schema{Name: "last"}}},
-		Statics:  []*Static{{Name: "countries"}},
-		Sinks:    []*Sink{{Name: "out", Describe: "kafka topic out"}},
-		Ledger:   Ledger{Changes: true, MaxBytes: -1, MaxBatches: 10},
+		RunSettings: RunSettings{Ledger: Ledger{Changes: true, MaxBytes: -1, MaxBatches: 10}},
 	}
 	x := p.Explain(16)
 	var stages []string

@@ -35,81 +35,96 @@ const (
 // String is the policy's name in pipelines' files.
 func (p OnBad) String() string { return [...]string{"stop", "skip", "dead_letter"}[p] }
 
-// Plan is a compiled pipeline.
+// Plan is a compiled pipeline. It is immutable once its front end has finished it.
 type Plan struct {
 	Name string
-	// Text is a canonical description of everything that decides the results: sources, steps, states. Its hash is
-	// the plan's hash in the ledger. Limits and comments are no part of it.
+	// Text is a canonical description of the Computation. The ledger records its hash with each batch, so its wording
+	// must not change. It leaves out comments and the RunSettings.
 	Text string
-	// Definition is the same by its parts; nil if the author of the plan doesn't tell. See Define.
+	// Definition describes the same part by part, so that a change to the pipeline can be located. It may be nil; call
+	// Define for a complete one.
 	Definition *Definition
-	// Lines describe the plan for people: one line per source, step, exchange and state (validate prints them).
-	Lines  []string
+	// Lines describe the plan to users, one line for each source, step, exchange and state. The command validate prints
+	// them.
+	Lines []string
+	// Report holds further remarks and warnings for users.
 	Report Report
 
-	Sources   []*Source   // by ID
-	Exchanges []*Exchange // an exchange is fed by sources and by exchanges before it only
-	Persists  []*Persist
-	Sinks     []*Sink    // by name
-	Outside   []*Outside // by state
-	// Steps are the policies that override those of sources and stages: see SetStepPolicies.
+	Computation
+	RunSettings
+
+	// Choices are the decisions of a store that the plan has been compiled with.
+	Choices Choices
+	// Compiler implements Compile. It may be nil if no choice can affect the plan.
+	Compiler Compiler
+	// Deriver lets a migration fill states from other states. It is nil for a pipeline in Go.
+	Deriver Deriver
+}
+
+// Computation is the part of a plan that determines its results.
+type Computation struct {
+	// Sources are sorted by ID.
+	Sources []*Source
+	// Statics are the tables that tasks look up in memory.
+	Statics []*Static
+	// Exchanges run in this order. Each receives deltas only from the sources and from earlier exchanges.
+	Exchanges []*Exchange
+	// Persists are the states that a Go function updates directly.
+	Persists []*Persist
+	// Sinks are sorted by name.
+	Sinks []*Sink
+
+	// Steps holds the policies for bad records that override those of the sources. See SetStepPolicies.
 	Steps StepPolicies
-	// Dead is what becomes of records under the policy DeadLetter; nil if no source or step has it.
+	// Dead configures dead letters. It is nil if no source or step has the policy DeadLetter.
 	Dead *DeadLetters
-	// RejectedRetention is how long the state _rejected keeps a row; 0: indefinitely. See SetRejectedRetention.
+	// RejectedRetention is how long the state _rejected keeps a row. Zero means indefinitely. See SetRejectedRetention.
 	RejectedRetention time.Duration
 
-	Transactions []*Transactions
-
-	Statics []*Static
-	Queries []*Query // by name
-	// Streams returns the streams that can be read by name, sorted. It may be nil.
+	// Queries are the named queries that clients can call with arguments, sorted by name.
+	Queries []*Query
+	// Streams returns the streams that clients can read by name, sorted. It may be nil.
 	Streams func() []*Stream
-	// SQLColumns has the columns of the tables and views of a pipeline in SQL, by state.
+	// SQLColumns holds the declared columns of each table and view of a pipeline in SQL, by the name of its state.
 	SQLColumns map[string][]SQLColumn
 
-	Batch Limits
-
-	Ledger     Ledger
-	Memory     int64 // limit of a run, in bytes; 0: the run's own. No part of Plan.Text.
-	Savepoints Savepoints
-
-	// Keeper is where the master keeps its record besides the store; nil: nowhere.
-	Keeper  *Keeper
-	Journal *Journal // nil: the data directory is the only copy of the store
-	Cluster *Cluster // nil: one process runs the pipeline
-
-	// Migration is the one that the pipeline declares, or nil. It is no part of Text.
-	Migration *Migration
-	// SpellMigration returns the declaration of a migration in the pipeline's language, for remedies. It may be nil.
-	SpellMigration func(*Migration) string
-
-	// Corrections are those that can affect the plan: see Correct.
+	// Corrections lists the corrections of earlier releases' results that can affect this plan. See Correct.
 	Corrections []Correction
-	// Initial compiles the pipeline for a store that keeps the initial semantics. It is nil if that gives the same plan.
-	Initial func(Stored) (*Plan, error)
-	// Uncorrected compiles the pipeline for WithOutdated. It is nil if no correction has an Outdated function.
-	Uncorrected func(states []string) (*Plan, error)
-	// OutdatedStates are those that were passed to WithOutdated.
-	OutdatedStates []string
-	// Keeping compiles the pipeline for WithChosen. It returns nil if that gives the same plan, and is nil for a pipeline
-	// that has no planner.
-	Keeping func(chosen []QueryPlan) (*Plan, error)
-	// Chosen are the plans that were passed to WithChosen, if they have changed the plan.
-	Chosen []QueryPlan
-	// Derive returns a plan that computes the given states from other states, or nil if they need the sources. Each
-	// source of that plan is named after a state, and has Results. It may be nil.
-	Derive func(states []string) *Plan
-	// Copies has an element for each operator that receives retractions. It may be empty if all of them need their copies.
+	// Copies has an element for each operator that receives retractions. It may be empty if all need their copies.
 	Copies []Copy
-	// Recompile compiles the pipeline with the named copies: see WithCopies.
-	Recompile func(copies []string) (*Plan, error)
-	// Logical is the stored form of the relational plan. It is nil unless an operator can do without its copy.
+	// Logical is the encoded relational plan, which the store keeps for Deriver.Copies. It is nil unless a copy is
+	// optional.
 	Logical json.RawMessage
-	// DeriveCopies is like Derive. Its plan computes the named copies with the steps of an earlier Logical.
-	DeriveCopies func(logical json.RawMessage, copies []string) (*Plan, error)
-	// KeepsInitial makes new batches follow the initial semantics: see UnderInitialSemantics.
-	KeepsInitial bool
+}
+
+// RunSettings say how and where a plan runs. They are not part of Plan.Text, and they can change between runs: the
+// results of a recorded batch do not depend on them.
+type RunSettings struct {
+	// Batch limits the size and the number of batches.
+	Batch Limits
+	// Transactions lists the groups of sources whose batches must end at a database's commits.
+	Transactions []*Transactions
+	// Memory is the memory limit in bytes. Zero leaves it to the options of the run.
+	Memory int64
+
+	// Ledger says how much history of committed batches is kept.
+	Ledger Ledger
+	// Savepoints schedules automatic savepoints.
+	Savepoints Savepoints
+	// Outside lists the states that are also written to external stores, sorted by name.
+	Outside []*Outside
+
+	// Keeper is the service that records the leader's progress, or nil.
+	Keeper *Keeper
+	// Journal is the server that holds the store. If it is nil, the data directory is the only copy.
+	Journal *Journal
+	// Cluster spreads the work over several processes. If it is nil, one process runs the pipeline.
+	Cluster *Cluster
+
+	// Migration is the migration that the pipeline declares, or nil.
+	Migration *Migration
+	// SpellMigration formats a migration as a declaration in the pipeline's language, for error messages. It may be nil.
+	SpellMigration func(*Migration) string
 }
 
 // Sum is the hash of Text, by which the store and the ledger know the plan.

@@ -87,28 +87,9 @@ func (p *Pipeline) planCorrections(pl *plan.Plan) {
 			return states
 		}})
 	}
-	if zoned := cdc.CorrectZones(pl); zoned || len(lines) > 0 {
-		pl.Uncorrected = func(states []string) (*plan.Plan, error) {
-			return p.compileUncorrected(uncorrected{initial: p.types.uncorrected.initial, outdated: states})
-		}
-	}
+	cdc.CorrectZones(pl)
 	slices.Sort(lines)
 	pl.Text += strings.Join(slices.Compact(lines), "")
-}
-
-func (p *Pipeline) compileUncorrected(u uncorrected) (*plan.Plan, error) {
-	u.retracting = slices.Clone(p.types.uncorrected.retracting)
-	for _, op := range p.types.flow.Operators {
-		if s := op.Base().State; s != nil && s.TTL != nil && p.types.b.Retracted(op) {
-			u.retracting = append(u.retracting, s.Name)
-		}
-	}
-	old, err := p.reparse(u)
-	if err != nil {
-		return nil, err
-	}
-	old.reparse = p.reparse
-	return old.compile()
 }
 
 // retracting lists the states of the aggregates without windows that take retractions.
@@ -135,9 +116,5 @@ func (p *Pipeline) planRetraction(pl *plan.Plan) {
 			return !stored || retracts
 		}), nil
 	}
-	pl.Correct(plan.Correction{Name: "retractions", Since: txstate.SemanticsStableDigests, Affects: stale})
-	pl.Initial = func(store plan.Stored) (*plan.Plan, error) {
-		initial, _ := stale(store)
-		return p.compileUncorrected(uncorrected{initial: initial})
-	}
+	pl.Correct(plan.Correction{Name: plan.Retractions, Since: txstate.SemanticsStableDigests, Affects: stale})
 }

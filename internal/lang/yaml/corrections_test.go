@@ -42,7 +42,7 @@ streams:
   s: {from: rows, steps: [`+c.steps+`]}
   after: {from: s, steps: [{aggregate: {x: sum(n)}}]}
 `)
-		old, err := current.WithOutdated([]string{c.state})
+		old, err := current.Compile(plan.Choices{Outdated: []string{c.state}})
 		check(err)
 		record := batch.Record{Value: []byte(timedRecord("a", 1, 100))}
 		steps := []scripted.Step{{Records: map[batch.Partition][]batch.Record{{Source: "timed", Topic: "timed"}: {record}}}}

@@ -157,7 +157,14 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	return released.Of(pl), err
 }
 
-func (p *Pipeline) compile() (*plan.Plan, error) { return p.compileWith(nil) }
+func (p *Pipeline) compile() (*plan.Plan, error) {
+	pl, err := p.compileWith(nil)
+	if err != nil {
+		return nil, err
+	}
+	pl.Compiler = p.compileFor
+	return pl, nil
+}
 
 // compileWith is compile for a store that has the named copies.
 func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
@@ -166,7 +173,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 		return nil, err
 	}
 	pl := p.types.compile(copies)
-	if err := p.planCopies(pl); err != nil {
+	if err := p.planDerivation(pl); err != nil {
 		return nil, err
 	}
 	p.m.correctColumnNames(pl)
@@ -192,11 +199,9 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	p.correctSinkValues(pl)
 	p.planTransactions(pl)
 	p.watchColumns(pl)
-	if p.m.sql == nil {
+	if p.m.sql == nil { // no release has run a pipeline in SQL with another meaning
 		p.planRetraction(pl)
 		p.planCorrections(pl)
-	} else { // no release has run it with another meaning
-		pl.Keeping = p.keeping
 	}
 	pl.SetStepPolicies(p.m.stepPolicies())
 	pl.SetRejectedRetention(p.m.rejected)

@@ -1,7 +1,6 @@
 package yaml
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -102,17 +101,6 @@ func (s *sqlScript) plan(q *sqlQuery, chosen []plan.QueryPlan) {
 
 func (q *sqlQuery) hasQueryOf(p plan.QueryPlan) bool {
 	return p.Name == q.Name && p.Query == q.chosen.Query
-}
-
-// keeping implements plan.Plan.Keeping.
-func (p *Pipeline) keeping(chosen []plan.QueryPlan) (*plan.Plan, error) {
-	if !slices.ContainsFunc(p.m.sql.queries, func(q *sqlQuery) bool {
-		i := slices.IndexFunc(chosen, q.hasQueryOf)
-		return i >= 0 && !bytes.Equal(chosen[i].Plan, q.chosen.Plan)
-	}) {
-		return nil, nil //nolint:nilnil // the plan stays
-	}
-	return p.compileUncorrected(uncorrected{chosen: chosen})
 }
 
 func (q *sqlQuery) label() string {

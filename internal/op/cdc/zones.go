@@ -13,12 +13,12 @@ import (
 // ZoneSetting belongs to the definition of a source that applies a declared zone. The plan's text and hash do not show it.
 var ZoneSetting = plan.Setting{Name: "dates and timestamps", Value: "now in their declared zone, which release 7c4376b5 ignored"}
 
-// CorrectZones declares the correction on a plan with a definition, and reports whether a source has the ZoneSetting. The
-// plan's Uncorrected must then ignore the zones of the sources that it gets as a plan.OutdatedSource.
-func CorrectZones(p *plan.Plan) bool {
+// CorrectZones declares the correction on a plan with a definition if a source has the ZoneSetting. The plan's
+// Compiler must then ignore the zones of the sources that it gets as a plan.OutdatedSource.
+func CorrectZones(p *plan.Plan) {
 	zoned := slices.DeleteFunc(slices.Clone(p.Definition.Sources), func(s plan.Part) bool { return s.Setting(ZoneSetting.Name) == "" })
 	if len(zoned) == 0 {
-		return false
+		return
 	}
 	p.Correct(plan.Correction{Name: "declared-zones", Since: txstate.Semantics3, Outdated: func(store plan.Stored) (names []string) {
 		for _, is := range zoned {
@@ -29,7 +29,6 @@ func CorrectZones(p *plan.Plan) bool {
 		}
 		return names
 	}})
-	return true
 }
 
 // WithoutZones returns a copy of a definition in which the sources among the outdated names lack the ZoneSetting.

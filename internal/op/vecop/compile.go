@@ -27,8 +27,7 @@ import (
 // The front end adds the name, the text, the definition and the settings.
 func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	g, c := stages.Cut(logical), compiler{catalog: names, tables: logical.Tables}
-	p := &plan.Plan{Exchanges: c.exchanges(g), Copies: stored.Copies(g)}
-	p.Derive = func(states []string) *plan.Plan { return c.derive(g, states) }
+	p := &plan.Plan{Computation: plan.Computation{Exchanges: c.exchanges(g), Copies: stored.Copies(g)}}
 	for _, s := range g.Sources {
 		src := names.Sources[s.Scan.Source].Connector
 		src.NewTask = func() plan.Task { return c.newTask(s) }

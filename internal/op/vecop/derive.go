@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,13 +9,22 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// derive implements plan.Plan.Derive.
-func (c compiler) derive(g *stages.Graph, states []string) *plan.Plan {
+// Deriver implements plan.Deriver for the arguments of Compile.
+type Deriver struct {
+	Logical   *rel.Plan // without optional copies
+	Catalog   *catalog.Catalog
+	Functions *scalar.Functions // those that an earlier plan may call
+}
+
+// States implements plan.Deriver.
+func (v Deriver) States(states []string) *plan.Plan {
+	g, c := stages.Cut(v.Logical), compiler{catalog: v.Catalog, tables: v.Logical.Tables}
 	d, ok := g.Derive(states)
 	covered := 0
 	for _, x := range d.Computed {
@@ -30,9 +40,12 @@ func (c compiler) derive(g *stages.Graph, states []string) *plan.Plan {
 	return p
 }
 
-// DeriveCopies returns a plan that computes the named copies from the stored results of their producers, as
-// plan.Plan.Derive does for operators.
-func DeriveCopies(logical *rel.Plan, names *catalog.Catalog, copies []string) (*plan.Plan, error) {
+// Copies implements plan.Deriver.
+func (v Deriver) Copies(encoded json.RawMessage, copies []string) (*plan.Plan, error) {
+	logical, err := rel.Unmarshal(encoded, v.Functions)
+	if err != nil {
+		return nil, err
+	}
 	g := stages.Cut(stages.WithCopies(logical, copies))
 	d := g.DeriveCopies(copies)
 	if len(d.Computed) != len(copies) {
@@ -45,7 +58,7 @@ func DeriveCopies(logical *rel.Plan, names *catalog.Catalog, copies []string) (*
 			x.TimeSources = []int{0}
 		}
 	}
-	p, _ := compiler{catalog: names, tables: logical.Tables}.derivation(g, &d)
+	p, _ := compiler{catalog: v.Catalog, tables: logical.Tables}.derivation(g, &d)
 	for _, x := range d.Computed { // the operator's own exchange may be busy with its stored results
 		p.Exchanges[x.Retractor.Slot].Next = func() plan.StageTask { return discard{} }
 	}

@@ -21,19 +21,23 @@ func examineWhatHangs(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	finding := doctor.Finding{Subject: "server b", Text: "well"}
-	pl := &plan.Plan{Name: "p", Sources: []*plan.Source{
-		{ID: "a", Check: func(context.Context, doctor.Env) []doctor.Finding { <-release; return nil }},
-		{ID: "none"},
-		{ID: "b", Check: func(_ context.Context, env doctor.Env) []doctor.Finding {
-			if env.Source != "b" || env.Pipeline != "p" || !env.Locked || env.Positions != nil {
-				t.Errorf("the check is given %+v", env)
-			}
-			return []doctor.Finding{finding, finding}
+	pl := &plan.Plan{
+		Name: "p",
+		Computation: plan.Computation{Sources: []*plan.Source{
+			{ID: "a", Check: func(context.Context, doctor.Env) []doctor.Finding { <-release; return nil }},
+			{ID: "none"},
+			{ID: "b", Check: func(_ context.Context, env doctor.Env) []doctor.Finding {
+				if env.Source != "b" || env.Pipeline != "p" || !env.Locked || env.Positions != nil {
+					t.Errorf("the check is given %+v", env)
+				}
+				return []doctor.Finding{finding, finding}
+			}},
 		}},
-	}, Keeper: &plan.Keeper{Describe: "zookeeper", Lock: noLock, Check: func(ctx context.Context, _ doctor.Env) []doctor.Finding {
-		<-ctx.Done() // with a little of the time left
-		return []doctor.Finding{{Level: doctor.Warn, Subject: "zookeeper", Code: batch.CodeTimeout, Text: "slow", Remedy: "wait"}}
-	}}}
+		RunSettings: plan.RunSettings{Keeper: &plan.Keeper{Describe: "zookeeper", Lock: noLock, Check: func(ctx context.Context, _ doctor.Env) []doctor.Finding {
+			<-ctx.Done() // with a little of the time left
+			return []doctor.Finding{{Level: doctor.Warn, Subject: "zookeeper", Code: batch.CodeTimeout, Text: "slow", Remedy: "wait"}}
+		}}},
+	}
 	dir := t.TempDir()
 	began := time.Now()
 	all := Examine(t.Context(), &Target{Plan: pl, Root: dir, Dir: dir + "/p"}, time.Second)

@@ -64,14 +64,19 @@ func Of(compiled *plan.Plan) *Plan {
 	for i, q := range compiled.Queries {
 		p.Queries[i].Exchanges, p.Queries[i].compiled = describeExchanges(q.Exchanges), q
 	}
-	if compiled.Initial != nil {
+	p.KeepsInitial = compiled.Choices.InitialSemantics
+	if retractions, declared := compiled.Correction(plan.Retractions); declared {
 		p.Initial = func(store plan.Stored) (*Plan, error) {
-			old, err := compiled.Initial(store)
+			states, err := retractions.Affects(store)
+			if err != nil {
+				return nil, err
+			}
+			old, err := compiled.Compile(plan.Choices{NonRetracting: states})
 			return Of(old), err
 		}
 	}
-	if compiled.Derive != nil {
-		p.Derive = func(states []string) *Plan { return Of(compiled.Derive(states)) }
+	if compiled.Deriver != nil {
+		p.Derive = func(states []string) *Plan { return Of(compiled.Deriver.States(states)) }
 	}
 	return p
 }
@@ -81,6 +86,7 @@ func Of(compiled *plan.Plan) *Plan {
 func Compiled(p *Plan) *plan.Plan {
 	compiled := *p.compiled
 	copyFields(&compiled, p)
+	compiled.Choices.InitialSemantics = p.KeepsInitial
 	compiled.Sources, compiled.Queries = nil, nil
 	for _, q := range p.Queries {
 		compiled.Queries = append(compiled.Queries, q.compiled)
@@ -106,12 +112,13 @@ func Unwrap(p *Plan, err error) (*plan.Plan, error) {
 	return Compiled(p), nil
 }
 
-// copyFields copies the exported fields that have the same name and type between two pointers to structs.
+// copyFields copies the exported fields that have the same name and type between two pointers to structs,
+// including the fields of embedded structs.
 func copyFields(dst, src any) {
-	from := reflect.ValueOf(src).Elem()
-	for field, to := range reflect.ValueOf(dst).Elem().Fields() {
+	from, to := reflect.ValueOf(src).Elem(), reflect.ValueOf(dst).Elem()
+	for _, field := range reflect.VisibleFields(to.Type()) {
 		if v := from.FieldByName(field.Name); field.IsExported() && v.IsValid() && v.Type() == field.Type {
-			to.Set(v)
+			to.FieldByIndex(field.Index).Set(v)
 		}
 	}
 }

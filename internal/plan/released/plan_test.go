@@ -13,8 +13,10 @@ import (
 func sample() *plan.Plan {
 	return &plan.Plan{
 		Name: "p", Text: "text", Definition: &plan.Definition{},
-		Sources:   []*plan.Source{{ID: "in", NewTask: func() plan.Task { return nil }}},
-		Exchanges: []*plan.Exchange{plan.Table("rows", state.Schema{Name: "rows"})},
+		Computation: plan.Computation{
+			Sources:   []*plan.Source{{ID: "in", NewTask: func() plan.Task { return nil }}},
+			Exchanges: []*plan.Exchange{plan.Table("rows", state.Schema{Name: "rows"})},
+		},
 	}
 }
 
@@ -30,8 +32,12 @@ func TestChangedSettingsReachTheEngine(t *testing.T) {
 	original := sample()
 	p := Of(original)
 	p.Batch.MaxRecords, p.Sources[0].Parallel = 7, 2
+	p.KeepsInitial = true
 	p.SetRejectedRetention(time.Hour)
 	got := Compiled(p)
+	if !got.Choices.InitialSemantics {
+		t.Error("the plan has lost KeepsInitial")
+	}
 	if got.Batch.MaxRecords != 7 || got.Sources[0].Parallel != 2 || got.RejectedRetention != time.Hour || p.Text == "text" {
 		t.Errorf("got %+v with source %+v", got, got.Sources[0])
 	}
@@ -50,12 +56,23 @@ func TestRemovedQueriesAndParallelismReachTheEngine(t *testing.T) {
 	}
 }
 
+// namingDeriver returns plans that are named after the first state.
+type namingDeriver struct{ plan.Deriver }
+
+func (namingDeriver) States(names []string) *plan.Plan { return &plan.Plan{Name: names[0]} }
+
 func TestAPlanStillDerivesOtherPlans(t *testing.T) {
 	original := sample()
-	original.Derive = func(states []string) *plan.Plan { return &plan.Plan{Name: states[0]} }
-	original.Initial = func(plan.Stored) (*plan.Plan, error) { return &plan.Plan{Name: "initial"}, nil }
+	original.Deriver = namingDeriver{}
+	affects := func(plan.Stored) ([]string, error) { return []string{"initial"}, nil }
+	original.Correct(plan.Correction{Name: plan.Retractions, Affects: affects})
+	original.Compiler = func(c plan.Choices) (*plan.Plan, error) {
+		old := sample()
+		old.Text = c.NonRetracting[0]
+		return old, nil
+	}
 	p := Of(original)
-	if old, err := p.Initial(nil); err != nil || old.Name != "initial" || p.Derive([]string{"rows"}).Name != "rows" {
+	if old, err := p.Initial(nil); err != nil || old.Text != "initial" || p.Derive([]string{"rows"}).Name != "rows" {
 		t.Errorf("got %+v, %v", old, err)
 	}
 }
@@ -64,7 +81,7 @@ func TestAPlanStillDerivesOtherPlans(t *testing.T) {
 func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
 	notCopied := []string{
 		"Plan.Sources", "Plan.Exchanges", "Plan.Persists", "Plan.Queries", "Query.Exchanges", // described in turn
-		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive",
+		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive", "Plan.KeepsInitial",
 		"Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
 		"Persist.Apply", "Persist.Before", "Persist.Next", "Query.NewTask",
 	}

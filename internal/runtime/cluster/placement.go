@@ -36,7 +36,7 @@ func CheckPlacement(db placed, p *plan.Plan) error {
 	case placed.Generation != 0 && p.Cluster == nil:
 		return refuse(fmt.Errorf("the pipeline's state was being moved to a cluster of %d slots", placed.Slots),
 			fmt.Sprintf("run it with cluster.slots set to %d until all slots are ready", placed.Slots))
-	case p.Cluster != nil && p.KeepsInitial:
+	case p.Cluster != nil && p.Choices.InitialSemantics:
 		return refuse(errors.New("the store keeps semantics version 1, which a cluster cannot run"),
 			"run `tridentd migrate FILE --rebuild all` first, or run the pipeline without cluster")
 	}

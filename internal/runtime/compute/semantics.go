@@ -15,7 +15,7 @@ import (
 
 // Semantics is the version of new batches.
 func (p *Program) Semantics() txstate.Semantics {
-	if p.plan.KeepsInitial {
+	if p.plan.Choices.InitialSemantics {
 		return txstate.SemanticsInitial
 	}
 	return txstate.CurrentSemantics

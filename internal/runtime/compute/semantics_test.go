@@ -23,7 +23,7 @@ func TestInitialSemanticsNullLeadingEmptyValues(t *testing.T) {
 }
 
 func TestInitialSemanticsSpareSinksThatKeepEmptyValues(t *testing.T) {
-	p := &Program{Shards: 1, plan: &plan.Plan{Sinks: []*plan.Sink{{Name: "new", KeepsEmpty: true}, {Name: "old"}}}}
+	p := &Program{Shards: 1, plan: &plan.Plan{Computation: plan.Computation{Sinks: []*plan.Sink{{Name: "new", KeepsEmpty: true}, {Name: "old"}}}}}
 	out := &exchange.TaskOutput{Sinks: [][]sink.Record{{{Value: []byte{}}}, {{Value: []byte{}}}}}
 	j := &Job{Batch: &batch.Batch{}, Semantics: txstate.SemanticsInitial}
 	res := &Result{Job: j, Tasks: []Task{{TaskOutput: out}}}

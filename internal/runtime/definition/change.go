@@ -129,10 +129,10 @@ func Derivation(p *plan.Plan, r *plandiff.Resolution) *plan.Plan {
 	moves := func(s plandiff.Step) bool {
 		return s.Action == plandiff.ActionRename || s.Difference != nil && s.Difference.Order != nil
 	}
-	if p.Derive == nil || len(r.Retimed) > 0 || slices.ContainsFunc(r.Steps, moves) {
+	if p.Deriver == nil || len(r.Retimed) > 0 || slices.ContainsFunc(r.Steps, moves) {
 		return nil
 	}
-	d := p.Derive(r.Refill)
+	d := p.Deriver.States(r.Refill)
 	if d == nil || slices.ContainsFunc(d.Sources, func(s *plan.Source) bool { return !r.Keeps(s.ID) }) {
 		return nil
 	}

@@ -21,13 +21,14 @@ func CopiesOn(db Reader, p *plan.Plan) (*plan.Plan, error) {
 		return nil, err
 	}
 	holds := Holds(stored)
-	var names []string
+	choices := p.Choices
+	choices.Copies = nil
 	for _, c := range p.Copies {
 		if holds(c.Schema.Name) || !holds(c.Owner) && slices.ContainsFunc(c.Producers, holds) {
-			names = append(names, c.Schema.Name)
+			choices.Copies = append(choices.Copies, c.Schema.Name)
 		}
 	}
-	return p.WithCopies(names)
+	return p.Compile(choices)
 }
 
 // Schemas returns the schemas of a store's states.

@@ -19,23 +19,31 @@ import (
 // PlanOn returns the plan that continues a store: p with the store's semantics, with the plans that the store has for its
 // queries in SQL, and with its copies (CopiesOn).
 func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if p.Keeping != nil {
-		was, _, err := Stored(ctx, db, Of(p))
-		if err == nil {
-			p, err = p.WithChosen(was.Queries)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	p, err := semanticsOn(ctx, db, p, log)
+	p, err := queriesOn(ctx, db, p)
 	if err != nil {
+		return nil, err
+	}
+	if p, err = semanticsOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
 	if p, err = outdatedOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
 	return CopiesOn(db, p)
+}
+
+// queriesOn returns the plan in which each SQL query that has not changed keeps the plan that the store has for it.
+func queriesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
+	if p.Definition == nil || len(p.Definition.Queries) == 0 {
+		return p, nil
+	}
+	was, _, err := Stored(ctx, db, Of(p))
+	if err != nil {
+		return nil, err
+	}
+	choices := p.Choices
+	choices.Queries = was.Queries
+	return p.Compile(choices)
 }
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its
@@ -194,7 +202,7 @@ func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
 		names = append(names, plan.ReadableInput)
 	}
 	for _, c := range slices.Concat(p.Corrections, convert.Corrections(p)) {
-		reproduced := p.KeepsInitial && c.Affects != nil || c.Outdated != nil
+		reproduced := p.Choices.InitialSemantics && c.Affects != nil || c.Outdated != nil
 		if plan.Predates(e.Semantics, c.Since) && !reproduced {
 			names = append(names, c.Name)
 		}

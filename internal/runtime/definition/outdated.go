@@ -14,7 +14,7 @@ import (
 // outdatedOn returns the plan in which the states that a store holds with an old meaning keep it, and logs how to
 // migrate them. See plan.Correction.Outdated.
 func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if p.Uncorrected == nil {
+	if !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Outdated != nil }) {
 		return p, nil
 	}
 	head, err := db.Store().Load(ctx)
@@ -34,10 +34,14 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 			names, states = append(names, c.Name), append(states, found...)
 		}
 	}
-	if slices.Sort(states); len(states) > 0 {
-		warnOfCorrections(log, names, withDownstream(Of(p), &was, states))
+	if len(states) == 0 {
+		return p, nil
 	}
-	return p.WithOutdated(slices.Compact(states))
+	slices.Sort(states)
+	warnOfCorrections(log, names, withDownstream(Of(p), &was, states))
+	choices := p.Choices
+	choices.Outdated = slices.Compact(states)
+	return p.Compile(choices)
 }
 
 // withDownstream returns, sorted, the given states and the stored states that are computed from them, or from

@@ -58,7 +58,10 @@ func divide(t *testing.T, to target) *divided {
 	open := func(name string, env plan.Env) (sink.Sink, error) { return to.Open(d.pipeline, name, env) }
 	s.Open = func(env plan.Env) (sink.Sink, error) { return open(s.Name, env) }
 	must(t, s.Divide(to, open))
-	d.plan = &plan.Plan{Sinks: []*plan.Sink{s}, Cluster: &plan.Cluster{Slots: 2}}
+	d.plan = &plan.Plan{
+		Computation: plan.Computation{Sinks: []*plan.Sink{s}},
+		RunSettings: plan.RunSettings{Cluster: &plan.Cluster{Slots: 2}},
+	}
 	return d
 }
 

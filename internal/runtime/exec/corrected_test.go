@@ -84,7 +84,7 @@ func (s lineSink) dieAtCommit(after bool) {
 
 func asIs(line string) []string { return []string{line} }
 
-func oldRelease(c *exec.Config) { c.Build, c.Plan.KeepsInitial = "old", true }
+func oldRelease(c *exec.Config) { c.Build, c.Plan.Choices.InitialSemantics = "old", true }
 
 func noCorrection(*exec.Config) {}
 
@@ -240,7 +240,7 @@ func TestARecordedBatchMustNotChangeWithoutACorrection(t *testing.T) {
 		"the plan reproduces the old result": func(c *exec.Config) {
 			nothing := func(plan.Stored) ([]string, error) { return nil, nil }
 			c.Plan.Correct(plan.Correction{Name: "letter-case", Since: txstate.CurrentSemantics, Affects: nothing})
-			c.Plan.KeepsInitial = true
+			c.Plan.Choices.InitialSemantics = true
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

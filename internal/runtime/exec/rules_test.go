@@ -208,9 +208,9 @@ func TestWhatIsWrittenAsMergeOperands(t *testing.T) {
 			t.Errorf("a state written as merge operands whose new values are asked for: %v", v)
 		}
 	}()
-	exec.New(exec.Config{Plan: &plan.Plan{Exchanges: []*plan.Exchange{{
+	exec.New(exec.Config{Plan: &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{
 		Name: "x", State: &plan.State{Schema: state.Schema{Name: "x"}, Mergeable: true, Emit: plan.EmitUpdates}, Next: func() plan.StageTask { return nil },
-	}}}})
+	}}}}})
 }
 
 // An integer sum has room for what is added: it doesn't wrap round where nobody reads it.

@@ -595,7 +595,7 @@ func TestStagesThatCannotBe(t *testing.T) {
 	op := func() plan.Operator { return nil }
 	merge := func(dst, _, _ []byte) ([]byte, error) { return dst, nil }
 	other := &plan.Exchange{Name: "other", Merge: merge}
-	for want, p := range map[string]*plan.Plan{
+	for want, c := range map[string]plan.Computation{
 		"nothing takes them": {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{Emit: plan.EmitUpdates}}}},
 		"other way round":    {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{}, Next: next}}},
 		"no windows":         {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{Emit: plan.EmitCloses}, Next: next}}},
@@ -610,7 +610,7 @@ func TestStagesThatCannotBe(t *testing.T) {
 					t.Errorf("%s: %v", want, v)
 				}
 			}()
-			exec.New(exec.Config{Plan: p})
+			exec.New(exec.Config{Plan: &plan.Plan{Computation: c}})
 		}()
 	}
 }

@@ -111,7 +111,7 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.R
 		if !known || x.plan.Definition == nil || !definition.Defines(was.Definition, x.plan) {
 			return nil, r.Foreign
 		}
-	case e.Build != x.cfg.Build, plan.Predates(e.Semantics, txstate.CurrentSemantics) && !x.plan.KeepsInitial:
+	case e.Build != x.cfg.Build, plan.Predates(e.Semantics, txstate.CurrentSemantics) && !x.plan.Choices.InitialSemantics:
 		// Builds without version information have the same name, so older semantics also show another build.
 		r.Foreign = refusal("txid %d was recorded by build %q and hasn't committed; this build, %q, computes a different result",
 			e.Txid, e.Build, x.cfg.Build)

@@ -61,7 +61,7 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 				e.dropped = append(e.dropped, old)
 			}
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
-		case p.was.Producers[old] == nil || p.plan.DeriveCopies == nil:
+		case p.was.Producers[old] == nil || p.plan.Deriver == nil:
 			return e, usage.Errorf("state %s cannot keep its rows: it has no copy of the rows that it has received, and the "+
 				"steps that it received them through are not known any more: add --rebuild %[1]s", plandiff.Owner(name))
 		default:
@@ -75,7 +75,7 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 	if len(names) == 0 {
 		return e, nil
 	}
-	if e.write, err = p.plan.DeriveCopies(p.was.Logical, names); err != nil {
+	if e.write, err = p.plan.Deriver.Copies(p.was.Logical, names); err != nil {
 		return e, usage.Errorf("the previous pipeline cannot compute the rows that state %s has received: %v: "+
 			"register the functions that it called, or add --rebuild %[1]s", plandiff.Owner(names[0]), err)
 	}

@@ -15,7 +15,7 @@ import (
 func newBoard(now *time.Time, fields ...string) (*Board, *strings.Builder) {
 	log := new(strings.Builder)
 	return New(Config{
-		Plan:   &plan.Plan{Sources: []*plan.Source{{ID: "in", Fields: plan.Fields{JSON: fields}}}},
+		Plan:   &plan.Plan{Computation: plan.Computation{Sources: []*plan.Source{{ID: "in", Fields: plan.Fields{JSON: fields}}}}},
 		Logger: hclog.New(&hclog.LoggerOptions{Output: log}), Now: func() time.Time { return *now }, Bounded: true,
 	}), log
 }

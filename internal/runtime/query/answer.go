@@ -92,7 +92,7 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
 		readers: map[string]state.Reader{}, snap: snap,
 	}
-	if a.plan.KeepsInitial {
+	if a.plan.Choices.InitialSemantics {
 		r.legacy = plan.LegacyOf(txstate.SemanticsInitial)
 	}
 	if r.tables, err = a.tablesOf(ctx, q.Tables, snap); err != nil {

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -9,41 +8,24 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
-// The master's store decides which operators keep a copy of their input (plan.Copy), which states keep an earlier
-// meaning (plan.Plan.WithOutdated), and which queries keep an earlier plan (plan.Plan.WithChosen). A worker has compiled
-// its plan before it knows, so each job names them.
-
-// choices are what the master's store has decided.
-type choices struct {
-	copies, outdated []string
-	chosen           []plan.QueryPlan
-}
-
-// applyTo returns a worker's own plan under the choices.
-func (c choices) applyTo(p *plan.Plan) (_ *plan.Plan, err error) {
-	if p, err = p.WithChosen(c.chosen); err != nil {
-		return nil, err
-	}
-	if p, err = p.WithOutdated(c.outdated); err != nil {
-		return nil, err
-	}
-	return p.WithCopies(c.copies)
-}
+// The master's store decides the plan.Choices. A worker has compiled its plan before it knows them, so each job names
+// them. A cluster does not run under the initial semantics, so the choices that belong to those are not sent.
 
 // jobHead returns what begins a run's first call to a slot.
 func jobHead(p *plan.Plan) []byte {
-	b := enc.AppendList([]byte{opJob}, p.OptionalCopies(), enc.AppendString)
-	b = enc.AppendList(b, p.OutdatedStates, enc.AppendString)
-	return enc.AppendList(b, p.Chosen, func(b []byte, q plan.QueryPlan) []byte {
+	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
+	b = enc.AppendList(b, p.Choices.Outdated, enc.AppendString)
+	return enc.AppendList(b, p.Choices.Queries, func(b []byte, q plan.QueryPlan) []byte {
 		return enc.AppendString(enc.AppendString(enc.AppendString(b, q.Name), q.Query), string(q.Plan))
 	})
 }
 
 // readChoices reads what follows the first byte of jobHead.
-func readChoices(in *enc.Reader) choices {
-	return choices{
-		enc.ReadList(in, (*enc.Reader).String), enc.ReadList(in, (*enc.Reader).String),
-		enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
+func readChoices(in *enc.Reader) plan.Choices {
+	return plan.Choices{
+		Copies:   enc.ReadList(in, (*enc.Reader).String),
+		Outdated: enc.ReadList(in, (*enc.Reader).String),
+		Queries: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
 			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String())}
 		}),
 	}
@@ -51,15 +33,14 @@ func readChoices(in *enc.Reader) choices {
 
 // variant is the worker's plan under some choices. The zero value has no plan.
 type variant struct {
-	choices choices
+	choices plan.Choices
 	plan    *plan.Plan
 	program *compute.Program
 	stages  *compute.Stages
 }
 
-func (v *variant) follows(c choices) bool {
-	return v.plan != nil && slices.Equal(v.choices.copies, c.copies) && slices.Equal(v.choices.outdated, c.outdated) &&
-		slices.EqualFunc(v.choices.chosen, c.chosen, plan.QueryPlan.Equal)
+func (v *variant) follows(c plan.Choices) bool {
+	return v.plan != nil && v.choices.Equal(c)
 }
 
 // variants holds the variant that the slots of a worker have used last. It is safe for concurrent use.
@@ -69,13 +50,13 @@ type variants struct {
 }
 
 // variantFor returns the plan under some choices. Its stages have no store.
-func (w *Worker) variantFor(c choices) (variant, error) {
+func (w *Worker) variantFor(c plan.Choices) (variant, error) {
 	w.variants.mu.Lock()
 	defer w.variants.mu.Unlock()
 	if w.variants.last.follows(c) {
 		return w.variants.last, nil
 	}
-	p, err := c.applyTo(w.cfg.Plan)
+	p, err := w.cfg.Plan.Compile(c)
 	if err != nil {
 		return variant{}, err
 	}
@@ -89,7 +70,7 @@ func (w *Worker) variantFor(c choices) (variant, error) {
 
 // follow makes the slot's next runs use the choices in the first call of a run.
 func (s *Slot) follow(call []byte) error {
-	var c choices
+	var c plan.Choices
 	if in := enc.NewReader(call); in.Byte() == opJob {
 		c = readChoices(in)
 	}

@@ -10,17 +10,18 @@ import (
 
 func TestWorkerTakesThePlansOfTheMastersStore(t *testing.T) {
 	stored := []plan.QueryPlan{{Name: "v", Query: "q", Plan: []byte(`{"Version":1}`)}}
-	fresh := &plan.Plan{Text: "fresh", Keeping: func(chosen []plan.QueryPlan) (*plan.Plan, error) {
-		if !slices.EqualFunc(chosen, stored, plan.QueryPlan.Equal) {
-			t.Errorf("got the plans %q", chosen)
+	fresh := &plan.Plan{Text: "fresh", Definition: &plan.Definition{Queries: []plan.QueryPlan{{Name: "v", Query: "q"}}}}
+	fresh.Compiler = func(c plan.Choices) (*plan.Plan, error) {
+		if !slices.EqualFunc(c.Queries, stored, plan.QueryPlan.Equal) {
+			t.Errorf("got the plans %q", c.Queries)
 		}
 		return &plan.Plan{Text: "stored"}, nil
-	}}
-	master, err := fresh.WithChosen(stored)
+	}
+	master, err := fresh.Compile(plan.Choices{Queries: stored})
 	if err != nil {
 		t.Fatal(err)
 	}
-	worker, err := readChoices(enc.NewReader(jobHead(master)[1:])).applyTo(fresh)
+	worker, err := fresh.Compile(readChoices(enc.NewReader(jobHead(master)[1:])))
 	if err != nil || worker.Text != "stored" {
 		t.Errorf("the worker runs %+v: %v", worker, err)
 	}

@@ -53,5 +53,7 @@ func (r *run) withCopies(ctx context.Context, db *pebblestate.DB) (*plan.Plan, e
 			names = append(names, c.Schema.Name)
 		}
 	}
-	return r.plan.WithCopies(names)
+	choices := r.plan.Choices
+	choices.Copies = names
+	return r.plan.Compile(choices)
 }

@@ -50,7 +50,7 @@ func (emptyJournal) Replace(_ context.Context, _ txstate.Mark, records iter.Seq2
 
 func newStandby(t *testing.T, onRead func() error) *Supervisor {
 	s := &Supervisor{
-		cfg: Config{Plan: &plan.Plan{Name: "p", Journal: &plan.Journal{}}, Dir: t.TempDir(), Standby: true},
+		cfg: Config{Plan: &plan.Plan{Name: "p", RunSettings: plan.RunSettings{Journal: &plan.Journal{}}}, Dir: t.TempDir(), Standby: true},
 		log: hclog.NewNullLogger(), health: newHealth(Standby), progress: newProgress(), shutdown: newShutdown(),
 		trimmer: &trimmer{},
 	}

@@ -13,7 +13,11 @@ import (
 func TestMasterNeverYieldsARecordedBatch(t *testing.T) {
 	for name, sinks := range map[string][]*plan.Sink{"without sinks": nil, "with delivery by slots": {{BySlots: true}}} {
 		t.Run(name, func(t *testing.T) {
-			checkYielding(t, &plan.Plan{Name: "p", Sinks: sinks, Cluster: &plan.Cluster{Slots: 1}})
+			checkYielding(t, &plan.Plan{
+				Name:        "p",
+				Computation: plan.Computation{Sinks: sinks},
+				RunSettings: plan.RunSettings{Cluster: &plan.Cluster{Slots: 1}},
+			})
 		})
 	}
 }

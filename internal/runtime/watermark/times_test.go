@@ -9,10 +9,10 @@ import (
 )
 
 func TestWatermark(t *testing.T) {
-	p := &plan.Plan{Sources: []*plan.Source{
+	p := &plan.Plan{Computation: plan.Computation{Sources: []*plan.Source{
 		{ID: "a", Time: &plan.EventTime{Lateness: 10}},
 		{ID: "b"},
-	}}
+	}}}
 	part := func(n int32) batch.Partition { return batch.Partition{Source: "a", Topic: "t", Number: n} }
 	joined := func(ns ...int32) (all []batch.Position) {
 		for _, n := range ns {
@@ -71,7 +71,7 @@ func TestWatermark(t *testing.T) {
 
 func TestIdleSourcesFollow(t *testing.T) {
 	// Source 1 meets source 2 in one state and source 0 in another; source 3 meets nobody.
-	p := &plan.Plan{Exchanges: []*plan.Exchange{{}, {State: &plan.State{TimeSources: []int{1, 2}}}, {State: &plan.State{TimeSources: []int{0, 1}}}}}
+	p := &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{}, {State: &plan.State{TimeSources: []int{1, 2}}}, {State: &plan.State{TimeSources: []int{0, 1}}}}}}
 	for _, c := range []struct {
 		name string
 		idle []bool

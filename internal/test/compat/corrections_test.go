@@ -28,7 +28,9 @@ func releasedPlan(r *release, p pipeline) (*plan.Plan, error) {
 			outdated = append(outdated, c.Outdated(releasedStore{})...)
 		}
 	}
-	return pl.WithOutdated(outdated)
+	choices := pl.Choices
+	choices.Outdated = outdated
+	return pl.Compile(choices)
 }
 
 // releasedStore has every state that the first release can have.

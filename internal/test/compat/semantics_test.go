@@ -56,13 +56,14 @@ func init() { programs["reworded"] = rewordedMain }
 // rewordedMain is a later release, in which the plan's text and the cause of every rejected record are reworded.
 func rewordedMain() {
 	pl, err := planOf(os.Getenv(rewordedVar))
-	if err == nil && pl.Initial != nil { // the store continues with that plan
-		pl, err = pl.UnderInitialSemantics(releasedStore{})
-	}
 	if err != nil {
 		panic(err)
 	}
-	pl.Initial = nil
+	if _, declared := pl.Correction(plan.Retractions); declared { // the store continues with that plan
+		if pl, err = pl.UnderInitialSemantics(releasedStore{}); err != nil {
+			panic(err)
+		}
+	}
 	pl.Text = newWording + pl.Text
 	for _, s := range pl.Sources {
 		newTask := s.NewTask

@@ -1,0 +1,133 @@
+package plan
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// Choices are the decisions about a plan that depend on the history of its store. A front end first compiles a pipeline
+// with the zero Choices, which suit a new store. Package internal/runtime/definition then inspects the store and calls
+// Plan.Compile. In a cluster, the master sends its choices to the workers.
+type Choices struct {
+	// InitialSemantics makes new batches follow semantics version 1, because a correction invalidates stored rows. See
+	// Correction.Affects.
+	InitialSemantics bool
+	// NonRetracting names the aggregates that count each update of their input as a new row, as they did in version 1.
+	NonRetracting []string
+	// Outdated names the states and sources that keep the meaning they had before a correction. See Correction.Outdated.
+	Outdated []string
+	// Queries are the plans that the store has for its SQL queries. A query that has not changed keeps its stored plan,
+	// because its states belong to that plan.
+	Queries []QueryPlan
+	// Copies names the optional copies that operators keep of their input. See Copy.
+	Copies []string
+}
+
+// Equal reports whether both make the same decisions.
+func (c Choices) Equal(o Choices) bool {
+	return c.InitialSemantics == o.InitialSemantics && c.sameResults(o) && slices.Equal(c.Copies, o.Copies)
+}
+
+// sameResults reports whether plans that are compiled with c and o have the same text and definition.
+func (c Choices) sameResults(o Choices) bool {
+	return slices.Equal(c.NonRetracting, o.NonRetracting) && slices.Equal(c.Outdated, o.Outdated) &&
+		slices.EqualFunc(c.Queries, o.Queries, QueryPlan.Equal)
+}
+
+// Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call it.
+// It ignores Choices.InitialSemantics, which the executor applies.
+type Compiler func(Choices) (*Plan, error)
+
+// Compile returns the plan of the same pipeline under other choices. To change one decision, start from p.Choices.
+//
+// The result has the connectors and the settings of p, including changes that the caller has made to them. Compile does
+// not modify p, and returns p itself if the choices make no difference.
+func (p *Plan) Compile(c Choices) (*Plan, error) {
+	replans := p.hasOtherPlanThan(c.Queries)
+	if !replans {
+		c.Queries = p.Choices.Queries
+	}
+	sameResults := c.sameResults(p.Choices)
+	if sameResults && p.keepsCopies(c.Copies) {
+		return p.withInitialSemantics(c.InitialSemantics), nil
+	}
+	other, err := p.Compiler(c)
+	if err != nil {
+		return nil, err
+	}
+	q := p.withStagesOf(other)
+	if !sameResults {
+		q.Text, q.Definition = other.Text, other.Definition
+	}
+	if replans {
+		q.Lines, q.Deriver = other.Lines, other.Deriver
+	}
+	q.Choices = c
+	q.Choices.Copies = q.optionalCopies()
+	return q, nil
+}
+
+// hasOtherPlanThan reports whether the plan computes one of the stored queries in another way than the store does.
+func (p *Plan) hasOtherPlanThan(stored []QueryPlan) bool {
+	if len(stored) == 0 || p.Definition == nil {
+		return false
+	}
+	return slices.ContainsFunc(p.Definition.Queries, func(own QueryPlan) bool {
+		i := slices.IndexFunc(stored, func(s QueryPlan) bool { return s.Name == own.Name && s.Query == own.Query })
+		return i >= 0 && !stored[i].Equal(own)
+	})
+}
+
+func (p *Plan) withInitialSemantics(initial bool) *Plan {
+	if initial == p.Choices.InitialSemantics {
+		return p
+	}
+	q := *p
+	q.Choices.InitialSemantics = initial
+	return &q
+}
+
+// withStagesOf returns a copy of p with the tasks and exchanges of another compilation of the pipeline.
+func (p *Plan) withStagesOf(other *Plan) *Plan {
+	exchanges := slices.Clone(other.Exchanges)
+	for i, e := range exchanges {
+		own := slices.IndexFunc(p.Exchanges, func(own *Exchange) bool { return own.Name == e.Name })
+		if own >= 0 && p.Exchanges[own].Parallel != e.Parallel {
+			exchanges[i] = new(*e) // the compiler may share e with other plans
+			exchanges[i].Parallel = p.Exchanges[own].Parallel
+		}
+	}
+	q := p.WithExchanges(exchanges)
+	q.Copies, q.Logical = other.Copies, other.Logical
+	q.Sources = make([]*Source, len(p.Sources))
+	for i, s := range p.Sources {
+		q.Sources[i] = new(*s)
+		q.Sources[i].NewTask = other.Sources[i].NewTask
+	}
+	return q
+}
+
+// WithExchanges returns a copy of p with other exchanges. If p has persists, which refer to exchanges, the new exchanges
+// must correspond to the old ones by index.
+func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
+	q := *p
+	q.Exchanges = exchanges
+	q.Persists = nil
+	for _, old := range p.Persists {
+		persist := *old
+		if i := slices.Index(p.Exchanges, old.Before); i >= 0 {
+			persist.Before = q.Exchanges[i]
+		}
+		q.Persists = append(q.Persists, &persist)
+	}
+	return &q
+}
+
+// Deriver builds the one-off plans with which a migration fills states from other states, without reading the sources
+// again. Each source of such a plan is named after a stored state, and has Source.Results.
+type Deriver interface {
+	// States returns a plan that computes the named states, or nil if they need the sources.
+	States(names []string) *Plan
+	// Copies returns a plan that computes the named copies with the steps of an earlier Plan.Logical.
+	Copies(logical json.RawMessage, names []string) (*Plan, error)
+}

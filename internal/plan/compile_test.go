@@ -1,0 +1,75 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/tridentd/tridentd/state"
+)
+
+// compiled returns a plan with an optional copy and a query, and counts how often it is compiled again.
+func compiled(calls *int) *Plan {
+	var compile Compiler
+	compile = func(c Choices) (*Plan, error) {
+		*calls++
+		p := &Plan{Text: fmt.Sprint(c.NonRetracting, c.Outdated, len(c.Queries)), Compiler: compile}
+		p.Definition = &Definition{Queries: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("new")}}}
+		if c.Queries != nil {
+			p.Definition.Queries = c.Queries
+		}
+		p.Sources, p.Exchanges = []*Source{{ID: "in"}}, []*Exchange{NewExchange("x", nil)}
+		p.Copies = []Copy{{Schema: state.Schema{Name: "x.inputs"}, Kept: slices.Contains(c.Copies, "x.inputs")}}
+		return p, nil
+	}
+	p, _ := compile(Choices{})
+	*calls = 0
+	return p
+}
+
+func TestChoicesThatMakeNoDifferenceCompileNothing(t *testing.T) {
+	var calls int
+	p := compiled(&calls)
+	for name, c := range map[string]Choices{
+		"none":            {},
+		"an unknown copy": {Copies: []string{"y.inputs"}},
+		"the same plan":   {Queries: p.Definition.Queries},
+		"a changed query": {Queries: []QueryPlan{{Name: "v", Query: "other", Plan: []byte("old")}}},
+	} {
+		if got, err := p.Compile(c); got != p || err != nil {
+			t.Errorf("%s: got another plan, or the error %v", name, err)
+		}
+	}
+	got, err := p.Compile(Choices{InitialSemantics: true})
+	if err != nil || !got.Choices.InitialSemantics || p.Choices.InitialSemantics || calls > 0 {
+		t.Errorf("got %+v and %v after %d compilations", got.Choices, err, calls)
+	}
+}
+
+func TestCompileKeepsSettingsAndEarlierChoices(t *testing.T) {
+	var calls int
+	p := compiled(&calls)
+	p.Memory, p.Sources[0].LoadFirst, p.Exchanges[0].Parallel = 7, true, 3
+	want := Choices{
+		Outdated: []string{"x"}, Copies: []string{"x.inputs"},
+		Queries: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("old")}},
+	}
+	for _, decide := range []func(*Choices){
+		func(c *Choices) { c.Queries = want.Queries },
+		func(c *Choices) { c.Outdated = want.Outdated },
+		func(c *Choices) { c.Copies = want.Copies },
+	} {
+		c := p.Choices
+		decide(&c)
+		var err error
+		if p, err = p.Compile(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !p.Choices.Equal(want) || p.Text != "[] [x] 1" || !p.Copies[0].Kept {
+		t.Errorf("got the choices %+v, the text %q and the copies %+v", p.Choices, p.Text, p.Copies)
+	}
+	if p.Memory != 7 || !p.Sources[0].LoadFirst || p.Exchanges[0].Parallel != 3 {
+		t.Errorf("a setting is lost: %+v", p)
+	}
+}
