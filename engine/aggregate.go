@@ -52,12 +52,12 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	s.exchange = e
 	p.report.aggregate(name, g.s.trail, windows, a.Columns())
 	if windows.ByEventTime() {
-		p.timed[e.State] = g.s.sources
+		p.timed[e.OwnState()] = g.s.sources
 	}
 	if windows.Keyed() {
 		s.keyed = &windows.Shape
 		g.sendEach(name, a, e)
-		for _, st := range []string{name, e.State.Schema.Name} {
+		for _, st := range []string{name, e.OwnState().Schema.Name} {
 			p.define(g.s.trail, st, "group", "window "+windows.Shape.String(), "aggregate")
 		}
 	} else {
@@ -96,7 +96,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	g.s.toExchange(index, func(b *builder) push[T] {
 		c := &combine[K, T]{g: g, name: name, index: index, table: a.NewTable(), newTable: a.NewTable, slots: map[groupKey[K]]int32{}, careful: b.careful, p: p}
 		if timedDeltas(e) {
-			if op, ok := e.Operator().(*ttl.Operator); ok {
+			if op, ok := e.NewOperator().(*ttl.Operator); ok {
 				c.timed, c.ttl = true, op.TTL
 			}
 		}
@@ -208,7 +208,7 @@ func (c *combine[K, T]) reset(rc *rec) {
 		c.runs.Reset(rc.tc, c.ttl)
 	}
 	if c.g.windows != nil {
-		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].State.TimeSources)
+		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].OwnState().TimeSources)
 	}
 }
 

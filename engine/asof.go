@@ -39,7 +39,7 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	}
 	versions := asof.InstallHistory(s.exchange, keep)
 	s.history, t.p.timed[versions] = keep, s.sources
-	for _, name := range []string{versions.Schema.Name, s.exchange.Index.Schema.Name} {
+	for _, name := range []string{versions.Schema.Name, s.exchange.IndexState().Schema.Name} {
 		t.p.define(s.trail, name, "latest")
 	}
 	t.p.describe("  table %s keeps a history of %s", t.name, keep)
@@ -135,7 +135,7 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 // find returns the row that a key had at a time, or nil. If the state cannot be read, it fails the task.
 func (l *asOf[T, K, V]) find(rc *rec, key []byte, at int64) (*V, error) {
 	e := l.table.exchange
-	version, err := asof.VersionAt(rc.tc, e.State.Schema.Name, e.Index.Schema.Name, key, at)
+	version, err := asof.VersionAt(rc.tc, e.OwnState().Schema.Name, e.IndexState().Schema.Name, key, at)
 	if rc.fail(err); version == nil || err != nil {
 		return nil, nil
 	}
@@ -164,7 +164,7 @@ func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encode
 		var keyBuf, row, delta []byte
 		b.begin = append(b.begin, func(rc *rec) {
 			mark = rc.tc.Watermark(all.TimeSources)
-			oldest = historyStart(rc, o.e.State, history)
+			oldest = historyStart(rc, o.e.OwnState(), history)
 		})
 		return func(rc *rec, v T) {
 			switch {

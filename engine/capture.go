@@ -48,8 +48,8 @@ func Capture[K comparable, V any](
 		source.changeOp = func(e codec.ChangeEvent[V]) codec.ChangeOp { return e.Op }
 	}
 	x, step := plan.Table(name, schema), "capture "+name
-	c := &captured{first: len(p.exchanges), rows: x.State}
-	t.moving = x.State
+	c := &captured{first: len(p.exchanges), table: x.Kind}
+	t.moving = x.OwnState()
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail, captured: c}
 	p.exchanges = append(p.exchanges, make([]*plan.Exchange, plan.CaptureExchanges)...)
 	c.install(t.rows)
@@ -70,22 +70,22 @@ func Capture[K comparable, V any](
 
 // captured describes a table that Capture keeps.
 type captured struct {
-	first   int // the index of its first exchange
-	rows    *plan.State
+	first   int               // the index of its first exchange
+	table   plan.ExchangeKind // of its last exchange, before cdc.Install
 	options cdc.Options
 }
 
 // install builds the table's exchanges for its current options, in the places that the pipeline has for them.
 func (c *captured) install(s *stateRows) {
 	e := s.exchange
-	if e.Index == nil { // otherwise it keeps a history, and is left as it is
-		e.State, e.Output, e.Operator, e.Merge = c.rows, nil, nil, plan.Table(e.Name, c.rows.Schema).Merge
+	if e.IndexState() == nil { // otherwise it keeps a history, and is left as it is
+		e.Kind = c.table
 	}
 	all := cdc.Install(e, c.first+c.options.Exchanges()-1, c.options)
 	copy(s.p.exchanges[c.first:], all)
 	for _, e := range all {
-		if e.Operator != nil && e.State.Clock == plan.ClockEvent {
-			s.p.timed[e.State] = s.sources
+		if e.Process() != nil && e.OwnState().Clock == plan.ClockEvent {
+			s.p.timed[e.OwnState()] = s.sources
 		}
 	}
 }

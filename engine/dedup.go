@@ -53,7 +53,7 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 	if out.timed = s.timed; wire == nil {
 		return updatingOf(out)
 	}
-	from := newProducer(o.e, o.index, o.e.State.Schema.Key)
+	from := newProducer(o.e, o.index, o.e.OwnState().Schema.Key)
 	o.p.report.updating(name, columnNames(from.key))
 	o.obstacle = "DedupLast stores only keys, unlike Latest"
 	readableStageOf(o, out, func(t *operatorTask[identified[T]], key, b []byte) error {

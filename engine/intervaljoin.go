@@ -170,15 +170,15 @@ func joinInTime[K comparable, A, B, R any](
 	defined := len(p.defined)
 	p.define(out.trail, "", j.match)
 	p.defined[defined].Joins = nil // a join owns none of those before it
-	out.trail.join = &e.State.Schema
+	out.trail.join = &e.OwnState().Schema
 	out.n.renamed = func() {
-		was, name := e.State.Schema.Name, joinState(out.n.step)
+		was, name := e.OwnState().Schema.Name, joinState(out.n.step)
 		delete(p.states, was)
 		if p.states[name] {
 			p.errorf("%s: another join keeps a state %s; give one of them a name of its own", out.n.step, name)
 		}
 		p.states[name] = true
-		e.State.Schema.Name, p.defined[defined].Schema.Name = name, name
+		e.OwnState().Schema.Name, p.defined[defined].Schema.Name = name, name
 	}
 	out.n.renamed()
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
@@ -219,7 +219,7 @@ func sendTimed[T any](
 		step := at.step
 		var mark plan.Watermark
 		var keyBuf, wireBuf, delta []byte
-		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(e.State.TimeSources) })
+		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(e.OwnState().TimeSources) })
 		return func(rc *rec, v T) {
 			if mark.Passed(rc.time) && rc.canBeLate() {
 				rc.reject(plan.RejectLate, step, mark.PassedCause(rc.time))

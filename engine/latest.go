@@ -81,7 +81,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		return t
 	}
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
-	t.moving = x.State
+	t.moving = x.OwnState()
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail}
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
@@ -90,7 +90,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
 	s.toExchange(index, func(b *builder) push[T] {
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
-		l.slots, l.everyVersion, l.expires = map[string]int{}, t.rows.history > 0, x.Operator != nil
+		l.slots, l.everyVersion, l.expires = map[string]int{}, t.rows.history > 0, x.Process() != nil
 		l.remove, _ = t.rows.remove.(func(V) bool)
 		b.begin = append(b.begin, l.begin)
 		b.end = append(b.end, l.end)

@@ -96,7 +96,7 @@ func onTime[T any](s Stream[T], o *operator) Stream[T] {
 	s.to(func(b *builder) push[T] {
 		next := out.n.build(b)
 		var mark plan.Watermark
-		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(o.e.State.TimeSources) })
+		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(o.e.OwnState().TimeSources) })
 		return func(rc *rec, v T) {
 			if mark.Passed(rc.time) && rc.canBeLate() {
 				rc.reject(plan.RejectLate, o.name, mark.PassedCause(rc.time))

@@ -139,8 +139,8 @@ func (q *queryDef) finish() []error {
 			fmt.Errorf("query %s: it keeps a state, %s", q.plan.Name, name), "a query cannot write: use BatchAggregate, which aggregates within one call"))
 	}
 	for _, e := range q.inner.exchanges {
-		if e.State != nil {
-			keeps(e.State.Schema.Name)
+		if e.OwnState() != nil {
+			keeps(e.OwnState().Schema.Name)
 		}
 	}
 	for _, p := range q.inner.persists {

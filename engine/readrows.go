@@ -93,7 +93,7 @@ func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *
 			return func(_ *rec, r identified[R]) { rows = append(rows, r.Row) }
 		})
 		return &plan.Stream{
-			Schema: streamSchema(o.e.State.Schema, flat.columns), GoType: reflect.TypeFor[R](), Unreadable: withoutColumns(o.name, flat.err),
+			Schema: streamSchema(o.e.OwnState().Schema, flat.columns), GoType: reflect.TypeFor[R](), Unreadable: withoutColumns(o.name, flat.err),
 			Parts: []plan.StreamPart{{Exchange: o.e, NewTask: func() plan.StageTask { return newOperatorTask(o.e, collected, row) }}},
 			Rows: func(left any, emit func([]byte) error) error {
 				for _, r := range left.([]R) {

@@ -79,7 +79,7 @@ func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 // a new source holds the watermark back and a batch writes to a closed tumbling or sliding window, that window closes
 // again and its rows are emitted again.
 func Closed[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
-	if s.exchange != nil && s.keyed == nil && s.exchange.State.Schema.Window == nil {
+	if s.exchange != nil && s.keyed == nil && s.exchange.OwnState().Schema.Window == nil {
 		s.p.errorf("Closed: state %s has no windows; use Updates", s.name)
 	}
 	if s.neverCloses {
@@ -164,7 +164,7 @@ func (s *stateRows) stage(step string) {
 		}
 		return
 	}
-	w := s.exchange.State.Schema.Window
+	w := s.exchange.OwnState().Schema.Window
 	s.exchange.Next = func() plan.StageTask {
 		return &resultTask{chains: chains[stateRow]{n: rows}, name: name, decode: timedRow(w), total: s.exchange.Total != nil}
 	}

@@ -370,7 +370,7 @@ func sendRows[T any](s Stream[T], e *plan.Exchange, index, side, parts int, wire
 				return false
 			}
 			o.end(slot, row)
-			if e.InOrder { // each row is a group by itself
+			if e.IsLookup() { // each row is a group by itself
 				o.flush(of)
 				o.clear()
 			}

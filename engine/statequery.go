@@ -141,7 +141,7 @@ func queryRows[T, V, R any](
 	p := s.p
 	out, e, index := rowsStage[R](p, kind, " in "+name)
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
-	e.InOrder, e.Reads = true, name
+	e.Kind = &plan.Lookup{State: name}
 	after(&out, s)
 	step := kind + " in " + name
 	out.trail.step, out.trail.state = &step, name

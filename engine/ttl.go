@@ -34,7 +34,7 @@ func (s *State[K]) expire(ttl time.Duration, clock plan.Clock) {
 	case s.expires != nil:
 		s.expires(Expiry{ttl, clock})
 		return
-	case s.keyed != nil || s.exchange.State.Schema.Window != nil:
+	case s.keyed != nil || s.exchange.OwnState().Schema.Window != nil:
 		s.p.errorf("TTL: state %s has windows; use Retention instead", s.name)
 		return
 	}
@@ -68,7 +68,7 @@ func (s *stateRows) hasTTL() bool {
 	if s.captured != nil {
 		return s.captured.options.TTL != nil
 	}
-	return s.exchange.Operator != nil
+	return s.exchange.Process() != nil
 }
 
 // expireRows makes the rows of a state expire.
@@ -114,7 +114,7 @@ func (p *Pipeline) addStep(name, step string) *plan.StateDefinition {
 
 // timedDeltas reports whether the deltas of an exchange begin with the times of their values.
 func timedDeltas(e *plan.Exchange) bool {
-	return e.Operator != nil && e.Output != nil && e.State.Clock == plan.ClockEvent
+	return e.OutputState() != nil && e.OwnState().Clock == plan.ClockEvent
 }
 
 // correctTTLs returns the plan whose keys in event time also expire by the times of their rows. The outdated states, which

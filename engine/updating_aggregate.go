@@ -48,7 +48,7 @@ func aggregateRows[K comparable, T any](g GroupedRows[K, T], name string, total 
 		o.e.Total, grouping = &plan.Total{Key: value.AppendKeyBool(nil, true)}, " of all rows"
 	}
 	a.install()
-	o.retract(g.u.producers, slices.Concat(g.codec.Columns(), o.e.State.Schema.Values))
+	o.retract(g.u.producers, slices.Concat(g.codec.Columns(), o.e.OwnState().Schema.Values))
 	s.exchange, s.expires = o.e, a.expire
 	s.stage("state " + name)
 	o.add("aggregate " + aggregateNames(a.results.Schema.Values) + grouping)
@@ -83,8 +83,7 @@ type retractingAggregate struct {
 var companionsOfAggregate = []string{"", plan.GroupsSuffix, plan.IndexSuffix, plan.InputsSuffix}
 
 func (a *retractingAggregate) install() {
-	a.o.e.State = a.results
-	a.Install(a.o.e)
+	a.Install(a.o.e, a.results)
 	a.o.setClock(a.expiry)
 }
 

@@ -80,7 +80,7 @@ func withinHistory[T any](u Updating[T], o *operator, history time.Duration, tim
 	u.s.to(func(b *builder) push[identified[T]] {
 		next := out.n.build(b)
 		var oldest int64
-		b.begin = append(b.begin, func(rc *rec) { oldest = historyStart(rc, o.e.State, history) })
+		b.begin = append(b.begin, func(rc *rec) { oldest = historyStart(rc, o.e.OwnState(), history) })
 		return func(rc *rec, r identified[T]) {
 			var at int64
 			switch ok := rc.try(b, o.name, func() (err error) {

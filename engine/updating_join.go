@@ -137,7 +137,7 @@ func joinRows[K comparable, A, B, R any](
 	}
 	join.InstallUnbounded(o.e, o.rowsSchema(keys.Columns(), rows), op, func() bool { return len(from.followers) > 0 })
 	if o.setClock(x); horizon.Retention > 0 {
-		o.p.ageRows(o.e.State, o.sources)
+		o.p.ageRows(o.e.OwnState(), o.sources)
 	}
 	o.add(j.kind + " join on " + columnNames(keys.Columns()) + settings + x.text())
 	o.defineStates()
@@ -198,7 +198,7 @@ func sideEncoder[T any](o *operator, x Expiry, side byte, at func(T) time.Time, 
 				return dst, err
 			}
 		case x.byEventTime(): // a late row counts as of the watermark
-			dst = join.AppendStamp(dst, max(rc.time, int64(rc.tc.Watermark(o.e.State.TimeSources))))
+			dst = join.AppendStamp(dst, max(rc.time, int64(rc.tc.Watermark(o.e.OwnState().TimeSources))))
 		case x.after > 0:
 			dst = join.AppendStamp(dst, rc.tc.Batch.Time.UnixNano())
 		}

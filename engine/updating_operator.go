@@ -176,10 +176,10 @@ func (o *operator) add(step string) {
 func (o *operator) defineStates() {
 	var all []*plan.State
 	if o.retractor != nil {
-		all = append(all, o.p.exchanges[o.retractor.index].State)
+		all = append(all, o.p.exchanges[o.retractor.index].OwnState())
 	}
 	ways, _ := o.trail.ways()
-	for _, s := range append(all, o.e.State, o.e.Index) {
+	for _, s := range append(all, o.e.OwnState(), o.e.IndexState()) {
 		if s != nil {
 			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Ways: ways}
 			o.p.defined = append(o.p.defined, d)
@@ -408,8 +408,8 @@ func (x Expiry) timeOf(rc *rec) int64 {
 
 // setClock makes the timers of the operator's state follow an expiry.
 func (o *operator) setClock(x Expiry) {
-	if o.e.State.Clock = x.clock; x.byEventTime() {
-		o.p.timed[o.e.State] = o.sources
+	if o.e.OwnState().Clock = x.clock; x.byEventTime() {
+		o.p.timed[o.e.OwnState()] = o.sources
 	}
 }
 

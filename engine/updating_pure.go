@@ -189,8 +189,8 @@ func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 	var all []plan.Copy
 	uncopied, retracting := make([]bool, len(base.Exchanges)), map[*plan.Exchange]bool{}
 	for _, r := range p.retractors {
-		c := plan.Copy{Schema: base.Exchanges[r.index].State.Schema, Needed: r.needed}
-		if own := r.of.e.State; own != nil {
+		c := plan.Copy{Schema: base.Exchanges[r.index].OwnState().Schema, Needed: r.needed}
+		if own := r.of.e.OwnState(); own != nil {
 			c.Owner = own.Schema.Name
 		}
 		c.Kept = c.Needed != "" || slices.Contains(copies, c.Schema.Name)
@@ -210,7 +210,7 @@ func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 		e := new(*old)
 		switch exchanges[i] = e; {
 		case uncopied[i]: // it keeps its place, and gets nothing
-			e.State, e.Operator = nil, nil
+			e.Kind = new(plan.Shuffle)
 		case retracting[old]:
 			e.Next = func() plan.StageTask {
 				t := old.Next()

@@ -40,10 +40,10 @@ func AggregateWindows[K comparable, T any](
 	if w.windows.Keyed() {
 		s.keyed, s.neverCloses = &w.windows.Shape, !w.windows.ByEventTime()
 		a.InstallKeyed(s.exchange, aggregate.Keyed{Windows: &w.windows, Step: name})
-		o.retract(g.u.producers, slices.Concat(g.codec.Columns(), s.exchange.State.Schema.Values))
+		o.retract(g.u.producers, slices.Concat(g.codec.Columns(), s.exchange.OwnState().Schema.Values))
 		o.e = s.exchange
 	} else {
-		groups, _ := a.Schemas(s.exchange.State.Schema)
+		groups, _ := a.Schemas(s.exchange.OwnState().Schema)
 		o.retract(g.u.producers, slices.Concat(groups.Key, groups.Values))
 		o.e = a.InstallWindowed(s.exchange, len(p.exchanges)+1, name)
 	}
@@ -56,8 +56,8 @@ func AggregateWindows[K comparable, T any](
 		p.define(o.trail, name+suffix)
 	}
 	if w.windows.ByEventTime() {
-		p.ageRows(o.e.State, o.sources)
-		p.timed[s.exchange.State] = o.sources
+		p.ageRows(o.e.OwnState(), o.sources)
+		p.timed[s.exchange.OwnState()] = o.sources
 		p.describe("  windows of %s are kept %s", name, w.windows.Retention)
 		p.report.dependsOnBatches(&name, lateByBatches)
 	}

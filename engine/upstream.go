@@ -22,7 +22,7 @@ func (f *inflows) add(exchange int, at []*int) {
 
 // linkExchanges sets the plan.Upstream of the exchanges.
 func (p *Pipeline) linkExchanges() {
-	if p.inflows.hidden || len(p.persists) > 0 || slices.ContainsFunc(p.exchanges, func(e *plan.Exchange) bool { return e.InOrder }) {
+	if p.inflows.hidden || len(p.persists) > 0 || slices.ContainsFunc(p.exchanges, func(e *plan.Exchange) bool { return e.IsLookup() }) {
 		return
 	}
 	first := 0

@@ -40,7 +40,7 @@ type valueSender[K comparable, T any] struct {
 }
 
 func (s *valueSender[K, T]) reset(rc *rec) {
-	s.mark = rc.tc.Watermark(s.e.State.TimeSources)
+	s.mark = rc.tc.Watermark(s.e.OwnState().TimeSources)
 }
 
 func (s *valueSender[K, T]) send(rc *rec, v T) {

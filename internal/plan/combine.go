@@ -8,18 +8,18 @@ import (
 
 // Combiner returns a function like Merge with which each slot of a cluster may add up its own deltas first. It is nil
 // unless the exchange has hardly any keys, and its results depend neither on the order of deltas nor on their grouping.
-func (e *Exchange) Combiner() func(dst, a, b []byte) ([]byte, error) {
+func (e *Exchange) Combiner() MergeFunc {
 	rows := e.Rows()
 	if rows == nil || rows.Schema.Window != nil || slices.ContainsFunc(rows.Schema.Key, hasManyValues) {
 		return nil
 	}
-	if e.Operator != nil {
-		return e.Combine
+	if p := e.Process(); p != nil {
+		return p.Combine
 	}
 	if len(rows.Schema.Values) == 0 || slices.ContainsFunc(rows.Schema.Values, dependsOnOrder) {
 		return nil
 	}
-	return e.Merge
+	return e.Merger()
 }
 
 // hasManyValues is false for the key of a global aggregate in Go.

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,26 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/state"
 )
-
-// Keeping is an Operator that tells, for people, for how long rows are kept.
-type Keeping interface {
-	// Keeps tells it of the operator's own state and of its output; the latter is empty where there is none.
-	Keeps() (waiting, output string)
-}
-
-// Growing is an Operator whose state can grow without bound.
-type Growing interface {
-	// Grows says what the state grows with; "" if it is bounded. keyed is false if the state has only one key.
-	Grows(keyed bool) string
-}
-
-// GrowsWithKeys is what Growing.Grows returns for a state that has a bounded entry for each key and never drops it.
-func GrowsWithKeys(keyed bool) string {
-	if keyed {
-		return "grows with the number of keys"
-	}
-	return ""
-}
 
 // Report is what a front end knows about the meaning of a plan's results. No result depends on it.
 type Report struct {
@@ -102,71 +81,68 @@ func (p *Plan) Explain(shards int) Explanation {
 func (x *Explanation) stage(what, says string) { x.Stages = append(x.Stages, Remark{what, says}) }
 func (x *Explanation) keep(what, says string)  { x.Kept = append(x.Kept, Remark{what, says}) }
 
-// explain tells what an exchange does.
+// explain says what an exchange does.
 func (e *Exchange) explain(shards int) string {
-	if e.InOrder {
-		return "rows wait until the batch has updated the state that they look up; then one task per upstream task forwards them in order"
-	}
-	if e.Previews != 0 {
-		return "only in a batch that needs it, collects some keys of a later exchange"
-	}
-	var parts []string
-	n := fmt.Sprintf("%d shards by key", shards)
-	if e.Parallel > 0 {
-		n += fmt.Sprintf(", at most %d at once", e.Parallel)
-	}
-	parts = append(parts, n)
-	st := e.State
-	switch {
-	case e.Operator != nil && e.Output != nil:
-		parts = append(parts, "a keyed operator stores its rows in state "+st.Schema.Name+" and its results in state "+e.Output.Schema.Name)
-	case e.Operator != nil:
-		parts = append(parts, "a keyed operator stores its rows in state "+st.Schema.Name)
-	case st != nil && st.Mergeable:
-		parts = append(parts, "state "+st.Schema.Name+" is written without being read")
-	case st != nil:
-		parts = append(parts, "state "+st.Schema.Name+" is read, changed and written")
-	case e.Merge == nil:
-		parts = append(parts, "rows of the batch brought together")
-	default:
-		parts = append(parts, "totals of the batch")
-	}
-	if e.Next != nil {
-		what := "its rows"
-		if st != nil && e.Operator == nil {
-			switch st.Emit &^ EmitDeletes {
-			case EmitUpdates:
-				what = "the new values"
-			case EmitCloses:
-				what = "the rows of windows that close"
-			case EmitUpdates | EmitCloses:
-				what = "the new values, and the rows of windows that close"
-			default:
-			}
+	work, rows := "", "its rows"
+	switch kind := e.Kind.(type) {
+	case *Lookup:
+		return "rows wait until the batch has updated the state that they look up; " +
+			"then one task per upstream task forwards them in order"
+	case *Shuffle:
+		switch {
+		case kind.Previews != 0:
+			return "only in a batch that needs it, collects some keys of a later exchange"
+		case kind.Merge == nil:
+			work = "rows of the batch brought together"
+		default:
+			work = "totals of the batch"
 		}
-		parts = append(parts, "then a task for each shard takes "+what+" on")
+	case *Fold:
+		work, rows = kind.explain()
+	case *Process:
+		work = "a keyed operator stores its rows in state " + kind.State.Schema.Name
+		if kind.Output != nil {
+			work += " and its results in state " + kind.Output.Schema.Name
+		}
 	}
-	return strings.Join(parts, "; ")
+	text := fmt.Sprintf("%d shards by key", shards)
+	if e.Parallel > 0 {
+		text += fmt.Sprintf(", at most %d at once", e.Parallel)
+	}
+	text += "; " + work
+	if e.Next != nil {
+		text += "; then a task for each shard takes " + rows + " on"
+	}
+	return text
+}
+
+// explain says how the state is written, and which rows go to the next stage.
+func (f *Fold) explain() (work, rows string) {
+	work = "state " + f.State.Schema.Name + " is read, changed and written"
+	if f.State.Mergeable {
+		work = "state " + f.State.Schema.Name + " is written without being read"
+	}
+	switch f.State.Emit &^ EmitDeletes {
+	case EmitUpdates:
+		return work, "the new values"
+	case EmitCloses:
+		return work, "the rows of windows that close"
+	case EmitUpdates | EmitCloses:
+		return work, "the new values, and the rows of windows that close"
+	default:
+		return work, "its rows"
+	}
 }
 
 // explainStates tells for how long the rows of states are kept.
 func (p *Plan) explainStates(x *Explanation) {
 	for _, e := range p.Exchanges {
-		var waiting, output string
-		if e.Operator != nil {
-			waiting, output = "as its operator says", "as its operator says"
-			if k, ok := e.Operator().(Keeping); ok {
-				waiting, output = k.Keeps()
-			}
-		}
-		if e.State != nil {
-			x.keep("state "+e.State.Schema.Name, keptText(&e.State.Schema, waiting))
-		}
-		if e.Output != nil {
-			x.keep("state "+e.Output.Schema.Name, keptText(&e.Output.Schema, output))
-		}
-		if e.Index != nil {
-			x.keep("state "+e.Index.Schema.Name, waiting)
+		switch kind := e.Kind.(type) {
+		case *Fold:
+			x.keep("state "+kind.State.Schema.Name, keptText(&kind.State.Schema, ""))
+		case *Process:
+			kind.explainStates(x)
+		case *Shuffle, *Lookup:
 		}
 	}
 	for _, c := range p.Copies {
@@ -185,6 +161,20 @@ func (p *Plan) explainStates(x *Explanation) {
 	x.keep("state _rejected", rejected)
 }
 
+func (p *Process) explainStates(x *Explanation) {
+	own, output := "as its operator says", "as its operator says"
+	if op, ok := p.NewOperator().(RetentionDescriber); ok {
+		own, output = op.DescribeRetention()
+	}
+	x.keep("state "+p.State.Schema.Name, keptText(&p.State.Schema, own))
+	if p.Output != nil {
+		x.keep("state "+p.Output.Schema.Name, keptText(&p.Output.Schema, output))
+	}
+	if p.Index != nil {
+		x.keep("state "+p.Index.Schema.Name, own)
+	}
+}
+
 // explainGrowth lists the states that no window, TTL or retention bounds.
 func (p *Plan) explainGrowth(x *Explanation) {
 	grows := func(s *state.Schema, how string) {
@@ -193,14 +183,14 @@ func (p *Plan) explainGrowth(x *Explanation) {
 		}
 	}
 	for _, e := range p.Exchanges {
-		if e.State == nil {
+		if e.Rows() == nil {
 			continue
 		}
-		s := &cmp.Or(e.Output, e.State).Schema
+		s := &e.Rows().Schema
 		switch collects := slices.ContainsFunc(s.Values, aggfunc.HoldsLongList); {
-		case e.Operator != nil:
-			if g, ok := e.Operator().(Growing); ok {
-				grows(s, g.Grows(len(e.State.Schema.Key) > 0))
+		case e.Process() != nil:
+			if g, ok := e.NewOperator().(Growing); ok {
+				grows(s, g.Grows(len(e.OwnState().Schema.Key) > 0))
 			}
 		case s.Window != nil:
 		case collects:

@@ -13,21 +13,25 @@ import (
 // waits is an operator that tells what it keeps.
 type waits struct{ Operator }
 
-func (waits) Keeps() (waiting, output string) { return "a while", "longer" }
+func (waits) DescribeRetention() (waiting, output string) { return "a while", "longer" }
 
 func TestExplain(t *testing.T) {
 	windowed := &State{Schema: state.Schema{Name: "hourly", Window: &state.Window{Retention: int64(36 * time.Hour)}}, Emit: EmitCloses}
-	hourly := &Exchange{Name: "hourly", State: windowed, Next: func() StageTask { return nil }}
+	hourly := &Exchange{Name: "hourly", Kind: &Fold{State: windowed}, Next: func() StageTask { return nil }}
+	counts := &State{Schema: state.Schema{Name: "counts", Key: []state.Column{{Name: "k"}}}, Mergeable: true}
+	named := func(name string) *State { return &State{Schema: state.Schema{Name: name}} }
 	sum := func(dst, a, b []byte) ([]byte, error) { return dst, nil }
 	p := &Plan{
 		Computation: Computation{
 			Sources: []*Source{{ID: "in", Parallel: 2}},
 			Exchanges: []*Exchange{
-				{Name: "counts", Merge: sum, State: &State{Schema: state.Schema{Name: "counts", Key: []state.Column{{Name: "k"}}}, Mergeable: true}},
+				{Name: "counts", Kind: &Fold{Merge: sum, State: counts}},
 				hourly,
-				{Name: "sessions", State: &State{Schema: state.Schema{Name: "sessions.open"}}, Output: &State{Schema: state.Schema{Name: "sessions"}}, Operator: func() Operator { return waits{} }},
-				{Name: "other", State: &State{Schema: state.Schema{Name: "other"}}, Operator: func() Operator { return nil }},
-				{Name: "totals", Merge: sum, Next: func() StageTask { return nil }, Parallel: 3},
+				{Name: "sessions", Kind: &Process{
+					State: named("sessions.open"), Output: named("sessions"), NewOperator: func() Operator { return waits{} },
+				}},
+				{Name: "other", Kind: &Process{State: named("other"), NewOperator: func() Operator { return nil }}},
+				{Name: "totals", Kind: &Shuffle{Merge: sum}, Next: func() StageTask { return nil }, Parallel: 3},
 			},
 			Persists: []*Persist{{Name: "first", Schema: state.Schema{Name: "first"}, Before: hourly}, {Name: "last", Schema: state.Schema{Name: "last"}}},
 			Statics:  []*Static{{Name: "countries"}},

@@ -11,7 +11,7 @@ func (o *Outside) Line() string {
 // outside takes them; nil if there is none of that name.
 func (p *Plan) Written(name string) *state.Schema {
 	for _, e := range p.Exchanges {
-		for _, st := range []*State{e.State, e.Output} {
+		for _, st := range []*State{e.OwnState(), e.OutputState()} {
 			if st != nil && st.Schema.Name == name {
 				st.NeedWholeRows()
 				return &st.Schema

@@ -16,8 +16,7 @@ const CaptureExchanges = 4
 
 // Table is the exchange of a table: of each key the last delta counts.
 func Table(name string, schema state.Schema) *Exchange {
-	return &Exchange{
-		Name: name, FormatKey: value.KeyText,
+	return &Exchange{Name: name, FormatKey: value.KeyText, Kind: &Fold{
 		Merge: func(dst, _, b []byte) ([]byte, error) { return append(dst, b...), nil },
 		State: &State{Schema: schema, Update: func(dst, _, delta []byte) ([]byte, bool, error) {
 			if delta[0] == TableRemoves {
@@ -25,5 +24,5 @@ func Table(name string, schema state.Schema) *Exchange {
 			}
 			return append(dst, delta[1:]...), true, nil
 		}},
-	}
+	}}
 }

@@ -31,6 +31,13 @@ type StageTask interface {
 	End() error
 }
 
+// PairTask is a StageTask that takes the results of a join without a copy. See PairEmitter.
+type PairTask interface {
+	StageTask
+	// Pair takes a row of each side, or nil for a side that has none. The key and the rows stay valid until End.
+	Pair(key, left, right []byte, time int64) error
+}
+
 // RowTask is the task of a stage behind a Persist.
 type RowTask interface {
 	Begin(tc *TaskContext) error

@@ -215,7 +215,7 @@ func (r *run) stop(committed int, err error) string {
 func (r *run) states() []string {
 	var all []string
 	for _, e := range r.plan.Exchanges {
-		for _, st := range []*plan.State{e.State, e.Output} {
+		for _, st := range []*plan.State{e.OwnState(), e.OutputState()} {
 			if st != nil && !slices.Contains(all, st.Schema.Name) {
 				all = append(all, st.Schema.Name)
 			}

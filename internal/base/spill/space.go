@@ -278,6 +278,9 @@ func (a *Account) Pin(size int, what *Content) error {
 	return a.pin(size, what)
 }
 
+// PinDeferred is Pin for a caller that cannot return an error. Space.Err reports the refusal to whoever checks it next.
+func (a *Account) PinDeferred(size int, what *Content) { _ = a.Pin(size, what) }
+
 func (a *Account) pin(size int, what *Content) error {
 	size += min(size/16+1<<10, 1<<20)
 	_, all := a.space.hold(int64(size-a.held), int64(size-a.pinned))

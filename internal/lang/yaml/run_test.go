@@ -129,7 +129,7 @@ func (b *bench) run(at time.Time, watermark int64, inputs ...input) error {
 			continue
 		}
 		for _, key := range slices.Sorted(maps.Keys(merged[i])) {
-			v, keep, err := e.State.Update(nil, b.states[i][key], merged[i][key])
+			v, keep, err := e.OwnState().Update(nil, b.states[i][key], merged[i][key])
 			if err != nil {
 				return err
 			}
@@ -208,7 +208,7 @@ func mergeInto(into map[string][]byte, e *plan.Exchange, d *plan.Deltas) error {
 				into[key] = bytes.Clone(val)
 				continue
 			}
-			m, err := e.Merge(nil, old, val)
+			m, err := e.Merger()(nil, old, val)
 			if err != nil {
 				return err
 			}
@@ -231,10 +231,10 @@ func (b *bench) source(id string) *plan.Source {
 func (b *bench) state(name string) (string, error) {
 	var out []byte
 	for i, e := range b.plan.Exchanges {
-		if e.State == nil || e.State.Schema.Name != name {
+		if e.OwnState() == nil || e.OwnState().Schema.Name != name {
 			continue
 		}
-		sc := e.State.Schema
+		sc := e.OwnState().Schema
 		for _, key := range slices.Sorted(maps.Keys(b.states[i])) {
 			rest := []byte(key)
 			out = append(out, '{')

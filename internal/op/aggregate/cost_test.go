@@ -40,11 +40,12 @@ func TestALaterLifeCostsTheSameHoweverLongItIs(t *testing.T) {
 
 func TestARowOfSlidingCountWindowsCostsInProportionToTheirSize(t *testing.T) {
 	cost := func(size int64) int {
-		e := &plan.Exchange{State: new(plan.State), Output: &plan.State{Schema: state.Schema{Key: make([]state.Column, 3)}}}
+		results := &plan.State{Schema: state.Schema{Key: make([]state.Column, 3)}}
+		e := &plan.Exchange{Kind: &plan.Process{State: new(plan.State), Output: results}}
 		a := Retracting{Functions: []aggfunc.Call{{Func: aggfunc.Count}}}
 		a.InstallKeyed(e, Keyed{Windows: &plan.Windows{Shape: window.SlidingCount(size, 1)}})
-		k := optest.NewKey(t, e.Operator(), txstate.CurrentSemantics)
-		k.Changes = e.Changes
+		k := optest.NewKey(t, e.NewOperator(), txstate.CurrentSemantics)
+		k.Changes = e.Process().Changes
 		var rows [][]byte
 		for n := range 2*size + 1 {
 			rows = append(rows, plan.Change{Row: value.AppendBinary(nil, value.IntOf(n)), Weight: 1}.Append(nil))

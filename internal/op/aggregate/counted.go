@@ -157,12 +157,12 @@ func (o *countWindows) update(start int64) error {
 		shown = row.End
 	}
 	if start >= o.has {
-		o.c.Delete(o.RowKey(row.Start, row.End, o.key))
+		o.c.Output.Delete(o.RowKey(row.Start, row.End, o.key))
 	} else {
 		if err := o.slide(row.Start, row.End); err != nil {
 			return err
 		}
-		o.c.Put(o.RowKey(row.Start, row.End, o.key), o.group.cells)
+		o.c.Output.Put(o.RowKey(row.Start, row.End, o.key), o.group.cells)
 	}
 	switch {
 	case o.has >= shown:
@@ -209,8 +209,8 @@ func (o *countWindows) addRange(at *position, from, to, sign int64) error {
 	return nil
 }
 
-// Keeps implements plan.Keeping.
-func (*countWindows) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (*countWindows) DescribeRetention() (waiting, output string) {
 	return "all rows, until they are retracted", "as long as the window has rows"
 }
 

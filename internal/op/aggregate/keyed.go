@@ -29,11 +29,12 @@ func (a Retracting) KeyedSchemas(results state.Schema, w *plan.Windows) (groups,
 // InstallKeyed is Install for the exchange of a Persistent with sessions or count windows. It emits a keyedwindow.Row for
 // each window that changes.
 func (a Retracting) InstallKeyed(e *plan.Exchange, k Keyed) {
-	rows, shape := e.Output, k.Windows.Shape
+	process := e.Process()
+	rows, shape := process.Output, k.Windows.Shape
 	rows.Zero, rows.Lists, rows.Appends = nil, false, false
 	groups, index := a.KeyedSchemas(rows.Schema, k.Windows)
-	e.State.Schema, e.Index, e.Changes = groups, &plan.State{Schema: index}, plan.Consolidated
-	e.Operator = func() plan.Operator {
+	process.State.Schema, process.Index, process.Changes = groups, &plan.State{Schema: index}, plan.Consolidated
+	process.NewOperator = func() plan.Operator {
 		out := keyedwindow.Output{Emit: rows.Emit, Counts: shape.Kind() == window.OfCount}
 		if out.Counts {
 			size, every := shape.Values()

@@ -178,5 +178,7 @@ func (o *aggregate) addNumbered(c *plan.KeyContext, number uint64, row []byte) e
 // Wake implements plan.Operator.
 func (*lasting) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
-// Keeps implements plan.Keeping.
-func (o *lasting) Keeps() (waiting, output string) { return o.described.Keeps() }
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *lasting) DescribeRetention() (waiting, output string) {
+	return o.described.DescribeRetention()
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// combinePartial is the plan.Exchange.Combine of a Retracting that is Partial. It adds up the changes of equal weight.
+// combinePartial is the plan.Process.Combine of a Retracting that is Partial. It adds up the changes of equal weight.
 func combinePartial(dst, a, b []byte) ([]byte, error) {
 	changes, err := plan.ReadChanges(nil, a, b)
 	if err != nil {

@@ -64,13 +64,15 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends}
 	e := plan.NewExchange(name, nil)
 	if a.Windows.Keyed() {
-		e.State, e.Output = &plan.State{Schema: open}, rows
-		e.Operator = func() plan.Operator { return a.operator(rows.Emit) }
+		e.Kind = &plan.Process{
+			State: &plan.State{Schema: open}, Output: rows,
+			NewOperator: func() plan.Operator { return a.operator(rows.Emit) },
+		}
 		if a.Windows.Shape.Kind() == window.OfSession {
 			rows.Gap = a.Windows.Shape.Size()
 		}
 	} else {
-		e.State, e.Merge = rows, a.Merge
+		e.Kind = &plan.Fold{Merge: a.Merge, State: rows}
 		update := a.Update
 		rows.Mergeable = a.Mergeable
 		rows.Update = func(dst, old, delta []byte) ([]byte, bool, error) {
@@ -78,9 +80,9 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 			return v, true, err
 		}
 	}
-	e.State.TimeSources = a.TimeSources
+	e.OwnState().TimeSources = a.TimeSources
 	if a.Windows != nil && !a.Windows.ByEventTime() {
-		e.State.Clock = plan.ClockBatch
+		e.OwnState().Clock = plan.ClockBatch
 	}
 	return e
 }

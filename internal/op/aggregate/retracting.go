@@ -90,17 +90,19 @@ func AccumulatorColumn(f aggfunc.Call) state.Column {
 	return c
 }
 
-// Install makes e, whose State holds the results, the exchange of the aggregation. It returns the state of the
+// Install makes e the exchange of the aggregation, which writes its rows to results. It returns the state of the
 // accumulators; the caller sets its TimeSources.
-func (a Retracting) Install(e *plan.Exchange) *plan.State {
-	groups, index := a.Schemas(e.State.Schema)
-	e.Merge, e.Output = nil, e.State
-	e.State, e.Index = &plan.State{Schema: groups, Clock: a.Clock}, &plan.State{Schema: index}
-	e.Changes, e.Operator = a.changeOrder(), func() plan.Operator { return a.operator() }
-	if a.Partial {
-		e.Combine = combinePartial
+func (a Retracting) Install(e *plan.Exchange, results *plan.State) *plan.State {
+	groups, index := a.Schemas(results.Schema)
+	process := &plan.Process{
+		State: &plan.State{Schema: groups, Clock: a.Clock}, Index: &plan.State{Schema: index}, Output: results,
+		Changes: a.changeOrder(), NewOperator: func() plan.Operator { return a.operator() },
 	}
-	return e.State
+	if a.Partial {
+		process.Combine = combinePartial
+	}
+	e.Kind = process
+	return process.State
 }
 
 func (a Retracting) changeOrder() plan.ChangeOrder {
@@ -197,13 +199,13 @@ func (o *aggregate) evaluate(key []byte) (err error) {
 // publishVacancy is publish for a total that is vacant before the batch, after it, or both. Consumers that take no
 // retractions never see a vacant row, so a change of that is emitted even if the cells stay the same.
 func (o *aggregate) publishVacancy(c *plan.KeyContext, key []byte, changes bool) error {
-	if _, exists, err := c.Row(key); err != nil || exists && !changes {
+	if _, exists, err := c.Output.Get(key); err != nil || exists && !changes {
 		return err
 	}
 	if err := c.RetractRow(key); err != nil {
 		return err
 	}
-	switch c.Put(key, o.cells); {
+	switch c.Output.Put(key, o.cells); {
 	case o.Emit&plan.EmitUpdates == 0:
 		return nil
 	case o.group.rows == 0:
@@ -326,7 +328,7 @@ func (o *aggregate) renew(c *plan.KeyContext, eventTime int64) {
 func (o *aggregate) publish(c *plan.KeyContext, key []byte, existed bool, cells []byte) (err error) {
 	var was []byte
 	if existed {
-		was, existed, err = c.Row(key)
+		was, existed, err = c.Output.Get(key)
 	}
 	if err != nil || existed == (cells != nil) && bytes.Equal(was, cells) {
 		return err
@@ -338,10 +340,10 @@ func (o *aggregate) publish(c *plan.KeyContext, key []byte, existed bool, cells 
 	}
 	needs := plan.EmitUpdates
 	if cells == nil {
-		c.Delete(key)
+		c.Output.Delete(key)
 		needs = plan.EmitDeletes
 	} else {
-		c.Put(key, cells)
+		c.Output.Put(key, cells)
 	}
 	if o.Emit&needs == 0 {
 		return nil
@@ -357,8 +359,8 @@ func (o *aggregate) Wake(val []byte) int64 {
 	return enc.NewReader(val).Varint()
 }
 
-// Keeps implements plan.Keeping.
-func (o *aggregate) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *aggregate) DescribeRetention() (waiting, output string) {
 	kept := "as long as the group has rows"
 	if o.TTL > 0 {
 		kept += ", and at most " + plan.Duration(time.Duration(o.TTL)) + " after its last change"

@@ -200,8 +200,8 @@ func (o *Seen) Wake(val []byte) int64 {
 	return opstate.WakeAt(enc.NewReader(val).Varint())
 }
 
-// Keeps implements plan.Keeping.
-func (o *Seen) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Seen) DescribeRetention() (waiting, output string) {
 	if o.Window == nil {
 		return "each distinct value, indefinitely", ""
 	}

@@ -297,7 +297,7 @@ func (o *sessions) withdraw(s session) error {
 		o.changed.Delete(start)
 		return nil
 	}
-	o.c.Delete(o.RowKey(s.start, s.end, o.key))
+	o.c.Output.Delete(o.RowKey(s.start, s.end, o.key))
 	return o.Send(o.c, keyedwindow.Row{Kind: keyedwindow.Merged, Start: s.start, End: s.end})
 }
 
@@ -360,7 +360,7 @@ func (o *sessions) publish() error {
 		if err := o.result(keyedwindow.Update, s); err != nil {
 			return err
 		}
-		o.c.Put(o.RowKey(s.start, s.end, o.key), o.current.cells)
+		o.c.Output.Put(o.RowKey(s.start, s.end, o.key), o.current.cells)
 	}
 	return nil
 }
@@ -391,7 +391,7 @@ func (o *sessions) expire() {
 		if o.head.wake = opstate.Plus(end, o.retention); o.head.wake > o.c.Now {
 			return
 		}
-		o.c.Expire(o.RowKey(opstate.TimeOf(e.Key[opstate.TimeSize:]), end, o.key))
+		o.c.Output.Expire(o.RowKey(opstate.TimeOf(e.Key[opstate.TimeSize:]), end, o.key))
 		o.closed.Delete(e.Key)
 	}
 	o.head.wake = math.MaxInt64
@@ -413,7 +413,7 @@ func (*sessions) Waits(val []byte) (count, until int64, err error) {
 	return int64(h.open), h.lastEnd, r.Err()
 }
 
-// Keeps implements plan.Keeping.
-func (o *sessions) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *sessions) DescribeRetention() (waiting, output string) {
 	return "the rows of a session while it is open", plan.Duration(time.Duration(o.retention)) + " after the session has closed"
 }

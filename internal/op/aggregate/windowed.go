@@ -24,16 +24,22 @@ func AppendWindow(dst []byte, w *state.Window, start int64) []byte {
 // precede results. That keeps its place at index slot, stores the rows that it is sent, and closes their windows as any
 // other aggregate does. Each row begins with a head: see Lateness.AppendHead. step labels late changes.
 func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string) *plan.Exchange {
-	rows := results.State
-	results.Merge, rows.Zero, rows.Mergeable, rows.Lists, rows.Appends = nil, nil, false, false, false
+	rows := results.OwnState()
+	results.Kind = &plan.Fold{State: rows}
+	rows.Zero, rows.Mergeable, rows.Lists, rows.Appends = nil, false, false, false
 	rows.Update = func(dst, _, cells []byte) ([]byte, bool, error) { return append(dst, cells...), len(cells) > 0, nil }
 
 	groups, index := a.Schemas(rows.Schema)
 	e := plan.NewExchange(groups.Name, nil)
-	e.State, e.Index = &plan.State{Schema: groups, Clock: rows.Clock, TimeSources: rows.TimeSources}, &plan.State{Schema: index}
-	e.Changes, e.Next, e.Helper = a.changeOrder(), updating.Relay(results.Name, slot, nil), true
-	e.Operator = func() plan.Operator {
-		return &windowed{groups: a.operator(), window: rows.Schema.Window, late: lateChanges{step: step, upstream: a.Upstream}}
+	e.Next, e.Helper = updating.Relay(results.Name, slot, nil), true
+	e.Kind = &plan.Process{
+		State:   &plan.State{Schema: groups, Clock: rows.Clock, TimeSources: rows.TimeSources},
+		Index:   &plan.State{Schema: index},
+		Changes: a.changeOrder(),
+		NewOperator: func() plan.Operator {
+			late := lateChanges{step: step, upstream: a.Upstream}
+			return &windowed{groups: a.operator(), window: rows.Schema.Window, late: late}
+		},
 	}
 	return e
 }
@@ -103,7 +109,7 @@ func (o *windowed) emit(c *plan.KeyContext, key []byte) error {
 // Wake implements plan.Operator.
 func (*windowed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
-// Keeps implements plan.Keeping.
-func (o *windowed) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *windowed) DescribeRetention() (waiting, output string) {
 	return "until " + plan.Duration(time.Duration(o.window.Retention)) + " after the end of the window", ""
 }

@@ -49,11 +49,13 @@ func HistorySchemas(table state.Schema) (own, index state.Schema) {
 // InstallHistory makes the exchange of a table keep each replaced version for the given event time. It returns the
 // state of the versions; the caller sets its TimeSources.
 func InstallHistory(e *plan.Exchange, keep time.Duration) *plan.State {
-	rows := e.State
+	rows := e.OwnState()
 	own, index := HistorySchemas(rows.Schema)
-	e.Merge, e.Output, e.State, e.Index = nil, rows, &plan.State{Schema: own}, &plan.State{Schema: index}
-	e.Operator = func() plan.Operator { return &History{Keep: int64(keep), Emit: rows.Emit} }
-	return e.State
+	e.Kind = &plan.Process{
+		State: &plan.State{Schema: own}, Index: &plan.State{Schema: index}, Output: rows,
+		NewOperator: func() plan.Operator { return &History{Keep: int64(keep), Emit: rows.Emit} },
+	}
+	return e.OwnState()
 }
 
 // open opens the versions in the value of a History, and returns the clock of the batch that last wrote it.
@@ -106,9 +108,9 @@ func (o *History) publish(c *plan.KeyContext, key, delta []byte) error {
 	row, needs := delta[1:], plan.EmitUpdates
 	if delta[0] == plan.TableRemoves {
 		row, needs = nil, plan.EmitDeletes
-		c.Delete(key)
+		c.Output.Delete(key)
 	} else {
-		c.Put(key, row)
+		c.Output.Put(key, row)
 	}
 	if o.Emit&needs == 0 {
 		return nil
@@ -116,8 +118,8 @@ func (o *History) publish(c *plan.KeyContext, key, delta []byte) error {
 	return c.Emit(row)
 }
 
-// Keeps implements plan.Keeping.
-func (o *History) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *History) DescribeRetention() (waiting, output string) {
 	return "each version for " + plan.Duration(time.Duration(o.Keep)) + " of event time after the next", "until the row is removed"
 }
 
@@ -210,8 +212,8 @@ func (*Wait) Waits(val []byte) (count, until int64, err error) {
 	return int64(rows), opstate.Plus(latest, 1), r.Err()
 }
 
-// Keeps implements plan.Keeping.
-func (*Wait) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (*Wait) DescribeRetention() (waiting, output string) {
 	return "each row until the table's watermark has passed it", ""
 }
 

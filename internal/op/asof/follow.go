@@ -120,10 +120,10 @@ func (o *follow) emit(c *plan.KeyContext, r Released, from, to int64) error {
 	return nil
 }
 
-// Keeps implements plan.Keeping.
-func (o *follow) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *follow) DescribeRetention() (waiting, output string) {
 	if o.horizon.Retention > 0 {
-		return o.horizon.Keeps(), ""
+		return o.horizon.DescribeRetention(), ""
 	}
 	return "all rows, until they are retracted", ""
 }

@@ -77,9 +77,7 @@ func InstallTransactions(p *plan.Plan, sources map[string]*debezium.Transactions
 	if len(p.Transactions) == 0 {
 		return
 	}
-	e := plan.NewExchange(plan.TransactionsState, nil)
-	e.Operator, e.Upstream = func() plan.Operator { return lastCommit{} }, new(plan.Upstream)
-	e.State = &plan.State{Clock: plan.ClockBatch, Schema: state.Schema{
+	commits := &plan.State{Clock: plan.ClockBatch, Schema: state.Schema{
 		Name: plan.TransactionsState, Kind: "opaque",
 		Key: []state.Column{
 			{Name: "source", Type: "string"},
@@ -88,6 +86,9 @@ func InstallTransactions(p *plan.Plan, sources map[string]*debezium.Transactions
 			{Name: "slot", Type: "int"},
 		},
 	}}
+	e := plan.NewExchange(plan.TransactionsState, nil)
+	e.Kind = &plan.Process{State: commits, NewOperator: func() plan.Operator { return lastCommit{} }}
+	e.Upstream = new(plan.Upstream)
 	p.Exchanges = append(slices.Clip(p.Exchanges), e)
 }
 
@@ -135,7 +136,7 @@ func (lastCommit) Key(_ *plan.KeyContext, _, _ []byte, deltas [][]byte) (_ []byt
 	return deltas[len(deltas)-1], true, nil
 }
 
-// Keeps implements plan.Keeping.
-func (lastCommit) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (lastCommit) DescribeRetention() (waiting, output string) {
 	return fmt.Sprintf("the last %d source transactions of each partition", RememberedOffsets/2), ""
 }

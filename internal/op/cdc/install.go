@@ -90,15 +90,19 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	route := func() plan.StageTask { return &router{slot: slot} }
 
 	log := plan.NewExchange(e.Name+plan.LogSuffix, nil)
-	log.State, log.Next = &plan.State{Schema: l.Log, Clock: plan.ClockBatch}, route
-	log.Operator = func() plan.Operator { return &logReader{layout: l} }
+	log.Next, log.Kind = route, &plan.Process{
+		State:       &plan.State{Schema: l.Log, Clock: plan.ClockBatch},
+		NewOperator: func() plan.Operator { return &logReader{layout: l} },
+	}
 
 	fetch := plan.NewExchange(e.Name+".fetch", nil)
-	fetch.Previews, fetch.Next = slot, func() plan.StageTask { return &fetcher{layout: l} }
+	fetch.Kind, fetch.Next = &plan.Shuffle{Previews: slot}, func() plan.StageTask { return &fetcher{layout: l} }
 
 	moves := plan.NewExchange(e.Name+plan.MovesSuffix, nil)
-	moves.State, moves.Next = &plan.State{Schema: l.Moves, Clock: clock}, route
-	moves.Operator = func() plan.Operator { return &mover{rules: l.newRules()} }
+	moves.Next, moves.Kind = route, &plan.Process{
+		State:       &plan.State{Schema: l.Moves, Clock: clock},
+		NewOperator: func() plan.Operator { return &mover{rules: l.newRules()} },
+	}
 	log.Helper, fetch.Helper, moves.Helper = true, true, true
 
 	all := []*plan.Exchange{log, fetch, moves, e}
@@ -107,9 +111,11 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 		e.Helper, e.Next = true, func() plan.StageTask { return &relay{router{slot: slot}} }
 		all = slices.Insert(all, plan.CaptureExchanges-1, e)
 	}
-	l.rows = e.State
-	e.Merge, e.Output, e.State = nil, l.rows, &plan.State{Schema: l.Positions, Clock: clock}
-	e.Operator = func() plan.Operator { return &table{layout: l, rules: l.newRules()} }
+	l.rows = e.OwnState()
+	e.Kind = &plan.Process{
+		State: &plan.State{Schema: l.Positions, Clock: clock}, Output: l.rows,
+		NewOperator: func() plan.Operator { return &table{layout: l, rules: l.newRules()} },
+	}
 	return all
 }
 

@@ -103,8 +103,10 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 // Wake implements plan.Operator.
 func (*logReader) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
 
-// Keeps implements plan.Keeping.
-func (*logReader) Keeps() (waiting, output string) { return "the log position of each partition", "" }
+// DescribeRetention implements plan.RetentionDescriber.
+func (*logReader) DescribeRetention() (waiting, output string) {
+	return "the log position of each partition", ""
+}
 
 // receive takes an event as it arrives from its partition.
 func (o *logReader) receive(e *Event) error {

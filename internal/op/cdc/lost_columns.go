@@ -61,9 +61,7 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 			return t
 		}
 	}
-	e := plan.NewExchange(columnsState, nil)
-	e.Operator, e.Upstream = func() plan.Operator { return &columnWatch{sources: sources} }, new(plan.Upstream)
-	e.State = &plan.State{Clock: plan.ClockBatch, Schema: state.Schema{
+	seen := &plan.State{Clock: plan.ClockBatch, Schema: state.Schema{
 		Name: columnsState, Kind: "opaque",
 		Key: []state.Column{
 			{Name: "source", Type: "string"},
@@ -72,6 +70,9 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 			{Name: "partition", Type: "int"},
 		},
 	}}
+	e := plan.NewExchange(columnsState, nil)
+	e.Kind = &plan.Process{State: seen, NewOperator: func() plan.Operator { return &columnWatch{sources: sources} }}
+	e.Upstream = new(plan.Upstream)
 	p.Exchanges = append(slices.Clip(p.Exchanges), e)
 }
 
@@ -258,7 +259,7 @@ func (o *columnWatch) lostWarning(column string, at *sighting) plan.Warning {
 	}
 }
 
-// Keeps implements plan.Keeping.
-func (*columnWatch) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (*columnWatch) DescribeRetention() (waiting, output string) {
 	return "the names of the columns that change events have had", ""
 }

@@ -28,8 +28,8 @@ type mover struct {
 // Nesting implements plan.Nesting.
 func (*mover) Nesting() {}
 
-// Keeps implements plan.Keeping.
-func (*mover) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (*mover) DescribeRetention() (waiting, output string) {
 	return "half of a key change until the other arrives, at most " + plan.Duration(memory), ""
 }
 

@@ -78,8 +78,8 @@ func (x *store) apply(detailed bool, events ...Event) {
 	}
 	for i, e := range x.exchanges {
 		inputs := []*plan.Deltas{tc.Out[i]}
-		if e.Previews != 0 && inputs[0].Len() > 0 {
-			inputs = append(inputs, tc.Out[e.Previews])
+		if e.Previewed() != 0 && inputs[0].Len() > 0 {
+			inputs = append(inputs, tc.Out[e.Previewed()])
 		}
 		for tc.Shard = 0; tc.Shard < testShards; tc.Shard++ {
 			x.runShard(e, inputs)
@@ -105,7 +105,7 @@ func (x *store) runShard(e *plan.Exchange, inputs []*plan.Deltas) {
 		next = e.Next()
 		x.check(next.Begin(x.task))
 	}
-	if e.Operator != nil {
+	if e.Process() != nil {
 		x.operate(e, next, deltas)
 		return
 	}
@@ -124,9 +124,27 @@ func (x *store) write(name string, key, val []byte) {
 	})
 }
 
+// tableRows implements plan.SweepOutput for the table of a store.
+type tableRows struct {
+	*store
+	visit func(key string)
+}
+
+func (o tableRows) Get(key []byte) ([]byte, bool, error) { return o.states["t"].read(key) }
+func (o tableRows) Put(key, row []byte)                  { o.write("t", key, row) }
+func (o tableRows) Delete(key []byte)                    { o.write("t", key, nil) }
+func (o tableRows) Expire(key []byte)                    { o.Delete(key) }
+
+func (o tableRows) Sweep() error {
+	for key := range o.states["t"] {
+		o.visit(key)
+	}
+	return nil
+}
+
 func (x *store) operate(e *plan.Exchange, next plan.StageTask, deltas map[string][][]byte) {
 	x.t.Helper()
-	name, op := e.State.Schema.Name, e.Operator()
+	name, op := e.OwnState().Schema.Name, e.NewOperator()
 	visit := func(key string) {
 		if _, ok := deltas[key]; !ok && state.ShardOf([]byte(key), testShards) == x.task.Shard {
 			deltas[key] = nil
@@ -134,19 +152,11 @@ func (x *store) operate(e *plan.Exchange, next plan.StageTask, deltas map[string
 	}
 	c := &plan.KeyContext{
 		Batch: x.task.Batch, Shard: x.task.Shard, Now: x.now, OnBad: plan.Skip, State: x.task.State,
-		Row: x.states["t"].read, Node: x.states[name].read,
+		Output: tableRows{x, visit}, Node: x.states[name].read,
 		Emit:    func(row []byte) error { return next.Row(nil, row) },
-		Put:     func(key, row []byte) { x.write("t", key, row) },
-		Delete:  func(key []byte) { x.write("t", key, nil) },
 		PutNode: func(key, val []byte) { x.write(name, key, val) },
 		Warn:    func(w plan.Warning) { x.warnings = append(x.warnings, w) },
 		Reject:  func(r plan.Rejected) { x.rejected = append(x.rejected, r.Cause) },
-		Sweep: func() error {
-			for key := range x.states["t"] {
-				visit(key)
-			}
-			return nil
-		},
 	}
 	for key, wake := range x.timers[name] {
 		if wake <= x.now {

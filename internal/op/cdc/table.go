@@ -53,7 +53,7 @@ func (o *table) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []b
 	}
 	var stored []byte
 	if old == nil || old[0]&flagLive != 0 {
-		if stored, err = found(c.Row(key)); err != nil {
+		if stored, err = found(c.Output.Get(key)); err != nil {
 			return nil, false, err
 		}
 	}
@@ -87,7 +87,7 @@ func (o *table) notify(deltas [][]byte) error {
 		truncates = truncates || truncate
 	}
 	if o.dirty = true; truncates {
-		return o.c.Sweep()
+		return o.c.Output.(plan.SweepOutput).Sweep()
 	}
 	return nil
 }
@@ -137,9 +137,9 @@ func (o *table) publish(key, old []byte, x *entry) error {
 	needs := plan.EmitUpdates
 	if x.row == nil {
 		needs = plan.EmitDeletes
-		o.c.Delete(key)
+		o.c.Output.Delete(key)
 	} else {
-		o.c.Put(key, x.row)
+		o.c.Output.Put(key, x.row)
 	}
 	switch {
 	case o.Mirrored:
@@ -193,10 +193,10 @@ func (*table) Wake(val []byte) int64 {
 // Grows implements plan.Growing.
 func (o *table) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed && o.TTL == nil) }
 
-// Keeps implements plan.Keeping.
-func (o *table) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *table) DescribeRetention() (waiting, output string) {
 	if output = "until the row is deleted"; o.TTL != nil {
-		_, expires := (&ttl.Operator{TTL: int64(o.TTL.After), Timed: o.TTL.ByEventTime()}).Keeps()
+		_, expires := (&ttl.Operator{TTL: int64(o.TTL.After), Timed: o.TTL.ByEventTime()}).DescribeRetention()
 		output += ", at most " + expires
 	}
 	return "the position of each row, and of a deleted one for " + plan.Duration(memory), output

@@ -32,9 +32,9 @@ type Operator struct {
 // Install makes e the exchange of a dedup with the settings of op. It returns the state of the keys; the caller sets
 // its TimeSources.
 func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
-	e.State = &plan.State{Schema: keys, Clock: op.Clock}
-	e.Operator = func() plan.Operator { return new(op) }
-	return e.State
+	own := &plan.State{Schema: keys, Clock: op.Clock}
+	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator { return new(op) }}
+	return own
 }
 
 // Key implements plan.Operator.
@@ -118,8 +118,8 @@ func (o *Operator) Wake(val []byte) int64 {
 	return plan.NoWake
 }
 
-// Keeps implements plan.Keeping.
-func (o *Operator) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Operator) DescribeRetention() (waiting, output string) {
 	switch {
 	case o.TTL > 0:
 		return "each key for " + plan.Duration(time.Duration(o.TTL)), ""

@@ -280,8 +280,8 @@ func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 }
 
 func (o *Interval) send(c *plan.KeyContext, j *Match) error {
-	if c.EmitPair != nil {
-		return c.EmitPair(j.Rows[0], j.Rows[1], j.Time)
+	if c.Pairs.Emit != nil {
+		return c.Pairs.Emit(j.Rows[0], j.Rows[1], j.Time)
 	}
 	o.row = j.append(o.row[:0])
 	return c.Emit(o.row)
@@ -361,8 +361,8 @@ func (o *Interval) load(b []byte) error {
 // Nesting implements plan.Nesting.
 func (*Interval) Nesting() {}
 
-// Keeps implements plan.Keeping.
-func (o *Interval) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Interval) DescribeRetention() (waiting, output string) {
 	if o.Window != nil {
 		return "until its window closes", ""
 	}
@@ -404,9 +404,8 @@ func IntervalSchema(name string, key, values []state.Column) state.Schema {
 // InstallInterval turns an exchange without a state into an interval join with the settings of op. It returns the state in
 // which rows wait; the caller sets its TimeSources.
 func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.State {
-	e.State = &plan.State{Schema: waiting}
 	keys, runs := newSlotKeys(len(waiting.Key), "segments"), newSlotKeys(len(waiting.Key), "runs")
-	e.Operator = func() plan.Operator {
+	newOperator := func() plan.Operator {
 		j := &Interval{Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone}
 		if op.NewCondition != nil {
 			j.condition = op.NewCondition()
@@ -417,5 +416,6 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 		j.segments = &segments{keys: keys, runs: runs}
 		return innerJoin{j}
 	}
-	return e.State
+	e.Kind = &plan.Process{State: &plan.State{Schema: waiting}, NewOperator: newOperator}
+	return e.OwnState()
 }

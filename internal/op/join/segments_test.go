@@ -32,7 +32,7 @@ func newJoinShard(op Interval, semantics txstate.Semantics) *joinShard {
 	e := plan.NewExchange("j", nil)
 	InstallInterval(e, state.Schema{Key: make([]state.Column, 1)}, op)
 	return &joinShard{
-		op: e.Operator().(plan.Segmenting), semantics: semantics, wake: plan.NoWake,
+		op: e.NewOperator().(plan.Segmenting), semantics: semantics, wake: plan.NoWake,
 		values: map[string][]byte{}, nodes: map[string][]byte{},
 	}
 }

@@ -56,8 +56,7 @@ type Condition func(c *plan.KeyContext, left, right []byte, retracted bool) (boo
 // known, whether a Retractor tracks the results. If none does, the next stage may be a plan.PairTask, which that of
 // Exchange.Retract must always be. It returns the state of the rows; with a TTL, the caller sets its Clock and TimeSources.
 func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followed func() bool) *plan.State {
-	e.IndexOnly = op.TTL == 0 && op.Horizon.Retention == 0
-	return opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
+	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
 		o := new(op)
 		if op.Times != nil {
 			o.Times = new(*op.Times) // it has a cache
@@ -67,6 +66,8 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		}
 		return o
 	})
+	e.Process().IndexOnly = op.TTL == 0 && op.Horizon.Retention == 0
+	return own
 }
 
 // Key implements plan.Operator.
@@ -351,13 +352,13 @@ func (o *Unbounded) flipChanged(s int) error {
 // Wake implements plan.Operator.
 func (*Unbounded) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
-// Keeps implements plan.Keeping.
-func (o *Unbounded) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Unbounded) DescribeRetention() (waiting, output string) {
 	if o.TTL > 0 {
 		return "each row until it is retracted, and at most for " + plan.Duration(time.Duration(o.TTL)), ""
 	}
 	if o.Horizon.Retention > 0 {
-		return o.Horizon.Keeps(), ""
+		return o.Horizon.DescribeRetention(), ""
 	}
 	return "all rows of both sides, until they are retracted", ""
 }

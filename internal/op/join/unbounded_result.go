@@ -38,7 +38,7 @@ func ReadResult(b []byte) (Result, error) {
 }
 
 // takesDeletes reports whether anything downstream needs the results that a batch deletes.
-func (o *Unbounded) takesDeletes() bool { return o.numbered || o.c.RetractPair != nil }
+func (o *Unbounded) takesDeletes() bool { return o.numbered || o.c.Pairs.Retract != nil }
 
 func (o *Unbounded) stamped() bool { return o.TTL > 0 || o.Times != nil }
 
@@ -65,10 +65,10 @@ func (o *Unbounded) emit(j *Result) error {
 	c := o.c
 	switch {
 	case j.Final:
-	case !j.Deleted && c.EmitPair != nil:
-		return c.EmitPair(o.unstamped(j.Rows[0]), o.unstamped(j.Rows[1]), 0)
-	case j.Deleted && c.RetractPair != nil:
-		if err := c.RetractPair(o.unstamped(j.Rows[0]), o.unstamped(j.Rows[1])); err != nil {
+	case !j.Deleted && c.Pairs.Emit != nil:
+		return c.Pairs.Emit(o.unstamped(j.Rows[0]), o.unstamped(j.Rows[1]), 0)
+	case j.Deleted && c.Pairs.Retract != nil:
+		if err := c.Pairs.Retract(o.unstamped(j.Rows[0]), o.unstamped(j.Rows[1])); err != nil {
 			return err
 		}
 	}

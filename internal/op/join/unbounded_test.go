@@ -72,7 +72,7 @@ func (r *joinRun) apply(deltas [][]byte, before, after map[[2]string]int) {
 	inserted := map[string][2]string{}
 	c := &plan.KeyContext{
 		Batch: &batch.Batch{Txid: r.txid}, Index: r.store.Index(),
-		RetractPair: func(left, right []byte) error { return count(left, right, -1, before) },
+		Pairs: plan.PairEmitter{Retract: func(left, right []byte) error { return count(left, right, -1, before) }},
 		Emit: func(b []byte) error {
 			j, err := ReadResult(b)
 			identity := string(j.AppendIdentity(nil))
@@ -114,7 +114,7 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 		numbered, nullKey, appends := rng.IntN(2) == 0, rng.IntN(4) == 0, rng.IntN(3) == 0
 		e := plan.NewExchange("j", nil)
 		InstallUnbounded(e, state.Schema{}, op, func() bool { return numbered })
-		r := &joinRun{t: t, op: e.Operator(), key: value.AppendKeyInt(nil, 1), weighted: map[[2]string]int{}, identified: map[string][2]string{}}
+		r := &joinRun{t: t, op: e.NewOperator(), key: value.AppendKeyInt(nil, 1), weighted: map[[2]string]int{}, identified: map[string][2]string{}}
 		if nullKey {
 			r.key = value.AppendKeyNull(r.key)
 		}
@@ -165,7 +165,7 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 func TestJoinWithASideTooLargeToLoad(t *testing.T) {
 	op, e := Unbounded{Pairs: true}, plan.NewExchange("j", nil)
 	InstallUnbounded(e, state.Schema{}, op, func() bool { return false })
-	r := &joinRun{t: t, op: e.Operator(), weighted: map[[2]string]int{}, identified: map[string][2]string{}}
+	r := &joinRun{t: t, op: e.NewOperator(), weighted: map[[2]string]int{}, identified: map[string][2]string{}}
 	var rows [2][]string
 	for _, add := range [...]struct{ side, n int }{{0, 5 * maxListRows}, {1, 2}} {
 		var deltas [][]byte

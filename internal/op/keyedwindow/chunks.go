@@ -92,12 +92,11 @@ func (k *chunker) cut(v *content, least int) error {
 	return k.grew(v, len(chunk))
 }
 
+func (k *chunker) lists() plan.ListOutput { return k.c.Output.(plan.ListOutput) }
+
 // grew reports bytes that have been added to the chunks of a content.
 func (k *chunker) grew(v *content, added int) error {
-	if k.c.Grew == nil {
-		return nil
-	}
-	return k.c.Grew(added, func() (size int, _ error) {
+	return k.lists().Grew(added, func() (size int, _ error) {
 		for _, id := range v.chunks {
 			chunk, _, err := k.get(longlist.Key(k.key, id))
 			if err != nil {
@@ -162,13 +161,13 @@ func (k *chunker) arrange(a *Aggregate, v *content, closes bool) (err error) {
 // put writes an arranged content as a row of the output. It returns the row, which is whole if the plan needs that.
 func (k *chunker) put(key []byte, v *content) (row []byte, err error) {
 	row = k.encode(v)
-	if len(v.chunks) == 0 || !k.c.WholeRows {
-		k.c.Put(key, row)
+	if len(v.chunks) == 0 || !k.lists().NeedsWholeRows() {
+		k.c.Output.Put(key, row)
 		return row, nil
 	}
 	whole, err := k.ref(v).Whole(k.get)
 	if err == nil {
-		k.c.PutAs(key, whole, row)
+		k.lists().PutAs(key, whole, row)
 	}
 	return whole, err
 }

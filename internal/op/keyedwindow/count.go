@@ -88,7 +88,7 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 	for ; n < len(o.closed) && o.closed[n].until <= c.Now; n++ {
 		for start := o.closed[n].from; start < o.closed[n].to; start += o.Every {
 			o.key = countKey(o.key[:0], start, start+o.N, key)
-			c.Delete(o.key)
+			c.Output.Delete(o.key)
 		}
 	}
 	o.closed = o.closed[n:]
@@ -108,7 +108,7 @@ func (o *Count) detach(c *plan.KeyContext, key []byte) error {
 				return err
 			}
 			o.key = countKey(o.key[:0], w.start, w.start+o.wasN, key)
-			c.Put(o.key, w.cells)
+			c.Output.Put(o.key, w.cells)
 		}
 	}
 	return nil
@@ -222,7 +222,7 @@ func (*Count) Nesting() {}
 // KeyOfOutput implements plan.Rekeying.
 func (*Count) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 
-// Keeps implements plan.Keeping.
-func (o *Count) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Count) DescribeRetention() (waiting, output string) {
 	return "until a window is full; each key's count of values indefinitely", plan.Duration(time.Duration(o.Retention)) + " of batch time after the window is full"
 }

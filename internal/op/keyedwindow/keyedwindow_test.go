@@ -42,8 +42,7 @@ func (w *world) run(now int64, deltas ...[]byte) {
 	w.batch++
 	c := &plan.KeyContext{
 		Batch: &batch.Batch{}, Now: now,
-		Put:    func(key, val []byte) { w.rows[windowOf(key)] = string(val) },
-		Delete: func(key []byte) { delete(w.rows, windowOf(key)) },
+		Output: windowRows{rows: w.rows},
 		Reject: func(r plan.Rejected) { w.late = append(w.late, string(r.Value)) },
 		Emit: func(b []byte) error {
 			r, err := ReadRow(b)
@@ -67,6 +66,15 @@ func (w *world) run(now int64, deltas ...[]byte) {
 		w.kept = bytes.Clone(val)
 	}
 }
+
+// windowRows is an output that holds its rows by window. The tests need no other methods.
+type windowRows struct {
+	plan.Output
+	rows map[string]string
+}
+
+func (o windowRows) Put(key, val []byte) { o.rows[windowOf(key)] = string(val) }
+func (o windowRows) Delete(key []byte)   { delete(o.rows, windowOf(key)) }
 
 func windowOf(key []byte) string {
 	start, rest, err := value.DecodeKey(key)

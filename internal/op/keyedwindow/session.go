@@ -156,7 +156,7 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	for _, w := range o.was {
 		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
 			o.key = sessionKey(o.key[:0], w.start, w.end, key)
-			c.Delete(o.key)
+			c.Output.Delete(o.key)
 			if o.Emit&plan.EmitDeletes != 0 {
 				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
 				if err := c.Emit(o.row); err != nil {
@@ -211,7 +211,7 @@ func (o *Session) put(c *plan.KeyContext, key []byte, s *session) (err error) {
 	if o.key = sessionKey(o.key[:0], s.start, s.end, key); len(s.chunks) > 0 {
 		o.cells, err = o.chunks.put(o.key, &s.content)
 	} else if err = o.total(s); err == nil {
-		c.Put(o.key, o.cells)
+		c.Output.Put(o.key, o.cells)
 	}
 	return err
 }
@@ -286,8 +286,8 @@ func (*Session) Nesting() {}
 // KeyOfOutput implements plan.Rekeying.
 func (*Session) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 
-// Keeps implements plan.Keeping.
-func (o *Session) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Session) DescribeRetention() (waiting, output string) {
 	clock := "event"
 	if o.ByBatch {
 		clock = "batch"

@@ -34,7 +34,7 @@ func (o *Session) expires(c *plan.KeyContext, key []byte, s span) bool {
 		return false
 	}
 	o.key = sessionKey(o.key[:0], s.start, s.end, key)
-	c.Expire(o.key)
+	c.Output.Expire(o.key)
 	return true
 }
 

@@ -82,8 +82,8 @@ func RowJSON(row []byte) []byte {
 	return value.AppendJSON(nil, value.ListOf(all))
 }
 
-// Keeps describes for how long the operator keeps its rows: see plan.Keeping.
-func (h Horizon) Keeps() string {
+// DescribeRetention says for how long the operator keeps its rows: see plan.RetentionDescriber.
+func (h Horizon) DescribeRetention() string {
 	return "each row until it is retracted, or until no change within the retention of " +
 		plan.Duration(time.Duration(h.Retention)) + " can need it"
 }

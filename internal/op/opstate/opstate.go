@@ -33,9 +33,11 @@ func IndexSchema(owner string, key []state.Column) state.Schema {
 
 // Install gives an exchange an operator that takes changes and has an index state. It returns the operator's own state.
 func Install(e *plan.Exchange, own state.Schema, order plan.ChangeOrder, operator func() plan.Operator) *plan.State {
-	e.State, e.Index = &plan.State{Schema: own}, &plan.State{Schema: IndexSchema(own.Name, own.Key)}
-	e.Operator, e.Changes = operator, order
-	return e.State
+	e.Kind = &plan.Process{
+		State: &plan.State{Schema: own}, Index: &plan.State{Schema: IndexSchema(own.Name, own.Key)},
+		NewOperator: operator, Changes: order,
+	}
+	return e.OwnState()
 }
 
 // IsNode reports whether a value of an operator's own state is a chunk of a list or a segment of a join. No other value

@@ -40,10 +40,7 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 	c := &plan.KeyContext{
 		Batch: &batch.Batch{}, Legacy: plan.LegacyOf(k.semantics), Now: now, Index: k.Indexed.Index(),
 		Emit:   func(row []byte) error { out = append(out, "emit "+string(row)); return nil },
-		Row:    func([]byte) ([]byte, bool, error) { return nil, false, nil },
-		Put:    func(key, row []byte) { out = append(out, "put "+string(key)+string(row)) },
-		Delete: func(key []byte) { out = append(out, "delete "+string(key)) },
-		Expire: func(key []byte) { out = append(out, "expire "+string(key)) },
+		Output: loggedOutput{&out},
 		Node: func(key []byte) ([]byte, bool, error) {
 			b, ok := k.Nodes[string(key)]
 			k.moved += len(b)
@@ -51,7 +48,6 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 		},
 		PutNode: func(key, b []byte) { written = append(written, [2][]byte{bytes.Clone(key), bytes.Clone(b)}) },
 	}
-	c.WholeRows, c.PutAs = true, func(key, row, _ []byte) { c.Put(key, row) }
 	c.Index.Select(0, []byte("k"))
 	if k.Changes != plan.NoChanges {
 		c.Index.Fail(c.Changes.Load(k.Changes, deltas))

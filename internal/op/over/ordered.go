@@ -298,10 +298,10 @@ func (o *Ordered) Wake(val []byte) int64 {
 	return opstate.WakeAt(enc.NewReader(val).Varint())
 }
 
-// Keeps implements plan.Keeping.
-func (o *Ordered) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Ordered) DescribeRetention() (waiting, output string) {
 	if o.horizon.Retention > 0 {
-		return o.horizon.Keeps(), ""
+		return o.horizon.DescribeRetention(), ""
 	}
 	return "all rows, until they are retracted", ""
 }

@@ -213,8 +213,8 @@ func (*Timed) Waits(val []byte) (count, until int64, err error) {
 	return int64(h.arrived - h.emitted), opstate.Plus(h.latest, 1), r.Err()
 }
 
-// Keeps implements plan.Keeping.
-func (o *Timed) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Timed) DescribeRetention() (waiting, output string) {
 	if o.forgets() {
 		return "each row until the watermark is " + plan.Duration(time.Duration(o.values.Range)) + " past it", ""
 	}

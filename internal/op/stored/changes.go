@@ -20,7 +20,7 @@ func InstallEvents(e *plan.Exchange, x *stages.Operator, rows state.Schema) {
 		AppendOnly: slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return !s.Rows.Updating() }),
 	})
 	if x.FillsSink() {
-		e.State.Clock = plan.ClockBatch // for the timers of upsert.Resend
+		e.OwnState().Clock = plan.ClockBatch // for the timers of upsert.Resend
 	}
 }
 

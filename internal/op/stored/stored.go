@@ -278,8 +278,8 @@ func TopN(x *stages.Operator, t *rel.TopN) topn.Operator {
 func Capture(e *plan.Exchange, x *stages.Operator, l *rel.Latest) []*plan.Exchange {
 	all := cdc.Install(e, x.Slot, CaptureOptions(l))
 	for _, e := range all {
-		if e.Operator != nil && e.State.Clock == plan.ClockEvent {
-			e.State.TimeSources = x.TimeSources
+		if e.Process() != nil && e.OwnState().Clock == plan.ClockEvent {
+			e.OwnState().TimeSources = x.TimeSources
 		}
 	}
 	return all

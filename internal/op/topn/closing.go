@@ -75,8 +75,8 @@ func (*closing) Wake(val []byte) int64 {
 	return opstate.WakeAt(r.Varint())
 }
 
-// Keeps implements plan.Keeping.
-func (*closing) Keeps() (waiting, output string) { return "until its window closes", "" }
+// DescribeRetention implements plan.RetentionDescriber.
+func (*closing) DescribeRetention() (waiting, output string) { return "until its window closes", "" }
 
 // WaitsWith implements plan.Waiting.
 func (*closing) WaitsWith() string { return "open ranking" }

@@ -127,8 +127,10 @@ func (o *spaced) Results(c *plan.KeyContext, _, val []byte) error {
 	return nil
 }
 
-// Keeps implements plan.Keeping.
-func (*spaced) Keeps() (waiting, output string) { return "all rows, until they are retracted", "" }
+// DescribeRetention implements plan.RetentionDescriber.
+func (*spaced) DescribeRetention() (waiting, output string) {
+	return "all rows, until they are retracted", ""
+}
 
 // Grows implements plan.Growing.
 func (*spaced) Grows(bool) string { return updating.GrowsWithRows }

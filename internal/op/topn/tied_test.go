@@ -32,7 +32,7 @@ func newBoard(t *testing.T, op Operator) *board {
 	var e plan.Exchange
 	op.Descending = []bool{true}
 	Install(&e, state.Schema{}, op)
-	return &board{t: t, op: e.Operator(), results: map[result]int{}}
+	return &board{t: t, op: e.NewOperator(), results: map[result]int{}}
 }
 
 func rowOf(score, id int64) []byte {

@@ -166,8 +166,8 @@ func (o *Operator) encode(position int, row []byte) []byte {
 	return o.out
 }
 
-// Keeps implements plan.Keeping.
-func (o *Operator) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Operator) DescribeRetention() (waiting, output string) {
 	switch {
 	case o.AppendOnly && o.Ties == Break:
 		return fmt.Sprintf("indefinitely: %d rows for each key", o.Offset+o.N), ""

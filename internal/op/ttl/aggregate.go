@@ -68,10 +68,10 @@ func (o *lasting) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	case o.lives.Empty():
 		return nil, false, o.rows.delete(c, key)
 	case o.from == storedRow && old != nil && len(o.deltas) > 0 && o.rows.extends(c):
-		o.row, err = c.Extend(key, o.deltas)
+		o.row, err = c.Output.(plan.ListOutput).Extend(key, o.deltas)
 	default:
 		if err = o.compute(); err == nil {
-			c.Put(key, o.row)
+			c.Output.Put(key, o.row)
 		}
 	}
 	if err != nil {
@@ -118,7 +118,7 @@ func (o *lasting) add(delta []byte) error {
 func (o *lasting) compute() (err error) {
 	switch o.from {
 	case storedRow:
-		o.row, _, err = o.c.Row(o.key)
+		o.row, _, err = o.c.Output.Get(o.key)
 	case loggedValues:
 		err = o.readLog()
 	case ownRow:
@@ -162,14 +162,12 @@ func (o *lasting) push(delta []byte) (err error) {
 		}
 		o.deltas = o.deltas[:n-1]
 	}
-	if o.deltas = append(o.deltas, delta); o.c.Grew == nil {
-		return nil
-	}
-	return o.c.Grew(added, func() (int, error) { return len(o.row) + len(o.deltas[0]), nil })
+	o.deltas = append(o.deltas, delta)
+	return o.c.Output.(plan.ListOutput).Grew(added, func() (int, error) { return len(o.row) + len(o.deltas[0]), nil })
 }
 
 // Wake implements plan.Operator.
 func (o *lasting) Wake(val []byte) int64 { return o.rows.Wake(val) }
 
-// Keeps implements plan.Keeping.
-func (o *lasting) Keeps() (waiting, output string) { return o.rows.Keeps() }
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *lasting) DescribeRetention() (waiting, output string) { return o.rows.DescribeRetention() }

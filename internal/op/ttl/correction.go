@@ -40,18 +40,18 @@ func (c Corrected) IsOld(store plan.Stored) bool {
 func Correct(exchanges []*plan.Exchange, keepsOld func(state string) bool) (_ []*plan.Exchange, all []Corrected) {
 	exchanges = slices.Clone(exchanges)
 	for i, old := range exchanges {
-		if old.Operator == nil || old.State.Clock != plan.ClockEvent {
+		if old.Process() == nil || old.OwnState().Clock != plan.ClockEvent {
 			continue
 		}
-		op, ok := old.Operator().(Correctable)
+		op, ok := old.NewOperator().(Correctable)
 		if !ok || op.ExpiringByRows() == nil || keepsOld(old.Rows().Schema.Name) {
 			continue
 		}
-		e := new(*old)
-		e.State = new(*old.State)
-		e.State.Schema.Values = append(slices.Clip(e.State.Schema.Values), corrected)
-		e.Operator = func() plan.Operator { return old.Operator().(Correctable).ExpiringByRows() }
-		exchanges[i], all = e, append(all, Corrected{e.Rows().Schema.Name, e.State.Schema.Name})
+		e, process := new(*old), new(*old.Process())
+		e.Kind, process.State = process, new(*process.State)
+		process.State.Schema.Values = append(slices.Clip(process.State.Schema.Values), corrected)
+		process.NewOperator = func() plan.Operator { return old.NewOperator().(Correctable).ExpiringByRows() }
+		exchanges[i], all = e, append(all, Corrected{e.Rows().Schema.Name, e.OwnState().Schema.Name})
 	}
 	return exchanges, all
 }

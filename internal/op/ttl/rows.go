@@ -24,9 +24,11 @@ func RowsSchema(of state.Schema) state.Schema {
 func BeforeOperator(of state.Schema, t plan.TTL, to int) *plan.Exchange {
 	schema := RowsSchema(of)
 	e := plan.NewExchange(schema.Name, nil)
-	e.State, e.Changes, e.Helper = &plan.State{Schema: schema, Clock: t.Clock}, plan.Consolidated, true
-	e.Operator = func() plan.Operator { return &expiringRows{ttl: int64(t.After), rows: opstate.Map{Counted: true}} }
-	e.Next = updating.Relay(of.Name, to, nil)
+	e.Kind = &plan.Process{
+		State: &plan.State{Schema: schema, Clock: t.Clock}, Changes: plan.Consolidated,
+		NewOperator: func() plan.Operator { return &expiringRows{ttl: int64(t.After), rows: opstate.Map{Counted: true}} },
+	}
+	e.Next, e.Helper = updating.Relay(of.Name, to, nil), true
 	return e
 }
 
@@ -86,7 +88,7 @@ func (o *expiringRows) add(c *plan.KeyContext, stamped []byte, n int64) error {
 // Wake implements plan.Operator.
 func (*expiringRows) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
-// Keeps implements plan.Keeping.
-func (o *expiringRows) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *expiringRows) DescribeRetention() (waiting, output string) {
 	return "each row until it is retracted, and at most for " + plan.Duration(time.Duration(o.ttl)), ""
 }

@@ -44,18 +44,18 @@ type Operator struct {
 // Install makes the rows of an exchange's state expire ttl after their last change. It returns the state of the expiry
 // times; for event time, the caller sets its TimeSources.
 func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State {
-	rows, merge := e.State, e.Merge
+	rows, merge := e.OwnState(), e.Merger()
 	if clock != plan.ClockEvent || rows.Schema.Kind != "aggregate" {
 		merge = nil
 	}
 	rows.Mergeable, rows.TimeSources = false, nil
 	kept := &plan.State{Schema: Schema(rows.Schema), Clock: clock}
-	e.State, e.Output, e.Merge = kept, rows, nil
-	e.Operator = func() plan.Operator {
+	newOperator := func() plan.Operator {
 		return &Operator{
 			TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit, Lists: rows.Lists, Merge: merge,
 		}
 	}
+	e.Kind = &plan.Process{State: kept, Output: rows, NewOperator: newOperator}
 	return kept
 }
 
@@ -89,7 +89,7 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	if old != nil && until > c.Now && o.extends(c) {
 		return o.extend(c, key, until, deltas)
 	}
-	row, there, err := c.Row(key)
+	row, there, err := c.Output.Get(key)
 	if err != nil {
 		return nil, false, err
 	}
@@ -120,7 +120,7 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		}
 		return nil, false, err
 	}
-	c.Put(key, row)
+	c.Output.Put(key, row)
 	return o.keep(c, row, until)
 }
 
@@ -159,7 +159,7 @@ func (o *Operator) extend(c *plan.KeyContext, key []byte, until int64, deltas []
 		}
 		o.cells, until = append(o.cells, cells), max(until, opstate.Plus(at, o.TTL))
 	}
-	row, err := c.Extend(key, o.cells)
+	row, err := c.Output.(plan.ListOutput).Extend(key, o.cells)
 	if err != nil {
 		return nil, false, err
 	}
@@ -180,7 +180,7 @@ func (o *Operator) emit(c *plan.KeyContext, row []byte) error {
 }
 
 func (o *Operator) delete(c *plan.KeyContext, key []byte) error {
-	if c.Delete(key); o.Emit&plan.EmitDeletes != 0 {
+	if c.Output.Delete(key); o.Emit&plan.EmitDeletes != 0 {
 		return c.Emit(nil)
 	}
 	return nil
@@ -189,8 +189,8 @@ func (o *Operator) delete(c *plan.KeyContext, key []byte) error {
 // Wake implements plan.Operator.
 func (o *Operator) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
-// Keeps implements plan.Keeping.
-func (o *Operator) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (o *Operator) DescribeRetention() (waiting, output string) {
 	of := "batch time after its last change"
 	if o.Timed {
 		of = "event time after the latest of its values"

@@ -78,8 +78,11 @@ func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
 // retractionsFirst, that exchange has no state, and its stages see all retractions of a batch before any insert.
 func NewRetractor(name string, schema state.Schema, to int, retractionsFirst bool) *plan.Exchange {
 	e := plan.NewExchange(name, nil)
-	e.State, e.FormatKey = &plan.State{Schema: schema, Clock: plan.ClockBatch}, nil
-	e.Operator, e.Helper = func() plan.Operator { return new(Retractor) }, true
+	e.Kind = &plan.Process{
+		State:       &plan.State{Schema: schema, Clock: plan.ClockBatch},
+		NewOperator: func() plan.Operator { return new(Retractor) },
+	}
+	e.FormatKey, e.Helper = nil, true
 	e.Next = func() plan.StageTask { return &forwarder{name: name, to: to, retractionsFirst: retractionsFirst} }
 	return e
 }
@@ -160,8 +163,8 @@ func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, weight int64) erro
 	return nil
 }
 
-// Keeps implements plan.Keeping.
-func (*Retractor) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (*Retractor) DescribeRetention() (waiting, output string) {
 	return "as long as the upstream row", ""
 }
 

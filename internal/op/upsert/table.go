@@ -23,7 +23,7 @@ func BeforeTable(table state.Schema, slot int, op Operator) *plan.Exchange {
 	rows, index := TableSchemas(table)
 	e := plan.NewExchange(rows.Name, nil)
 	Install(e, rows, op)
-	e.Index.Schema, e.Helper = index, true
+	e.IndexState().Schema, e.Helper = index, true
 	remove := []byte{plan.TableRemoves}
 	e.Next = updating.Relay(table.Name, slot, func(change []byte) ([]byte, error) {
 		r := enc.NewReader(change)

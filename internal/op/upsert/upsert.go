@@ -105,8 +105,10 @@ func (o *Operator) open(x *index.Index, val []byte) error {
 	return nil
 }
 
-// Keeps implements plan.Keeping.
-func (*Operator) Keeps() (waiting, output string) { return "all rows, until they are retracted", "" }
+// DescribeRetention implements plan.RetentionDescriber.
+func (*Operator) DescribeRetention() (waiting, output string) {
+	return "all rows, until they are retracted", ""
+}
 
 // current returns the current row without its identity.
 func (o *Operator) current() (row []byte, exists bool) {

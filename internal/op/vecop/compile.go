@@ -84,7 +84,7 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 		}
 		if x.ExpiresRows {
 			all = append(all, ttl.BeforeOperator(states.Rows, *x.State.TTL, x.ChangeSlot()+1))
-			all[len(all)-1].State.TimeSources = x.TimeSources
+			all[len(all)-1].OwnState().TimeSources = x.TimeSources
 		}
 		all = append(all, c.exchangesOf(x, states)...)
 		e := all[len(all)-1]
@@ -129,12 +129,12 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 			return []*plan.Exchange{upsert.BeforeTable(rows, x.Slot, upsert.Operator{Versions: op.History > 0}), e}
 		}
 	case *rel.Join:
-		if c.join(e, x, op, rows); e.Index != nil {
-			e.Index.Schema = states.Index
+		if c.join(e, x, op, rows); e.IndexState() != nil {
+			e.IndexState().Schema = states.Index
 		}
 	case *rel.TopN:
 		if topn.Install(e, rows, stored.TopN(x, op)); op.Closes != nil {
-			e.State.TimeSources = x.TimeSources
+			e.OwnState().TimeSources = x.TimeSources
 		}
 		e.Next = func() plan.StageTask {
 			return &topStage{shuffleStage: c.newShuffleStage(x), sortValues: len(op.Order.Descending), closes: op.Closes}
@@ -155,11 +155,11 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 				asof.InstallWait(e, rows)
 			}
 			table := stored.Of(x.In)
-			e.State.TimeSources = x.TimeSources
+			e.OwnState().TimeSources = x.TimeSources
 			e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(x, op), table: table} }
 			break
 		}
-		e.InOrder, e.Reads = true, x.In.State.Name
+		e.Kind = &plan.Lookup{State: x.In.State.Name}
 		e.Next = func() plan.StageTask { return c.newLookupStage(x, op) }
 	case *rel.Sort:
 		e.Next = func() plan.StageTask {
@@ -168,7 +168,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	case *rel.Limit:
 		e.Next = func() plan.StageTask { return &forwardStage{shuffleStage: c.newShuffleStage(x), limit: op.Rows} }
 	case *rel.Repartition:
-		e.Divisible = true
+		e.Kind = &plan.Shuffle{Divisible: true}
 		e.Next = func() plan.StageTask { return &forwardStage{shuffleStage: c.newShuffleStage(x)} }
 	case *rel.LateRows:
 		panic("vecop: the late rows of " + op.Name + " have no exchange of their own")
@@ -186,7 +186,7 @@ func expire(e *plan.Exchange, x *stages.Operator) {
 func (c compiler) latestExchange(x *stages.Operator, l *rel.Latest, rows state.Schema) *plan.Exchange {
 	e := plan.Table(x.Name, rows)
 	if x.Next != nil {
-		e.State.Emit = stored.WithDeletes(x, plan.EmitUpdates)
+		e.OwnState().Emit = stored.WithDeletes(x, plan.EmitUpdates)
 		e.Next = func() plan.StageTask { return c.newLatestStage(x) }
 	}
 	if !l.Captured && !x.Relayed {
@@ -243,7 +243,7 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 				Windows: a.Windows, Step: a.WindowLabel, ForwardsLate: a.Late != nil, OnlyFull: a.OnlyFull,
 			})
 		case x.Retracts:
-			stored.Retracting(x, a).Install(e).TimeSources = x.TimeSources
+			stored.Retracting(x, a).Install(e, e.Rows()).TimeSources = x.TimeSources
 		default:
 			e.Rows().Derived = x.FiltersDistinct
 			expire(e, x)

@@ -86,7 +86,7 @@ func (c compiler) derivation(g *stages.Graph, d *stages.Derivation) (p *plan.Pla
 		}
 	}
 	for _, x := range d.Stored {
-		p.Exchanges[x.Slot].InOrder, p.Exchanges[x.Slot].Next = true, c.afterResults(x, all[x.Slot])
+		p.Exchanges[x.Slot].Kind, p.Exchanges[x.Slot].Next = new(plan.Lookup), c.afterResults(x, all[x.Slot])
 		p.Sources = append(p.Sources, &plan.Source{
 			ID: x.State.Name, Results: all[x.Slot], NewTask: func() plan.Task { return &storedResults{of: x} },
 		})

@@ -128,11 +128,13 @@ func distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States
 	keyColumns, positions := len(a.Key), distinctPositions(a)
 	if a.State != nil {
 		keyColumns = len(states.Rows.Key)
-		e.Merge, e.State = nil, &plan.State{Schema: states.Auxiliary, TimeSources: x.TimeSources}
+		seen := &plan.State{Schema: states.Auxiliary, TimeSources: x.TimeSources}
 		if !a.Windows.ByEventTime() {
-			e.State.Clock = plan.ClockBatch
+			seen.Clock = plan.ClockBatch
 		}
-		e.Operator = func() plan.Operator { return &aggregate.Seen{Functions: len(positions), Window: states.Rows.Window} }
+		e.Kind = &plan.Process{State: seen, NewOperator: func() plan.Operator {
+			return &aggregate.Seen{Functions: len(positions), Window: states.Rows.Window}
+		}}
 	}
 	zeros := make([][]byte, len(a.Values))
 	for i := range a.Values {

@@ -27,9 +27,11 @@ func CopiesSchema(rows state.Schema) state.Schema {
 
 // Install makes e the exchange of a view. Its key is that of rows, and the row of a change has the other columns.
 func Install(e *plan.Exchange, rows state.Schema) {
-	e.State, e.Output = &plan.State{Schema: CopiesSchema(rows)}, &plan.State{Schema: rows}
-	e.Changes, e.IndexOnly = plan.Consolidated, len(rows.Values) > 0
-	e.Operator = func() plan.Operator { return &operator{rows: rows} }
+	e.Kind = &plan.Process{
+		State: &plan.State{Schema: CopiesSchema(rows)}, Output: &plan.State{Schema: rows},
+		Changes: plan.Consolidated, IndexOnly: len(rows.Values) > 0,
+		NewOperator: func() plan.Operator { return &operator{rows: rows} },
+	}
 }
 
 type operator struct {
@@ -63,9 +65,9 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 			o.buf = value.AppendKeyInt(o.buf, n)
 		}
 		if has > had {
-			c.Put(o.buf, []byte{})
+			c.Output.Put(o.buf, []byte{})
 		} else {
-			c.Delete(o.buf)
+			c.Output.Delete(o.buf)
 		}
 	}
 	o.buf = binary.AppendUvarint(o.buf[:0], uint64(has))
@@ -77,7 +79,7 @@ func copies(c *plan.KeyContext, key, own []byte) (int64, error) {
 	if n, size := binary.Uvarint(own); size > 0 {
 		return int64(n), nil
 	}
-	if _, exists, err := c.Row(key); err != nil || !exists {
+	if _, exists, err := c.Output.Get(key); err != nil || !exists {
 		return 0, err
 	}
 	return 1, nil
@@ -108,9 +110,9 @@ func (o *operator) replace(c *plan.KeyContext, key []byte) error {
 	case retracted > 1:
 		return index.ErrNotInserted
 	case inserted == 1:
-		c.Put(key, o.buf)
+		c.Output.Put(key, o.buf)
 	case retracted == 1:
-		c.Delete(key)
+		c.Output.Delete(key)
 	}
 	return nil
 }
@@ -129,8 +131,8 @@ func (o *operator) KeyOfOutput(key []byte) []byte {
 	return key[:len(key)-len(rest)]
 }
 
-// Keeps implements plan.Keeping.
-func (*operator) Keeps() (waiting, output string) {
+// DescribeRetention implements plan.RetentionDescriber.
+func (*operator) DescribeRetention() (waiting, output string) {
 	return "as long as a row occurs more than once", "the rows of the query"
 }
 

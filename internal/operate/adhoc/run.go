@@ -58,8 +58,9 @@ func (c *compiled) run(ctx context.Context, space *spill.Space) error {
 func (c *compiled) guardKeys(pl *plan.Plan, space *spill.Space) {
 	for _, e := range pl.Exchanges {
 		holds := func(op rel.Operator) bool { return op.Base().Name == e.Name && holdsRows(op) }
-		if newOperator := e.Operator; e.Changes != plan.NoChanges && slices.ContainsFunc(c.logical.Operators, holds) {
-			e.Operator = func() plan.Operator { return guarded{newOperator(), space} }
+		if p := e.Process(); p != nil && p.Changes != plan.NoChanges && slices.ContainsFunc(c.logical.Operators, holds) {
+			newOperator := p.NewOperator
+			p.NewOperator = func() plan.Operator { return guarded{newOperator(), space} }
 		}
 	}
 }

@@ -78,17 +78,17 @@ func tridentTxid(pl *plan.Plan, schema state.Schema, moves []ImportMove) (int64,
 func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error) {
 	var have []string
 	for _, e := range pl.Exchanges {
-		if e.State == nil {
+		if e.OwnState() == nil {
 			continue
 		}
-		switch st := e.State; {
+		switch st := e.OwnState(); {
 		case st.Schema.Name != name:
 		case st.Derived:
 			return st.Schema, nil, nil
 		default:
 			return st.Schema, st.Zero, nil
 		}
-		have = append(have, e.State.Schema.Name)
+		have = append(have, e.OwnState().Schema.Name)
 	}
 	for _, p := range pl.Persists {
 		if p.Schema.Name == name {

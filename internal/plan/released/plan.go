@@ -141,8 +141,12 @@ func describeAll[D, S any](list []*S) (all []*D) {
 func describeExchanges(list []*plan.Exchange) []*Exchange {
 	all := describeAll[Exchange](list)
 	for i, e := range list {
-		all[i].State, all[i].Output, all[i].Index = describe[State](e.State), describe[State](e.Output), describe[State](e.Index)
-		all[i].compiled = e
+		d := all[i]
+		d.State, d.Output = describe[State](e.OwnState()), describe[State](e.OutputState())
+		d.Index, d.Merge, d.compiled = describe[State](e.IndexState()), e.Merger(), e
+		if lookup, is := e.Kind.(*plan.Lookup); is {
+			d.InOrder, d.Reads = true, lookup.State
+		}
 	}
 	return all
 }

@@ -28,6 +28,15 @@ func TestAPlanDescribesThePipeline(t *testing.T) {
 	}
 }
 
+func TestAnExchangeDescribesItsKind(t *testing.T) {
+	compiled := sample()
+	compiled.Exchanges = append(compiled.Exchanges, &plan.Exchange{Kind: &plan.Lookup{State: "rows"}})
+	table, lookup := Of(compiled).Exchanges[0], Of(compiled).Exchanges[1]
+	if table.Merge == nil || table.InOrder || !lookup.InOrder || lookup.Reads != "rows" {
+		t.Errorf("got %+v and %+v", table, lookup)
+	}
+}
+
 func TestChangedSettingsReachTheEngine(t *testing.T) {
 	original := sample()
 	p := Of(original)
@@ -82,6 +91,7 @@ func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
 	notCopied := []string{
 		"Plan.Sources", "Plan.Exchanges", "Plan.Persists", "Plan.Queries", "Query.Exchanges", // described in turn
 		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive", "Plan.KeepsInitial",
+		"Exchange.Merge", "Exchange.InOrder", "Exchange.Reads",
 		"Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
 		"Persist.Apply", "Persist.Before", "Persist.Next", "Query.NewTask",
 	}

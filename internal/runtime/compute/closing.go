@@ -17,7 +17,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-func emitsCloses(e *plan.Exchange) bool { return e.State != nil && e.State.Emit&plan.EmitCloses != 0 }
+func emitsCloses(e *plan.Exchange) bool {
+	fold, folds := e.Kind.(*plan.Fold)
+	return folds && fold.State.Emit&plan.EmitCloses != 0
+}
 
 // closingWindows lists the encoded starts of the windows that end at or before mark, earliest first. It considers the
 // windows that the previous batch left open and those in starts, which the batch writes to. It adds to starts.
@@ -103,7 +106,7 @@ func (w *shardWorker) closeRange(ctx context.Context, keys KeySpan, own []state.
 		if next != nil {
 			to = next
 		}
-		for _, o := range slices.Backward(w.uncommitted) { // the oldest first
+		for _, o := range slices.Backward(w.in.uncommitted) { // the oldest first
 			if len(o.dropped) > 0 {
 				rows = slices.DeleteFunc(rows, func(r state.Write) bool { return hasAnyPrefix(r.Key, o.dropped) })
 			}
@@ -133,7 +136,7 @@ func (w *shardWorker) closeRange(ctx context.Context, keys KeySpan, own []state.
 // key of the first row that it leaves out, or nil.
 func (w *shardWorker) committedRows(ctx context.Context, shard int, keys KeySpan) (rows []state.Write, next []byte, _ error) {
 	room := w.job.Space.Piece()
-	for _, span := range w.ClosingSpans {
+	for _, span := range w.in.ClosingSpans {
 		if bytes.Compare(span.From, keys.From) < 0 {
 			span.From = keys.From
 		}
@@ -143,7 +146,7 @@ func (w *shardWorker) committedRows(ctx context.Context, shard int, keys KeySpan
 		if bytes.Compare(span.From, span.To) >= 0 {
 			continue
 		}
-		for row, err := range w.committed.ScanShard(ctx, w.exchange.State.Schema.Name, shard, span.From, span.To) {
+		for row, err := range w.in.committed.ScanShard(ctx, w.exchange.OwnState().Schema.Name, shard, span.From, span.To) {
 			if err != nil || room <= 0 {
 				return rows, row.Key, err
 			}
@@ -196,9 +199,9 @@ func closingSpans(closing [][]byte, known map[string]int64) (spans []KeySpan) {
 
 // applyToClosing applies those of the writes that belong to closing windows to the rows of these windows.
 func (w *shardWorker) applyToClosing(rows, writes []state.Write) (_ []state.Write, err error) {
-	for _, span := range w.ClosingSpans {
+	for _, span := range w.in.ClosingSpans {
 		own := between(writes, span.From, span.To)
-		if st := w.exchange.State; st.Mergeable || st.Appends {
+		if st := w.exchange.OwnState(); st.Mergeable || st.Appends {
 			if own, err = w.resolveOperands(rows, own); err != nil {
 				return nil, err
 			}
@@ -219,7 +222,7 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 		switch {
 		case op.Op != state.Merge:
 		case len(rows) > 0 && bytes.Equal(rows[0].Key, op.Key):
-			w.tmp, err = w.exchange.Merge(w.tmp[:0], rows[0].Value, op.Value)
+			w.tmp, err = w.exchange.Merger()(w.tmp[:0], rows[0].Value, op.Value)
 			op.Value = w.mem.copy(w.tmp)
 		default:
 			op.Value, err = agg.Folded(op.Value)
@@ -232,8 +235,8 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 	return values, nil
 }
 
-func (w *shardWorker) sendClosed(tc *plan.TaskContext, all pieces) error {
-	tc.Final = true
+func (w *shardWorker) sendClosed(all pieces) error {
+	w.task.Final = true
 	for rows, err := range all {
 		for i := 0; i < len(rows) && err == nil; i++ {
 			err = w.stage.Row(rows[i].Key, rows[i].Value)

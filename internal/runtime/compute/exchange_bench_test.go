@@ -23,7 +23,7 @@ const benchKeys, benchTasks = 20_000, 4
 
 // benchExchange returns a function that runs one exchange of a new batch.
 func benchExchange(b *testing.B, st *plan.State, next func() plan.StageTask, db *pebblestate.DB, procs int) func([]Task, windowSet) *stateOutput {
-	e := &plan.Exchange{Name: "totals", Merge: agg.Merge, State: st, Next: next}
+	e := &plan.Exchange{Name: "totals", Kind: &plan.Fold{Merge: agg.Merge, State: st}, Next: next}
 	p := NewProgram(&plan.Plan{Name: "bench", Computation: plan.Computation{Exchanges: []*plan.Exchange{e}}}, plan.DefaultShards)
 	s := NewStages(Config{Program: p, Procs: procs}, nil).On(db)
 	j := &Job{Batch: &batch.Batch{Txid: 2, Time: time.Unix(3600, 0)}}

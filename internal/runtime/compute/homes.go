@@ -14,12 +14,12 @@ func Homes(p *plan.Plan, shards int) map[string]func(key []byte) (shard int) {
 	homes := map[string]func([]byte) int{}
 	for _, e := range p.Exchanges {
 		owners := ownersOf(e)
-		for i, st := range [...]*plan.State{e.State, e.Output, e.Index} {
+		for i, st := range [...]*plan.State{e.OwnState(), e.OutputState(), e.IndexState()} {
 			if st != nil {
 				homes[st.Schema.Name] = func(key []byte) int { return state.ShardOf(owners[i](key), shards) }
 			}
 		}
-		if e.Operator != nil {
+		if e.Process() != nil {
 			homes[TimersState] = func(key []byte) int { return state.ShardOf(ownerOfTimer(key), shards) }
 		}
 	}
@@ -36,12 +36,12 @@ type owner func(key []byte) []byte
 func ownersOf(e *plan.Exchange) [3]owner {
 	itself := func(key []byte) []byte { return key }
 	owners := [...]owner{itself, itself, itself}
-	if e.Operator == nil {
+	if e.Process() == nil {
 		return owners
 	}
-	op := e.Operator()
+	op := e.NewOperator()
 	if _, ok := op.(plan.Nesting); ok {
-		owners[0] = func(key []byte) []byte { return ownerOfNested(key, len(e.State.Schema.Key)) }
+		owners[0] = func(key []byte) []byte { return ownerOfNested(key, len(e.OwnState().Schema.Key)) }
 	}
 	if op, ok := op.(plan.Rekeying); ok {
 		owners[1] = op.KeyOfOutput
@@ -79,15 +79,15 @@ func ownerOfTimer(row []byte) []byte {
 
 // assertHomes checks that a shard of a cluster has written only rows whose home it is.
 func (p *Program) assertHomes(e *plan.Exchange, out *shardOutput) {
-	if !invariant.Enabled || p.plan.Cluster == nil || e.State == nil {
+	if !invariant.Enabled || p.plan.Cluster == nil || e.OwnState() == nil {
 		return
 	}
 	check := func(name string, of owner, key []byte) {
 		home := state.ShardOf(of(key), p.Shards)
 		invariant.Check(home == out.shard, "shard %d writes key %x of %s, whose home is %d", out.shard, key, name, home)
 	}
-	owners, name := ownersOf(e), e.State.Schema.Name
-	for i, st := range [...]*plan.State{e.State, e.Output, e.Index} {
+	owners, name := ownersOf(e), e.OwnState().Schema.Name
+	for i, st := range [...]*plan.State{e.OwnState(), e.OutputState(), e.IndexState()} {
 		if st != nil && st.Schema.Window != nil { // a slot drops windows only in its own shards
 			owners[i] = func(key []byte) []byte { return key }
 		}

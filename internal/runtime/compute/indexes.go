@@ -29,10 +29,10 @@ func (w *shardWorker) indexOf(name string) *index.Index {
 		}
 		all.byName = map[string]*index.Index{}
 	}
-	if o := w.visible[0][name]; o != nil {
+	if o := w.in.visible[0][name]; o != nil {
 		x.Overlays, x.Newest = append(x.Overlays, o.shards), o.spilled
 	}
-	for _, o := range uncommitted(w.visible[1:], name, w.job.Txid, all.snapshot.Txid()) {
+	for _, o := range uncommitted(w.in.visible[1:], name, w.job.Txid, all.snapshot.Txid()) {
 		x.Overlays = append(x.Overlays, o.shards)
 	}
 	x.Open = func() index.Cursor {

@@ -45,12 +45,12 @@ func (w *shardWorker) readUnlessLong(
 	return row, false, nil
 }
 
-// extend implements plan.KeyContext.Extend.
+// extend implements plan.ListOutput.Extend.
 func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, out *shardOutput) ([]byte, error) {
-	st := w.exchange.Output
+	st := w.exchange.OutputState()
 	w.tmp = agg.AppendSequence(w.tmp[:0], deltas...)
 	key, sequence := w.mem.copy(key), w.mem.copy(w.tmp)
-	row, long, err := w.readUnlessLong(ctx, st, w.output, state.ShardOf(key, w.stages.Shards), key, sequence)
+	row, long, err := w.readUnlessLong(ctx, st, w.in.output, state.ShardOf(key, w.stages.Shards), key, sequence)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (w *shardWorker) appended(ctx context.Context, st *plan.State, key []byte, 
 	})
 }
 
-// grew implements plan.KeyContext.Grew.
+// grew implements plan.ListOutput.Grew.
 func (w *shardWorker) grew(key []byte, added int, size func() (int, error)) error {
 	if !w.growth.Due(added) {
 		return nil

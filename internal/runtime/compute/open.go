@@ -45,18 +45,18 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 		all = append(all, o)
 	}
 	for _, x := range p.plan.Exchanges {
-		if x.Operator == nil {
+		if x.Process() == nil {
 			continue
 		}
-		op, ok := x.Operator().(plan.Waiting)
+		op, ok := x.NewOperator().(plan.Waiting)
 		if !ok || op.WaitsWith() == "" {
 			continue
 		}
-		o := OpenState{State: x.State, Name: x.Name, Kind: op.WaitsWith(), Until: math.MinInt64}
-		if x.Output != nil {
-			o.Name = x.Output.Schema.Name
+		o := OpenState{State: x.OwnState(), Name: x.Name, Kind: op.WaitsWith(), Until: math.MinInt64}
+		if x.OutputState() != nil {
+			o.Name = x.OutputState().Schema.Name
 		}
-		if err := o.scan(ctx, db, op, p.directories[x.State]); err != nil {
+		if err := o.scan(ctx, db, op, p.directories[x.OwnState()]); err != nil {
 			return nil, err
 		}
 		all = append(all, o)

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
-	"github.com/tridentd/tridentd/state"
 )
 
 // timerChange is a change of a key's timer. plan.NoWake means that there is none.
@@ -20,106 +19,111 @@ type timerChange struct {
 	was, now int64
 }
 
-// operation is a shardWorker's operator, and what it is working on.
-type operation struct {
-	operator  plan.Operator
-	context   *plan.KeyContext
-	out       *shardOutput // of the current shard
+// keyWorker runs the operator of a plan.Process over the keys of a shardWorker's shards.
+type keyWorker struct {
+	worker   *shardWorker
+	process  *plan.Process
+	operator plan.Operator
+	context  plan.KeyContext // serves all shards
+
+	// The current shard.
+	out   *shardOutput
+	runs  packing.Directory
+	packs bool   // it gets a new run
+	sweep *sweep // nil unless the operator has asked for one
+
+	// The current key.
 	key       []byte
-	keyDeltas [][]byte
-	sweep     *sweep // nil unless the operator has asked for one in this shard
-	continues bool   // the key has further deltas in sorted.Rest
+	deltas    [][]byte
+	continues bool // it has further deltas in sorted.Rest
+
+	// deferred is the first error of a function of the context that cannot return one. It fails the current key.
+	deferred error
 }
 
-// keyContext returns the operator's view of the batch, which serves all shards of the worker.
-func (w *shardWorker) keyContext(ctx context.Context) *plan.KeyContext {
-	row := func(k, v []byte) {
-		if w.out.rows == nil {
-			w.out.rows = make([]state.Write, 0, w.sorted.Keys())
-		}
-		w.out.rows = append(w.out.rows, writeOf(w.mem.copy(k), v))
-		if !w.growth.Fits(len(v)) {
-			_ = w.pin(w.key, len(v)) // the batch's space has the error
-		}
-		_ = w.relieve(w.out) // likewise
-	}
-	c := &plan.KeyContext{
-		Batch: w.job.Batch, Legacy: w.legacy, OnBad: w.stages.OnBad, Now: w.Now,
-		WholeRows: w.stages.wholeRows(w.exchange.Output),
-		Index:     w.indexOf(cmp.Or(w.exchange.Index, w.exchange.State).Schema.Name),
+func newKeyWorker(ctx context.Context, w *shardWorker, process *plan.Process) *keyWorker {
+	k := &keyWorker{worker: w, process: process, operator: process.NewOperator()}
+	k.context = plan.KeyContext{
+		Batch: w.job.Batch, Legacy: w.legacy, OnBad: w.stages.OnBad, Now: w.in.Now,
+		Index:   w.indexOf(cmp.Or(process.Index, process.State).Schema.Name),
+		Output:  &operatorOutput{ctx: ctx, keys: k, worker: w},
+		Node:    func(key []byte) ([]byte, bool, error) { return w.in.state.Get(ctx, key) },
+		PutNode: k.putNode,
+		State:   w.stages.readers(w.in.visible),
 		Emit: func(row []byte) error {
-			if !w.sends() {
+			if !w.sends {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")
 			}
-			return w.stage.Row(w.key, row)
+			return w.stage.Row(k.key, row)
 		},
 		Reject: func(r plan.Rejected) {
 			w.task.Rejected = append(w.task.Rejected, r)
-			_ = w.task.CheckRejected() // likewise
+			k.deferError(w.task.CheckRejected())
 		},
 		Warn: func(warning plan.Warning) { w.task.Warn(warning) },
-		Row:  func(k []byte) ([]byte, bool, error) { return w.output.Get(ctx, k) },
-		Put:  func(k, v []byte) { row(k, w.mem.copy(v)) },
-		PutAs: func(k, v, short []byte) {
-			row(k, w.mem.copy(short))
-			w.out.stored = append(w.out.stored, writeOf(w.mem.copy(k), w.mem.copy(v)))
-		},
-		Extend: func(k []byte, deltas [][]byte) ([]byte, error) { return w.extend(ctx, k, deltas, w.out) },
-		Delete: func(k []byte) { row(k, nil) },
-		Expire: func(k []byte) {
-			if len(w.stages.plan.Outside) > 0 { // only external states treat it differently
-				w.out.expired = append(w.out.expired, w.mem.copy(k))
-			}
-			row(k, nil)
-		},
-		Grew: func(added int, size func() (int, error)) error { return w.grew(w.key, added, size) },
-		Node: func(k []byte) ([]byte, bool, error) { return w.state.Get(ctx, k) },
-		PutNode: func(k, v []byte) {
-			w.out.nodes = append(w.out.nodes, writeOf(w.mem.copy(k), bytes.Clone(v)))
-			w.mem.size += len(v)
-			_ = w.relieve(w.out)
-		},
 	}
-	c.Sweep, c.State = func() error { return w.beginSweep(ctx) }, w.stages.readers(w.visible)
+	c := &k.context
 	if pairs, ok := w.stage.(plan.PairTask); ok {
-		c.EmitPair = func(left, right []byte, time int64) error { return pairs.Pair(w.key, left, right, time) }
+		c.Pairs.Emit = func(left, right []byte, time int64) error { return pairs.Pair(k.key, left, right, time) }
 	}
-	w.addRetractions(c)
+	k.addRetractions(c)
 	c.Index.Bind(w.job.Space)
-	c.Index.Pin = func(size int) error { return w.pin(w.key, size) }
-	return c
+	c.Index.Pin = func(size int) error { return w.pin(k.key, size) }
+	return k
 }
 
-// operate gives the operator the keys of one shard that have deltas or are due, in key order.
-func (w *shardWorker) operate(ctx context.Context, out *shardOutput) error {
-	if w.operator == nil {
-		w.operator, w.context = w.exchange.Operator(), w.keyContext(ctx)
+// deferError keeps an error, which may be nil, until the operator returns.
+func (k *keyWorker) deferError(err error) {
+	if err != nil && k.deferred == nil {
+		k.deferred = err
 	}
-	c, shard := w.context, out.shard
-	c.Shard, w.out, w.key = shard, out, nil
-	defer func() { out.indexRuns, out.indexed = c.Index.Spilled(), c.Index.Writes() }()
-	if op, ok := w.operator.(plan.Segmenting); ok {
-		return w.withSegments(ctx, op, c, out)
+}
+
+// putNode implements plan.KeyContext.PutNode.
+func (k *keyWorker) putNode(key, value []byte) {
+	w := k.worker
+	k.out.nodes = append(k.out.nodes, writeOf(w.mem.copy(key), bytes.Clone(value)))
+	w.mem.size += len(value)
+	k.deferError(w.relieve(k.out))
+}
+
+// runProcess gives the operator the keys of one shard that have deltas or are due, in key order.
+func (w *shardWorker) runProcess(ctx context.Context, process *plan.Process, out *shardOutput) error {
+	if w.keys == nil {
+		w.keys = newKeyWorker(ctx, w, process)
 	}
-	directories := w.stages.directories[w.exchange.State]
-	if directories == nil {
-		return w.eachKey(ctx, c, nil, out)
-	}
-	if err := w.runs.Load(ctx, w.state.Get, directories[shard]); err != nil {
+	if err := w.keys.runShard(ctx, out); err != nil {
 		return err
 	}
-	keys, err := w.runs.Note(&w.sorted)
+	return w.keys.deferred
+}
+
+func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
+	w, c, shard := k.worker, &k.context, out.shard
+	c.Shard, k.out, k.key = shard, out, nil
+	defer func() { out.indexRuns, out.indexed = c.Index.Spilled(), c.Index.Writes() }()
+	if op, ok := k.operator.(plan.Segmenting); ok {
+		return k.withSegments(ctx, op)
+	}
+	directories := w.stages.directories[k.process.State]
+	if directories == nil {
+		return k.eachKey(ctx, nil)
+	}
+	if err := k.runs.Load(ctx, w.in.state.Get, directories[shard]); err != nil {
+		return err
+	}
+	keys, err := k.runs.Note(&w.sorted)
 	if err == nil {
-		err = w.runs.Take(ctx, w.state.Get, w.Now)
+		err = k.runs.Take(ctx, w.in.state.Get, w.in.Now)
 	}
 	if err != nil {
 		return err
 	}
-	w.packs = keys >= packing.MinKeys
-	if err := w.eachKey(ctx, c, directories[shard], out); err != nil {
+	k.packs = keys >= packing.MinKeys
+	if err := k.eachKey(ctx, directories[shard]); err != nil {
 		return err
 	}
-	was, now := w.runs.Save(func(key, value []byte) { out.nodes = append(out.nodes, writeOf(key, value)) })
+	was, now := k.runs.Save(func(key, value []byte) { out.nodes = append(out.nodes, writeOf(key, value)) })
 	if was != now {
 		out.timers = append(out.timers, timerChange{directories[shard], was, now})
 	}
@@ -127,16 +131,17 @@ func (w *shardWorker) operate(ctx context.Context, out *shardOutput) error {
 }
 
 // withSegments is eachKey for an operator that has a timer for the whole shard.
-func (w *shardWorker) withSegments(ctx context.Context, op plan.Segmenting, c *plan.KeyContext, out *shardOutput) error {
+func (k *keyWorker) withSegments(ctx context.Context, op plan.Segmenting) error {
+	w, c, out := k.worker, &k.context, k.out
 	deltas, _, err := w.sorted.Count(nil)
 	if err != nil {
 		return err
 	}
-	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.Shards, Deltas: deltas, Horizon: w.Horizon})
+	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.Shards, Deltas: deltas, Horizon: w.in.Horizon})
 	if err != nil {
 		return w.operatorError(timer, err)
 	}
-	if err := w.eachKey(ctx, c, timer, out); err != nil {
+	if err := k.eachKey(ctx, timer); err != nil {
 		return err
 	}
 	if wake := op.EndShard(c); wake != was {
@@ -153,12 +158,13 @@ func (w *shardWorker) operatorError(key []byte, err error) error {
 	return w.fail("operate", key, err)
 }
 
-// eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in w.key.
+// eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in k.key.
 // shardTimer, unless it is nil, is the key of a timer that belongs to the whole shard.
-func (w *shardWorker) eachKey(ctx context.Context, c *plan.KeyContext, shardTimer []byte, out *shardOutput) error {
-	due := w.due.Queue(w.job.Space, out.shard, shardTimer)
-	defer w.endSweep()
-	taken := w.runs.Taken
+func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
+	w := k.worker
+	due := w.in.due.Queue(w.job.Space, k.out.shard, shardTimer)
+	defer k.endSweep()
+	taken := k.runs.Taken
 	for i := 0; i < w.sorted.Len() || w.sorted.More() || due.Ok || len(taken) > 0; {
 		if i == w.sorted.Len() && w.sorted.More() {
 			if err := w.nextPiece(); err != nil {
@@ -169,68 +175,72 @@ func (w *shardWorker) eachKey(ctx context.Context, c *plan.KeyContext, shardTime
 		fromDeltas := i < w.sorted.Len()
 		found := fromDeltas
 		if found {
-			w.key = w.sorted.Key(i)
+			k.key = w.sorted.Key(i)
 		}
-		if due.Ok && (!found || bytes.Compare(due.Head, w.key) < 0) {
-			w.key, found, fromDeltas = due.Head, true, false
+		if due.Ok && (!found || bytes.Compare(due.Head, k.key) < 0) {
+			k.key, found, fromDeltas = due.Head, true, false
 		}
-		if len(taken) > 0 && (!found || bytes.Compare(taken[0].Key, w.key) < 0) {
-			w.key, fromDeltas = taken[0].Key, false
+		if len(taken) > 0 && (!found || bytes.Compare(taken[0].Key, k.key) < 0) {
+			k.key, fromDeltas = taken[0].Key, false
 		}
-		if w.sweep != nil {
-			if err := w.sweepTo(ctx, c, w.key, out); err != nil {
+		if k.sweep != nil {
+			if err := k.sweepTo(ctx, k.key); err != nil {
 				return err
 			}
 		}
-		if w.keyDeltas = w.keyDeltas[:0]; fromDeltas {
+		k.deltas = k.deltas[:0]
+		if fromDeltas {
 			_, end := w.sorted.Group(i)
-			for w.keyDeltas = slices.Grow(w.keyDeltas, end-i); i < end; i++ {
-				w.keyDeltas = append(w.keyDeltas, w.sorted.Delta(i))
+			for k.deltas = slices.Grow(k.deltas, end-i); i < end; i++ {
+				k.deltas = append(k.deltas, w.sorted.Delta(i))
 			}
-			w.continues = w.sorted.Continues(i)
+			k.continues = w.sorted.Continues(i)
 		}
-		if due.Ok && bytes.Equal(due.Head, w.key) {
+		if due.Ok && bytes.Equal(due.Head, k.key) {
 			due.Pop()
 		}
 		var from *packing.Key
-		if len(taken) > 0 && bytes.Equal(taken[0].Key, w.key) {
+		if len(taken) > 0 && bytes.Equal(taken[0].Key, k.key) {
 			from, taken = &taken[0], taken[1:]
 		}
-		if err := w.work(ctx, c, w.key, from, out); err != nil {
+		if err := k.work(ctx, k.key, from); err != nil {
 			return err
 		}
 	}
-	if w.sweep != nil {
-		return w.sweepTo(ctx, c, nil, out)
+	if k.sweep != nil {
+		return k.sweepTo(ctx, nil)
 	}
 	return nil
 }
 
-// callOperator calls the operator with a key and w.keyDeltas.
-func (w *shardWorker) callOperator(c *plan.KeyContext, key, old []byte) (val []byte, keep bool, err error) {
+// callOperator calls the operator with a key and k.deltas.
+func (k *keyWorker) callOperator(key, old []byte) (val []byte, keep bool, err error) {
+	w, c := k.worker, &k.context
 	var deltas [][]byte
-	switch order := w.exchange.Changes; {
-	case order == plan.NoChanges && w.continues:
-		deltas, err = w.allDeltas(key)
+	switch order := k.process.Changes; {
+	case order == plan.NoChanges && k.continues:
+		deltas, err = k.allDeltas(key)
 	case order == plan.NoChanges:
-		deltas = w.keyDeltas
-	case w.continues:
-		err = c.Changes.LoadMany(order, w.keyDeltas, w.sorted.Rest(), w.job.Space)
+		deltas = k.deltas
+	case k.continues:
+		err = c.Changes.LoadMany(order, k.deltas, w.sorted.Rest(), w.job.Space)
 	default:
-		err = c.Changes.Load(order, w.keyDeltas)
+		err = c.Changes.Load(order, k.deltas)
 	}
-	if w.continues = false; err != nil {
+	k.continues = false
+	if err != nil {
 		return nil, false, err
 	}
 	c.Index.Select(c.Shard, key)
-	val, keep, err = w.operator.Key(c, key, old, deltas)
-	return val, keep, cmp.Or(w.job.Space.Err(), c.Index.Err(), err)
+	val, keep, err = k.operator.Key(c, key, old, deltas)
+	return val, keep, cmp.Or(w.job.Space.Err(), k.deferred, c.Index.Err(), err)
 }
 
 // allDeltas returns the deltas of a key that continues, for an operator that needs all of them at once.
-func (w *shardWorker) allDeltas(key []byte) ([][]byte, error) {
+func (k *keyWorker) allDeltas(key []byte) ([][]byte, error) {
+	w := k.worker
 	const perDelta = 8
-	deltas, size := w.keyDeltas, 0
+	deltas, size := k.deltas, 0
 	for d := range w.sorted.Rest() {
 		deltas, size = append(deltas, d), size+len(d)+perDelta
 		if err := w.pin(key, size); err != nil {
@@ -240,37 +250,40 @@ func (w *shardWorker) allDeltas(key []byte) ([][]byte, error) {
 	return deltas, w.job.Space.Err()
 }
 
-// work gives the operator one key with w.keyDeltas. from is nil unless the key has left a run.
-func (w *shardWorker) work(ctx context.Context, c *plan.KeyContext, key []byte, from *packing.Key, out *shardOutput) (err error) {
+// work gives the operator one key with k.deltas. from is nil unless the key has left a run.
+func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (err error) {
+	w, out := k.worker, k.out
 	var old []byte
 	hasRow, was := false, int64(plan.NoWake)
 	switch {
 	case from != nil:
 		old = from.Value
-	case !w.exchange.IndexOnly:
-		if old, hasRow, err = w.state.get(ctx, c.Shard, key); err != nil {
+	case !k.process.IndexOnly:
+		if old, hasRow, err = w.in.state.get(ctx, out.shard, key); err != nil {
 			return err
 		}
 	}
 	if hasRow {
-		was = w.operator.Wake(old)
+		was = k.operator.Wake(old)
 	}
-	val, keep, err := w.callOperator(c, key, old)
+	val, keep, err := k.callOperator(key, old)
 	if err != nil {
 		return w.operatorError(key, err)
 	}
 	wake := int64(plan.NoWake)
 	if keep {
-		if wake = w.operator.Wake(val); wake != plan.NoWake && wake <= w.Now {
-			panic(fmt.Sprintf("exec: %s: key %x sets a timer at %d, although its clock has reached %d: batches would be started endlessly", w.exchange.Name, key, wake, w.Now))
+		wake = k.operator.Wake(val)
+		if wake != plan.NoWake && wake <= w.in.Now {
+			panic(fmt.Sprintf("exec: %s: key %x sets a timer at %d, although its clock has reached %d: batches would be started endlessly",
+				w.exchange.Name, key, wake, w.in.Now))
 		}
 	}
-	shortLived := wake != plan.NoWake && wake <= w.Horizon && (from == nil || !from.Aged)
-	if w.packs && shortLived && !hasRow && len(val) <= packing.MaxValue {
-		if w.spilled != nil {
+	shortLived := wake != plan.NoWake && wake <= w.in.Horizon && (from == nil || !from.Aged)
+	if k.packs && shortLived && !hasRow && len(val) <= packing.MaxValue {
+		if w.in.spilled != nil {
 			key = w.mem.copy(key) // otherwise it would keep its piece in memory
 		}
-		return w.runs.Add(packing.Key{Key: key, Value: w.mem.copy(val), Wake: wake}, &w.pinned)
+		return k.runs.Add(packing.Key{Key: key, Value: w.mem.copy(val), Wake: wake}, &w.pinned)
 	}
 	if wake != was {
 		out.timers = append(out.timers, timerChange{key, was, wake})

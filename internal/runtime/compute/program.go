@@ -44,10 +44,10 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 				p.Windowed = append(p.Windowed, st)
 			}
 		}
-		if e.Operator != nil {
-			p.Operators = append(p.Operators, e.State)
-			if _, ok := e.Operator().(plan.Packable); ok {
-				p.directories[e.State] = packing.DirectoryKeys(&e.State.Schema, shards)
+		if e.Process() != nil {
+			p.Operators = append(p.Operators, e.OwnState())
+			if _, ok := e.NewOperator().(plan.Packable); ok {
+				p.directories[e.OwnState()] = packing.DirectoryKeys(&e.OwnState().Schema, shards)
 			}
 		}
 	}
@@ -59,7 +59,8 @@ func (p *Program) Plan() *plan.Plan { return p.plan }
 
 // StatesOf lists the states that an exchange writes.
 func StatesOf(e *plan.Exchange) []*plan.State {
-	return slices.DeleteFunc([]*plan.State{e.State, e.Output, e.Index}, func(st *plan.State) bool { return st == nil })
+	all := []*plan.State{e.OwnState(), e.OutputState(), e.IndexState()}
+	return slices.DeleteFunc(all, func(st *plan.State) bool { return st == nil })
 }
 
 // stageAfter returns plan.TaskContext.Stage for the stage after an exchange, or after all if e is nil. It leaves room
@@ -110,7 +111,7 @@ func SchemasOf(p *plan.Plan) []state.Schema {
 			all = append(all, st.Schema)
 			windowed = windowed || st.Schema.Window != nil
 		}
-		timers = timers || e.Operator != nil
+		timers = timers || e.Process() != nil
 	}
 	for _, s := range p.Persists {
 		all = append(all, s.Schema)
@@ -143,30 +144,13 @@ func checkStages(p *plan.Plan) {
 		stages[name] = true
 	}
 	for _, e := range p.Exchanges {
-		st := e.State
-		if e.Next != nil || e.Operator != nil {
+		if e.Next != nil || e.Process() != nil {
 			stage(e.Name)
 		}
 		if rows := e.Rows(); rows != nil && rows.Appends && rows.Emit&^plan.EmitCloses != 0 {
 			panic("exec: rows of " + e.Name + " are sent on, so its lists must be written whole")
 		}
-		if e.Operator != nil {
-			if st == nil || st.Mergeable || st.Emit != 0 || st.Schema.Window != nil {
-				panic("exec: the operator of " + e.Name + " needs a state of its own, without windows, that emits nothing by itself")
-			}
-			continue
-		}
-		switch {
-		case e.Output != nil:
-			panic("exec: " + e.Name + " has no operator that could write to its output")
-		case st == nil:
-		case st.Mergeable && st.Emit&^plan.EmitCloses != 0:
-			panic("exec: rows of " + e.Name + " are sent on, so its state can't be written as merge operands")
-		case (st.Emit != 0) != (e.Next != nil):
-			panic("exec: " + e.Name + " sends rows on and nothing takes them, or the other way round")
-		case st.Emit&plan.EmitCloses != 0 && st.Schema.Window == nil:
-			panic("exec: " + e.Name + " has no windows that could close")
-		}
+		checkKind(e)
 	}
 	for _, q := range p.Persists {
 		if q.Next != nil {
@@ -175,6 +159,27 @@ func checkStages(p *plan.Plan) {
 		if q.Before != nil && !slices.Contains(p.Exchanges, q.Before) {
 			panic("exec: persist " + q.Name + " is placed before an exchange of another plan")
 		}
+	}
+}
+
+func checkKind(e *plan.Exchange) {
+	switch kind := e.Kind.(type) {
+	case *plan.Shuffle, *plan.Lookup:
+	case *plan.Process:
+		if st := kind.State; st == nil || st.Mergeable || st.Emit != 0 || st.Schema.Window != nil {
+			panic("exec: the operator of " + e.Name + " needs a state of its own, without windows, that emits nothing by itself")
+		}
+	case *plan.Fold:
+		switch st := kind.State; {
+		case st.Mergeable && st.Emit&^plan.EmitCloses != 0:
+			panic("exec: rows of " + e.Name + " are sent on, so its state can't be written as merge operands")
+		case (st.Emit != 0) != (e.Next != nil):
+			panic("exec: " + e.Name + " sends rows on and nothing takes them, or the other way round")
+		case st.Emit&plan.EmitCloses != 0 && st.Schema.Window == nil:
+			panic("exec: " + e.Name + " has no windows that could close")
+		}
+	default:
+		panic("exec: exchange " + e.Name + " has no kind")
 	}
 }
 
@@ -189,7 +194,7 @@ func checkTargets(p *plan.Plan) {
 			panic("exec: the plan's outside states aren't in the order of their names: " + o.Schema.Name)
 		}
 		for _, e := range p.Exchanges {
-			if e.State != nil && e.State.Schema.Name == o.Schema.Name && e.State.Mergeable {
+			if st := e.OwnState(); st != nil && st.Schema.Name == o.Schema.Name && st.Mergeable {
 				panic("exec: external state " + o.Schema.Name + " is written as merge operands")
 			}
 		}

@@ -32,18 +32,19 @@ func (w *shardWorker) retract(key, row []byte) error {
 }
 
 // addRetractions sets the functions of a context through which its operator retracts results.
-func (w *shardWorker) addRetractions(c *plan.KeyContext) {
+func (k *keyWorker) addRetractions(c *plan.KeyContext) {
+	w := k.worker
 	r := &w.retractions
 	if r.stage == nil {
 		return
 	}
-	c.Retract = func(row []byte) error { return w.retract(w.key, row) }
+	c.Retract = func(row []byte) error { return w.retract(k.key, row) }
 	if pairs, ok := r.stage.(plan.PairTask); ok {
-		c.RetractPair = func(left, right []byte) error {
+		c.Pairs.Retract = func(left, right []byte) error {
 			if err := r.begin(w.task); err != nil {
 				return err
 			}
-			return pairs.Pair(w.key, left, right, 0)
+			return pairs.Pair(k.key, left, right, 0)
 		}
 	}
 }

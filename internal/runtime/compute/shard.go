@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -41,7 +40,7 @@ type shardInput struct {
 
 // shardOutput is what one shard of an exchange produced.
 type shardOutput struct {
-	shard   int            // for an in-order exchange, the index in shardInput.deltas
+	shard   int            // for a plan.Lookup, the index in shardInput.deltas
 	senders []*plan.Deltas // those of shardInput.deltas that have any for the shard
 	writes  []state.Write
 	digest  digest
@@ -63,7 +62,7 @@ type shardOutput struct {
 
 // busyShards returns an empty output for each shard that has work, so that a small batch does not pay for the others.
 func (in *shardInput) busyShards(n int) (shards []shardOutput) {
-	if in.exchange.InOrder {
+	if in.exchange.IsLookup() {
 		shards = make([]shardOutput, len(in.deltas))
 		for i := range shards {
 			shards[i].shard = i
@@ -89,124 +88,177 @@ func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 
 // sends reports whether rows may go to the next stage.
 func (in *shardInput) sends() bool {
-	e := in.exchange
-	return e.Next != nil && (e.State == nil || e.Operator != nil || e.State.Emit&plan.EmitUpdates != 0 ||
-		in.closed != nil || len(in.Closing) > 0 && in.job.Legacy().ClosesWindowsByShard)
+	if in.exchange.Next == nil {
+		return false
+	}
+	fold, folds := in.exchange.Kind.(*plan.Fold)
+	if !folds {
+		return true
+	}
+	sendsClosed := in.closed != nil || len(in.Closing) > 0 && in.job.Legacy().ClosesWindowsByShard
+	return fold.State.Emit&plan.EmitUpdates != 0 || sendsClosed
 }
 
 // shardWorker runs shards of one exchange in one goroutine. It holds only buffers. Its writes refer to the tasks'
 // deltas and to mem, which live until the batch has committed.
 type shardWorker struct {
-	*shardInput
-	stages *Stages
-	legacy plan.Legacy // of the job
-	mem    arena
+	stages   *Stages
+	in       *shardInput
+	job      *Job           // in.job
+	exchange *plan.Exchange // in.exchange
+	legacy   plan.Legacy    // of the job
 
-	sorted    exchange.Shard
-	pinned    spill.Account // for the deltas and the value of one key
-	growth    longlist.Watch
-	acc, tmp  []byte
-	task      *plan.TaskContext
-	unused    []*plan.Deltas // of the previous shard, which sent nothing on
-	stage     plan.StageTask
-	read      func(string) state.Reader
-	readIndex func(name string, key []byte) *index.Index
-	operation
+	// The current shard's deltas, and the memory for working on them.
+	sorted   exchange.Shard
+	mem      arena
+	pinned   spill.Account // for the deltas and the value of one key
+	growth   longlist.Watch
+	acc, tmp []byte
+
+	// The next stage. stage is nil unless sends is true.
+	sends       bool
+	stage       plan.StageTask
+	task        *plan.TaskContext
 	retractions retractions
+	unused      []*plan.Deltas // of the previous shard, which sent nothing on
+	read        func(string) state.Reader
+	readIndex   func(name string, key []byte) *index.Index
 	indexes     indexes
-	runs        packing.Directory
-	packs       bool // the current shard gets a new run
+
+	keys *keyWorker // nil unless the exchange is a plan.Process
+}
+
+func (s *Stages) newShardWorker(in *shardInput) *shardWorker {
+	return &shardWorker{
+		stages: s, in: in, job: in.job, exchange: in.exchange, legacy: in.job.Legacy(),
+		pinned: in.job.Space.Account(), sends: in.sends(),
+	}
+}
+
+// close releases what the worker holds.
+func (w *shardWorker) close() {
+	w.pinned.Release()
+	w.indexes.close()
+	if w.unused != nil {
+		w.stages.deltas[w.exchange.Name].Put(w.unused)
+	}
 }
 
 // runShard applies the deltas of shard out.shard in key order and task order, and runs the next stage over the rows
 // that result.
 func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
-	shard := out.shard
-	if w.spilled != nil {
-		if err := w.sorted.LoadSpilled(w.job.Space, w.spilled, shard); err != nil {
-			return err
-		}
-	} else if !w.exchange.InOrder && w.closed == nil {
-		w.sorted.Load(out.senders, shard)
+	if err := w.loadDeltas(out); err != nil {
+		return err
 	}
 	out.digest, out.account, w.mem.size = seedChange, w.job.Space.Account(), w.sorted.PieceBytes()
+	w.growth.Begin(w.job.Space.Ceiling(), w.job.Txid, out.shard)
 	defer func() {
 		if out.spilled != nil || !out.account.Keep(w.outputBytes(out)) {
 			w.spill(out)
 		}
 	}()
-	if w.exchange.State != nil && w.exchange.Operator == nil {
-		out.writes = make([]state.Write, 0, w.sorted.Keys())
+	switch kind := w.exchange.Kind.(type) {
+	case *plan.Shuffle:
+		return w.withTask(out, func() error { return w.mergeKeys(ctx, merging{merge: kind.Merge, divisible: kind.Divisible}, out) })
+	case *plan.Fold:
+		return w.runFold(ctx, kind, out)
+	case *plan.Process:
+		return w.withTask(out, func() error { return w.runProcess(ctx, kind, out) })
+	case *plan.Lookup:
+		return w.withTask(out, func() error { return HandInOrder(w.stage, w.in.deltas[out.shard]) })
 	}
-	w.growth.Begin(w.job.Space.Ceiling(), w.job.Txid, shard)
-	idle := w.sorted.Len() == 0
-	if len(w.Closing) > 0 && idle {
+	panic("exec: exchange " + w.exchange.Name + " has no kind")
+}
+
+// loadDeltas sorts the shard's deltas by key, unless the exchange does not group them.
+func (w *shardWorker) loadDeltas(out *shardOutput) error {
+	switch {
+	case w.in.spilled != nil:
+		return w.sorted.LoadSpilled(w.job.Space, w.in.spilled, out.shard)
+	case !w.exchange.IsLookup() && w.in.closed == nil:
+		w.sorted.Load(out.senders, out.shard)
+	}
+	return nil
+}
+
+// runFold updates the state of a shard and closes its windows. In the second pass, it emits closed rows instead.
+func (w *shardWorker) runFold(ctx context.Context, fold *plan.Fold, out *shardOutput) error {
+	if w.in.closed != nil {
+		return w.withTask(out, func() error { return w.sendClosed(w.in.closed[out.shard-w.stages.Shards]) })
+	}
+	out.writes = make([]state.Write, 0, w.sorted.Keys())
+	closes, idle := len(w.in.Closing) > 0, w.sorted.Len() == 0
+	if closes && idle { // most such shards have no rows in the windows, and need no task
 		if err := w.closeWindows(ctx, out); err != nil || len(out.closed) == 0 && out.spilled == nil {
 			return err
 		}
 	}
-	var tc *plan.TaskContext
-	if w.sends() || w.exchange.Operator != nil {
-		tc = w.beginTask(shard)
+	return w.withTask(out, func() (err error) {
+		if idle && w.in.due.Has(out.shard) {
+			err = w.createTotal(ctx, fold.State, out)
+		} else {
+			err = w.mergeKeys(ctx, merging{merge: fold.Merge, state: fold.State}, out)
+		}
+		if err == nil && closes && !idle {
+			err = w.closeWindows(ctx, out)
+		}
+		if err == nil && closes && w.legacy.ClosesWindowsByShard {
+			err = w.sendClosed(w.takeClosed(out))
+		}
+		return err
+	})
+}
+
+// withTask calls work between the beginning and the end of the shard's task of the next stage. An operator gets a task
+// even if there is no such stage, for the rows that it rejects.
+func (w *shardWorker) withTask(out *shardOutput, work func() error) error {
+	if !w.sends && w.exchange.Process() == nil {
+		return work()
 	}
-	if w.sends() {
-		if w.stage == nil {
-			w.stage, w.read = w.exchange.Next(), w.stages.readers(w.visible)
-			if w.readIndex = w.indexOfKey; w.exchange.Retract != nil {
-				w.retractions.stage = w.exchange.Retract()
-			}
-		}
-		tc.Index = w.readIndex
-		if tc.Out, tc.State, w.unused = w.unused, w.read, nil; tc.Out == nil {
-			tc.Out = w.stages.newDeltas(w.job, w.exchange.Name)
-		}
+	tc := w.beginTask(out.shard)
+	if w.sends {
 		defer func() { out.peeked = tc.Peeked }()
-		if err := w.stage.Begin(tc); err != nil {
+		if err := w.beginStage(tc); err != nil {
 			return err
 		}
 	}
-	var err error
-	switch {
-	case w.closed != nil:
-		err = w.sendClosed(tc, w.closed[shard-w.stages.Shards])
-	case w.exchange.InOrder:
-		err = HandInOrder(w.stage, w.deltas[shard])
-	case w.exchange.Operator != nil:
-		err = w.operate(ctx, out)
-	case w.due.Has(shard) && idle:
-		err = w.createTotal(ctx, out)
-	default:
-		err = w.merge(ctx, shard, out)
-	}
-	if err == nil && len(w.Closing) > 0 && !idle {
-		err = w.closeWindows(ctx, out)
-	}
-	if err == nil && len(w.Closing) > 0 && w.legacy.ClosesWindowsByShard {
-		err = w.sendClosed(tc, w.takeClosed(out))
-	}
-	if err != nil {
+	if err := work(); err != nil {
 		return err
 	}
-	if w.sends() {
+	if w.sends {
 		if err := cmp.Or(w.retractions.end(), w.stage.End()); err != nil {
 			return err
 		}
 	}
-	if tc != nil {
-		if !slices.ContainsFunc(tc.Out, func(d *plan.Deltas) bool { return d.Len() > 0 }) {
-			w.unused, tc.Out = tc.Out, nil
-		}
-		out.next = finishTask(tc, stagePartition(w.exchange.Name, shard))
+	if !slices.ContainsFunc(tc.Out, func(d *plan.Deltas) bool { return d.Len() > 0 }) {
+		w.unused, tc.Out = tc.Out, nil
 	}
+	out.next = finishTask(tc, stagePartition(w.exchange.Name, out.shard))
 	return nil
+}
+
+// beginStage starts the next stage for a shard. The worker creates its tasks for its first shard.
+func (w *shardWorker) beginStage(tc *plan.TaskContext) error {
+	if w.stage == nil {
+		w.stage, w.read, w.readIndex = w.exchange.Next(), w.stages.readers(w.in.visible), w.indexOfKey
+		if w.exchange.Retract != nil {
+			w.retractions.stage = w.exchange.Retract()
+		}
+	}
+	tc.State, tc.Index = w.read, w.readIndex
+	tc.Out, w.unused = w.unused, nil
+	if tc.Out == nil {
+		tc.Out = w.stages.newDeltas(w.job, w.exchange.Name)
+	}
+	return w.stage.Begin(tc)
 }
 
 // beginTask returns the context for a shard. A small batch has only a few rows for each, so one context serves all.
 func (w *shardWorker) beginTask(shard int) *plan.TaskContext {
 	if w.task == nil {
-		w.task = w.stages.taskContext(w.job, w.times, shard)
+		w.task = w.stages.taskContext(w.job, w.in.times, shard)
 	} else {
-		w.stages.resetContext(w.task, w.job, w.times, shard)
+		w.stages.resetContext(w.task, w.job, w.in.times, shard)
 	}
 	w.task.Stage = w.stages.stageAfter(w.exchange)
 	return w.task
@@ -233,10 +285,17 @@ func HandInOrder(stage plan.StageTask, in *plan.Deltas) error {
 	return nil
 }
 
-// merge combines the deltas of each key, then updates the state or forwards the result.
-func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) error {
-	emits := w.sends() && (w.exchange.State == nil || w.exchange.State.Emit&plan.EmitUpdates != 0)
-	deletes := emits && w.exchange.State != nil && w.exchange.State.Emit&plan.EmitDeletes != 0
+// merging holds the settings of a plan.Shuffle or a plan.Fold.
+type merging struct {
+	merge     plan.MergeFunc
+	divisible bool
+	state     *plan.State // nil for a shuffle
+}
+
+// mergeKeys combines the deltas of each key, then updates the state or forwards the result.
+func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput) error {
+	emits := w.sends && (m.state == nil || m.state.Emit&plan.EmitUpdates != 0)
+	deletes := emits && m.state != nil && m.state.Emit&plan.EmitDeletes != 0
 	for i := 0; i < w.sorted.Len() || w.sorted.More(); {
 		if i == w.sorted.Len() {
 			if err := w.nextPiece(); err != nil {
@@ -247,15 +306,15 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 		key, j := w.sorted.Group(i)
 		delta, err := w.sorted.Delta(i), error(nil)
 		if j > i+1 || w.sorted.Continues(j) {
-			if delta, err = w.combine(key, i, j); err != nil {
+			if delta, err = w.combine(&m, key, i, j); err != nil {
 				return err
 			}
 		}
 		row := delta
-		if w.exchange.State != nil {
+		if m.state != nil {
 			out.digest = out.digest.bytes(key).bytes(delta)
 			out.changes++
-			value, err := w.update(ctx, shard, key, delta, out)
+			value, err := w.update(ctx, m.state, key, delta, out)
 			if err != nil {
 				return err
 			}
@@ -282,15 +341,15 @@ func (w *shardWorker) nextPiece() error {
 }
 
 // combine returns the combination of a key's deltas, which are those from i to j and any that continue them. For a
-// Divisible exchange, it sends all but the last part on.
-func (w *shardWorker) combine(key []byte, i, j int) ([]byte, error) {
-	e, delta := w.exchange, w.sorted.Delta(i)
-	if e.Merge == nil {
+// divisible shuffle, it sends all but the last part on.
+func (w *shardWorker) combine(m *merging, key []byte, i, j int) ([]byte, error) {
+	delta := w.sorted.Delta(i)
+	if m.merge == nil {
 		w.acc = append(w.acc[:0], delta...)
 		delta = w.acc
 	}
 	add := func(next []byte) (err error) {
-		if e.Divisible && len(delta) >= w.job.Space.Piece() {
+		if m.divisible && len(delta) >= w.job.Space.Piece() {
 			if err := w.stage.Row(key, delta); err != nil {
 				return err
 			}
@@ -299,9 +358,9 @@ func (w *shardWorker) combine(key []byte, i, j int) ([]byte, error) {
 		if err := w.pin(key, len(delta)+len(next)); err != nil {
 			return err
 		}
-		if e.Merge == nil {
+		if m.merge == nil {
 			w.acc = append(delta, next...)
-		} else if w.tmp, err = e.Merge(w.tmp[:0], delta, next); err != nil {
+		} else if w.tmp, err = m.merge(w.tmp[:0], delta, next); err != nil {
 			return w.fail("merge", key, err)
 		} else {
 			w.acc, w.tmp = w.tmp, w.acc // delta may be in acc, so the next merge writes to the other buffer
@@ -321,7 +380,7 @@ func (w *shardWorker) combine(key []byte, i, j int) ([]byte, error) {
 			}
 		}
 	}
-	if e.State != nil && !hasOverlays(e.State) {
+	if m.state != nil && !hasOverlays(m.state) {
 		delta = w.mem.copy(delta)
 	}
 	return delta, nil
@@ -341,8 +400,7 @@ func (w *shardWorker) pin(key []byte, size int) error {
 
 // update writes the change of one key and returns its new value. That is nil if the key was removed, or if the
 // change is written as a merge operand.
-func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, out *shardOutput) ([]byte, error) {
-	st := w.exchange.State
+func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []byte, out *shardOutput) ([]byte, error) {
 	if st.Mergeable {
 		if hasOverlays(st) {
 			key, delta = w.mem.copy(key), w.mem.copy(delta)
@@ -350,7 +408,7 @@ func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, 
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}
-	old, long, err := w.readUnlessLong(ctx, st, w.state, shard, key, delta)
+	old, long, err := w.readUnlessLong(ctx, st, w.in.state, out.shard, key, delta)
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (s *Share) RunShards(
 // for it, which is nil for those of other shares. found holds the rows that the tasks read.
 func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Deltas, found RowWriter) (ShareOutput, error) {
 	in := s.input(exchange)
-	in.deltas, in.visible = deltas, []Overlays{{in.exchange.Reads: &overlay{shards: found.sorted()}}}
+	in.deltas, in.visible = deltas, []Overlays{{in.exchange.Kind.(*plan.Lookup).State: &overlay{shards: found.sorted()}}}
 	return s.run(ctx, in, slices.DeleteFunc(in.busyShards(0), func(o shardOutput) bool { return deltas[o.shard] == nil }))
 }
 
@@ -99,8 +99,9 @@ func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (
 	}
 	e := in.exchange
 	out.Tasks = s.out.collect(e, shards, s.stages.Shards)
-	if out.Changes = s.changesOf(e); e.Operator != nil {
-		out.Wake = s.out.wakes[e.State.Schema.Name]
+	out.Changes = s.changesOf(e)
+	if e.Process() != nil {
+		out.Wake = s.out.wakes[e.OwnState().Schema.Name]
 	}
 	return out, nil
 }
@@ -173,7 +174,7 @@ func (p *Program) Summarize(t *Task) {
 		t.Feeds[i] = DeltaSummary{Deltas: d.Len(), Bytes: d.Bytes()}
 		if e := p.plan.Exchanges[i]; emitsCloses(e) && d.Len() > 0 {
 			starts := map[string]struct{}{}
-			addStarts(starts, e.State.Schema.Name, d)
+			addStarts(starts, e.OwnState().Schema.Name, d)
 			t.Feeds[i].Starts = slices.Sorted(maps.Keys(starts))
 		}
 	}

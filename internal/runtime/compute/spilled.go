@@ -76,7 +76,7 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 	}
 	for _, key := range out.expired {
 		s.expired = append(s.expired, bytes.Clone(key))
-		_ = s.pinned.Pin(len(s.expired)*(128+2*len(key)), &expiredKeys) // the space has the error
+		s.pinned.PinDeferred(len(s.expired)*(128+2*len(key)), &expiredKeys)
 	}
 	for _, w := range out.stored {
 		entries = append(entries, spill.Entry{Tag: tagStored | byte(w.Op), Key: w.Key, Value: w.Value})
@@ -86,7 +86,7 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 		add(node.Key, node.Value)
 	}
 	if s.nodes = log(s.nodes); len(out.timers) > 0 {
-		s.firstWake = min(s.firstWake, timerRows(e.State.Schema.Name, out.timers, new(arena), add))
+		s.firstWake = min(s.firstWake, timerRows(e.OwnState().Schema.Name, out.timers, new(arena), add))
 	}
 	s.timers = log(s.timers)
 	out.writes, out.closed, out.rows, out.stored, out.nodes, out.timers, out.expired = nil, nil, nil, nil, nil, nil, nil
@@ -112,19 +112,19 @@ func spillAll(e *plan.Exchange, shards []shardOutput, n int) bool {
 }
 
 // collectSpilled is collectOperator, without the index, for shards that have all spilled.
-func (out *stateOutput) collectSpilled(e *plan.Exchange, shards []shardOutput, n int) {
+func (out *stateOutput) collectSpilled(p *plan.Process, shards []shardOutput, n int) {
 	var rows, nodes []*spill.Run
-	name := e.State.Schema.Name
+	name := p.State.Schema.Name
 	for i := range shards {
 		s := shards[i].spilled
 		rows, nodes, out.timerRuns = append(rows, s.rows...), append(nodes, s.nodes...), append(out.timerRuns, s.timers...)
 		out.wakes[name] = min(out.wakes[name], s.firstWake)
 		for _, key := range s.expired {
-			out.expire(e.Output.Schema.Name, key)
+			out.expire(p.Output.Schema.Name, key)
 		}
 	}
 	if rows != nil {
-		out.addReadable(out.settle(e.Output.Schema.Name, rows, n))
+		out.addReadable(out.settle(p.Output.Schema.Name, rows, n))
 	}
 	if set := out.settle(name, nodes, n); set != nil {
 		out.include(set)

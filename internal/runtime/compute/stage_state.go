@@ -102,14 +102,14 @@ func (p *Program) checkOrder(tasks []Task, seen []int, exchanged int) {
 // RunExchange implements Runner.
 func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 	deltas := deltasFor(step.Tasks, step.Number)
-	if later := s.plan.Exchanges[step.Number].Previews; later != 0 && len(deltas) > 0 {
+	if later := s.plan.Exchanges[step.Number].Previewed(); later != 0 && len(deltas) > 0 {
 		deltas = append(deltas, deltasFor(step.Tasks, later)...)
 	}
 	in, err := s.inputOf(ctx, step, deltas)
 	if err != nil || len(in.deltas) == 0 && len(in.Closing) == 0 && !in.due.Any() {
 		return nil, err
 	}
-	if !in.exchange.InOrder {
+	if !in.exchange.IsLookup() {
 		in.spilled = exchange.Runs(step.Job.Space, deltas)
 	}
 	release, err := s.openViews(in, step.prior)
@@ -123,7 +123,8 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 		closed, err = s.emitClosed(ctx, in, shards)
 		shards = append(shards, closed...)
 	}
-	if step.Job.showPeeks(shards); err != nil {
+	step.Job.showPeeks(shards)
+	if err != nil {
 		return nil, err
 	}
 	return step.out.collect(in.exchange, shards, s.Shards), nil
@@ -143,8 +144,8 @@ func deltasFor(tasks []Task, exchange int) (deltas []*plan.Deltas) {
 func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas) (in *shardInput, err error) {
 	in = &shardInput{Bounds: step.Bounds, job: step.Job, exchange: s.plan.Exchanges[step.Number], deltas: deltas}
 	in.times, in.visible = step.prior.Times, step.out.visible(step.prior)
-	if in.exchange.Operator != nil {
-		name := in.exchange.State.Schema.Name
+	if in.exchange.Process() != nil {
+		name := in.exchange.OwnState().Schema.Name
 		in.due, step.out.wakes[name], err = s.dueTimers(ctx, step.Job.Space, step.prior, name, in.Now)
 	}
 	if step.Job.visitsTotal(in.exchange) {
@@ -161,13 +162,13 @@ func (w *Writes) visible(prior Past) []Overlays {
 // openViews gives the shards of an exchange its states as they were before the batch.
 func (s *Stages) openViews(in *shardInput, prior Past) (release func(), err error) {
 	e := in.exchange
-	if e.State != nil && !e.State.Mergeable {
-		if in.state, err = s.viewOf(e.State.Schema.Name, prior.Overlays); err != nil {
+	if own := e.OwnState(); own != nil && !own.Mergeable {
+		if in.state, err = s.viewOf(own.Schema.Name, prior.Overlays); err != nil {
 			return nil, err
 		}
 	}
-	if e.Output != nil {
-		if in.output, err = s.viewOf(e.Output.Schema.Name, prior.Overlays); err != nil {
+	if output := e.OutputState(); output != nil {
+		if in.output, err = s.viewOf(output.Schema.Name, prior.Overlays); err != nil {
 			return nil, err
 		}
 	}
@@ -177,7 +178,7 @@ func (s *Stages) openViews(in *shardInput, prior Past) (release func(), err erro
 	if in.committed, err = s.cfg.Store().Snapshot(); err != nil {
 		return nil, err
 	}
-	in.uncommitted = uncommitted(prior.Overlays, e.State.Schema.Name, in.job.Txid, in.committed.Txid())
+	in.uncommitted = uncommitted(prior.Overlays, e.OwnState().Schema.Name, in.job.Txid, in.committed.Txid())
 	return func() { _ = in.committed.Close() }, nil // it only reads
 }
 
@@ -192,13 +193,8 @@ func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 			return
 		}
 		defer s.shardSlots.Release()
-		w := &shardWorker{shardInput: in, stages: s, legacy: in.job.Legacy(), pinned: in.job.Space.Account()}
-		defer func() {
-			w.pinned.Release()
-			if w.indexes.close(); w.unused != nil {
-				s.deltas[in.exchange.Name].Put(w.unused)
-			}
-		}()
+		w := s.newShardWorker(in)
+		defer w.close()
 		// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
 		for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
 			i := at(k)
@@ -231,15 +227,18 @@ func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 
 // collect adds the outputs of an exchange's shards to the batch, in shard order, and returns their tasks.
 func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (tasks []Task) {
-	spilled := e.State != nil && spillAll(e, shards, n)
-	if e.State != nil {
-		out.collectState(e.State, shards, n)
-	}
-	if e.Operator != nil {
+	switch kind := e.Kind.(type) {
+	case *plan.Fold:
+		spillAll(e, shards, n)
+		out.collectState(kind.State, shards, n)
+	case *plan.Process:
+		spilled := spillAll(e, shards, n)
+		out.collectState(kind.State, shards, n)
 		if spilled {
-			out.collectSpilled(e, shards, n)
+			out.collectSpilled(kind, shards, n)
 		}
-		out.collectOperator(e, shards, n)
+		out.collectOperator(kind, shards, n)
+	case *plan.Shuffle, *plan.Lookup:
 	}
 	for i := range shards {
 		if shards[i].next.TaskOutput != nil {
@@ -258,7 +257,8 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 		if s.changes == 0 {
 			continue
 		}
-		if set.Shards[s.shard] = s.writes; s.spilled != nil {
+		set.Shards[s.shard] = s.writes
+		if s.spilled != nil {
 			out.onDisk(set).Add(s.spilled.writes.Flush())
 		}
 		set.Writes += s.changes
@@ -276,31 +276,31 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 }
 
 // collectOperator collects an operator's timers, nodes, output and index.
-func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, n int) {
-	out.collectTimers(e.State.Schema.Name, shards, n)
+func (out *stateOutput) collectOperator(p *plan.Process, shards []shardOutput, n int) {
+	out.collectTimers(p.State.Schema.Name, shards, n)
 	var output, nodes rowLog
 	for i := range shards {
 		s := &shards[i]
-		if len(s.rows) > 0 && e.Output == nil {
-			panic("exec: " + e.Name + " writes to an output that it doesn't have")
+		if len(s.rows) > 0 && p.Output == nil {
+			panic("exec: the operator of state " + p.State.Schema.Name + " writes to an output that it doesn't have")
 		}
 		output.adopt(n, s.shard, s.rows)
 		nodes.adopt(n, s.shard, s.nodes)
 		for _, key := range s.expired {
-			out.expire(e.Output.Schema.Name, key)
+			out.expire(p.Output.Schema.Name, key)
 		}
 	}
 	if output != nil {
-		set := output.writeSet(e.Output.Schema.Name, out.summed)
+		set := output.writeSet(p.Output.Schema.Name, out.summed)
 		for i := range shards {
 			replaceWrites(set, shards[i].stored)
 		}
 		out.addReadable(set)
 	}
 	if nodes != nil {
-		out.include(nodes.writeSet(e.State.Schema.Name, out.summed))
+		out.include(nodes.writeSet(p.State.Schema.Name, out.summed))
 	}
-	if set := out.indexWrites(cmp.Or(e.Index, e.State).Schema.Name, shards, n); set != nil {
+	if set := out.indexWrites(cmp.Or(p.Index, p.State).Schema.Name, shards, n); set != nil {
 		out.include(set)
 	}
 }

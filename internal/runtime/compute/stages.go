@@ -211,7 +211,7 @@ func (s *Stages) newDeltas(j *Job, producer string) []*plan.Deltas {
 	}
 	for i, d := range all {
 		d.Reset(s.Shards)
-		d.Bind(j.Space, s.plan.Exchanges[i].InOrder)
+		d.Bind(j.Space, s.plan.Exchanges[i].IsLookup())
 	}
 	return all
 }

@@ -29,7 +29,7 @@ type Step struct {
 func (p *Program) StepAhead(current *Step, i int, tasks []Task) *Step {
 	j, prior, out := current.Job, current.prior, current.out
 	e, step := p.plan.Exchanges[i], &Step{Bounds: Bounds{Number: i}, Job: j, Tasks: tasks, prior: prior, out: out}
-	st := e.State
+	st := e.OwnState()
 	if emitsCloses(e) {
 		name, written := st.Schema.Name, map[string]struct{}{}
 		for _, t := range tasks {
@@ -45,7 +45,7 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) *Step {
 		step.Closing = closingWindows(st, j.clockOf(st, prior.Times), prior.windows[name], written)
 		step.ClosingSpans = closingSpans(step.Closing, prior.windows[name])
 	}
-	if e.Operator != nil {
+	if e.Process() != nil {
 		step.Now = j.clockOf(st, prior.Times)
 		step.Horizon = packing.Horizon(j.Legacy(), step.Now, j.clockOf(st, out.times))
 		wake, known := prior.Wakes[st.Schema.Name]
@@ -67,11 +67,11 @@ type Change struct {
 // without deltas need not have run.
 func (p *Program) AddChanges(step *Step, changes []Change, wake int64) {
 	out := step.out
-	if e := p.plan.Exchanges[step.Number]; e.Operator != nil {
+	if e := p.plan.Exchanges[step.Number]; e.Process() != nil {
 		if !step.TimersDue {
-			wake = min(wake, out.wakes[e.State.Schema.Name])
+			wake = min(wake, out.wakes[e.OwnState().Schema.Name])
 		}
-		out.wakes[e.State.Schema.Name] = wake
+		out.wakes[e.OwnState().Schema.Name] = wake
 	}
 	for _, c := range changes {
 		name := c.Set.State

@@ -6,12 +6,11 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
-// sweep yields the keys that a shard has in an operator's output, in order: see plan.KeyContext.Sweep. It may also yield
+// sweep yields the keys that a shard has in an operator's output, in order: see plan.SweepOutput. It may also yield
 // keys that a batch in flight has deleted.
 type sweep struct {
 	snapshot *pebblestate.Snapshot
@@ -21,44 +20,45 @@ type sweep struct {
 	pending  [][]state.Write // what is left of the writes of the batches in flight
 }
 
-// beginSweep implements plan.KeyContext.Sweep.
-func (w *shardWorker) beginSweep(ctx context.Context) error {
+// beginSweep implements plan.SweepOutput.
+func (k *keyWorker) beginSweep(ctx context.Context) error {
+	w := k.worker
 	snapshot, err := w.stages.cfg.Store().Snapshot()
 	if err != nil {
 		return err
 	}
-	s, shard := &sweep{snapshot: snapshot}, w.out.shard
-	s.pull, s.stop = iter.Pull2(snapshot.ScanShard(ctx, w.exchange.Output.Schema.Name, shard, w.key, nil))
-	for _, o := range w.output.overlays {
-		s.pending = append(s.pending, o.shards[shard][firstFrom(o.shards[shard], w.key):])
+	s, shard := &sweep{snapshot: snapshot}, k.out.shard
+	s.pull, s.stop = iter.Pull2(snapshot.ScanShard(ctx, k.process.Output.Schema.Name, shard, k.key, nil))
+	for _, o := range w.in.output.overlays {
+		s.pending = append(s.pending, o.shards[shard][firstFrom(o.shards[shard], k.key):])
 	}
-	w.sweep = s
+	k.sweep = s
 	if err := s.advance(); err != nil {
 		return err
 	}
-	return s.skip(w.key)
+	return s.skip(k.key)
 }
 
-func (w *shardWorker) endSweep() {
-	if s := w.sweep; s != nil {
+func (k *keyWorker) endSweep() {
+	if s := k.sweep; s != nil {
 		s.stop()
-		_, w.sweep = s.snapshot.Close(), nil // it only reads
+		_, k.sweep = s.snapshot.Close(), nil // it only reads
 	}
 }
 
 // sweepTo gives the operator the swept keys before the one that it gets next, or all if that is nil.
-func (w *shardWorker) sweepTo(ctx context.Context, c *plan.KeyContext, next []byte, out *shardOutput) error {
+func (k *keyWorker) sweepTo(ctx context.Context, next []byte) error {
 	for {
-		key := w.sweep.first()
+		key := k.sweep.first()
 		if key == nil || next != nil && bytes.Compare(key, next) >= 0 {
-			w.key = next
-			return w.sweep.skip(next)
+			k.key = next
+			return k.sweep.skip(next)
 		}
-		w.key, w.keyDeltas = key, w.keyDeltas[:0]
-		if err := w.work(ctx, c, key, nil, out); err != nil {
+		k.key, k.deltas = key, k.deltas[:0]
+		if err := k.work(ctx, key, nil); err != nil {
 			return err
 		}
-		if err := w.sweep.skip(key); err != nil {
+		if err := k.sweep.skip(key); err != nil {
 			return err
 		}
 	}

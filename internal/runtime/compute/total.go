@@ -21,15 +21,15 @@ func (in *shardInput) visit(key []byte, shards int) {
 }
 
 // createTotal writes and emits the vacant row of a total that has no operator, unless the row exists.
-func (w *shardWorker) createTotal(ctx context.Context, out *shardOutput) error {
-	st, key := w.exchange.State, w.exchange.Total.Key
-	zero := st.Zero()
-	if row, long, err := w.readUnlessLong(ctx, st, w.state, out.shard, key, zero); row != nil || long || err != nil {
+func (w *shardWorker) createTotal(ctx context.Context, st *plan.State, out *shardOutput) error {
+	key, zero := w.exchange.Total.Key, st.Zero()
+	if row, long, err := w.readUnlessLong(ctx, st, w.in.state, out.shard, key, zero); row != nil || long || err != nil {
 		return err
 	}
 	out.digest = out.digest.bytes(key).bytes(zero)
 	out.changes++
-	if w.write(key, zero, true, out); !w.sends() {
+	w.write(key, zero, true, out)
+	if !w.sends {
 		return nil
 	}
 	return w.stage.Row(key, plan.AppendVacant(nil, zero))

@@ -30,7 +30,7 @@ func capturedTables(all []state.Schema) (tables []state.Schema) {
 
 // captures reports whether e is the last exchange of a table of change events.
 func captures(e *plan.Exchange) bool {
-	return e.Output != nil && e.State.Schema.Name == cdc.Schemas(e.Output.Schema).Positions.Name
+	return e.OutputState() != nil && e.OwnState().Schema.Name == cdc.Schemas(e.OutputState().Schema).Positions.Name
 }
 
 func captureTask(table state.Schema) task {

@@ -38,8 +38,8 @@ type keyWriter struct {
 
 // keyTask returns the task for an operator whose keys convert one by one. convert returns the new value, or nil.
 func keyTask(e *plan.Exchange, op plan.Operator, convert func(*keyWriter) ([]byte, error)) task {
-	name := e.State.Schema.Name
-	k := &keyWriter{e: e, op: op, indexName: cmp.Or(e.Index, e.State).Schema.Name}
+	name := e.OwnState().Schema.Name
+	k := &keyWriter{e: e, op: op, indexName: cmp.Or(e.IndexState(), e.OwnState()).Schema.Name}
 	t := task{from: name}
 	for _, st := range e.Private() {
 		t.writes = append(t.writes, st.Schema)
@@ -110,7 +110,7 @@ func (k *keyWriter) fed() []byte {
 	}
 	c := &k.context
 	c.Batch.Txid++
-	if err := c.Changes.Load(k.e.Changes, [][]byte{k.changes}); err != nil {
+	if err := c.Changes.Load(k.e.Process().Changes, [][]byte{k.changes}); err != nil {
 		k.fail(err)
 	}
 	val, keep, err := k.op.Key(c, k.key, k.stored, nil)

@@ -37,11 +37,11 @@ type intervalJoin interface {
 // taskOf returns the task that converts the states of an exchange, if its operator has been replaced and has
 // kept its states.
 func taskOf(e *plan.Exchange) (_ task, replaced bool) {
-	if e.Operator == nil {
+	if e.Process() == nil {
 		return task{}, false
 	}
 	var convert func(*keyWriter) ([]byte, error)
-	operator := e.Operator()
+	operator := e.NewOperator()
 	switch op := operator.(type) {
 	case *join.Unbounded:
 		if convert = func(k *keyWriter) ([]byte, error) { return unbounded(k, op) }; op.AppendOnly {
@@ -129,7 +129,7 @@ func appendOnly(k *keyWriter) ([]byte, error) {
 // negative number, and segments and runs, which have a string.
 func nesting(convert func(*keyWriter) ([]byte, error)) func(*keyWriter) ([]byte, error) {
 	return func(k *keyWriter) ([]byte, error) {
-		further := afterColumns(k.key, len(k.e.State.Schema.Key))
+		further := afterColumns(k.key, len(k.e.OwnState().Schema.Key))
 		if k.mark = longlist.NodeMark; len(further) == 0 {
 			return convert(k)
 		}
@@ -187,7 +187,7 @@ func afterColumns(key []byte, n int) []byte {
 // packed adapts convert to an operator whose packed keys can have trees.
 func packed(convert func(*keyWriter) ([]byte, error)) func(*keyWriter) ([]byte, error) {
 	return func(k *keyWriter) ([]byte, error) {
-		directory := packing.DirectoryOf(&k.e.State.Schema, k.key)
+		directory := packing.DirectoryOf(&k.e.OwnState().Schema, k.key)
 		if directory == nil {
 			return convert(k)
 		}

@@ -27,7 +27,7 @@ func Predates(e *txstate.Entry, p *plan.Plan) bool {
 		if !replaced(x) {
 			return false
 		}
-		_, nests := x.Operator().(plan.Nesting) // the initial semantics never move such an operator's rows into trees
+		_, nests := x.NewOperator().(plan.Nesting) // the initial semantics never move such an operator's rows into trees
 		return !nests || !legacy.OneRowPerKey
 	})
 }
@@ -39,7 +39,7 @@ func Reformed(p *plan.Plan) map[string]bool {
 	for _, e := range p.Exchanges {
 		t, ok := taskOf(e)
 		if captures(e) {
-			t = captureTask(e.Output.Schema)
+			t = captureTask(e.OutputState().Schema)
 		} else if !ok {
 			continue
 		}
@@ -63,7 +63,7 @@ var (
 // Corrections returns the ways in which the new operators of a plan can give other results than the replaced ones.
 func Corrections(p *plan.Plan) (all []plan.Correction) {
 	has := func(is func(*plan.Exchange, plan.Operator) bool) bool {
-		return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Operator != nil && is(e, e.Operator()) })
+		return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Process() != nil && is(e, e.NewOperator()) })
 	}
 	if has(func(e *plan.Exchange, op plan.Operator) bool {
 		_, joins := op.(*join.Unbounded)

@@ -301,15 +301,15 @@ func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestat
 // time windows, or none has closed.
 func firstOpen(p *plan.Plan, head compute.Head, name string) (start int64, ok bool) {
 	for _, e := range p.Exchanges {
-		st := e.State
-		if e.Output != nil && e.Output.Schema.Name == name {
-			st = e.Output
+		st := e.OwnState()
+		if e.OutputState() != nil && e.OutputState().Schema.Name == name {
+			st = e.OutputState()
 		}
 		if st == nil || st.Schema.Name != name || st.Schema.Window == nil && st.Gap == 0 {
 			continue
 		}
-		mark := head.Times.Least(e.State.TimeSources)
-		if e.State.Clock == plan.ClockBatch {
+		mark := head.Times.Least(e.OwnState().TimeSources)
+		if e.OwnState().Clock == plan.ClockBatch {
 			mark = head.Clock.UnixNano()
 		}
 		switch {

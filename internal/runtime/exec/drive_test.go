@@ -87,8 +87,8 @@ func TestSameBytes(t *testing.T) {
 				err := w.drive(fs, entries, pending, func(c *exec.Config) {
 					c.Procs = procs
 					for _, e := range c.Plan.Exchanges {
-						if e.State != nil {
-							e.State.Mergeable = e.State.Mergeable && merge
+						if e.OwnState() != nil {
+							e.OwnState().Mergeable = e.OwnState().Mergeable && merge
 						}
 					}
 				})

@@ -199,8 +199,8 @@ func TestWhatIsWrittenAsMergeOperands(t *testing.T) {
 		default:
 			t.Errorf("state %s isn't expected", e.Name)
 		}
-		if e.State.Mergeable != want {
-			t.Errorf("state %s is written as merge operands: %t", e.Name, e.State.Mergeable)
+		if e.OwnState().Mergeable != want {
+			t.Errorf("state %s is written as merge operands: %t", e.Name, e.OwnState().Mergeable)
 		}
 	}
 	defer func() {
@@ -209,7 +209,8 @@ func TestWhatIsWrittenAsMergeOperands(t *testing.T) {
 		}
 	}()
 	exec.New(exec.Config{Plan: &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{
-		Name: "x", State: &plan.State{Schema: state.Schema{Name: "x"}, Mergeable: true, Emit: plan.EmitUpdates}, Next: func() plan.StageTask { return nil },
+		Name: "x", Next: func() plan.StageTask { return nil },
+		Kind: &plan.Fold{State: &plan.State{Schema: state.Schema{Name: "x"}, Mergeable: true, Emit: plan.EmitUpdates}},
 	}}}}})
 }
 

@@ -66,25 +66,29 @@ func (w *world) stages() *engine.Pipeline {
 		return state.Schema{Name: name, Kind: "opaque", Key: []state.Column{{Name: "key", Type: "bytes"}}}
 	}
 	folded := func(name string, emit plan.Emit, next func() plan.StageTask) *plan.Exchange {
-		e := &plan.Exchange{Name: name, Merge: fold, Next: next, State: &plan.State{
+		e := &plan.Exchange{Name: name, Next: next, Kind: &plan.Fold{Merge: fold, State: &plan.State{
 			Schema: opaque(name), Emit: emit,
 			Update: func(dst, old, delta []byte) ([]byte, bool, error) {
 				v, err := fold(dst, old, delta)
 				return v, true, err
 			},
-		}}
+		}}}
 		pl.Exchanges = append(pl.Exchanges, e)
 		return e
 	}
 
 	gaps := exchange("gaps")
-	gaps.Merge, gaps.Operator = nil, func() plan.Operator { return &closing{delay: 7 * time.Second} }
-	gaps.State = &plan.State{Schema: opaque("gaps"), TimeSources: gaps.State.TimeSources}
-	gaps.Output = &plan.State{Schema: opaque("ended")}
+	gaps.Kind = &plan.Process{
+		NewOperator: func() plan.Operator { return &closing{delay: 7 * time.Second} },
+		State:       &plan.State{Schema: opaque("gaps"), TimeSources: gaps.OwnState().TimeSources},
+		Output:      &plan.State{Schema: opaque("ended")},
+	}
 	quiet := exchange("quiet")
-	quiet.Merge, quiet.Operator = nil, func() plan.Operator { return &closing{delay: 2 * time.Second, batchTime: true} }
-	quiet.State = &plan.State{Schema: opaque("quiet"), Clock: plan.ClockBatch}
-	quiet.Output = &plan.State{Schema: opaque("expired")}
+	quiet.Kind = &plan.Process{
+		NewOperator: func() plan.Operator { return &closing{delay: 2 * time.Second, batchTime: true} },
+		State:       &plan.State{Schema: opaque("quiet"), Clock: plan.ClockBatch},
+		Output:      &plan.State{Schema: opaque("expired")},
+	}
 
 	n := len(pl.Exchanges)
 	ends, looked := n, n+1
@@ -156,8 +160,8 @@ func (o *closing) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 	if o.Wake(val) > c.Now {
 		return val, true, nil
 	}
-	c.Put(key, val)
-	c.Put(key[len(key)-3:], val) // several keys write to this one: the last counts
+	c.Output.Put(key, val)
+	c.Output.Put(key[len(key)-3:], val) // several keys write to this one: the last counts
 	if len(val)%4 == 0 {
 		c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: "closing", Cause: fmt.Sprint(len(val))})
 	}
@@ -594,15 +598,21 @@ func TestStagesThatCannotBe(t *testing.T) {
 	next := func() plan.StageTask { return nil }
 	op := func() plan.Operator { return nil }
 	merge := func(dst, _, _ []byte) ([]byte, error) { return dst, nil }
-	other := &plan.Exchange{Name: "other", Merge: merge}
+	other := plan.NewExchange("other", merge)
+	one := func(kind plan.ExchangeKind, next func() plan.StageTask) []*plan.Exchange {
+		return []*plan.Exchange{{Name: "x", Kind: kind, Next: next}}
+	}
 	for want, c := range map[string]plan.Computation{
-		"nothing takes them": {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{Emit: plan.EmitUpdates}}}},
-		"other way round":    {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{}, Next: next}}},
-		"no windows":         {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{Emit: plan.EmitCloses}, Next: next}}},
-		"state of its own":   {Exchanges: []*plan.Exchange{{Name: "x", Operator: op}}},
-		"no operator":        {Exchanges: []*plan.Exchange{{Name: "x", State: &plan.State{}, Output: &plan.State{}}}},
+		"nothing takes them": {Exchanges: one(&plan.Fold{State: &plan.State{Emit: plan.EmitUpdates}}, nil)},
+		"other way round":    {Exchanges: one(&plan.Fold{State: &plan.State{}}, next)},
+		"no windows":         {Exchanges: one(&plan.Fold{State: &plan.State{Emit: plan.EmitCloses}}, next)},
+		"state of its own":   {Exchanges: one(&plan.Process{NewOperator: op}, nil)},
+		"has no kind":        {Exchanges: one(nil, nil)},
 		"another plan":       {Persists: []*plan.Persist{{Name: "x", Before: other}}},
-		"two stages":         {Exchanges: []*plan.Exchange{{Name: "x", Next: next}, other}, Persists: []*plan.Persist{{Name: "x", Before: other, Next: func() plan.RowTask { return nil }}}},
+		"two stages": {
+			Exchanges: append(one(new(plan.Shuffle), next), other),
+			Persists:  []*plan.Persist{{Name: "x", Before: other, Next: func() plan.RowTask { return nil }}},
+		},
 	} {
 		func() {
 			defer func() {

@@ -180,13 +180,13 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 		return nil, usage.Wrap(err)
 	}
 	for _, e := range pl.Exchanges {
-		if e.State == nil || !r.Keeps(e.State.Schema.Name) {
+		if e.OwnState() == nil || !r.Keeps(e.OwnState().Schema.Name) {
 			continue
 		}
-		for _, i := range e.State.TimeSources {
+		for _, i := range e.OwnState().TimeSources {
 			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
 				return nil, usage.Errorf("the event time of source %s is recomputed, but the kept state %s "+
-					"depends on the previous event time: add --rebuild %[2]s", id, plandiff.Owner(e.State.Schema.Name))
+					"depends on the previous event time: add --rebuild %[2]s", id, plandiff.Owner(e.OwnState().Schema.Name))
 			}
 		}
 	}

@@ -221,10 +221,11 @@ func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 		return nil
 	}
 	task := e.Next()
-	if e.InOrder {
+	if e.IsLookup() {
 		return r.inOrder(task, in)
 	}
 	var acc, tmp []byte
+	merge := e.Merger()
 	for shard := range plan.DefaultShards {
 		entries := slices.Clone(in.Shard(shard))
 		if len(entries) == 0 {
@@ -243,11 +244,11 @@ func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 			acc = append(acc[:0], in.Value(&entries[i])...)
 			for i++; i < len(entries) && bytes.Equal(in.Key(&entries[i]), key); i++ {
 				delta := in.Value(&entries[i])
-				if e.Merge == nil {
+				if merge == nil {
 					acc = append(acc, delta...)
 					continue
 				}
-				merged, err := e.Merge(tmp[:0], acc, delta)
+				merged, err := merge(tmp[:0], acc, delta)
 				if err != nil {
 					return batch.NewError(batch.Permanent, compute.CodeOf(err), "merge", fmt.Errorf("%s, key %s: %w", e.Name, value.KeyText(key), err), "")
 				}

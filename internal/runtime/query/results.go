@@ -40,7 +40,7 @@ func EachResult(
 	if op == nil {
 		return eachRow(ctx, snap, e.Rows().Schema.Name, keys, yield)
 	}
-	n := &enumerator{ctx: ctx, snap: snap, e: e, op: op, pace: keys.Pace, indexName: cmp.Or(e.Index, e.State).Schema.Name}
+	n := &enumerator{ctx: ctx, snap: snap, e: e, op: op, pace: keys.Pace, indexName: cmp.Or(e.IndexState(), e.OwnState()).Schema.Name}
 	n.index.Open = n.cursor
 	n.context = plan.KeyContext{
 		Batch: new(batch.Batch), Now: txstate.NoTime, Index: &n.index,
@@ -50,10 +50,10 @@ func EachResult(
 		},
 	}
 	var err error
-	if e.IndexOnly {
+	if e.Process().IndexOnly {
 		err = n.indexedKeys(keys)
 	} else {
-		err = eachRow(ctx, snap, e.State.Schema.Name, keys, n.results)
+		err = eachRow(ctx, snap, e.OwnState().Schema.Name, keys, n.results)
 	}
 	for _, c := range n.cursors {
 		err = cmp.Or(err, c.Close())
@@ -65,8 +65,8 @@ func EachResult(
 func hasPrivateRows(e *plan.Exchange) bool { return operatorOf(e) != nil }
 
 func operatorOf(e *plan.Exchange) (op plan.Enumerating) {
-	if e.Operator != nil {
-		op, _ = e.Operator().(plan.Enumerating)
+	if e.Process() != nil {
+		op, _ = e.NewOperator().(plan.Enumerating)
 	}
 	return op
 }
@@ -142,7 +142,7 @@ func (n *enumerator) results(key, val []byte) error {
 
 func (n *enumerator) damaged(key []byte, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read",
-		fmt.Errorf("state %s, key %s: %w", n.e.State.Schema.Name, value.KeyText(key), err), remedy.Restore)
+		fmt.Errorf("state %s, key %s: %w", n.e.OwnState().Schema.Name, value.KeyText(key), err), remedy.Restore)
 }
 
 // indexedKeys emits the results of each key that has rows in the first two parts of the index, which are the sides of a
@@ -198,7 +198,7 @@ func (n *enumerator) firstKey(c index.Cursor, shard, part int, from []byte) ([]b
 
 // afterKey returns what follows the operator's key at the beginning of b.
 func (n *enumerator) afterKey(b []byte) (_ []byte, err error) {
-	for range n.e.State.Schema.Key {
+	for range n.e.OwnState().Schema.Key {
 		if _, b, err = value.ViewKey(b); err != nil {
 			return nil, err
 		}

@@ -87,7 +87,7 @@ func (r *jobRun) schedule(current *compute.Step) {
 		}
 		x.op, x.out.Wake = opExchange, compute.Never
 		x.request = exchangeRequest{Bounds: step.Bounds, emitter: int(uint64(step.Job.Txid) % uint64(slots))}
-		if e.InOrder {
+		if e.IsLookup() {
 			x.op, x.request.senders = opServe, r.sendersOf(i)
 		}
 	}
@@ -100,7 +100,7 @@ func (r *jobRun) waitsFor(i int) (running []*progress, ready bool) {
 		return nil, !slices.ContainsFunc(r.exchanges[:i], func(p progress) bool { return !p.finished })
 	}
 	// Which windows close depends on the deltas of all slots.
-	continues := e.State == nil || e.State.Emit&plan.EmitCloses == 0
+	continues := e.OwnState() == nil || e.OwnState().Emit&plan.EmitCloses == 0
 	for _, from := range e.Upstream.Exchanges {
 		switch p := &r.exchanges[from]; {
 		case p.finished:

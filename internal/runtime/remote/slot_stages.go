@@ -64,7 +64,7 @@ func newSlotRun(s *Slot) *slotRun {
 	r := &slotRun{Slot: s, variant: s.current, share: s.current.stages.NewShare(), generation: s.worker.buffers.generation()}
 	r.inputs, r.fed = make([]exchangeInbox, len(r.plan.Exchanges)), make([]bool, len(r.plan.Exchanges)*r.plan.Cluster.Slots)
 	for i, e := range r.plan.Exchanges {
-		if e.InOrder {
+		if e.IsLookup() {
 			r.inputs[i].asked, r.inputs[i].found = make([][][]byte, r.plan.Cluster.Slots), compute.NewRowWriter(r.program.Shards)
 		}
 	}
@@ -219,7 +219,7 @@ func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader) (reply s
 // exchangeShards runs the slot's shards of an exchange, or its tasks of a lookup.
 func (r *slotRun) exchangeShards(ctx context.Context, req *exchangeRequest) (reply stepReply, err error) {
 	inbox := &r.inputs[req.Number]
-	if r.plan.Exchanges[req.Number].InOrder {
+	if r.plan.Exchanges[req.Number].IsLookup() {
 		deltas := make([]*plan.Deltas, len(req.senders))
 		for _, d := range inbox.deltas {
 			n, _ := slices.BinarySearchFunc(req.senders, d.id, compute.TaskID.Compare)
@@ -229,7 +229,7 @@ func (r *slotRun) exchangeShards(ctx context.Context, req *exchangeRequest) (rep
 		return reply, err
 	}
 	deltas, err := r.takeDeltas(req.Number)
-	if later := r.plan.Exchanges[req.Number].Previews; later != 0 && len(deltas) > 0 && err == nil {
+	if later := r.plan.Exchanges[req.Number].Previewed(); later != 0 && len(deltas) > 0 && err == nil {
 		deltas, err = r.appendDeltas(deltas, later)
 	}
 	if err != nil {
@@ -250,7 +250,7 @@ func (r *slotRun) exchangeShards(ctx context.Context, req *exchangeRequest) (rep
 // serve looks up the keys that slots have asked for.
 func (r *slotRun) serve(ctx context.Context, exchange int) error {
 	inbox := &r.inputs[exchange]
-	rows := r.share.Reader(r.plan.Exchanges[exchange].Reads)
+	rows := r.share.Reader(r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State)
 	for slot, keys := range inbox.asked {
 		for _, key := range keys {
 			val, ok, err := rows.Get(ctx, key)
@@ -289,7 +289,7 @@ func (r *slotRun) route(exchange int, tasks []compute.Task) error {
 		return nil
 	}
 	e := r.plan.Exchanges[exchange]
-	if e.InOrder {
+	if e.IsLookup() {
 		r.inputs[exchange].deltas, r.fed[exchange*len(r.frames)+r.number] = append(r.inputs[exchange].deltas, all...), true
 		for _, d := range all {
 			r.ask(exchange, d.Deltas)
@@ -334,7 +334,7 @@ func addUp(all []taskDeltas, combine func(dst, a, b []byte) ([]byte, error)) (_ 
 
 // ask sends each key of a lookup to the slot that holds its row, once.
 func (r *slotRun) ask(exchange int, d *plan.Deltas) {
-	inbox, home := &r.inputs[exchange], r.worker.homes[r.plan.Exchanges[exchange].Reads]
+	inbox, home := &r.inputs[exchange], r.worker.homes[r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State]
 	for key := range d.Keys() {
 		if inbox.found.Has(key) {
 			continue

@@ -24,7 +24,8 @@ type zoneWatch struct {
 
 // newZoneWatch returns nil for a plan that recomputes no retraction.
 func newZoneWatch(p *plan.Plan, db func() (*pebblestate.DB, error), log hclog.Logger) *zoneWatch {
-	if !slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Changes != plan.NoChanges }) {
+	takesChanges := func(e *plan.Exchange) bool { return e.Process() != nil && e.Process().Changes != plan.NoChanges }
+	if !slices.ContainsFunc(p.Exchanges, takesChanges) {
 		return nil
 	}
 	return &zoneWatch{log: log, db: db, known: -1}

@@ -25,7 +25,7 @@ func TestChangedZoneRulesAreReportedOnce(t *testing.T) {
 	defer db.Close()
 	var log strings.Builder
 	start := func() *zoneWatch {
-		p := &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{Changes: plan.Consolidated}}}}
+		p := &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{Kind: &plan.Process{Changes: plan.Consolidated}}}}}
 		w := newZoneWatch(p, func() (*pebblestate.DB, error) { return db, nil }, hclog.New(&hclog.LoggerOptions{Output: &log}))
 		must(w.check(t.Context()))
 		return w

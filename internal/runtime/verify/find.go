@@ -73,9 +73,9 @@ func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 			continue
 		}
 		sum := append(slices.Clone(old), d.Value(&x)...)
-		if e.Merge != nil { // an operator takes them one by one
+		if merge := e.Merger(); merge != nil { // an operator takes them one by one
 			// It did merge when the batch ran, or the batch would have failed.
-			if m, err := e.Merge(nil, old, d.Value(&x)); err == nil {
+			if m, err := merge(nil, old, d.Value(&x)); err == nil {
 				sum = m
 			}
 		}
@@ -94,17 +94,17 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 			continue
 		}
 		d := &finding{what: "batch aggregate " + e.Name, key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset, ranged: fd.ranged}
-		if e.State == nil {
+		if e.OwnState() == nil {
 			d.first, d.second = cellsText(nil, first, inA), cellsText(nil, second, inB)
 			return d
 		}
-		d.what = "state " + e.State.Schema.Name
-		d.key = keyText(&e.State.Schema, []byte(k))
-		d.first, d.second = cellsText(&e.State.Schema, first, inA), cellsText(&e.State.Schema, second, inB)
+		d.what = "state " + e.OwnState().Schema.Name
+		d.key = keyText(&e.OwnState().Schema, []byte(k))
+		d.first, d.second = cellsText(&e.OwnState().Schema, first, inA), cellsText(&e.OwnState().Schema, second, inB)
 		// What the row becomes says more than what one partition adds to it.
-		u, v := c.written(e.State.Schema.Name, []byte(k))
+		u, v := c.written(e.OwnState().Schema.Name, []byte(k))
 		if u != nil && v != nil && u.Op == state.Set && v.Op == state.Set && !bytes.Equal(u.Value, v.Value) {
-			d.first, d.second = writeText(&e.State.Schema, u), writeText(&e.State.Schema, v)
+			d.first, d.second = writeText(&e.OwnState().Schema, u), writeText(&e.OwnState().Schema, v)
 		}
 		return d
 	}

@@ -191,7 +191,7 @@ func reach(p *plan.Plan, res *compute.Result, k *KeyDifference) []batch.Partitio
 	}
 	var all []batch.Partition
 	for i, e := range p.Exchanges {
-		if e.State == nil || e.State.Schema.Name != k.State {
+		if e.OwnState() == nil || e.OwnState().Schema.Name != k.State {
 			continue
 		}
 		for _, t := range res.SourceTasks() {

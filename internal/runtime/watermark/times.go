@@ -111,17 +111,17 @@ func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	for raised := slices.Contains(idle, true); raised; {
 		raised = false
 		for _, e := range p.Exchanges {
-			if e.State == nil {
+			if e.OwnState() == nil {
 				continue
 			}
 			least, most := int64(math.MaxInt64), int64(txstate.NoTime)
-			for _, i := range e.State.TimeSources {
+			for _, i := range e.OwnState().TimeSources {
 				most = max(most, t.Marks[i])
 				if !idle[i] {
 					least = min(least, t.Marks[i])
 				}
 			}
-			for _, i := range e.State.TimeSources {
+			for _, i := range e.OwnState().TimeSources {
 				if to := min(least, most); t.Marks[i] < to {
 					t.Marks[i], raised = to, true
 				}

@@ -71,7 +71,11 @@ func TestWatermark(t *testing.T) {
 
 func TestIdleSourcesFollow(t *testing.T) {
 	// Source 1 meets source 2 in one state and source 0 in another; source 3 meets nobody.
-	p := &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{}, {State: &plan.State{TimeSources: []int{1, 2}}}, {State: &plan.State{TimeSources: []int{0, 1}}}}}}
+	p := &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{
+		{Kind: new(plan.Shuffle)},
+		{Kind: &plan.Fold{State: &plan.State{TimeSources: []int{1, 2}}}},
+		{Kind: &plan.Fold{State: &plan.State{TimeSources: []int{0, 1}}}},
+	}}}
 	for _, c := range []struct {
 		name string
 		idle []bool

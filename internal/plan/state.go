@@ -1,0 +1,66 @@
+package plan
+
+import "github.com/tridentd/tridentd/state"
+
+// State is a table in the store that one exchange writes.
+type State struct {
+	// Schema gives the state's name, its columns and its windows.
+	Schema state.Schema
+
+	// Update appends the new value of a key to dst, for a Fold. old is nil if the key is absent. If keep is false, the key
+	// is removed.
+	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
+	// Emit says which rows go to Exchange.Next. A Fold has it set if and only if it has a next stage. In a
+	// Process.Output, it is the operator that follows it.
+	Emit Emit
+
+	// Clock closes the state's windows, or fires the timers of its operator.
+	Clock Clock
+	// TimeSources are the indices in Plan.Sources of the sources whose lowest watermark is the ClockEvent.
+	TimeSources []int
+
+	// The remaining fields describe the rows of an aggregate, whose values are cells (package agg).
+
+	// Zero returns the cells of a group without records. It is nil if the values are not cells.
+	Zero func() []byte
+	// Mergeable makes batches write deltas as Pebble merge operands, without reading the rows. That requires agg.Merge to
+	// be exactly associative, and the new value to be unused within the batch: nothing is emitted before a window
+	// closes, and no later stage reads the state.
+	Mergeable bool
+	// Lists says that a cell holds the list of a collect, and that Update is agg.Merge.
+	Lists bool
+	// Appends lets batches append to long Lists without rewriting them. Like Mergeable, which takes precedence, it
+	// requires the new value to be unused within the batch.
+	Appends bool
+	// Gap is the gap of session windows in nanoseconds, if the rows are those of sessions, and otherwise 0.
+	Gap int64
+	// Derived says that the cells are valid only together with a companion state, so rows cannot be imported.
+	Derived bool
+}
+
+// NeedWholeRows makes each batch compute and write the complete value of every row that it changes.
+func (s *State) NeedWholeRows() { s.Mergeable, s.Appends = false, false }
+
+// Emit is a set of reasons for which the rows of a state go to the next stage.
+type Emit uint8
+
+const (
+	// EmitUpdates sends each key that a batch has changed, with its new value.
+	EmitUpdates Emit = 1 << iota
+	// EmitCloses sends all rows of each window that closes, in order of time and key, with TaskContext.Final set. Batch T
+	// applies its own deltas, and then closes the windows whose ends the watermark of batch T-1 has reached. If a batch
+	// writes to a closed window, which a newly added source can cause, the window closes and is sent again.
+	EmitCloses
+	// EmitDeletes sends each key that a batch has removed, with a nil value. It requires EmitUpdates.
+	EmitDeletes
+)
+
+// Clock is the kind of time that closes windows and fires timers.
+type Clock uint8
+
+const (
+	// ClockEvent is event time: the watermark that the previous batch left for State.TimeSources.
+	ClockEvent Clock = iota
+	// ClockBatch is processing time: the batch timestamp.
+	ClockBatch
+)

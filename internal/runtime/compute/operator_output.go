@@ -1,0 +1,69 @@
+package compute
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// operatorOutput adds an operator's writes to the output of the current shard.
+type operatorOutput struct {
+	ctx    context.Context
+	keys   *keyWorker
+	worker *shardWorker
+}
+
+var (
+	_ plan.ListOutput  = (*operatorOutput)(nil)
+	_ plan.SweepOutput = (*operatorOutput)(nil)
+)
+
+func (o *operatorOutput) Get(key []byte) ([]byte, bool, error) {
+	return o.worker.in.output.Get(o.ctx, key)
+}
+
+func (o *operatorOutput) Put(key, value []byte) { o.write(key, o.worker.mem.copy(value)) }
+
+func (o *operatorOutput) Delete(key []byte) { o.write(key, nil) }
+
+func (o *operatorOutput) Expire(key []byte) {
+	w, out := o.worker, o.keys.out
+	if len(w.stages.plan.Outside) > 0 { // only external states treat it differently
+		out.expired = append(out.expired, w.mem.copy(key))
+	}
+	o.write(key, nil)
+}
+
+// write sets a row to a value that is already in the worker's memory, or deletes it if that is nil.
+func (o *operatorOutput) write(key, value []byte) {
+	w, k := o.worker, o.keys
+	if k.out.rows == nil {
+		k.out.rows = make([]state.Write, 0, w.sorted.Keys())
+	}
+	k.out.rows = append(k.out.rows, writeOf(w.mem.copy(key), value))
+	if !w.growth.Fits(len(value)) {
+		k.deferError(w.pin(k.key, len(value)))
+	}
+	k.deferError(w.relieve(k.out))
+}
+
+func (o *operatorOutput) Extend(key []byte, deltas [][]byte) ([]byte, error) {
+	return o.worker.extend(o.ctx, key, deltas, o.keys.out)
+}
+
+func (o *operatorOutput) NeedsWholeRows() bool {
+	return o.worker.stages.wholeRows(o.keys.process.Output)
+}
+
+func (o *operatorOutput) PutAs(key, value, short []byte) {
+	mem, out := &o.worker.mem, o.keys.out
+	o.write(key, mem.copy(short))
+	out.stored = append(out.stored, writeOf(mem.copy(key), mem.copy(value)))
+}
+
+func (o *operatorOutput) Grew(added int, size func() (int, error)) error {
+	return o.worker.grew(o.keys.key, added, size)
+}
+
+func (o *operatorOutput) Sweep() error { return o.keys.beginSweep(o.ctx) }
