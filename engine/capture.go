@@ -83,10 +83,8 @@ func (c *captured) install(s *stateRows) {
 	}
 	all := cdc.Install(e, c.first+c.options.Exchanges()-1, c.options)
 	copy(s.p.exchanges[c.first:], all)
-	for _, e := range all {
-		if e.Process() != nil && e.OwnState().Clock == plan.ClockEvent {
-			s.p.timed[e.OwnState()] = s.sources
-		}
+	for _, st := range cdc.EventTimeStates(all) {
+		s.p.timed[st] = s.sources
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 // type of the values must have only exported fields.
 func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Stream[T] {
 	o := newOperator(name, inputOf(s))
-	o.e.Name, o.e.Helper = name+".keys", true
 	wire := deduplicate(s, o, false, key, ttl)
 	if wire == nil {
 		return outputOf[T](o)
@@ -26,10 +25,8 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 
 	o.p.report.appendOnly(name)
 
-	// The operator emits values in the order of their keys. A second exchange restores the order of their positions.
 	ordered := len(o.p.exchanges)
-	o.e.Next = func() plan.StageTask { return &reorderTask{name: name, to: ordered} }
-	o.e = plan.NewExchange(name, nil)
+	o.e = dedup.RestoreOrder(o.e, func() plan.StageTask { return &reorderTask{name: name, to: ordered} })
 	o.p.exchanges = append(o.p.exchanges, o.e)
 	out := outputOf[T](o)
 	out.timed = s.timed
@@ -85,7 +82,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	}
 	schema := state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}
 	dedup.Install(o.e, schema, dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock})
-	o.setClock(x)
+	o.followWatermark(x)
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
 	o.p.report.dependsOnBatches(&o.name, keptByArrival)

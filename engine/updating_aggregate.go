@@ -84,7 +84,7 @@ var companionsOfAggregate = []string{"", plan.GroupsSuffix, plan.IndexSuffix, pl
 
 func (a *retractingAggregate) install() {
 	a.Install(a.o.e, a.results)
-	a.o.setClock(a.expiry)
+	a.o.followWatermark(a.expiry)
 }
 
 func (a *retractingAggregate) define() {

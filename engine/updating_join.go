@@ -128,7 +128,10 @@ func joinRows[K comparable, A, B, R any](
 		o.needsCopy(rowsExpire)
 	}
 	var from *producer
-	op := join.Unbounded{Pairs: j.pairs, Outer: j.outer, Semi: j.semi, TTL: int64(x.after), NullsDistinct: j.nulls == nullsDistinct}
+	op := join.Unbounded{
+		Pairs: j.pairs, Outer: j.outer, Semi: j.semi, NullsDistinct: j.nulls == nullsDistinct,
+		TTL: int64(x.after), Clock: x.clock,
+	}
 	if j.where != nil {
 		op.NewCondition = func() join.Condition { return pairCondition(name, j.where, wireA, wireB) }
 	}
@@ -136,7 +139,8 @@ func joinRows[K comparable, A, B, R any](
 		op.Times, op.Horizon = &join.Interval{Between: j.between}, horizon
 	}
 	join.InstallUnbounded(o.e, o.rowsSchema(keys.Columns(), rows), op, func() bool { return len(from.followers) > 0 })
-	if o.setClock(x); horizon.Retention > 0 {
+	o.followWatermark(x)
+	if horizon.Retention > 0 {
 		o.p.ageRows(o.e.OwnState(), o.sources)
 	}
 	o.add(j.kind + " join on " + columnNames(keys.Columns()) + settings + x.text())

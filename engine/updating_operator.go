@@ -144,21 +144,16 @@ func (o *operator) retract(producers []*producer, rows []state.Column) {
 		return
 	}
 	o.retractor = &retractor{index: len(o.p.exchanges), producers: producers, of: o}
-	if o.p.retractors = append(o.p.retractors, o.retractor); !o.p.pure {
+	o.p.retractors = append(o.p.retractors, o.retractor)
+	if !o.p.pure {
 		o.needsCopy("the pipeline does not declare engine.PureFunctions")
 	}
-	schema := state.Schema{
-		Name: o.name + plan.InputsSuffix, Kind: "opaque",
-		Key: []state.Column{{Name: "row", Type: "bytes"}}, Values: slices.Clone(rows),
+	described := make([]updating.Producer, len(producers))
+	for i, p := range producers {
+		p.followers = append(p.followers, o.retractor)
+		described[i] = updating.Producer{Name: p.name, Key: p.key}
 	}
-	for _, p := range producers {
-		if p.followers = append(p.followers, o.retractor); len(producers) > 1 { // their positions are part of the key
-			schema.Values = append(schema.Values, state.Column{Name: "from " + p.name})
-		}
-		for _, c := range p.key {
-			schema.Values = append(schema.Values, state.Column{Name: "by", Type: c.Type})
-		}
-	}
+	schema := updating.RetractorSchema(o.name+plan.InputsSuffix, rows, described)
 	o.p.exchanges = append(o.p.exchanges,
 		updating.NewRetractor(schema.Name, schema, o.retractor.index+1, o.retractionsFirst))
 }
@@ -191,7 +186,7 @@ func (o *operator) defineStates() {
 // rowsSchema returns the schema of the state in which the operator keeps its rows.
 func (o *operator) rowsSchema(key, rows []state.Column) state.Schema {
 	if o.retractor != nil {
-		rows = append(slices.Clip(rows), state.Column{Name: "updating"})
+		rows = append(slices.Clip(rows), updating.Column)
 	}
 	return state.Schema{Name: o.name, Kind: "opaque", Key: key, Values: rows}
 }
@@ -406,9 +401,9 @@ func (x Expiry) timeOf(rc *rec) int64 {
 	return 0
 }
 
-// setClock makes the timers of the operator's state follow an expiry.
-func (o *operator) setClock(x Expiry) {
-	if o.e.OwnState().Clock = x.clock; x.byEventTime() {
+// followWatermark gives the operator's state the watermark of its sources, if its rows expire in event time.
+func (o *operator) followWatermark(x Expiry) {
+	if x.byEventTime() {
 		o.p.timed[o.e.OwnState()] = o.sources
 	}
 }

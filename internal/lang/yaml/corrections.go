@@ -6,10 +6,9 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/cdc"
-	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -57,7 +56,7 @@ func (c *typeChecker) takeRetractions(st *stepDecl, p *path) {
 	isOld := func(store plan.Stored) bool {
 		rows, _ := store.Schema(name)
 		_, hasGroups := store.Schema(name + plan.GroupsSuffix)
-		return !hasGroups && !slices.Contains(rows.Values, state.Column{Name: stored.Updating})
+		return !hasGroups && !slices.Contains(rows.Values, updating.Column)
 	}
 	if c.isOutdated(retractingOperators, name, isOld) {
 		p.NewValues()

@@ -81,6 +81,17 @@ func SeenSchema(results state.Schema, functions []aggfunc.Call) state.Schema {
 	return s
 }
 
+// InstallSeen makes e the exchange of a Seen with the settings of op, for an aggregate with the given windows. It returns
+// the state of the values; the caller sets its TimeSources.
+func InstallSeen(e *plan.Exchange, values state.Schema, op Seen, windows *plan.Windows) *plan.State {
+	own := &plan.State{Schema: values}
+	if !windows.ByEventTime() {
+		own.Clock = plan.ClockBatch
+	}
+	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator { return new(op) }}
+	return own
+}
+
 // Key implements plan.Operator.
 func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	bucket := old

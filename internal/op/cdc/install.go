@@ -78,7 +78,7 @@ type layout struct {
 
 // Install makes the exchange of a plan.Table take the events of a Sender. It returns the table's exchanges, which must
 // be consecutive in the plan. e is the last of them, and has the given index there. The caller sets the TimeSources of
-// their states that go by event time.
+// their EventTimeStates.
 func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	schema, slot := e.Rows().Schema, o.EventSlot(last)
 	states, mirror := o.states(schema)
@@ -117,6 +117,16 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 		NewOperator: func() plan.Operator { return &table{layout: l, rules: l.newRules()} },
 	}
 	return all
+}
+
+// EventTimeStates returns those states of a table's exchanges whose timers follow the watermark.
+func EventTimeStates(exchanges []*plan.Exchange) (states []*plan.State) {
+	for _, e := range exchanges {
+		if p := e.Process(); p != nil && p.State.Clock == plan.ClockEvent {
+			states = append(states, p.State)
+		}
+	}
+	return states
 }
 
 func (l *layout) newRules() rules {

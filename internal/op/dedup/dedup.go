@@ -37,6 +37,15 @@ func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
 	return own
 }
 
+// RestoreOrder returns the exchange that must follow keys, the exchange of a dedup, if the order of the rows matters. The
+// operator emits rows in the order of their keys. The stage that reorder creates sends them on with their original
+// positions as keys. The new exchange takes over the name of the dedup.
+func RestoreOrder(keys *plan.Exchange, reorder func() plan.StageTask) *plan.Exchange {
+	ordered := plan.NewExchange(keys.Name, nil)
+	keys.Name, keys.Helper, keys.Next = keys.Name+".keys", true, reorder
+	return ordered
+}
+
 // Key implements plan.Operator.
 func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	expires := o.Wake(old)

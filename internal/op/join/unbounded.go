@@ -21,10 +21,11 @@ import (
 // With a TTL, the fields begin with a stamp (AppendStamp). A row is retracted when the clock of the state is TTL
 // past its stamp, and a later retraction of it is ignored.
 type Unbounded struct {
-	Pairs bool    // emit matching rows together
-	Outer [2]bool // the sides whose rows are emitted alone while they have no match
-	Semi  bool    // emit the rows of side 0 alone while they have a match
-	TTL   int64   // in nanoseconds; 0 means that rows do not expire
+	Pairs bool       // emit matching rows together
+	Outer [2]bool    // the sides whose rows are emitted alone while they have no match
+	Semi  bool       // emit the rows of side 0 alone while they have a match
+	TTL   int64      // in nanoseconds; 0 means that rows do not expire
+	Clock plan.Clock // of the TTL
 	// AppendOnly says that neither a row nor a result is ever removed.
 	AppendOnly bool
 	// NullsDistinct makes a key with a null match nothing, as in SQL.
@@ -54,7 +55,7 @@ type Condition func(c *plan.KeyContext, left, right []byte, retracted bool) (boo
 
 // InstallUnbounded makes e the exchange of a join with the settings of op. followed reports, once the whole pipeline is
 // known, whether a Retractor tracks the results. If none does, the next stage may be a plan.PairTask, which that of
-// Exchange.Retract must always be. It returns the state of the rows; with a TTL, the caller sets its Clock and TimeSources.
+// Exchange.Retract must always be. It returns the state of the rows; the caller sets its TimeSources.
 func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followed func() bool) *plan.State {
 	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
 		o := new(op)
@@ -66,8 +67,19 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		}
 		return o
 	})
-	e.Process().IndexOnly = op.TTL == 0 && op.Horizon.Retention == 0
+	process := e.Process()
+	process.IndexOnly = op.TTL == 0 && op.Horizon.Retention == 0
+	process.Index.Schema, own.Clock = IndexSchema(rows, op.AppendOnly), op.Clock
 	return own
+}
+
+// IndexSchema returns the schema of the index of an Unbounded with the given rows.
+func IndexSchema(rows state.Schema, appendOnly bool) state.Schema {
+	schema := opstate.IndexSchema(rows.Name, rows.Key)
+	if appendOnly { // as release 7c4376b5 has stored it
+		schema.Key[len(rows.Key)] = state.Column{Name: "chunk", Type: "bytes"}
+	}
+	return schema
 }
 
 // Key implements plan.Operator.

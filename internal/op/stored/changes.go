@@ -12,7 +12,7 @@ import (
 
 // InstallEvents makes e the exchange of a rel.Events that has a state.
 func InstallEvents(e *plan.Exchange, x *stages.Operator, rows state.Schema) {
-	upsert.Install(e, rows, upsert.Operator{
+	own := upsert.Install(e, rows, upsert.Operator{
 		Windows: slices.ContainsFunc(x.Producers, func(p *stages.Operator) bool {
 			a, ok := p.Node.(*rel.Aggregate)
 			return ok && a.Windows != nil
@@ -20,7 +20,7 @@ func InstallEvents(e *plan.Exchange, x *stages.Operator, rows state.Schema) {
 		AppendOnly: slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return !s.Rows.Updating() }),
 	})
 	if x.FillsSink() {
-		e.OwnState().Clock = plan.ClockBatch // for the timers of upsert.Resend
+		own.Clock = plan.ClockBatch // for the timers of upsert.Resend
 	}
 }
 

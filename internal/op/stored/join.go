@@ -29,10 +29,8 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 	if j.MatchesTimes() {
 		op.Times, op.Horizon, op.RightUpstream = &interval, Horizon(x), upstreamExpiry(x, 1)
 	}
-	clock := plan.ClockEvent
 	if t := j.State.TTL; t != nil {
-		op.TTL, clock = int64(t.After), t.Clock
+		op.TTL, op.Clock = int64(t.After), t.Clock
 	}
-	kept := join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 })
-	kept.Clock, kept.TimeSources = clock, x.TimeSources
+	join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 }).TimeSources = x.TimeSources
 }

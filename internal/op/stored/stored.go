@@ -16,14 +16,12 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
-
-// Updating names the last column in the schema of an operator's rows if they can be retracted.
-const Updating = "updating"
 
 // States are the schemas of an operator's states. The name is empty for one that it does not have.
 type States struct {
@@ -50,11 +48,12 @@ func Of(x *stages.Operator) (s States) {
 	var received []state.Column // describes the rows that the operator receives
 	key := types.StateColumns(x.Key)
 	keepsRows := func(settings ...string) {
-		if received = carriedColumns(x); x.Retracted {
-			settings = append(settings, Updating)
-		}
+		received = carriedColumns(x)
 		for _, text := range settings {
 			received = append(received, state.Column{Name: text})
+		}
+		if x.Retracted {
+			received = append(received, updating.Column)
 		}
 		s.Rows = state.Schema{Name: x.State.Name, Kind: "opaque", Key: key, Values: received}
 		s.Index = opstate.IndexSchema(x.State.Name, key)
@@ -86,7 +85,7 @@ func Of(x *stages.Operator) (s States) {
 			keepsRows(append(matchSettings(op), "expiring")...)
 		case AppendsOnly(x, op):
 			keepsRows(append(matchSettings(op), "in order of arrival")...)
-			s.Index.Key[len(key)] = state.Column{Name: "chunk", Type: "bytes"} // as release 7c4376b5 has stored it
+			s.Index = join.IndexSchema(s.Rows, true)
 		default:
 			keepsRows(matchSettings(op)...)
 		}
@@ -185,27 +184,27 @@ func latestStates(l *rel.Latest) (s States) {
 
 // retractorSchema describes what a retractor stores for each row, and what its keys are made of.
 func retractorSchema(x *stages.Operator, received []state.Column) state.Schema {
-	values := slices.Concat(types.StateColumns(x.Key), received)
+	var producers []updating.Producer
 	for _, p := range x.Producers {
-		if len(x.Producers) > 1 { // their positions are part of the key
-			values = append(values, state.Column{Name: "from " + p.Name})
-		}
+		d := updating.Producer{Name: p.Name}
 		for _, k := range p.Key {
-			values = append(values, state.Column{Name: "by", Type: k.Type.Kind.String()})
+			d.Key = append(d.Key, state.Column{Type: k.Type.Kind.String()})
 		}
 		switch op := p.Node.(type) {
 		case *rel.Join, *rel.StateLookup:
-			values = append(values, carriedColumns(p)...)
+			d.Rest = carriedColumns(p)
 		case *rel.Over:
-			values = append(values, Of(p).Rows.Values...)
+			d.Rest = Of(p).Rows.Values
 		case *rel.TopN:
 			if op.Ranking != rel.RowNumber || op.Spaced {
-				values = append(values, Of(p).Rows.Values...)
+				d.Rest = Of(p).Rows.Values
 			}
 		default:
 		}
+		producers = append(producers, d)
 	}
-	return state.Schema{Name: stages.CopyName(x.Node), Kind: "opaque", Key: []state.Column{{Name: "row", Type: "bytes"}}, Values: values}
+	received = slices.Concat(types.StateColumns(x.Key), received)
+	return updating.RetractorSchema(stages.CopyName(x.Node), received, producers)
 }
 
 // carriedColumns describes the shipped fields of both sides of a shuffler.
@@ -277,10 +276,8 @@ func TopN(x *stages.Operator, t *rel.TopN) topn.Operator {
 // Capture returns the exchanges of a table of change events, of which e is the last.
 func Capture(e *plan.Exchange, x *stages.Operator, l *rel.Latest) []*plan.Exchange {
 	all := cdc.Install(e, x.Slot, CaptureOptions(l))
-	for _, e := range all {
-		if e.Process() != nil && e.OwnState().Clock == plan.ClockEvent {
-			e.OwnState().TimeSources = x.TimeSources
-		}
+	for _, st := range cdc.EventTimeStates(all) {
+		st.TimeSources = x.TimeSources
 	}
 	return all
 }

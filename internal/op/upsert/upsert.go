@@ -37,10 +37,10 @@ type Operator struct {
 	before, val, out []byte
 }
 
-// Install makes e the exchange of an upsert with the settings of op.
-func Install(e *plan.Exchange, rows state.Schema, op Operator) {
+// Install makes e the exchange of an upsert with the settings of op. It returns the state of the rows.
+func Install(e *plan.Exchange, rows state.Schema, op Operator) *plan.State {
 	op.identified = opstate.Map{Order: greatestFirst{}, Counted: true}
-	opstate.Install(e, rows, plan.Consolidated, func() plan.Operator { return new(op) })
+	return opstate.Install(e, rows, plan.Consolidated, func() plan.Operator { return new(op) })
 }
 
 // AppendIdentified appends a row for an Operator. identity is the row's key in the Retractor; empty if it has none.

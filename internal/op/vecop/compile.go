@@ -115,25 +115,26 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	e, rows := plan.NewExchange(x.Name, nil), states.Rows
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
-		switch e = c.aggregateExchange(x, op); {
+		e = c.aggregateExchange(x, op)
+		switch {
 		case x.FiltersDistinct:
 			return []*plan.Exchange{distinctExchange(x, op, states), e}
 		case x.Relayed:
 			return []*plan.Exchange{stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel), e}
 		}
 	case *rel.Latest:
-		if e = c.latestExchange(x, op, rows); op.Captured {
+		e = c.latestExchange(x, op, rows)
+		if op.Captured {
 			return stored.Capture(e, x, op)
 		}
 		if x.Relayed {
 			return []*plan.Exchange{upsert.BeforeTable(rows, x.Slot, upsert.Operator{Versions: op.History > 0}), e}
 		}
 	case *rel.Join:
-		if c.join(e, x, op, rows); e.IndexState() != nil {
-			e.IndexState().Schema = states.Index
-		}
+		c.join(e, x, op, rows)
 	case *rel.TopN:
-		if topn.Install(e, rows, stored.TopN(x, op)); op.Closes != nil {
+		topn.Install(e, rows, stored.TopN(x, op))
+		if op.Closes != nil {
 			e.OwnState().TimeSources = x.TimeSources
 		}
 		e.Next = func() plan.StageTask {
@@ -219,7 +220,8 @@ func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows s
 		newCondition = func() join.Condition { return newJoinCondition(j, c.catalog).Matches }
 	}
 	stored.InstallJoin(e, x, rows, newCondition)
-	if e.Next = func() plan.StageTask { return c.newPairStage(x) }; len(x.Followers) > 0 {
+	e.Next = func() plan.StageTask { return c.newPairStage(x) }
+	if len(x.Followers) > 0 {
 		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(x)} }
 	}
 }
@@ -236,7 +238,8 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 		if a.Late != nil {
 			d.Late = func() aggregate.LateRows { return aggregate.ForwardLate }
 		}
-		switch e = d.Exchange(a.Name); {
+		e = d.Exchange(a.Name)
+		switch {
 		case x.Relayed:
 		case x.Retracts && a.Windows != nil:
 			stored.Retracting(x, a).InstallKeyed(e, aggregate.Keyed{

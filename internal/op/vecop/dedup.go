@@ -47,9 +47,9 @@ func (c compiler) dedupExchanges(x *stages.Operator, d *rel.Dedup, rows state.Sc
 	if ttl := d.State.TTL; ttl != nil {
 		op.TTL, op.Clock = int64(ttl.After), ttl.Clock
 	}
-	keys, ordered := plan.NewExchange(d.Name+".keys", nil), plan.NewExchange(d.Name, nil)
+	keys := plan.NewExchange(d.Name, nil)
 	dedup.Install(keys, rows, op).TimeSources = x.TimeSources
-	keys.Next, keys.Helper = func() plan.StageTask { return &reorderStage{to: x} }, true
+	ordered := dedup.RestoreOrder(keys, func() plan.StageTask { return &reorderStage{to: x} })
 	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(x)} }
 	return []*plan.Exchange{keys, ordered}
 }

@@ -128,13 +128,8 @@ func distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States
 	keyColumns, positions := len(a.Key), distinctPositions(a)
 	if a.State != nil {
 		keyColumns = len(states.Rows.Key)
-		seen := &plan.State{Schema: states.Auxiliary, TimeSources: x.TimeSources}
-		if !a.Windows.ByEventTime() {
-			seen.Clock = plan.ClockBatch
-		}
-		e.Kind = &plan.Process{State: seen, NewOperator: func() plan.Operator {
-			return &aggregate.Seen{Functions: len(positions), Window: states.Rows.Window}
-		}}
+		op := aggregate.Seen{Functions: len(positions), Window: states.Rows.Window}
+		aggregate.InstallSeen(e, states.Auxiliary, op, a.Windows).TimeSources = x.TimeSources
 	}
 	zeros := make([][]byte, len(a.Values))
 	for i := range a.Values {
