@@ -40,7 +40,7 @@ func BenchmarkDrainWithZooKeeper(b *testing.B) {
 				}
 				pl := pipeline(b, k, dir)
 				if kept {
-					pl.Keeper = plan.NewKeeper(pl.Name, tc.change(zookeeper.New(z.Addr).Chroot(z.Chroot(b, "bench"))))
+					pl.Coordination = plan.NewCoordination(pl.Name, tc.change(zookeeper.New(z.Addr).Chroot(z.Chroot(b, "bench"))))
 				}
 				p := engine.Wrap(released.Of(pl))
 				began, before := time.Now(), processorTime(b)

@@ -31,12 +31,12 @@ var stepNumber = regexp.MustCompile(` \d+$`)
 
 // ways are the chains of operators from sources to the end of the trail, and the tables on them. Some operators don't show: a peek
 // changes nothing, a merge is where ways meet, and event times are the source's.
-func (t *trail) ways() (ways []plan.Way, tables []string) {
+func (t *trail) ways() (ways []plan.Path, tables []string) {
 	if t == nil {
 		return nil, nil
 	}
 	if t.source != nil {
-		return []plan.Way{{Source: t.source.plan.ID}}, nil
+		return []plan.Path{{Source: t.source.plan.ID}}, nil
 	}
 	step := ""
 	if t.step != nil {
@@ -102,7 +102,7 @@ func (p *Pipeline) define(t *trail, name string, last ...string) {
 	for i := range ways {
 		ways[i].Steps = append(slices.Clip(ways[i].Steps), last...)
 	}
-	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Ways: ways, Tables: tables, Joins: t.joins()})
+	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Paths: ways, Tables: tables, Joins: t.joins()})
 }
 
 // definition describes the pipeline by its parts.

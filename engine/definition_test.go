@@ -14,7 +14,7 @@ import (
 )
 
 func TestDefinitionFollowsEachStateToItsSources(t *testing.T) {
-	define := func(more bool) map[string][]plan.Way {
+	define := func(more bool) map[string][]plan.Path {
 		p := engine.New("test")
 		lines := engine.From(p, "lines", nowhere{}, codec.String())
 		if more {
@@ -29,14 +29,14 @@ func TestDefinitionFollowsEachStateToItsSources(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ways := map[string][]plan.Way{}
+		ways := map[string][]plan.Path{}
 		for _, s := range pl.Definition.States {
 			ways[s.Schema.Name] = s.Ways
 		}
 		return ways
 	}
 	const total = "batch aggregate n count(int) by [key]"
-	want := []plan.Way{
+	want := []plan.Path{
 		{Source: "lines", Steps: []string{"filter", total, "group", "aggregate"}},
 		{Source: "others", Steps: []string{"map", total, "group", "aggregate"}},
 	}

@@ -36,7 +36,9 @@ func KeptBy(k Keeper) PipelineOption {
 // PlanKeeper binds a coordination service to a pipeline.
 //
 // Deprecated: its signature has a type that only this module can use. Use [KeptBy].
-func PlanKeeper(pipeline string, k Keeper) *plan.Keeper { return plan.NewKeeper(pipeline, k) }
+func PlanKeeper(pipeline string, k Keeper) *plan.Coordination {
+	return plan.NewCoordination(pipeline, k)
+}
 
 // ExportRecord overwrites the record in ZooKeeper with the position of a stopped pipeline, even if that moves the record
 // backwards. It returns the name of the record and the position. If the pipeline has a lock, ExportRecord holds it, and

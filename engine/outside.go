@@ -51,21 +51,21 @@ func (p *Pipeline) planOutside(pl *plan.Plan) (errs []error) {
 			p.errorf("WriteThrough: there is no state %q", o.state)
 			continue
 		}
-		out, err := plan.NewOutside(p.name, *schema, o.to)
+		out, err := plan.NewExternalState(p.name, *schema, o.to)
 		if err != nil {
 			p.errorf("WriteThrough: %w", err)
 			continue
 		}
-		pl.Outside = append(pl.Outside, out)
+		pl.ExternalStates = append(pl.ExternalStates, out)
 		pl.Lines = append(slices.Clip(pl.Lines), out.Line())
 	}
-	slices.SortFunc(pl.Outside, func(a, b *plan.Outside) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
+	slices.SortFunc(pl.ExternalStates, func(a, b *plan.ExternalState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
 	return p.errs[before:]
 }
 
 // PlanOutside binds an external store to one state of a pipeline.
 //
 // Deprecated: its signature has a type that only this module can use. Use [WriteThrough].
-func PlanOutside(pipeline string, s state.Schema, to Outside) (*plan.Outside, error) {
-	return plan.NewOutside(pipeline, s, to)
+func PlanOutside(pipeline string, s state.Schema, to Outside) (*plan.ExternalState, error) {
+	return plan.NewExternalState(pipeline, s, to)
 }

@@ -304,8 +304,8 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	pl.Queries, pl.Streams = sortedQueries(p.queries), sync.OnceValue(p.readableStreams)
 	pl.Lines = append(slices.Clip(pl.Lines), describeQueries(pl.Queries)...)
 	if p.keeper != nil {
-		pl.Keeper = plan.NewKeeper(p.name, p.keeper)
-		pl.Lines = append(slices.Clip(pl.Lines), pl.Keeper.Describe)
+		pl.Coordination = plan.NewCoordination(p.name, p.keeper)
+		pl.Lines = append(slices.Clip(pl.Lines), pl.Coordination.Describe)
 	}
 	for i, s := range sources {
 		at[s] = i

@@ -106,8 +106,8 @@ func (s *stateRows) expireRows(t plan.TTL) {
 // addStep adds a last step to the definition of a state, and returns that.
 func (p *Pipeline) addStep(name, step string) *plan.StateDefinition {
 	d := &p.defined[slices.IndexFunc(p.defined, func(d plan.StateDefinition) bool { return d.Schema.Name == name })]
-	for i := range d.Ways {
-		d.Ways[i].Steps = append(slices.Clip(d.Ways[i].Steps), step)
+	for i := range d.Paths {
+		d.Paths[i].Steps = append(slices.Clip(d.Paths[i].Steps), step)
 	}
 	return d
 }

@@ -110,8 +110,8 @@ func (a *retractingAggregate) expire(x Expiry) {
 	a.install()
 	text := plan.TTL{After: x.after, Clock: x.clock}.String()
 	for _, d := range p.defined[a.defined:][:len(companionsOfAggregate)] {
-		for i := range d.Ways {
-			d.Ways[i].Steps = append(slices.Clip(d.Ways[i].Steps), text)
+		for i := range d.Paths {
+			d.Paths[i].Steps = append(slices.Clip(d.Paths[i].Steps), text)
 		}
 	}
 	p.describe("  rows of state %s expire: %s", a.o.name, text)

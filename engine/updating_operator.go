@@ -176,7 +176,7 @@ func (o *operator) defineStates() {
 	ways, _ := o.trail.ways()
 	for _, s := range append(all, o.e.OwnState(), o.e.IndexState()) {
 		if s != nil {
-			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Ways: ways}
+			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Paths: ways}
 			o.p.defined = append(o.p.defined, d)
 			o.trail = &trail{from: []*trail{o.trail}, join: &s.Schema}
 		}

@@ -92,16 +92,16 @@ type Setting struct {
 // StateDefinition is a state and how it comes about.
 type StateDefinition struct {
 	Schema state.Schema `json:"schema"`
-	Ways   []Way        `json:"ways,omitempty"` // by source
+	Paths  []Path       `json:"ways,omitempty"` // by source
 	Tables []string     `json:"tables,omitempty"`
 	// Joins are the states in which rows wait on their way to this one, in an order that doesn't depend on their names.
 	Joins []string `json:"joins,omitempty"`
 	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the
 	// schema does not, such as a mean of integers from a mean of floats.
 	Cells []byte `json:"cells,omitempty"`
-	// Whole says that the state must cover all input of its sources, computed in one way. It cannot begin empty while
+	// NeedsAllInput says that the state must cover all input of its sources, computed in one way. It cannot begin empty while
 	// they are under way, and a change to its steps cannot be accepted.
-	Whole bool `json:"whole,omitempty"`
+	NeedsAllInput bool `json:"whole,omitempty"`
 }
 
 // After a state's name, these name its companions: the states that are valid only together with it.
@@ -122,19 +122,19 @@ const (
 	MirrorSuffix    = ".mirror"    // the database's rows, if the table has a history or removes some
 )
 
-// Way is one chain of steps from a source to a state.
-type Way struct {
+// Path is one chain of steps from a source to a state.
+type Path struct {
 	Source string   `json:"source"`
 	Steps  []string `json:"steps"`
 }
 
-// ConstantRows is the Way.Source of a query in SQL that reads no table. The first batch computes its rows.
+// ConstantRows is the Path.Source of a query in SQL that reads no table. The first batch computes its rows.
 const ConstantRows = "constant rows"
 
-// SourcesOf lists the sources at which ways begin, in order.
-func SourcesOf(ways []Way) []string {
+// SourcesOf lists the sources at which paths begin, in order.
+func SourcesOf(paths []Path) []string {
 	var all []string
-	for _, w := range ways {
+	for _, w := range paths {
 		if w.Source != ConstantRows {
 			all = append(all, w.Source)
 		}
@@ -167,8 +167,8 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 		if i := slices.IndexFunc(described, func(x StateDefinition) bool { return x.Schema.Name == s.Name }); i >= 0 {
 			def = described[i]
 			def.Schema = s
-			def.Ways = slices.Clone(def.Ways)
-			sorting.Stable(def.Ways, func(a, b Way) int { return strings.Compare(a.Source, b.Source) })
+			def.Paths = slices.Clone(def.Paths)
+			sorting.Stable(def.Paths, func(a, b Path) int { return strings.Compare(a.Source, b.Source) })
 			def.Tables = slices.Compact(slices.Sorted(slices.Values(def.Tables)))
 		}
 		d.States = append(d.States, def)

@@ -68,7 +68,7 @@ func (p *Plan) Explain(shards int) Explanation {
 		}
 		x.Guarantees = append(x.Guarantees, Remark{"sink " + s.Name, says})
 	}
-	for _, o := range p.Outside {
+	for _, o := range p.ExternalStates {
 		x.stage("state "+o.Schema.Name, o.Describe+": the batch's changes, sent when it commits")
 		x.Guarantees = append(x.Guarantees, Remark{"state " + o.Schema.Name, "exactly once (transactional): its rows are those of a whole batch"})
 	}

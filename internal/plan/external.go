@@ -13,17 +13,17 @@ import (
 
 // This file binds external systems to a plan. Package engine documents the three interfaces.
 
-// KeeperService has the methods of engine.Keeper.
-type KeeperService interface {
+// CoordinationService has the methods of engine.Keeper.
+type CoordinationService interface {
 	Describe(pipeline string) string
 	NewRecord(pipeline string, env Env) (txstate.Mirror, error)
 	Locks() bool
 	NewLock(pipeline string, env Env) (txstate.Lock, error)
 }
 
-// NewKeeper binds a coordination service to a pipeline.
-func NewKeeper(pipeline string, k KeeperService) *Keeper {
-	pk := &Keeper{
+// NewCoordination binds a coordination service to a pipeline.
+func NewCoordination(pipeline string, k CoordinationService) *Coordination {
+	pk := &Coordination{
 		Describe: k.Describe(pipeline),
 		Record:   func(env Env) (txstate.Mirror, error) { return k.NewRecord(pipeline, env) },
 	}
@@ -44,7 +44,7 @@ type JournalService interface {
 }
 
 // SetJournal makes the plan keep its store and its lock in a journal, whose relative paths are resolved against dir.
-// Keeper must be set first.
+// Coordination must be set first.
 func (p *Plan) SetJournal(in JournalService, dir string) error {
 	if p.NewLock() != nil {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
@@ -69,20 +69,20 @@ func (p *Plan) SetJournal(in JournalService, dir string) error {
 	return nil
 }
 
-// OutsideService has the methods of engine.Outside.
-type OutsideService interface {
+// ExternalStore has the methods of engine.Outside.
+type ExternalStore interface {
 	Describe(s state.Schema) (string, error)
 	Expires() bool
 	Open(pipeline string, s state.Schema, env Env) (sink.Table, error)
 }
 
-// NewOutside binds an external store to one state of a pipeline.
-func NewOutside(pipeline string, s state.Schema, to OutsideService) (*Outside, error) {
+// NewExternalState binds an external store to one state of a pipeline.
+func NewExternalState(pipeline string, s state.Schema, to ExternalStore) (*ExternalState, error) {
 	text, err := to.Describe(s)
 	if err != nil {
 		return nil, err
 	}
-	o := &Outside{
+	o := &ExternalState{
 		Schema: s, Describe: text, Expires: to.Expires(),
 		Open: func(env Env) (sink.Table, error) { return to.Open(pipeline, s, env) },
 	}

@@ -3,7 +3,7 @@ package plan
 import "github.com/tridentd/tridentd/state"
 
 // Line describes it for people.
-func (o *Outside) Line() string {
+func (o *ExternalState) Line() string {
 	return "state " + o.Schema.Name + ": also in " + o.Describe + "; ranges are made durable before changes leave, batches commit one by one"
 }
 

@@ -111,11 +111,11 @@ type RunSettings struct {
 	Ledger Ledger
 	// Savepoints schedules automatic savepoints.
 	Savepoints Savepoints
-	// Outside lists the states that are also written to external stores, sorted by name.
-	Outside []*Outside
+	// ExternalStates lists the states that are also written to external stores, sorted by name.
+	ExternalStates []*ExternalState
 
-	// Keeper is the service that records the leader's progress, or nil.
-	Keeper *Keeper
+	// Coordination is the service that records the leader's progress, or nil.
+	Coordination *Coordination
 	// Journal is the server that holds the store. If it is nil, the data directory is the only copy.
 	Journal *Journal
 	// Cluster spreads the work over several processes. If it is nil, one process runs the pipeline.
@@ -130,9 +130,9 @@ type RunSettings struct {
 // Sum is the hash of Text, by which the store and the ledger know the plan.
 func (p *Plan) Sum() uint64 { return xxhash.Sum64String(p.Text) }
 
-// Keeper is a coordination service (ZooKeeper) that records the leader's progress and may elect the leader. It is not
+// Coordination is a coordination service (ZooKeeper) that records the leader's progress and may elect the leader. It is not
 // part of Plan.Text, because no result depends on it.
-type Keeper struct {
+type Coordination struct {
 	Describe string // in one line, without secrets
 	// Record returns the mirror that maintains the progress record. It does no I/O. If the mirror is a txstate.Gate,
 	// batches commit only while the gate is open.
@@ -156,8 +156,8 @@ func (p *Plan) NewLock() func(Env) (txstate.Lock, error) {
 	switch {
 	case p.Journal != nil:
 		return func(env Env) (txstate.Lock, error) { return p.Journal.Open(env) }
-	case p.Keeper != nil:
-		return p.Keeper.Lock
+	case p.Coordination != nil:
+		return p.Coordination.Lock
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func (p *Plan) addPolicy(name, value string) {
 	line := setting.Name + ": " + setting.Value
 	p.Text = strings.TrimSuffix(p.Text, "\n") + "\n" + line + "\n"
 	p.Lines = append(slices.Clip(p.Lines), line)
-	// They stand with the policies that they override, not in the ways of states: a change of them keeps every state.
+	// They stand with the policies that they override, not in the paths of states: a change of them keeps every state.
 	for i := range p.Definition.Sources {
 		s := &p.Definition.Sources[i]
 		s.Settings = append(s.Settings, setting)

@@ -33,9 +33,9 @@ type Sink struct {
 	BySlots  bool
 }
 
-// Outside is a state whose rows are copied to an external store for other programs to read. The pipeline reads the
+// ExternalState is a state whose rows are copied to an external store for other programs to read. The pipeline reads the
 // local rows. It is not part of Plan.Text, because no result depends on it.
-type Outside struct {
+type ExternalState struct {
 	Schema state.Schema // of a state of the plan that isn't Mergeable
 	// Describe names the place in one line, without addresses and secrets.
 	Describe string

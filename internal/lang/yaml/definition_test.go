@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 func definitionOf(t *testing.T, yaml string) *plan.Definition {
@@ -24,7 +25,7 @@ func definitionOf(t *testing.T, yaml string) *plan.Definition {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pl.Definition
+	return released.Compiled(pl).Definition
 }
 
 func TestDefinitionSaysWhatDecidesTheResults(t *testing.T) {

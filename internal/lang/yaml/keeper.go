@@ -108,11 +108,11 @@ func (c *checker) keeperError(n *node, err error) {
 }
 
 // planKeeper is the keeper as a plan holds it, nil if there is none: what it reads lies beside the pipeline's file.
-func (p *Pipeline) planKeeper() *plan.Keeper {
+func (p *Pipeline) planKeeper() *plan.Coordination {
 	if p.keeper == nil {
 		return nil
 	}
-	k := plan.NewKeeper(p.name, p.keeper)
+	k := plan.NewCoordination(p.name, p.keeper)
 	record := k.Record
 	k.Record = func(env plan.Env) (txstate.Mirror, error) {
 		env.Dir = p.dir

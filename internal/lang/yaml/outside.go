@@ -53,7 +53,7 @@ func (c *checker) checkOutside(schemaOf func(name string) state.Schema) {
 // planOutside adds the external states to a plan.
 func (p *Pipeline) planOutside(pl *plan.Plan) error {
 	for _, d := range p.m.outside {
-		o, err := plan.NewOutside(p.name, *pl.Written(d.name), d.store)
+		o, err := plan.NewExternalState(p.name, *pl.Written(d.name), d.store)
 		if err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func (p *Pipeline) planOutside(pl *plan.Plan) error {
 				return check(ctx, env)
 			}
 		}
-		pl.Outside = append(pl.Outside, o)
+		pl.ExternalStates = append(pl.ExternalStates, o)
 		pl.Lines = append(pl.Lines, o.Line())
 	}
 	return nil

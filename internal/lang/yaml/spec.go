@@ -180,7 +180,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.name, p.m.limits, p.m.ledger, p.m.memory, saves
 	pl.Migration, pl.SpellMigration = p.m.migration, p.m.spellMigration
 	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()
-	pl.Keeper, pl.Dead, pl.Report = p.planKeeper(), p.planDead(), p.types.report
+	pl.Coordination, pl.Dead, pl.Report = p.planKeeper(), p.planDead(), p.types.report
 	if p.journal != nil {
 		if err := pl.SetJournal(p.journal, p.dir); err != nil {
 			return nil, err

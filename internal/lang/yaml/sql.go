@@ -50,7 +50,7 @@ type sqlQuery struct {
 	// These are set when it is added to the relational plan.
 	result *lower.Result
 	view   *rel.View // nil for a sink
-	ways   []plan.Way
+	ways   []plan.Path
 }
 
 // readSQL reads a file and plans its queries. A query keeps its plan among chosen if it has not changed.

@@ -55,9 +55,9 @@ func (c *typeChecker) checkSQL() {
 	s.operators, c.flow.Operators = l.Operators, slices.Concat(ofTables, l.Operators, ofSinks)
 }
 
-func waysFrom(sources []string, step string) (all []plan.Way) {
+func waysFrom(sources []string, step string) (all []plan.Path) {
 	for _, source := range slices.Compact(slices.Sorted(slices.Values(sources))) {
-		all = append(all, plan.Way{Source: source, Steps: []string{step}})
+		all = append(all, plan.Path{Source: source, Steps: []string{step}})
 	}
 	return all
 }
@@ -161,9 +161,9 @@ func (c *typeChecker) defineSQL(d *plan.Definition) {
 	}
 	for _, op := range s.operators {
 		before := s.upstream(op)
-		def := plan.StateDefinition{Ways: waysFrom(c.b.Of(op).Sources, op.Base().Name), Joins: c.statesOf(before[:len(before)-1])}
+		def := plan.StateDefinition{Paths: waysFrom(c.b.Of(op).Sources, op.Base().Name), Joins: c.statesOf(before[:len(before)-1])}
 		if i := slices.IndexFunc(s.queries, func(q *sqlQuery) bool { return op == q.view }); i >= 0 {
-			def.Ways = s.queries[i].ways
+			def.Paths = s.queries[i].ways
 		}
 		for _, def.Schema = range stored.Of(c.stages.Operators[slices.Index(c.flow.Operators, op)]).All() {
 			d.States = append(d.States, def)
@@ -182,7 +182,7 @@ func (c *typeChecker) defineSQL(d *plan.Definition) {
 		}
 	}
 	for i := range d.States {
-		d.States[i].Whole = true
+		d.States[i].NeedsAllInput = true
 	}
 }
 

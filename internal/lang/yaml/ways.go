@@ -12,7 +12,7 @@ import (
 func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
 	var all []plan.StateDefinition
 	for _, st := range c.exchanges {
-		def := plan.StateDefinition{Ways: c.m.waysTo(st.stream, st.index+1)}
+		def := plan.StateDefinition{Paths: c.m.waysTo(st.stream, st.index+1)}
 		if st.role == roleState {
 			def.Joins, def.Tables = c.upstreamStates(st.stream)
 		}
@@ -43,15 +43,15 @@ func (c *typeChecker) upstreamStates(s *streamDecl) (joins, tables []string) {
 }
 
 // ways lists the chains of steps from the sources to the end of a stream. The names of streams are not part of them.
-func (m *model) ways(s *streamDecl) []plan.Way { return m.waysTo(s, len(s.steps)) }
+func (m *model) ways(s *streamDecl) []plan.Path { return m.waysTo(s, len(s.steps)) }
 
 // waysTo is ways for the first n steps of a stream.
-func (m *model) waysTo(s *streamDecl, n int) []plan.Way {
+func (m *model) waysTo(s *streamDecl, n int) []plan.Path {
 	var steps []string
 	for _, st := range s.steps[:n] {
 		steps = append(steps, stepDefinition(st))
 	}
-	var all []plan.Way
+	var all []plan.Path
 	for _, f := range s.from {
 		all = append(all, extendWays(m.waysOf(f.text), steps...)...)
 	}
@@ -67,7 +67,7 @@ func (m *model) waysTo(s *streamDecl, n int) []plan.Way {
 }
 
 // waysOf returns the ways to the source, stream or late rows that a name stands for.
-func (m *model) waysOf(name string) []plan.Way {
+func (m *model) waysOf(name string) []plan.Path {
 	if s := m.stream(name); s != nil {
 		return m.ways(s)
 	}
@@ -76,7 +76,7 @@ func (m *model) waysOf(name string) []plan.Way {
 	}
 	switch st, side := m.late(name); {
 	case st == nil:
-		return []plan.Way{{Source: name}}
+		return []plan.Path{{Source: name}}
 	case side == 0:
 		return extendWays(m.waysTo(st.stream, st.index), stepDefinition(st), "late")
 	default:
@@ -85,11 +85,11 @@ func (m *model) waysOf(name string) []plan.Way {
 }
 
 // extendWays returns copies of ways with more steps. A step whose definition is empty is left out.
-func extendWays(ways []plan.Way, steps ...string) []plan.Way {
-	var all []plan.Way
+func extendWays(ways []plan.Path, steps ...string) []plan.Path {
+	var all []plan.Path
 	for _, w := range ways {
 		longer := slices.DeleteFunc(append(append([]string{}, w.Steps...), steps...), func(s string) bool { return s == "" })
-		all = append(all, plan.Way{Source: w.Source, Steps: longer})
+		all = append(all, plan.Path{Source: w.Source, Steps: longer})
 	}
 	return all
 }

@@ -13,19 +13,19 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 	if o.Merge == nil {
 		return nil
 	}
-	return &lasting{rows: o, lives: Lives{TTL: o.TTL}}
+	return &periodAggregate{rows: o, periods: Periods{TTL: o.TTL}}
 }
 
-// lasting is the operator of an aggregate with a TTL in event time: see Lives. When a key gets a second life, its row
-// becomes the entry of the log with the number 0, and each later delta becomes an entry too. The row of lives that have
+// periodAggregate is the operator of an aggregate with a TTL in event time: see Periods. When a key gets a second period, its row
+// becomes the entry of the log with the number 0, and each later delta becomes an entry too. The row of periods that have
 // been joined is computed from those in the order of their arrival, on which functions such as collect depend.
-type lasting struct {
-	rows  *Operator
-	lives Lives
+type periodAggregate struct {
+	rows    *Operator
+	periods Periods
 
 	c   *plan.KeyContext
 	key []byte
-	// The aggregate of the last life is what from names, followed by the deltas.
+	// The aggregate of the last period is what from names, followed by the deltas.
 	from   origin
 	row    []byte
 	deltas [][]byte
@@ -38,23 +38,23 @@ type origin uint8
 
 const (
 	storedRow    origin = iota
-	ownRow              // lasting.row, which is nil for a new life
+	ownRow              // periodAggregate.row, which is nil for a new period
 	loggedValues        // these include the deltas
 )
 
 // Key implements plan.Operator.
-func (o *lasting) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	if _, err := o.lives.Open(c.Index, old); err != nil {
+func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	if _, err := o.periods.Open(c.Index, old); err != nil {
 		return nil, false, opstate.Corrupt(err)
 	}
-	if len(deltas) == 0 && (old == nil || o.lives.held > c.Now) {
+	if len(deltas) == 0 && (old == nil || o.periods.held > c.Now) {
 		return old, old != nil, nil
 	}
-	if o.c, o.key, o.from, o.row, o.deltas = c, key, storedRow, nil, o.deltas[:0]; o.lives.Expire(c.Now) {
+	if o.c, o.key, o.from, o.row, o.deltas = c, key, storedRow, nil, o.deltas[:0]; o.periods.Expire(c.Now) {
 		o.from = ownRow
 	}
-	if !o.lives.Several() {
-		o.lives.DropLogged()
+	if !o.periods.Several() {
+		o.periods.DropLogged()
 	}
 	if err := c.RetractRow(key); err != nil {
 		return nil, false, err
@@ -65,7 +65,7 @@ func (o *lasting) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		}
 	}
 	switch {
-	case o.lives.Empty():
+	case o.periods.Empty():
 		return nil, false, o.rows.delete(c, key)
 	case o.from == storedRow && old != nil && len(o.deltas) > 0 && o.rows.extends(c):
 		o.row, err = c.Output.(plan.ListOutput).Extend(key, o.deltas)
@@ -77,13 +77,13 @@ func (o *lasting) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	if err != nil {
 		return nil, false, err
 	}
-	o.val = o.lives.Save(o.val[:0])
+	o.val = o.periods.Save(o.val[:0])
 	return o.val, true, o.rows.emit(c, o.row)
 }
 
-// add adds a delta to its life.
-func (o *lasting) add(delta []byte) error {
-	r, l := enc.NewReader(delta), &o.lives
+// add adds a delta to its period.
+func (o *periodAggregate) add(delta []byte) error {
+	r, l := enc.NewReader(delta), &o.periods
 	span := Span{Last: r.Varint(), First: r.Varint()}
 	if delta = r.Rest(); r.Err() != nil {
 		return r.Err()
@@ -114,8 +114,8 @@ func (o *lasting) add(delta []byte) error {
 	return nil
 }
 
-// compute puts the aggregate of the last life into o.row.
-func (o *lasting) compute() (err error) {
+// compute puts the aggregate of the last period into o.row.
+func (o *periodAggregate) compute() (err error) {
 	switch o.from {
 	case storedRow:
 		o.row, _, err = o.c.Output.Get(o.key)
@@ -130,17 +130,17 @@ func (o *lasting) compute() (err error) {
 	return err
 }
 
-// readLog sets o.row and o.deltas to the entries of the last life, in the order of their arrival.
-func (o *lasting) readLog() error {
+// readLog sets o.row and o.deltas to the entries of the last period, in the order of their arrival.
+func (o *periodAggregate) readLog() error {
 	o.arrivals.Restart(o.c.Index)
 	defer o.arrivals.Restart(o.c.Index)
-	for e := range o.lives.Logged(o.lives.Last().Start) {
+	for e := range o.periods.Logged(o.periods.Last().Start) {
 		o.arrivals.Set(enc.AppendUint64(nil, e.Number), opstate.AppendTime(nil, e.At))
 	}
 	o.row, o.deltas = nil, o.deltas[:0]
 	for e := range o.arrivals.All() {
 		number := binary.BigEndian.Uint64(e.Key)
-		switch values, _ := o.lives.log.Get(o.lives.logKey(opstate.TimeOf(e.Value), number)); {
+		switch values, _ := o.periods.log.Get(o.periods.logKey(opstate.TimeOf(e.Value), number)); {
 		case number > 0:
 			if err := o.push(values); err != nil {
 				return err
@@ -154,7 +154,7 @@ func (o *lasting) readLog() error {
 
 // push appends a delta to o.deltas. It merges deltas of similar lengths, so that they stay few and a long list is copied
 // only a logarithmic number of times.
-func (o *lasting) push(delta []byte) (err error) {
+func (o *periodAggregate) push(delta []byte) (err error) {
 	added := len(delta)
 	for n := len(o.deltas); n > 0 && len(o.deltas[n-1]) <= 2*len(delta); n-- {
 		if delta, err = o.rows.Merge(nil, o.deltas[n-1], delta); err != nil {
@@ -167,7 +167,9 @@ func (o *lasting) push(delta []byte) (err error) {
 }
 
 // Wake implements plan.Operator.
-func (o *lasting) Wake(val []byte) int64 { return o.rows.Wake(val) }
+func (o *periodAggregate) Wake(val []byte) int64 { return o.rows.Wake(val) }
 
 // DescribeRetention implements plan.RetentionDescriber.
-func (o *lasting) DescribeRetention() (waiting, output string) { return o.rows.DescribeRetention() }
+func (o *periodAggregate) DescribeRetention() (waiting, output string) {
+	return o.rows.DescribeRetention()
+}

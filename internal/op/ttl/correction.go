@@ -56,7 +56,7 @@ func Correct(exchanges []*plan.Exchange, keepsOld func(state string) bool) (_ []
 	return exchanges, all
 }
 
-// Shown returns the part of a value of an operator's own state that readers see. Of the Lives of a key, that is the expiry
+// Shown returns the part of a value of an operator's own state that readers see. Of the Periods of a key, that is the expiry
 // time, as for any other row with a TTL. The rest depends on batch boundaries, although no result does.
 func Shown(s state.Schema, val []byte) []byte {
 	if _, n := binary.Varint(val); n > 0 && strings.HasSuffix(s.Name, plan.TTLSuffix) && slices.Contains(s.Values, corrected) {

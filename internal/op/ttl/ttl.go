@@ -3,7 +3,7 @@
 // # Stored layout
 //
 // The rows stay in their state. A second state, whose name ends in plan.TTLSuffix, has the same keys. Its value is a
-// varint: the time at which the row expires. For an aggregate in event time, it is the key's Lives, which begin with
+// varint: the time at which the row expires. For an aggregate in event time, it is the key's Periods, which begin with
 // that varint.
 package ttl
 

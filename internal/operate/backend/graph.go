@@ -111,7 +111,7 @@ func graphOf(before, now reading, diskBytes map[string]int64) server.Graph {
 		g.details["sink "+s.Name] = s.Describe
 		g.add("sink", s.Name, "sink "+s.Name, g.flow(now.Output[s.Name], g.was.Output[s.Name]))
 	}
-	for _, o := range p.Outside {
+	for _, o := range p.ExternalStates {
 		name := o.Schema.Name
 		g.details["external "+name] = o.Describe
 		flow := g.flow(now.Writes[name], g.was.Writes[name])
@@ -236,7 +236,7 @@ func (g *grapher) attachUnreached() {
 	d := definition.Of(g.now.Plan)
 	for _, s := range d.States {
 		for _, name := range append(slices.Clone(s.Joins), s.Schema.Name) {
-			attach(g.writers[name], plan.SourcesOf(s.Ways))
+			attach(g.writers[name], plan.SourcesOf(s.Paths))
 		}
 	}
 	for _, f := range d.Flows {

@@ -60,7 +60,7 @@ func (a *app) printLoss(t *datadir.Target, l datadir.Loss) {
 	for _, err := range l.Refusals {
 		fmt.Fprintln(a.err, a.complete("the next run will be refused: "+err.Error()))
 	}
-	if t.Plan.Keeper != nil && l.Committed > l.Intact {
+	if t.Plan.Coordination != nil && l.Committed > l.Intact {
 		fmt.Fprintln(a.err, a.complete("ZooKeeper may be ahead of the store: after the repair, run "+
 			"`tridentd offsets export FILE --to zookeeper`"))
 	}

@@ -38,7 +38,7 @@ func Abandon(ctx context.Context, t *Target, approve func(Uncommitted) error) (u
 	if err := approve(u); err != nil {
 		return u, err
 	}
-	if len(t.Plan.Outside) > 0 { // an external state is rolled back from the rows
+	if len(t.Plan.ExternalStates) > 0 { // an external state is rolled back from the rows
 		if err := t.gatherToChange(ctx, db); err != nil {
 			return u, err
 		}

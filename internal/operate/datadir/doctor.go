@@ -69,7 +69,7 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 		env.Sink = out.Name
 		checks = append(checks, begin(ctx, "sink "+out.Name, func(ctx context.Context) []doctor.Finding { return checkSink(ctx, out, env) }))
 	}
-	for _, o := range pl.Outside {
+	for _, o := range pl.ExternalStates {
 		if o.Check != nil {
 			checks = append(checks, begin(ctx, "state "+o.Schema.Name, func(ctx context.Context) []doctor.Finding { return o.Check(ctx, env) }))
 		}
@@ -78,7 +78,7 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 		s.standing = nil // the directory may be an old copy, or none
 		checks = append(checks, begin(ctx, "ledger", func(ctx context.Context) []doctor.Finding { return j.Check(ctx, env) }))
 	}
-	if k := pl.Keeper; k != nil && k.Check != nil {
+	if k := pl.Coordination; k != nil && k.Check != nil {
 		env := env
 		env.Positions = s.positions
 		checks = append(checks, begin(ctx, k.Describe, func(ctx context.Context) []doctor.Finding {

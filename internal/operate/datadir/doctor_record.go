@@ -13,7 +13,7 @@ import (
 
 // checkRecord compares the status document in ZooKeeper with the store, as the start of a run does. It writes nothing.
 // A running pipeline does this itself and reports the result in its status.
-func checkRecord(ctx context.Context, k *plan.Keeper, standing *txstate.Standing) []doctor.Finding {
+func checkRecord(ctx context.Context, k *plan.Coordination, standing *txstate.Standing) []doctor.Finding {
 	if standing == nil || k.Record == nil {
 		return nil
 	}

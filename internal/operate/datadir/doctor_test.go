@@ -33,7 +33,7 @@ func examineWhatHangs(t *testing.T) {
 				return []doctor.Finding{finding, finding}
 			}},
 		}},
-		RunSettings: plan.RunSettings{Keeper: &plan.Keeper{Describe: "zookeeper", Lock: noLock, Check: func(ctx context.Context, _ doctor.Env) []doctor.Finding {
+		RunSettings: plan.RunSettings{Coordination: &plan.Coordination{Describe: "zookeeper", Lock: noLock, Check: func(ctx context.Context, _ doctor.Env) []doctor.Finding {
 			<-ctx.Done() // with a little of the time left
 			return []doctor.Finding{{Level: doctor.Warn, Subject: "zookeeper", Code: batch.CodeTimeout, Text: "slow", Remedy: "wait"}}
 		}}},

@@ -85,7 +85,7 @@ func (h *history) explain(
 	case traced.Kept:
 		x.Method = "changes"
 	}
-	size, sources := 0, plan.SourcesOf(h.Plan.Define([]state.Schema{schema}).States[0].Ways)
+	size, sources := 0, plan.SourcesOf(h.Plan.Define([]state.Schema{schema}).States[0].Paths)
 	for _, s := range slices.Backward(steps) {
 		c, err := h.rowChange(ctx, schema, key, s)
 		if err != nil {

@@ -68,11 +68,11 @@ func ExportToGroup(ctx context.Context, t *Target, head *Head, group, source str
 
 // ExportToZooKeeper overwrites the status document of a stopped pipeline in ZooKeeper.
 func ExportToZooKeeper(ctx context.Context, t *Target, head *Head) (Exported, error) {
-	if t.Plan.Keeper == nil {
+	if t.Plan.Coordination == nil {
 		return Exported{}, usage.Errorf("pipeline %s names no ZooKeeper", t.Plan.Name)
 	}
 	if head.Running {
-		return Exported{}, errExportRunning(t.Plan, t.Plan.Keeper.Describe)
+		return Exported{}, errExportRunning(t.Plan, t.Plan.Coordination.Describe)
 	}
 	db, err := t.open(ctx, t.Dir)
 	if err != nil {

@@ -234,8 +234,8 @@ func refuseCarried(ctx context.Context, pl *plan.Plan, sources []*plan.Source) e
 	for _, s := range sources {
 		makers = append(makers, s.Mirror)
 	}
-	if pl.Keeper != nil {
-		makers = append(makers, pl.Keeper.Record)
+	if pl.Coordination != nil {
+		makers = append(makers, pl.Coordination.Record)
 	}
 	for _, open := range makers {
 		if open == nil {

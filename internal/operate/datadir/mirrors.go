@@ -28,7 +28,7 @@ func Mirrored(ctx context.Context, t *Target) (groups, keeper []txstate.Shown, e
 			groups, errs[i] = append(groups, all...), err
 		})
 	}
-	if k := pl.Keeper; k != nil && k.Record != nil {
+	if k := pl.Coordination; k != nil && k.Record != nil {
 		wg.Go(func() {
 			keeper, errs[len(pl.Sources)] = readMirror(ctx, func() (txstate.Mirror, error) { return k.Record(env) })
 		})

@@ -216,7 +216,7 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 
 // askSinks compares the progress of the sinks and external states with the store in dir.
 func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration) ([]deliver.Asked, error) {
-	if len(t.Plan.Sinks)+len(t.Plan.Outside) == 0 {
+	if len(t.Plan.Sinks)+len(t.Plan.ExternalStates) == 0 {
 		return nil, nil
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: t.Plan.Name, ReadOnly: true, CacheBytes: offlineCache})

@@ -63,8 +63,8 @@ func base() plan.Definition {
 		Sources: []plan.Part{source("lines", "topic a"), other},
 		Tables:  []plan.Part{{Name: "table", Settings: []plan.Setting{{Name: "input", Value: "t.csv"}}}},
 		States: []plan.StateDefinition{
-			{Schema: schema("a", "count"), Ways: []plan.Way{{Source: "lines", Steps: []string{"filter x", "group_by k", "count"}}}, Tables: []string{"table"}},
-			{Schema: schema("b", "sum"), Ways: []plan.Way{{Source: "other", Steps: []string{"group_by k", "sum"}}}},
+			{Schema: schema("a", "count"), Paths: []plan.Path{{Source: "lines", Steps: []string{"filter x", "group_by k", "count"}}}, Tables: []string{"table"}},
+			{Schema: schema("b", "sum"), Paths: []plan.Path{{Source: "other", Steps: []string{"group_by k", "sum"}}}},
 		},
 	}
 }
@@ -84,9 +84,9 @@ func TestWhatGoesOnAndWhatDoesNot(t *testing.T) {
 		need   Need
 		says   string
 	}{
-		{"a filter", func(d *plan.Definition) { d.States[0].Ways[0].Steps[0] = "filter y" }, Accept, "state a: step 1 from lines: was filter x, is filter y"},
+		{"a filter", func(d *plan.Definition) { d.States[0].Paths[0].Steps[0] = "filter y" }, Accept, "state a: step 1 from lines: was filter x, is filter y"},
 		{"a step more", func(d *plan.Definition) {
-			d.States[0].Ways[0].Steps = slices.Insert(d.States[0].Ways[0].Steps, 1, "set z")
+			d.States[0].Paths[0].Steps = slices.Insert(d.States[0].Paths[0].Steps, 1, "set z")
 		}, Accept, "step 2 from lines: was nothing, is set z"},
 		{"the topic", func(d *plan.Definition) { d.Sources[0].Settings[0].Value = "topic c" }, Accept, "source lines: input: was topic a, is topic c (feeds a)"},
 		{"a topic more", func(d *plan.Definition) {
@@ -100,9 +100,9 @@ func TestWhatGoesOnAndWhatDoesNot(t *testing.T) {
 		}, Accept, "was topic b (x), is topic b (y) (feeds b)"},
 		{"the table's file", func(d *plan.Definition) { d.Tables[0].Settings[0].Value = "u.csv" }, Accept, "table table: input: was t.csv, is u.csv (feeds a)"},
 		{"another source feeds it", func(d *plan.Definition) {
-			d.States[1].Ways = append(d.States[1].Ways, plan.Way{Source: "lines", Steps: []string{"sum"}})
+			d.States[1].Paths = append(d.States[1].Paths, plan.Path{Source: "lines", Steps: []string{"sum"}})
 		}, Accept, "state b: it is also fed from lines: sum"},
-		{"a source feeds it no more", func(d *plan.Definition) { d.States[1].Ways[0].Source = "lines" }, Accept, "isn't fed from other any more"},
+		{"a source feeds it no more", func(d *plan.Definition) { d.States[1].Paths[0].Source = "lines" }, Accept, "isn't fed from other any more"},
 		{"the policy", func(d *plan.Definition) { d.Sources[0].Settings[1].Value = "skip" }, Nothing, "on_bad_record: was stop, is skip; it counts from now on"},
 		{"another aggregate", func(d *plan.Definition) { d.States[0].Schema = schema("a", "count", "sum") }, Rebuild, "what it keeps: was [count count(int)] by [k string], is [count count(int), sum sum(int)] by [k string]"},
 		{"another name of a column", func(d *plan.Definition) { d.States[0].Schema.Values[0].Name = "n" }, Accept, "names of columns"},
@@ -155,7 +155,7 @@ func TestRenames(t *testing.T) {
 	is := base()
 	is.States[0].Schema.Name = "a2"
 	is.Sources[0].Name = "lines2"
-	is.States[0].Ways[0].Source = "lines2"
+	is.States[0].Paths[0].Source = "lines2"
 	r, err := Resolve(base(), is, stored(base()), Decisions{Rename: map[string]string{"a": "a2"}, Sources: map[string]string{"lines": "lines2"}})
 	if err != nil || len(r.Open) > 0 || len(r.Differences) > 0 {
 		t.Fatalf("%+v, %v", r, err)

@@ -163,15 +163,15 @@ func (r *resolver) renames() error {
 		}
 	}
 	for i := range w.States {
-		ways := slices.Clone(w.States[i].Ways)
-		for j := range ways {
-			ways[j].Steps = r.renamedIn(ways[j].Steps)
-			if to, ok := r.d.Sources[ways[j].Source]; ok {
-				ways[j].Source = to
+		paths := slices.Clone(w.States[i].Paths)
+		for j := range paths {
+			paths[j].Steps = r.renamedIn(paths[j].Steps)
+			if to, ok := r.d.Sources[paths[j].Source]; ok {
+				paths[j].Source = to
 			}
 		}
-		sorting.Stable(ways, func(a, b plan.Way) int { return strings.Compare(a.Source, b.Source) })
-		w.States[i].Ways = ways
+		sorting.Stable(paths, func(a, b plan.Path) int { return strings.Compare(a.Source, b.Source) })
+		w.States[i].Paths = paths
 	}
 	clear(taken)
 	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {
@@ -224,7 +224,7 @@ func (r *resolver) left() {
 		}
 		d.Aspect, d.Need, d.Like, d.Was = "back again", Accept, "", schemaText(&r.stored[at])
 		d.Means = "the store holds rows of it that nothing has changed since it was taken out of the pipeline"
-		if is := stateOf(r.is.States, d.Name); is.Whole || dropsLateChanges(&r.is, is) || !sameForm(&r.stored[at], &is.Schema) {
+		if is := stateOf(r.is.States, d.Name); is.NeedsAllInput || dropsLateChanges(&r.is, is) || !sameForm(&r.stored[at], &is.Schema) {
 			d.Need = Rebuild
 		}
 	}

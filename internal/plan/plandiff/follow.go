@@ -116,7 +116,7 @@ func (r *resolver) hideFollowers() {
 	open := slices.Clone(r.out.Open)
 	r.out.Open = slices.DeleteFunc(r.out.Open, func(d Difference) bool {
 		s := stateOf(r.is.States, d.Name)
-		return d.Kind == State && s != nil && s.Whole && slices.ContainsFunc(open, func(o Difference) bool {
+		return d.Kind == State && s != nil && s.NeedsAllInput && slices.ContainsFunc(open, func(o Difference) bool {
 			before := stateOf(r.was.States, d.Name) == nil && slices.Contains(joinsOf(&r.is, o.Name), d.Name)
 			return o.Kind == State && o.Name != d.Name && (before || Owner(d.Name) == o.Name)
 		})
@@ -127,7 +127,9 @@ func (r *resolver) hideFollowers() {
 func (r *resolver) retimed() (sources []string) {
 	for _, p := range r.is.Sources {
 		was := part(r.was.Sources, p.Name)
-		if was == nil || !slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool { return len(waysFrom(s.Ways, p.Name)) > 0 && r.remade(s.Schema.Name) }) {
+		if was == nil || !slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool {
+			return len(pathsFrom(s.Paths, p.Name)) > 0 && r.remade(s.Schema.Name)
+		}) {
 			continue
 		}
 		from, to := setting(was, "input"), setting(&p, "input")

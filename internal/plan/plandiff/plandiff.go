@@ -160,7 +160,7 @@ func (c *comparison) fed(kind, name string) []string {
 		if kind == Table {
 			return slices.Contains(s.Tables, name)
 		}
-		return slices.ContainsFunc(s.Ways, func(w plan.Way) bool { return w.Source == name })
+		return slices.ContainsFunc(s.Paths, func(w plan.Path) bool { return w.Source == name })
 	}
 	var all []string
 	for i := range c.is.States {
@@ -191,15 +191,15 @@ func (c *comparison) states() {
 		default:
 			c.schema(w, i)
 			c.retraction(name)
-			c.ways(w, i)
+			c.paths(w, i)
 		}
 	}
 }
 
 // wouldMiss reports whether a new state must be filled, because it has to be whole and its input is under way.
 func wouldMiss(was *plan.Definition, s *plan.StateDefinition) bool {
-	underWay := func(w plan.Way) bool { return w.Source == plan.ConstantRows || part(was.Sources, w.Source) != nil }
-	return s.Whole && (slices.ContainsFunc(s.Ways, underWay) ||
+	underWay := func(w plan.Path) bool { return w.Source == plan.ConstantRows || part(was.Sources, w.Source) != nil }
+	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWay) ||
 		slices.ContainsFunc(s.Joins, func(name string) bool { return stateOf(was.States, name) != nil }))
 }
 
@@ -235,14 +235,14 @@ func sameSetting(a, b plan.Setting) bool { return a.Name == b.Name && a.Value ==
 func (c *comparison) removedLike(s *plan.StateDefinition) string {
 	for i := range c.was.States {
 		w := &c.was.States[i]
-		if stateOf(c.is.States, w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) && slices.EqualFunc(w.Ways, s.Ways, c.sameWay) && len(s.Ways) > 0 {
+		if stateOf(c.is.States, w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) && slices.EqualFunc(w.Paths, s.Paths, c.samePath) && len(s.Paths) > 0 {
 			return w.Schema.Name
 		}
 	}
 	return ""
 }
 
-func (c *comparison) sameWay(was, is plan.Way) bool {
+func (c *comparison) samePath(was, is plan.Path) bool {
 	return (was.Source == is.Source || was.Source == c.like[is.Source]) && slices.Equal(was.Steps, is.Steps)
 }
 
@@ -345,12 +345,12 @@ func (c *comparison) keepsByPosition(name string) bool {
 	})
 }
 
-func (c *comparison) ways(was, is *plan.StateDefinition) {
-	if len(was.Ways) == 0 || len(is.Ways) == 0 {
+func (c *comparison) paths(was, is *plan.StateDefinition) {
+	if len(was.Paths) == 0 || len(is.Paths) == 0 {
 		return // of one of them it isn't known
 	}
 	d := Difference{Kind: State, Name: is.Schema.Name, Need: Accept, States: []string{is.Schema.Name}}
-	if is.Whole {
+	if is.NeedsAllInput {
 		d.Need = Rebuild
 	}
 	if added := addedSource(was, is); added != "" && dropsLateChanges(&c.is, is) {
@@ -359,8 +359,8 @@ func (c *comparison) ways(was, is *plan.StateDefinition) {
 			Means: "closed windows could reopen, although they lack the changes that came late",
 		})
 	}
-	for _, source := range namesOf(was.Ways, is.Ways, func(w plan.Way) string { return w.Source }) {
-		ws, is := waysFrom(was.Ways, source), waysFrom(is.Ways, source)
+	for _, source := range namesOf(was.Paths, is.Paths, func(w plan.Path) string { return w.Source }) {
+		ws, is := pathsFrom(was.Paths, source), pathsFrom(is.Paths, source)
 		for n := range max(len(ws), len(is)) {
 			switch {
 			case n >= len(ws):
@@ -384,8 +384,8 @@ func (c *comparison) ways(was, is *plan.StateDefinition) {
 
 // addedSource returns a source that feeds only the second definition of a state, or "".
 func addedSource(was, is *plan.StateDefinition) string {
-	for _, w := range is.Ways {
-		if len(waysFrom(was.Ways, w.Source)) == 0 {
+	for _, w := range is.Paths {
+		if len(pathsFrom(was.Paths, w.Source)) == 0 {
 			return w.Source
 		}
 	}
@@ -446,7 +446,7 @@ func SameResults(was, is plan.Definition) bool {
 		case d.Kind == Source && d.Aspect == "on_bad_record" && d.Was == "stop" && d.Is == "skip": // no bad record has come so far
 		case d.Kind == State && d.Aspect == "added":
 			s := stateOf(is.States, d.Name)
-			if len(s.Ways) == 0 || slices.ContainsFunc(s.Ways, func(w plan.Way) bool { return !fresh(w.Source) }) {
+			if len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, func(w plan.Path) bool { return !fresh(w.Source) }) {
 				return false
 			}
 		default:

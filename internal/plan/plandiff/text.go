@@ -59,8 +59,8 @@ func setting(p *plan.Part, name string) plan.Setting {
 
 func settingText(p *plan.Part, name string) string { return setting(p, name).Value }
 
-func waysFrom(all []plan.Way, source string) []plan.Way {
-	var found []plan.Way
+func pathsFrom(all []plan.Path, source string) []plan.Path {
+	var found []plan.Path
 	for _, w := range all {
 		if w.Source == source {
 			found = append(found, w)

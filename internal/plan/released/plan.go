@@ -18,7 +18,7 @@ import (
 // Plan describes a compiled pipeline. plan.Plan documents its fields and methods.
 type Plan struct {
 	Name, Text string
-	Definition *plan.Definition
+	Definition *Definition
 	Lines      []string
 	Report     plan.Report
 
@@ -28,7 +28,7 @@ type Plan struct {
 	Queries   []*Query
 	Statics   []*plan.Static
 	Sinks     []*plan.Sink
-	Outside   []*plan.Outside
+	Outside   []*plan.ExternalState
 
 	Steps             plan.StepPolicies
 	Dead              *plan.DeadLetters
@@ -37,7 +37,7 @@ type Plan struct {
 	Ledger            plan.Ledger
 	Memory            int64
 	Savepoints        plan.Savepoints
-	Keeper            *plan.Keeper
+	Keeper            *plan.Coordination
 	Journal           *plan.Journal
 	Cluster           *plan.Cluster
 
@@ -64,7 +64,8 @@ func Of(compiled *plan.Plan) *Plan {
 	for i, q := range compiled.Queries {
 		p.Queries[i].Exchanges, p.Queries[i].compiled = describeExchanges(q.Exchanges), q
 	}
-	p.KeepsInitial = compiled.Choices.InitialSemantics
+	p.Definition, p.KeepsInitial = describeDefinition(compiled.Definition), compiled.Choices.InitialSemantics
+	p.Outside, p.Keeper = compiled.ExternalStates, compiled.Coordination
 	if retractions, declared := compiled.Correction(plan.Retractions); declared {
 		p.Initial = func(store plan.Stored) (*Plan, error) {
 			states, err := retractions.Affects(store)
@@ -86,7 +87,8 @@ func Of(compiled *plan.Plan) *Plan {
 func Compiled(p *Plan) *plan.Plan {
 	compiled := *p.compiled
 	copyFields(&compiled, p)
-	compiled.Choices.InitialSemantics = p.KeepsInitial
+	compiled.Definition, compiled.Choices.InitialSemantics = p.Definition.applyTo(compiled.Definition), p.KeepsInitial
+	compiled.ExternalStates, compiled.Coordination = p.Outside, p.Keeper
 	compiled.Sources, compiled.Queries = nil, nil
 	for _, q := range p.Queries {
 		compiled.Queries = append(compiled.Queries, q.compiled)
@@ -161,7 +163,9 @@ func (p *Plan) edit() (compiled *plan.Plan, done func()) {
 func (p *Plan) Sum() uint64 { return Compiled(p).Sum() }
 
 // Define is plan.Plan.Define.
-func (p *Plan) Define(schemas []state.Schema) plan.Definition { return Compiled(p).Define(schemas) }
+func (p *Plan) Define(schemas []state.Schema) Definition {
+	return *describeDefinition(new(Compiled(p).Define(schemas)))
+}
 
 // Explain is plan.Plan.Explain.
 func (p *Plan) Explain(shards int) plan.Explanation { return Compiled(p).Explain(shards) }

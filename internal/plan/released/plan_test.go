@@ -1,6 +1,7 @@
 package released
 
 import (
+	"encoding/json"
 	"reflect"
 	"slices"
 	"testing"
@@ -34,6 +35,28 @@ func TestAnExchangeDescribesItsKind(t *testing.T) {
 	table, lookup := Of(compiled).Exchanges[0], Of(compiled).Exchanges[1]
 	if table.Merge == nil || table.InOrder || !lookup.InOrder || lookup.Reads != "rows" {
 		t.Errorf("got %+v and %+v", table, lookup)
+	}
+}
+
+func TestRenamedFieldsKeepTheirReleasedNames(t *testing.T) {
+	original := sample()
+	original.Coordination, original.ExternalStates = new(plan.Coordination), []*plan.ExternalState{{}}
+	original.Definition.States = []plan.StateDefinition{{Paths: []plan.Path{{Source: "in"}}, NeedsAllInput: true}}
+	p := Of(original)
+	if s := p.Definition.States[0]; p.Keeper == nil || len(p.Outside) != 1 || s.Ways[0].Source != "in" || !s.Whole {
+		t.Fatalf("got %+v with the state %+v", p, s)
+	}
+	if got := Compiled(p); !reflect.DeepEqual(got.Definition, original.Definition) {
+		t.Errorf("the definition has become %+v", got.Definition)
+	}
+	// Stores hold this encoding.
+	got, _ := json.Marshal(original.Definition)
+	if want, err := json.Marshal(p.Definition); err != nil || string(got) != string(want) {
+		t.Errorf("the definition is encoded as %s, want %s: %v", got, want, err)
+	}
+	p.Keeper, p.Outside, p.Definition.States[0].Whole = nil, nil, false
+	if got := Compiled(p); got.Coordination != nil || got.ExternalStates != nil || got.Definition.States[0].NeedsAllInput {
+		t.Errorf("a change is lost: %+v", got)
 	}
 }
 
@@ -90,7 +113,8 @@ func TestAPlanStillDerivesOtherPlans(t *testing.T) {
 func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
 	notCopied := []string{
 		"Plan.Sources", "Plan.Exchanges", "Plan.Persists", "Plan.Queries", "Query.Exchanges", // described in turn
-		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive", "Plan.KeepsInitial",
+		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive",
+		"Plan.Definition", "Definition.States", "Plan.KeepsInitial", "Plan.Outside", "Plan.Keeper", // renamed
 		"Exchange.Merge", "Exchange.InOrder", "Exchange.Reads",
 		"Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
 		"Persist.Apply", "Persist.Before", "Persist.Next", "Query.NewTask",
@@ -102,6 +126,7 @@ func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
 		{State{}, plan.State{}},
 		{Persist{}, plan.Persist{}},
 		{Query{}, plan.Query{}},
+		{Definition{}, plan.Definition{}},
 	} {
 		ours := reflect.TypeOf(pair[0])
 		for field := range ours.Fields() {

@@ -83,7 +83,7 @@ type Worker struct {
 func version(cfg *Config) string {
 	p := cfg.Plan
 	var outside []string // the slots send the master the rows of these states
-	for _, o := range p.Outside {
+	for _, o := range p.ExternalStates {
 		outside = append(outside, o.Schema.Name)
 	}
 	var migration string // it may be all that shows that a function has changed

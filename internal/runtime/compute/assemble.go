@@ -28,7 +28,7 @@ type Result struct {
 	Writes         // with the write sets sorted by state
 	Counts  txstate.Counts
 	Outputs []*sink.Output // as Plan.Sinks; nil where the batch has nothing
-	Changes []*sink.Output // as Plan.Outside, if they are delivered; without epoch and chain
+	Changes []*sink.Output // as Plan.ExternalStates, if they are delivered; without epoch and chain
 	Carry   Carry
 	// Reworded is set if a digest was taken from the batch's record because it covers text that has since changed.
 	Reworded bool

@@ -29,7 +29,7 @@ func (o *operatorOutput) Delete(key []byte) { o.write(key, nil) }
 
 func (o *operatorOutput) Expire(key []byte) {
 	w, out := o.worker, o.keys.out
-	if len(w.stages.plan.Outside) > 0 { // only external states treat it differently
+	if len(w.stages.plan.ExternalStates) > 0 { // only external states treat it differently
 		out.expired = append(out.expired, w.mem.copy(key))
 	}
 	o.write(key, nil)

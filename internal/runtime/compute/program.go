@@ -189,8 +189,8 @@ func checkTargets(p *plan.Plan) {
 			panic("exec: the plan's sinks aren't in the order of their names: " + p.Sinks[i-1].Name + ", " + s.Name)
 		}
 	}
-	for i, o := range p.Outside {
-		if i > 0 && p.Outside[i-1].Schema.Name >= o.Schema.Name {
+	for i, o := range p.ExternalStates {
+		if i > 0 && p.ExternalStates[i-1].Schema.Name >= o.Schema.Name {
 			panic("exec: the plan's outside states aren't in the order of their names: " + o.Schema.Name)
 		}
 		for _, e := range p.Exchanges {

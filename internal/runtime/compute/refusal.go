@@ -85,7 +85,7 @@ func (r *Record) outlets() map[Outlet][]txstate.Refusal {
 }
 
 // refusedStateRows returns one task for each external state with refused rows, which rejects those rows. It fails
-// under the policy Stop. It does not depend on Plan.Outside, which a replay need not have.
+// under the policy Stop. It does not depend on Plan.ExternalStates, which a replay need not have.
 func (p *Program) refusedStateRows(j *Job) (tasks []Task, _ error) {
 	for _, r := range j.Refusals() {
 		if r.State == "" || !j.heedsRefusals(p.OnBad) {

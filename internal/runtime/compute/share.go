@@ -135,7 +135,7 @@ func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
 // shipsRows reports whether the master needs the rows that slots write to a state, to deliver them or to keep them.
 func (p *Program) shipsRows(name string) bool {
 	return p.plan.Ledger.Changes ||
-		slices.ContainsFunc(p.plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name })
+		slices.ContainsFunc(p.plan.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name })
 }
 
 // EmitClosed runs the stage after an exchange over the rows of closing windows from all shares.

@@ -110,7 +110,7 @@ func (s *Stages) runRanges(ctx context.Context, j *Job, ranges []batch.Range, be
 			work(at(k))
 			continue
 		}
-		wg.Go(func() { Whole(func() { work(at(k)) }) })
+		wg.Go(func() { RefuseGoexit(func() { work(at(k)) }) })
 	}
 	wg.Wait()
 	for _, rows := range peeked {

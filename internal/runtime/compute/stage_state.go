@@ -218,7 +218,7 @@ func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 	}
 	var wg sync.WaitGroup
 	for range workers - 1 {
-		wg.Go(func() { Whole(work) })
+		wg.Go(func() { RefuseGoexit(work) })
 	}
 	work()
 	wg.Wait()

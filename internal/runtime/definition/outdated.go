@@ -47,25 +47,25 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 // withDownstream returns, sorted, the given states and the stored states that are computed from them, or from
 // the given sources.
 func withDownstream(is plan.Definition, was *plan.Definition, states []string) []string {
-	var upstream []plan.Way
+	var upstream []plan.Path
 	for _, s := range is.States {
 		if slices.Contains(states, s.Schema.Name) {
-			upstream = append(upstream, s.Ways...)
+			upstream = append(upstream, s.Paths...)
 		}
 	}
 	all := slices.Clone(states)
 	for _, s := range is.Sources {
 		if i := slices.Index(all, plan.OutdatedSource(s.Name)); i >= 0 {
-			upstream, all = append(upstream, plan.Way{Source: s.Name}), slices.Delete(all, i, i+1)
+			upstream, all = append(upstream, plan.Path{Source: s.Name}), slices.Delete(all, i, i+1)
 		}
 	}
-	continues := func(w plan.Way) bool {
-		return slices.ContainsFunc(upstream, func(u plan.Way) bool {
+	continues := func(w plan.Path) bool {
+		return slices.ContainsFunc(upstream, func(u plan.Path) bool {
 			return u.Source == w.Source && len(u.Steps) < len(w.Steps) && slices.Equal(u.Steps, w.Steps[:len(u.Steps)])
 		})
 	}
 	for _, s := range is.States {
-		if _, held := (stored{definition: *was}).Schema(s.Schema.Name); held && slices.ContainsFunc(s.Ways, continues) {
+		if _, held := (stored{definition: *was}).Schema(s.Schema.Name); held && slices.ContainsFunc(s.Paths, continues) {
 			all = append(all, plandiff.Owner(s.Schema.Name))
 		}
 	}

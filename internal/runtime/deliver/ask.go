@@ -57,7 +57,7 @@ func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.L
 		}
 		asked[i].Progress, asked[i].Err = t.progress, t.agrees(all[i], &snap, generationOf(db))
 	}
-	for _, o := range p.Outside {
+	for _, o := range p.ExternalStates {
 		a := Asked{Sink: compute.OutsideName(o.Schema.Name), State: o.Schema.Name}
 		a.Progress, a.Err = askTable(ctx, o, db, &snap, log)
 		asked = append(asked, a)

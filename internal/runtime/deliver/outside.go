@@ -29,7 +29,7 @@ import (
 type table struct {
 	target
 	rows sink.Table // the target's Sink
-	of   *plan.Outside
+	of   *plan.ExternalState
 	// stands is the point at which the table was found or left. It has been validated against the ledger.
 	stands sink.Progress
 }
@@ -37,11 +37,11 @@ type table struct {
 // openTables opens the tables and returns the highest epoch that one of them holds.
 func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err error) {
 	for _, name := range c.cfg.Refill {
-		if !slices.ContainsFunc(c.cfg.Plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
+		if !slices.ContainsFunc(c.cfg.Plan.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name }) {
 			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("there is no external state %s", name), "name a state that is written through")
 		}
 	}
-	for _, o := range c.cfg.Plan.Outside {
+	for _, o := range c.cfg.Plan.ExternalStates {
 		t, err := openTable(o, c.cfg.Logger)
 		if err != nil {
 			return 0, err
@@ -56,7 +56,7 @@ func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err erro
 	return highest, nil
 }
 
-func openTable(o *plan.Outside, log hclog.Logger) (*table, error) {
+func openTable(o *plan.ExternalState, log hclog.Logger) (*table, error) {
 	name := compute.OutsideName(o.Schema.Name)
 	out, err := o.Open(plan.Env{Logger: log.With("state", o.Schema.Name)})
 	if err != nil {
@@ -115,7 +115,7 @@ func (t *table) pending(snap *txstate.Snapshot) bool {
 }
 
 // askTable compares a table with the store of a stopped pipeline, and changes neither.
-func askTable(ctx context.Context, o *plan.Outside, db Store, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
+func askTable(ctx context.Context, o *plan.ExternalState, db Store, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
 	t, err := openTable(o, log)
 	if err != nil {
 		return sink.Progress{}, err
@@ -275,7 +275,7 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 
 // keeps returns sink.Refill.Keep: the table keeps the rows of windows that start before this time, although the store
 // has dropped them. These windows have closed, so no uncommitted attempt can have written to them.
-func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
+func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestate.Snapshot, o *plan.ExternalState) (int64, error) {
 	if o.Expires || snap.Txid() == 0 {
 		return sink.NoTimestamp, nil
 	}
@@ -326,7 +326,7 @@ func firstOpen(p *plan.Plan, head compute.Head, name string) (start int64, ok bo
 
 // withDrops adds deletions for the rows of the windows that the batch drops, if the table expires them. The batch writes
 // to none of these windows, and the store stays at the previous batch until the delivery has ended.
-func (c *Targets) withDrops(ctx context.Context, res *compute.Result, o *plan.Outside, out *sink.Output) (*sink.Output, error) {
+func (c *Targets) withDrops(ctx context.Context, res *compute.Result, o *plan.ExternalState, out *sink.Output) (*sink.Output, error) {
 	set := res.SetOf(o.Schema.Name)
 	if !o.Expires || set == nil || len(set.DropWindows) == 0 {
 		return out, nil

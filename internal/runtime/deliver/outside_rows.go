@@ -91,10 +91,10 @@ func (w *rowsOut) appendObject(dst []byte, row []value.Value) []byte {
 	return append(dst, '}')
 }
 
-// Changes converts a batch's writes into the rows for each of Plan.Outside.
+// Changes converts a batch's writes into the rows for each of Plan.ExternalStates.
 func Changes(p *plan.Plan, res *compute.Result) ([]*sink.Output, error) {
-	all := make([]*sink.Output, len(p.Outside))
-	for i, o := range p.Outside {
+	all := make([]*sink.Output, len(p.ExternalStates))
+	for i, o := range p.ExternalStates {
 		read := func(yield func(sink.Part) bool) error { return changedRows(o, res, yield) }
 		out, err := withRecords(sink.Output{Txid: res.Job.Txid, Time: res.Job.Time}, read, derivedBytes(res.Job.Space), res.Job.Space)
 		if err != nil {
@@ -106,7 +106,7 @@ func Changes(p *plan.Plan, res *compute.Result) ([]*sink.Output, error) {
 }
 
 // changedRows passes the records for a batch's writes to an external state to yield, until that returns false.
-func changedRows(o *plan.Outside, res *compute.Result, yield func(sink.Part) bool) error {
+func changedRows(o *plan.ExternalState, res *compute.Result, yield func(sink.Part) bool) error {
 	name := o.Schema.Name
 	set := res.SetOf(name)
 	if set == nil {

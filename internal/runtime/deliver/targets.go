@@ -51,7 +51,7 @@ type Targets struct {
 	cfg     Config
 	epoch   batch.Epoch
 	sinks   []*target // as Plan.Sinks
-	outside []*table  // as Plan.Outside
+	outside []*table  // as Plan.ExternalStates
 	// delivering is held during Deliver, which may still hang when a run that has stopped calls Settle.
 	delivering sync.Mutex
 }

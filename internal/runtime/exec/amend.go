@@ -112,7 +112,7 @@ func (x *Executor) recompute(ctx context.Context, j *compute.Job, before compute
 		defer cancel()
 	}
 	defer x.remote.Again(j)()
-	compute.Whole(func() { res, err = x.stages.Separate().Compute(ctx, j, compute.Past{Carry: before}) })
+	compute.RefuseGoexit(func() { res, err = x.stages.Separate().Compute(ctx, j, compute.Past{Carry: before}) })
 	if err == nil {
 		res.Changes, err = deliver.Changes(x.plan, res)
 	}

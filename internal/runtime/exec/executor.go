@@ -132,7 +132,7 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // Process computes what batch b changes. It may be called for several batches at once: each waits for what it needs
 // from its predecessor.
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
-	compute.Whole(func() { err = x.process(ctx, x.line.flight(b)) })
+	compute.RefuseGoexit(func() { err = x.process(ctx, x.line.flight(b)) })
 	return x.located(x.sources.locate(ctx, b, err), b.Txid)
 }
 

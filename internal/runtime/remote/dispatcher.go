@@ -105,7 +105,7 @@ func (r *Dispatcher) Finish(b *batch.Batch, how func(Run)) {
 // Spread is the number of processes that each hold a part of a batch, within their own limits. It is 1 if the master or
 // one slot may have to hold all of it.
 func (r *Dispatcher) Spread() int64 {
-	if r == nil || r.plan.Cluster.Uneven || len(r.plan.Sinks)+len(r.plan.Outside) > 0 || r.plan.Ledger.Changes {
+	if r == nil || r.plan.Cluster.Uneven || len(r.plan.Sinks)+len(r.plan.ExternalStates) > 0 || r.plan.Ledger.Changes {
 		return 1
 	}
 	return int64(len(slices.Compact(slices.Sorted(slices.Values(r.cluster.Owners())))))

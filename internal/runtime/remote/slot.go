@@ -138,7 +138,7 @@ func (s *Slot) Step(x protocol.Execute) StepFunc {
 		r.share.Follow(s.wakes, earlier)
 	}
 	return func(ctx context.Context) (reply []byte, frames [][]byte, err error) {
-		compute.Whole(func() { reply, frames, err = r.execute(ctx, x) })
+		compute.RefuseGoexit(func() { reply, frames, err = r.execute(ctx, x) })
 		if r.memory != nil { // other errors may only be its consequence
 			err = cmp.Or(r.memory.space.Err(), err)
 		}

@@ -15,7 +15,7 @@ import (
 func ExportRecord(
 	ctx context.Context, p *plan.Plan, db identified, env plan.Env,
 ) (name string, at txstate.Point, err error) {
-	if p.Keeper == nil || p.Keeper.Record == nil {
+	if p.Coordination == nil || p.Coordination.Record == nil {
 		return "", at, batch.NewError(batch.Permanent, batch.CodeConfiguration, "export",
 			fmt.Errorf("pipeline %s names no ZooKeeper", p.Name), "add zookeeper to the pipeline")
 	}
@@ -43,7 +43,7 @@ func ExportRecord(
 		}
 		defer finally(lease.Release)
 	}
-	m, err := p.Keeper.Record(env)
+	m, err := p.Coordination.Record(env)
 	if err != nil {
 		return "", at, err
 	}

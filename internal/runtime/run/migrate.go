@@ -103,10 +103,10 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
 // store a txid that the pipeline has used for something else.
 func (t *term) checkRecord(ctx context.Context, db *pebblestate.DB) error {
 	s := t.s
-	if s.cfg.Plan.Keeper == nil {
+	if s.cfg.Plan.Coordination == nil {
 		return nil
 	}
-	record, err := s.cfg.Plan.Keeper.Record(plan.Env{Logger: s.log})
+	record, err := s.cfg.Plan.Coordination.Record(plan.Env{Logger: s.log})
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func openMirrors(ctx context.Context, p *plan.Plan, lease txstate.Lease, log hcl
 			ms = append(ms, m)
 		}
 	}
-	if k := p.Keeper; k != nil && k.Record != nil {
+	if k := p.Coordination; k != nil && k.Record != nil {
 		m, err := k.Record(plan.Env{Logger: log})
 		if err != nil {
 			ms.close(ctx, log)

@@ -97,7 +97,7 @@ func (s *Supervisor) watchDirectory(ctx context.Context, lock txstate.Lock, refu
 func (s *Supervisor) checkDirectory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, directoryCheckLimit)
 	defer cancel()
-	record, err := s.cfg.Plan.Keeper.Record(plan.Env{Logger: s.log})
+	record, err := s.cfg.Plan.Coordination.Record(plan.Env{Logger: s.log})
 	if err != nil {
 		return err
 	}

@@ -454,6 +454,6 @@ func coordination(p *plan.Plan) coordinator.Config {
 		MaxPending: l.MaxPending, Interval: l.Interval, Timeout: l.Timeout,
 		Retry:   coordinator.Retry{Min: l.Retry.Min, Max: l.Retry.Max, Attempts: uint32(l.Retry.Attempts), For: l.Retry.For},
 		Seed:    xxhash.Sum64String(p.Name),
-		Outside: len(p.Sinks)+len(p.Outside) > 0,
+		Outside: len(p.Sinks)+len(p.ExternalStates) > 0,
 	}
 }

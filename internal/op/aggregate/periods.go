@@ -24,33 +24,33 @@ func (o *aggregate) ExpiringByRows() plan.Operator {
 		}
 		return g
 	}
-	return &lasting{described: o, lives: ttl.Lives{TTL: o.TTL}, base: group(ttl.Maps), later: group(ttl.Maps + len(o.Functions))}
+	return &periodAggregate{described: o, periods: ttl.Periods{TTL: o.TTL}, base: group(ttl.Maps), later: group(ttl.Maps + len(o.Functions))}
 }
 
-// lasting is the operator of a Retracting whose append-only rows have a TTL in event time: see ttl.Lives.
+// periodAggregate is the operator of a Retracting whose append-only rows have a TTL in event time: see ttl.Periods.
 //
-// The group base has rows of one life, which is usually the only one. All other rows are in the log. If the base does not
-// belong to the last life, the group later also has the rows of that. The number of a row's arrival is its position, so
+// The group base has rows of one period, which is usually the only one. All other rows are in the log. If the base does not
+// belong to the last period, the group later also has the rows of that. The number of a row's arrival is its position, so
 // the order in which a group gets its rows does not matter.
-type lasting struct {
+type periodAggregate struct {
 	described   *aggregate
-	lives       ttl.Lives
+	periods     ttl.Periods
 	base, later *aggregate
 	hasBase     bool
-	baseAt      int64 // a time in the life of the base
+	baseAt      int64 // a time in the period of the base
 
 	val []byte
 }
 
 // Key implements plan.Operator.
-func (o *lasting) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
 	if err := o.load(c, old); err != nil {
 		return nil, false, opstate.Corrupt(err)
 	}
 	if err := o.apply(c); err != nil {
 		return nil, false, accum.Failure(key, "aggregate", err)
 	}
-	if o.lives.Empty() {
+	if o.periods.Empty() {
 		return nil, false, o.base.publish(c, key, true, nil)
 	}
 	shown := o.base
@@ -61,7 +61,7 @@ func (o *lasting) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 		return nil, false, err
 	}
 	o.base.save()
-	o.val = enc.AppendBytes(enc.AppendVarint(enc.AppendBool(o.lives.Save(o.val[:0]), o.hasBase), o.baseAt), o.base.val)
+	o.val = enc.AppendBytes(enc.AppendVarint(enc.AppendBool(o.periods.Save(o.val[:0]), o.hasBase), o.baseAt), o.base.val)
 	if shown == o.later {
 		o.later.save()
 		o.val = append(o.val, o.later.val...)
@@ -69,8 +69,8 @@ func (o *lasting) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 	return o.val, true, o.base.publish(c, key, old != nil, shown.cells)
 }
 
-func (o *lasting) load(c *plan.KeyContext, old []byte) error {
-	rest, err := o.lives.Open(c.Index, old)
+func (o *periodAggregate) load(c *plan.KeyContext, old []byte) error {
+	rest, err := o.periods.Open(c.Index, old)
 	if err != nil {
 		return err
 	}
@@ -90,14 +90,14 @@ func (o *lasting) load(c *plan.KeyContext, old []byte) error {
 	return o.later.load(c, later)
 }
 
-func (o *lasting) baseIsLast() bool { return o.hasBase && o.baseAt >= o.lives.Last().Start }
+func (o *periodAggregate) baseIsLast() bool { return o.hasBase && o.baseAt >= o.periods.Last().Start }
 
-func (o *lasting) apply(c *plan.KeyContext) error {
-	all := o.lives.Expire(c.Now)
+func (o *periodAggregate) apply(c *plan.KeyContext) error {
+	all := o.periods.Expire(c.Now)
 	if all {
 		o.later.restart(c)
 	}
-	if o.hasBase && (all || o.baseAt < o.lives.First().Start) {
+	if o.hasBase && (all || o.baseAt < o.periods.First().Start) {
 		o.hasBase = false
 		o.base.restart(c)
 	}
@@ -114,26 +114,26 @@ func (o *lasting) apply(c *plan.KeyContext) error {
 	return nil
 }
 
-// settle gives the base to a life that is the only one.
-func (o *lasting) settle(c *plan.KeyContext) error {
-	if o.hasBase || o.lives.Empty() || o.lives.Several() {
+// settle gives the base to a period that is the only one.
+func (o *periodAggregate) settle(c *plan.KeyContext) error {
+	if o.hasBase || o.periods.Empty() || o.periods.Several() {
 		return nil
 	}
-	o.hasBase, o.baseAt = true, o.lives.Last().Start
+	o.hasBase, o.baseAt = true, o.periods.Last().Start
 	return o.moveToBase(c)
 }
 
-// moveToBase moves the rows of the last life from the log to the base.
-func (o *lasting) moveToBase(c *plan.KeyContext) error {
+// moveToBase moves the rows of the last period from the log to the base.
+func (o *periodAggregate) moveToBase(c *plan.KeyContext) error {
 	err := o.addLogged(c, o.base, math.MaxInt64)
-	o.lives.DropLogged()
+	o.periods.DropLogged()
 	o.later.restart(c)
 	return err
 }
 
-// addLogged adds the rows of the last life that the log has up to a time.
-func (o *lasting) addLogged(c *plan.KeyContext, to *aggregate, until int64) error {
-	for e := range o.lives.Logged(o.lives.Last().Start) {
+// addLogged adds the rows of the last period that the log has up to a time.
+func (o *periodAggregate) addLogged(c *plan.KeyContext, to *aggregate, until int64) error {
+	for e := range o.periods.Logged(o.periods.Last().Start) {
 		if e.At > until {
 			break
 		}
@@ -144,14 +144,14 @@ func (o *lasting) addLogged(c *plan.KeyContext, to *aggregate, until int64) erro
 	return nil
 }
 
-func (o *lasting) add(c *plan.KeyContext, at int64, row []byte) (err error) {
-	before := o.lives.Last()
-	effect := o.lives.Add(c.Now, ttl.Span{First: at, Last: at})
+func (o *periodAggregate) add(c *plan.KeyContext, at int64, row []byte) (err error) {
+	before := o.periods.Last()
+	effect := o.periods.Add(c.Now, ttl.Span{First: at, Last: at})
 	switch {
-	case !o.hasBase && !o.lives.Several():
+	case !o.hasBase && !o.periods.Several():
 		err = o.settle(c)
 	case effect == ttl.Precedes:
-		o.lives.Log(row)
+		o.periods.Log(row)
 		return nil
 	case effect == ttl.Follows:
 		o.later.restart(c)
@@ -164,10 +164,10 @@ func (o *lasting) add(c *plan.KeyContext, at int64, row []byte) (err error) {
 		return err
 	}
 	if o.baseIsLast() {
-		return o.base.addNumbered(c, o.lives.Number(), row)
+		return o.base.addNumbered(c, o.periods.Number(), row)
 	}
-	o.lives.Log(row)
-	return o.later.addNumbered(c, o.lives.Number(), row)
+	o.periods.Log(row)
+	return o.later.addNumbered(c, o.periods.Number(), row)
 }
 
 func (o *aggregate) addNumbered(c *plan.KeyContext, number uint64, row []byte) error {
@@ -176,9 +176,9 @@ func (o *aggregate) addNumbered(c *plan.KeyContext, number uint64, row []byte) e
 }
 
 // Wake implements plan.Operator.
-func (*lasting) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
+func (*periodAggregate) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
 // DescribeRetention implements plan.RetentionDescriber.
-func (o *lasting) DescribeRetention() (waiting, output string) {
+func (o *periodAggregate) DescribeRetention() (waiting, output string) {
 	return o.described.DescribeRetention()
 }
