@@ -80,3 +80,6 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 	}
 	return w.Shape.Validate()
 }
+
+// DefaultRetention is for how long of batch time a window's rows are kept after it has closed.
+const DefaultRetention = 7 * 24 * time.Hour

@@ -6,12 +6,22 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// This file binds external systems to a plan. Package engine documents the three interfaces.
+// Coordination is a coordination service (ZooKeeper) that records the leader's progress and may elect the leader. It is not
+// part of Plan.Text, because no result depends on it.
+type Coordination struct {
+	Describe string // in one line, without secrets
+	// Record returns the mirror that maintains the progress record. It does no I/O. If the mirror is a txstate.Gate,
+	// batches commit only while the gate is open.
+	Record func(env Env) (txstate.Mirror, error)
+	// Lock creates the lock, under whose lease the mirror works. If nil, any process that holds the data directory may
+	// run.
+	Lock func(env Env) (txstate.Lock, error)
+	// Check asks the servers.
+	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
+}
 
 // CoordinationService has the methods of engine.Keeper.
 type CoordinationService interface {
@@ -34,6 +44,13 @@ func NewCoordination(pipeline string, k CoordinationService) *Coordination {
 		pk.Check = ch.Check
 	}
 	return pk
+}
+
+// Journal is a server outside that holds the store and the lock. It is no part of Plan.Text.
+type Journal struct {
+	// Open does no I/O.
+	Open  func(env Env) (txstate.Journal, error)
+	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
 // JournalService has the methods of engine.JournalPlace.
@@ -69,28 +86,13 @@ func (p *Plan) SetJournal(in JournalService, dir string) error {
 	return nil
 }
 
-// ExternalStore has the methods of engine.Outside.
-type ExternalStore interface {
-	Describe(s state.Schema) (string, error)
-	Expires() bool
-	Open(pipeline string, s state.Schema, env Env) (sink.Table, error)
-}
-
-// NewExternalState binds an external store to one state of a pipeline.
-func NewExternalState(pipeline string, s state.Schema, to ExternalStore) (*ExternalState, error) {
-	text, err := to.Describe(s)
-	if err != nil {
-		return nil, err
+// NewLock returns the constructor of the pipeline's lock, or nil if any process that holds the data directory may run.
+func (p *Plan) NewLock() func(Env) (txstate.Lock, error) {
+	switch {
+	case p.Journal != nil:
+		return func(env Env) (txstate.Lock, error) { return p.Journal.Open(env) }
+	case p.Coordination != nil:
+		return p.Coordination.Lock
 	}
-	o := &ExternalState{
-		Schema: s, Describe: text, Expires: to.Expires(),
-		Open: func(env Env) (sink.Table, error) { return to.Open(pipeline, s, env) },
-	}
-	type checker interface {
-		Check(ctx context.Context, s state.Schema, env doctor.Env) []doctor.Finding
-	}
-	if c, ok := to.(checker); ok {
-		o.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding { return c.Check(ctx, s, env) }
-	}
-	return o, nil
+	return nil
 }

@@ -6,46 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
-	"github.com/tridentd/tridentd/state"
 )
-
-// Sink is a target outside that takes rows. It is no part of the definition of any state.
-type Sink struct {
-	Name string
-	// Describe names the target in one line, without addresses and secrets.
-	Describe string
-	// AtLeastOnce says that Open makes a sink.Repeating.
-	AtLeastOnce bool
-	// KeepsEmpty exempts the sink from the initial semantics' fault of writing empty values as null. It is set for
-	// encodings that no batch of that version has used.
-	KeepsEmpty bool
-	// Open returns the sink for one run. It does no I/O.
-	Open func(env Env) (sink.Sink, error)
-	// Check asks the target how it is; nil: it can't be checked.
-	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
-	// Transactions asks for those that the target's servers hold for the pipeline; nil, or if it returns nil: they hold none.
-	Transactions func() (sink.Transactions, error)
-	// Division is nil unless the slots of a cluster can deliver the sink's output. BySlots asks for that.
-	Division *Division
-	BySlots  bool
-}
-
-// ExternalState is a state whose rows are copied to an external store for other programs to read. The pipeline reads the
-// local rows. It is not part of Plan.Text, because no result depends on it.
-type ExternalState struct {
-	Schema state.Schema // of a state of the plan that isn't Mergeable
-	// Describe names the place in one line, without addresses and secrets.
-	Describe string
-	// Expires: rows of windows in time whose retention has ended go outside, too. Otherwise they stay there.
-	Expires bool
-	// Open returns the table for one run. It does no I/O.
-	Open func(env Env) (sink.Table, error)
-	// Check asks the store how it is; nil: it can't be checked.
-	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
-}
 
 // DeadLetters configures the handling of records that a source or step with the policy DeadLetter rejects. The plan has
 // a sink named DeadLettersSink, to which no task sends anything. Its output is the batch's dead letters, ordered by
