@@ -9,7 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
-// Change inserts or retracts copies of one row. The operator that takes it defines the encoding of Row.
+// Change inserts or retracts copies of one row. It is the delta of an operator that takes updating streams, which
+// defines the encoding of Row.
 type Change struct {
 	Row []byte
 	// Weight is the number of copies, and is negative for a retraction. It is 0 for one row of an append-only stream,
@@ -64,7 +65,7 @@ const (
 	Consolidated
 )
 
-// Changes are all that a batch brings for one key of an exchange that takes changes.
+// Changes holds all changes that a batch has for one key of a Process.
 type Changes struct {
 	list []Change
 	runs []*spill.Run // in place of list: see LoadMany

@@ -17,25 +17,27 @@ import (
 // MaxSlots is the largest number of slots, at which each has one shard.
 const MaxSlots = DefaultShards
 
-// Cluster spreads a pipeline over several processes. It is no part of Plan.Text, because no result depends on it. A
-// plan that has one also has a Journal, which is the master's.
+// Cluster spreads a pipeline over several processes. A plan that has one also has a Journal, which holds the master's
+// store.
 type Cluster struct {
+	// Slots is the number of slots, the units of work that are assigned to workers. Each owns some of the shards.
 	Slots int
-	// Open does no I/O.
+	// Open returns the connection through which the processes communicate. It does no I/O.
 	Open func(fabric.Options) (fabric.Fabric, error)
-	// Uneven is set if an exchange runs on one slot.
+	// Uneven says that some exchange runs on only one slot.
 	Uneven bool
-	// Remarks describe for people how the work is divided.
+	// Remarks describe to users how the work is divided.
 	Remarks []Remark
 }
 
 // ClusterSettings is what a front end knows about a pipeline's cluster.
 type ClusterSettings struct {
 	Slots int
-	In    JournalService // the ledger's location; nil for the data directory
+	// In is the location of the ledger, or nil for the data directory.
+	In JournalService
 	// OneSlot names the exchanges that send all rows to one key.
 	OneSlot []string
-	// Local names the targets that are on one machine, such as "sink out". See IsLocal.
+	// Local names the destinations that are on one machine, such as "sink out". See IsLocal.
 	Local []string
 }
 

@@ -6,8 +6,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Combiner returns a function like Merge with which each slot of a cluster may add up its own deltas first. It is nil
-// unless the exchange has hardly any keys, and its results depend neither on the order of deltas nor on their grouping.
+// Combiner returns a function with which each slot of a cluster may merge its own deltas before it sends them. It
+// returns nil unless the exchange has very few keys, and its results depend neither on the order of deltas nor on their
+// grouping.
 func (e *Exchange) Combiner() MergeFunc {
 	rows := e.Rows()
 	if rows == nil || rows.Schema.Window != nil || slices.ContainsFunc(rows.Schema.Key, hasManyValues) {

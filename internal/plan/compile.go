@@ -14,7 +14,8 @@ type Choices struct {
 	InitialSemantics bool
 	// NonRetracting names the aggregates that count each update of their input as a new row, as they did in version 1.
 	NonRetracting []string
-	// Outdated names the states and sources that keep the meaning they had before a correction. See Correction.Outdated.
+	// Outdated names the states and sources that keep the meaning they had before a correction. See
+	// Correction.Outdated.
 	Outdated []string
 	// Queries are the plans that the store has for its SQL queries. A query that has not changed keeps its stored plan,
 	// because its states belong to that plan.
@@ -28,14 +29,14 @@ func (c Choices) Equal(o Choices) bool {
 	return c.InitialSemantics == o.InitialSemantics && c.sameResults(o) && slices.Equal(c.Copies, o.Copies)
 }
 
-// sameResults reports whether plans that are compiled with c and o have the same text and definition.
+// sameResults reports whether plans compiled with c and with o have the same text and definition.
 func (c Choices) sameResults(o Choices) bool {
 	return slices.Equal(c.NonRetracting, o.NonRetracting) && slices.Equal(c.Outdated, o.Outdated) &&
 		slices.EqualFunc(c.Queries, o.Queries, QueryPlan.Equal)
 }
 
-// Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call it.
-// It ignores Choices.InitialSemantics, which the executor applies.
+// Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
+// it. It ignores Choices.InitialSemantics, which the executor applies.
 type Compiler func(Choices) (*Plan, error)
 
 // Compile returns the plan of the same pipeline under other choices. To change one decision, start from p.Choices.
@@ -107,8 +108,8 @@ func (p *Plan) withStagesOf(other *Plan) *Plan {
 	return q
 }
 
-// WithExchanges returns a copy of p with other exchanges. If p has persists, which refer to exchanges, the new exchanges
-// must correspond to the old ones by index.
+// WithExchanges returns a copy of p with other exchanges. If p has persists, which refer to exchanges, the new
+// exchanges must correspond to the old ones by index.
 func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
 	q := *p
 	q.Exchanges = exchanges

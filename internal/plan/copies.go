@@ -8,16 +8,17 @@ import (
 
 // Copy describes the stored copy of the rows that an operator has received from updating streams.
 //
-// An operator without a copy gets its retractions by running the old upstream rows through the steps again. That is only
-// right if it has received every current upstream row through the same steps, which depends on the history of the store.
-// So the store decides whether the operator keeps a copy: it does if the store has the copy's state.
+// An operator without a copy gets its retractions by running the old upstream rows through the steps again. That is
+// only right if it has received every current upstream row through the same steps, which depends on the history of the
+// store. So the store decides whether the operator keeps a copy: it does if the store has the copy's state.
 type Copy struct {
+	// Schema describes the state that holds the copy.
 	Schema state.Schema
-	// Owner is the operator's state. It is empty if the operator has none.
+	// Owner names the operator's own state. It is empty if the operator has none.
 	Owner string
-	// Producers are the states of the operators whose results it receives, sorted.
+	// Producers names the states of the operators whose results it receives, sorted.
 	Producers []string
-	// Needed says why the retractions can never be recomputed. It is empty if they can.
+	// Needed says why the retractions can never be recomputed. If it is empty, the copy is optional.
 	Needed string
 	// Kept is true if the plan has the exchange that maintains the copy.
 	Kept bool

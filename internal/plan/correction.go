@@ -21,13 +21,13 @@ type Correction struct {
 	Name string
 	// Since is the first semantics version that has the correction.
 	Since txstate.Semantics
-	// Affects returns the states whose stored rows the correction invalidates. If there are any, the store keeps the
-	// initial semantics until a migration rebuilds them. It is nil if the correction leaves stored rows valid. It is
-	// called at each start on a store that has the initial semantics.
+	// Affects returns the states whose stored rows the correction invalidates. If there are any, the store keeps
+	// semantics version 1 until a migration rebuilds them. It is called at each start on a store of that version, and
+	// is nil if the correction leaves stored rows valid.
 	Affects func(Stored) (states []string, err error)
-	// Outdated returns the states that a store holds with the meaning that they had before the correction, which their
-	// schemas show. They keep that meaning under any semantics version, until a migration rebuilds them. It may be nil.
-	// An OutdatedSource stands for all states that the source feeds.
+	// Outdated returns the states whose stored schemas show that they were computed without the correction. They keep
+	// their old meaning under any semantics version, until a migration rebuilds them. An OutdatedSource stands for all
+	// states that the source feeds. It may be nil.
 	Outdated func(Stored) (states []string)
 }
 
@@ -37,7 +37,7 @@ func OutdatedSource(id string) string { return "source " + id }
 // SchemaResolution is the correction of how records with a schema ID are matched with the pipeline's own schema.
 var SchemaResolution = Correction{Name: "schema-resolution", Since: txstate.SemanticsStableDigests}
 
-// Stored is the committed content of a store.
+// Stored gives a Correction access to the committed content of a store.
 type Stored interface {
 	// Schema returns the schema of a state in the pipeline that last ran on the store.
 	Schema(name string) (state.Schema, bool)
@@ -45,14 +45,15 @@ type Stored interface {
 	Keys(name string) iter.Seq2[[]byte, error]
 }
 
-// StoredSources is implemented by the Stored that Correction.Outdated gets. It is separate because the methods of Stored
-// are part of a released API.
+// StoredSources is implemented by the Stored that Correction.Outdated gets. It is separate because the methods of
+// Stored are part of a released API.
 type StoredSources interface {
-	// Source returns the definition of a source in the pipeline that last ran on the store, and whether it feeds a state.
+	// Source returns the definition of a source in the pipeline that last ran on the store, and whether it feeds a
+	// state.
 	Source(id string) (_ Part, feeds bool)
 }
 
-// Correct declares that a correction can affect the plan. Of several with the same name, the first counts.
+// Correct declares that a correction can affect the plan. It ignores one whose name is already declared.
 func (p *Plan) Correct(c Correction) {
 	if _, declared := p.Correction(c.Name); !declared {
 		p.Corrections = append(p.Corrections, c)

@@ -14,26 +14,30 @@ import (
 // a sink named DeadLettersSink, to which no task sends anything. Its output is the batch's dead letters, ordered by
 // source partition, then by later stage and shard.
 type DeadLetters struct {
-	// Encode makes the target's record of a letter; r comes empty. It is a pure function.
+	// Encode fills the empty record r from a dead letter. It is a pure function.
 	Encode func(l *deadletter.Letter, r *sink.Record) error
-	// Read passes on what the target holds of the pipeline, in the order in which it lies there; nil: it can't be read.
-	Read  func(ctx context.Context, env Env, yield func(*deadletter.Letter) error) error
+	// Read yields the pipeline's dead letters in the order in which the destination holds them. It is nil if the
+	// destination cannot be read.
+	Read func(ctx context.Context, env Env, yield func(*deadletter.Letter) error) error
+	// Limit says how many bad records stop the pipeline.
 	Limit DeadLimit
 }
 
 // DeadLettersSink is the name of the sink that takes dead letters.
 const DeadLettersSink = deadletter.Sink
 
-// DeadLimit is how many bad records may become dead letters before the pipeline stops: what is met first counts. Late records, and those
-// of the future, don't.
+// DeadLimit says how many bad records may become dead letters before the pipeline stops. Exceeding either Count or
+// Share stops it. Late and future records are not counted.
 type DeadLimit struct {
-	Count int64   // within Within; 0: any number
-	Share float64 // of the records read within Within, once there are more than DeadShareFrom; 0: any share
-	// Within is how far back of the batch's clock is looked.
+	// Count limits their number. Zero means no limit.
+	Count int64
+	// Share limits their fraction of the records read, once there are more than DeadShareFrom. Zero means no limit.
+	Share float64
+	// Within is the period before the batch timestamp over which they are counted.
 	Within time.Duration
 }
 
-// Defaults of DeadLimit, and how many dead letters within DeadLimit.Within are never too large a share.
+// Defaults of DeadLimit. Up to DeadShareFrom dead letters never exceed DeadLimit.Share.
 const (
 	DefaultDeadCount  = 1000
 	DefaultDeadShare  = 0.01
@@ -41,7 +45,7 @@ const (
 	DeadShareFrom     = 10
 )
 
-// WithDefaults fills in what isn't set: Count and Share where neither is, and Within.
+// WithDefaults sets Count and Share if neither is set, and Within if it is not set.
 func (l DeadLimit) WithDefaults() DeadLimit {
 	if l.Count == 0 && l.Share == 0 {
 		l.Count, l.Share = DefaultDeadCount, DefaultDeadShare
@@ -52,10 +56,10 @@ func (l DeadLimit) WithDefaults() DeadLimit {
 	return l
 }
 
-// Definition is the part of the limit that decides what the store keeps, in one line.
+// Definition describes the part of the limit that affects what the store keeps, for the plan's text.
 func (l DeadLimit) Definition() string { return "counted within " + l.Within.String() }
 
-// String is the limit for people: "1000 or 1% within 1h0m0s".
+// String formats the limit for users, such as "1000 or 1% within 1h0m0s".
 func (l DeadLimit) String() string {
 	var parts []string
 	if l.Count > 0 {
@@ -67,5 +71,5 @@ func (l DeadLimit) String() string {
 	return strings.Join(parts, " or ") + " within " + l.Within.String()
 }
 
-// Percent writes a share of 1 in percent.
+// Percent formats a fraction as a percentage.
 func Percent(share float64) string { return strconv.FormatFloat(share*100, 'g', 3, 64) + "%" }

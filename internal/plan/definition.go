@@ -9,47 +9,61 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Definition says, part by part, what decides a pipeline's results: what Text says as a whole. The store keeps it, so that what
-// a changed pipeline differs in can be named. It is made of what the pipeline declares: a function of Go is opaque, and
-// one that has changed looks the same.
+// Definition describes what determines a pipeline's results, part by part. The store keeps it as JSON, so that package
+// plandiff can say how a changed pipeline differs and which states that invalidates. It covers only what the pipeline
+// declares: a change inside a Go function is invisible.
 type Definition struct {
-	Sources []Part            `json:"sources"` // by name
-	Tables  []Part            `json:"tables,omitempty"`
-	States  []StateDefinition `json:"states"`          // by name, without the engine's own
-	Flows   []Flow            `json:"flows,omitempty"` // by name
-	// Queries are the plans that have been chosen for the views and sinks of SQL, by name: see Choices.Queries.
+	// Sources are sorted by name.
+	Sources []Part `json:"sources"`
+	// Tables are the static tables, sorted by name.
+	Tables []Part `json:"tables,omitempty"`
+	// States are sorted by name. The engine's own states are left out.
+	States []StateDefinition `json:"states"`
+	// Flows are sorted by name.
+	Flows []Flow `json:"flows,omitempty"`
+	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.Queries.
 	Queries []QueryPlan `json:"queries,omitempty"`
-	Sinks   []QuerySink `json:"sinks,omitempty"` // of SQL, by name
+	// Sinks are the sinks of a pipeline in SQL, sorted by name.
+	Sinks []QuerySink `json:"sinks,omitempty"`
 
-	// These let a migration write a copy that an operator has done without. A change to them is not a change of the
-	// pipeline. Logical is Plan.Logical, and Producers has Copy.Producers by the name of each copy that is not needed.
-	Logical   json.RawMessage     `json:"logical,omitempty"`
+	// Logical is Plan.Logical. With Producers, it lets a migration write a Copy that an operator has not kept. A change
+	// to these two fields is not a change of the pipeline.
+	Logical json.RawMessage `json:"logical,omitempty"`
+	// Producers holds Copy.Producers for each optional copy, by its name.
 	Producers map[string][]string `json:"producers,omitempty"`
 
-	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its name.
-	// It belongs to the store, so each stored definition takes it over from the previous one.
+	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its
+	// name. It belongs to the store, so each stored definition takes it over from the previous one.
 	Migrations map[string]string `json:"migrations,omitempty"`
 }
 
-// QuerySink is a sink in SQL. Its destination is meant to hold the rows of its query.
+// QuerySink describes a sink in SQL, whose destination should hold exactly the rows of its query.
 type QuerySink struct {
-	Name    string   `json:"name"`
-	Query   string   `json:"query"` // as in QueryPlan
+	Name string `json:"name"`
+	// Query is as in QueryPlan.
+	Query string `json:"query"`
+	// Sources names the sources that feed it.
 	Sources []string `json:"sources,omitempty"`
-	// Destination names the connector and the table, topic or hash. A sink that is given another one has not written to it.
+	// Destination names the connector and the table, topic or hash. If it changes, the new destination lacks the rows
+	// written so far.
 	Destination string `json:"destination"`
-	// State holds the rows that the sink has received, so a migration can write the difference to those of a new query. It is
-	// empty if the sink appends rows that no state holds.
-	State   string         `json:"state,omitempty"`
-	Upserts bool           `json:"upserts,omitempty"` // State holds the rows by the sink's key
-	Columns []state.Column `json:"columns,omitempty"` // of those rows
+	// State names the state that holds the rows which the sink has received, so that a migration can send the
+	// difference to those of a new query. It is empty if the sink only appends rows.
+	State string `json:"state,omitempty"`
+	// Upserts says that State holds the rows by the sink's key.
+	Upserts bool `json:"upserts,omitempty"`
+	// Columns are the columns of those rows.
+	Columns []state.Column `json:"columns,omitempty"`
 }
 
-// QueryPlan is the plan that has been chosen for a query in SQL.
+// QueryPlan is the plan that the planner has chosen for a query in SQL.
 type QueryPlan struct {
-	Name  string          `json:"name"`
-	Query string          `json:"query"` // identifies what the query computes, however it is written
-	Plan  json.RawMessage `json:"plan"`
+	// Name is that of the view or sink.
+	Name string `json:"name"`
+	// Query identifies what the query computes, however it is written.
+	Query string `json:"query"`
+	// Plan is the encoded tree of package algebra.
+	Plan json.RawMessage `json:"plan"`
 }
 
 // Equal reports whether both are the same plan of the same query.
@@ -57,15 +71,19 @@ func (q QueryPlan) Equal(o QueryPlan) bool {
 	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan)
 }
 
-// Flow is a stream or a sink. Stored state stays valid when it changes, but batches produce different results: the
-// ledger has the digests of sinks, and a stream's name appears in its rejected rows and seeds its random numbers.
+// Flow describes a stream or a sink. Stored states stay valid when it changes, but old batches no longer replay
+// exactly: the ledger has the digests of sinks, and a stream's name appears in its rejected rows and seeds its random
+// numbers.
 type Flow struct {
-	Name    string   `json:"name"` // with its kind: "sink out"
-	Text    string   `json:"text"`
-	Sources []string `json:"sources,omitempty"` // that feed it; none: any may
+	// Name begins with the kind, as in "sink out".
+	Name string `json:"name"`
+	// Text describes its steps.
+	Text string `json:"text"`
+	// Sources names the sources that feed it. If it is empty, any may.
+	Sources []string `json:"sources,omitempty"`
 }
 
-// Part is a source, or a static table.
+// Part describes a source or a static table by its settings.
 type Part struct {
 	Name     string    `json:"name"`
 	Settings []Setting `json:"settings"`
@@ -79,32 +97,37 @@ func (p Part) Setting(name string) string {
 	return ""
 }
 
-// Setting is one of a part's settings, as text.
+// Setting is one setting of a Part, as text.
 type Setting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 	// Policy marks a setting that decides which records are rejected, but does not affect the results of the others.
 	Policy bool `json:"policy,omitempty"`
-	// Items are what a source reads, as they stand in Value, joined by ", ": topics, files. Such a list may grow and shrink.
+	// Items lists the topics or files if Value is such a list, joined by ", ". Items may be added and removed between
+	// runs.
 	Items []string `json:"items,omitempty"`
 }
 
-// StateDefinition is a state and how it comes about.
+// StateDefinition describes a state and how it is computed.
 type StateDefinition struct {
 	Schema state.Schema `json:"schema"`
-	Paths  []Path       `json:"ways,omitempty"` // by source
-	Tables []string     `json:"tables,omitempty"`
-	// Joins are the states in which rows wait on their way to this one, in an order that doesn't depend on their names.
+	// Paths are the chains of steps that lead to the state, sorted by source.
+	Paths []Path `json:"ways,omitempty"`
+	// Tables names the static tables that those steps look up.
+	Tables []string `json:"tables,omitempty"`
+	// Joins names the states in which rows wait before they reach this one, such as those of joins. Their order does
+	// not depend on their names.
 	Joins []string `json:"joins,omitempty"`
 	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the
 	// schema does not, such as a mean of integers from a mean of floats.
 	Cells []byte `json:"cells,omitempty"`
-	// NeedsAllInput says that the state must cover all input of its sources, computed in one way. It cannot begin empty while
-	// they are under way, and a change to its steps cannot be accepted.
+	// NeedsAllInput says that the state must cover all input of its sources, computed by the same steps, as a view in
+	// SQL must. It cannot start empty once the sources have been read from, and a change to its steps requires a
+	// rebuild.
 	NeedsAllInput bool `json:"whole,omitempty"`
 }
 
-// After a state's name, these name its companions: the states that are valid only together with it.
+// These suffixes, after the name of a state, name its companions: the states that are valid only together with it.
 const (
 	OpenSuffix    = ".open"    // open windows
 	TTLSuffix     = ".ttl"     // expiry times
@@ -116,9 +139,9 @@ const (
 	SeenSuffix    = ".seen"    // the values that count_distinct has counted
 
 	// A table that follows change events has these.
-	PositionsSuffix = ".positions" // of each row key in the database's log
-	LogSuffix       = ".log"       // how far each partition has come
-	MovesSuffix     = ".moves"     // halves of key changes
+	PositionsSuffix = ".positions" // the position of each key in the database's log
+	LogSuffix       = ".log"       // the progress of each partition
+	MovesSuffix     = ".moves"     // key changes of which only one event has arrived
 	MirrorSuffix    = ".mirror"    // the database's rows, if the table has a history or removes some
 )
 
@@ -131,7 +154,7 @@ type Path struct {
 // ConstantRows is the Path.Source of a query in SQL that reads no table. The first batch computes its rows.
 const ConstantRows = "constant rows"
 
-// SourcesOf lists the sources at which paths begin, in order.
+// SourcesOf returns the sources at which the paths begin, sorted.
 func SourcesOf(paths []Path) []string {
 	var all []string
 	for _, w := range paths {
@@ -143,8 +166,8 @@ func SourcesOf(paths []Path) []string {
 	return slices.Compact(all)
 }
 
-// Define completes what the plan's author has said of its parts: every source, and every state with one of the schemas, is
-// listed, in order.
+// Define returns a complete copy of Plan.Definition, with all lists sorted. It has an entry for each source, and for
+// the state of each of the schemas.
 func (p *Plan) Define(schemas []state.Schema) Definition {
 	var d Definition
 	if p.Definition != nil {

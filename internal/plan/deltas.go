@@ -13,18 +13,18 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Deltas are the combined changes that one task has for one exchange, grouped by shard after Finish. A key may have
+// Deltas holds the deltas that one task has for one exchange. After Finish they are grouped by shard. A key may have
 // several deltas, which apply in the order in which they were added. Keys and values share one arena, so Finish and
 // Reset must not be called while slices of it are in use.
 //
-// Deltas that are bound to a space spill to it. After Finish they are then all in Runs, and InOrder, Shard and Keys are
-// empty.
+// Deltas that are bound to a spill.Space move to disk when memory is short. After Finish they are then all in Runs, and
+// InOrder, Shard and Keys are empty.
 type Deltas struct {
 	arena   []byte
 	entries []Delta
 	sorted  []Delta
-	// starts holds where each shard's entries begin in sorted. It is empty for up to fewDeltas entries, as most tasks of
-	// a small batch have: searching them costs less than an index of all shards.
+	// starts holds where each shard's entries begin in sorted. It is empty for up to fewDeltas entries, as most tasks
+	// of a small batch have: searching them costs less than an index of all shards.
 	starts []int32
 	shards int
 	// underused counts the consecutive uses that have needed little of the arena.
@@ -35,8 +35,8 @@ type Deltas struct {
 	runs    []*spill.Run
 }
 
-// deltaBytes is what an entry takes beyond its key and delta: a Delta in entries and one in sorted, and its place in the
-// order of its shard.
+// deltaBytes is what an entry takes beyond its key and delta: a Delta in entries and one in sorted, and its place in
+// the order of its shard.
 const deltaBytes = 40
 
 const fewDeltas = 16
@@ -50,7 +50,7 @@ const (
 
 // Delta refers to one key and its delta in the arena of its Deltas.
 type Delta struct {
-	key    uint32 // the delta lies behind it
+	key    uint32 // the offset of the key, which the delta follows
 	keyLen uint32
 	valLen uint32
 	shard  uint32
@@ -80,8 +80,8 @@ func (d *Deltas) Bind(space *spill.Space, inOrder bool) {
 	d.account, d.inOrder = space.Account(), inOrder
 }
 
-// Runs returns the deltas that have spilled, oldest first. Each run has a part for each shard, sorted by key. If the deltas
-// are in order, it has one part instead, which is not sorted.
+// Runs returns the deltas that have spilled, oldest first. Each run has a part for each shard, sorted by key. If the
+// deltas are in order, it has one part instead, which is not sorted.
 func (d *Deltas) Runs() []*spill.Run { return d.runs }
 
 // Spill moves the deltas that are in memory to a new run. It does not overwrite their memory.
@@ -127,7 +127,8 @@ func (d *Deltas) Add(key, value []byte) error {
 // Shards is the number of shards.
 func (d *Deltas) Shards() int { return d.shards }
 
-// AddAt is Add with the shard chosen by the caller: for exchanges without a state, whose keys no one looks up.
+// AddAt is Add with the shard chosen by the caller. It is for exchanges without a state, whose keys are never looked
+// up.
 func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	off := len(d.arena)
 	if off+len(key)+len(value) > math.MaxUint32 {
@@ -178,7 +179,7 @@ func (d *Deltas) Finish() {
 	}
 }
 
-// cachedBytes is up to where the order within an arena doesn't matter for speed.
+// cachedBytes is the size up to which an arena fits in the processor's cache, so that its order does not matter.
 const cachedBytes = 16 << 10
 
 // scatteredBytes is the mean size of entries from which a cache miss for each costs less than moving them.
@@ -186,8 +187,8 @@ const scatteredBytes = 64
 
 var copies = sync.Pool{New: func() any { return new([]byte) }}
 
-// cluster moves the bytes of each shard together, while the processor still has them at hand. They are read shard by shard, by the
-// state stage and again by the commit, where each key would be a miss of the cache.
+// cluster moves the bytes of each shard together while they are still in the processor's cache. The state stage and the
+// commit read them shard by shard, and would otherwise miss the cache for each key.
 func (d *Deltas) cluster() {
 	was := copies.Get().(*[]byte)
 	defer copies.Put(was)
@@ -210,7 +211,7 @@ func (d *Deltas) cluster() {
 // InOrder returns all entries in the order in which they were added.
 func (d *Deltas) InOrder() []Delta { return d.entries }
 
-// Len is the number of deltas, with those that have spilled.
+// Len returns the number of deltas, including those that have spilled.
 func (d *Deltas) Len() int {
 	n := len(d.entries)
 	for _, r := range d.runs {
@@ -231,8 +232,8 @@ func (d *Deltas) Bytes() int64 {
 	return n
 }
 
-// Keys iterates over the keys, shard by shard, in the order in which they were added. A key with several deltas comes several
-// times.
+// Keys yields the keys shard by shard, in the order in which they were added. It yields a key once for each of its
+// deltas.
 func (d *Deltas) Keys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for i := range d.sorted {

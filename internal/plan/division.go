@@ -9,16 +9,16 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Division is how the slots of a cluster deliver the output of a sink.
+// Division lets the slots of a cluster deliver the output of a sink themselves, each a part of it.
 type Division struct {
-	// NewRouter returns a router for one goroutine.
+	// NewRouter returns a router, which assigns records to slots, for one goroutine.
 	NewRouter func() (sink.Router, error)
 	// Open returns the sink of a slot. It does no I/O.
 	Open func(slot int, env Env) (sink.Sink, error)
 }
 
-// Divide sets Division if slots can deliver to the sink's target, and otherwise says why they cannot. open opens the target
-// under a name.
+// Divide sets Division if slots can deliver to target, and otherwise returns an error that says why they cannot. open
+// opens the destination under a sink name.
 func (s *Sink) Divide(target any, open func(name string, env Env) (sink.Sink, error)) error {
 	const otherwise = "let the master deliver it"
 	d, ok := target.(sink.Divisible)

@@ -12,11 +12,12 @@ type Exchange struct {
 
 	// Next creates a task of the next stage. It is nil if nothing reads the exchange's rows.
 	Next func() StageTask
-	// Retract creates a task that takes the results which a batch replaces or deletes, encoded as for Next. It runs them
-	// through the same steps, and sends them to later exchanges as retractions. It is nil unless such an exchange needs
-	// them, and it requires Next.
+	// Retract creates a task that takes the results which a batch replaces or deletes, encoded as for Next. It runs
+	// them through the same steps, and sends them to later exchanges as retractions. It is nil unless such an exchange
+	// needs them, and it requires Next.
 	Retract func() StageTask
-	// Total, if set, makes the only row of an aggregate without groups exist from the first batch on. It requires a state.
+	// Total, if set, makes the only row of an aggregate without groups exist from the first batch on. It requires a
+	// state.
 	Total *Total
 
 	// Helper marks an exchange that does part of the work of the following one. Users see them as one operator.
@@ -45,8 +46,8 @@ type Shuffle struct {
 	// Divisible allows the concatenated deltas of a key to reach the next stage in several parts, so that they need not
 	// fit in memory. It requires a nil Merge.
 	Divisible bool
-	// Previews, if not zero, is the index of a later exchange. In a batch in which the shuffle has deltas of its own, it
-	// also gets those that have been sent to the later exchange so far, after its own.
+	// Previews, if not zero, is the index of a later exchange. In a batch in which the shuffle has deltas of its own,
+	// it also gets those that have been sent to the later exchange so far, after its own.
 	Previews int
 }
 
@@ -64,7 +65,8 @@ type Fold struct {
 type Process struct {
 	// NewOperator creates an operator for one goroutine.
 	NewOperator func() Operator
-	// Changes, if set, says that the deltas are encoded Change values, which the operator reads from KeyContext.Changes.
+	// Changes, if set, says that the deltas are encoded Change values, which the operator reads from
+	// KeyContext.Changes.
 	Changes ChangeOrder
 	// Combine, if set, merges two deltas, in either order, into one with the same effect. See Exchange.Combiner.
 	Combine MergeFunc
@@ -75,12 +77,13 @@ type Process struct {
 	Index *State
 	// IndexOnly says that the operator stores no values in State, so the executor need not read any.
 	IndexOnly bool
-	// Output holds the results that users can query, which the operator writes through KeyContext.Output. It may be nil.
+	// Output holds the results that users can query, which the operator writes through KeyContext.Output. It may be
+	// nil.
 	Output *State
 }
 
-// Lookup holds rows back until the batch has updated a state that the next stage reads. It does not group them: each task
-// that has sent deltas is followed by one task of the next stage, which takes them in their original order. The
+// Lookup holds rows back until the batch has updated a state that the next stage reads. It does not group them: each
+// task that has sent deltas is followed by one task of the next stage, which takes them in their original order. The
 // TaskContext.Shard of that task is the position of its sender among those tasks.
 type Lookup struct {
 	// State names the state in which the next stage looks up the keys of the deltas. A cluster fetches those rows from
@@ -97,8 +100,6 @@ func (*Lookup) isExchangeKind()  {}
 func NewExchange(name string, merge MergeFunc) *Exchange {
 	return &Exchange{Name: name, Kind: &Shuffle{Merge: merge}, FormatKey: value.KeyText}
 }
-
-// The methods below serve code that treats all kinds alike.
 
 // Process returns the exchange's kind if that is a Process, and otherwise nil.
 func (e *Exchange) Process() *Process {

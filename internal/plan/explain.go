@@ -10,7 +10,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Report is what a front end knows about the meaning of a plan's results. No result depends on it.
+// Report holds what a front end has found out about a plan's results, for the command validate. No result depends on
+// it.
 type Report struct {
 	// Streams says of each stream whether it is append-only or updating, and what identifies its rows.
 	Streams []Remark
@@ -22,14 +23,14 @@ type Report struct {
 	SinkStates map[string][]string
 }
 
-// Explanation describes a plan for people: its stages in order, what is kept for how long, which states can grow
-// without bound, and what each external system is guaranteed.
+// Explanation describes a plan to users: its stages in order, what is kept for how long, which states can grow without
+// bound, and the delivery guarantee of each external system.
 type Explanation struct{ Stages, Kept, Unbounded, Guarantees []Remark }
 
-// Remark is one line of an explanation: what it is about, and what is said of it.
+// Remark is one line of an explanation: a subject, and a statement about it.
 type Remark struct{ What, Says string }
 
-// Explain tells how p runs, stage by stage, and what is kept for how long, in a store of so many shards.
+// Explain describes how p runs in a store with the given number of shards.
 func (p *Plan) Explain(shards int) Explanation {
 	var x Explanation
 	for _, s := range p.Sources {
@@ -134,7 +135,7 @@ func (f *Fold) explain() (work, rows string) {
 	}
 }
 
-// explainStates tells for how long the rows of states are kept.
+// explainStates says how long the rows of each state are kept.
 func (p *Plan) explainStates(x *Explanation) {
 	for _, e := range p.Exchanges {
 		switch kind := e.Kind.(type) {
@@ -217,7 +218,7 @@ func keptText(s *state.Schema, says string) string {
 	return says
 }
 
-// explainRest tells what is kept besides states.
+// explainRest says how long the ledger and the savepoints are kept.
 func (p *Plan) explainRest(x *Explanation) {
 	l := p.Ledger
 	age, bytes := l.MaxAge, l.MaxBytes
@@ -264,7 +265,7 @@ func (p *Plan) explainRest(x *Explanation) {
 	x.keep("savepoints", fmt.Sprintf("the last %d, one every %s", n, Duration(every)))
 }
 
-// sizeText writes a size in the largest unit that leaves it whole.
+// sizeText formats a size in the largest unit that divides it.
 func sizeText(n int64) string {
 	for i, unit := range []string{"GiB", "MiB", "KiB"} {
 		if size := int64(1) << (30 - 10*i); n%size == 0 {
@@ -274,7 +275,7 @@ func sizeText(n int64) string {
 	return fmt.Sprintf("%d bytes", n)
 }
 
-// Duration writes a duration without parts that are zero, with days: 7d, 1h30m, 500ms.
+// Duration formats a duration with days and without parts that are zero: 7d, 1h30m, 500ms.
 func Duration(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d <= 0 || d < time.Second {

@@ -8,17 +8,19 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// ExternalState is a state whose rows are copied to an external store for other programs to read. The pipeline reads the
-// local rows. It is not part of Plan.Text, because no result depends on it.
+// ExternalState is a state whose rows are also written to an external store, such as Redis or PostgreSQL, for other
+// programs to read. The pipeline itself reads only the local rows.
 type ExternalState struct {
-	Schema state.Schema // of a state of the plan that isn't Mergeable
-	// Describe names the place in one line, without addresses and secrets.
+	// Schema is that of a state of the plan, which must not be Mergeable.
+	Schema state.Schema
+	// Describe names the destination in one line, without addresses and secrets.
 	Describe string
-	// Expires: rows of windows in time whose retention has ended go outside, too. Otherwise they stay there.
+	// Expires says that the rows of a time window are deleted from the external store too when their retention ends.
+	// Otherwise they stay there.
 	Expires bool
 	// Open returns the table for one run. It does no I/O.
 	Open func(env Env) (sink.Table, error)
-	// Check asks the store how it is; nil: it can't be checked.
+	// Check checks the store for the command doctor. It may be nil.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
@@ -48,13 +50,13 @@ func NewExternalState(pipeline string, s state.Schema, to ExternalStore) (*Exter
 	return o, nil
 }
 
-// Line describes it for people.
+// Line returns the state's line for Plan.Lines.
 func (o *ExternalState) Line() string {
 	return "state " + o.Schema.Name + ": also in " + o.Describe + "; ranges are made durable before changes leave, batches commit one by one"
 }
 
-// Written returns the schema of a state that the pipeline's own steps write, and has its batches write rows instead of merge operands, as a state
-// outside takes them; nil if there is none of that name.
+// Written prepares the named state for an ExternalState, which needs complete rows instead of merge operands, and
+// returns its schema. It returns nil if the pipeline's own steps write no such state.
 func (p *Plan) Written(name string) *state.Schema {
 	for _, e := range p.Exchanges {
 		for _, st := range []*State{e.OwnState(), e.OutputState()} {

@@ -48,8 +48,8 @@ type Legacy struct {
 	BasicChangeEvents bool
 	// ExpiresOnlyByWatermark ignores the gaps between a key's event times when it applies a TTL in event time.
 	ExpiresOnlyByWatermark bool
-	// SortsJoinRows stores the appended rows of an unbounded join by value instead of by arrival, unless both inputs are
-	// append-only.
+	// SortsJoinRows stores the appended rows of an unbounded join by value instead of by arrival, unless both inputs
+	// are append-only.
 	SortsJoinRows bool
 	// ReplacedOperators says that the batch may have run on operators whose stored rows have been converted since.
 	ReplacedOperators bool

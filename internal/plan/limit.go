@@ -1,15 +1,16 @@
 package plan
 
-// Limiter counts, by key, what a limit lets pass in one task and batch.
+// Limiter implements the step limit within one task and batch. It counts the rows of each key that have passed.
 type Limiter struct {
-	Rows   int64 // of each key
+	// Rows is how many rows of each key may pass.
+	Rows   int64
 	passed map[string]int64
 }
 
 // Reset begins a batch.
 func (l *Limiter) Reset() { clear(l.passed) }
 
-// Full tells whether no more rows of a key may pass.
+// Full reports whether no more rows of a key may pass.
 func (l *Limiter) Full(key []byte) bool { return l.passed[string(key)] >= l.Rows }
 
 // Note counts a row that has passed.
@@ -20,7 +21,7 @@ func (l *Limiter) Note(key []byte) {
 	l.passed[string(key)]++
 }
 
-// Take counts one more row of a key, unless none may pass any more: it is false then.
+// Take reports whether another row of a key may pass, and counts it if so.
 func (l *Limiter) Take(key []byte) bool {
 	if l.Full(key) {
 		return false

@@ -9,8 +9,8 @@ import (
 // EveryState stands for all states in a list of states to rebuild.
 const EveryState = "all"
 
-// Migration holds the decisions that a pipeline declares for the change that has led to it. A store applies each name
-// once: see Definition.Migrations. The decisions mean the same as the flags of the command migrate.
+// Migration is a migration that a pipeline file or program declares, so that a run applies it automatically. The fields
+// mean the same as the flags of the command migrate. A store applies each Name once: see Definition.Migrations.
 type Migration struct {
 	Name      string
 	Accept    bool
@@ -21,7 +21,7 @@ type Migration struct {
 	Drop      []string
 }
 
-// Check returns the mistake that makes the migration useless with any store, if it has one.
+// Check returns an error if the migration cannot be applied to any store.
 func (m *Migration) Check() error {
 	refills := len(m.Rebuild)+len(m.Backfill) > 0
 	switch {

@@ -19,7 +19,8 @@ type Operator interface {
 	// It returns the new value, or false to remove the key. The timer of the new value must be later than c.Now. The
 	// arguments are valid until Key returns, and value must stay valid until the next call.
 	Key(c *KeyContext, key, old []byte, deltas [][]byte) (value []byte, keep bool, err error)
-	// Wake returns when the timer of a key with the given value fires, in nanoseconds, or NoWake. It is a pure function.
+	// Wake returns when the timer of a key with the given value fires, in nanoseconds, or NoWake. It is a pure
+	// function.
 	Wake(value []byte) int64
 }
 
@@ -54,8 +55,8 @@ type KeyContext struct {
 	Node func(key []byte) (row []byte, ok bool, err error)
 	// PutNode writes such a row, or deletes it if value is nil. It copies both arguments.
 	PutNode func(key, value []byte)
-	// State reads the state of an earlier exchange, like TaskContext.State. In a cluster, it can read only the rows whose
-	// home is this shard.
+	// State reads the state of an earlier exchange, like TaskContext.State. In a cluster, it can read only the rows
+	// whose home is this shard.
 	State func(name string) state.Reader
 
 	// Emit passes a row with the current key to Exchange.Next.
@@ -82,8 +83,8 @@ func (c *KeyContext) RetractRow(key []byte) error {
 	return c.Retract(row)
 }
 
-// PairEmitter passes the two sides of a joined row to a PairTask without copying them into one row. Each function is nil
-// unless the task of Exchange.Next or Exchange.Retract is a PairTask.
+// PairEmitter passes the two sides of a joined row to a PairTask without copying them into one row. Each function is
+// nil unless the task of Exchange.Next or Exchange.Retract is a PairTask.
 type PairEmitter struct {
 	Emit    func(left, right []byte, time int64) error
 	Retract func(left, right []byte) error
@@ -112,8 +113,8 @@ type ListOutput interface {
 	Extend(key []byte, deltas [][]byte) (row []byte, err error)
 	// NeedsWholeRows reports whether rows must hold their lists, and not a longlist.Ref to chunks of them.
 	NeedsWholeRows() bool
-	// PutAs is Put for a row that is digested in its short form, so that the digest does not depend on NeedsWholeRows. It
-	// must be the batch's last write to the key.
+	// PutAs is Put for a row that is digested in its short form, so that the digest does not depend on NeedsWholeRows.
+	// It must be the batch's last write to the key.
 	PutAs(key, value, short []byte)
 	// Grew reports bytes that have been added to a list which the batch does not read. Occasionally it calls size, and
 	// fails if the list has become too large for memory.
@@ -123,7 +124,7 @@ type ListOutput interface {
 // SweepOutput lets an operator visit all its rows, for example to truncate a table.
 type SweepOutput interface {
 	Output
-	// Sweep makes the batch call Operator.Key for each later key of the shard that has a row, even if it has no deltas. It
-	// may be called once for each shard.
+	// Sweep makes the batch call Operator.Key for each later key of the shard that has a row, even if it has no deltas.
+	// It may be called once for each shard.
 	Sweep() error
 }

@@ -4,8 +4,8 @@ package plan
 
 // RetentionDescriber is an Operator that tells the command validate how long it keeps rows.
 type RetentionDescriber interface {
-	// DescribeRetention returns a phrase for Process.State and one for Process.Output. The second is empty if there is no
-	// output, or if the windows of the output decide.
+	// DescribeRetention returns a phrase for Process.State and one for Process.Output. The second is empty if there is
+	// no output, or if the windows of the output decide.
 	DescribeRetention() (state, output string)
 }
 
@@ -33,8 +33,8 @@ type Waiting interface {
 
 // Enumerating is an Operator whose current results can be computed from its state, for readers and migrations.
 type Enumerating interface {
-	// Results emits the current results of a key, as Key has emitted them. It changes nothing, and uses only Index and Emit
-	// of c. value is nil if Process.IndexOnly is set.
+	// Results emits the current results of a key, as Key has emitted them. It changes nothing, and uses only Index and
+	// Emit of c. value is nil if Process.IndexOnly is set.
 	Results(c *KeyContext, key, value []byte) error
 }
 
@@ -44,33 +44,35 @@ type Enumerating interface {
 
 // Rekeying is an Operator whose output rows have other keys than the exchange.
 type Rekeying interface {
-	// KeyOfOutput returns the exchange's key for which the operator writes the row of Process.Output with the given key.
+	// KeyOfOutput returns the exchange's key for which the operator writes the row of Process.Output with the given
+	// key.
 	KeyOfOutput(key []byte) []byte
 }
 
 // Nesting is an Operator that keeps additional rows, called nodes, in Process.State. After the columns of the state's
-// schema, the key of a node has either a number, or a string and a number. In the first case its home is that of the key
-// before the number. In the second, its home is the shard of everything up to and including the number, and more columns
-// may follow.
+// schema, the key of a node has either a number, or a string and a number. In the first case its home is that of the
+// key before the number. In the second, its home is the shard of everything up to and including the number, and more
+// columns may follow.
 type Nesting interface {
 	// Nesting marks the type.
 	Nesting()
 }
 
-// Packable is an Operator whose short-lived keys the executor may store together in one row. Such keys have no row and no
-// timer of their own, so only the operator may read its state. Key may be called without deltas before a timer is due.
+// Packable is an Operator whose short-lived keys the executor may store together in one row. Such keys have no row and
+// no timer of their own, so only the operator may read its state. Key may be called without deltas before a timer is
+// due.
 type Packable interface {
 	Operator
 	// Packable marks the type.
 	Packable()
 }
 
-// Segmenting is an Operator that itself stores the rows of many keys together, as nodes with one timer for each shard. In
-// each shard, BeginShard precedes the calls of Key, and EndShard follows them.
+// Segmenting is an Operator that itself stores the rows of many keys together, as nodes with one timer for each shard.
+// In each shard, BeginShard precedes the calls of Key, and EndShard follows them.
 type Segmenting interface {
 	Operator
-	// BeginShard returns the key of the shard's timer, whose home is the shard, and when it fires. Key is not called for
-	// that key.
+	// BeginShard returns the key of the shard's timer, whose home is the shard, and when it fires. Key is not called
+	// for that key.
 	BeginShard(c *KeyContext, load ShardLoad) (timer []byte, wake int64, err error)
 	// EndShard returns when the shard's timer fires next.
 	EndShard(c *KeyContext) (wake int64)

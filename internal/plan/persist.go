@@ -7,9 +7,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Persist is a state that a function of the user updates directly: engine.PartitionPersist. Tasks leave Go values for it
-// in TaskContext.Persist. The executor applies those of one task after the other, in task order, so a plan with persists
-// cannot run on a cluster.
+// Persist is a state that a function of the user updates directly: engine.PartitionPersist. Tasks leave Go values for
+// it in TaskContext.Persist. The executor applies those of one task after the other, in task order, so a plan with
+// persists cannot run on a cluster.
 type Persist struct {
 	// Name identifies the persist in errors and metrics.
 	Name string

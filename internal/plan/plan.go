@@ -7,7 +7,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// DefaultShards is the number of shards of a pipeline's key space, fixed when it is first run.
+// DefaultShards is the number of shards into which a pipeline's keys are divided. A store keeps the number that it was
+// created with.
 const DefaultShards = 256
 
 // Plan is a compiled pipeline. It is immutable once its front end has finished it.
@@ -72,5 +73,5 @@ type Computation struct {
 	Logical json.RawMessage
 }
 
-// Sum is the hash of Text, by which the store and the ledger know the plan.
+// Sum returns the hash of Text, by which the store and the ledger identify the plan.
 func (p *Plan) Sum() uint64 { return xxhash.Sum64String(p.Text) }

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// StepPolicy is a step's own policy for the rows that it fails on.
+// StepPolicy is the policy of one step for the rows that it fails on.
 type StepPolicy struct {
-	Step  string // as Rejected.Step has it
+	// Step is the step's label, as in Rejected.Step.
+	Step  string
 	OnBad OnBad
 }
 
-// StepPolicies are those of the steps that have one.
+// StepPolicies lists the steps that have a policy of their own.
 type StepPolicies []StepPolicy
 
 // Of returns the policy for a row that a step rejects, given the policy def of its source or stage. Late and future
@@ -26,12 +27,12 @@ func (all StepPolicies) Of(kind RejectKind, step string, def OnBad) OnBad {
 	return def
 }
 
-// Dead tells whether a step makes dead letters.
+// Dead reports whether any step has the policy DeadLetter.
 func (all StepPolicies) Dead() bool {
 	return slices.ContainsFunc(all, func(p StepPolicy) bool { return p.OnBad == DeadLetter })
 }
 
-// SetStepPolicies gives a plan that is otherwise complete its steps' policies, and adds them to its text, lines and definition.
+// SetStepPolicies sets Steps, and adds the policies to the text, the lines and the definition. Those must be complete.
 func (p *Plan) SetStepPolicies(all StepPolicies) {
 	if len(all) == 0 {
 		return
@@ -45,8 +46,8 @@ func (p *Plan) SetStepPolicies(all StepPolicies) {
 	p.addPolicy("on_bad_record of steps", strings.Join(texts, ", "))
 }
 
-// SetRejectedRetention sets RejectedRetention of a plan that is otherwise complete, and adds it to its text, lines and
-// definition, unless it is 0.
+// SetRejectedRetention sets RejectedRetention. Unless d is 0, it adds it to the text, the lines and the definition,
+// which must be complete.
 func (p *Plan) SetRejectedRetention(d time.Duration) {
 	if p.RejectedRetention = d; d > 0 {
 		p.addPolicy("retention of _rejected", d.String())
@@ -58,7 +59,7 @@ func (p *Plan) addPolicy(name, value string) {
 	line := setting.Name + ": " + setting.Value
 	p.Text = strings.TrimSuffix(p.Text, "\n") + "\n" + line + "\n"
 	p.Lines = append(slices.Clip(p.Lines), line)
-	// They stand with the policies that they override, not in the paths of states: a change of them keeps every state.
+	// The setting belongs to the sources and not to the paths of states, so that changing it invalidates no state.
 	for i := range p.Definition.Sources {
 		s := &p.Definition.Sources[i]
 		s.Settings = append(s.Settings, setting)

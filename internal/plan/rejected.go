@@ -6,19 +6,20 @@ import (
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
-// OnBad is what happens to a record that can't be decoded or whose function fails.
+// OnBad is the policy for a record that cannot be decoded, or on which a step fails.
 type OnBad uint8
 
 const (
-	Stop       OnBad = iota // the pipeline stops with the record's place and the cause
+	Stop       OnBad = iota // the pipeline stops, and reports the record's location and the cause
 	Skip                    // the record goes to the local state _rejected, in the same commit
-	DeadLetter              // the record goes to the target of Plan.Dead, like all other rejected rows of the source
+	DeadLetter              // the record goes to the sink of Plan.Dead, like all other rejected rows of the source
 )
 
-// String is the policy's name in pipelines' files.
+// String returns the policy's name in pipeline files.
 func (p OnBad) String() string { return [...]string{"stop", "skip", "dead_letter"}[p] }
 
-// RejectKind says why a row was rejected.
+// RejectKind says why a row was rejected: a step failed on it, it was late, or its event time was too far in the
+// future.
 type RejectKind string
 
 const (
@@ -27,23 +28,32 @@ const (
 	RejectFuture RejectKind = deadletter.Future
 )
 
-// Rejected is a rejected row. Key and Value are copies of the source record's. In later stages, Key is the row's key as
-// text, Value is the row as JSON if it was repartitioned, and there is no Timestamp.
+// Rejected is a row that a task or an operator could not process. It is stored in the state _rejected, or becomes a
+// dead letter.
 type Rejected struct {
-	Kind      RejectKind
-	Offset    int64
+	// Kind says why it was rejected.
+	Kind RejectKind
+	// Offset is that of the source record. In later stages, it is the row's number in its shard.
+	Offset int64
+	// Timestamp is that of the source record. Later stages have none.
 	Timestamp int64
-	Key       []byte
-	Value     []byte
-	Headers   []batch.Header // of a source record under the policy DeadLetter; copied
-	Step      string
-	Cause     string
-	Remedy    string // the setting that would let the row pass, if there is one; it is reported but not stored
-	// From is, in later stages, the record that the row comes from; nil where it stands for several.
+	// Key is a copy of the record's key. In later stages, it is the row's key as text.
+	Key []byte
+	// Value is a copy of the record's value. In later stages, it is the row as JSON if the row was repartitioned.
+	Value []byte
+	// Headers are copies of the record's headers, under the policy DeadLetter.
+	Headers []batch.Header
+	// Step is the label of the step that rejected the row.
+	Step string
+	// Cause describes the failure.
+	Cause string
+	// Remedy names the setting that would let the row pass, if there is one. It is reported but not stored.
+	Remedy string
+	// From is the source record of a row in a later stage. It is nil if the row results from several.
 	From *Origin
 }
 
-// Origin is where a record was read.
+// Origin is the location of a source record.
 type Origin struct {
 	Partition batch.Partition
 	Offset    int64
@@ -60,8 +70,8 @@ var rejectedRows = spill.Content{
 	Remedy: "fix the step that rejects them, or " + spill.SmallerBatches,
 }
 
-// CheckRejected refuses the batch if its rejected rows, which stay in memory, take too much of it. A task calls it after
-// it has added some to Rejected.
+// CheckRejected refuses the batch if its rejected rows, which stay in memory, take too much of it. A task calls it
+// after it has added some to Rejected.
 func (tc *TaskContext) CheckRejected() error {
 	const perRow, copies = 400, 2 // a row is also in memory as a write or a dead letter
 	s := &tc.rejected

@@ -9,17 +9,18 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Coordination is a coordination service (ZooKeeper) that records the leader's progress and may elect the leader. It is not
-// part of Plan.Text, because no result depends on it.
+// Coordination connects a plan to a coordination service (ZooKeeper), which records the leader's progress and may elect
+// the leader.
 type Coordination struct {
-	Describe string // in one line, without secrets
+	// Describe names the service in one line, without secrets.
+	Describe string
 	// Record returns the mirror that maintains the progress record. It does no I/O. If the mirror is a txstate.Gate,
 	// batches commit only while the gate is open.
 	Record func(env Env) (txstate.Mirror, error)
-	// Lock creates the lock, under whose lease the mirror works. If nil, any process that holds the data directory may
-	// run.
+	// Lock creates the leader's lock, under whose lease the mirror works. If it is nil, any process that holds the data
+	// directory may run.
 	Lock func(env Env) (txstate.Lock, error)
-	// Check asks the servers.
+	// Check checks the servers for the command doctor. It may be nil.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
@@ -46,10 +47,12 @@ func NewCoordination(pipeline string, k CoordinationService) *Coordination {
 	return pk
 }
 
-// Journal is a server outside that holds the store and the lock. It is no part of Plan.Text.
+// Journal connects a plan to a server (PostgreSQL or Kafka) that holds the authoritative copy of the store, and the
+// leader's lock.
 type Journal struct {
-	// Open does no I/O.
-	Open  func(env Env) (txstate.Journal, error)
+	// Open returns the journal. It does no I/O.
+	Open func(env Env) (txstate.Journal, error)
+	// Check checks the server for the command doctor.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 

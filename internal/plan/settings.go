@@ -32,18 +32,26 @@ type RunSettings struct {
 
 	// Migration is the migration that the pipeline declares, or nil.
 	Migration *Migration
-	// SpellMigration formats a migration as a declaration in the pipeline's language, for error messages. It may be nil.
+	// SpellMigration formats a migration as a declaration in the pipeline's language, for error messages. It may be
+	// nil.
 	SpellMigration func(*Migration) string
 }
 
-// Limits are the settings of batching. Zero values stand for the defaults.
+// Limits bound the size, the number and the duration of batches.
 type Limits struct {
-	MaxRecords int64 // per source partition and batch; 0: adaptive, at most DefaultMaxRecords
-	MaxBytes   int64 // raw bytes of all that is in flight; 0: DefaultMaxBytes
-	MaxPending int   // batches in flight; 0: DefaultMaxPending
-	Interval   time.Duration
-	Timeout    time.Duration // of one attempt, after which it counts as a transient failure; 0: none
-	Retry      Retry
+	// MaxRecords limits the records of one source partition in one batch. If it is zero, the limit adapts to the load,
+	// up to DefaultMaxRecords.
+	MaxRecords int64
+	// MaxBytes limits the raw bytes of all batches in flight. Zero means DefaultMaxBytes.
+	MaxBytes int64
+	// MaxPending limits the number of batches in flight. Zero means DefaultMaxPending.
+	MaxPending int
+	// Interval is the least time between the starts of two batches.
+	Interval time.Duration
+	// Timeout limits one attempt at a batch, which then counts as a transient failure. Zero means no limit.
+	Timeout time.Duration
+	// Retry is the policy for transient failures.
+	Retry Retry
 }
 
 // Defaults of Limits.
@@ -53,25 +61,31 @@ const (
 	DefaultMaxPending = 4
 )
 
-// Retry is the policy for transient failures.
+// Retry says how often and for how long a batch is retried after transient failures.
 type Retry struct {
-	Min, Max time.Duration // backoff; 0: 100 ms and 30 s
-	Attempts int           // per txid; 0: for ever
-	For      time.Duration // per txid, since its first failure; 0: for ever
+	// Min and Max bound the backoff. Zero means 100 ms and 30 s.
+	Min, Max time.Duration
+	// Attempts limits the attempts at one batch. Zero means no limit.
+	Attempts int
+	// For limits the time since the batch first failed. Zero means no limit.
+	For time.Duration
 }
 
-// Ledger says what is kept of committed batches. It is no part of Plan.Text.
+// Ledger says how much history of committed batches the store keeps. Entries are trimmed when they exceed MaxAge,
+// MaxBytes or MaxBatches, unless a savepoint still needs them.
 type Ledger struct {
-	// Changes keeps each batch's write sets beside its entry, so that a replay that comes out different can name key and
-	// both values.
+	// Changes keeps each batch's writes with its entry, so that a replay that differs can name the key and both values.
 	Changes bool
-	// Entries are trimmed by whichever bound is met first, never above what a savepoint needs.
-	MaxAge     time.Duration // of commit time; 0: DefaultLedgerAge, negative: none
-	MaxBytes   int64         // on disk; 0: DefaultLedgerBytes, negative: none
-	MaxBatches int64         // 0: none
-	// Beyond these nothing is kept for savepoints either.
-	HeldAge   time.Duration // 0: no bound
-	HeldBytes int64         // of the whole ledger; 0: no bound
+	// MaxAge limits the time since an entry was committed. Zero means DefaultLedgerAge, and a negative value no limit.
+	MaxAge time.Duration
+	// MaxBytes limits the size on disk. Zero means DefaultLedgerBytes, and a negative value no limit.
+	MaxBytes int64
+	// MaxBatches limits the number of entries. Zero means no limit.
+	MaxBatches int64
+	// HeldAge is the age at which an entry is trimmed even if a savepoint needs it. Zero means no limit.
+	HeldAge time.Duration
+	// HeldBytes is the size of the ledger at which the same happens. Zero means no limit.
+	HeldBytes int64
 }
 
 // Defaults of Ledger.
@@ -80,11 +94,14 @@ const (
 	DefaultLedgerBytes = 2 << 30
 )
 
-// Savepoints says where and when savepoints are made by themselves. It is no part of Plan.Text.
+// Savepoints says where and when savepoints are taken automatically.
 type Savepoints struct {
-	To    string        // an absolute directory path or a bucket's URL; empty: no savepoints are made
-	Every time.Duration // 0: DefaultSavepointEvery
-	Keep  int           // of those made by schedule; 0: DefaultSavepointKeep
+	// To is an absolute directory path or the URL of a bucket. If it is empty, none are taken.
+	To string
+	// Every is the interval between them. Zero means DefaultSavepointEvery.
+	Every time.Duration
+	// Keep is how many of the automatic savepoints are kept. Zero means DefaultSavepointKeep.
+	Keep int
 }
 
 // Defaults of Savepoints.
@@ -93,12 +110,14 @@ const (
 	DefaultSavepointKeep  = 24
 )
 
-// Transactions are the sources of one database whose batches end at its commits. They decide only which ranges a batch
-// has, so they are no part of Plan.Text.
+// Transactions groups the sources that carry the change events of one database. Batches end at that database's commits,
+// so that no state shows half a transaction.
 type Transactions struct {
-	Commits string                            // the source that reads the transaction topic
-	Sources map[string]*debezium.Transactions // of change events, by ID
+	// Commits is the ID of the source that reads Debezium's transaction topic.
+	Commits string
+	// Sources holds the settings of each source of change events, by its ID.
+	Sources map[string]*debezium.Transactions
 }
 
-// TransactionsState is the state that lists the latest source transactions that batches have applied.
+// TransactionsState names the state that lists the latest database transactions that batches have applied.
 const TransactionsState = "_transactions"

@@ -7,23 +7,26 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Sink is a target outside that takes rows. It is no part of the definition of any state.
+// Sink is a destination for the rows of a stream.
 type Sink struct {
+	// Name is the sink's name in the pipeline and in the ledger.
 	Name string
-	// Describe names the target in one line, without addresses and secrets.
+	// Describe names the destination in one line, without addresses and secrets.
 	Describe string
-	// AtLeastOnce says that Open makes a sink.Repeating.
+	// AtLeastOnce says that Open returns a sink.Repeating, which can receive a batch twice.
 	AtLeastOnce bool
-	// KeepsEmpty exempts the sink from the initial semantics' fault of writing empty values as null. It is set for
-	// encodings that no batch of that version has used.
+	// KeepsEmpty exempts the sink from Legacy.NullsEmptyOutput. It is set for encodings that no batch of semantics
+	// version 1 has used.
 	KeepsEmpty bool
 	// Open returns the sink for one run. It does no I/O.
 	Open func(env Env) (sink.Sink, error)
-	// Check asks the target how it is; nil: it can't be checked.
+	// Check checks the destination for the command doctor. It may be nil.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
-	// Transactions asks for those that the target's servers hold for the pipeline; nil, or if it returns nil: they hold none.
+	// Transactions gives access to the transactions that the destination's servers hold for the pipeline. If they hold
+	// none, it is nil or returns nil.
 	Transactions func() (sink.Transactions, error)
-	// Division is nil unless the slots of a cluster can deliver the sink's output. BySlots asks for that.
+	// Division is set if the slots of a cluster can deliver the sink's output themselves.
 	Division *Division
-	BySlots  bool
+	// BySlots says that they should. Otherwise the master delivers it.
+	BySlots bool
 }

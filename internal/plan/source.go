@@ -10,46 +10,59 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Source is one source and the chain of steps that begins at it.
+// Source is an input of the pipeline, with the steps that begin at it.
 type Source struct {
+	// ID is the source's name in the pipeline and in the ledger.
 	ID string
-	// Framing is what the source is opened with. Code that supplies its own records (the test kit) must match it.
+	// Framing says how the input is divided into records. Code that supplies records in place of Open, such as the test
+	// kit, must match it.
 	Framing emitter.Framing
-	Open    func(env Env) (emitter.Emitter, error)
+	// Open returns the emitter that reads the records.
+	Open func(env Env) (emitter.Emitter, error)
+	// NewTask creates a task, which processes the records of one partition.
 	NewTask func() Task
-	// Results is set only in a plan from Plan.Derive. The records are the current results of that exchange.
+	// Results is set only in a plan from a Deriver. The source's records are then the stored results of that exchange.
 	Results *Exchange
-	Fields  Fields
-	OnBad   OnBad
-	// LoadFirst: other sources wait until this one has been read to the end that it has when it is first opened.
+	// Fields lists the fields that the pipeline reads, for warnings about those that the records lack.
+	Fields Fields
+	// OnBad is the policy for the source's bad records.
+	OnBad OnBad
+	// LoadFirst makes the other sources wait until this one has been read up to the end that it had when it was first
+	// opened.
 	LoadFirst bool
-	Time      *EventTime // nil: the source has no event time
-	// Parallel bounds how many of its partitions are worked on at once; 0: as many as there are procs. No result depends on it.
+	// Time configures the watermark. It is nil if the source has no event time.
+	Time *EventTime
+	// Parallel limits how many partitions are processed at once. Zero means one for each core. No result depends on it.
 	Parallel int
-	// Mirror creates the mirror of the source's committed positions; nil if there is none. It does no I/O.
+	// Mirror creates the mirror to which committed offsets are copied, such as a Kafka consumer group. It does no I/O,
+	// and may be nil.
 	Mirror func(env Env) (txstate.Mirror, error)
-	// Mirrored names what Mirror writes, for example a topic's offsets in a group: two sources that wrote the same
-	// would write over each other.
+	// Mirrored names what Mirror writes, such as a topic's offsets in a group, so that two sources that would overwrite
+	// each other can be refused.
 	Mirrored []string
-	// Exporter creates a txstate.Exporting that writes the source's positions on request to the named consumer group,
-	// or to the source's own if the name is empty. It is nil if the source has no such destination.
+	// Exporter creates a txstate.Exporting, which writes the source's offsets on request to the named consumer group,
+	// or to its own if the name is empty. It is nil if the source has no such destination.
 	Exporter func(env Env, place string) (txstate.Mirror, error)
-	// Survey asks the source's servers without opening it; nil: it can't be asked.
+	// Survey queries the source's servers for partitions and offsets without opening the source. It may be nil.
 	Survey func(ctx context.Context, env Env, q emitter.SurveyQuery) ([]emitter.Survey, error)
-	// Resend sends records to the source's topics: see emitter.Resending; nil: nothing can be sent there.
+	// Resend writes dead letters back to the source's topics: see emitter.Resending. It may be nil.
 	Resend func(ctx context.Context, env Env, records []emitter.Resent) (int, error)
-	// Check asks the source's servers how they are; nil: it can't be checked.
+	// Check checks the source's servers for the command doctor. It may be nil.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
-// Env is what a source is opened with.
+// Env is the environment in which a connector is opened, such as its logger and its base directory.
 type Env = emitter.Env
 
-// EventTime is a source's rule for the watermark.
+// EventTime says how a source's watermark follows the event times of its records.
 type EventTime struct {
+	// Lateness is how far the watermark stays behind the latest event time.
 	Lateness time.Duration
-	Idle     time.Duration // 0: DefaultIdle
-	Future   time.Duration // a time further than this ahead of the batch timestamp is rejected; 0: DefaultFuture
+	// Idle is how long a partition without records holds the watermark back. Zero means DefaultIdle.
+	Idle time.Duration
+	// Future is how far an event time may be ahead of the batch timestamp before the row is rejected. Zero means
+	// DefaultFuture.
+	Future time.Duration
 }
 
 // Defaults of EventTime.
@@ -58,14 +71,17 @@ const (
 	DefaultFuture = time.Hour
 )
 
-// Static is a table that is read whole when the pipeline starts and copied into the store.
+// Static is a lookup table that is read completely when the pipeline starts. The store keeps a copy for replays.
 type Static struct {
-	Name   string
+	// Name is the table's name in the pipeline.
+	Name string
+	// Fields is as in Source.
 	Fields Fields
-	Open   func(env Env) (emitter.Emitter, error)
-	// Check asks the table's source how it is; nil: it can't be checked.
+	// Open returns the emitter that reads the table's records.
+	Open func(env Env) (emitter.Emitter, error)
+	// Check checks the table's source for the command doctor. It may be nil.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
-	// Build makes the table that tasks find in TaskContext.Statics. The records may be kept.
+	// Build turns the records into the value that tasks find in TaskContext.Statics. It may keep references to them.
 	Build func(parts []StaticPart) (any, error)
 }
 

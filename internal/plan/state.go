@@ -7,11 +7,11 @@ type State struct {
 	// Schema gives the state's name, its columns and its windows.
 	Schema state.Schema
 
-	// Update appends the new value of a key to dst, for a Fold. old is nil if the key is absent. If keep is false, the key
-	// is removed.
+	// Update appends the new value of a key to dst, for a Fold. old is nil if the key is absent. If keep is false, the
+	// key is removed.
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
-	// Emit says which rows go to Exchange.Next. A Fold has it set if and only if it has a next stage. In a
-	// Process.Output, it is the operator that follows it.
+	// Emit says which rows go to Exchange.Next. A Fold has it set if and only if it has a next stage. For a
+	// Process.Output, the operator decides what to emit by it.
 	Emit Emit
 
 	// Clock closes the state's windows, or fires the timers of its operator.
@@ -23,8 +23,8 @@ type State struct {
 
 	// Zero returns the cells of a group without records. It is nil if the values are not cells.
 	Zero func() []byte
-	// Mergeable makes batches write deltas as Pebble merge operands, without reading the rows. That requires agg.Merge to
-	// be exactly associative, and the new value to be unused within the batch: nothing is emitted before a window
+	// Mergeable makes batches write deltas as Pebble merge operands, without reading the rows. That requires agg.Merge
+	// to be exactly associative, and the new value to be unused within the batch: nothing is emitted before a window
 	// closes, and no later stage reads the state.
 	Mergeable bool
 	// Lists says that a cell holds the list of a collect, and that Update is agg.Merge.
@@ -47,9 +47,9 @@ type Emit uint8
 const (
 	// EmitUpdates sends each key that a batch has changed, with its new value.
 	EmitUpdates Emit = 1 << iota
-	// EmitCloses sends all rows of each window that closes, in order of time and key, with TaskContext.Final set. Batch T
-	// applies its own deltas, and then closes the windows whose ends the watermark of batch T-1 has reached. If a batch
-	// writes to a closed window, which a newly added source can cause, the window closes and is sent again.
+	// EmitCloses sends all rows of each window that closes, in order of time and key, with TaskContext.Final set. Batch
+	// T applies its own deltas, and then closes the windows whose ends the watermark of batch T-1 has reached. If a
+	// batch writes to a closed window, which a newly added source can cause, the window closes and is sent again.
 	EmitCloses
 	// EmitDeletes sends each key that a batch has removed, with a nil value. It requires EmitUpdates.
 	EmitDeletes

@@ -6,17 +6,20 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Stream is a stream whose current rows follow from the state of an operator. A reader computes them on request, so
-// they are not stored. It is no part of Plan.Text.
+// Stream is a stream whose current rows can be computed from the state of an operator. A reader computes them on
+// request, so they are not stored. It is not part of Plan.Text.
 type Stream struct {
 	// Schema has the kind "rows". Its key is those leading columns of the operator's key that the rows have, so several
 	// rows can share a key.
 	Schema state.Schema
 	// Unreadable, if it is not nil, says why the rows cannot be computed. Only the name of the schema is set then.
 	Unreadable error
-	Parts      []StreamPart // one for each path of a merged stream
-	Tables     []string     // the static tables that its steps look up
-	// Rows passes on what a task has left, as values of Schema.Values in the row encoding. emit may keep them.
+	// Parts has one element for each input of a merged stream.
+	Parts []StreamPart
+	// Tables names the static tables that its steps look up.
+	Tables []string
+	// Rows converts what a task has left in TaskContext.Persist[0] to encoded rows with Schema.Values. emit may keep
+	// them.
 	Rows func(left any, emit func(values []byte) error) error
 	// GoType is set for a stream of the Go API. Its tasks leave slices of that type.
 	GoType reflect.Type

@@ -5,16 +5,17 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The delta of a table of latest rows is a flag and, if the key has a row, the row.
+// A delta of a Table begins with one of these bytes. After TableSets comes the row.
 const (
 	TableRemoves = iota
 	TableSets
 )
 
-// CaptureExchanges is the number of exchanges of a table that follows change events, without a mirror: see package cdc.
+// CaptureExchanges is the number of exchanges of a table that follows a database's change events. Package cdc describes
+// them, and the case in which it adds another.
 const CaptureExchanges = 4
 
-// Table is the exchange of a table: of each key the last delta counts.
+// Table returns the Fold of a table of latest rows, in which the last delta of each key replaces its row.
 func Table(name string, schema state.Schema) *Exchange {
 	return &Exchange{Name: name, FormatKey: value.KeyText, Kind: &Fold{
 		Merge: func(dst, _, b []byte) ([]byte, error) { return append(dst, b...), nil },

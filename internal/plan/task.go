@@ -10,22 +10,22 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Task runs the chain of one source partition (or, in a later stage, of one shard), for one batch at a time. A
-// task isn't used by two goroutines at once; it keeps its buffers from batch to batch.
+// Task runs the steps of the source stage over one partition, one batch at a time. One goroutine uses it at a time, and
+// it keeps its buffers from batch to batch.
 type Task interface {
-	// Begin starts a batch. Whatever an earlier batch left is dropped.
+	// Begin starts a batch, and discards anything that an earlier batch has left.
 	Begin(tc *TaskContext) error
 	// Process takes the next records, in offset order.
 	Process(c *batch.Chunk) error
-	// End completes tc.Out.
+	// End flushes what the task has buffered to its context.
 	End() error
 }
 
-// StageTask is the Task of a later stage: it takes the merged rows of one shard in key order.
+// StageTask is the Task of a stage after an exchange. It takes the rows of one shard, in key order.
 type StageTask interface {
 	Begin(tc *TaskContext) error
-	// Row takes one key with its merged delta (batch aggregates), its value (states, as State.Emit says) or a row that an
-	// Operator emitted for it.
+	// Row takes a key and what the exchange has for it: the merged delta of a Shuffle, a row of a Fold's state, a row
+	// that an Operator has emitted, or one delta of a Lookup.
 	Row(key, value []byte) error
 	End() error
 }
@@ -37,7 +37,7 @@ type PairTask interface {
 	Pair(key, left, right []byte, time int64) error
 }
 
-// RowTask is the task of a stage behind a Persist.
+// RowTask is the task of the stage after a Persist.
 type RowTask interface {
 	Begin(tc *TaskContext) error
 	// Row takes what Persist.Apply emitted, in order.
@@ -45,74 +45,94 @@ type RowTask interface {
 	End() error
 }
 
-// TaskContext is a task's view of its batch.
+// TaskContext holds the input and the output of one task in one batch. The executor sets the fields up to Refused. The
+// task fills in the others.
 type TaskContext struct {
-	Batch     *batch.Batch
-	Legacy    Legacy          // the old behaviours that the batch reproduces
-	Partition batch.Partition // zero in later stages
-	Shard     int             // in later stages
-	Stage     int             // 0 in the source stage; it rises with the order of the later stages
-	// Final says, in later stages, that the next rows are those of windows that have just closed (EmitCloses).
+	// Batch has the txid, the timestamp and the random seed.
+	Batch *batch.Batch
+	// Legacy holds the old behaviours that the batch reproduces.
+	Legacy Legacy
+	// Partition is the partition of a source task. It is zero in later stages.
+	Partition batch.Partition
+	// Shard is the shard of a task in a later stage.
+	Shard int
+	// Stage is 0 in the source stage, and increases with the order of the later stages.
+	Stage int
+	// Final says that the next rows are those of windows that have just closed. See EmitCloses.
 	Final bool
-	// State returns a state as the exchanges, and the persists placed between them, that stand before have left it in this
-	// batch. It is nil in the source stage. The state must exist and not be Mergeable. A Reader isn't used by two goroutines
-	// at once.
+	// State returns a reader of a state, as the earlier exchanges and persists of this batch have left it. The state
+	// must exist and must not be Mergeable. State is nil in the source stage. A reader is not safe for concurrent use.
 	State func(name string) state.Reader
-	// Index is State for the ordered rows of one key, which must not be written. They stay selected until the next call.
-	Index  func(name string, key []byte) *index.Index
-	OnBad  OnBad // of the source or stage: see Policy
-	Steps  StepPolicies
+	// Index is like State for the ordered rows of one key, which must not be written. They stay selected until the next
+	// call.
+	Index func(name string, key []byte) *index.Index
+	// OnBad is the policy of the source or stage. Call Policy for that of a step.
+	OnBad OnBad
+	// Steps is Plan.Steps.
+	Steps StepPolicies
+	// Future is the source's EventTime.Future. See FutureLimit.
 	Future time.Duration
-	// Careful asks the task to guard each user function by itself, so that a panic is a bad record of that step.
-	// Without it, the task may let panics through: the executor runs it again, careful.
+	// Careful makes the task recover the panic of each user function, and treat it as a bad record of that step.
+	// Otherwise the task may let a panic through, which is faster. The executor then runs it again with Careful set.
 	Careful bool
-	// Watermarks holds, by index in Plan.Sources, what the batch before left; txstate.NoTime where there is none.
+	// Watermarks holds the watermarks that the previous batch left, by index in Plan.Sources. A source without one has
+	// txstate.NoTime.
 	Watermarks []int64
-	// Statics holds, by index in Plan.Statics, what Static.Build returned.
+	// Statics holds the results of Static.Build, by index in Plan.Statics.
 	Statics []any
-
-	// EventTime is the largest event time seen in this partition, in nanoseconds; the task raises it.
-	EventTime int64
-	// Out[i] receives the deltas for exchange i. Entries for exchanges that the task doesn't feed stay empty.
-	Out []*Deltas
-	// Persist[i] receives the rows for Plan.Persists[i], as that expects them; nil for none.
-	Persist []any
-	// Sinks[i] receives the output for Plan.Sinks[i]; nil for none.
-	Sinks    []*sink.Buffer
-	sinkLogs []sinkLog // as Sinks
-	// Space accounts for the task's own buffers, and takes what does not fit in memory. It is nil if there is no limit.
+	// Space accounts for the memory of the task's buffers, and holds on disk what does not fit. It is nil if there is
+	// no memory limit.
 	Space *spill.Space
+	// Silent makes the task drop the rows that it rejects, instead of adding them to Rejected. A task of
+	// Exchange.Retract has it set, because those rows were rejected when they were inserted.
+	Silent bool
 	// Refused is nil unless a database has refused rows of the batch. The task then passes it each record for
 	// Plan.Sinks[i], in order, and rejects a refused one as a bad record instead of adding it to Sinks[i].
 	Refused func(i int, r *sink.Record) (cause string, refused bool)
-	// Rejected holds the rejected rows, in offset order.
+
+	// EventTime is the latest event time in the partition, in nanoseconds. The task raises it.
+	EventTime int64
+	// Out receives the deltas for each exchange, by index in Plan.Exchanges.
+	Out []*Deltas
+	// Persist receives the rows for each persist, by index in Plan.Persists, in the form that its Apply expects. An
+	// element is nil if there are none.
+	Persist []any
+	// Sinks receives the records for each sink, by index in Plan.Sinks. An element is nil if there are none.
+	Sinks    []*sink.Buffer
+	sinkLogs []sinkLog // one for each element of Sinks
+	// Rejected receives the rejected rows, in offset order. See CheckRejected.
 	Rejected []Rejected
 	rejected rejectedSize
-	// Silent makes the task drop the rows that it rejects, instead of adding them to Rejected.
-	Silent bool
-	// Filtered counts the rows that filters dropped. The task adds to it.
+	// Filtered counts the rows that filters have dropped.
 	Filtered int64
-	// Rows counts the rows that the task takes and sends. The task adds to it.
+	// Rows counts the rows that the task takes and sends.
 	Rows RowCounts
-	// Peeked are the rows that a task's peeks show, in the order in which they came to them.
+	// Peeked receives the rows that reach a Peek, in order.
 	Peeked []Peeked
-	// Warnings are those that the task has passed to Warn.
+	// Warnings holds what the task has passed to Warn.
 	Warnings []Warning
-	// Trace, if not nil, makes the task record what each step emits. A task that cannot trace leaves it empty.
+	// Trace, if the executor has set it, makes the task record what each step emits. A task that cannot trace leaves it
+	// empty.
 	Trace *Trace
 }
 
-// Peek is a place in a plan of which rows are shown to people. It is no part of Plan.Text, and no result depends on it.
+// Peek is a point in a stream at which rows are logged for debugging. No result depends on it.
 type Peek struct {
+	// Stream names the stream.
 	Stream string
-	N      int // counts the stream's peeks, from 1
-	Rows   int // the most of each batch that are shown; a task needs to give no more
+	// N numbers the peeks of the stream, from 1.
+	N int
+	// Rows is the number of rows of each batch that are shown. A task need not report more.
+	Rows int
 }
 
-// Peeked is a row that has come to a peek. It refers to nothing of the task that gives it.
+// Peeked is a copy of a row that has reached a Peek.
 type Peeked struct {
-	Peek      *Peek
-	Partition batch.Partition // in later stages, as Rejected: the stage's name and the shard
-	Offset    int64           // of the record that the row comes from; in later stages, the row's number in its shard
-	Fields    []any           // names and values by turns
+	Peek *Peek
+	// Partition is that of the source record. In later stages, it holds the stage's name and the shard.
+	Partition batch.Partition
+	// Offset is that of the source record. In later stages, it is the row's number in its shard.
+	Offset int64
+	// Fields holds names and values alternately.
+	Fields []any
 }

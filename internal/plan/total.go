@@ -12,6 +12,7 @@ import (
 // From semantics version 3, every batch visits the key. An Operator is called for it, with or without deltas. Otherwise
 // the state gets its Zero if the key is absent, so it must not be Mergeable.
 type Total struct {
+	// Key is the encoded key of the row.
 	Key []byte
 	// Eager makes a new pipeline run its first batch without waiting for input.
 	Eager bool

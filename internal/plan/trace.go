@@ -1,34 +1,38 @@
 package plan
 
-// Trace holds what the steps of a task handed on in one run. Two runs of the same range are compared by it, to find the
-// step whose results aren't a function of the batch.
+// Trace records what each step of a task has emitted. The determinism check compares the traces of two runs over the
+// same records, to find the step whose results are not a function of the batch.
 type Trace struct{ Steps []TraceStep }
 
-// TraceStep is one step. It comes behind the steps that it takes its values from, or names them in From.
+// TraceStep is the output of one step. It comes after the steps that it takes its input from.
 type TraceStep struct {
-	Name   string
-	From   []int // by index in Trace.Steps
+	Name string
+	// From holds the indices of those steps in Trace.Steps.
+	From   []int
 	Values []TraceValue
 }
 
-// TraceValue is a value that a step handed on.
+// TraceValue is a value that a step has emitted.
 type TraceValue struct {
-	Offset int64 // of the record that it comes from
+	// Offset is that of its source record.
+	Offset int64
 	Digest uint64
-	Text   string // shortened
+	// Text is a shortened form of the value.
+	Text string
 }
 
-// TraceLimit is how many values a step notes at most.
+// TraceLimit is the largest number of values that a step records.
 const TraceLimit = 50_000
 
-// TraceDifference is the first step at which two runs part, though it was given the same.
+// TraceDifference is the first step that has emitted different values for the same input in two runs.
 type TraceDifference struct {
-	Step          string
-	Offset        int64
-	First, Second string // empty where a run handed on nothing
+	Step   string
+	Offset int64
+	// First and Second are the values. One is empty if that run emitted nothing.
+	First, Second string
 }
 
-// Differ compares two runs of one task; ok is false if no step tells them apart.
+// Differ compares two runs of one task. ok is false if no step differs.
 func (t *Trace) Differ(u *Trace) (d TraceDifference, ok bool) {
 	n := min(len(t.Steps), len(u.Steps))
 	at := make([]int, n) // by step: the first value that differs, -1 if none does

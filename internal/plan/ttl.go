@@ -4,7 +4,9 @@ import "time"
 
 // TTL says how long after its last change a row expires.
 type TTL struct {
+	// After is the time to live.
 	After time.Duration
+	// Clock measures it.
 	Clock Clock
 }
 

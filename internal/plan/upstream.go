@@ -1,13 +1,13 @@
 package plan
 
-// Upstream says which earlier exchanges an exchange must wait for. A cluster runs the others at the same time. No result
-// depends on it.
+// Upstream says which earlier exchanges an exchange must wait for. A cluster runs the others at the same time. No
+// result depends on it.
 type Upstream struct {
-	// Exchanges are the indices of those whose tasks send it deltas, or whose states it reads. It leaves out what these
-	// wait for in turn.
+	// Exchanges holds the indices of the exchanges whose tasks send it deltas, or whose states it reads. It omits those
+	// that these wait for in turn.
 	Exchanges []int
-	// SameKey are those among them whose tasks send deltas only under the keys of their own shard, and whose states it does
-	// not read. A slot need not wait for the other slots to finish these.
+	// SameKey lists those among them whose tasks send deltas only to their own shard, and whose states it does not
+	// read. A slot need not wait for the other slots to finish these.
 	SameKey []int
 }
 

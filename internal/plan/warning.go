@@ -11,7 +11,8 @@ import (
 
 // Warning is a sign that the pipeline misreads its input although no row is rejected. No result depends on it.
 type Warning struct {
-	// Subject says what the warning is about, such as "source orders, field at". A run logs one warning for each subject.
+	// Subject says what the warning is about, such as "source orders, field at". A run logs one warning for each
+	// subject.
 	Subject string
 	Text    string
 	Remedy  string // what to do, as an imperative phrase
@@ -24,32 +25,37 @@ func (tc *TaskContext) Warn(w Warning) {
 	}
 }
 
-// Fields lists what a run compares with the first records of a source or static table.
+// Fields lists the fields that a pipeline reads from a source or static table. A run compares them with the first
+// records, and warns of names that are probably misspelled.
 type Fields struct {
 	// JSON holds the fields that the pipeline reads from JSON objects, and takes for null if they are missing.
 	JSON []string
 	// AnyCase is set if the decoder matches those names case-insensitively.
 	AnyCase bool
-	Hidden  []HiddenField
+	// Hidden lists the record properties whose names hide fields of the data.
+	Hidden []HiddenField
 
-	// Columns holds the fields that the pipeline reads from records with a schema, and takes for null if they are missing.
+	// Columns holds the fields that the pipeline reads from records with a schema, and takes for null if they are
+	// missing.
 	Columns []string
-	// Missing returns those of some columns that the schema with a header lacks, each with a similar name that it has,
-	// or "". It returns nil if that schema is not known. It is set if Columns is.
+	// Missing returns those of the columns that the schema identified by header lacks, each with a similar name that it
+	// has, or "". It returns nil if that schema is unknown. It is set if Columns is.
 	Missing func(header, columns []string) map[string]string
-	// Header identifies the schema of a record, or returns nil if the record has none. If Header is nil, all records have
-	// the header of their chunk.
+	// Header identifies the schema of a record, or returns nil if the record has none. If Header is nil, all records
+	// have the header of their chunk.
 	Header func(*batch.Record) []string
 
 	// Key lists the fields that are read from the records' keys; nil if there are none.
 	Key *Fields
 }
 
-// HiddenField is a record property, which hides a field of that name in the data.
+// HiddenField is a record property, such as the offset, that hides a field with the same name in the data.
 type HiddenField struct {
-	Name  string
-	Alias string // by which the pipeline could read the field
-	Read  bool   // the pipeline reads the property
+	Name string
+	// Alias is the name by which the pipeline could read the field.
+	Alias string
+	// Read says that the pipeline reads the property.
+	Read bool
 }
 
 // ImplausibleTime reports whether t looks like a present-day time whose number was read with too small a unit, and

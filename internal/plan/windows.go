@@ -10,8 +10,9 @@ import (
 
 // Windows describes the windows of an aggregate. A nil *Windows stands for an aggregate without windows.
 type Windows struct {
-	Shape     window.Windows // must be valid
-	Retention time.Duration  // how long the rows of a closed window are kept
+	// Shape must be valid.
+	Shape     window.Windows
+	Retention time.Duration // how long the rows of a closed window are kept
 }
 
 // Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
@@ -81,5 +82,5 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 	return w.Shape.Validate()
 }
 
-// DefaultRetention is for how long of batch time a window's rows are kept after it has closed.
+// DefaultRetention is how long the rows of a window are kept after it has closed, in batch time.
 const DefaultRetention = 7 * 24 * time.Hour

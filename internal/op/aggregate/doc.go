@@ -7,10 +7,10 @@
 // keyedwindow.
 //
 // A Retracting keeps its groups in the state that ends in plan.GroupsSuffix. With a TTL, a value begins with three
-// varints: the expiry, and the time and txid of the batch that created the group. Then come uvarint number of rows,
-// and each accumulator (package accum) with its length. The number of an accumulator's map is its position. With
-// windows, the varint time at which the group is dropped precedes all that. With a TTL in event time and append-only
-// rows, a value is the ttl.Periods of the key and the fields of type periodAggregate: a bool, a varint, the group base with its
+// varints: the expiry, and the time and txid of the batch that created the group. Then come uvarint number of rows, and
+// each accumulator (package accum) with its length. The number of an accumulator's map is its position. With windows,
+// the varint time at which the group is dropped precedes all that. With a TTL in event time and append-only rows, a
+// value is the ttl.Periods of the key and the fields of type periodAggregate: a bool, a varint, the group base with its
 // length, and the group later if it is in use. These groups have no TTL.
 //
 // With sessions, a value is the fields of sessionsHead and the maps of type sessions, each with its length. With count

@@ -29,9 +29,9 @@ func (o *aggregate) ExpiringByRows() plan.Operator {
 
 // periodAggregate is the operator of a Retracting whose append-only rows have a TTL in event time: see ttl.Periods.
 //
-// The group base has rows of one period, which is usually the only one. All other rows are in the log. If the base does not
-// belong to the last period, the group later also has the rows of that. The number of a row's arrival is its position, so
-// the order in which a group gets its rows does not matter.
+// The group base has rows of one period, which is usually the only one. All other rows are in the log. If the base does
+// not belong to the last period, the group later also has the rows of that. The number of a row's arrival is its
+// position, so the order in which a group gets its rows does not matter.
 type periodAggregate struct {
 	described   *aggregate
 	periods     ttl.Periods

@@ -18,12 +18,12 @@ import (
 // Seen passes each value once to each count_distinct of an aggregate that takes no retractions.
 //
 // A key is that of a row of the aggregate, followed by a bucket, so the values of one group are spread over all shards.
-// As in a Roaring bitmap, integers that differ only in their low bits share a bucket: see SplitInt. Any other value is a
-// bucket of its own, with the offset 0.
+// As in a Roaring bitmap, integers that differ only in their low bits share a bucket: see SplitInt. Any other value is
+// a bucket of its own, with the offset 0.
 //
-// A delta is an entry: an offset in two bytes, big endian, and the FunctionSet that counts that value. So functions that
-// count the same value under different conditions share its entry. An emitted row is the FunctionSet of those functions
-// to which a value is new.
+// A delta is an entry: an offset in two bytes, big endian, and the FunctionSet that counts that value. So functions
+// that count the same value under different conditions share its entry. An emitted row is the FunctionSet of those
+// functions to which a value is new.
 type Seen struct {
 	Functions int           // how many count_distinct the aggregate has
 	Window    *state.Window // nil without windows
@@ -81,8 +81,8 @@ func SeenSchema(results state.Schema, functions []aggfunc.Call) state.Schema {
 	return s
 }
 
-// InstallSeen makes e the exchange of a Seen with the settings of op, for an aggregate with the given windows. It returns
-// the state of the values; the caller sets its TimeSources.
+// InstallSeen makes e the exchange of a Seen with the settings of op, for an aggregate with the given windows. It
+// returns the state of the values; the caller sets its TimeSources.
 func InstallSeen(e *plan.Exchange, values state.Schema, op Seen, windows *plan.Windows) *plan.State {
 	own := &plan.State{Schema: values}
 	if !windows.ByEventTime() {

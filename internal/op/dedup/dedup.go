@@ -37,8 +37,8 @@ func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
 	return own
 }
 
-// RestoreOrder returns the exchange that must follow keys, the exchange of a dedup, if the order of the rows matters. The
-// operator emits rows in the order of their keys. The stage that reorder creates sends them on with their original
+// RestoreOrder returns the exchange that must follow keys, the exchange of a dedup, if the order of the rows matters.
+// The operator emits rows in the order of their keys. The stage that reorder creates sends them on with their original
 // positions as keys. The new exchange takes over the name of the dedup.
 func RestoreOrder(keys *plan.Exchange, reorder func() plan.StageTask) *plan.Exchange {
 	ordered := plan.NewExchange(keys.Name, nil)
@@ -89,8 +89,8 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 }
 
 // firstInTime keeps the first rows under a TTL in event time. A key has expired for a row whose time is the TTL after
-// that of the last row that has passed. It is forgotten when the watermark gets there or, if that row was late, when the
-// watermark has advanced by the TTL. Its value holds the time to forget it, and then the expiry if that is earlier.
+// that of the last row that has passed. It is forgotten when the watermark gets there or, if that row was late, when
+// the watermark has advanced by the TTL. Its value holds the time to forget it, and then the expiry if that is earlier.
 type firstInTime struct{ *Operator }
 
 // Key implements plan.Operator.

@@ -16,9 +16,10 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 	return &periodAggregate{rows: o, periods: Periods{TTL: o.TTL}}
 }
 
-// periodAggregate is the operator of an aggregate with a TTL in event time: see Periods. When a key gets a second period, its row
-// becomes the entry of the log with the number 0, and each later delta becomes an entry too. The row of periods that have
-// been joined is computed from those in the order of their arrival, on which functions such as collect depend.
+// periodAggregate is the operator of an aggregate with a TTL in event time: see Periods. When a key gets a second
+// period, its row becomes the entry of the log with the number 0, and each later delta becomes an entry too. The row of
+// periods that have been joined is computed from those in the order of their arrival, on which functions such as
+// collect depend.
 type periodAggregate struct {
 	rows    *Operator
 	periods Periods
@@ -152,8 +153,8 @@ func (o *periodAggregate) readLog() error {
 	return nil
 }
 
-// push appends a delta to o.deltas. It merges deltas of similar lengths, so that they stay few and a long list is copied
-// only a logarithmic number of times.
+// push appends a delta to o.deltas. It merges deltas of similar lengths, so that they stay few and a long list is
+// copied only a logarithmic number of times.
 func (o *periodAggregate) push(delta []byte) (err error) {
 	added := len(delta)
 	for n := len(o.deltas); n > 0 && len(o.deltas[n-1]) <= 2*len(delta); n-- {

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Correction names the correction by which a key expires for a row whose own time has reached the expiry. Earlier releases
-// expired keys only by the watermark, so their results depended on batch boundaries.
+// Correction names the correction by which a key expires for a row whose own time has reached the expiry. Earlier
+// releases expired keys only by the watermark, so their results depended on batch boundaries.
 const Correction = "event-ttl"
 
 // Correctable is an operator that expires keys only by its clock.
@@ -35,8 +35,8 @@ func (c Corrected) IsOld(store plan.Stored) bool {
 	return held && !slices.Contains(schema.Values, corrected)
 }
 
-// Correct returns the exchanges with the Correction applied to all states but those for which keepsOld is true. It does not
-// modify the given ones.
+// Correct returns the exchanges with the Correction applied to all states but those for which keepsOld is true. It does
+// not modify the given ones.
 func Correct(exchanges []*plan.Exchange, keepsOld func(state string) bool) (_ []*plan.Exchange, all []Corrected) {
 	exchanges = slices.Clone(exchanges)
 	for i, old := range exchanges {
@@ -56,8 +56,8 @@ func Correct(exchanges []*plan.Exchange, keepsOld func(state string) bool) (_ []
 	return exchanges, all
 }
 
-// Shown returns the part of a value of an operator's own state that readers see. Of the Periods of a key, that is the expiry
-// time, as for any other row with a TTL. The rest depends on batch boundaries, although no result does.
+// Shown returns the part of a value of an operator's own state that readers see. Of the Periods of a key, that is the
+// expiry time, as for any other row with a TTL. The rest depends on batch boundaries, although no result does.
 func Shown(s state.Schema, val []byte) []byte {
 	if _, n := binary.Varint(val); n > 0 && strings.HasSuffix(s.Name, plan.TTLSuffix) && slices.Contains(s.Values, corrected) {
 		return val[:n]

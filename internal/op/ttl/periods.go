@@ -86,8 +86,8 @@ func (l *Periods) First() Period {
 // Last returns the latest period.
 func (l *Periods) Last() Period { return l.last }
 
-// Expire forgets the periods that have ended by the watermark, with their entries in the log. It reports whether the last
-// period is one of them.
+// Expire forgets the periods that have ended by the watermark, with their entries in the log. It reports whether the
+// last period is one of them.
 func (l *Periods) Expire(watermark int64) (all bool) {
 	all = !l.Empty() && max(l.last.End, l.held) <= watermark
 	for e, ok := l.earlier.Front(); ok && periodOf(e).End <= watermark; e, ok = l.earlier.Front() {
@@ -114,8 +114,8 @@ const (
 	Precedes               // they belong to an earlier period
 )
 
-// Add takes the times of some values that belong to one period. Values that are all before the watermark and before the last
-// period count for the first period.
+// Add takes the times of some values that belong to one period. Values that are all before the watermark and before the
+// last period count for the first period.
 func (l *Periods) Add(watermark int64, values Span) Effect {
 	own := Period{values.First, opstate.Plus(values.Last, l.TTL)}
 	switch l.added, l.at = l.added+1, own.Start; {
