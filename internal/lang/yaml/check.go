@@ -3,23 +3,20 @@ package yaml
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/transient"
-	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/lang/bind"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // typeChecker checks the fields and types in the streams of a model, and builds the relational plan as it goes. It
 // visits the sources and then the operators in the order of the plan, and follows every path from each (check_path.go).
+// That of the pipeline is its computation.
 type typeChecker struct {
-	*reporter
-	m     *model
-	b     *bind.Builder
-	flow  *rel.Flow    // of the pipeline or of the query that is being checked
-	outer *typeChecker // of a query: that of the pipeline, whose states and tables it can look rows up in
+	*binder // nil before Bind
+	m       *model
+	flow    *rel.Flow    // of the pipeline or of the query that is being checked
+	outer   *typeChecker // of a query: that of the pipeline, whose states and tables it can look rows up in
 
 	exchanges []*stepDecl                // the step of each of flow.Operators
 	operators map[*stepDecl]rel.Operator // and the reverse
@@ -27,49 +24,38 @@ type typeChecker struct {
 	producers map[string][]rel.Operator  // of the rows at the end of each stream that is read
 
 	// The other fields are used only for the pipeline.
-	written      rel.Plan // as the file has it
-	catalog      catalog.Catalog
 	tables       []*bind.Table
 	peeks        []checkedPeek
 	ends         []*streamEnd
-	uncorrected  uncorrected
 	corrected    []correctedState
 	keepsMembers bool // a keep step retains a member of an object without the object
-	report       plan.Report
-
-	// finish sets these.
-	optimized *rel.Plan
-	stages    *stages.Graph
 }
 
-// checkTypes checks the streams and queries of a model.
-func checkTypes(r *reporter, m *model, old uncorrected) *typeChecker {
-	c := &typeChecker{reporter: r, m: m, b: bind.NewBuilder(), uncorrected: old, catalog: catalog.Catalog{
-		Sources: map[string]*catalog.Source{}, Tables: map[string]*catalog.Table{},
-		IsTransient: transient.Is,
-	}}
-	if c.addOperators(&c.written.Flow); m.sql != nil {
-		c.checkSQL()
-		return c
-	}
+// Bind implements computation.
+func (c *typeChecker) Bind(b *binder) {
+	m := c.m
+	c.binder = b
+	c.addOperators(&c.written.Flow)
 	for _, d := range m.statics {
-		c.addTable(d)
+		c.tables = append(c.tables, c.addStatic(d))
 	}
 	for _, d := range m.sources {
-		if c.addSource(c.newSource(d)); !m.consumed(d.name) && !m.hasCommits(d.name) && len(c.list) == 0 {
+		source := c.newSource(d)
+		c.warnOfEvents(d)
+		c.addSource(source)
+		if !m.consumed(d.name) && !m.hasCommits(d.name) && !c.failed() {
 			c.add(d.at, "", "no stream begins at source %s", d.name)
 		}
 	}
 	c.checkLaterStages()
 	for _, s := range m.streams {
-		if !s.aggregates() && !m.consumed(s.name) && len(c.list) == 0 {
+		if !s.aggregates() && !m.consumed(s.name) && !c.failed() {
 			c.keepForReaders(s)
 		}
 	}
 	for _, q := range m.queries {
 		c.addQuery(q)
 	}
-	return c
 }
 
 // addSource adds a source to the plan, and checks the paths that start at it.
@@ -88,10 +74,8 @@ func (c *typeChecker) checkLaterStages() {
 	}
 }
 
-// stageOf returns the operator of a step that ends a stage. It is valid after finish.
-func (c *typeChecker) stageOf(st *stepDecl) *stages.Operator {
-	return c.stages.Operators[slices.Index(c.flow.Operators, c.operators[st])]
-}
+// stageOf returns the operator of a step that ends a stage. It is valid after Finish.
+func (c *typeChecker) stageOf(st *stepDecl) *stages.Operator { return c.stage(c.operators[st]) }
 
 // keeping returns the operator that keeps the state of a stream; nil if there is none.
 func (c *typeChecker) keeping(name string) rel.Operator {

@@ -1,85 +1,110 @@
 package yaml
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/compile/rules"
-	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/stored"
-	"github.com/tridentd/tridentd/internal/op/vecop"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// finish optimizes the plan of a pipeline in which no problem was found. It may report problems of peeks.
-func (c *typeChecker) finish() {
-	for _, d := range c.m.outside {
-		c.keeping(d.name).Base().State.External = true
-	}
+// Finish implements computation. It may report problems of peeks.
+func (c *typeChecker) Finish() {
 	c.fillPeeks()
 	c.fillEnds()
-	c.optimized = rules.Optimize(&c.written)
-	c.stages = stages.Cut(c.optimized)
+	c.optimize()
 	c.checkPeeks()
 	c.finishReport()
-	c.reportSQL()
 }
 
-// stateSchema returns the schema of a state that a stream keeps. It is valid after finish.
-func (c *typeChecker) stateSchema(name string) state.Schema {
-	return stored.Of(c.stages.Operators[slices.Index(c.flow.Operators, c.keeping(name))]).Rows
-}
-
-// connect attaches the connectors: sources and static tables in the order of the model, and sinks sorted by name.
-func (c *typeChecker) connect(sources []plan.Source, statics []plan.Static, sinks []*catalog.Sink) {
-	for i, d := range c.m.sources {
-		c.catalog.Sources[d.name].Connector = sources[i]
-	}
-	for i, d := range c.m.statics {
-		c.catalog.Tables[d.name].Connector = statics[i]
-	}
-	c.catalog.Sinks = sinks
-}
-
-// compile returns a new physical plan, without its name, text and settings. It keeps the named copies.
-func (c *typeChecker) compile(copies []string) *plan.Plan {
-	p := vecop.Compile(stages.WithCopies(c.optimized, copies), &c.catalog)
-	p.Streams, p.SQLColumns = sync.OnceValue(c.readableStreams), c.m.sql.columns()
-	if c.keepsMembers {
-		p.Correct(plan.Correction{Name: "kept-members", Since: txstate.SemanticsStableDigests})
-	}
-	for _, q := range p.Queries {
-		q.Lines = c.m.queries[slices.IndexFunc(c.m.queries, func(d *queryDecl) bool { return d.stream.name == q.Name })].lines(q)
-	}
-	return p
-}
-
-// lines describe the streams and the operators for people.
-func (c *typeChecker) lines() []string {
-	var lines []string
+// Customs implements computation.
+func (c *typeChecker) Customs() (all []*scalar.Custom) {
 	for _, s := range c.m.streams {
-		lines = append(lines, s.lines()...)
-	}
-	lines = append(lines, c.m.sql.lines()...)
-	for _, st := range c.exchanges {
-		lines = append(lines, st.op.(exchangeOp).describe(c.stageOf(st)))
-	}
-	return lines
-}
-
-// fieldsInUse lists the fields that are decoded for the source with the given index.
-func (c *typeChecker) fieldsInUse(source int) string {
-	var all []string
-	for _, col := range c.optimized.Sources[source].Columns {
-		if col.Needed() && col.Origin != rel.FromExpr {
-			all = append(all, col.Name)
+		for _, st := range s.steps {
+			for _, x := range st.exprs {
+				all = append(all, x.e.Customs()...)
+			}
+			for _, e := range st.arguments() {
+				all = append(all, e.Customs()...)
+			}
 		}
 	}
-	return cmp.Or(strings.Join(all, ", "), "none")
+	return all
+}
+
+const lostColumnRemedy = "if it was renamed, set renamed: {%[1]s: NEW_NAME} under decode.debezium of source %[2]s; " +
+	"if it was dropped, set dropped: [%[1]s] there to read it as null"
+
+// Describe implements computation.
+func (c *typeChecker) Describe(pl *plan.Plan) description {
+	pl.Streams, pl.SpellMigration = sync.OnceValue(c.readableStreams), spellMigration
+	if c.keepsMembers {
+		pl.Correct(plan.Correction{Name: "kept-members", Since: txstate.SemanticsStableDigests})
+	}
+	for _, q := range pl.Queries {
+		i := slices.IndexFunc(c.m.queries, func(d *queryDecl) bool { return d.stream.name == q.Name })
+		q.Lines = c.m.queries[i].lines(q)
+	}
+	d := description{policies: c.m.stepPolicies(), lostColumnRemedy: lostColumnRemedy}
+	var text strings.Builder
+	for _, s := range c.m.streams {
+		text.WriteString(s.text())
+		d.lines = append(d.lines, s.lines()...)
+		for _, st := range s.steps {
+			if op := c.operators[st]; op != nil && hasOneKey(st, op) {
+				d.oneSlot = append(d.oneSlot, op.Base().Name)
+			}
+		}
+	}
+	d.text = text.String()
+	for _, st := range c.exchanges {
+		d.lines = append(d.lines, st.op.(exchangeOp).describe(c.stageOf(st)))
+	}
+	return d
+}
+
+// hasOneKey reports whether the operator of a step sends all rows to the same key.
+func hasOneKey(st *stepDecl, op rel.Operator) bool {
+	switch op := op.(type) {
+	case *rel.Repartition:
+		return op.Tasks == 1
+	case *rel.Limit:
+		limit, ok := st.op.(*limitStep)
+		return ok && limit.by == nil
+	case *rel.Aggregate, *rel.TopN, *rel.Over, *rel.Sort:
+		return len(op.Base().Key) == 0
+	case *rel.Latest, *rel.Join, *rel.Dedup, *rel.Events, *rel.StateLookup, *rel.LateRows, *rel.View:
+	}
+	return false
+}
+
+// Define implements computation.
+func (c *typeChecker) Define(d *plan.Definition) {
+	var streams []plan.Flow
+	for _, s := range c.m.streams {
+		streams = append(streams, plan.Flow{Name: "stream " + s.name, Text: s.text(), Sources: plan.SourcesOf(c.m.ways(s))})
+	}
+	d.Flows, d.States = append(streams, d.Flows...), c.stateDefinitions()
+}
+
+// spellMigration returns the declaration of a migration, in one line.
+func spellMigration(m *plan.Migration) string {
+	rename := func(r plan.Rename) string {
+		if r.Kind != "" {
+			return `"` + r.String() + `"`
+		}
+		return r.String()
+	}
+	var parts []string
+	for _, s := range migrationSettings(m, rename) {
+		value := strings.Join(s.values, ", ")
+		if len(s.values) > 1 {
+			value = "[" + value + "]"
+		}
+		parts = append(parts, s.key+": "+value)
+	}
+	return "migration: {" + strings.Join(parts, ", ") + "}"
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/bind"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // path is one route from a source or an operator through a stream, while it is being checked.
@@ -37,16 +38,13 @@ func (c *typeChecker) consumers(name string, e *bind.Env, visiting map[string]bo
 	}
 	for _, s := range c.m.sinks {
 		if slices.ContainsFunc(s.from, named(name)) {
-			c.warnOfDeletes(s, e)
-			p := &path{Env: e.Clone()}
-			p.defineMembers(s.label(), s.listed())
-			c.flow.Outputs = append(c.flow.Outputs, c.write(s, p.Env))
+			c.addWrite(s, e)
 		}
 	}
 	for _, st := range c.exchanges {
 		if st.with.str() == name {
 			p := &path{Env: e.Clone(), visiting: visiting}
-			p.defineMembers(st.label, st.withFields)
+			p.DefineMembers(st.label, st.withFields)
 			st.op.(twoInputOp).checkSecond(c, p)
 		}
 	}
@@ -65,7 +63,7 @@ func (c *typeChecker) branch(s *streamDecl, from int, e *bind.Env, visiting map[
 	for _, st := range s.steps[from:] {
 		c.addPeeks(p, s, st.index)
 		if st.name != "drop" {
-			p.defineMembers(st.label, st.fields)
+			p.DefineMembers(st.label, st.fields)
 		}
 		if st.op.check(c, p); p.ended {
 			return
@@ -96,9 +94,7 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 		return
 	}
 	if src := p.Source; src != nil {
-		if d := c.m.source(src.Scan.Source); d.timeField == nil { // otherwise the field is invalid, which has been reported
-			c.add(st.at, "", "%s needs event time, and source %s (line %d) has no time:", what, d.name, d.at.line)
-		}
+		c.needsSourceTime(what, st.at, src)
 		return
 	}
 	x := p.Start.(rel.Operator).Base()
@@ -128,4 +124,16 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 	default:
 		c.add(st.at, "", "%s needs event time, and not all rows of the %s before it have one", what, before)
 	}
+}
+
+// checkTTL checks the TTL of a step against one path, and returns it.
+func (c *typeChecker) checkTTL(d ttlDecl, st *stepDecl, p *path) *plan.TTL {
+	ttl := d.check(c.reporter)
+	switch {
+	case ttl != nil && p.window != nil:
+		c.add(d.ttl.keyAt, "set the window's retention", "the rows of windows have no ttl")
+	case ttl.ByEventTime():
+		c.needsTime(ttlInEventTime, st, p)
+	}
+	return ttl
 }

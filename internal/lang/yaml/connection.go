@@ -7,16 +7,6 @@ import (
 	"github.com/tridentd/tridentd/connector"
 )
 
-// connectionsField is the section `connections`: servers that several connectors share.
-func connectionsField() *field {
-	return &field{name: "connections", kind: kindObject, doc: "Shared server connections.", fields: []*field{
-		{name: "kafka", kind: kindObject, doc: "The default Kafka cluster.", fields: settingFields(kafkaConnection(true))},
-		{name: "registry", kind: kindObject, doc: "The default schema registry for `avro` and `protobuf`. Not used if they set only `schema`.", fields: registryFields()},
-		{name: "postgres", kind: kindObject, doc: "The default PostgreSQL database for states and sinks.", fields: settingFields(postgresConnection(true))},
-		{name: "redis", kind: kindObject, doc: "The default Redis database.", fields: settingFields(redisConnection(true))},
-	}}
-}
-
 // noConnection is the error of a connector that names no server when `connections` has none for it either.
 type noConnection struct {
 	kind    string // the key under `connections`
@@ -50,4 +40,9 @@ func databaseURL(c connector.Config) (url, passwordFile string, err error) {
 
 func passwordFile() connector.Setting {
 	return connector.Setting{Name: "password_file", Kind: connector.String, Doc: "A password file, read for each connection."}
+}
+
+// deleteExpired is a setting of every built-in external store.
+func deleteExpired() connector.Setting {
+	return connector.Setting{Name: "delete_expired", Kind: connector.Bool, Default: "false", Doc: "Also deletes the mirrored rows of windows past their retention."}
 }

@@ -52,6 +52,7 @@ func fileSequenceSettings() []connector.Setting {
 	}
 }
 
+// newFileSource constructs a file source from the settings of a source or of a static table.
 func newFileSource(v connector.Value) (file.Source, error) {
 	format := file.Format{
 		Compression: v.Get("compression").Text, Encoding: v.Get("encoding").Text, LineEnd: v.Get("line_end").Text,
@@ -70,14 +71,4 @@ func newFileSource(v connector.Value) (file.Source, error) {
 		return src, v.Get(e.Setting).Errorf("", "%v", e)
 	}
 	return src, nil
-}
-
-// connectTable constructs the file source of a static table.
-func (c *checker) connectTable(d *staticDecl) sourceInput {
-	if d.file == nil {
-		return sourceInput{} // the parser has reported it
-	}
-	src, _ := construct(c, connectorUse{d.name, "state " + d.name, d.at, d.file},
-		func(c connector.Config) (file.Source, error) { return newFileSource(c.Value) })
-	return inputOf(d.decode.expecting(src))
 }

@@ -21,8 +21,8 @@ func init() {
 		},
 		New: newGenerator,
 	})
-	builtinTraits["generate"] = connectorTraits{decode: func(settings *node) string {
-		if settings.get("kind").str() == "words" {
+	builtinTraits["generate"] = connectorTraits{decode: func(settings connector.Value) string {
+		if settings.Get("kind").Text == "words" {
 			return "string"
 		}
 		return "json"

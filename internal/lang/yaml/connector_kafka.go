@@ -17,7 +17,7 @@ import (
 )
 
 func init() {
-	builtinTraits["kafka"] = connectorTraits{rows: (*modeler).kafkaRecord}
+	builtinTraits["kafka"] = connectorTraits{rows: asRecords}
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name: "kafka",
 		Doc:  "Kafka topics.",
@@ -145,10 +145,18 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 	return cfg, from, nil
 }
 
-// kafkaSource keeps the configuration of a source for KafkaSources.
+// kafkaSource keeps the configuration of a source for kafkaConfig.
 type kafkaSource struct {
 	connect.Source
 	cfg kafka.Config
+}
+
+// kafkaConfig returns the configuration of a source that reads Kafka, and nil for any other source.
+func kafkaConfig(src emitter.Source) *kafka.Config {
+	if k, ok := src.(kafkaSource); ok {
+		return &k.cfg
+	}
+	return nil
 }
 
 func newKafkaSource(c connector.Config) (emitter.Source, error) {
@@ -201,24 +209,6 @@ func atKafkaSetting(err error, roots ...connector.Value) error {
 	return err
 }
 
-// KafkaSource is a Kafka source and its settings. Config.Group is the consumer group that committed offsets are
-// published to, or empty for none.
-type KafkaSource struct {
-	ID     string
-	Config kafka.Config
-}
-
-// KafkaSources lists the sources that read Kafka, by ID.
-func (p *Pipeline) KafkaSources() []KafkaSource {
-	var all []KafkaSource
-	for i, s := range p.m.sources {
-		if k := p.connectors[i].kafka; k != nil {
-			all = append(all, KafkaSource{ID: s.name, Config: *k})
-		}
-	}
-	return all
-}
-
 // kafkaSink writes rows or dead letters to a topic.
 type kafkaSink struct {
 	cluster        kafka.Config
@@ -249,10 +239,9 @@ func newKafkaSink(c connector.Config) (*kafkaSink, error) {
 	return k, probe.Close(context.Background())
 }
 
-func (k *kafkaSink) setEncoding(s *sinkDecl) {
-	k.cfg.Keyless = s.key == nil && s.from != nil // dead letters keep their keys
-	k.cfg.Routed = s.record.topic != nil
-	if k.subject = s.encode.subject; k.subject != nil {
+func (k *kafkaSink) SetOutput(o sinkOutput) {
+	k.cfg.Keyless, k.cfg.Routed, k.subject = o.keyless, o.routed, o.subject
+	if k.subject != nil {
 		k.cfg.Head = k.subject.Head
 	}
 }
@@ -263,6 +252,8 @@ func (k *kafkaSink) Describe() string {
 	}
 	return "kafka topic " + k.cfg.Topic
 }
+
+func (k *kafkaSink) Router() (sink.Router, error) { return k.cfg.Router() }
 
 func (k *kafkaSink) AtLeastOnce() bool { return k.cfg.Plain }
 

@@ -16,7 +16,7 @@ func TestKafkaSinkWithoutAKeyIsKeylessOnEveryTopic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cfg := p.c.targets[0].sink.(*kafkaSink).cfg; cfg.Keyless != want.keyless || cfg.Routed != want.routed {
+		if cfg := p.m.sinks[0].target.(*kafkaSink).cfg; cfg.Keyless != want.keyless || cfg.Routed != want.routed {
 			t.Errorf("%q: keyless %v and routed %v, want %+v", settings, cfg.Keyless, cfg.Routed, want)
 		}
 	}

@@ -34,7 +34,7 @@ func init() {
 		),
 		New: newRedisSink,
 	})
-	builtinTraits["redis"] = connectorTraits{rows: (*modeler).tableRows, table: true}
+	builtinTraits["redis"] = connectorTraits{rows: asColumns}
 }
 
 // redisConnection returns the settings of a database. shared selects those under `connections`.

@@ -33,7 +33,7 @@ func init() {
 		Settings: append(postgresConnection(false), tableStateSettings()...),
 		New:      newTableState,
 	})
-	builtinTraits["postgres"] = connectorTraits{rows: (*modeler).tableRows, table: true, bytes: true}
+	builtinTraits["postgres"] = connectorTraits{rows: asColumns, bytes: true}
 
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "sqlite",
@@ -60,7 +60,7 @@ func init() {
 		}, tableStateSettings()...),
 		New: newTableState,
 	})
-	builtinTraits["sqlite"] = connectorTraits{rows: (*modeler).tableRows, table: true, bytes: true}
+	builtinTraits["sqlite"] = connectorTraits{rows: asColumns, bytes: true}
 }
 
 // postgresConnection returns the settings of a database. shared selects those under `connections`.
@@ -97,25 +97,6 @@ func tableStateSettings() []connector.Setting {
 	return []connector.Setting{
 		{Name: "table", Kind: connector.String, Default: "the state's name", Example: "table: revenue", Doc: "The table, created if missing."},
 		deleteExpired(),
-	}
-}
-
-// tableRows makes a sink's columns its fields. entry is the sink's entry under `sinks`.
-func (b *modeler) tableRows(s *sinkDecl, entry *node) {
-	s.table = true
-	for _, f := range []string{"encode", "fields"} {
-		if v := entry.get(f); v != nil {
-			b.add(v.keyAt, "leave it out", "%s cannot be used with a table; its columns setting selects what is written", f)
-		}
-	}
-	if f := s.settings.get("columns"); f != nil {
-		s.fields = f.list
-	}
-	if r := s.settings.get("delete_if"); r != nil {
-		s.remove = &b.exprs(nil, "delete_if", r)[0]
-		if !s.settings.has("key") {
-			b.add(r.keyAt, "key: id", "delete_if needs a key to find the row to delete")
-		}
 	}
 }
 
@@ -161,12 +142,13 @@ func checkedTableSink(cfg sqlsink.Config) (*tableSink, error) {
 	return &tableSink{cfg}, cfg.Validate()
 }
 
-func (t *tableSink) setEncoding(s *sinkDecl) {
-	t.cfg.Deletes, t.cfg.Upsert = s.remove != nil, s.deletes != nil
-	t.cfg.Documents = s.documents(t.cfg.Columns)
+func (t *tableSink) SetOutput(o sinkOutput) {
+	t.cfg.Deletes, t.cfg.Upsert, t.cfg.Documents = o.deletes, o.upsert, o.documents
 }
 
 func (t *tableSink) Describe() string { return t.cfg.Describe() }
+
+func (t *tableSink) Router() (sink.Router, error) { return t.cfg.Router() }
 
 func (t *tableSink) Local() bool { return t.cfg.Local() }
 

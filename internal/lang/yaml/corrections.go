@@ -20,16 +20,6 @@ const (
 	retractingOperators = "retracting-operators"
 )
 
-// uncorrected names the states whose operators are compiled with an old meaning.
-type uncorrected struct {
-	initial  []string // aggregates that take no retractions, as under the initial semantics
-	outdated []string // see plan.Correction.Outdated
-	// retracting names the states that retract in the corrected plan. If an outdated state upstream makes their input
-	// append-only, their TTLs have the old meaning too.
-	retracting []string
-	chosen     []plan.QueryPlan // the queries in SQL that keep an earlier plan
-}
-
 // correctedState is a state whose meaning a correction has changed.
 type correctedState struct {
 	correction, name string
@@ -39,7 +29,7 @@ type correctedState struct {
 // isOutdated reports whether a state that a correction affects keeps its old meaning. isOld tells whether a store that has
 // the state requires that.
 func (c *typeChecker) isOutdated(correction, name string, isOld func(plan.Stored) bool) bool {
-	if slices.Contains(c.uncorrected.outdated, name) {
+	if slices.Contains(c.kept.Outdated, name) {
 		return true
 	}
 	c.corrected = append(c.corrected, correctedState{correction, name, isOld})
@@ -63,13 +53,19 @@ func (c *typeChecker) takeRetractions(st *stepDecl, p *path) {
 	}
 }
 
+// Correct implements computation.
+func (c *typeChecker) Correct(pl *plan.Plan) {
+	c.planRetraction(pl)
+	c.planCorrections(pl)
+}
+
 // planCorrections declares the corrections that isOutdated has noted, which become part of the plan's text, and that of
 // declared zones.
-func (p *Pipeline) planCorrections(pl *plan.Plan) {
-	old, corrected := p.types.uncorrected, slices.Clone(p.types.corrected)
+func (c *typeChecker) planCorrections(pl *plan.Plan) {
+	old, corrected := c.kept, slices.Clone(c.corrected)
 	var expiring []ttl.Corrected
 	pl.Exchanges, expiring = ttl.Correct(pl.Exchanges, func(name string) bool {
-		return slices.Contains(old.outdated, name) || slices.Contains(old.retracting, name)
+		return slices.Contains(old.Outdated, name) || slices.Contains(old.retractingTTLs, name)
 	})
 	for _, s := range expiring {
 		corrected = append(corrected, correctedState{ttl.Correction, s.State, s.IsOld})
@@ -102,8 +98,8 @@ func (c *typeChecker) retracting() (states []string) {
 }
 
 // planRetraction declares the correction that makes aggregates take retractions, if the pipeline has such an aggregate.
-func (p *Pipeline) planRetraction(pl *plan.Plan) {
-	states := p.types.retracting()
+func (c *typeChecker) planRetraction(pl *plan.Plan) {
+	states := c.retracting()
 	if len(states) == 0 {
 		return
 	}

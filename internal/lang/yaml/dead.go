@@ -1,11 +1,10 @@
 package yaml
 
 import (
-	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
 func deadLettersField() *field {
@@ -25,29 +24,17 @@ func deadLettersField() *field {
 
 // deadDecl is `dead_letters`.
 type deadDecl struct {
-	target *sinkDecl // of the name plan.DeadLettersSink, without rows of streams
-	limit  plan.DeadLimit
+	sink  *sinkDecl // of the name plan.DeadLettersSink, without rows of streams
+	limit plan.DeadLimit
 }
 
-// deadLetters reads `dead_letters`; given tells that it stands in the file, be it wrong.
-func (b *modeler) deadLetters(n *node, given bool) {
-	used, at := b.m.firstDead()
+// deadLettersOf reads `dead_letters`. It returns nil if n is nil.
+func deadLettersOf(n *node) *deadDecl {
 	if n == nil {
-		if used != "" && !given {
-			b.add(at, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}", "%s uses on_bad_record: dead_letter, but dead_letters is not configured", used)
-		}
-		return
+		return nil
 	}
-	if used == "" && len(b.broken) == 0 {
-		b.add(n.keyAt, "set on_bad_record: dead_letter", "dead_letters is unused: no source or step has the policy dead_letter")
-	}
-	for _, s := range b.m.sinks {
-		if s.name == plan.DeadLettersSink {
-			b.add(s.at, "give it another name", "this sink name is reserved for the dead letters (line %d)", n.keyAt.line)
-		}
-	}
-	d := &deadDecl{target: &sinkDecl{name: plan.DeadLettersSink, at: n.keyAt}}
-	d.target.connector, d.target.settings = n.operator()
+	d := &deadDecl{sink: &sinkDecl{name: plan.DeadLettersSink, at: n.keyAt}}
+	d.sink.connector, d.sink.settings = n.operator()
 	l := n.get("limit")
 	if c := l.get("count"); c != nil {
 		d.limit.Count = c.num
@@ -59,18 +46,36 @@ func (b *modeler) deadLetters(n *node, given bool) {
 		d.limit.Within = c.dur
 	}
 	d.limit = d.limit.WithDefaults()
-	b.m.dead = d
+	return d
 }
 
-// planDead returns the plan's dead-letter settings; nil if there are none.
-func (p *Pipeline) planDead() *plan.DeadLetters {
-	d := p.m.dead
-	if d == nil {
-		return nil
+// deadLetterUse is a place in a file that has the policy dead_letter.
+type deadLetterUse struct {
+	what string // names it in messages; empty if there is no such place
+	at   pos
+}
+
+// checkDeadLetters checks that the file has `dead_letters` exactly if something has that policy. step is the first step
+// of the computation that has it. incomplete says that invalid sources or streams have been left out.
+func (d *declaration) checkDeadLetters(r *reporter, step deadLetterUse, incomplete bool) {
+	use := step
+	if i := slices.IndexFunc(d.sources, func(s *sourceDecl) bool { return s.onBad == plan.DeadLetter }); i >= 0 {
+		use = deadLetterUse{what: "source " + d.sources[i].name, at: d.sources[i].at}
 	}
-	target := p.c.dead.sink.(connector.DeadLetterSink)
-	read := func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
-		return target.ReadLetters(ctx, p.inDir(env), p.name, yield)
+	if d.dead == nil {
+		if use.what != "" && !d.settings.has("dead_letters") {
+			r.add(use.at, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}",
+				"%s uses on_bad_record: dead_letter, but dead_letters is not configured", use.what)
+		}
+		return
 	}
-	return &plan.DeadLetters{Limit: d.limit, Encode: target.Encode, Read: read}
+	at := d.dead.sink.at
+	if use.what == "" && !incomplete {
+		r.add(at, "set on_bad_record: dead_letter", "dead_letters is unused: no source or step has the policy dead_letter")
+	}
+	for _, s := range d.sinks {
+		if s.name == plan.DeadLettersSink {
+			r.add(s.at, "give it another name", "this sink name is reserved for the dead letters (line %d)", at.line)
+		}
+	}
 }

@@ -19,7 +19,7 @@ func tableDecode() *field {
 }
 
 // readContainerSchema reads the settings of Avro or Parquet files, each of which has its own schema.
-func (b *modeler) readContainerSchema(d *decodeDecl, dir, what string) {
+func (b *declReader) readContainerSchema(d *decodeDecl, dir, what string) {
 	switch {
 	case d.settings.has("registry"):
 		b.add(d.at, "remove registry", "%s: Avro files contain their schema and need no registry", what)

@@ -1,8 +1,6 @@
 package yaml
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,8 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
-	"github.com/tridentd/tridentd/internal/op/cdc"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 func debeziumField() *field {
@@ -70,7 +66,7 @@ func debeziumField() *field {
 }
 
 // readDebezium reads the settings of a source with decode: debezium.
-func (b *modeler) readDebezium(s *sourceDecl, dir string) {
+func (b *declReader) readDebezium(s *sourceDecl, dir string) {
 	d, n := &s.decode, s.decode.settings
 	d.changes = &debezium.Options{Dates: n.get("dates").texts(), Placeholder: n.get("placeholder").str()}
 	d.changes.TextDecimals, d.changes.Binary = n.has("decimals"), n.get("binary").str()
@@ -106,7 +102,7 @@ func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 		}
 	case s.connector != "kafka" && s.connector != "":
 		b.add(format.at, "format: json", "avro needs binary records, which a %s source does not have", s.connector)
-	case !n.has("registry") && !b.m.connections.has("registry"):
+	case !n.has("registry") && !b.d.connections().has("registry"):
 		b.add(format.at, "registry: {url: http://127.0.0.1:8081}", "source %s: Avro events need a registry", s.name)
 	default:
 		d.schema = b.schema("avro", n, d.at, dir, "source "+s.name)
@@ -154,82 +150,8 @@ func (d *decodeDecl) transactions() *debezium.Transactions {
 }
 
 // hasCommits reports whether another source names this one as that of its transaction topic.
-func (m *model) hasCommits(source string) bool {
-	return slices.ContainsFunc(m.sources, func(s *sourceDecl) bool {
+func (d *declaration) hasCommits(source string) bool {
+	return slices.ContainsFunc(d.sources, func(s *sourceDecl) bool {
 		return s.decode.changes != nil && s.decode.settings.get("transactions").str() == source
 	})
-}
-
-// checkTransactions checks the settings of a source that concern the database's transactions.
-func (c *typeChecker) checkTransactions(s *sourceDecl) {
-	if s.decode.changes == nil {
-		return
-	}
-	settings := s.decode.settings
-	n := settings.get("transactions")
-	if n == nil {
-		if n := cmp.Or(settings.get("tables"), settings.get("transaction_timeout")); n != nil && !settings.has("transactions") {
-			c.add(n.keyAt, "", "%s needs transactions", n.field.name)
-		}
-		return
-	}
-	const hint = "add a source for the topic PREFIX.transaction, and name that"
-	switch commits := c.m.source(n.text); {
-	case commits == nil:
-		c.add(n.at, hint, "there is no source %s", n.text)
-	case commits.decode.changes != nil:
-		c.add(n.at, hint, "source %s has change events, not the records of the transaction topic", n.text)
-	case s.decode.changes.Flattened:
-		c.add(n.keyAt, "remove the transform from the connector", "flattened events do not say which transaction they belong to")
-	}
-}
-
-// planTransactions makes batches end at the commits of the sources that ask for it.
-func (p *Pipeline) planTransactions(pl *plan.Plan) {
-	sources := map[string]*debezium.Transactions{}
-	for _, s := range p.m.sources {
-		sources[s.name] = s.decode.transactions()
-	}
-	cdc.InstallTransactions(pl, sources)
-}
-
-// watchColumns stops the pipeline when the events of a source cease to have a column.
-func (p *Pipeline) watchColumns(pl *plan.Plan) {
-	remedy := "if it was renamed, set renamed: {%[1]s: NEW_NAME} under decode.debezium of source %[2]s; " +
-		"if it was dropped, set dropped: [%[1]s] there to read it as null"
-	if p.m.sql != nil {
-		remedy = `if it was renamed, add the option renamed."%[1]s" = 'NEW_NAME' to table %[2]s; ` +
-			"if it was dropped, add dropped = '%[1]s' to read it as null"
-	}
-	sources := map[string]cdc.ChangeSource{}
-	for _, s := range p.m.sources {
-		if o := s.decode.changes; o != nil {
-			sources[s.name] = cdc.ChangeSource{
-				Renamed: o.Renamed, Remedy: func(column string) string { return fmt.Sprintf(remedy, column, s.name) },
-			}
-		}
-	}
-	cdc.WatchColumns(pl, sources)
-}
-
-// warnOfEvents warns of the streams that take change events for rows, unless something looks at their operation.
-func (c *typeChecker) warnOfEvents(d *sourceDecl) {
-	if d.decode.changes == nil || slices.Contains(c.m.namedOfSource(d.name), catalog.OpField) {
-		return
-	}
-	for _, s := range c.m.streams {
-		if !s.table && slices.ContainsFunc(s.inputs(), named(d.name)) {
-			c.warn("stream %s takes each change event of %s as a new row, deletes included; "+
-				"read a latest table of the source, or use the field %s", s.name, d.name, catalog.OpField)
-		}
-	}
-}
-
-// checkCapture checks a table that follows a source of change events.
-func (s *latestStep) checkCapture(c *typeChecker) {
-	for _, x := range s.exprs {
-		if name, ok := x.e.Name(); !ok || catalog.IsProperty(name) || name == catalog.OpField {
-			c.add(x.n.at, "name the columns of the primary key", "the key of a table of change events consists of columns")
-		}
-	}
 }

@@ -35,7 +35,7 @@ func decodeKeyOf(n *node) *decodeDecl {
 }
 
 // readKeySchema reads the schema of a source's keys, if they have one.
-func (b *modeler) readKeySchema(s *sourceDecl, dir string) {
+func (b *declReader) readKeySchema(s *sourceDecl, dir string) {
 	switch d := s.decode.key; {
 	case d == nil:
 	case s.connector == "file":

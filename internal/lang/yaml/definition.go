@@ -1,6 +1,7 @@
 package yaml
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -8,15 +9,15 @@ import (
 )
 
 // definition describes the pipeline by its parts: what text says as a whole.
-func (p *Pipeline) definition() *plan.Definition {
-	d := &plan.Definition{Flows: p.flows(), States: p.types.stateDefinitions()}
-	for i, s := range p.m.sources {
+func (p *Pipeline) definition(computed description) *plan.Definition {
+	d := &plan.Definition{Flows: p.flows()}
+	for _, s := range p.m.sources {
 		part := plan.Part{Name: s.name, Settings: []plan.Setting{
-			{Name: "input", Value: p.connectors[i].describe, Items: p.connectors[i].inputs},
+			{Name: "input", Value: s.input.describe, Items: s.input.inputs},
 			{Name: "decode", Value: s.decode.text()},
 			{Name: "on_bad_record", Value: s.onBad.String(), Policy: true},
 		}}
-		if s.onBad == plan.DeadLetter || p.m.stepPolicies().Dead() {
+		if s.onBad == plan.DeadLetter || computed.policies.Dead() {
 			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.m.dead.limit.Definition(), Policy: true})
 		}
 		zoned := func(t typeDecl) bool { return t.time != nil && t.time.Zone != nil }
@@ -30,33 +31,30 @@ func (p *Pipeline) definition() *plan.Definition {
 			part.Settings = append(part.Settings,
 				plan.Setting{Name: "time", Value: s.timeField.text},
 				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
-				plan.Setting{Name: "idle", Value: orDefault(t.Idle, plan.DefaultIdle).String(), Policy: true},
-				plan.Setting{Name: "future", Value: orDefault(t.Future, plan.DefaultFuture).String(), Policy: true})
+				plan.Setting{Name: "idle", Value: cmp.Or(t.Idle, plan.DefaultIdle).String(), Policy: true},
+				plan.Setting{Name: "future", Value: cmp.Or(t.Future, plan.DefaultFuture).String(), Policy: true})
 		}
 		d.Sources = append(d.Sources, part)
 	}
-	for i, s := range p.m.statics {
+	for _, s := range p.m.statics {
 		d.Tables = append(d.Tables, plan.Part{Name: s.name, Settings: []plan.Setting{
-			{Name: "input", Value: p.tables[i].describe},
+			{Name: "input", Value: s.input.describe},
 			{Name: "decode", Value: s.decode.text()},
 			{Name: "key", Value: s.key.text},
 		}})
 	}
-	p.types.defineSQL(d)
+	p.computation.Define(d)
 	return d
 }
 
-// flows describes the streams and sinks.
+// flows describes the sinks.
 func (p *Pipeline) flows() []plan.Flow {
 	var all []plan.Flow
-	for _, s := range p.m.streams {
-		all = append(all, plan.Flow{Name: "stream " + s.name, Text: s.text(), Sources: plan.SourcesOf(p.m.ways(s))})
-	}
-	for i, s := range p.m.sinks {
-		all = append(all, plan.Flow{Name: "sink " + s.name, Text: s.text(p.c.targets[i].describe)})
+	for _, s := range p.m.sinks {
+		all = append(all, plan.Flow{Name: "sink " + s.name, Text: s.text()})
 	}
 	if p.m.dead != nil {
-		all = append(all, plan.Flow{Name: "dead letters", Text: p.c.dead.describe})
+		all = append(all, plan.Flow{Name: "dead letters", Text: p.m.dead.sink.describe})
 	}
 	return all
 }

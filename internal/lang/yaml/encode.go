@@ -73,7 +73,7 @@ func (d *encodeDecl) text() string {
 }
 
 // encodeSchema reads the schema that a sink writes by.
-func (b *modeler) encodeSchema(s *sinkDecl, dir string) {
+func (b *declReader) encodeSchema(s *sinkDecl, dir string) {
 	d := &s.encode
 	switch {
 	case d.form != "avro" && d.form != "protobuf" && !d.plain():
@@ -89,7 +89,7 @@ func (b *modeler) encodeSchema(s *sinkDecl, dir string) {
 }
 
 // subject reads where the registry of a sink has its schema.
-func (b *modeler) subject(s *sinkDecl) *schema.Subject {
+func (b *declReader) subject(s *sinkDecl) *schema.Subject {
 	d := s.encode.schema
 	n := s.encode.settings
 	if !n.has("registry") {

@@ -3,6 +3,7 @@ package yaml
 // kind says what a setting's value is.
 type kind uint8
 
+// The kinds of values.
 const (
 	kindString    kind = iota // free text
 	kindName                  // the name of a source, stream, state or pipeline
@@ -16,7 +17,7 @@ const (
 	kindEnum                  // one of enum
 	kindExpr                  // an expression over the row's fields
 	kindAggregate             // a call of an aggregate function
-	kindList                  // a list of item; a single scalar is a list of one
+	kindList                  // a list of items; a single scalar is a list of one
 	kindMap                   // names of the user's choice, each with an item
 	kindObject                // fields
 	kindValue                 // any value, as data
@@ -50,6 +51,7 @@ type field struct {
 	enumOr *field
 }
 
+// child returns the setting of an object that has the given name, or nil.
 func (f *field) child(name string) *field {
 	for _, c := range f.fields {
 		if c.name == name {
@@ -68,6 +70,7 @@ func (f *field) childNames() []string {
 	return names
 }
 
+// operators lists the settings of an object of which exactly one must be given.
 func (f *field) operators() []string {
 	var names []string
 	for _, c := range f.fields {
@@ -76,4 +79,17 @@ func (f *field) operators() []string {
 		}
 	}
 	return names
+}
+
+// member returns the grammar of what a mapping has under a key; nil if that is unknown. f may be nil.
+func (f *field) member(key string) *field {
+	switch {
+	case f == nil:
+		return nil
+	case f.kind == kindMap:
+		return f.item
+	case f.enumOr != nil:
+		return f.enumOr.child(key)
+	}
+	return f.child(key)
 }

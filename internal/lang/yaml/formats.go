@@ -13,8 +13,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
-	"github.com/tridentd/tridentd/internal/op/cdc"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/op/schemadecode"
 )
 
 // sharedRegistry is the setting `registry` that stands for the one under `connections`.
@@ -108,8 +107,8 @@ func (d *schemaDecl) text() string {
 }
 
 // readSchemas reads the schemas of sources and sinks, so that a misspelt field is a mistake of the pipeline's file.
-func (b *modeler) readSchemas(dir string) {
-	for _, s := range b.m.sources {
+func (b *declReader) readSchemas(dir string) {
+	for _, s := range b.d.sources {
 		d := &s.decode
 		b.readKeySchema(s, dir)
 		switch what := "source " + s.name; {
@@ -126,21 +125,21 @@ func (b *modeler) readSchemas(dir string) {
 			d.schema = b.schema(d.kind, d.settings, d.at, dir, what)
 		}
 	}
-	for _, s := range b.m.statics {
+	for _, s := range b.d.statics {
 		if encodings[s.decode.kind] == catalog.BySchema {
 			b.readContainerSchema(&s.decode, dir, "state "+s.name)
 		}
 	}
-	for _, s := range b.m.sinks {
+	for _, s := range b.d.sinks {
 		b.encodeSchema(s, dir)
 	}
 }
 
 // schema reads a format's settings; n is nil where none are given.
-func (b *modeler) schema(format string, n *node, at pos, dir, what string) *schemaDecl {
+func (b *declReader) schema(format string, n *node, at pos, dir, what string) *schemaDecl {
 	d := &schemaDecl{format: format}
 	reg := n.get("registry")
-	shared := b.m.connections.get("registry")
+	shared := b.d.connections().get("registry")
 	file := n.get("schema")
 	switch {
 	case reg != nil && reg.text != sharedRegistry:
@@ -205,7 +204,7 @@ func (d *schemaDecl) read(path, message string) error {
 	return nil
 }
 
-func (b *modeler) registry(n *node) *schema.Registry {
+func (b *declReader) registry(n *node) *schema.Registry {
 	tls := n.get("tls")
 	cfg := schema.Config{
 		URLs: n.get("url").texts(), User: n.get("user").str(), Password: n.get("password").str(), PasswordFile: n.get("password_file").str(),
@@ -229,18 +228,6 @@ func (b *modeler) registry(n *node) *schema.Registry {
 	return r
 }
 
-// correctSchemas declares the corrections for sources that read records with schema IDs, or change events.
-func (p *Pipeline) correctSchemas(pl *plan.Plan) {
-	for _, s := range p.m.sources {
-		if d := s.decode.schema; d != nil && d.registry != nil {
-			pl.Correct(plan.SchemaResolution)
-		}
-		if s.decode.changes != nil {
-			pl.Correct(cdc.Correction)
-		}
-	}
-}
-
 // sourceCheck is the doctor check of a source.
 type sourceCheck = func(ctx context.Context, env doctor.Env) []doctor.Finding
 
@@ -253,4 +240,10 @@ func (d *decodeDecl) checkRegistries(check sourceCheck) sourceCheck {
 		}
 	}
 	return check
+}
+
+func (d *schemaDecl) schemas() schemadecode.Schemas {
+	return schemadecode.Schemas{
+		Protobuf: d.format == "protobuf", Avro: d.avro, Proto: d.proto, Registry: d.registry, Container: d.container,
+	}
 }

@@ -42,49 +42,29 @@ func (o *Options) functions(file string) (*scalar.Functions, Problems) {
 }
 
 // customs lists the functions of Go that the pipeline calls, by name.
-func (m *model) customs() []*scalar.Custom {
-	all := m.sql.customs()
-	add := func(e *expr.Expr) {
-		for _, c := range e.Customs() {
-			if !slices.Contains(all, c) {
-				all = append(all, c)
-			}
+func (p *Pipeline) customs() []*scalar.Custom {
+	all := p.computation.Customs()
+	add := func(x *exprDecl) {
+		if x != nil {
+			all = append(all, x.e.Customs()...)
 		}
 	}
-	for _, s := range m.sources {
-		if s.timeExpr != nil {
-			add(s.timeExpr.e)
-		}
+	for _, s := range p.m.sources {
+		add(s.timeExpr)
 	}
-	for _, s := range m.sinks {
-		if s.key != nil {
-			add(s.key.e)
-		}
-		if s.remove != nil {
-			add(s.remove.e)
-		}
-	}
-	for _, s := range m.streams {
-		for _, st := range s.steps {
-			for _, x := range st.exprs {
-				add(x.e)
-			}
-			for _, a := range st.aggs {
-				for _, e := range a.call.Args {
-					add(e)
-				}
-			}
-		}
+	for _, s := range p.m.sinks {
+		add(s.key)
+		add(s.remove)
 	}
 	slices.SortFunc(all, func(a, b *scalar.Custom) int { return strings.Compare(a.Name(), b.Name()) })
-	return all
+	return slices.Compact(all)
 }
 
 // noteOutside notes the functions that a replay can't be sure of.
-func (m *model) noteOutside() {
-	for _, c := range m.customs() {
+func (p *Pipeline) noteOutside() {
+	for _, c := range p.customs() {
 		if c.Purity() == scalar.Outside {
-			m.notes = append(m.notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
+			p.m.notes = append(p.m.notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
 		}
 	}
 }

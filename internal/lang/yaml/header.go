@@ -14,8 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // fileInput is a source or a static table that reads CSV or JSON files.
@@ -37,15 +35,15 @@ type columnSpelling struct {
 // readHeaders samples the files of sources and static tables. A misspelt column is then an error in the pipeline file
 // and not of its run, and the notes say what was detected. A file that cannot be read now is left to the run.
 // src is the pipeline file.
-func (m *model) readHeaders(dir string, src []byte, spelling *columnSpelling) {
+func (d *declaration) readHeaders(dir string, src []byte, spelling *columnSpelling) {
 	var inputs []fileInput
-	for _, s := range m.sources {
+	for _, s := range d.sources {
 		if s.connector == "file" {
-			inputs = append(inputs, fileInput{"source " + s.name, s.settings, &s.decode, nil, &s.header, m.namedOfSource(s.name)})
+			inputs = append(inputs, fileInput{"source " + s.name, s.settings, &s.decode, nil, &s.header, s.named})
 		}
 	}
-	for _, s := range m.statics {
-		inputs = append(inputs, fileInput{"state " + s.name, s.file, &s.decode, s.key, &s.header, m.namedOfTable(s.name)})
+	for _, s := range d.statics {
+		inputs = append(inputs, fileInput{"state " + s.name, s.file, &s.decode, s.key, &s.header, s.named})
 	}
 	var words []string
 	for _, in := range inputs {
@@ -54,11 +52,11 @@ func (m *model) readHeaders(dir string, src []byte, spelling *columnSpelling) {
 		}
 		in.decode.content = in.content()
 		in.decode.optional = in.settings.get("optional_columns").texts()
-		samples := m.sample(in, dir)
+		samples := d.sample(in, dir)
 		if in.decode.kind != "csv" {
 			continue
 		}
-		*in.header = m.headerOf(in, samples)
+		*in.header = d.headerOf(in, samples)
 		if words == nil {
 			words = wordsOf(src)
 		}
@@ -66,11 +64,6 @@ func (m *model) readHeaders(dir string, src []byte, spelling *columnSpelling) {
 			if spelling.differs = true; spelling.asPipeline {
 				*in.header = renamed
 			}
-		}
-	}
-	for _, s := range m.sinks {
-		if len(s.fields) == 0 {
-			m.markWhole(s.name, s.from, map[*streamDecl]bool{})
 		}
 	}
 }
@@ -113,7 +106,7 @@ func (d *decodeDecl) expecting(src emitter.Source) emitter.Source {
 }
 
 // sample returns the samples of the files that can be read, and notes what was found in them.
-func (m *model) sample(in fileInput, dir string) []file.Sample {
+func (d *declaration) sample(in fileInput, dir string) []file.Sample {
 	src, err := newFileSource(in.settings.settingValue("file"))
 	if err != nil {
 		return nil // reported when the source is constructed
@@ -150,16 +143,16 @@ func (m *model) sample(in fileInput, dir string) []file.Sample {
 		if n := len(files[found]) - 1; n > 0 {
 			which += fmt.Sprintf(" and %d more", n)
 		}
-		m.notes = append(m.notes, fmt.Sprintf("%s: %s: %s", in.what, which, found))
+		d.notes = append(d.notes, fmt.Sprintf("%s: %s: %s", in.what, which, found))
 	}
 	return slices.DeleteFunc(samples, func(s file.Sample) bool { return s.Columns == nil })
 }
 
 // headerOf returns the columns that all files have, and the declared and optional ones that any has. It returns nil if
 // there is no file yet. A declared column that only some files have is left to the run, which names the file.
-func (m *model) headerOf(in fileInput, samples []file.Sample) []string {
+func (d *declaration) headerOf(in fileInput, samples []file.Sample) []string {
 	if len(samples) == 0 {
-		m.notes = append(m.notes, in.what+": no file could be looked at: its columns are checked when it runs")
+		d.notes = append(d.notes, in.what+": no file could be looked at: its columns are checked when it runs")
 		return nil
 	}
 	var all, last []string
@@ -210,11 +203,11 @@ func (m *model) headerOf(in fileInput, samples []file.Sample) []string {
 	}
 	// An unnamed column at the end is usually a separator that ends each line. The run warns if it has values.
 	if i := slices.Index(header, ""); i >= 0 && i < len(header)-1 && len(header) == len(all) {
-		m.notes = append(m.notes, fmt.Sprintf("%s: column %d has no name; to read it, declare it under types as %s",
+		d.notes = append(d.notes, fmt.Sprintf("%s: column %d has no name; to read it, declare it under types as %s",
 			in.what, i+1, csvscan.Name("", i)))
 	}
 	if partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" }); len(partial) > 0 {
-		m.notes = append(m.notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
+		d.notes = append(d.notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
 			in.what, csvscan.List(partial)))
 	}
 	return header
@@ -245,31 +238,4 @@ func spellAs(columns, words []string) []string {
 		}
 	}
 	return renamed
-}
-
-// markWhole notes the CSV sources whose rows reach a sink without a list of fields with all their columns.
-func (m *model) markWhole(sink string, from []*node, visited map[*streamDecl]bool) {
-	narrows := func(st *stepDecl) bool {
-		return st.name == "keep" || st.role == roleState || st.role == roleBatchAggregate
-	}
-	for _, f := range from {
-		if s := m.stream(f.text); s != nil && !visited[s] && !slices.ContainsFunc(s.steps, narrows) {
-			visited[s] = true
-			m.markWhole(sink, s.from, visited)
-		}
-		for _, s := range m.sources {
-			if s.name == f.text && s.decode.kind == "csv" {
-				s.decode.wholeTo = sink
-			}
-		}
-	}
-}
-
-// correctColumnNames declares the correction for sinks that write the names of a header line without their spaces.
-func (m *model) correctColumnNames(p *plan.Plan) {
-	for _, s := range m.sources {
-		if s.decode.renamed && s.decode.wholeTo != "" {
-			p.Correct(plan.Correction{Name: "column-names", Since: txstate.SemanticsStableDigests})
-		}
-	}
 }

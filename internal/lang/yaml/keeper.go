@@ -1,14 +1,10 @@
 package yaml
 
 import (
-	"context"
 	"strings"
 	"time"
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
-	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func keeperField() *field {
@@ -85,7 +81,7 @@ func (c *checker) keeper(n *node) *connect.Keeper {
 		}
 	}
 	k := connect.FromConfig(cfg)
-	if err := k.Validate(c.m.name); err != nil {
+	if err := k.Validate(c.d.name); err != nil {
 		c.keeperError(n, err)
 		return nil
 	}
@@ -105,30 +101,4 @@ func (c *checker) keeperError(n *node, err error) {
 		n, at = v, v.at
 	}
 	c.add(at, hint, "%s", msg)
-}
-
-// planKeeper is the keeper as a plan holds it, nil if there is none: what it reads lies beside the pipeline's file.
-func (p *Pipeline) planKeeper() *plan.Coordination {
-	if p.keeper == nil {
-		return nil
-	}
-	k := plan.NewCoordination(p.name, p.keeper)
-	record := k.Record
-	k.Record = func(env plan.Env) (txstate.Mirror, error) {
-		env.Dir = p.dir
-		return record(env)
-	}
-	if lock := k.Lock; lock != nil {
-		k.Lock = func(env plan.Env) (txstate.Lock, error) {
-			env.Dir = p.dir
-			return lock(env)
-		}
-	}
-	if check := k.Check; check != nil {
-		k.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
-			env.Dir = p.dir
-			return check(ctx, env)
-		}
-	}
-	return k
 }

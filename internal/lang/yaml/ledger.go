@@ -1,11 +1,6 @@
 package yaml
 
-import (
-	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate/kafkajournal"
-	"github.com/tridentd/tridentd/txstate/pgjournal"
-)
+import "github.com/tridentd/tridentd/internal/plan"
 
 func ledgerField() *field {
 	return &field{name: "ledger", kind: kindObject, doc: "The history of committed batches, used by `ledger`, `replay` and to rebuild earlier states.", fields: []*field{
@@ -45,8 +40,8 @@ func (c *checker) journal(ledger *node) plan.JournalService {
 		kind, build = "kafka", newKafkaJournal
 	}
 	n := ledger.get(kind)
-	if n == nil && c.m.cluster != nil {
-		kind, build, n = "kafka", newKafkaJournal, impliedLedger(c.m.cluster)
+	if n == nil && c.d.cluster != nil {
+		kind, build, n = "kafka", newKafkaJournal, impliedLedger(c.d.cluster)
 	}
 	if n == nil {
 		return nil
@@ -59,28 +54,10 @@ func (c *checker) journal(ledger *node) plan.JournalService {
 		msg, hint := saying(err)
 		c.add(n.keyAt, hint, "%s", msg)
 	}
-	if role := c.m.keeper.get("role"); role.str() == "lock" {
+	if role := c.d.settings.get("zookeeper").get("role"); role.str() == "lock" {
 		c.add(role.at, "write role: record", "a ledger in %s already provides the pipeline's lock", kind)
 	}
 	return place
-}
-
-func newKafkaJournal(c connector.Config) (plan.JournalService, error) {
-	cluster, _, err := kafkaCluster(c)
-	place := kafkajournal.New(cluster)
-	if lease := c.Get("lease"); lease.Set {
-		place = place.Lease(lease.Duration)
-	}
-	return place, err
-}
-
-func newPostgresJournal(c connector.Config) (plan.JournalService, error) {
-	url, passwordFile, err := databaseURL(c)
-	place := pgjournal.New(url).PasswordFile(passwordFile)
-	if lease := c.Get("lease"); lease.Set {
-		place = place.Lease(lease.Duration)
-	}
-	return place, err
 }
 
 // ledgerOf reads the setting ledger. Nothing in it is its default.
@@ -108,4 +85,20 @@ func ledgerOf(n *node) plan.Ledger {
 		l.HeldBytes = v.num
 	}
 	return l
+}
+
+func clusterField() *field {
+	return &field{
+		name: "cluster", kind: kindObject,
+		doc: "Spreads the pipeline over all processes that run it. Implies `ledger: {kafka: {}}`.",
+		fields: []*field{{
+			name: "slots", kind: kindInt, min: 1, required: true, example: "slots: 12",
+			doc: "The number of parts into which states and work are divided, at most 256. Changing it needs a savepoint.",
+		}},
+	}
+}
+
+// impliedLedger returns the setting ledger.kafka that the setting cluster stands for.
+func impliedLedger(cluster *node) *node {
+	return &node{field: ledgerField().child("kafka"), at: cluster.keyAt, keyAt: cluster.keyAt}
 }

@@ -8,7 +8,6 @@ import (
 // The limits of a YAML file, which docs/reference/limits.md lists. The YAML library stores each value's whole path and
 // copies a mapping for each of its keys, so without them its cost is quadratic.
 const (
-	maxFileBytes = 1 << 20
 	maxDepth     = 100
 	maxKeys      = 10_000 // of one mapping
 	maxPathBytes = 1024   // the keys that lead to a value, together
@@ -26,7 +25,7 @@ type level struct {
 }
 
 // withinLimits checks the tokens of a file before they are parsed, and reports the first limit that they exceed.
-func (r *reporter) withinLimits(tokens token.Tokens) bool {
+func withinLimits(r *reporter, tokens token.Tokens) bool {
 	open := []level{{}}
 	brackets, values, chain := 0, 0, 0
 	push := func(column int, list bool) {
@@ -100,13 +99,12 @@ func (r *reporter) withinLimits(tokens token.Tokens) bool {
 // expansion counts what the parser has read with aliases expanded.
 type expansion struct {
 	nodes, bytes, depth int
-	exceeded            bool
 }
 
 // enter counts a value, and reports whether it is within the limits. If so, the caller calls leave after reading it.
 func (p *treeParser) enter(y ast.Node) bool {
 	x := &p.expansion
-	if x.exceeded {
+	if p.stopped {
 		return false
 	}
 	x.nodes++
@@ -126,7 +124,7 @@ func (p *treeParser) enter(y ast.Node) bool {
 		x.depth++
 		return true
 	}
-	x.exceeded = true
+	p.stopped = true
 	return false
 }
 

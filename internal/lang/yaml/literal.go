@@ -81,6 +81,14 @@ func (l *Literal) AppendJSON(dst []byte) []byte {
 	panic("spec: a literal of no kind")
 }
 
+// literalOf returns the value of a setting that holds data; nil if n is nil.
+func literalOf(n *node) *Literal {
+	if n == nil {
+		return nil
+	}
+	return n.data.(*Literal)
+}
+
 // literal reads any value.
 func (p *treeParser) literal(y ast.Node, keyAt pos) *Literal {
 	if !p.enter(y) {
@@ -127,14 +135,14 @@ func (p *treeParser) literal(y ast.Node, keyAt pos) *Literal {
 	case *ast.MappingNode, *ast.MappingValueNode:
 		l.Kind, l.Fields = LiteralMap, map[string]*Literal{}
 		whole := true
-		p.each("this", y, keyAt, func(key string, at pos, v *ast.MappingValueNode) {
-			c := p.literal(v.Value, at)
+		for key, entry := range p.entries(y) {
+			c := p.literal(entry.Value, posOf(entry.Key))
 			if c == nil {
 				whole = false
-				return
+				continue
 			}
 			l.Keys, l.Fields[key] = append(l.Keys, key), c
-		})
+		}
 		if !whole {
 			return nil
 		}

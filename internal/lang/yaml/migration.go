@@ -1,10 +1,6 @@
 package yaml
 
-import (
-	"strings"
-
-	"github.com/tridentd/tridentd/internal/plan"
-)
+import "github.com/tridentd/tridentd/internal/plan"
 
 func migrationField() *field {
 	names := func(name, doc string) *field {
@@ -26,7 +22,7 @@ func migrationField() *field {
 }
 
 // migration returns nil if the file declares none.
-func (b *modeler) migration(n *node) *plan.Migration {
+func (b *declReader) migration(n *node) *plan.Migration {
 	if n == nil {
 		return nil
 	}
@@ -50,41 +46,34 @@ func (b *modeler) migration(n *node) *plan.Migration {
 	return m
 }
 
-// spellMigration returns the declaration of a migration in the file's language, in one line.
-func (m *model) spellMigration(g *plan.Migration) string {
-	var settings []string
+// migrationSetting is one setting of `migration`, with its values as text.
+type migrationSetting struct {
+	key    string
+	values []string
+}
+
+// migrationSettings returns the settings that declare a migration, so that a language can spell them in a remedy.
+// rename spells one item of that list.
+func migrationSettings(m *plan.Migration, rename func(plan.Rename) string) (all []migrationSetting) {
 	add := func(key string, values ...string) {
-		switch {
-		case len(values) == 0:
-		case m.sql != nil:
-			settings = append(settings, "SET migration."+key+" = '"+strings.Join(values, "', '")+"';")
-		case len(values) == 1:
-			settings = append(settings, key+": "+values[0])
-		default:
-			settings = append(settings, key+": ["+strings.Join(values, ", ")+"]")
+		if len(values) > 0 {
+			all = append(all, migrationSetting{key: key, values: values})
 		}
 	}
 	var renames []string
-	for _, r := range g.Rename {
-		if text := r.String(); r.Kind != "" && m.sql == nil {
-			renames = append(renames, `"`+text+`"`)
-		} else {
-			renames = append(renames, text)
-		}
+	for _, r := range m.Rename {
+		renames = append(renames, rename(r))
 	}
-	add("name", g.Name)
-	if g.Accept {
+	add("name", m.Name)
+	if m.Accept {
 		add("accept", "true")
 	}
 	add("rename", renames...)
-	add("rebuild", g.Rebuild...)
-	add("backfill", g.Backfill...)
-	add("drop", g.Drop...)
-	if g.FromInput {
+	add("rebuild", m.Rebuild...)
+	add("backfill", m.Backfill...)
+	add("drop", m.Drop...)
+	if m.FromInput {
 		add("from_input", "true")
 	}
-	if m.sql != nil {
-		return strings.Join(settings, " ")
-	}
-	return "migration: {" + strings.Join(settings, ", ") + "}"
+	return all
 }

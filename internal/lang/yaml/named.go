@@ -20,18 +20,19 @@ func (st *stepDecl) namedFields() []string {
 	return append(all, st.fields...)
 }
 
-// names lists the fields that a sink names.
-func (s *sinkDecl) names() []string {
-	var all []string
-	for _, x := range []*exprDecl{s.key, s.remove} {
-		if x != nil {
-			all = append(all, x.e.Fields()...)
+// noteNamedFields tells the declaration which fields of its sources and static tables are used.
+func (m *model) noteNamedFields() {
+	for _, s := range m.sources {
+		s.named = m.namedOfSource(s.name)
+	}
+	for _, s := range m.statics {
+		s.named = m.namedOfTable(s.name)
+	}
+	for _, s := range m.sinks {
+		if len(s.fields) == 0 {
+			m.markWhole(s.name, s.from, map[*streamDecl]bool{})
 		}
 	}
-	for _, f := range s.fields {
-		all = append(all, f.text)
-	}
-	return all
 }
 
 // namedAfter lists the fields of a join's or lookup's other row that are named anywhere downstream of the step.
@@ -162,6 +163,24 @@ func (w *nameWalk) consumers(stream string) {
 	for _, s := range w.m.sinks {
 		if slices.ContainsFunc(s.from, named(stream)) {
 			w.note(s.names()...)
+		}
+	}
+}
+
+// markWhole notes the CSV sources whose rows reach a sink without a list of fields with all their columns.
+func (m *model) markWhole(sink string, from []*node, visited map[*streamDecl]bool) {
+	narrows := func(st *stepDecl) bool {
+		return st.name == "keep" || st.role == roleState || st.role == roleBatchAggregate
+	}
+	for _, f := range from {
+		if s := m.stream(f.text); s != nil && !visited[s] && !slices.ContainsFunc(s.steps, narrows) {
+			visited[s] = true
+			m.markWhole(sink, s.from, visited)
+		}
+		for _, s := range m.sources {
+			if s.name == f.text && s.decode.kind == "csv" {
+				s.decode.wholeTo = sink
+			}
 		}
 	}
 }

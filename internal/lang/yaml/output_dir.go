@@ -27,8 +27,8 @@ func writtenPaths(root *node) []*node {
 
 // redirectOutput resolves the relative paths that the pipeline writes against the output directory, if one is set. A
 // path that exists next to the pipeline file stays there, so that setting the variable never abandons earlier output.
-func redirectOutput(root *node, opts *Options) error {
-	output, _ := opts.env()(embedded.OutputDirVariable)
+func redirectOutput(root *node, env func(string) (string, bool), dir string) error {
+	output, _ := env(embedded.OutputDirVariable)
 	if output == "" {
 		return nil
 	}
@@ -40,7 +40,7 @@ func redirectOutput(root *node, opts *Options) error {
 		if n.str() == "" || filepath.IsAbs(n.text) || bucket.IsURL(n.text) {
 			continue
 		}
-		if _, err := os.Lstat(filepath.Join(opts.Dir, n.text)); errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Lstat(filepath.Join(dir, n.text)); errors.Is(err, fs.ErrNotExist) {
 			n.text, n.exact = filepath.Join(output, n.text), false
 		}
 	}

@@ -3,114 +3,32 @@ package yaml
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"iter"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
-
-	"github.com/tridentd/tridentd/internal/base/names"
 )
 
-// node is a part of the file that fits its field of the grammar.
-type node struct {
-	field *field
-	at    pos // of the value
-	keyAt pos // of the key; of the value where there is none
-
-	text string // of a scalar, with the environment put in
-	num  int64  // of kindInt and kindSize
-	dur  time.Duration
-	part float64 // of kindShare: of 1
-	yes  bool
-	// exact tells that text stands in the file from textAt on as it is, so that an offset in it is a place.
-	exact  bool
-	textAt pos
-	indent int // of a block scalar's lines
-
-	literal *Literal // of kindValue
-
-	list   []*node
-	keys   []string // of an object or map, in the order of the file
-	values map[string]*node
-	failed []string // keys whose values were wrong, and reported
-}
-
-// has tells whether a setting is given, be it wrong.
-func (n *node) has(name string) bool {
-	return n != nil && (n.values[name] != nil || slices.Contains(n.failed, name))
-}
-
-// get returns the setting of an object; nil if it isn't given.
-func (n *node) get(name string) *node {
-	if n == nil {
-		return nil
-	}
-	return n.values[name]
-}
-
-// operator returns the name of the object's operator setting and its value; nil if none was given.
-func (n *node) operator() (string, *node) {
-	if n != nil {
-		for _, k := range n.keys {
-			if c := n.field.child(k); c != nil && c.operator {
-				return k, n.values[k]
-			}
-		}
-	}
-	return "", nil
-}
-
-func (n *node) str() string {
-	if n == nil {
-		return ""
-	}
-	return n.text
-}
-
-// texts returns the texts of a list's scalars.
-func (n *node) texts() []string {
-	if n == nil {
-		return nil
-	}
-	var all []string
-	for _, c := range n.list {
-		all = append(all, c.text)
-	}
-	return all
-}
-
-// place returns the approximate position in the file of a byte offset of text.
-func (n *node) place(offset int) pos {
-	if !n.exact {
-		return n.at
-	}
-	at := n.textAt
-	for i, r := range n.text {
-		if i >= offset {
-			break
-		}
-		if at.column++; r == '\n' {
-			at.line, at.column = at.line+1, n.indent+1
-		}
-	}
-	return at
-}
-
-// treeParser turns YAML into nodes by a grammar.
+// treeParser reads the syntax tree of a YAML file as the settings of a grammar.
 type treeParser struct {
-	*reporter
-	env       func(string) (string, bool)
+	settingReader
 	anchors   map[string]ast.Node
 	expansion expansion
-	// swallowed tells that part of the file was taken for something else by YAML, so that what seems to be missing
-	// may be there.
-	swallowed bool
+}
+
+// parseSettings reads a file. It returns nil if the file has problems that leave its content unknown.
+func parseSettings(r *reporter, env func(string) (string, bool), g *field) *node {
+	p := &treeParser{settingReader: settingReader{reporter: r, env: env}}
+	root := p.parseTree(g)
+	if p.swallowed || p.stopped {
+		return nil
+	}
+	return root
 }
 
 // parseTree parses a file. If parsing cannot continue, it reports why and returns nil.
@@ -134,10 +52,7 @@ func (p *treeParser) parseTree(g *field) *node {
 		return nil
 	}
 	p.anchors = map[string]ast.Node{}
-	if root := p.value(g, "the file", body, posOf(body)); !p.expansion.exceeded {
-		return root
-	}
-	return nil
+	return p.value(g, "the file", body, posOf(body))
 }
 
 // parseYAML returns the file's syntax tree, or reports why there is none. It recovers from a panic of the library.
@@ -148,7 +63,7 @@ func (p *treeParser) parseYAML() *ast.File {
 		}
 	}()
 	tokens := lexer.Tokenize(p.text)
-	if !p.withinLimits(tokens) {
+	if !withinLimits(p.reporter, tokens) {
 		return nil
 	}
 	f, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
@@ -198,7 +113,7 @@ func posOf(n ast.Node) pos {
 	return pos{}
 }
 
-// value parses y as a value of f. what names it in messages.
+// value reads y as a value of f. It resolves aliases, and reports the mistakes that only YAML's syntax allows.
 func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
 	if !p.enter(y) {
 		return nil
@@ -209,8 +124,9 @@ func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
 		if l == nil {
 			return nil
 		}
-		return &node{field: f, at: l.at, keyAt: keyAt, literal: l}
+		return &node{field: f, at: l.at, keyAt: keyAt, data: l}
 	}
+	isExpression := f.kind == kindExpr || f.kind == kindAggregate
 	switch t := y.(type) {
 	case *ast.AnchorNode:
 		p.anchors[t.Name.GetToken().Value] = t.Value
@@ -226,204 +142,149 @@ func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
 	case *ast.TagNode:
 		p.swallowed = true
 		hint := ""
-		if f.kind == kindExpr || f.kind == kindAggregate {
-			at := posOf(y)
-			hint = "write \"" + strings.ReplaceAll(strings.TrimSpace(tail(p.line(at.line), at.column)), `"`, `\"`) + "\""
+		if isExpression {
+			hint = "write \"" + strings.ReplaceAll(strings.TrimSpace(p.restOfLine(posOf(y))), `"`, `\"`) + "\""
 		}
-		p.add(posOf(y), hint, "YAML reads %s as a tag; %s", t.Start.Value, "quote a value that begins with !")
+		p.add(posOf(y), hint, "YAML reads %s as a tag; quote a value that begins with !", t.Start.Value)
 		return nil
-	}
-	n := &node{field: f, at: posOf(y), keyAt: keyAt}
-	switch f.kind {
-	case kindObject:
-		return p.object(n, what, y)
-	case kindMap:
-		return p.mapping(n, what, y)
-	case kindList:
-		return p.sequence(n, what, y)
-	default:
-		return p.scalar(n, what, y)
-	}
-}
-
-func tail(line string, column int) string {
-	rs := []rune(line)
-	if column-1 >= len(rs) {
-		return ""
-	}
-	return string(rs[column-1:])
-}
-
-// entries lists the fields of a mapping; ok is false, and the mismatch reported, if y isn't one.
-func (p *treeParser) entries(what string, y ast.Node, keyAt pos) (values []*ast.MappingValueNode, ok bool) {
-	switch t := y.(type) {
-	case *ast.MappingNode:
-		return t.Values, true
-	case *ast.MappingValueNode:
-		return []*ast.MappingValueNode{t}, true
 	case *ast.NullNode:
-		p.add(keyAt, "", "%s has no value", what)
+		switch isCollection := f.kind == kindObject || f.kind == kindMap || f.kind == kindList; {
+		case isExpression:
+			p.add(keyAt, "expected an expression; quote it if it begins with # or !", "%s has no value", what)
+			return nil
+		case !isCollection && !hidden(y):
+			p.add(keyAt, "quote it if it is a string: "+strconv.Quote(t.GetToken().Value), "%s has no value", what)
+			return nil
+		}
+	case *ast.MappingNode:
+		if f.kind == kindMap && t.IsFlowStyle && p.cut(f, t) {
+			return nil
+		}
+	}
+	if text, ok := unspaced(y); ok && f.kind == kindString {
+		return p.read(f, what, rawValue{at: posOf(y), text: text}, keyAt)
+	}
+	return p.read(f, what, p.raw(y), keyAt)
+}
+
+// reading returns the function that reads y.
+func (p *treeParser) reading(y ast.Node) readFunc {
+	return func(f *field, what string, keyAt pos) *node { return p.value(f, what, y, keyAt) }
+}
+
+// raw describes y, which is neither an anchor, an alias nor a tag.
+func (p *treeParser) raw(y ast.Node) rawValue {
+	v := rawValue{at: posOf(y), reread: p.reading(y)}
+	switch t := y.(type) {
+	case *ast.NullNode:
+		v.shape = shapeNull
+	case *ast.SequenceNode:
+		v.shape, v.count = shapeList, len(t.Values)
+		v.members = func(yield func(rawMember) bool) {
+			for _, item := range t.Values {
+				if !yield(rawMember{at: posOf(item), read: p.reading(item)}) {
+					return
+				}
+			}
+		}
+	case *ast.MappingNode, *ast.MappingValueNode:
+		v.shape, v.count = shapeMapping, len(entriesOf(y))
+		v.members = func(yield func(rawMember) bool) {
+			for key, entry := range p.entries(y) {
+				m := rawMember{key: key, at: posOf(entry.Key), read: p.reading(entry.Value)}
+				if hidden(entry.Value) {
+					m.hint = "inside { } quote an expression as a whole if it holds , # ! or a quote"
+				}
+				if !yield(m) {
+					return
+				}
+			}
+		}
 	default:
-		p.add(posOf(y), "", "%s must be a mapping, not %s", what, describe(y))
+		p.locate(&v, y)
 	}
-	return nil, false
+	return v
 }
 
-// each calls visit for each entry with the key that it has, once for each key.
-func (p *treeParser) each(what string, y ast.Node, keyAt pos, visit func(key string, at pos, v *ast.MappingValueNode)) bool {
-	values, ok := p.entries(what, y, keyAt)
-	if !ok {
-		return false
+// locate sets the text of a scalar, and notes whether the file has it unchanged.
+func (p *treeParser) locate(v *rawValue, y ast.Node) {
+	tok := y.GetToken()
+	if lit, ok := y.(*ast.LiteralNode); ok {
+		v.text = strings.TrimSuffix(lit.Value.Value, "\n")
+		first := p.line(tok.Position.Line + 1)
+		v.indent = len(first) - len(strings.TrimLeft(first, " "))
+		v.textAt = pos{tok.Position.Line + 1, v.indent + 1}
+		v.exact = tok.Type == token.LiteralType
+		return
 	}
-	first := map[string]pos{}
-	for _, v := range values {
-		if p.expansion.exceeded {
-			return false
-		}
-		p.expansion.bytes += len(v.Key.GetToken().Value)
-		at := posOf(v.Key)
-		var key string
-		switch k := v.Key.(type) {
-		case *ast.MergeKeyNode:
-			p.add(at, "repeat the fields, or put an anchor on a whole value", "merge keys (<<) are not supported")
-			continue
-		case *ast.MappingKeyNode:
-			p.add(at, "", "write `name: value` instead of a key with ?")
-			continue
-		default:
-			key = k.GetToken().Value
-		}
-		if before, ok := first[key]; ok {
-			p.add(at, "", "%s is given twice; the first is in line %d", quoteKey(key), before.line)
-			continue
-		}
-		first[key] = at
-		visit(key, at, v)
+	v.text, v.textAt = tok.Value, v.at
+	if tok.Type == token.SingleQuoteType || tok.Type == token.DoubleQuoteType {
+		v.textAt.column++
 	}
-	return true
+	v.exact = strings.HasPrefix(p.restOfLine(v.textAt), v.text)
 }
 
-func quoteKey(key string) string { return strconv.Quote(key) }
-
-func (n *node) put(key string, v *node) {
-	if n.values == nil {
-		n.values = map[string]*node{}
+// entriesOf lists the entries of a mapping.
+func entriesOf(mapping ast.Node) []*ast.MappingValueNode {
+	if only, ok := mapping.(*ast.MappingValueNode); ok {
+		return []*ast.MappingValueNode{only}
 	}
-	n.keys = append(n.keys, key)
-	n.values[key] = v
+	return mapping.(*ast.MappingNode).Values
 }
 
-func (p *treeParser) object(n *node, what string, y ast.Node) *node {
-	f := n.field
-	type operator struct {
-		name string
-		at   pos
-	}
-	var ops []operator
-	given := map[string]pos{}
-	broken := false
-	ok := p.each(what, y, n.keyAt, func(key string, at pos, v *ast.MappingValueNode) {
-		given[key] = at
-		c := f.child(key)
-		switch {
-		case c == nil:
-			broken = true
-			hint := ""
-			if near, ok := names.Nearest(key, f.childNames()); ok {
-				hint = "did you mean " + near + "?"
-			} else if len(f.fields) > 0 {
-				hint = "known: " + strings.Join(f.childNames(), ", ")
+// entries yields the entries of a mapping by their keys. It reports and skips a key that is repeated or not a scalar.
+func (p *treeParser) entries(mapping ast.Node) iter.Seq2[string, *ast.MappingValueNode] {
+	return func(yield func(string, *ast.MappingValueNode) bool) {
+		first := map[string]pos{}
+		for _, entry := range entriesOf(mapping) {
+			if p.stopped {
+				return
 			}
-			if hidden(v.Value) {
-				hint = "inside { } quote an expression as a whole if it holds , # ! or a quote"
+			key, at := entry.Key.GetToken().Value, posOf(entry.Key)
+			p.expansion.bytes += len(key)
+			switch entry.Key.(type) {
+			case *ast.MergeKeyNode:
+				p.add(at, "repeat the fields, or put an anchor on a whole value", "merge keys (<<) are not supported")
+				continue
+			case *ast.MappingKeyNode:
+				p.add(at, "", "write `name: value` instead of a key with ?")
+				continue
 			}
-			p.add(at, hint, "unknown field %s", quoteKey(key))
-			return
-		case c.operator:
-			ops = append(ops, operator{key, at})
-		}
-		if child := p.value(c, key, v.Value, at); child != nil {
-			n.put(key, child)
-		} else {
-			broken = true
-			n.failed = append(n.failed, key)
-		}
-	})
-	if !ok {
-		return nil
-	}
-	if len(ops) > 1 {
-		p.add(ops[1].at, "", "%s and %s exclude each other: %s has one of %s", ops[0].name, ops[1].name, what, strings.Join(f.operators(), ", "))
-		return nil
-	}
-	if want := f.operators(); len(want) > 0 && len(ops) == 0 && !broken && !p.swallowed {
-		p.add(n.keyAt, "", "%s needs one of %s", what, strings.Join(want, ", "))
-		return nil
-	}
-	var missing []string
-	hint := ""
-	for _, c := range f.fields {
-		if at, ok := given[c.name]; ok && c.of != "" && len(ops) == 1 && ops[0].name != c.of {
-			p.add(at, "", "%s is an option of %s, not of %s", c.name, c.of, ops[0].name)
-		}
-		if _, ok := given[c.name]; !ok && c.required && !c.operator && !broken && !p.swallowed {
-			missing = append(missing, c.name)
-			hint = exampleOf(c)
+			if before, ok := first[key]; ok {
+				p.add(at, "", "%s is given twice; the first is in line %d", strconv.Quote(key), before.line)
+				continue
+			}
+			first[key] = at
+			if !yield(key, entry) {
+				return
+			}
 		}
 	}
-	if len(missing) > 0 {
-		if len(missing) > 1 {
-			hint = ""
-		}
-		p.add(n.keyAt, hint, "%s needs %s", what, strings.Join(missing, ", "))
-	}
-	return n
 }
 
-func exampleOf(f *field) string {
-	if f.example == "" || strings.Contains(f.example, "\n") {
-		return ""
+// unspaced returns the text a:b of an element of a list in braces, as host:9092, which the YAML parser takes for a
+// key and a value although no blank follows the colon.
+func unspaced(y ast.Node) (string, bool) {
+	m, ok := y.(*ast.MappingNode)
+	if ok && len(m.Values) == 1 && !strings.HasPrefix(m.GetToken().Value, "{") {
+		y = m.Values[0]
 	}
-	return "for example " + f.example
+	v, ok := y.(*ast.MappingValueNode)
+	if !ok || v.Value == nil {
+		return "", false
+	}
+	key, colon, val := v.Key.GetToken(), v.Start, v.Value.GetToken()
+	plain := key.Type == token.StringType && (val.Type == token.StringType || val.Type == token.IntegerType)
+	if !plain || colon.Position.Line != val.Position.Line || colon.Position.Column+1 != val.Position.Column {
+		return "", false
+	}
+	return key.Value + ":" + val.Value, true
 }
 
 // hidden reports whether a flow mapping's value is an artifact of YAML splitting an expression at a comma.
 func hidden(y ast.Node) bool {
 	t, ok := y.(*ast.NullNode)
 	return ok && t.GetToken().Value == "null" && t.GetToken().Type == token.ImplicitNullType
-}
-
-func (p *treeParser) mapping(n *node, what string, y ast.Node) *node {
-	f := n.field
-	values, ok := p.entries(what, y, n.keyAt)
-	if !ok {
-		return nil
-	}
-	if m, isMap := y.(*ast.MappingNode); isMap && m.IsFlowStyle && p.cut(f, m) {
-		return nil
-	}
-	if len(values) == 0 {
-		p.add(n.keyAt, "", "%s is empty", what)
-		return nil
-	}
-	whole := true
-	p.each(what, y, n.keyAt, func(key string, at pos, v *ast.MappingValueNode) {
-		err := checkAs(f.keys, key)
-		if err != nil {
-			p.add(at, "", "%s: %v", quoteKey(key), err)
-			whole = false
-		}
-		if v := p.value(f.item, itemName(f, key), v.Value, at); v != nil && err == nil {
-			n.put(key, v)
-		} else {
-			whole = false
-			n.failed = append(n.failed, key)
-		}
-	})
-	if !whole && len(n.keys) == 0 {
-		return nil
-	}
-	return n
 }
 
 // cut notices expressions that YAML cut at a comma: in {a: f(x, y)} it sees a key `y)` without a value. Such a piece
@@ -457,70 +318,4 @@ func (p *treeParser) cut(f *field, m *ast.MappingNode) bool {
 			"inside { } YAML splits this expression at the comma")
 	}
 	return found
-}
-
-func itemName(f *field, key string) string {
-	if f.item.name != "" {
-		return f.item.name + " " + key
-	}
-	return key
-}
-
-func (p *treeParser) sequence(n *node, what string, y ast.Node) *node {
-	f := n.field
-	seq, ok := y.(*ast.SequenceNode)
-	if !ok {
-		if f.item.kind == kindObject {
-			p.add(n.at, "", "%s must be a list, not %s", what, describe(y))
-			return nil
-		}
-		one := p.value(f.item, what, y, n.keyAt)
-		if one == nil {
-			return nil
-		}
-		n.list = []*node{one}
-		return n
-	}
-	whole := true
-	for i, v := range seq.Values {
-		if p.expansion.exceeded {
-			return nil
-		}
-		name := what
-		if f.item.name != "" {
-			name = fmt.Sprintf("%s %d", f.item.name, i+1)
-		}
-		c := p.value(f.item, name, v, posOf(v))
-		if c == nil {
-			whole = false
-			// A step that is wrong still keeps its place, so that what follows it can be checked as far as it goes.
-			c = &node{field: f.item, at: posOf(v), keyAt: posOf(v)}
-			n.failed = append(n.failed, name)
-			if f.item.kind != kindObject {
-				continue
-			}
-		}
-		n.list = append(n.list, c)
-	}
-	if len(seq.Values) == 0 {
-		p.add(n.at, "", "%s is empty", what)
-		return nil
-	}
-	if !whole && len(n.list) == 0 {
-		return nil
-	}
-	return n
-}
-
-func describe(y ast.Node) string {
-	switch y.(type) {
-	case *ast.MappingNode, *ast.MappingValueNode:
-		return "a mapping"
-	case *ast.SequenceNode:
-		return "a list"
-	case *ast.NullNode:
-		return "nothing"
-	default:
-		return "a single value"
-	}
 }

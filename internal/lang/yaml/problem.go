@@ -73,8 +73,7 @@ func indentTo(line string, column int) string {
 	return b.String()
 }
 
-// Problems lists all errors in one file, ordered by position. A nil or empty value means no error; use asError to
-// convert it to an error.
+// Problems lists all errors in one file, ordered by position.
 type Problems []Problem
 
 func (ps Problems) Error() string {
@@ -99,13 +98,6 @@ func (ps Problems) Unwrap() []error {
 	return errs
 }
 
-func (ps Problems) asError() error {
-	if len(ps) == 0 {
-		return nil
-	}
-	return ps
-}
-
 // pos is a place in the file; the zero value is the file as a whole.
 type pos struct{ line, column int }
 
@@ -116,16 +108,27 @@ const (
 	maxQuoted = 400
 )
 
-// reporter collects the problems of one file.
-type reporter struct {
-	file  string
-	text  string   // in UTF-8, with line feeds
-	lines []string // of text
-	list  Problems
-	added int // problems, including repeated ones
+// dialect adapts problems to the language of a file. Its functions work on lines, because the file may not parse.
+type dialect struct {
+	// redact returns line n with its secrets masked, and the parts of those that a message could quote.
+	redact func(r *reporter, n int) (line string, secrets []string)
+	// reword, if set, translates a message and its hint into the terms of the language.
+	reword func(msg, hint string) (string, string)
+	// diagnose, if set, is called for a file that has problems, and may report their likely cause.
+	diagnose func(r *reporter)
 }
 
-// saying is what an error says, and the remedy if it has one.
+// reporter collects the problems of one file.
+type reporter struct {
+	file    string
+	text    string   // in UTF-8, with line feeds
+	lines   []string // of text
+	dialect dialect
+	list    Problems
+	added   int // problems, including repeated ones
+}
+
+// saying returns the message of an error, and its remedy if it has one.
 func saying(err error) (msg, hint string) {
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Err != nil {
 		return e.Err.Error(), e.Remedy
@@ -141,12 +144,20 @@ func (r *reporter) line(n int) string {
 	return r.lines[n-1]
 }
 
+// restOfLine returns the text from a position to the end of its line.
+func (r *reporter) restOfLine(at pos) string {
+	rs := []rune(r.line(at.line))
+	if at.column-1 >= len(rs) {
+		return ""
+	}
+	return string(rs[at.column-1:])
+}
+
 // problem returns a problem that shows no secret.
 func (r *reporter) problem(at pos, hint, msg string) Problem {
-	source, secrets := r.redacted(at.line)
-	if isSQL(r.file) {
-		source, secrets = r.redactedSQL(at.line)
-		msg, hint = messageInSQL.Replace(msg), hintInSQL(hint)
+	source, secrets := r.dialect.redact(r, at.line)
+	if r.dialect.reword != nil {
+		msg, hint = r.dialect.reword(msg, hint)
 	}
 	msg, hint = secret.MaskPasswords(secret.Remove(msg, secrets)), secret.Remove(hint, secrets)
 	return Problem{File: r.file, Line: at.line, Column: at.column, Msg: msg, Hint: hint, Source: source}
@@ -162,10 +173,16 @@ func (r *reporter) add(at pos, hint, format string, args ...any) {
 	}
 }
 
-// problems returns the problems in the order of their positions.
-func (r *reporter) problems() Problems {
-	if len(r.list) > 0 && !isSQL(r.file) {
-		r.reportLookalikes()
+// failed reports whether the file has a problem so far.
+func (r *reporter) failed() bool { return len(r.list) > 0 }
+
+// err returns the file's Problems in the order of their positions, or nil if it has none.
+func (r *reporter) err() error {
+	if !r.failed() {
+		return nil
+	}
+	if r.dialect.diagnose != nil {
+		r.dialect.diagnose(r)
 	}
 	sorting.Stable(r.list, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
@@ -173,6 +190,7 @@ func (r *reporter) problems() Problems {
 	return r.list
 }
 
+// nearest returns a hint that suggests the candidate which name may be a misspelling of; "" if there is none.
 func nearest(name string, candidates []string) string {
 	if near, ok := names.Nearest(name, candidates); ok {
 		return "did you mean " + near + "?"

@@ -360,8 +360,8 @@ sources:
       brokers: [localhost:9092]
       topics: [t]
 `)
-	if one.text() != other.text() {
-		t.Errorf("two texts of one plan:\n%s\n%s", one.text(), other.text())
+	if planText(t, one) != planText(t, other) {
+		t.Errorf("two texts of one plan:\n%s\n%s", planText(t, one), planText(t, other))
 	}
 	changed := parsed(t, strings.Replace(`
 pipeline: p
@@ -372,7 +372,7 @@ streams:
   two: {from: b, steps: [{aggregate: {n: count()}}]}
   one: {from: a, steps: [{filter: value != nil}, {aggregate: {n: count()}}]}
 `, "value != nil", "value == nil", 1))
-	if changed.text() == one.text() {
+	if planText(t, changed) == planText(t, one) {
 		t.Error("another filter gives the same text")
 	}
 }

@@ -14,6 +14,11 @@ import (
 // A query is a small pipeline: its source is the arguments of a call, and its only stream is the query's steps. It is
 // checked after the pipeline, whose tables and states it looks rows up in. It is not part of plan text.
 
+// queriesField returns the grammar of the section queries.
+func queriesField() *field {
+	return &field{name: "queries", kind: kindMap, keys: kindName, doc: "Queries that the pipeline serves. See [query-streams.md](query-streams.md).", item: queryField()}
+}
+
 func queryField() *field {
 	return &field{name: "query", kind: kindObject, fields: []*field{
 		{
@@ -36,15 +41,6 @@ type queryDecl struct {
 // querySteps are the operators that a query may use: those that keep no state and read no other rows.
 var querySteps = []string{
 	"lookup", "filter", "set", "keep", "drop", "flat_map", "distinct", "group_by", "batch_aggregate", "sort", "limit",
-}
-
-func (b *modeler) queries(n *node) {
-	if n == nil {
-		return
-	}
-	for _, name := range n.keys {
-		b.m.queries = append(b.m.queries, b.query(name, n.values[name]))
-	}
 }
 
 func (b *modeler) query(name string, n *node) *queryDecl {
@@ -93,8 +89,12 @@ func (s *answerStep) check(c *typeChecker, p *path) {
 func (c *typeChecker) addQuery(d *queryDecl) {
 	q := &rel.Query{Name: d.stream.name, Params: declaredFields(d.args)}
 	c.written.Queries = append(c.written.Queries, q)
-	m := &model{outer: c.m, streams: []*streamDecl{d.stream}, sources: []*sourceDecl{{name: q.Name, at: d.at}}}
-	qc := &typeChecker{reporter: c.reporter, m: m, b: c.b, outer: c}
+	inputs := &declaration{sources: []*sourceDecl{{name: q.Name, at: d.at}}, statics: c.m.statics}
+	qc := &typeChecker{
+		binder: &binder{exprReader: c.exprReader, d: inputs, b: c.b},
+		m:      &model{declaration: inputs, streams: []*streamDecl{d.stream}, outer: c.m},
+		outer:  c,
+	}
 	qc.addOperators(&q.Flow)
 	qc.addSource(c.b.Arguments(q.Name, q.Params))
 	qc.checkLaterStages()

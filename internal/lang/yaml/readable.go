@@ -44,7 +44,7 @@ type streamEnd struct {
 // noteEnd remembers the rows that have the given name, unless a state has that name too.
 func (c *typeChecker) noteEnd(name string, e *bind.Env) {
 	s := c.m.stream(name)
-	if s == nil || len(c.list) > 0 || c.outer != nil || strings.Contains(name, ".") || c.keeping(name) != nil {
+	if s == nil || c.failed() || c.outer != nil || strings.Contains(name, ".") || c.keeping(name) != nil {
 		return
 	}
 	j, joins := e.Start.(*rel.Join)

@@ -51,8 +51,8 @@ type referencePage struct {
 }
 
 type pendingSection struct {
-	path    string
-	setting *field
+	path  string
+	field *field
 }
 
 // isHeading leaves out the title, whose single # also begins a comment in an example.
@@ -84,17 +84,17 @@ func (p *referencePage) findSections() {
 		if isHeading(line) {
 			p.headings = append(p.headings, anchorOf(line))
 		} else if name, path := directiveOf(line); name == "settings" {
-			p.anchors[p.grammar.at(path).signature()] = p.headings[len(p.headings)-1]
+			p.anchors[signatureOf(fieldAt(p.grammar, path))] = p.headings[len(p.headings)-1]
 		}
 	}
-	p.anchors[p.grammar.at(stepsPath).signature()] = "steps"
+	p.anchors[signatureOf(fieldAt(p.grammar, stepsPath))] = "steps"
 }
 
-// signature is equal for objects that have the same settings and descriptions.
-func (f *field) signature() string {
+// signatureOf returns a text that is equal for objects that have the same settings and descriptions.
+func signatureOf(f *field) string {
 	var b strings.Builder
 	for _, c := range f.fields {
-		fmt.Fprintln(&b, c.name, c.kind, c.enum, c.def, c.required, c.doc, "{", c.inner().signature(), "}")
+		fmt.Fprintln(&b, c.name, c.kind, c.enum, c.def, c.required, c.doc, "{", signatureOf(inner(c)), "}")
 	}
 	return b.String()
 }
@@ -104,12 +104,12 @@ func (p *referencePage) writeLine(line string) {
 	case "":
 		p.out.WriteString(line)
 	case "settings":
-		p.writeTable(argument, p.grammar.at(argument).fields)
+		p.writeTable(argument, fieldAt(p.grammar, argument).fields)
 	case "steps":
 		p.writeSteps()
 	case "options":
 		others := func(c *field) bool { return c.operator || c.of != argument }
-		p.writeTable(stepsPath, slices.DeleteFunc(slices.Clone(p.grammar.at(stepsPath).fields), others))
+		p.writeTable(stepsPath, slices.DeleteFunc(slices.Clone(fieldAt(p.grammar, stepsPath).fields), others))
 	case "properties":
 		p.out.WriteString("| field | type | description |\n|---|---|---|\n")
 		for _, m := range catalog.Properties {
@@ -136,7 +136,7 @@ func (p *referencePage) writeTable(path string, settings []*field) {
 
 func (p *referencePage) writeSteps() {
 	p.out.WriteString("| step | value | description |\n|---|---|---|\n")
-	for _, c := range p.grammar.at(stepsPath).fields {
+	for _, c := range fieldAt(p.grammar, stepsPath).fields {
 		if !c.operator {
 			continue
 		}
@@ -150,16 +150,16 @@ func (p *referencePage) writeSteps() {
 
 // valueOf describes the value of a setting below path, with a link to the section of its own settings.
 func (p *referencePage) valueOf(path string, c *field) string {
-	signature := c.inner().signature()
+	signature := signatureOf(inner(c))
 	if signature == "" {
-		return c.value("`{}`")
+		return valueText(c, "`{}`")
 	}
 	if p.anchors[signature] == "" {
 		path = strings.TrimPrefix(path+"."+c.name, ".")
 		p.anchors[signature] = anchorOf(path)
 		p.pending = append(p.pending, pendingSection{path, c})
 	}
-	return c.value("[settings](#" + p.anchors[signature] + ")")
+	return valueText(c, "[settings](#"+p.anchors[signature]+")")
 }
 
 // writePending writes the sections that tables have linked to, including those that they link to themselves.
@@ -171,26 +171,26 @@ func (p *referencePage) writePending() {
 			p.out.WriteString("\n")
 		}
 		fmt.Fprintf(&p.out, "#### `%s`\n\n", s.path)
-		p.writeTable(s.path, s.setting.inner().fields)
+		p.writeTable(s.path, inner(s.field).fields)
 		p.out.WriteString("\n")
 	}
 }
 
-// at descends to a part of the grammar: names separated by dots, items passed through.
-func (f *field) at(path string) *field {
+// fieldAt descends to a part of the grammar: names separated by dots, items passed through.
+func fieldAt(f *field, path string) *field {
 	for name := range strings.SplitSeq(path, ".") {
 		if name == "" {
 			continue
 		}
-		if f = f.inner().child(name); f == nil {
+		if f = inner(f).child(name); f == nil {
 			panic("spec: the grammar has no " + path)
 		}
 	}
-	return f.inner()
+	return inner(f)
 }
 
 // inner passes from lists, maps and enums to the objects in them.
-func (f *field) inner() *field {
+func inner(f *field) *field {
 	for {
 		switch {
 		case f.enumOr != nil:
@@ -203,13 +203,13 @@ func (f *field) inner() *field {
 	}
 }
 
-// value says in a few words what may be written. settings stands for an object.
-func (f *field) value(settings string) string {
+// valueText says in a few words what may be written. settings stands for an object.
+func valueText(f *field, settings string) string {
 	switch f.kind {
 	case kindList:
-		return "list of " + f.item.value(settings)
+		return "list of " + valueText(f.item, settings)
 	case kindMap:
-		return "map of " + f.item.value(settings)
+		return "map of " + valueText(f.item, settings)
 	case kindObject:
 		return settings
 	case kindEnum:

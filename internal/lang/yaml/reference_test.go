@@ -80,7 +80,7 @@ func TestReferenceHasEverySetting(t *testing.T) {
 	page := string(Reference())
 	var walk func(path string, f *field)
 	walk = func(path string, f *field) {
-		for _, c := range f.inner().fields {
+		for _, c := range inner(f).fields {
 			row := `(?m)^\| \[?` + "`" + regexp.QuoteMeta(c.name) + "`.* \\| " + regexp.QuoteMeta(c.doc)
 			if !regexp.MustCompile(row).MatchString(page) {
 				t.Errorf("%s.%s is in no table: add {{options %s}} to the step's section in reference.md", path, c.name, c.of)

@@ -32,7 +32,7 @@ func TestRules(t *testing.T) {
 	for i, rule := range rules.All {
 		t.Run(rule.Name, func(t *testing.T) {
 			datadriven.RunTest(t, "../../compile/rules/testdata/"+rule.Name, func(t *testing.T, d *datadriven.TestData) string {
-				p := &parseCase(t, d).types.written
+				p := &parseCase(t, d).binder.written
 				for _, earlier := range rules.All[:i] {
 					p = earlier.Apply(p)
 				}
@@ -49,7 +49,7 @@ func TestRules(t *testing.T) {
 
 func TestDerivedProperties(t *testing.T) {
 	datadriven.RunTest(t, "../../compile/rel/testdata/properties", func(t *testing.T, d *datadriven.TestData) string {
-		return parseCase(t, d).types.optimized.String()
+		return parseCase(t, d).binder.optimized.String()
 	})
 }
 
@@ -65,15 +65,15 @@ func marshal(t *testing.T, p *rel.Plan) []byte {
 // useStoredPlan makes a pipeline run the plan that is read back from its stored form.
 func useStoredPlan(t *testing.T, p *Pipeline) {
 	t.Helper()
-	text := marshal(t, p.types.optimized)
+	text := marshal(t, p.binder.optimized)
 	read, err := rel.Unmarshal(text, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := read.String(), p.types.optimized.String(); got != want || !bytes.Equal(marshal(t, read), text) {
+	if got, want := read.String(), p.binder.optimized.String(); got != want || !bytes.Equal(marshal(t, read), text) {
 		t.Fatalf("the stored plan is read as\n%s\nwant\n%s", got, want)
 	}
-	p.types.optimized = read
+	p.binder.optimized = read
 }
 
 func TestEveryKindOfNodeCanBeStored(t *testing.T) {
@@ -88,7 +88,7 @@ func TestEveryKindOfNodeCanBeStored(t *testing.T) {
 			t.Fatal(err)
 		}
 		useStoredPlan(t, p)
-		for _, n := range p.types.optimized.Nodes() {
+		for _, n := range p.binder.optimized.Nodes() {
 			kinds[fmt.Sprintf("%T", n)] = true
 		}
 	}
@@ -123,11 +123,11 @@ streams: {out: {from: in, steps: [{aggregate: {n: max(shout(name))}}]}}
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(marshal(t, p.types.optimized))
+	text := string(marshal(t, p.binder.optimized))
 	if strings.Contains(text, "in.jsonl") {
 		t.Errorf("the stored plan has a connector's settings:\n%s", text)
 	}
-	functions, _ := scalar.NewFunctions(p.m.customs())
+	functions, _ := scalar.NewFunctions(p.customs())
 	if _, err := rel.Unmarshal([]byte(text), functions); err != nil {
 		t.Fatal(err)
 	}

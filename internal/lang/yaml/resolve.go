@@ -107,7 +107,7 @@ func (b *modeler) resolve() {
 	}
 	for _, n := range inputs {
 		switch up := b.m.producer(n.text); {
-		case b.m.source(n.text) != nil, b.m.sql != nil: // the inputs of SQL have been resolved
+		case b.m.source(n.text) != nil:
 		case up == nil && !slices.Contains(b.broken, n.text):
 			b.add(n.at, nearest(n.text, all), "there is no source or stream %s", n.text)
 		}
@@ -179,7 +179,7 @@ func (b *modeler) checkStates() {
 			b.add(o.at, "name it at an aggregate, as in state: "+o.name, "no stream keeps a state %s", o.name)
 		}
 	}
-	if len(owner) == 0 && len(b.m.sinks) == 0 && len(b.list) == 0 && b.m.sql == nil && !b.m.mayBeRead() {
+	if len(owner) == 0 && len(b.m.sinks) == 0 && !b.failed() && !b.m.mayBeRead() {
 		b.add(pos{}, "end a stream in an aggregate, or add a sink",
 			"no stream keeps a state, and there is no sink: the pipeline would do nothing")
 	}

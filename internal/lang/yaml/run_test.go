@@ -2,6 +2,7 @@ package yaml
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -86,7 +87,7 @@ func (b *bench) run(at time.Time, watermark int64, inputs ...input) error {
 			Watermarks: slices.Repeat([]int64{watermark}, len(b.plan.Sources)),
 		}
 		if src.Time != nil {
-			tc.Future = orDefault(src.Time.Future, plan.DefaultFuture)
+			tc.Future = cmp.Or(src.Time.Future, plan.DefaultFuture)
 		}
 		for range b.plan.Exchanges {
 			d := new(plan.Deltas)

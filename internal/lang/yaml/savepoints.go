@@ -1,11 +1,6 @@
 package yaml
 
-import (
-	"path/filepath"
-
-	"github.com/tridentd/tridentd/bucket"
-	"github.com/tridentd/tridentd/internal/plan"
-)
+import "github.com/tridentd/tridentd/internal/plan"
 
 func savepointsField() *field {
 	return &field{name: "savepoints", kind: kindObject, doc: "Scheduled savepoints.", fields: []*field{
@@ -24,24 +19,4 @@ func savepointsOf(n *node) plan.Savepoints {
 		s.Keep = int(v.num)
 	}
 	return s
-}
-
-// planSavepoints names the place from wherever the process runs.
-func (p *Pipeline) planSavepoints() (plan.Savepoints, error) {
-	s := p.m.savepoints
-	if s.To == "" {
-		return s, nil
-	}
-	if err := bucket.Check(s.To); err != nil {
-		return s, err
-	}
-	if bucket.IsURL(s.To) {
-		return s, nil
-	}
-	if !filepath.IsAbs(s.To) {
-		s.To = filepath.Join(p.dir, s.To)
-	}
-	to, err := filepath.Abs(s.To)
-	s.To = to
-	return s, err
 }

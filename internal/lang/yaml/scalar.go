@@ -8,120 +8,57 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
-
-	"github.com/tridentd/tridentd/internal/base/names"
 )
 
-// scalar parses a value that is no collection.
-func (p *treeParser) scalar(n *node, what string, y ast.Node) *node {
-	f := n.field
-	switch t := y.(type) {
-	case *ast.NullNode:
-		hint := ""
-		switch {
-		case f.kind == kindExpr || f.kind == kindAggregate:
-			hint = "expected an expression; quote it if it begins with # or !"
-		case t.GetToken().Value != "null" || t.GetToken().Type != token.ImplicitNullType:
-			hint = "quote it if it is a string: " + strconv.Quote(t.GetToken().Value)
-		}
-		p.add(n.keyAt, hint, "%s has no value", what)
+// scalar reads a value that is not a collection, or the object that may stand in its place.
+func (r *settingReader) scalar(n *node, what string, v rawValue) *node {
+	f, hint := n.field, ""
+	switch v.shape {
+	case shapeScalar:
+		n.text, n.exact, n.textAt, n.indent = v.text, v.exact, v.textAt, v.indent
+		return r.substituted(n, what)
+	case shapeNull:
+		r.add(n.keyAt, "", "%s has no value", what)
 		return nil
-	case *ast.MappingNode, *ast.MappingValueNode:
-		if text, ok := unspaced(y); ok && f.kind == kindString {
-			n.text = text
-			return p.substituted(n, what)
-		}
+	case shapeMapping:
 		if f.enumOr != nil {
-			return p.value(f.enumOr, what, y, n.keyAt)
+			return v.reread(f.enumOr, what, n.keyAt)
 		}
-		hint := ""
 		if f.kind == kindExpr || f.kind == kindAggregate {
 			hint = "quote an expression that holds \": \" or begins with {"
 		}
-		p.add(n.at, hint, "%s must be %s, not a mapping", what, wanted(f))
-		return nil
-	case *ast.SequenceNode:
-		hint := ""
+	case shapeList:
 		if f.kind == kindExpr {
 			hint = "quote an expression that begins with ["
 		}
-		p.add(n.at, hint, "%s must be %s, not a list", what, wanted(f))
-		return nil
 	}
-	p.locate(n, y)
-	return p.substituted(n, what)
-}
-
-// unspaced returns the text a:b of an element of a list in braces, as host:9092, which the YAML parser takes for a
-// key and a value although no blank follows the colon.
-func unspaced(y ast.Node) (string, bool) {
-	m, ok := y.(*ast.MappingNode)
-	if ok && len(m.Values) == 1 && !strings.HasPrefix(m.GetToken().Value, "{") {
-		y = m.Values[0]
-	}
-	v, ok := y.(*ast.MappingValueNode)
-	if !ok || v.Value == nil {
-		return "", false
-	}
-	key, colon, val := v.Key.GetToken(), v.Start, v.Value.GetToken()
-	plain := key.Type == token.StringType && (val.Type == token.StringType || val.Type == token.IntegerType)
-	if !plain || colon.Position.Line != val.Position.Line || colon.Position.Column+1 != val.Position.Column {
-		return "", false
-	}
-	return key.Value + ":" + val.Value, true
+	r.add(n.at, hint, "%s must be %s, not %s", what, wanted(f), v.shape)
+	return nil
 }
 
 // substituted puts the environment into the scalar's text and reads it as its field's kind.
-func (p *treeParser) substituted(n *node, what string) *node {
+func (r *settingReader) substituted(n *node, what string) *node {
 	f := n.field
-	text, changed, err := expandEnv(n.text, p.env)
+	text, changed, err := expandEnv(n.text, r.env)
 	if err != nil {
-		p.add(n.place(strings.Index(n.text, "${")), "", "%v", err)
+		r.add(n.place(strings.Index(n.text, "${")), "", "%v", err)
 		return nil
 	}
 	if changed {
 		n.text, n.exact = text, false
 	}
-	if err := p.typed(n); err != nil {
-		p.add(n.at, suggestion(f, n.text), "%s: %v", what, err)
+	if err := parseScalar(n); err != nil {
+		r.add(n.at, suggestion(f, n.text), "%s: %v", what, err)
 		return nil
 	}
 	return n
-}
-
-// locate takes the scalar's text and notes whether it stands in the file as it is.
-func (p *treeParser) locate(n *node, y ast.Node) {
-	tok := y.GetToken()
-	if lit, ok := y.(*ast.LiteralNode); ok {
-		n.text = strings.TrimSuffix(lit.Value.Value, "\n")
-		first := p.line(tok.Position.Line + 1)
-		n.indent = len(first) - len(strings.TrimLeft(first, " "))
-		n.textAt = pos{tok.Position.Line + 1, n.indent + 1}
-		n.exact = tok.Type == token.LiteralType
-		return
-	}
-	n.text = tok.Value
-	n.textAt = n.at
-	switch tok.Type {
-	case token.SingleQuoteType, token.DoubleQuoteType:
-		n.textAt.column++
-		n.exact = strings.HasPrefix(tail(p.line(n.at.line), n.textAt.column), n.text)
-	default:
-		n.exact = strings.HasPrefix(tail(p.line(n.at.line), n.at.column), n.text)
-	}
 }
 
 func suggestion(f *field, text string) string {
 	if f.kind != kindEnum {
 		return ""
 	}
-	if near, ok := names.Nearest(text, f.enum); ok {
-		return "did you mean " + near + "?"
-	}
-	return ""
+	return nearest(text, f.enum)
 }
 
 func wanted(f *field) string {
@@ -147,8 +84,8 @@ func wanted(f *field) string {
 	}
 }
 
-// typed reads the scalar's text as its field's kind.
-func (p *treeParser) typed(n *node) (err error) {
+// parseScalar reads the scalar's text as its field's kind.
+func parseScalar(n *node) (err error) {
 	f := n.field
 	switch f.kind {
 	case kindInt:
@@ -199,8 +136,8 @@ func (p *treeParser) typed(n *node) (err error) {
 	return nil
 }
 
-// parseDuration reads a duration as time.ParseDuration does, and whole or broken days ("7d") besides. Negative
-// ones are refused.
+// parseDuration reads a duration as time.ParseDuration does, and also days, as in "7d" or "1.5d". It rejects
+// negative ones.
 func parseDuration(s string) (time.Duration, error) {
 	form := errors.New(`a duration is a number and a unit, as in "500ms", "10s", "24h" or "7d"`)
 	rest, days := s, time.Duration(0)
@@ -277,7 +214,7 @@ func parseSize(s string) (int64, error) {
 	return n * factor, nil
 }
 
-// checkAs tells why s can't be a name of some kind; nil if it can.
+// checkAs returns an error if s is not a name of the given kind.
 func checkAs(k kind, s string) error {
 	switch {
 	case k == kindName:
@@ -290,7 +227,7 @@ func checkAs(k kind, s string) error {
 	return nil
 }
 
-// checkName tells why s can't name a pipeline, source, stream or state; nil if it can.
+// checkName returns an error if s cannot name a pipeline, source, stream or state.
 func checkName(s string) error {
 	if strings.HasPrefix(s, "_") {
 		return errors.New("names that start with _ are reserved")
@@ -313,7 +250,7 @@ func checkName(s string) error {
 	return nil
 }
 
-// checkFieldName tells why s can't name a field in an expression; nil if it can.
+// checkFieldName returns an error if s cannot name a field in an expression.
 func checkFieldName(s string) error {
 	for i := range len(s) {
 		c := s[i]

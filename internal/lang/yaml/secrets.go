@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/secret"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -16,7 +15,6 @@ import (
 var (
 	// settingKey finds a key and what separates it from its value. Its first group is the key.
 	settingKey = regexp.MustCompile(`([A-Za-z][\w-]*)["']?[\s\p{Zs}]*:[\s\p{Zs}]*`)
-	secretKey  = regexp.MustCompile(`(?i)pass|pwd|secret|token|auth|credential|cookie|signature|(api|access|account|private|-)_?key`)
 	// firstWord finds what is a key if its colon has been forgotten. Its first group is the word.
 	firstWord = regexp.MustCompile(`(?:^[\s-]*|[{\[,]\s*)["']?([A-Za-z][\w.-]*)["']?(?:[\s\p{Zs}]+|=)`)
 	// headerName is the start of a line under headers, up to the value.
@@ -26,22 +24,12 @@ var (
 	quotedValue   = regexp.MustCompile(`^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')(?:\s*(?:[,}#]|$))`)
 	kafkaHeaders  = regexp.MustCompile(`\bkafka:.*\bheaders\b`)
 	braceOrQuoted = regexp.MustCompile(`[{}]|"(?:[^"\\]|\\.)*"|'[^']*'`)
-	secretPart    = regexp.MustCompile(`[^\s,"'{}\[\]*&!]{3,}`)
 )
 
-// isSecretKey reports whether a setting holds a secret. It also recognizes a misspelled password.
-func isSecretKey(key string) bool {
-	if strings.HasSuffix(key, "_file") {
-		return false
-	}
-	_, near := names.Nearest(key, []string{"password"})
-	return near || secretKey.MatchString(key)
-}
-
-// redacted returns line n with its secrets masked, and the parts of those that a message could quote.
-func (r *reporter) redacted(n int) (line string, secrets []string) {
+// redact implements dialect.redact.
+func redact(r *reporter, n int) (line string, secrets []string) {
 	line = r.line(n)
-	keys := r.enclosingKeys(n)
+	keys := enclosingKeys(r, n)
 	var section, parent string
 	if len(keys) > 0 {
 		parent, section = keys[0], keys[len(keys)-1]
@@ -52,7 +40,7 @@ func (r *reporter) redacted(n int) (line string, secrets []string) {
 	var b strings.Builder
 	done := 0
 	hide := func(at int, value string) {
-		secrets = append(secrets, secretPart.FindAllString(value, -1)...)
+		secrets = append(secrets, secretParts(value)...)
 		b.WriteString(line[done:at] + secret.Mask(value))
 		done = at + len(value)
 	}
@@ -132,7 +120,7 @@ func leadingValue(s string, inBraces bool) string {
 }
 
 // enclosingKeys returns the keys under which line n is indented, from the innermost to the top-level one.
-func (r *reporter) enclosingKeys(n int) (keys []string) {
+func enclosingKeys(r *reporter, n int) (keys []string) {
 	indentOf := func(line string) int { // an item of a list may be level with its key
 		text := strings.TrimLeft(line, " \t")
 		if strings.HasPrefix(text, "- ") {

@@ -1,6 +1,7 @@
 package yaml
 
 import (
+	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 )
@@ -15,9 +16,9 @@ type Shape struct {
 
 // SourceShape returns the encoding of a source's records, and whether the source exists.
 func (p *Pipeline) SourceShape(name string) (Shape, bool) {
-	for i, s := range p.types.optimized.Sources {
+	for i, s := range p.binder.optimized.Sources {
 		if s.Source == name {
-			return recordShape(p.m.sources[i].decode.kind, p.types.catalog.Sources[name].Format, s.Columns), true
+			return recordShape(p.m.sources[i].decode.kind, p.binder.catalog.Sources[name].Format, s.Columns), true
 		}
 	}
 	return Shape{}, false
@@ -25,9 +26,9 @@ func (p *Pipeline) SourceShape(name string) (Shape, bool) {
 
 // TableShape returns the encoding of a static table's rows, and whether the table exists.
 func (p *Pipeline) TableShape(name string) (Shape, bool) {
-	for i, t := range p.types.optimized.Tables {
+	for i, t := range p.binder.optimized.Tables {
 		if t.Name == name {
-			return recordShape(p.m.statics[i].decode.kind, p.types.catalog.Tables[name].Format, t.Columns), true
+			return recordShape(p.m.statics[i].decode.kind, p.binder.catalog.Tables[name].Format, t.Columns), true
 		}
 	}
 	return Shape{}, false
@@ -46,4 +47,22 @@ func recordShape(decode string, f *catalog.Format, columns rel.SourceColumns) Sh
 		}
 	}
 	return s
+}
+
+// KafkaSource is a Kafka source and its settings. Config.Group is the consumer group that committed offsets are
+// published to, or empty for none.
+type KafkaSource struct {
+	ID     string
+	Config kafka.Config
+}
+
+// KafkaSources lists the sources that read Kafka, by ID.
+func (p *Pipeline) KafkaSources() []KafkaSource {
+	var all []KafkaSource
+	for _, s := range p.m.sources {
+		if k := s.input.kafka; k != nil {
+			all = append(all, KafkaSource{ID: s.name, Config: *k})
+		}
+	}
+	return all
 }

@@ -4,18 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/internal/base/types"
-	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/expr"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/sink/filesink"
 )
 
 func sinkField() *field {
@@ -36,6 +29,14 @@ func sinkField() *field {
 	})}
 }
 
+func deliveredByField() *field {
+	return &field{
+		name: "delivered_by", kind: kindEnum, enum: []string{"master", "slots"}, def: "master",
+		doc: "Who writes the output of a cluster. `slots` spreads the work, but a reader may see part of a batch. " +
+			"For Kafka, PostgreSQL, Redis and buckets.",
+	}
+}
+
 // sinkDecl is one of `sinks`.
 type sinkDecl struct {
 	name      string
@@ -51,13 +52,18 @@ type sinkDecl struct {
 	file      *fileDecl // nil: another connector
 	encode    encodeDecl
 	record    recordDecl
-	bySlots   *node // the setting delivered_by, if it is slots
+	bySlots   *node        // the setting delivered_by, if it is slots
+	changes   *changesDecl // nil unless the sink takes changes; from then names their stream
 
-	sqlTypes map[string]sqlfunc.Type // of the columns of its query, by name; nil in YAML
+	// declaration.connect sets these.
+	target   connector.Sink // nil after a problem
+	describe string         // the target's own description
+
+	sqlTypes map[string]sqlfunc.Type // of the columns of its query, by name. Only SQL sets them.
 }
 
-func (b *modeler) sink(name string, n *node) *sinkDecl {
-	s := &sinkDecl{name: name, at: n.keyAt, sqlTypes: b.m.sql.sinkTypes(name)}
+func (b *declReader) sink(name string, n *node) *sinkDecl {
+	s := &sinkDecl{name: name, at: n.keyAt}
 	if f := n.get("from"); f != nil {
 		s.from = f.list
 	}
@@ -73,8 +79,14 @@ func (b *modeler) sink(name string, n *node) *sinkDecl {
 		s.bySlots = by
 	}
 	s.connector, s.settings = n.operator()
-	if rows := builtinTraits[s.connector].rows; rows != nil {
-		rows(b, s, n)
+	switch traitsOf(s.connector).rows {
+	case asRecords:
+		b.kafkaRecord(s)
+	case asColumns:
+		b.tableRows(s, n)
+	case asFiles:
+		b.fileRows(s, n)
+	case asValues:
 	}
 	form := n.get("encode")
 	if s.file == nil && (form.str() == "csv" || form.str() == "parquet") {
@@ -87,14 +99,14 @@ func (b *modeler) sink(name string, n *node) *sinkDecl {
 		}
 	}
 	if changes := n.get("changes"); changes != nil {
-		b.changesStream(s, changes)
+		b.readChanges(s, changes)
 	}
 	return s
 }
 
 // text says what the sink does, without what has no effect on its output.
-func (s *sinkDecl) text(target string) string {
-	parts := []string{target}
+func (s *sinkDecl) text() string {
+	parts := []string{s.describe}
 	switch {
 	case s.file != nil:
 		parts = append(parts, string(s.file.format.Form))
@@ -115,11 +127,12 @@ func (s *sinkDecl) text(target string) string {
 	}
 	parts = append(parts, s.record.text()...)
 	if len(s.fields) > 0 && !s.table {
-		parts = append(parts, "fields "+strings.Join((&node{list: s.fields}).texts(), ", "))
+		parts = append(parts, "fields "+strings.Join(textsOf(s.fields), ", "))
 	}
-	return strings.Join(parts, ", ") + ", from " + strings.Join(slices.Sorted(slices.Values((&node{list: s.from}).texts())), ", ")
+	return strings.Join(parts, ", ") + ", from " + strings.Join(slices.Sorted(slices.Values(textsOf(s.from))), ", ")
 }
 
+// label names the sink in messages.
 func (s *sinkDecl) label() string {
 	if s.from == nil { // it takes dead letters
 		return s.name
@@ -127,25 +140,31 @@ func (s *sinkDecl) label() string {
 	return "sink " + s.name
 }
 
-// targetDecl is the connector of a sink or of the dead letters.
-type targetDecl struct {
-	sink     connector.Sink
-	describe string
-}
-
-// encodingSink is a built-in sink that depends on the settings encode or changes, which are not among its own.
-type encodingSink interface{ setEncoding(s *sinkDecl) }
-
-// targetOf constructs the connector of a sink from a table.
-func targetOf[T connector.Sink](c *checker, t *connector.Table[T], s *sinkDecl) targetDecl {
+// connectSink constructs the connector of a sink from a table.
+func connectSink[T connector.Sink](c *checker, t *connector.Table[T], s *sinkDecl) {
 	target, ok := constructEntry(c, t, connectorUse{s.name, s.label(), s.at, s.settings})
 	if !ok {
-		return targetDecl{}
+		return
 	}
-	if e, ok := any(target).(encodingSink); ok {
-		e.setEncoding(s)
+	if builtin, ok := any(target).(outputSetter); ok {
+		builtin.SetOutput(s.output())
 	}
-	return targetDecl{sink: target, describe: target.Describe()}
+	s.target, s.describe = target, target.Describe()
+}
+
+// output returns what a built-in connector needs to know about the sink beyond its own settings.
+func (s *sinkDecl) output() sinkOutput {
+	o := sinkOutput{
+		keyless: s.key == nil && s.from != nil, // dead letters keep their keys
+		routed:  s.record.topic != nil, deletes: s.remove != nil, upsert: s.deletes != nil, subject: s.encode.subject,
+	}
+	if s.table {
+		o.documents = s.documents(textsOf(s.fields))
+	}
+	if s.file != nil {
+		o.format = &s.file.format
+	}
+	return o
 }
 
 // removalKey lists the fields of the record that deletes a row; see sinkDecl.remove.
@@ -168,44 +187,35 @@ func (s *sinkDecl) checkFields(r *reporter, fields []schemacodec.Field, from str
 	}
 }
 
-// planSinks returns the sinks of a plan, that of dead letters among them, sorted by name.
-func (p *Pipeline) planSinks() []*catalog.Sink {
-	var all []*catalog.Sink
-	for i, s := range p.m.sinks {
-		out := &catalog.Sink{Connector: p.planSink(s.name, s.text(p.c.targets[i].describe), p.c.targets[i].sink), NewValidator: s.newValidator}
-		if out.Connector.KeepsEmpty = s.encode.plain(); s.encode.schema != nil {
-			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
-				return s.encode.writer(codecFields(fields), columns)
-			}
+// tableRows makes a sink's columns its fields. entry is the sink's entry under `sinks`.
+func (b *declReader) tableRows(s *sinkDecl, entry *node) {
+	s.table = true
+	for _, f := range []string{"encode", "fields"} {
+		if v := entry.get(f); v != nil {
+			b.add(v.keyAt, "leave it out", "%s cannot be used with a table; its columns setting selects what is written", f)
 		}
-		out.Convert, out.Connector.BySlots = s.convert, s.bySlots != nil
-		if s.file != nil {
-			out.Folder = func(at time.Time) string { return filesink.Folder(at, s.file.unit) }
+	}
+	if f := s.settings.get("columns"); f != nil {
+		s.fields = f.list
+	}
+	if r := s.settings.get("delete_if"); r != nil {
+		s.remove = &b.exprs(nil, "delete_if", r)[0]
+		if !s.settings.has("key") {
+			b.add(r.keyAt, "key: id", "delete_if needs a key to find the row to delete")
 		}
-		all = append(all, out)
 	}
-	if p.m.dead != nil {
-		all = append(all, &catalog.Sink{Connector: p.planSink(plan.DeadLettersSink, p.c.dead.describe+", dead letters", p.c.dead.sink)})
-	}
-	slices.SortFunc(all, func(a, b *catalog.Sink) int { return strings.Compare(a.Connector.Name, b.Connector.Name) })
-	return all
 }
 
-// planSink wires a connector and the optional methods that it has.
-func (p *Pipeline) planSink(name, describe string, target connector.Sink) plan.Sink {
-	out := plan.Sink{Name: name, Describe: describe, Check: p.checkOf(target)}
-	open := func(name string, env plan.Env) (sink.Sink, error) { return target.Open(p.name, name, p.inDir(env)) }
-	out.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
-	if name != plan.DeadLettersSink {
-		_ = out.Divide(target, open) // checkDelivery has reported the error if it matters
+// names lists the fields that a sink names.
+func (s *sinkDecl) names() []string {
+	var all []string
+	for _, x := range []*exprDecl{s.key, s.remove} {
+		if x != nil {
+			all = append(all, x.e.Fields()...)
+		}
 	}
-	if t, ok := target.(interface{ AtLeastOnce() bool }); ok {
-		out.AtLeastOnce = t.AtLeastOnce()
+	for _, f := range s.fields {
+		all = append(all, f.text)
 	}
-	if t, ok := target.(interface {
-		Transactions(pipeline, name string) (sink.Transactions, error)
-	}); ok {
-		out.Transactions = func() (sink.Transactions, error) { return t.Transactions(p.name, name) }
-	}
-	return out
+	return all
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/expr"
 )
 
-// A sink with the setting `changes` reads a stream of its own, which ends in a to_events step.
+// A sink with the setting `changes` reads a stream of its own, which turns the updates of its input into events.
 
 // The fields that this stream adds for an upsert sink. They are not written.
 const (
@@ -34,26 +34,32 @@ func changesField() *field {
 	}
 }
 
-// changesStream makes a sink read the changes of its inputs, as the setting n says.
-func (b *modeler) changesStream(s *sinkDecl, n *node) {
-	stream := &streamDecl{name: s.name + ".changes", at: s.at, stateAt: s.at, from: s.from}
-	step := func(name string, role role) *stepDecl {
-		st := &stepDecl{stream: stream, index: len(stream.steps), name: name, role: role, at: n.keyAt, n: n, label: s.label()}
-		stream.steps = append(stream.steps, st)
-		return st
-	}
-	op, key := hiddenOp, s.settings.get("key")
+// changesDecl is the stream that a sink with the setting `changes` reads.
+type changesDecl struct {
+	stream   string     // its name
+	settings *node      // the value of `changes`
+	from     []*node    // its inputs, which the file lists as those of the sink
+	hidden   []exprDecl // the fields that are set before the events are made
+	op       string     // the field that takes the operation
+	key      *node      // the fields that identify a row; nil for none
+	needsKey int        // see rel.Events
+}
+
+// readChanges makes a sink read the changes of its inputs, as the setting n says.
+func (b *declReader) readChanges(s *sinkDecl, n *node) {
+	c := &changesDecl{stream: s.name + ".changes", settings: n, from: s.from, op: hiddenOp, key: s.settings.get("key")}
 	switch {
 	case n.text != "upsert":
-		if op, key = b.operationField(s, n.get("op")), n.get("key"); op == "" {
+		c.op, c.key = b.operationField(s, n.get("op")), n.get("key")
+		if c.op == "" {
 			return
 		}
-	case s.connector == "": // reported by the parser
+	case s.connector == "": // it is invalid, which has been reported
 		return
 	case !s.canUpsert():
 		b.add(n.at, "changes: {op: op}", "sink %s: the connector %s cannot delete by key", s.name, s.connector)
 		return
-	case key == nil:
+	case c.key == nil:
 		if !s.settings.has("key") {
 			b.add(n.at, "add key: to the settings of "+s.connector, "sink %s: changes: upsert needs a key", s.name)
 		}
@@ -62,27 +68,27 @@ func (b *modeler) changesStream(s *sinkDecl, n *node) {
 		s.deletes = b.deleteCondition(s)
 	default:
 		// A delete must go where the row went, so the key and the topic are computed before the row is stored.
-		set := step("set", roleRow)
-		set.op, s.deletes, key = setStep{set}, b.deleteCondition(s), &node{}
-		hide := func(name string, x *exprDecl) {
-			set.exprs = append(set.exprs, exprDecl{name: name, n: x.n, e: x.e})
-			key.list, x.e = append(key.list, &node{text: name, at: x.n.at}), mustParse(name)
-		}
-		if hide(hiddenKey, s.key); s.record.topic != nil {
-			hide(hiddenTopic, s.record.topic)
+		s.deletes, c.key = b.deleteCondition(s), &node{}
+		c.hide(hiddenKey, s.key)
+		if s.record.topic != nil {
+			c.hide(hiddenTopic, s.record.topic)
 		}
 	}
-	events := step("to_events", roleShuffle)
-	last := &eventsStep{forwardStep: newForwardStep(events, key), field: op}
-	if events.op = last; op == hiddenOp {
-		last.needsKey = s.notNullKeys(len(last.by.texts()))
+	if c.op == hiddenOp {
+		c.needsKey = s.notNullKeys(len(c.key.texts()))
 	}
-	b.m.streams = append(b.m.streams, stream)
-	s.from = []*node{{text: stream.name, at: n.at}}
+	s.changes, s.from = c, []*node{{text: c.stream, at: n.at}}
+}
+
+// hide computes an expression of the sink into a hidden field of the key, and makes x read that field.
+func (c *changesDecl) hide(name string, x *exprDecl) {
+	c.hidden = append(c.hidden, exprDecl{name: name, n: x.n, e: x.e})
+	c.key.list = append(c.key.list, &node{text: name, at: x.n.at})
+	x.e = mustParse(name)
 }
 
 // operationField checks the setting changes.op and returns its text; "" if it is invalid.
-func (b *modeler) operationField(s *sinkDecl, n *node) string {
+func (b *declReader) operationField(s *sinkDecl, n *node) string {
 	switch {
 	case n == nil || !b.settable(n.text, n.at):
 		return ""
@@ -121,10 +127,10 @@ func (s *sinkDecl) hides(field string) bool {
 
 // deleteCondition returns the condition of the rows that delete their key in an upsert sink: the deletes of its stream,
 // and those that its delete_if selects.
-func (b *modeler) deleteCondition(s *sinkDecl) *expr.Expr {
+func (b *declReader) deleteCondition(s *sinkDecl) *expr.Expr {
 	text := hiddenOp + ` == "delete"`
 	if x := cmp.Or(s.remove, s.record.tombstone); x != nil {
-		both, err := b.functions.Parse(text + " || (" + x.e.String() + ")")
+		both, err := b.parser.Parse(text + " || (" + x.e.String() + ")")
 		if err == nil {
 			return both
 		}

@@ -34,7 +34,7 @@ sinks:
 	if err != nil {
 		return nil, nil, err
 	}
-	return engine.Wrap(pl), p.types.report.Warnings, nil
+	return engine.Wrap(pl), p.binder.report.Warnings, nil
 }
 
 func TestSinksTakeChanges(t *testing.T) {

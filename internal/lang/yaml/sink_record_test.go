@@ -54,7 +54,7 @@ func TestPlainSinksKeepEmptyValues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := p.planSinks()[0].Connector.KeepsEmpty; got != want {
+		if got := p.binder.catalog.Sinks[0].Connector.KeepsEmpty; got != want {
 			t.Errorf("%s: KeepsEmpty is %t", encode, got)
 		}
 	}

@@ -5,16 +5,11 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink/filesink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // This file decides how a sink in SQL writes a value, by the type of its column and the sink's format.
-
-// sinkValues is the correction of the sinks that have written some types as if their format were JSON.
-var sinkValues = plan.Correction{Name: "sink-values", Since: txstate.Semantics4}
 
 // convert implements catalog.Sink.Convert.
 func (s *sinkDecl) convert(field rel.Column) *scalar.Expr {
@@ -96,15 +91,4 @@ func (s *sinkDecl) documents(columns []string) (all []sqlsink.Document) {
 		}
 	}
 	return all
-}
-
-// correctSinkValues declares the correction if it changes the output of a sink.
-func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
-	for _, s := range p.m.sinks {
-		for column, t := range s.sqlTypes { // order: any of them has the same effect
-			if s.writesDocumentText(t) || s.writesDocumentValue(column, t) || s.writesBytes(t) {
-				pl.Correct(sinkValues)
-			}
-		}
-	}
 }

@@ -2,8 +2,6 @@ package yaml
 
 import (
 	"errors"
-	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,17 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
 )
-
-// A file in SQL becomes the same model as one in YAML. Its settings, sources, tables and sinks are translated into the
-// settings that YAML has for them (sql_settings.go). Its queries are planned, and then added to the relational plan
-// between the tables and the sinks (sql_check.go).
-
-const sqlExtension = ".sql"
-
-func isSQL(file string) bool { return strings.EqualFold(filepath.Ext(file), sqlExtension) }
 
 // The suffixes of the streams that a file in SQL implies. No name that a user can write has a dot.
 const (
@@ -31,13 +20,34 @@ const (
 	queryStream = ".query" // the results of a sink's query
 )
 
-// sqlScript is a file in SQL. Its methods that describe the queries also take a nil one, which has none.
+// parseSQL checks the pipeline in src. Messages use name as the file name.
+func parseSQL(name string, src []byte, opts Options) (*Pipeline, error) {
+	return parseIn(language{dialect: dialect{redact: redactSQL, reword: reword}, read: readSQL}, name, src, opts)
+}
+
+// sqlScript is the computation of a file in SQL.
 type sqlScript struct {
 	*reporter
 	content   *sqlfile.File
 	functions *scalar.Functions
-	queries   []*sqlQuery    // by name
-	operators []rel.Operator // of the queries, once they are in the plan
+	queries   []*sqlQuery // by name
+
+	// Bind sets these.
+	binder    *binder
+	streams   []*sqlStream   // by name
+	operators []rel.Operator // of the queries
+}
+
+func readSQL(f *pipelineFile) (*declaration, computation, error) {
+	s := readStatements(f.reporter, f.parser.Functions, f.kept.Queries)
+	d, err := f.declare(s.settings(f.env))
+	if err != nil {
+		return nil, nil, err
+	}
+	d.checkDeadLetters(f.reporter, deadLetterUse{}, false)
+	d.sortByName()
+	s.declareColumns(d)
+	return d, s, nil
 }
 
 // sqlQuery is a materialized view or a sink.
@@ -48,14 +58,16 @@ type sqlQuery struct {
 	chosen plan.QueryPlan
 
 	// These are set when it is added to the relational plan.
-	result *lower.Result
-	view   *rel.View // nil for a sink
-	ways   []plan.Path
+	result  *lower.Result
+	view    *rel.View // nil for a sink
+	ways    []plan.Path
+	target  *sinkDecl  // nil for a view
+	changes *sqlStream // nil unless it is a sink that takes changes
 }
 
-// readSQL reads a file and plans its queries. A query keeps its plan among chosen if it has not changed.
-func readSQL(r *reporter, functions *scalar.Functions, chosen []plan.QueryPlan) *sqlScript {
-	keepsBytes := func(connector string) bool { return builtinTraits[connector].bytes }
+// readStatements reads a file and plans its queries. A query keeps its plan among chosen if it has not changed.
+func readStatements(r *reporter, functions *scalar.Functions, chosen []plan.QueryPlan) *sqlScript {
+	keepsBytes := func(connector string) bool { return traitsOf(connector).bytes }
 	s := &sqlScript{reporter: r, content: sqlfile.Read(r.file, r.text, functions, keepsBytes), functions: functions}
 	for _, e := range s.content.Errors {
 		r.add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
@@ -113,88 +125,6 @@ func (q *sqlQuery) label() string {
 func (q *sqlQuery) columnNames() (all []string) {
 	for _, c := range q.Bound.Columns {
 		all = append(all, c.Name)
-	}
-	return all
-}
-
-// feeding returns the query whose results are the stream with the given name, or nil.
-func (s *sqlScript) feeding(stream string) *sqlQuery {
-	for _, q := range s.all() {
-		if q.Name+queryStream == stream {
-			return q
-		}
-	}
-	return nil
-}
-
-func (s *sqlScript) all() []*sqlQuery {
-	if s == nil {
-		return nil
-	}
-	return s.queries
-}
-
-// columns returns plan.Plan.SQLColumns.
-func (s *sqlScript) columns() map[string][]plan.SQLColumn {
-	if s == nil {
-		return nil
-	}
-	all := map[string][]plan.SQLColumn{}
-	add := func(name string, columns []sqlquery.Column, key []string) {
-		for _, c := range columns {
-			all[name] = append(all[name], plan.SQLColumn{
-				Name: c.Name, Kind: string(c.Type.Kind), Array: c.Type.Array, Precision: c.Type.Precision, Scale: c.Type.Scale,
-				PrimaryKey: slices.Contains(key, c.Name),
-			})
-		}
-	}
-	for _, t := range s.content.Tables {
-		add(t.Name, t.Columns, t.Key)
-	}
-	for _, v := range s.content.Views {
-		add(v.Name, v.Bound.Columns, nil)
-	}
-	return all
-}
-
-// text returns the queries' part of plan text.
-func (s *sqlScript) text() string {
-	var b strings.Builder
-	for _, q := range s.all() {
-		b.WriteString(q.label() + ": " + q.text() + "\n")
-	}
-	return b.String()
-}
-
-// text covers the plan as well as the query, because two plans have different states.
-func (q *sqlQuery) text() string {
-	return fmt.Sprintf("query %s, plan %s, columns %q", q.chosen.Query, q.result.Fingerprint, q.columnNames())
-}
-
-// lines describe the queries for people.
-func (s *sqlScript) lines() (all []string) {
-	for _, q := range s.all() {
-		var columns []string
-		for _, c := range q.Bound.Columns {
-			columns = append(columns, c.Name+" "+c.Type.String())
-		}
-		all = append(append(all, q.label()+" ("+strings.Join(columns, ", ")+")"), q.result.Tree[1:]...)
-	}
-	return all
-}
-
-// customs lists the functions of Go that the queries call.
-func (s *sqlScript) customs() (all []*scalar.Custom) {
-	if s == nil {
-		return nil
-	}
-	for _, name := range s.functions.Names() {
-		c, f := s.functions.Custom(name), s.functions.Lookup(name)
-		if c != nil && slices.ContainsFunc(s.queries, func(q *sqlQuery) bool {
-			return q.computes(func(x *scalar.Expr) bool { return x.Func == f })
-		}) {
-			all = append(all, c)
-		}
 	}
 	return all
 }

@@ -42,7 +42,7 @@ func TestSQLFiles(t *testing.T) {
 			}
 			lines := pl.Lines
 			if d.Cmd == "queries" {
-				lines = slices.DeleteFunc(lines[slices.Index(lines, p.m.sql.lines()[0]):], func(l string) bool { return strings.HasPrefix(l, "state ") })
+				lines = slices.DeleteFunc(lines[slices.Index(lines, p.computation.(*sqlScript).lines()[0]):], func(l string) bool { return strings.HasPrefix(l, "state ") })
 			}
 			for _, r := range pl.Report.BatchDependent {
 				lines = append(lines, r.What+": "+r.Says)

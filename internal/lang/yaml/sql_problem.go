@@ -12,8 +12,8 @@ import (
 // sqlOption finds a name and its value, also if the = or the closing quote is missing. Its groups are these two.
 var sqlOption = regexp.MustCompile(`(?i)([\w.\-"]+)(?:\s*=\s*|\s+TO\s+|\s*)(E?'(?:[^'\n]|'')*'?|\$\w*\$.*)|([\w.\-"]+)\s*=\s*([^\s,;)]+)`)
 
-// redactedSQL is redacted for a file in SQL.
-func (r *reporter) redactedSQL(n int) (line string, secrets []string) {
+// redactSQL implements dialect.redact.
+func redactSQL(r *reporter, n int) (line string, secrets []string) {
 	before := r.line(n-1) + " " // a value may be on the line after its name
 	text := before + r.line(n)
 	var b strings.Builder
@@ -26,13 +26,16 @@ func (r *reporter) redactedSQL(n int) (line string, secrets []string) {
 		isHeader := len(path) > 1 && path[len(path)-2] == "headers"
 		if value := text[m[4]:m[5]]; m[5] > done && (isHeader || isSecretKey(path[len(path)-1])) && !strings.HasPrefix(value, "'${") {
 			start := max(m[4], done)
-			secrets = append(secrets, secretPart.FindAllString(value, -1)...)
+			secrets = append(secrets, secretParts(value)...)
 			b.WriteString(text[done:start] + secret.Mask(text[start:m[5]]))
 			done = m[5]
 		}
 	}
 	return secret.MaskAddresses(b.String() + text[done:]), secrets
 }
+
+// reword implements dialect.reword.
+func reword(msg, hint string) (string, string) { return messageInSQL.Replace(msg), hintInSQL(hint) }
 
 // messageInSQL gives the settings that SQL has other names for those names.
 var messageInSQL = strings.NewReplacer("needs decode: ", "needs a format: ", "decode: ", "format: ", "encode: ", "format: ")

@@ -14,7 +14,7 @@ import (
 )
 
 // sink adds the settings of a table that a query writes.
-func (s *sqlScript) sink(root *setting, g *field, q *sqlQuery) {
+func (s *sqlScript) sink(root *option, g *field, q *sqlQuery) {
 	of := g.child("sinks").item
 	c := s.connector(q.Options, of, q.Name, q.At)
 	if c == nil {
@@ -22,7 +22,7 @@ func (s *sqlScript) sink(root *setting, g *field, q *sqlQuery) {
 	}
 	entry := root.below(q.At, "sinks", q.Name)
 	target := entry.below(q.At, c.name)
-	format, hasFormat := s.option(q.Options, "format")
+	format, hasFormat := s.single(q.Options, "format")
 	s.route(q.Options, []string{"connector", "format"}, append([]optionGroup{
 		group(c, entry, []string{c.name}), group(of, entry, nil, "from", "encode"),
 	}, formatGroups(of, entry, "encode", format.Text)...)...)
@@ -38,7 +38,7 @@ func (s *sqlScript) sink(root *setting, g *field, q *sqlQuery) {
 	if op := entry.find("changes", "op"); op != nil && op.values != nil {
 		columns = slices.Insert(columns, 0, op.values[0].Text)
 	}
-	if w.isTable = builtinTraits[c.name].table; w.isTable {
+	if w.isTable = traitsOf(c.name).rows == asColumns; w.isTable {
 		target.below(q.At, "columns").imply(columns...)
 	} else if format.Text != "string" && format.Text != "bytes" {
 		entry.below(q.At, "fields").imply(columns...)
@@ -64,7 +64,7 @@ func (s *sqlScript) sink(root *setting, g *field, q *sqlQuery) {
 type sqlSink struct {
 	*sqlScript
 	q             *sqlQuery
-	entry, target *setting
+	entry, target *option
 	key           *field // the connector's setting of that name; nil if it has none
 	isTable       bool   // its key is a list of columns, and not an expression
 }
@@ -161,8 +161,8 @@ func (q *sqlQuery) upsertKey(root *algebra.Node, columns []sqlquery.Column, writ
 
 // sinkTypes returns the types of the columns that a sink writes, by name.
 func (s *sqlScript) sinkTypes(sink string) map[string]sqlfunc.Type {
-	q := s.feeding(sink + queryStream)
-	if q == nil || q.Bound == nil {
+	q := s.queries[slices.IndexFunc(s.queries, func(q *sqlQuery) bool { return q.Name == sink })]
+	if q.Bound == nil {
 		return nil
 	}
 	types := map[string]sqlfunc.Type{}

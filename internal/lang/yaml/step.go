@@ -88,13 +88,6 @@ type stepDecl struct {
 	lates      [2]*node // the streams that take the late rows of its own stream, and of the second input
 }
 
-// exprDecl is an expression and the field that takes its value.
-type exprDecl struct {
-	name string
-	n    *node
-	e    *expr.Expr
-}
-
 // aggDecl is one aggregate function of a step.
 type aggDecl struct {
 	name string

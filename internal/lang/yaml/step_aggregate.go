@@ -37,7 +37,7 @@ type groupByStep struct{ fieldList }
 func (s groupByStep) check(c *typeChecker, p *path) {
 	p.keys = nil
 	for _, name := range c.listedFields(s.n, p.Env) {
-		if !p.has(name) {
+		if !p.Has(name) {
 			c.add(s.at, "set a field to it first", "%s takes fields, but %s is a whole row", s.name, name)
 			continue
 		}
@@ -100,7 +100,7 @@ type aggregateStep struct {
 }
 
 func (b *modeler) aggregate(st *stepDecl) *aggregateStep {
-	b.calls(st, st.n, b.functions.ParseAggregate)
+	b.calls(st, st.n, b.parser.ParseAggregate)
 	return &aggregateStep{stepDecl: st}
 }
 
@@ -180,16 +180,6 @@ func (s *aggregateStep) describeStage(what string) string {
 	return fmt.Sprintf("stage %s: %s %s; of each batch; %d shards", a.Name, what, fieldsText(a.Key), plan.DefaultShards)
 }
 
-// describeState returns the line that describes a state for people: how it is written, and which rows are sent on.
-func describeState(x *stages.Operator, how, sent string) string {
-	s, rows := x.State, stored.Of(x).Rows
-	if s.TTL != nil {
-		how += "; expire: " + s.TTL.String()
-	}
-	return fmt.Sprintf("state %s: %s by %s; %s%s; %d shards",
-		s.Name, columnsText(rows.Values), columnsText(rows.Key), how, sent, plan.DefaultShards)
-}
-
 func (s *aggregateStep) newOperator(c *typeChecker, x rel.Exchange) rel.Operator {
 	s.operator = &rel.Aggregate{Exchange: x}
 	if x.State != nil && c.m.consumed(s.stream.name) {
@@ -205,11 +195,11 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		c.takeAsEvents(s.stepDecl, p)
 	case p.window != nil:
 		c.takeRetractions(s.stepDecl, p)
-	case slices.Contains(c.uncorrected.initial, a.State.Name):
+	case slices.Contains(c.kept.NonRetracting, a.State.Name):
 		p.NewValues()
 	}
 	if a.State != nil {
-		a.State.TTL = s.ttl.check(c, s.stepDecl, p)
+		a.State.TTL = c.checkTTL(s.ttl, s.stepDecl, p)
 	}
 	end := p.end(s.stepDecl)
 	if w := p.window; w != nil {
@@ -241,7 +231,7 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		if first {
 			a.Key = append(a.Key, k.Field)
 		} else if i < len(a.Key) && !a.Key[i].Merge(k.Type) {
-			c.disagree(s.stepDecl, k.Name, a.Key[i].Type, k.Type)
+			c.disagree(s.at, k.Name, a.Key[i].Type, k.Type)
 		}
 	}
 	a.Values, in.Args = s.checkValues(c, p, a.Values, first)
@@ -283,7 +273,7 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []rel.Value, fir
 		merge := func(into *vec.Kind, k vec.Kind) bool {
 			common, ok := types.Merged(*into, k)
 			if !ok {
-				c.disagree(st, d.n.text, types.Type{Type: vec.Type{Kind: *into}}, types.Type{Type: vec.Type{Kind: k}})
+				c.disagree(st.at, d.n.text, types.Type{Type: vec.Type{Kind: *into}}, types.Type{Type: vec.Type{Kind: k}})
 				return false
 			}
 			*into = common

@@ -53,7 +53,7 @@ func (s *dedupStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 
 func (s *dedupStep) check(c *typeChecker, p *path) {
 	c.takeRetractions(s.stepDecl, p)
-	s.operator.State.TTL = s.ttl.check(c, s.stepDecl, p)
+	s.operator.State.TTL = c.checkTTL(s.ttl, s.stepDecl, p)
 	if in := s.keyedSend(c, p, p.end(s.stepDecl)); !s.last && p.hasOneRowFor(in.Key) {
 		c.warn("%s has no effect, because %s has one row for each key at a time, and each change of it passes; "+
 			"to pass only the first version of a row, put to_events: new_values before it", s.label, producerNames(p.Rows().Producers))

@@ -1,13 +1,8 @@
 package yaml
 
 import (
-	"fmt"
-	"strings"
-
-	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 func eventsKind() stepKind {
@@ -47,7 +42,7 @@ func (newValuesStep) definition() string { return "" }
 
 func (s newValuesStep) check(c *typeChecker, p *path) {
 	if p.Rows().Updating() {
-		c.dependsOnBatches(s.step, perBatchEvents)
+		c.dependsOnBatches(s.step.label, perBatchEvents)
 	}
 	p.NewValues()
 }
@@ -59,35 +54,42 @@ type eventsStep struct {
 	operator *rel.Events
 }
 
-func (s *eventsStep) text() string {
-	if s.by == nil {
-		return "to_events " + s.field
-	}
-	return "to_events " + s.field + " by " + strings.Join(s.fields, ", ")
-}
+func (s *eventsStep) text() string { return eventsText(s.field, s.by) }
 
-func (s *eventsStep) describe(x *stages.Operator) string {
-	if s.operator.State != nil {
-		return s.forwardStep.describe(x)
-	}
-	return s.describeTasks(x, fmt.Sprintf("%d shards", plan.DefaultShards))
-}
+func (s *eventsStep) describe(x *stages.Operator) string { return describeEvents(x, s.text()) }
 
-func (s *eventsStep) newOperator(c *typeChecker, x rel.Exchange) rel.Operator {
-	s.operator = &rel.Events{Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: s.needsKey, FillsSink: c.m.sql != nil}
+func (s *eventsStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	s.operator = &rel.Events{Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: s.needsKey}
 	s.operator.Retained = s.ownState("events", func(st *stepDecl) bool { return st.role == roleShuffle })
 	return s.operator
 }
 
 func (s *eventsStep) check(c *typeChecker, p *path) {
-	if _, taken := p.Scope.Declared(s.field); taken {
-		c.add(s.at, "choose another name for op", "the rows already have a field %s", s.field)
-	}
-	if s.keyedSend(c, p, p.end(s.stepDecl)); s.by != nil && p.Rows().Updating() {
-		s.operator.State = &rel.State{Name: s.operator.Retained}
-	}
+	c.checkOperationField(s.field, p.Env, s.at)
+	c.refuseInQuery(s.stepDecl)
+	c.addEventsInput(s.operator, s.by, p.Env, p.end(s.stepDecl), s.at)
 }
 
 func (s *eventsStep) checkResults(c *typeChecker) {
-	s.continueWith(c, types.Field{Name: s.field, Type: types.String.NotNull()})
+	c.continueAfter(s.stepDecl, c.afterEvents(s.operator, s.field))
+}
+
+// changesStream returns the stream that a sink with the setting `changes` reads.
+func changesStream(s *sinkDecl) *streamDecl {
+	c := s.changes
+	stream := &streamDecl{name: c.stream, at: s.at, stateAt: s.at, from: c.from}
+	add := func(name string, role role) *stepDecl {
+		st := &stepDecl{
+			stream: stream, index: len(stream.steps), name: name, role: role, at: c.settings.keyAt, n: c.settings, label: s.label(),
+		}
+		stream.steps = append(stream.steps, st)
+		return st
+	}
+	if c.hidden != nil {
+		set := add("set", roleRow)
+		set.op, set.exprs = setStep{set}, c.hidden
+	}
+	events := add("to_events", roleShuffle)
+	events.op = &eventsStep{forwardStep: newForwardStep(events, c.key), field: c.op, needsKey: c.needsKey}
+	return stream
 }

@@ -254,7 +254,7 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	if s.interval != nil {
 		c.needsTime("a join within a duration", s.stepDecl, p)
 	}
-	if ttl := s.ttl.check(c, s.stepDecl, p); s.unbounded {
+	if ttl := c.checkTTL(s.ttl, s.stepDecl, p); s.unbounded {
 		j.State.TTL = ttl
 	}
 	switch {
@@ -308,7 +308,7 @@ func (s *joinStep) separateNulls(p *path, side int) rel.Column {
 	}
 	var tests []string
 	for _, pair := range s.on {
-		tests = append(tests, fieldText(pair[side].name)+" == nil")
+		tests = append(tests, bind.FieldText(pair[side].name)+" == nil")
 	}
 	bound := bindHidden(p.Env, "%s ? %d : 0", strings.Join(tests, " || "), side+1)
 	if bound == nil {

@@ -253,7 +253,7 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 	}
 	e := c.b.AfterShuffle(l, s.alias, c.m.namedAfter(s.stepDecl))
 	if l.AsOf() && !s.untimed && c.b.Retracted(l) {
-		c.times[l] = bindHidden(e, "%s", fieldText(s.asOf.text))
+		c.times[l] = bindHidden(e, "%s", bind.FieldText(s.asOf.text))
 	}
 	c.continueAfter(s.stepDecl, e)
 }

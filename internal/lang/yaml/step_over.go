@@ -46,7 +46,7 @@ func parseOver(b *modeler, st *stepDecl, _ *node) stepOp {
 	s := &overStep{forwardStep: newForwardStep(st, n.get("per")), rows: n.get("rows"), span: n.get("range")}
 	s.order, st.lates[0] = orderOf(st, n.get("by")), n.get("late")
 	if set := n.get("set"); set != nil {
-		b.calls(st, set, b.functions.ParseOver)
+		b.calls(st, set, b.parser.ParseOver)
 	}
 	updating := len(s.order.fields) > 0
 	switch {

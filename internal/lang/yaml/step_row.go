@@ -56,31 +56,11 @@ func (b *modeler) assignments(st *stepDecl) {
 	}
 }
 
-func (st *stepDecl) assignmentsText() string {
-	var parts []string
-	for _, x := range st.exprs {
-		parts = append(parts, x.name+" = "+x.e.String())
-	}
-	return st.name + " " + strings.Join(parts, ", ")
-}
-
 type setStep struct{ *stepDecl }
 
-func (s setStep) text() string { return s.assignmentsText() }
+func (s setStep) text() string { return assignmentsText(s.name, s.exprs) }
 
-func (s setStep) check(c *typeChecker, p *path) {
-	set := &rel.Project{Step: p.Step(s.label)}
-	var results []types.Type
-	for _, x := range s.exprs {
-		bound, t := c.typed(x, p.Env)
-		set.Exprs, results = append(set.Exprs, bound), append(results, t)
-		c.settable(x.name, x.n.keyAt)
-	}
-	for i, x := range s.exprs {
-		set.Into = append(set.Into, p.Define(x.name, results[i]))
-	}
-	p.Node = set
-}
+func (s setStep) check(c *typeChecker, p *path) { c.setFields(p.Env, s.label, s.exprs) }
 
 // fieldList is the part that the steps share whose argument is a list of fields.
 type fieldList struct{ *stepDecl }
@@ -122,7 +102,7 @@ type dropStep struct{ fieldList }
 
 func (s dropStep) check(c *typeChecker, p *path) {
 	for _, name := range s.fields {
-		if _, _, isMember := p.owner(name); isMember && !p.has(name) {
+		if _, _, isMember := p.Owner(name); isMember && !p.Has(name) {
 			p.DefineObject(name) // never computed, because it is dropped below
 		}
 	}
@@ -155,7 +135,7 @@ func flatMapKind() stepKind {
 
 type flatMapStep struct{ *stepDecl }
 
-func (s flatMapStep) text() string { return s.assignmentsText() }
+func (s flatMapStep) text() string { return assignmentsText(s.name, s.exprs) }
 
 func (s flatMapStep) check(c *typeChecker, p *path) {
 	if len(s.exprs) == 0 {

@@ -28,18 +28,7 @@ func newForwardStep(st *stepDecl, by *node) forwardStep {
 
 // send ends a path at the step's operator.
 func (s *forwardStep) send(c *typeChecker, p *path, end rel.Exit) *rel.Input {
-	in := p.Send(end, c.operators[s.stepDecl], 0)
-	if s.by == nil {
-		return in
-	}
-	for _, n := range s.by.list {
-		f, ok := p.Column(n.text)
-		if !ok {
-			c.add(n.at, keyHint(n.text, p.Env), "there is no field %s here", n.text)
-		}
-		in.Key = append(in.Key, f.ID)
-	}
-	return in
+	return c.partitionBy(c.operators[s.stepDecl], s.by, p.Env, end)
 }
 
 func (s *forwardStep) checkResults(c *typeChecker) {
@@ -54,7 +43,7 @@ func (s *forwardStep) continueWith(c *typeChecker, added ...types.Field) {
 
 // describeTasks describes the step for people, with the tasks that take its rows.
 func (s *forwardStep) describeTasks(x *stages.Operator, tasks string) string {
-	return fmt.Sprintf("stage %s: %s; of each batch; %s", x.Name, s.op.text(), tasks)
+	return describeStateless(x, s.op.text(), tasks)
 }
 
 // checkLateness checks that the rows which a step forwards can keep their event times.

@@ -9,6 +9,11 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
+// streamsField returns the grammar of the section streams.
+func streamsField() *field {
+	return &field{name: "streams", kind: kindMap, keys: kindName, doc: "The processing steps, as named streams.", item: streamField()}
+}
+
 func streamField() *field {
 	return &field{name: "stream", kind: kindObject, fields: []*field{
 		{
@@ -64,15 +69,13 @@ func (s *streamDecl) inputs() []*node {
 	return all
 }
 
-// text returns the stream's part of plan text, with one line for each step.
+// text returns the stream's part of plan text.
 func (s *streamDecl) text() string {
-	var b strings.Builder
-	from := slices.Sorted(slices.Values((&node{list: s.from}).texts()))
-	fmt.Fprintf(&b, "stream %s from %s\n", s.name, strings.Join(from, ", "))
+	var steps []string
 	for _, st := range s.steps {
-		fmt.Fprintf(&b, "  %s\n", st.op.text())
+		steps = append(steps, st.op.text())
 	}
-	return b.String()
+	return streamText(s.name, textsOf(s.from), steps)
 }
 
 // lines describe the stream for people.
@@ -80,7 +83,7 @@ func (s *streamDecl) lines() []string {
 	if s.table {
 		return []string{fmt.Sprintf("table %s from %s: %s", s.name, s.from[0].text, s.steps[0].op.text())}
 	}
-	lines := []string{fmt.Sprintf("stream %s from %s", s.name, strings.Join((&node{list: s.from}).texts(), ", "))}
+	lines := []string{fmt.Sprintf("stream %s from %s", s.name, strings.Join(textsOf(s.from), ", "))}
 	for i := range len(s.steps) + 1 {
 		for _, p := range s.peeks {
 			if p.before == i {
@@ -106,19 +109,14 @@ func (m *model) stepPolicies() (all plan.StepPolicies) {
 	return all
 }
 
-// firstDead names the first source or step with the policy dead_letter; empty if there is none.
-func (m *model) firstDead() (what string, at pos) {
-	for _, s := range m.sources {
-		if s.onBad == plan.DeadLetter {
-			return "source " + s.name, s.at
-		}
-	}
+// firstDead returns the first step with the policy dead_letter.
+func (m *model) firstDead() deadLetterUse {
 	for _, s := range m.streams {
 		for _, st := range s.steps {
 			if onBadOf(st.onBad, plan.Stop) == plan.DeadLetter {
-				return st.label, st.onBad.at
+				return deadLetterUse{what: st.label, at: st.onBad.at}
 			}
 		}
 	}
-	return "", pos{}
+	return deadLetterUse{}
 }

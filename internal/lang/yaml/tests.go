@@ -1,12 +1,7 @@
 package yaml
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -118,94 +113,43 @@ func testGrammar() *field {
 	}
 }
 
-// testSuffix ends the name of a file of tests, without its extension.
-const testSuffix = "_test"
-
-// IsTestFile reports whether a path names a test file.
-func IsTestFile(path string) bool {
-	return !isSQL(path) && strings.HasSuffix(strings.TrimSuffix(path, filepath.Ext(path)), testSuffix)
-}
-
-// LoadTests reads a pipeline file or its test file, and returns the pipeline and its tests. For a pipeline file, these
-// are the tests in that file and in the test file next to it. For a test file, they are only that file's tests.
-func LoadTests(path string, opts Options) (*Pipeline, []*Test, error) {
-	if IsTestFile(path) {
-		ext := filepath.Ext(path)
-		tests, of, err := loadTestFile(path, opts)
-		if err != nil {
-			return nil, nil, err
-		}
-		stem := strings.TrimSuffix(strings.TrimSuffix(path, ext), testSuffix)
-		file := stem + ext
-		if !exists(file) && exists(stem+sqlExtension) {
-			file = stem + sqlExtension
-		}
-		if of != "" {
-			if file = of; !filepath.IsAbs(of) {
-				file = filepath.Join(filepath.Dir(path), of)
-			}
-		}
-		p, err := Load(file, opts)
-		return p, tests, err
-	}
-	p, err := Load(path, opts)
-	if err != nil {
-		return nil, nil, err
-	}
-	tests := p.m.tests
-	ext := filepath.Ext(path)
-	beside := strings.TrimSuffix(path, ext) + testSuffix + ext
-	if isSQL(path) { // tests are written in YAML
-		beside = strings.TrimSuffix(beside, ext) + ".yaml"
-	}
-	if !exists(beside) {
-		return p, tests, nil
-	}
-	more, _, err := loadTestFile(beside, opts)
-	return p, append(tests, more...), err
-}
-
-// exists reports whether there may be a file. Reading it reports any other problem.
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
 // loadTestFile reads a file of tests; of is the pipeline's file, if it is named.
 func loadTestFile(path string, opts Options) (tests []*Test, of string, err error) {
 	src, err := readFile(path)
 	if err != nil {
 		return nil, "", err
 	}
-	r, err := reportOn(path, src)
+	r, err := reportOn(path, src, yamlDialect)
 	if err != nil {
 		return nil, "", err
 	}
-	tree := &treeParser{reporter: r, env: opts.env()}
-	root := tree.parseTree(testGrammar())
-	if root == nil || tree.swallowed {
-		return nil, "", r.problems().asError()
+	root := parseSettings(r, opts.lookupEnv(), testGrammar())
+	if root == nil {
+		return nil, "", r.err()
 	}
-	tests = r.tests(root.get("tests"))
-	return tests, root.get("pipeline").str(), r.problems().asError()
+	tests = testReader{r}.tests(root.get("tests"))
+	return tests, root.get("pipeline").str(), r.err()
 }
 
+// testReader reads the tests in a file.
+type testReader struct{ *reporter }
+
 // tests reads a list of tests, as far as that goes without the pipeline.
-func (r *reporter) tests(n *node) []*Test {
+func (r testReader) tests(n *node) []*Test {
 	if n == nil {
 		return nil
 	}
 	var all []*Test
 	names := map[string]bool{}
 	for _, c := range n.list {
-		t := &Test{Name: c.get("name").str(), Place: fmt.Sprintf("%s:%d", r.file, c.at.line), Tables: map[string][]*Literal{}, r: r, at: c.at}
+		t := &Test{Name: c.get("name").str(), Place: fmt.Sprintf("%s:%d", r.file, c.at.line), Tables: map[string][]*Literal{}, r: r.reporter, at: c.at}
 		if names[t.Name] {
 			r.add(c.get("name").at, "", "two tests have this name")
 		}
 		names[t.Name] = true
 		if tables := c.get("tables"); tables != nil {
 			for _, name := range tables.keys {
-				t.Tables[name] = r.listOf(tables.values[name].literal, "the rows of a table")
+				t.Tables[name] = r.listOf(literalOf(tables.values[name]), "the rows of a table")
 			}
 		}
 		if batches := c.get("batches"); batches != nil {
@@ -218,7 +162,7 @@ func (r *reporter) tests(n *node) []*Test {
 	return all
 }
 
-func (r *reporter) testBatch(n *node, last bool) TestBatch {
+func (r testReader) testBatch(n *node, last bool) TestBatch {
 	b := TestBatch{Records: map[string][]*Literal{}, Expect: Expectation{States: map[string]*Literal{}}}
 	instant := func(name string) (at time.Time) {
 		if c := n.get(name); c != nil {
@@ -236,13 +180,13 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 	if records := n.get("records"); records != nil {
 		for _, name := range records.keys {
 			b.RecordKeys = append(b.RecordKeys, name)
-			b.Records[name] = r.listOf(records.values[name].literal, "records")
+			b.Records[name] = r.listOf(literalOf(records.values[name]), "records")
 		}
 	}
 	e := n.get("expect")
 	if states := e.get("states"); states != nil {
 		for _, name := range states.keys {
-			rows := states.values[name].literal
+			rows := literalOf(states.values[name])
 			r.rowsOf(rows)
 			b.Expect.Names = append(b.Expect.Names, name)
 			b.Expect.States[name] = rows
@@ -251,7 +195,7 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 	if sinks := e.get("sinks"); sinks != nil {
 		b.Expect.Sinks = map[string]*Literal{}
 		for _, name := range sinks.keys {
-			rows := sinks.values[name].literal
+			rows := literalOf(sinks.values[name])
 			r.rowsOf(rows)
 			b.Expect.Outputs = append(b.Expect.Outputs, name)
 			b.Expect.Sinks[name] = rows
@@ -265,14 +209,15 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 		}
 	}
 	if rejected := e.get("rejected"); rejected != nil {
-		b.Expect.Rejected = rejected.literal
-		r.rowsOf(rejected.literal)
+		b.Expect.Rejected = literalOf(rejected)
+		r.rowsOf(literalOf(rejected))
 	}
 	if c := e.get("error"); c != nil {
-		b.Expect.Error = c.literal
+		want := literalOf(c)
+		b.Expect.Error = want
 		switch {
-		case c.literal.Kind != LiteralText || c.literal.Text == "":
-			r.add(c.literal.at, "", "error must be a substring of the error message, not %s", c.literal.Kind)
+		case want.Kind != LiteralText || want.Text == "":
+			r.add(want.at, "", "error must be a substring of the error message, not %s", want.Kind)
 		case !last:
 			r.add(c.keyAt, "", "no batch can follow one that stops the pipeline")
 		}
@@ -281,13 +226,8 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 }
 
 // testCall parses a query call; ok is false if it is invalid.
-func (r *reporter) testCall(n *node) (call TestCall, ok bool) {
-	literal := func(name string) *Literal {
-		if c := n.get(name); c != nil {
-			return c.literal
-		}
-		return nil
-	}
+func (r testReader) testCall(n *node) (call TestCall, ok bool) {
+	literal := func(name string) *Literal { return literalOf(n.get(name)) }
 	call = TestCall{Query: literal("call"), Args: literal("args"), Answer: literal("answer"), Error: literal("error")}
 	switch {
 	case call.Query == nil: // reported
@@ -310,7 +250,7 @@ func (r *reporter) testCall(n *node) (call TestCall, ok bool) {
 }
 
 // listOf takes a list, or reports that it is none.
-func (r *reporter) listOf(l *Literal, what string) []*Literal {
+func (r testReader) listOf(l *Literal, what string) []*Literal {
 	if l.Kind != LiteralList {
 		r.add(l.at, "", "%s must be a list, not %s", what, l.Kind)
 	}
@@ -318,7 +258,7 @@ func (r *reporter) listOf(l *Literal, what string) []*Literal {
 }
 
 // rowsOf reports what is no list of rows.
-func (r *reporter) rowsOf(l *Literal) {
+func (r testReader) rowsOf(l *Literal) {
 	for _, row := range r.listOf(l, "rows") {
 		if row.Kind != LiteralMap {
 			r.add(row.at, "", "a row must be a mapping, not %s", row.Kind)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -15,9 +14,11 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// This file turns a YAML file as an editor has saved it into the text that the parser reads.
+// This file turns a file as an editor has saved it into the text that a parser reads.
 
-// readFile reads a YAML file, or enough of it to show that it is too large.
+const maxFileBytes = 1 << 20
+
+// readFile reads a pipeline file or a test file, or enough of it to show that it is too large.
 func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	var src []byte
@@ -35,7 +36,7 @@ func readFile(path string) ([]byte, error) {
 }
 
 // reportOn returns the reporter of a file. It accepts UTF-8, UTF-16 with a byte order mark, and any kind of line end.
-func reportOn(name string, src []byte) (*reporter, error) {
+func reportOn(name string, src []byte, d dialect) (*reporter, error) {
 	if len(src) > maxFileBytes {
 		return nil, Problems{{
 			File: name, Msg: fmt.Sprintf("the file is larger than the limit of %d MiB", maxFileBytes>>20),
@@ -49,39 +50,14 @@ func reportOn(name string, src []byte) (*reporter, error) {
 		}
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(string(src), "\ufeff"))
-	r := &reporter{file: name, text: text, lines: strings.Split(text, "\n")}
+	r := &reporter{file: name, text: text, lines: strings.Split(text, "\n"), dialect: d}
 	for i, line := range r.lines {
 		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
 			r.add(pos{line: i + 1, column: 1}, "save the file as UTF-8", "the line is not UTF-8 text")
 		}
 	}
-	if len(r.list) > 0 {
-		return nil, r.problems()
+	if r.failed() {
+		return nil, r.err()
 	}
 	return r, nil
-}
-
-// lookalike finds the characters that web pages and word processors substitute, where YAML needs a space, a dash or a
-// quote. Its first group is the character.
-var lookalike = regexp.MustCompile(`(?:^ *|[:,\[{-] *)([^\P{Zs} ]|[\x{200b}\x{feff}–‘’“”„])`)
-
-// reportLookalikes adds the first such character to the problems of a file, because it is their likely cause.
-func (r *reporter) reportLookalikes() {
-	for i, line := range r.lines {
-		line, _, _ = strings.Cut(line, "#")
-		m := lookalike.FindStringSubmatchIndex(line)
-		if m == nil || strings.Count(line[:m[2]], `"`)%2 == 1 || strings.Count(line[:m[2]], "'")%2 == 1 {
-			continue
-		}
-		c, _ := utf8.DecodeRuneInString(line[m[2]:])
-		what, hint := "a non-breaking or invisible space", "replace each with an ordinary space"
-		switch c {
-		case '–':
-			what, hint = "a typographic dash", "replace each with -"
-		case '‘', '’', '“', '”', '„':
-			what, hint = "a typographic quote", `replace each with ' or "`
-		}
-		r.add(pos{i + 1, utf8.RuneCountInString(line[:m[2]]) + 1}, hint, "YAML reads %s (%U) as part of the text", what, c)
-		return
-	}
 }

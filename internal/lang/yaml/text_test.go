@@ -47,7 +47,7 @@ func TestEncodingAndLineEndsChangeNeitherPlanNorPositions(t *testing.T) {
 		"utf-16le": utf16(unicode.LittleEndian),
 		"utf-16be": utf16(unicode.BigEndian),
 	} {
-		if p, err := parseText(save(savedPipeline)); err != nil || p.text() != clean.text() {
+		if p, err := parseText(save(savedPipeline)); err != nil || planText(t, p) != planText(t, clean) {
 			t.Errorf("%s: another plan, or %v", name, err)
 		}
 		_, err := parseText(save(strings.Replace(savedPipeline, "count()", "cuont()", 1)))
@@ -112,4 +112,12 @@ func TestProblemsShowNoSecrets(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "variable KAFKA_PASSWORD is not set") {
 		t.Errorf("the variable is not named: %v", err)
 	}
+}
+
+func planText(t fataler, p *Pipeline) string {
+	pl, err := p.compile()
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+	return pl.Text
 }

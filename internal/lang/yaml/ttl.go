@@ -13,6 +13,7 @@ func ttlFields(of string) []*field {
 // ttlDecl holds the settings ttl and ttl_by. Either may be nil.
 type ttlDecl struct{ ttl, by *node }
 
+// ttlOf reads the settings ttl and ttl_by of an object.
 func ttlOf(n *node) ttlDecl { return ttlDecl{n.get("ttl"), n.get("ttl_by")} }
 
 // get returns the TTL; nil if rows do not expire.
@@ -26,16 +27,10 @@ func (d ttlDecl) get() *plan.TTL {
 	return &plan.TTL{After: d.ttl.dur, Clock: plan.ClockEvent}
 }
 
-// check checks the settings of a step against one path, and returns the TTL.
-func (d ttlDecl) check(c *typeChecker, st *stepDecl, p *path) *plan.TTL {
-	ttl := d.get()
-	switch {
-	case ttl == nil && d.by != nil:
-		c.add(d.by.keyAt, "", "ttl_by needs ttl")
-	case ttl != nil && p.window != nil:
-		c.add(d.ttl.keyAt, "set the window's retention", "the rows of windows have no ttl")
-	case ttl.ByEventTime():
-		c.needsTime("ttl (without ttl_by: batch)", st, p)
+// check reports a ttl_by without a ttl, and returns the TTL.
+func (d ttlDecl) check(r *reporter) *plan.TTL {
+	if d.ttl == nil && d.by != nil {
+		r.add(d.by.keyAt, "", "ttl_by needs ttl")
 	}
-	return ttl
+	return d.get()
 }

@@ -34,10 +34,11 @@ func typesField() *field {
 
 // typeDecl is one entry of `types`.
 type typeDecl struct {
-	name string
-	at   pos
-	kind vec.Kind
-	time *timefmt.Format // nil for a timestamp without settings, and for other kinds
+	name   string
+	at     pos
+	typeAt pos
+	kind   vec.Kind
+	time   *timefmt.Format // nil for a timestamp without settings, and for other kinds
 	// settings is the plan text of time; empty if that is nil.
 	settings string
 }
@@ -45,8 +46,8 @@ type typeDecl struct {
 // text returns the plan text of the type.
 func (t *typeDecl) text() string { return t.kind.String() + t.settings }
 
-// declaredType reads the entry of `types` for a field of a source whose format is decode.
-func (b *modeler) declaredType(name string, n *node, decode string) typeDecl {
+// declaredType reads the entry of `types` for a field.
+func (b *declReader) declaredType(name string, n *node) typeDecl {
 	typ := n.text
 	if typ == "" {
 		if typ = n.get("type").str(); typ == "" {
@@ -54,10 +55,7 @@ func (b *modeler) declaredType(name string, n *node, decode string) typeDecl {
 		}
 	}
 	typ, unit, hasUnit := strings.Cut(typ, "_")
-	t := typeDecl{name: name, at: n.keyAt, kind: types.Named(typ)}
-	if t.kind == vec.Any && decode == "csv" && b.m.sql == nil {
-		b.add(n.at, "parse_json("+name+") reads a cell that holds JSON", "a CSV column cannot have the type any")
-	}
+	t := typeDecl{name: name, at: n.keyAt, typeAt: n.at, kind: types.Named(typ)}
 	f := timefmt.Format{Unit: timefmt.Units[unit]}
 	if unit == "days" {
 		f.Unit = timefmt.Day

@@ -138,7 +138,7 @@ func (s *forwardStep) continueTimed(c *typeChecker, added ...types.Field) {
 	e := c.b.AfterShuffle(op, "", nil, added...)
 	e.Drop(batchTimeField)
 	if _, timed := e.Scope.Declared(timeField); timed {
-		c.times[op] = bindHidden(e, "%s", fieldText(timeField))
+		c.times[op] = bindHidden(e, "%s", bind.FieldText(timeField))
 		e.Drop(timeField)
 	}
 	c.continueAfter(s.stepDecl, e)
@@ -233,7 +233,7 @@ func (s *joinStep) retractIntervalJoin(c *typeChecker) *bind.Env {
 		c.exposeTime(in, deadlineField, deadline)
 	}
 	e := c.b.AfterShuffle(j, alias, c.m.namedAfter(s.stepDecl))
-	field := func(side int, name string) string { return fieldText([...]string{"", alias + "."}[side] + name) }
+	field := func(side int, name string) string { return bind.FieldText([...]string{"", alias + "."}[side] + name) }
 	at := field(0, deadlineField)
 	if j.Pairs {
 		at = fmt.Sprintf("max(%s ?? %s, %[2]s ?? %[1]s)", field(0, timeField), field(1, timeField))

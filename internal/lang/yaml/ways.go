@@ -71,9 +71,6 @@ func (m *model) waysOf(name string) []plan.Path {
 	if s := m.stream(name); s != nil {
 		return m.ways(s)
 	}
-	if q := m.sql.feeding(name); q != nil {
-		return q.ways
-	}
 	switch st, side := m.late(name); {
 	case st == nil:
 		return []plan.Path{{Source: name}}
