@@ -2,7 +2,7 @@ package spec
 
 import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
-	"github.com/tridentd/tridentd/internal/lang/yaml"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 // Purity declares what the result of a Go function depends on. The engine trusts the declaration; the determinism check
@@ -28,7 +28,7 @@ const (
 type Call = scalar.Call
 
 // Func is a Go function that expressions in a pipeline file can call by name. [Function] makes one.
-type Func = yaml.Func
+type Func = pipeline.Func
 
 // Function registers a Go function: Function("country", func(ip string) (string, error) { … }, Pure) lets expressions
 // call country(ip).
@@ -40,5 +40,5 @@ type Func = yaml.Func
 // An optional second result is an error. It causes a bad record or, if marked with engine.Transient, a retry of the
 // batch. A panic also causes a bad record. The function must be safe for concurrent use.
 func Function(name string, f any, purity Purity) Func {
-	return yaml.Function(name, f, purity)
+	return pipeline.Function(name, f, purity)
 }

@@ -1,6 +1,6 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/lang/yaml"
+import "github.com/tridentd/tridentd/internal/lang/diag"
 
 // Problem is one error in a pipeline file. It has these fields:
 //
@@ -11,8 +11,8 @@ import "github.com/tridentd/tridentd/internal/lang/yaml"
 //	Source       string // the source line without its line ending, with secrets masked
 //
 // Its Error method returns the position and the message, followed by the source line with a caret and the hint.
-type Problem = yaml.Problem
+type Problem = diag.Problem
 
 // Problems is a []Problem that lists all errors in one file, ordered by position. Its Error method prints them all, and
 // its Unwrap method lets errors.As find a single Problem.
-type Problems = yaml.Problems
+type Problems = diag.Problems

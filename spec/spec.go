@@ -1,6 +1,12 @@
 package spec
 
 import (
+	"path/filepath"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/sql"
 	"github.com/tridentd/tridentd/internal/lang/yaml"
 	"github.com/tridentd/tridentd/internal/plan/released"
 )
@@ -20,27 +26,37 @@ type Options struct {
 // Load reads and checks a pipeline file: one in SQL if its name ends in ".sql", and otherwise one in YAML. If its
 // content is invalid, the error has type Problems.
 func Load(path string, opts Options) (*Pipeline, error) {
-	p, err := yaml.Load(path, yaml.Options(opts))
-	return wrap(p), err
+	src, err := diag.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if opts.Dir == "" {
+		opts.Dir = filepath.Dir(path)
+	}
+	return Parse(path, src, opts)
 }
 
 // Parse checks the pipeline in src. Messages use name as the file name, and its extension selects the language, as for
 // Load.
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
-	p, err := yaml.Parse(name, src, yaml.Options(opts))
-	return wrap(p), err
+	parse := yaml.Parse
+	if isSQL(name) {
+		parse = sql.Parse
+	}
+	p, err := parse(name, src, pipeline.Options(opts))
+	if err != nil {
+		return nil, err
+	}
+	return &Pipeline{checked: *p}, nil
 }
+
+const sqlExtension = ".sql"
+
+func isSQL(file string) bool { return strings.EqualFold(filepath.Ext(file), sqlExtension) }
 
 // Pipeline is a checked pipeline. It is immutable.
 type Pipeline struct {
-	checked yaml.Pipeline
-}
-
-func wrap(p *yaml.Pipeline) *Pipeline {
-	if p == nil {
-		return nil
-	}
-	return &Pipeline{*p}
+	checked pipeline.Pipeline
 }
 
 // Name is the pipeline's name.

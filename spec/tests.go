@@ -1,15 +1,67 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/lang/yaml"
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/yaml"
+)
+
+// testSuffix ends the name of a file of tests, without its extension.
+const testSuffix = "_test"
 
 // IsTestFile reports whether a path names a test file, such as orders_test.yaml.
-func IsTestFile(path string) bool { return yaml.IsTestFile(path) }
+func IsTestFile(path string) bool {
+	return !isSQL(path) && strings.HasSuffix(strings.TrimSuffix(path, filepath.Ext(path)), testSuffix)
+}
 
 // LoadTests reads a pipeline file or its test file, and returns the pipeline and its tests. For a pipeline file, these
 // are the tests in that file and in the test file next to it. For a test file, they are only that file's tests.
 func LoadTests(path string, opts Options) (*Pipeline, []*Test, error) {
-	p, tests, err := yaml.LoadTests(path, yaml.Options(opts))
-	return wrap(p), tests, err
+	if IsTestFile(path) {
+		ext := filepath.Ext(path)
+		tests, of, err := yaml.LoadTestFile(path, pipeline.Options(opts))
+		if err != nil {
+			return nil, nil, err
+		}
+		stem := strings.TrimSuffix(strings.TrimSuffix(path, ext), testSuffix)
+		file := stem + ext
+		if !exists(file) && exists(stem+sqlExtension) {
+			file = stem + sqlExtension
+		}
+		if of != "" {
+			if file = of; !filepath.IsAbs(of) {
+				file = filepath.Join(filepath.Dir(path), of)
+			}
+		}
+		p, err := Load(file, opts)
+		return p, tests, err
+	}
+	p, err := Load(path, opts)
+	if err != nil {
+		return nil, nil, err
+	}
+	tests := yaml.TestsIn(&p.checked)
+	ext := filepath.Ext(path)
+	beside := strings.TrimSuffix(path, ext) + testSuffix + ext
+	if isSQL(path) { // tests are written in YAML
+		beside = strings.TrimSuffix(beside, ext) + ".yaml"
+	}
+	if !exists(beside) {
+		return p, tests, nil
+	}
+	more, _, err := yaml.LoadTestFile(beside, pipeline.Options(opts))
+	return p, append(tests, more...), err
+}
+
+// exists reports whether there may be a file. Reading it reports any other problem.
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Test is one test of a pipeline: batches of records and their expected results. It has these fields:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -72,11 +73,11 @@ streams:
 `, words},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			p, err := Parse("p.yaml", []byte(c.file), Options{})
+			p, err := Parse("p.yaml", []byte(c.file), pipeline.Options{})
 			if err != nil {
 				b.Fatal(err)
 			}
-			pl, err := p.compile()
+			pl, err := p.Compile()
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 // TestCheck holds files against what is reported of them: the problems, or the plan.
@@ -28,12 +31,12 @@ func TestCheck(t *testing.T) {
 					env[name] = val
 				}
 			}
-			opts := Options{Dir: "testdata/data", Env: func(name string) (string, bool) {
+			opts := pipeline.Options{Dir: "testdata/data", Env: func(name string) (string, bool) {
 				v, ok := env[name]
 				return v, ok
 			}}
 			p, err := Parse("p.yaml", []byte(d.Input), opts)
-			var problems Problems
+			var problems diag.Problems
 			switch {
 			case errors.As(err, &problems):
 				return problems.Error() + "\n"

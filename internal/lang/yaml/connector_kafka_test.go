@@ -3,6 +3,8 @@ package yaml
 import (
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 func TestKafkaSinkWithoutAKeyIsKeylessOnEveryTopic(t *testing.T) {
@@ -12,12 +14,12 @@ func TestKafkaSinkWithoutAKeyIsKeylessOnEveryTopic(t *testing.T) {
 		", topic_by: state":          {true, true},
 		", key: id, topic_by: state": {false, true},
 	} {
-		p, err := Parse("p.yaml", []byte(strings.Replace(soldYAML("json", ""), ", key: id", settings, 1)), Options{Dir: t.TempDir()})
+		p, err := Parse("p.yaml", []byte(strings.Replace(soldYAML("json", ""), ", key: id", settings, 1)), pipeline.Options{Dir: t.TempDir()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cfg := p.m.sinks[0].target.(*kafkaSink).cfg; cfg.Keyless != want.keyless || cfg.Routed != want.routed {
-			t.Errorf("%q: keyless %v and routed %v, want %+v", settings, cfg.Keyless, cfg.Routed, want)
+		if o := p.Decl.Sinks[0].Output(); o.Keyless != want.keyless || o.Routed != want.routed {
+			t.Errorf("%q: keyless %v and routed %v, want %+v", settings, o.Keyless, o.Routed, want)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -127,10 +128,10 @@ type driven struct {
 	states  []pebblestate.StateDigest
 }
 
-func drive(t *testing.T, p *Pipeline, entries []txstate.Entry, procs, pending int) driven {
+func drive(t *testing.T, p *pipeline.Pipeline, entries []txstate.Entry, procs, pending int) driven {
 	t.Helper()
 	ctx := t.Context()
-	pl, err := p.compile()
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +150,7 @@ func drive(t *testing.T, p *Pipeline, entries []txstate.Entry, procs, pending in
 	return driven{ledger(t, p, dir), digests(t, p, dir)}
 }
 
-func atRest(t *testing.T, p *Pipeline, dir string) *pebblestate.DB {
+func atRest(t *testing.T, p *pipeline.Pipeline, dir string) *pebblestate.DB {
 	t.Helper()
 	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: dir, Pipeline: p.Name(), ReadOnly: true})
 	if err != nil {
@@ -158,7 +159,7 @@ func atRest(t *testing.T, p *Pipeline, dir string) *pebblestate.DB {
 	return db
 }
 
-func ledger(t *testing.T, p *Pipeline, dir string) (all []txstate.Entry) {
+func ledger(t *testing.T, p *pipeline.Pipeline, dir string) (all []txstate.Entry) {
 	t.Helper()
 	db := atRest(t, p, dir)
 	defer closing(t, db.Close)
@@ -171,7 +172,7 @@ func ledger(t *testing.T, p *Pipeline, dir string) (all []txstate.Entry) {
 	return all
 }
 
-func digests(t *testing.T, p *Pipeline, dir string) []pebblestate.StateDigest {
+func digests(t *testing.T, p *pipeline.Pipeline, dir string) []pebblestate.StateDigest {
 	t.Helper()
 	db := atRest(t, p, dir)
 	defer closing(t, db.Close)
@@ -191,7 +192,7 @@ func TestSameBytesOnAnyCores(t *testing.T) {
 	if err := os.WriteFile(file, []byte(coresPipeline), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := Load(file, Options{})
+	p, err := load(file, pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,11 +258,11 @@ func TestFirstBadRecordOnAnyCores(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := Load(file, Options{})
+	p, err := load(file, pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := p.compile()
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}

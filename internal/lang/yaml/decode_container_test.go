@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 func TestContainerSettings(t *testing.T) {
@@ -14,7 +16,7 @@ func TestContainerSettings(t *testing.T) {
 		"{kafka: {brokers: [localhost:9092], topics: [t]}, decode: parquet}": "parquet needs files",
 	} {
 		file := fmt.Sprintf("pipeline: p\nsources: {s: %s}\nstreams: {n: {from: s, steps: [{aggregate: {n: count()}}]}}", source)
-		_, err := Parse("p.yaml", []byte(file), Options{Dir: writeFormats(t)})
+		_, err := Parse("p.yaml", []byte(file), pipeline.Options{Dir: writeFormats(t)})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", source, err, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 )
@@ -17,7 +18,7 @@ func definitionOf(t *testing.T, yaml string) *plan.Definition {
 	if err := os.WriteFile(path, []byte(yaml), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := Load(path, Options{})
+	p, err := load(path, pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -56,9 +57,9 @@ func writeSold(t *testing.T) string {
 }
 
 // encoded runs records through a pipeline's only source, for its only sink.
-func encoded(t *testing.T, p *Pipeline, docs ...string) ([]sink.Record, []plan.Rejected) {
+func encoded(t *testing.T, p *pipeline.Pipeline, docs ...string) ([]sink.Record, []plan.Rejected) {
 	t.Helper()
-	pl, err := p.compile()
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +101,7 @@ func TestEncode(t *testing.T) {
 		"{avro: {schema: sold.avsc}}":                     {"field amount: 1.505 has more than the 2 digits behind the point that decimal(20, 2) holds", "field id: expected string, found null"},
 		"{protobuf: {schema: sold.proto, message: Sold}}": {`field state: enum shop.State has no value "GONE"`, `field id: null, which would be read as ""`},
 	} {
-		p, err := Parse("p.yaml", []byte(soldYAML(encode, "    fields: [id, amount, at, state, shop.city]\n")), Options{Dir: dir})
+		p, err := Parse("p.yaml", []byte(soldYAML(encode, "    fields: [id, amount, at, state, shop.city]\n")), pipeline.Options{Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +146,7 @@ func TestEncodeMistakes(t *testing.T) {
 		if strings.Contains(c.encode, "sale") {
 			file = strings.Replace(file, "at: timestamp, ", "", 1)
 		}
-		_, err := Parse("p.yaml", []byte(file), Options{Dir: dir})
+		_, err := Parse("p.yaml", []byte(file), pipeline.Options{Dir: dir})
 		if err == nil {
 			t.Errorf("%s %s is taken", c.encode, c.more)
 			continue
@@ -157,11 +158,11 @@ func TestEncodeMistakes(t *testing.T) {
 		}
 	}
 	wrong := strings.Replace(soldYAML("{avro: {schema: sold.avsc}}", ""), "at: timestamp", "at: int", 1)
-	if _, err := Parse("p.yaml", []byte(wrong), Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "sink out: field at: expected null or timestamp-millis, found an int") {
+	if _, err := Parse("p.yaml", []byte(wrong), pipeline.Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "sink out: field at: expected null or timestamp-millis, found an int") {
 		t.Errorf("an int for a timestamp: %v", err)
 	}
 	files := strings.Replace(soldYAML("{avro: {schema: sold.avsc}}", ""), `kafka: {brokers: ["b:9092"], topic: sold, key: id}`, "file: {dir: out}", 1)
-	if _, err := Parse("p.yaml", []byte(files), Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "avro is a binary format, which only Kafka sinks support") {
+	if _, err := Parse("p.yaml", []byte(files), pipeline.Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "avro is a binary format, which only Kafka sinks support") {
 		t.Errorf("a file: %v", err)
 	}
 }
@@ -171,8 +172,8 @@ func TestEncodeRegistry(t *testing.T) {
 	dir := writeSold(t)
 	reg := schematest.New(t)
 	shared := fmt.Sprintf("connections: {registry: {url: %q}}\n", reg.URL)
-	parse := func(encode string) (*Pipeline, error) {
-		return Parse("p.yaml", []byte(shared+soldYAML(encode, "    fields: [id, amount, state]\n")), Options{Dir: dir})
+	parse := func(encode string) (*pipeline.Pipeline, error) {
+		return Parse("p.yaml", []byte(shared+soldYAML(encode, "    fields: [id, amount, state]\n")), pipeline.Options{Dir: dir})
 	}
 	values := func(encode string) string {
 		t.Helper()
@@ -197,7 +198,7 @@ func TestEncodeRegistry(t *testing.T) {
 				t.Fatal(err)
 			}
 			var all []string
-			for _, f := range p.m.sinks[0].encode.subject.Check(t.Context(), doctor.Env{}) {
+			for _, f := range p.Decl.Sinks[0].Encode.Subject.Check(t.Context(), doctor.Env{}) {
 				all = append(all, f.Level.String()+" "+f.Subject+" "+f.Text)
 			}
 			return strings.Join(all, "\n")
@@ -234,7 +235,7 @@ func TestEncodeIdentity(t *testing.T) {
 	dir := writeSold(t)
 	text := func() string {
 		t.Helper()
-		p, err := Parse("p.yaml", []byte(soldYAML("{avro: {schema: sold.avsc}}", "")), Options{Dir: dir})
+		p, err := Parse("p.yaml", []byte(soldYAML("{avro: {schema: sold.avsc}}", "")), pipeline.Options{Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}

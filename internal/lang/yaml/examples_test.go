@@ -17,6 +17,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -25,10 +26,10 @@ import (
 const examples = "../../../examples"
 
 // drain runs a pipeline until its sources' present ends, one batch after the other, and returns the state's digest.
-func drain(t *testing.T, p *Pipeline, dir string, procs int) uint64 {
+func drain(t *testing.T, p *pipeline.Pipeline, dir string, procs int) uint64 {
 	t.Helper()
 	ctx := t.Context()
-	pl, err := p.compile()
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +172,7 @@ func sameJSON(t *testing.T, what string, got, want []byte) {
 
 func TestFlights(t *testing.T) {
 	file := filepath.Join(examples, "flights", "flights.yaml")
-	p, err := Load(file, Options{})
+	p, err := load(file, pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +202,7 @@ func TestFlights(t *testing.T) {
 // TestWordsExample holds the example against the checks that a run makes; package daemon runs it.
 func TestWordsExample(t *testing.T) {
 	env := map[string]string{"KAFKA_BROKERS": "kafka-1:9092,kafka-2:9092"}
-	p, err := Load(filepath.Join(examples, "words", "words.yaml"), Options{Env: func(n string) (string, bool) {
+	p, err := load(filepath.Join(examples, "words", "words.yaml"), pipeline.Options{Env: func(n string) (string, bool) {
 		v, ok := env[n]
 		return v, ok
 	}})
@@ -234,7 +235,7 @@ streams:
     steps:
       - group_by: [user]
       - aggregate: {n: count(), total: sum(n), worst: max(n), pages: min(page)}
-`), Options{})
+`), pipeline.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 const saleSchema = `{"type":"record","name":"Sale","fields":[{"name":"id","type":"string"},
@@ -70,7 +71,7 @@ func protoSale(city string, amount uint64) []byte {
 
 func runFormats(t *testing.T, dir, file string, values ...[]byte) (*bench, error) {
 	t.Helper()
-	p, err := Parse("p.yaml", []byte(file), Options{Dir: dir})
+	p, err := Parse("p.yaml", []byte(file), pipeline.Options{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,7 @@ func TestSchemaFileMistakes(t *testing.T) {
 		if c.steps == "" {
 			file = saleYAML(c.decode, c.more)
 		}
-		_, err := Parse("p.yaml", []byte(file), Options{Dir: dir})
+		_, err := Parse("p.yaml", []byte(file), pipeline.Options{Dir: dir})
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s %s: %v, want %s", c.decode, c.steps, err, c.want)
 		}

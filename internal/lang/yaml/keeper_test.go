@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 // kept is a pipeline with settings under zookeeper, which begin in line 3.
@@ -100,8 +102,8 @@ func TestKeeperMistakes(t *testing.T) {
 		{"  servers: a:1\n  sesion_timeout: 1s", 4, 3, "sesion_timeout"},
 		{"  servers: a:1\n  session_timeout: 0s", 4, 20, "more than 0"},
 	} {
-		_, err := Parse("p.yaml", []byte(kept(tc.settings)), Options{})
-		var ps Problems
+		_, err := Parse("p.yaml", []byte(kept(tc.settings)), pipeline.Options{})
+		var ps diag.Problems
 		if !errors.As(err, &ps) || len(ps) != 1 {
 			t.Errorf("%q: %v", tc.settings, err)
 			continue

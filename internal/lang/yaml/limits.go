@@ -3,6 +3,8 @@ package yaml
 import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
 // The limits of a YAML file, which docs/reference/limits.md lists. The YAML library stores each value's whole path and
@@ -25,7 +27,7 @@ type level struct {
 }
 
 // withinLimits checks the tokens of a file before they are parsed, and reports the first limit that they exceed.
-func withinLimits(r *reporter, tokens token.Tokens) bool {
+func withinLimits(r *diag.Reporter, tokens token.Tokens) bool {
 	open := []level{{}}
 	brackets, values, chain := 0, 0, 0
 	push := func(column int, list bool) {
@@ -79,15 +81,15 @@ func withinLimits(r *reporter, tokens token.Tokens) bool {
 		default:
 			continue
 		}
-		switch at, top := (pos{t.Position.Line, column}), open[len(open)-1]; {
+		switch at, top := (diag.Pos{Line: t.Position.Line, Column: column}), open[len(open)-1]; {
 		case len(open) > maxDepth+1 || chain > 2*maxDepth:
-			r.add(at, "", "values are nested deeper than the limit of %d levels", maxDepth)
+			r.Add(at, "", "values are nested deeper than the limit of %d levels", maxDepth)
 		case top.path > maxPathBytes:
-			r.add(at, "", "the path of keys to this value is longer than the limit of %d bytes", maxPathBytes)
+			r.Add(at, "", "the path of keys to this value is longer than the limit of %d bytes", maxPathBytes)
 		case top.keys > maxKeys:
-			r.add(at, "", "a mapping has more than the limit of %d keys", maxKeys)
+			r.Add(at, "", "a mapping has more than the limit of %d keys", maxKeys)
 		case values > maxNodes:
-			r.add(at, "", "the file has more than the limit of %d values", maxNodes)
+			r.Add(at, "", "the file has more than the limit of %d values", maxNodes)
 		default:
 			continue
 		}
@@ -104,7 +106,7 @@ type expansion struct {
 // enter counts a value, and reports whether it is within the limits. If so, the caller calls leave after reading it.
 func (p *treeParser) enter(y ast.Node) bool {
 	x := &p.expansion
-	if p.stopped {
+	if p.Stopped {
 		return false
 	}
 	x.nodes++
@@ -115,16 +117,16 @@ func (p *treeParser) enter(y ast.Node) bool {
 	}
 	switch {
 	case x.nodes > maxNodes:
-		p.add(posOf(y), "", "the file expands to more than %d values", maxNodes)
+		p.Add(posOf(y), "", "the file expands to more than %d values", maxNodes)
 	case x.bytes > maxExpandedBytes:
-		p.add(posOf(y), "", "the file expands to more than %d MiB", maxExpandedBytes>>20)
+		p.Add(posOf(y), "", "the file expands to more than %d MiB", maxExpandedBytes>>20)
 	case x.depth > 2*maxDepth: // anchors and aliases count as levels here
-		p.add(posOf(y), "an alias may refer to itself", "aliases nest values deeper than the limit of %d levels", maxDepth)
+		p.Add(posOf(y), "an alias may refer to itself", "aliases nest values deeper than the limit of %d levels", maxDepth)
 	default:
 		x.depth++
 		return true
 	}
-	p.stopped = true
+	p.Stopped = true
 	return false
 }
 

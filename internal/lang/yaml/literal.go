@@ -8,6 +8,8 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
 // Literal is a data value in a file, such as a test's record or expected row. Environment variables are not expanded in
@@ -20,8 +22,8 @@ type Literal struct {
 	Keys   []string
 	Fields map[string]*Literal
 
-	at    pos // of the value
-	keyAt pos // of the key that it stands at; of the value where there is none
+	at    diag.Pos // of the value
+	keyAt diag.Pos // of the key that it stands at; of the value where there is none
 }
 
 // LiteralKind is the type of a Literal.
@@ -82,15 +84,15 @@ func (l *Literal) AppendJSON(dst []byte) []byte {
 }
 
 // literalOf returns the value of a setting that holds data; nil if n is nil.
-func literalOf(n *node) *Literal {
+func literalOf(n *setting.Node) *Literal {
 	if n == nil {
 		return nil
 	}
-	return n.data.(*Literal)
+	return n.Data.(*Literal)
 }
 
 // literal reads any value.
-func (p *treeParser) literal(y ast.Node, keyAt pos) *Literal {
+func (p *treeParser) literal(y ast.Node, keyAt diag.Pos) *Literal {
 	if !p.enter(y) {
 		return nil
 	}
@@ -104,12 +106,12 @@ func (p *treeParser) literal(y ast.Node, keyAt pos) *Literal {
 		name := t.Value.GetToken().Value
 		target, ok := p.anchors[name]
 		if !ok {
-			p.add(l.at, "", "anchor &%s is not defined before this alias", name)
+			p.Add(l.at, "", "anchor &%s is not defined before this alias", name)
 			return nil
 		}
 		return p.literal(target, keyAt)
 	case *ast.TagNode:
-		p.add(l.at, "quote it if it is a string", "YAML reads %s as a tag", t.Start.Value)
+		p.Add(l.at, "quote it if it is a string", "YAML reads %s as a tag", t.Start.Value)
 		return nil
 	case *ast.NullNode:
 		return l

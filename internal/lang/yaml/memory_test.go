@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -25,13 +27,13 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-func parseSteps(steps ...string) (*Pipeline, error) {
+func parseSteps(steps ...string) (*pipeline.Pipeline, error) {
 	text := "pipeline: p\non_bad_record: skip\nsources: {s: {kafka: {brokers: ['b:1'], topics: [t]}, decode: string}}\n" +
 		"streams:\n  out:\n    from: s\n    steps:\n      - set: {k: value}\n"
 	for _, s := range steps {
 		text += "      - " + s + "\n"
 	}
-	return Parse("p.yaml", []byte(text+"      - aggregate: {n: count()}\n"), Options{})
+	return Parse("p.yaml", []byte(text+"      - aggregate: {n: count()}\n"), pipeline.Options{})
 }
 
 func TestExpandingRecordsStayWithinAMemoryCap(t *testing.T) {
@@ -135,7 +137,7 @@ func TestOversizedYAMLIsRefusedInLittleMemory(t *testing.T) {
 		"anchors":     {"a: " + strings.Repeat("&a ", n) + "b", "limit of 100 levels"},
 		"long key":    {strings.Repeat("k", n) + ": [" + strings.Repeat("1,", n/2) + "]", "limit of 1024 bytes"},
 		"many keys":   {numbered(n/2, func(i int) string { return fmt.Sprintf("k%d: 1\n", i) }), "limit of 10000 keys"},
-		"large file":  {strings.Repeat("#", maxFileBytes+1), "limit of 1 MiB"},
+		"large file":  {strings.Repeat("#", diag.MaxFileBytes+1), "limit of 1 MiB"},
 		"cycle":       {records + item + "&a {x: *a, y: *a}\n", "refer to itself"},
 		"aliases": {records + item + "&a0 [x]\n" + numbered(30, func(i int) string {
 			return fmt.Sprintf("%s&a%d [*a%d, *a%[3]d, *a%[3]d]\n", item, i+1, i)

@@ -12,27 +12,30 @@ import (
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
 // treeParser reads the syntax tree of a YAML file as the settings of a grammar.
 type treeParser struct {
-	settingReader
+	setting.Reader
 	anchors   map[string]ast.Node
 	expansion expansion
 }
 
 // parseSettings reads a file. It returns nil if the file has problems that leave its content unknown.
-func parseSettings(r *reporter, env func(string) (string, bool), g *field) *node {
-	p := &treeParser{settingReader: settingReader{reporter: r, env: env}}
+func parseSettings(r *diag.Reporter, env func(string) (string, bool), g *setting.Field) *setting.Node {
+	p := &treeParser{Reader: setting.Reader{Reporter: r, Env: env}}
 	root := p.parseTree(g)
-	if p.swallowed || p.stopped {
+	if p.Swallowed || p.Stopped {
 		return nil
 	}
 	return root
 }
 
 // parseTree parses a file. If parsing cannot continue, it reports why and returns nil.
-func (p *treeParser) parseTree(g *field) *node {
+func (p *treeParser) parseTree(g *setting.Field) *setting.Node {
 	f := p.parseYAML()
 	if f == nil {
 		return nil
@@ -42,28 +45,28 @@ func (p *treeParser) parseTree(g *field) *node {
 		switch {
 		case d.Body == nil:
 		case body != nil:
-			p.add(posOf(d.Body), "", "a second document in the file: a file holds one pipeline")
+			p.Add(posOf(d.Body), "", "a second document in the file: a file holds one pipeline")
 		default:
 			body = d.Body
 		}
 	}
 	if body == nil {
-		p.add(pos{}, "it begins with a line like `pipeline: words`", "the file is empty")
+		p.Add(diag.Pos{}, "it begins with a line like `pipeline: words`", "the file is empty")
 		return nil
 	}
 	p.anchors = map[string]ast.Node{}
 	return p.value(g, "the file", body, posOf(body))
 }
 
-// parseYAML returns the file's syntax tree, or reports why there is none. It recovers from a panic of the library.
+// Parse returns the file's syntax tree, or reports why there is none. It recovers from a panic of the library.
 func (p *treeParser) parseYAML() *ast.File {
 	defer func() {
 		if v := recover(); v != nil {
-			p.add(pos{}, "", "this is not YAML: %v", v)
+			p.Add(diag.Pos{}, "", "this is not YAML: %v", v)
 		}
 	}()
-	tokens := lexer.Tokenize(p.text)
-	if !withinLimits(p.reporter, tokens) {
+	tokens := lexer.Tokenize(p.Text)
+	if !withinLimits(p.Reporter, tokens) {
 		return nil
 	}
 	f, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
@@ -77,12 +80,12 @@ func (p *treeParser) parseYAML() *ast.File {
 func (p *treeParser) syntax(err error) {
 	ye, ok := errors.AsType[yaml.Error](err)
 	if !ok || ye.GetToken() == nil {
-		p.add(pos{}, "", "%v", err)
+		p.Add(diag.Pos{}, "", "%v", err)
 		return
 	}
-	at := pos{ye.GetToken().Position.Line, ye.GetToken().Position.Column}
+	at := diag.Pos{Line: ye.GetToken().Position.Line, Column: ye.GetToken().Position.Column}
 	msg, hint := ye.GetMessage(), ""
-	line := p.line(at.line)
+	line := p.Line(at.Line)
 	switch {
 	case strings.Contains(msg, "tag") || strings.Contains(line, ": !"):
 		hint = "an expression that begins with ! must be quoted: \"!x\""
@@ -91,10 +94,10 @@ func (p *treeParser) syntax(err error) {
 	case strings.ContainsRune(line, '{'):
 		hint = "inside { } quote an expression as a whole if it holds , # ! or a quote"
 	}
-	p.add(at, hint, "not valid YAML: %s", msg)
+	p.Add(at, hint, "not valid YAML: %s", msg)
 }
 
-func posOf(n ast.Node) pos {
+func posOf(n ast.Node) diag.Pos {
 	switch n := n.(type) {
 	case *ast.MappingNode:
 		if !n.IsFlowStyle && len(n.Values) > 0 {
@@ -108,25 +111,25 @@ func posOf(n ast.Node) pos {
 		}
 	}
 	if t := n.GetToken(); t != nil && t.Position != nil {
-		return pos{t.Position.Line, t.Position.Column}
+		return diag.Pos{Line: t.Position.Line, Column: t.Position.Column}
 	}
-	return pos{}
+	return diag.Pos{}
 }
 
 // value reads y as a value of f. It resolves aliases, and reports the mistakes that only YAML's syntax allows.
-func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
+func (p *treeParser) value(f *setting.Field, what string, y ast.Node, keyAt diag.Pos) *setting.Node {
 	if !p.enter(y) {
 		return nil
 	}
 	defer p.leave()
-	if f.kind == kindValue {
+	if f.Kind == setting.Data {
 		l := p.literal(y, keyAt)
 		if l == nil {
 			return nil
 		}
-		return &node{field: f, at: l.at, keyAt: keyAt, data: l}
+		return &setting.Node{Field: f, At: l.at, KeyAt: keyAt, Data: l}
 	}
-	isExpression := f.kind == kindExpr || f.kind == kindAggregate
+	isExpression := f.Kind == setting.Expr || f.Kind == setting.Aggregate
 	switch t := y.(type) {
 	case *ast.AnchorNode:
 		p.anchors[t.Name.GetToken().Value] = t.Value
@@ -135,65 +138,65 @@ func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
 		name := t.Value.GetToken().Value
 		target, ok := p.anchors[name]
 		if !ok {
-			p.add(posOf(y), "", "anchor &%s is not defined before this alias", name)
+			p.Add(posOf(y), "", "anchor &%s is not defined before this alias", name)
 			return nil
 		}
 		return p.value(f, what, target, keyAt)
 	case *ast.TagNode:
-		p.swallowed = true
+		p.Swallowed = true
 		hint := ""
 		if isExpression {
-			hint = "write \"" + strings.ReplaceAll(strings.TrimSpace(p.restOfLine(posOf(y))), `"`, `\"`) + "\""
+			hint = "write \"" + strings.ReplaceAll(strings.TrimSpace(p.RestOfLine(posOf(y))), `"`, `\"`) + "\""
 		}
-		p.add(posOf(y), hint, "YAML reads %s as a tag; quote a value that begins with !", t.Start.Value)
+		p.Add(posOf(y), hint, "YAML reads %s as a tag; quote a value that begins with !", t.Start.Value)
 		return nil
 	case *ast.NullNode:
-		switch isCollection := f.kind == kindObject || f.kind == kindMap || f.kind == kindList; {
+		switch isCollection := f.Kind == setting.Object || f.Kind == setting.Map || f.Kind == setting.List; {
 		case isExpression:
-			p.add(keyAt, "expected an expression; quote it if it begins with # or !", "%s has no value", what)
+			p.Add(keyAt, "expected an expression; quote it if it begins with # or !", "%s has no value", what)
 			return nil
 		case !isCollection && !hidden(y):
-			p.add(keyAt, "quote it if it is a string: "+strconv.Quote(t.GetToken().Value), "%s has no value", what)
+			p.Add(keyAt, "quote it if it is a string: "+strconv.Quote(t.GetToken().Value), "%s has no value", what)
 			return nil
 		}
 	case *ast.MappingNode:
-		if f.kind == kindMap && t.IsFlowStyle && p.cut(f, t) {
+		if f.Kind == setting.Map && t.IsFlowStyle && p.cut(f, t) {
 			return nil
 		}
 	}
-	if text, ok := unspaced(y); ok && f.kind == kindString {
-		return p.read(f, what, rawValue{at: posOf(y), text: text}, keyAt)
+	if text, ok := unspaced(y); ok && f.Kind == setting.String {
+		return p.Read(f, what, setting.Raw{At: posOf(y), Text: text}, keyAt)
 	}
-	return p.read(f, what, p.raw(y), keyAt)
+	return p.Read(f, what, p.raw(y), keyAt)
 }
 
 // reading returns the function that reads y.
-func (p *treeParser) reading(y ast.Node) readFunc {
-	return func(f *field, what string, keyAt pos) *node { return p.value(f, what, y, keyAt) }
+func (p *treeParser) reading(y ast.Node) setting.ReadFunc {
+	return func(f *setting.Field, what string, keyAt diag.Pos) *setting.Node { return p.value(f, what, y, keyAt) }
 }
 
 // raw describes y, which is neither an anchor, an alias nor a tag.
-func (p *treeParser) raw(y ast.Node) rawValue {
-	v := rawValue{at: posOf(y), reread: p.reading(y)}
+func (p *treeParser) raw(y ast.Node) setting.Raw {
+	v := setting.Raw{At: posOf(y), Reread: p.reading(y)}
 	switch t := y.(type) {
 	case *ast.NullNode:
-		v.shape = shapeNull
+		v.Shape = setting.ShapeNull
 	case *ast.SequenceNode:
-		v.shape, v.count = shapeList, len(t.Values)
-		v.members = func(yield func(rawMember) bool) {
+		v.Shape, v.Count = setting.ShapeList, len(t.Values)
+		v.Members = func(yield func(setting.Member) bool) {
 			for _, item := range t.Values {
-				if !yield(rawMember{at: posOf(item), read: p.reading(item)}) {
+				if !yield(setting.Member{At: posOf(item), Read: p.reading(item)}) {
 					return
 				}
 			}
 		}
 	case *ast.MappingNode, *ast.MappingValueNode:
-		v.shape, v.count = shapeMapping, len(entriesOf(y))
-		v.members = func(yield func(rawMember) bool) {
+		v.Shape, v.Count = setting.ShapeMapping, len(entriesOf(y))
+		v.Members = func(yield func(setting.Member) bool) {
 			for key, entry := range p.entries(y) {
-				m := rawMember{key: key, at: posOf(entry.Key), read: p.reading(entry.Value)}
+				m := setting.Member{Key: key, At: posOf(entry.Key), Read: p.reading(entry.Value)}
 				if hidden(entry.Value) {
-					m.hint = "inside { } quote an expression as a whole if it holds , # ! or a quote"
+					m.Hint = "inside { } quote an expression as a whole if it holds , # ! or a quote"
 				}
 				if !yield(m) {
 					return
@@ -207,21 +210,21 @@ func (p *treeParser) raw(y ast.Node) rawValue {
 }
 
 // locate sets the text of a scalar, and notes whether the file has it unchanged.
-func (p *treeParser) locate(v *rawValue, y ast.Node) {
+func (p *treeParser) locate(v *setting.Raw, y ast.Node) {
 	tok := y.GetToken()
 	if lit, ok := y.(*ast.LiteralNode); ok {
-		v.text = strings.TrimSuffix(lit.Value.Value, "\n")
-		first := p.line(tok.Position.Line + 1)
-		v.indent = len(first) - len(strings.TrimLeft(first, " "))
-		v.textAt = pos{tok.Position.Line + 1, v.indent + 1}
-		v.exact = tok.Type == token.LiteralType
+		v.Text = strings.TrimSuffix(lit.Value.Value, "\n")
+		first := p.Line(tok.Position.Line + 1)
+		v.Indent = len(first) - len(strings.TrimLeft(first, " "))
+		v.TextAt = diag.Pos{Line: tok.Position.Line + 1, Column: v.Indent + 1}
+		v.Exact = tok.Type == token.LiteralType
 		return
 	}
-	v.text, v.textAt = tok.Value, v.at
+	v.Text, v.TextAt = tok.Value, v.At
 	if tok.Type == token.SingleQuoteType || tok.Type == token.DoubleQuoteType {
-		v.textAt.column++
+		v.TextAt.Column++
 	}
-	v.exact = strings.HasPrefix(p.restOfLine(v.textAt), v.text)
+	v.Exact = strings.HasPrefix(p.RestOfLine(v.TextAt), v.Text)
 }
 
 // entriesOf lists the entries of a mapping.
@@ -235,23 +238,23 @@ func entriesOf(mapping ast.Node) []*ast.MappingValueNode {
 // entries yields the entries of a mapping by their keys. It reports and skips a key that is repeated or not a scalar.
 func (p *treeParser) entries(mapping ast.Node) iter.Seq2[string, *ast.MappingValueNode] {
 	return func(yield func(string, *ast.MappingValueNode) bool) {
-		first := map[string]pos{}
+		first := map[string]diag.Pos{}
 		for _, entry := range entriesOf(mapping) {
-			if p.stopped {
+			if p.Stopped {
 				return
 			}
 			key, at := entry.Key.GetToken().Value, posOf(entry.Key)
 			p.expansion.bytes += len(key)
 			switch entry.Key.(type) {
 			case *ast.MergeKeyNode:
-				p.add(at, "repeat the fields, or put an anchor on a whole value", "merge keys (<<) are not supported")
+				p.Add(at, "repeat the fields, or put an anchor on a whole value", "merge keys (<<) are not supported")
 				continue
 			case *ast.MappingKeyNode:
-				p.add(at, "", "write `name: value` instead of a key with ?")
+				p.Add(at, "", "write `name: value` instead of a key with ?")
 				continue
 			}
 			if before, ok := first[key]; ok {
-				p.add(at, "", "%s is given twice; the first is in line %d", strconv.Quote(key), before.line)
+				p.Add(at, "", "%s is given twice; the first is in line %d", strconv.Quote(key), before.Line)
 				continue
 			}
 			first[key] = at
@@ -289,8 +292,8 @@ func hidden(y ast.Node) bool {
 
 // cut notices expressions that YAML cut at a comma: in {a: f(x, y)} it sees a key `y)` without a value. Such a piece
 // is reported once, with the whole value in quotes.
-func (p *treeParser) cut(f *field, m *ast.MappingNode) bool {
-	if f.item.kind != kindExpr && f.item.kind != kindAggregate {
+func (p *treeParser) cut(f *setting.Field, m *ast.MappingNode) bool {
+	if f.Item.Kind != setting.Expr && f.Item.Kind != setting.Aggregate {
 		return false
 	}
 	found := false
@@ -302,7 +305,7 @@ func (p *treeParser) cut(f *field, m *ast.MappingNode) bool {
 		for j > 0 && hidden(m.Values[j].Value) {
 			j--
 		}
-		if hidden(m.Values[j].Value) || checkFieldName(m.Values[i].Key.GetToken().Value) == nil {
+		if hidden(m.Values[j].Value) || setting.CheckFieldName(m.Values[i].Key.GetToken().Value) == nil {
 			continue
 		}
 		parts := []string{m.Values[j].Value.GetToken().Value}
@@ -314,7 +317,7 @@ func (p *treeParser) cut(f *field, m *ast.MappingNode) bool {
 			parts = append(parts, m.Values[i].Key.GetToken().Value)
 		}
 		found = true
-		p.add(posOf(m.Values[j].Value), fmt.Sprintf("write %s: %s", m.Values[j].Key.GetToken().Value, strconv.Quote(strings.Join(parts, ", "))),
+		p.Add(posOf(m.Values[j].Value), fmt.Sprintf("write %s: %s", m.Values[j].Key.GetToken().Value, strconv.Quote(strings.Join(parts, ", "))),
 			"inside { } YAML splits this expression at the comma")
 	}
 	return found

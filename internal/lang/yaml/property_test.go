@@ -16,6 +16,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -116,8 +118,8 @@ func namesTable() map[string]plan.StaticPart {
 	}}}}
 }
 
-func parsed(t fataler, file string) *Pipeline {
-	p, err := Parse("p.yaml", []byte(file), Options{Dir: "testdata/none", Env: func(string) (string, bool) { return "", false }})
+func parsed(t fataler, file string) *pipeline.Pipeline {
+	p, err := Parse("p.yaml", []byte(file), pipeline.Options{Dir: "testdata/none", Env: func(string) (string, bool) { return "", false }})
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
@@ -148,7 +150,7 @@ type outcome struct {
 	times    map[batch.Partition]int64
 }
 
-func runWide(t fataler, p *Pipeline, recs map[string][][]byte, chunk int) outcome {
+func runWide(t fataler, p *pipeline.Pipeline, recs map[string][][]byte, chunk int) outcome {
 	b, err := newBench(p, namesTable())
 	if err != nil {
 		t.Fatalf("%v", err)
@@ -385,14 +387,14 @@ func FuzzParse(f *testing.F) {
 	f.Add("pipeline: \"${A:-p}\"\nstreams:\n  x:\n    steps:\n      - filter: |\n          a ==\n            \"ü\n")
 	f.Fuzz(func(t *testing.T, src string) {
 		lines := strings.Count(src, "\n") + strings.Count(src, "\r") + 1 // YAML takes either for a line's end
-		p, err := Parse("f.yaml", []byte(src), Options{Dir: "testdata/none", Env: func(string) (string, bool) { return "", false }})
+		p, err := Parse("f.yaml", []byte(src), pipeline.Options{Dir: "testdata/none", Env: func(string) (string, bool) { return "", false }})
 		if err == nil {
 			if _, err := p.Plan(); err != nil {
 				t.Fatalf("a checked file has no plan: %v", err)
 			}
 			return
 		}
-		var ps Problems
+		var ps diag.Problems
 		if !errors.As(err, &ps) || len(ps) == 0 {
 			t.Fatalf("the error is %T: %v", err, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
 // referenceText is the prose of the reference. These lines in it stand for tables:
@@ -42,7 +43,7 @@ func Reference() []byte {
 
 // referencePage is the reference while it is written.
 type referencePage struct {
-	grammar *field
+	grammar *setting.Field
 	out     strings.Builder
 	// anchors has the section of each object, by its signature, so that equal objects such as tls share one.
 	anchors  map[string]string
@@ -52,7 +53,7 @@ type referencePage struct {
 
 type pendingSection struct {
 	path  string
-	field *field
+	field *setting.Field
 }
 
 // isHeading leaves out the title, whose single # also begins a comment in an example.
@@ -91,10 +92,10 @@ func (p *referencePage) findSections() {
 }
 
 // signatureOf returns a text that is equal for objects that have the same settings and descriptions.
-func signatureOf(f *field) string {
+func signatureOf(f *setting.Field) string {
 	var b strings.Builder
-	for _, c := range f.fields {
-		fmt.Fprintln(&b, c.name, c.kind, c.enum, c.def, c.required, c.doc, "{", signatureOf(inner(c)), "}")
+	for _, c := range f.Fields {
+		fmt.Fprintln(&b, c.Name, c.Kind, c.Enum, c.Default, c.Required, c.Doc, "{", signatureOf(inner(c)), "}")
 	}
 	return b.String()
 }
@@ -104,12 +105,12 @@ func (p *referencePage) writeLine(line string) {
 	case "":
 		p.out.WriteString(line)
 	case "settings":
-		p.writeTable(argument, fieldAt(p.grammar, argument).fields)
+		p.writeTable(argument, fieldAt(p.grammar, argument).Fields)
 	case "steps":
 		p.writeSteps()
 	case "options":
-		others := func(c *field) bool { return c.operator || c.of != argument }
-		p.writeTable(stepsPath, slices.DeleteFunc(slices.Clone(fieldAt(p.grammar, stepsPath).fields), others))
+		others := func(c *setting.Field) bool { return c.Operator || c.Of != argument }
+		p.writeTable(stepsPath, slices.DeleteFunc(slices.Clone(fieldAt(p.grammar, stepsPath).Fields), others))
 	case "properties":
 		p.out.WriteString("| field | type | description |\n|---|---|---|\n")
 		for _, m := range catalog.Properties {
@@ -120,42 +121,42 @@ func (p *referencePage) writeLine(line string) {
 	}
 }
 
-func (p *referencePage) writeTable(path string, settings []*field) {
+func (p *referencePage) writeTable(path string, settings []*setting.Field) {
 	p.out.WriteString("| setting | value | default | description |\n|---|---|---|---|\n")
 	for _, c := range settings {
-		def, doc := cmp.Or(c.def, "–"), c.doc
-		if c.required {
+		def, doc := cmp.Or(c.Default, "–"), c.Doc
+		if c.Required {
 			def = "**required**"
 		}
-		if c.example != "" && !strings.Contains(c.example, "\n") {
-			doc += " Example: `" + c.example + "`"
+		if c.Example != "" && !strings.Contains(c.Example, "\n") {
+			doc += " Example: `" + c.Example + "`"
 		}
-		fmt.Fprintf(&p.out, "| `%s` | %s | %s | %s |\n", c.name, p.valueOf(path, c), def, doc)
+		fmt.Fprintf(&p.out, "| `%s` | %s | %s | %s |\n", c.Name, p.valueOf(path, c), def, doc)
 	}
 }
 
 func (p *referencePage) writeSteps() {
 	p.out.WriteString("| step | value | description |\n|---|---|---|\n")
-	for _, c := range fieldAt(p.grammar, stepsPath).fields {
-		if !c.operator {
+	for _, c := range fieldAt(p.grammar, stepsPath).Fields {
+		if !c.Operator {
 			continue
 		}
-		name := "`" + c.name + "`"
-		if slices.Contains(p.headings, c.name) {
-			name = "[" + name + "](#" + c.name + ")"
+		name := "`" + c.Name + "`"
+		if slices.Contains(p.headings, c.Name) {
+			name = "[" + name + "](#" + c.Name + ")"
 		}
-		fmt.Fprintf(&p.out, "| %s | %s | %s |\n", name, p.valueOf(stepsPath, c), c.doc)
+		fmt.Fprintf(&p.out, "| %s | %s | %s |\n", name, p.valueOf(stepsPath, c), c.Doc)
 	}
 }
 
 // valueOf describes the value of a setting below path, with a link to the section of its own settings.
-func (p *referencePage) valueOf(path string, c *field) string {
+func (p *referencePage) valueOf(path string, c *setting.Field) string {
 	signature := signatureOf(inner(c))
 	if signature == "" {
 		return valueText(c, "`{}`")
 	}
 	if p.anchors[signature] == "" {
-		path = strings.TrimPrefix(path+"."+c.name, ".")
+		path = strings.TrimPrefix(path+"."+c.Name, ".")
 		p.anchors[signature] = anchorOf(path)
 		p.pending = append(p.pending, pendingSection{path, c})
 	}
@@ -171,18 +172,18 @@ func (p *referencePage) writePending() {
 			p.out.WriteString("\n")
 		}
 		fmt.Fprintf(&p.out, "#### `%s`\n\n", s.path)
-		p.writeTable(s.path, inner(s.field).fields)
+		p.writeTable(s.path, inner(s.field).Fields)
 		p.out.WriteString("\n")
 	}
 }
 
 // fieldAt descends to a part of the grammar: names separated by dots, items passed through.
-func fieldAt(f *field, path string) *field {
+func fieldAt(f *setting.Field, path string) *setting.Field {
 	for name := range strings.SplitSeq(path, ".") {
 		if name == "" {
 			continue
 		}
-		if f = inner(f).child(name); f == nil {
+		if f = inner(f).Child(name); f == nil {
 			panic("spec: the grammar has no " + path)
 		}
 	}
@@ -190,13 +191,13 @@ func fieldAt(f *field, path string) *field {
 }
 
 // inner passes from lists, maps and enums to the objects in them.
-func inner(f *field) *field {
+func inner(f *setting.Field) *setting.Field {
 	for {
 		switch {
-		case f.enumOr != nil:
-			f = f.enumOr
-		case f.kind != kindObject && f.item != nil:
-			f = f.item
+		case f.EnumOr != nil:
+			f = f.EnumOr
+		case f.Kind != setting.Object && f.Item != nil:
+			f = f.Item
 		default:
 			return f
 		}
@@ -204,45 +205,45 @@ func inner(f *field) *field {
 }
 
 // valueText says in a few words what may be written. settings stands for an object.
-func valueText(f *field, settings string) string {
-	switch f.kind {
-	case kindList:
-		return "list of " + valueText(f.item, settings)
-	case kindMap:
-		return "map of " + valueText(f.item, settings)
-	case kindObject:
+func valueText(f *setting.Field, settings string) string {
+	switch f.Kind {
+	case setting.List:
+		return "list of " + valueText(f.Item, settings)
+	case setting.Map:
+		return "map of " + valueText(f.Item, settings)
+	case setting.Object:
 		return settings
-	case kindEnum:
-		v := "`" + strings.Join(f.enum, "`, `") + "`"
-		if f.enumOr != nil {
+	case setting.Enum:
+		v := "`" + strings.Join(f.Enum, "`, `") + "`"
+		if f.EnumOr != nil {
 			v += ", or " + settings
 		}
 		return v
-	case kindInt:
-		v := fmt.Sprintf("integer ≥ %d", f.min)
-		if f.enumOr != nil {
+	case setting.Int:
+		v := fmt.Sprintf("integer ≥ %d", f.Min)
+		if f.EnumOr != nil {
 			v += ", or " + settings
 		}
 		return v
-	case kindBool:
+	case setting.Bool:
 		return "`true`, `false`"
-	case kindDuration:
+	case setting.Duration:
 		return "duration"
-	case kindSize:
+	case setting.Size:
 		return "size"
-	case kindShare:
+	case setting.Share:
 		return "fraction"
-	case kindName, kindField:
+	case setting.Name, setting.FieldName:
 		return "name"
-	case kindRef:
+	case setting.FieldRef:
 		return "field"
-	case kindExpr:
+	case setting.Expr:
 		return "expression"
-	case kindAggregate:
+	case setting.Aggregate:
 		return "aggregate"
-	case kindString:
+	case setting.String:
 		return "text"
-	case kindValue:
+	case setting.Data:
 		return "any value"
 	}
 	panic("spec: a field of no kind")

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+
+	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
 // TestPublished compares the published reference and schema with the grammar. With -rewrite it writes them.
@@ -39,35 +41,35 @@ func TestPublished(t *testing.T) {
 
 // TestGrammarIsDescribed asks for a description of everything that can be written.
 func TestGrammarIsDescribed(t *testing.T) {
-	var walk func(path string, f *field)
-	walk = func(path string, f *field) {
-		if f.name != "" && f.doc == "" && f.name != "source" && f.name != "state" && f.name != "stream" && f.name != "step" && f.name != "sink" && f.name != "query" {
+	var walk func(path string, f *setting.Field)
+	walk = func(path string, f *setting.Field) {
+		if f.Name != "" && f.Doc == "" && f.Name != "source" && f.Name != "state" && f.Name != "stream" && f.Name != "step" && f.Name != "sink" && f.Name != "query" {
 			t.Errorf("%s has no description: give its field a doc (or its connector.Setting a Doc) of whole sentences, "+
 				"then run `go test ./internal/lang/yaml -run TestPublished -rewrite`", path)
 		}
-		if f.doc != "" && !strings.HasSuffix(f.doc, ".") {
-			t.Errorf("%s: end the description with a full stop: %s", path, f.doc)
+		if f.Doc != "" && !strings.HasSuffix(f.Doc, ".") {
+			t.Errorf("%s: end the description with a full stop: %s", path, f.Doc)
 		}
-		if strings.Contains(f.doc, "|") || !strings.Contains(f.example, "\n") && strings.Contains(f.example, "|") {
+		if strings.Contains(f.Doc, "|") || !strings.Contains(f.Example, "\n") && strings.Contains(f.Example, "|") {
 			t.Errorf("%s: remove the | from the description or the example: it would split the table's cell", path)
 		}
-		if f.example != "" {
+		if f.Example != "" {
 			var v map[string]any
-			if err := yaml.Unmarshal([]byte(f.example), &v); err != nil {
+			if err := yaml.Unmarshal([]byte(f.Example), &v); err != nil {
 				t.Errorf("%s: the example is not YAML: %v", path, err)
-			} else if _, ok := v[f.name]; !ok {
-				t.Errorf("%s: the example is of something else: %s", path, f.example)
+			} else if _, ok := v[f.Name]; !ok {
+				t.Errorf("%s: the example is of something else: %s", path, f.Example)
 			}
 		}
 		seen := map[string]bool{}
-		for _, c := range f.fields {
-			if seen[c.name] {
-				t.Errorf("%s.%s is there twice", path, c.name)
+		for _, c := range f.Fields {
+			if seen[c.Name] {
+				t.Errorf("%s.%s is there twice", path, c.Name)
 			}
-			seen[c.name] = true
-			walk(path+"."+c.name, c)
+			seen[c.Name] = true
+			walk(path+"."+c.Name, c)
 		}
-		for _, c := range []*field{f.item, f.enumOr} {
+		for _, c := range []*setting.Field{f.Item, f.EnumOr} {
 			if c != nil {
 				walk(path+"[]", c)
 			}
@@ -78,14 +80,14 @@ func TestGrammarIsDescribed(t *testing.T) {
 
 func TestReferenceHasEverySetting(t *testing.T) {
 	page := string(Reference())
-	var walk func(path string, f *field)
-	walk = func(path string, f *field) {
-		for _, c := range inner(f).fields {
-			row := `(?m)^\| \[?` + "`" + regexp.QuoteMeta(c.name) + "`.* \\| " + regexp.QuoteMeta(c.doc)
+	var walk func(path string, f *setting.Field)
+	walk = func(path string, f *setting.Field) {
+		for _, c := range inner(f).Fields {
+			row := `(?m)^\| \[?` + "`" + regexp.QuoteMeta(c.Name) + "`.* \\| " + regexp.QuoteMeta(c.Doc)
 			if !regexp.MustCompile(row).MatchString(page) {
-				t.Errorf("%s.%s is in no table: add {{options %s}} to the step's section in reference.md", path, c.name, c.of)
+				t.Errorf("%s.%s is in no table: add {{options %s}} to the step's section in reference.md", path, c.Name, c.Of)
 			}
-			walk(path+"."+c.name, c)
+			walk(path+"."+c.Name, c)
 		}
 	}
 	walk("", grammar())

@@ -13,14 +13,15 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/rules"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // These tests belong to the packages rel and rules, whose test files they run. They are here because the files write
 // their plans as YAML.
 
-func parseCase(t *testing.T, d *datadriven.TestData) *Pipeline {
-	p, err := Parse("p.yaml", []byte(d.Input), Options{Dir: "testdata/data"})
+func parseCase(t *testing.T, d *datadriven.TestData) *pipeline.Pipeline {
+	p, err := Parse("p.yaml", []byte(d.Input), pipeline.Options{Dir: "testdata/data"})
 	if err != nil {
 		d.Fatalf(t, "%v", err)
 	}
@@ -32,7 +33,7 @@ func TestRules(t *testing.T) {
 	for i, rule := range rules.All {
 		t.Run(rule.Name, func(t *testing.T) {
 			datadriven.RunTest(t, "../../compile/rules/testdata/"+rule.Name, func(t *testing.T, d *datadriven.TestData) string {
-				p := &parseCase(t, d).binder.written
+				p := &parseCase(t, d).Binder.Written
 				for _, earlier := range rules.All[:i] {
 					p = earlier.Apply(p)
 				}
@@ -49,7 +50,7 @@ func TestRules(t *testing.T) {
 
 func TestDerivedProperties(t *testing.T) {
 	datadriven.RunTest(t, "../../compile/rel/testdata/properties", func(t *testing.T, d *datadriven.TestData) string {
-		return parseCase(t, d).binder.optimized.String()
+		return parseCase(t, d).Binder.Optimized.String()
 	})
 }
 
@@ -63,17 +64,17 @@ func marshal(t *testing.T, p *rel.Plan) []byte {
 }
 
 // useStoredPlan makes a pipeline run the plan that is read back from its stored form.
-func useStoredPlan(t *testing.T, p *Pipeline) {
+func useStoredPlan(t *testing.T, p *pipeline.Pipeline) {
 	t.Helper()
-	text := marshal(t, p.binder.optimized)
+	text := marshal(t, p.Binder.Optimized)
 	read, err := rel.Unmarshal(text, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := read.String(), p.binder.optimized.String(); got != want || !bytes.Equal(marshal(t, read), text) {
+	if got, want := read.String(), p.Binder.Optimized.String(); got != want || !bytes.Equal(marshal(t, read), text) {
 		t.Fatalf("the stored plan is read as\n%s\nwant\n%s", got, want)
 	}
-	p.binder.optimized = read
+	p.Binder.Optimized = read
 }
 
 func TestEveryKindOfNodeCanBeStored(t *testing.T) {
@@ -83,12 +84,12 @@ func TestEveryKindOfNodeCanBeStored(t *testing.T) {
 	}
 	kinds := map[string]bool{}
 	for _, file := range files {
-		p, err := Load(file, Options{Dir: "testdata/data"})
+		p, err := load(file, pipeline.Options{Dir: "testdata/data"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		useStoredPlan(t, p)
-		for _, n := range p.binder.optimized.Nodes() {
+		for _, n := range p.Binder.Optimized.Nodes() {
 			kinds[fmt.Sprintf("%T", n)] = true
 		}
 	}
@@ -99,8 +100,8 @@ func TestEveryKindOfNodeCanBeStored(t *testing.T) {
 
 func TestAStoredPlanComputesTheSameStates(t *testing.T) {
 	t.Parallel()
-	load := func() *Pipeline {
-		p, err := Load(examples+"/flights/flights.yaml", Options{})
+	load := func() *pipeline.Pipeline {
+		p, err := load(examples+"/flights/flights.yaml", pipeline.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,15 +120,15 @@ pipeline: p
 sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
 streams: {out: {from: in, steps: [{aggregate: {n: max(shout(name))}}]}}
 `
-	p, err := Parse("p.yaml", []byte(src), Options{Functions: []Func{Function("shout", strings.ToUpper, scalar.Pure)}})
+	p, err := Parse("p.yaml", []byte(src), pipeline.Options{Functions: []pipeline.Func{pipeline.Function("shout", strings.ToUpper, scalar.Pure)}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(marshal(t, p.binder.optimized))
+	text := string(marshal(t, p.Binder.Optimized))
 	if strings.Contains(text, "in.jsonl") {
 		t.Errorf("the stored plan has a connector's settings:\n%s", text)
 	}
-	functions, _ := scalar.NewFunctions(p.customs())
+	functions, _ := scalar.NewFunctions(p.Customs())
 	if _, err := rel.Unmarshal([]byte(text), functions); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +151,7 @@ func TestAConstantThatIsNoConditionIsReported(t *testing.T) {
 pipeline: p
 sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
 streams: {out: {from: in, steps: [{filter: 'parse_json("1")'}, {aggregate: {n: count()}}]}}
-`), Options{})
+`), pipeline.Options{})
 	if err == nil || !strings.Contains(err.Error(), "filter needs a bool") {
 		t.Errorf("got %v", err)
 	}
@@ -165,19 +166,19 @@ streams:
   totals:
     from: in
     steps: [{lookup: {state: rates, key: id, as: r, as_of: at}}, {aggregate: {n: count()}, state: rates}]
-`), Options{})
+`), pipeline.Options{})
 	if err == nil || !strings.Contains(err.Error(), "state rates is already written") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func planOf(t *testing.T, src string, functions ...Func) *plan.Plan {
+func planOf(t *testing.T, src string, functions ...pipeline.Func) *plan.Plan {
 	t.Helper()
-	p, err := Parse("p.yaml", []byte(src), Options{Functions: functions, Dir: t.TempDir()})
+	p, err := Parse("p.yaml", []byte(src), pipeline.Options{Functions: functions, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := p.compile()
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +208,7 @@ sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string}}}
 streams:
   a: {from: in, steps: [{group_by: [k]}, {aggregate: {n: count()}}]}
   b: {from: a, steps: [{set: {c: shout(k)}}, {group_by: [c]}, {aggregate: {n: sum(n)}}]}
-`, Function("shout", strings.ToUpper, purity))
+`, pipeline.Function("shout", strings.ToUpper, purity))
 		var states []string
 		for _, s := range pl.Definition.States {
 			if strings.HasPrefix(s.Schema.Name, "b") {

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -35,8 +36,8 @@ type bench struct {
 	maxTime map[batch.Partition]int64
 }
 
-func newBench(p *Pipeline, statics map[string]plan.StaticPart) (*bench, error) {
-	pl, err := p.compile()
+func newBench(p *pipeline.Pipeline, statics map[string]plan.StaticPart) (*bench, error) {
+	pl, err := p.Compile()
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +188,7 @@ func (b *bench) stage(e *plan.Exchange, bt *batch.Batch, rows map[string][]byte,
 	return rejected, nil
 }
 
-// onBad is the policy of later stages: that of all sources, or to stop.
+// OnBad is the policy of later stages: that of all sources, or to stop.
 func (b *bench) onBad() plan.OnBad {
 	for _, s := range b.plan.Sources {
 		if s.OnBad == plan.Stop {
@@ -284,7 +285,7 @@ func (b *bench) state(name string) (string, error) {
 //	peeked              what peeks have shown since it was asked last
 func TestRun(t *testing.T) {
 	datadriven.Walk(t, "testdata/run", func(t *testing.T, path string) {
-		var p *Pipeline
+		var p *pipeline.Pipeline
 		var b *bench
 		statics := map[string]plan.StaticPart{}
 		offsets := map[batch.Partition]int64{}
@@ -345,7 +346,7 @@ func TestRun(t *testing.T) {
 				var err error
 				b, statics = nil, map[string]plan.StaticPart{}
 				clear(offsets)
-				p, err = Parse("p.yaml", []byte(d.Input), Options{Dir: "testdata/data", Env: func(string) (string, bool) { return "", false }})
+				p, err = Parse("p.yaml", []byte(d.Input), pipeline.Options{Dir: "testdata/data", Env: func(string) (string, bool) { return "", false }})
 				if err != nil {
 					return err.Error() + "\n"
 				}

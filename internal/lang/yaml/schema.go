@@ -1,6 +1,10 @@
 package yaml
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
 
 // Schema returns the JSON Schema of pipeline files, for editors. It covers only structure; Parse checks names, types
 // and expressions.
@@ -20,82 +24,82 @@ type object = map[string]any
 // variable matches a value that is, or holds, a variable of the environment.
 var variable = object{"type": "string", "pattern": `\$\{`}
 
-func schemaOf(f *field) object {
+func schemaOf(f *setting.Field) object {
 	s := shapeOf(f)
-	if f.doc != "" {
-		s["description"] = f.doc
+	if f.Doc != "" {
+		s["description"] = f.Doc
 	}
 	return s
 }
 
-func shapeOf(f *field) object {
-	switch f.kind {
-	case kindObject:
+func shapeOf(f *setting.Field) object {
+	switch f.Kind {
+	case setting.Object:
 		return objectSchema(f)
-	case kindMap:
-		return object{"type": "object", "minProperties": 1, "propertyNames": object{"pattern": namePattern(f.keys)}, "additionalProperties": schemaOf(f.item)}
-	case kindList:
-		item := schemaOf(f.item)
+	case setting.Map:
+		return object{"type": "object", "minProperties": 1, "propertyNames": object{"pattern": namePattern(f.Keys)}, "additionalProperties": schemaOf(f.Item)}
+	case setting.List:
+		item := schemaOf(f.Item)
 		array := object{"type": "array", "minItems": 1, "items": item}
-		if f.item.kind == kindObject {
+		if f.Item.Kind == setting.Object {
 			return array
 		}
 		return object{"anyOf": []any{array, item}}
-	case kindEnum:
-		choices := []any{object{"enum": f.enum}, variable}
-		if f.enumOr != nil {
-			choices = append(choices, schemaOf(f.enumOr))
+	case setting.Enum:
+		choices := []any{object{"enum": f.Enum}, variable}
+		if f.EnumOr != nil {
+			choices = append(choices, schemaOf(f.EnumOr))
 		}
 		return object{"anyOf": choices}
-	case kindInt:
-		choices := []any{object{"type": "integer", "minimum": f.min}, variable}
-		if f.enumOr != nil {
-			choices = append(choices, schemaOf(f.enumOr))
+	case setting.Int:
+		choices := []any{object{"type": "integer", "minimum": f.Min}, variable}
+		if f.EnumOr != nil {
+			choices = append(choices, schemaOf(f.EnumOr))
 		}
 		return object{"anyOf": choices}
-	case kindBool:
+	case setting.Bool:
 		return object{"anyOf": []any{object{"type": "boolean"}, variable}}
-	case kindDuration:
+	case setting.Duration:
 		return object{"anyOf": []any{object{"type": "string", "pattern": `^([0-9.]+d)?([0-9.]+(ns|us|µs|ms|s|m|h))*$`}, variable}}
-	case kindSize:
-		return object{"anyOf": []any{object{"type": "integer", "minimum": f.min}, object{"type": "string", "pattern": `^[0-9]+ *([KMG]iB|[kKMG]?B)?$`}, variable}}
-	case kindShare:
+	case setting.Size:
+		return object{"anyOf": []any{object{"type": "integer", "minimum": f.Min}, object{"type": "string", "pattern": `^[0-9]+ *([KMG]iB|[kKMG]?B)?$`}, variable}}
+	case setting.Share:
 		return object{"anyOf": []any{object{"type": "number", "exclusiveMinimum": 0, "maximum": 1}, object{"type": "string", "pattern": `^[0-9.]+ *%?$`}, variable}}
-	case kindName, kindField, kindRef:
-		return object{"anyOf": []any{object{"type": "string", "pattern": namePattern(f.kind)}, variable}}
-	case kindExpr:
+	case setting.Name, setting.FieldName, setting.FieldRef:
+		return object{"anyOf": []any{object{"type": "string", "pattern": namePattern(f.Kind)}, variable}}
+	case setting.Expr:
 		return object{"type": []string{"string", "boolean", "number"}}
-	case kindAggregate:
+	case setting.Aggregate:
 		return object{"type": "string", "pattern": `\(.*\)`}
-	case kindString:
+	case setting.String:
 		return object{"type": []string{"string", "number", "boolean"}}
-	case kindValue:
+	case setting.Data:
 		return object{}
 	}
 	panic("spec: a field of no kind")
 }
 
-func namePattern(k kind) string {
-	if k == kindRef {
+func namePattern(k setting.Kind) string {
+	if k == setting.FieldRef {
 		return "."
 	}
-	if k == kindField {
+	if k == setting.FieldName {
 		return "^[A-Za-z_][A-Za-z0-9_]*$"
 	}
 	return "^[A-Za-z0-9][A-Za-z0-9_-]*$"
 }
 
-func objectSchema(f *field) object {
+func objectSchema(f *setting.Field) object {
 	props := object{}
 	var required []string
 	var operators []any
-	for _, c := range f.fields {
-		props[c.name] = schemaOf(c)
+	for _, c := range f.Fields {
+		props[c.Name] = schemaOf(c)
 		switch {
-		case c.operator:
-			operators = append(operators, object{"required": []string{c.name}})
-		case c.required:
-			required = append(required, c.name)
+		case c.Operator:
+			operators = append(operators, object{"required": []string{c.Name}})
+		case c.Required:
+			required = append(required, c.Name)
 		}
 	}
 	s := object{"type": "object", "properties": props, "additionalProperties": false}

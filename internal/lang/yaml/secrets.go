@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/secret"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
 // This file keeps secrets out of problems. It works on lines, because the file may not be valid YAML.
@@ -26,9 +27,9 @@ var (
 	braceOrQuoted = regexp.MustCompile(`[{}]|"(?:[^"\\]|\\.)*"|'[^']*'`)
 )
 
-// redact implements dialect.redact.
-func redact(r *reporter, n int) (line string, secrets []string) {
-	line = r.line(n)
+// redact implements diag.Dialect.Redact.
+func redact(r *diag.Reporter, n int) (line string, secrets []string) {
+	line = r.Line(n)
 	keys := enclosingKeys(r, n)
 	var section, parent string
 	if len(keys) > 0 {
@@ -40,7 +41,7 @@ func redact(r *reporter, n int) (line string, secrets []string) {
 	var b strings.Builder
 	done := 0
 	hide := func(at int, value string) {
-		secrets = append(secrets, secretParts(value)...)
+		secrets = append(secrets, diag.SecretParts(value)...)
 		b.WriteString(line[done:at] + secret.Mask(value))
 		done = at + len(value)
 	}
@@ -51,7 +52,7 @@ func redact(r *reporter, n int) (line string, secrets []string) {
 	case parent == "headers" && httpHeaders:
 		at := len(headerName.FindString(line))
 		hide(at, line[at:])
-	case slices.Contains(keys, "headers") && httpHeaders, isSecretKey(parent) && !strings.Contains(text+" ", ": "):
+	case slices.Contains(keys, "headers") && httpHeaders, diag.IsSecretKey(parent) && !strings.Contains(text+" ", ": "):
 		hide(len(line)-len(text), text)
 	default:
 		hideSettings(line, httpHeaders, hide)
@@ -70,7 +71,7 @@ func hideSettings(line string, httpHeaders bool, hide func(at int, value string)
 		before, key, rest := line[:m[2]], line[m[2]:m[3]], line[m[1]:]
 		inURL := strings.HasSuffix(before, "/") || strings.HasSuffix(before, "${")
 		headers := key == "headers" && httpHeaders
-		if m[2] < done || inURL || !headers && !isSecretKey(key) {
+		if m[2] < done || inURL || !headers && !diag.IsSecretKey(key) {
 			continue
 		}
 		value := leadingValue(rest, strings.Contains(before, "{"))
@@ -120,7 +121,7 @@ func leadingValue(s string, inBraces bool) string {
 }
 
 // enclosingKeys returns the keys under which line n is indented, from the innermost to the top-level one.
-func enclosingKeys(r *reporter, n int) (keys []string) {
+func enclosingKeys(r *diag.Reporter, n int) (keys []string) {
 	indentOf := func(line string) int { // an item of a list may be level with its key
 		text := strings.TrimLeft(line, " \t")
 		if strings.HasPrefix(text, "- ") {
@@ -128,9 +129,9 @@ func enclosingKeys(r *reporter, n int) (keys []string) {
 		}
 		return len(line) - len(text)
 	}
-	indent := indentOf(r.line(n))
+	indent := indentOf(r.Line(n))
 	for n--; n > 0 && indent > 0; n-- {
-		line := r.line(n)
+		line := r.Line(n)
 		text := strings.TrimSpace(line)
 		if text == "" || text[0] == '#' || indentOf(line) >= indent {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 // usersTo is a pipeline that sends a table of users to a sink with the given settings.
@@ -26,7 +27,7 @@ states:
   users: {latest: {from: s, key: id, remove: name == nil}}
 sinks:
   out: {from: users, %s}
-`, sink), Options{Dir: dir})
+`, sink), pipeline.Options{Dir: dir})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -34,7 +35,7 @@ sinks:
 	if err != nil {
 		return nil, nil, err
 	}
-	return engine.Wrap(pl), p.binder.report.Warnings, nil
+	return engine.Wrap(pl), p.Binder.Report.Warnings, nil
 }
 
 func TestSinksTakeChanges(t *testing.T) {
@@ -116,7 +117,7 @@ streams:
   rows: %s
 sinks:
   out: {from: rows, changes: upsert, sqlite: {path: x.db, table: t, columns: [k, n], key: k}}
-`, stream), Options{})
+`, stream), pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

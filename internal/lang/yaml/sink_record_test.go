@@ -9,11 +9,12 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/sink"
 )
 
 // kafkaRelay is a pipeline that sends every row of its source to a Kafka sink.
-func kafkaRelay(source, sink, kafka string) (*Pipeline, error) {
+func kafkaRelay(source, sink, kafka string) (*pipeline.Pipeline, error) {
 	return Parse("p.yaml", fmt.Appendf(nil, `
 pipeline: p
 on_bad_record: skip
@@ -24,7 +25,7 @@ streams:
   rows: {from: s, steps: [{filter: true}]}
 sinks:
   out: {from: rows, %s, kafka: {%s}}
-`, source, sink, kafka), Options{})
+`, source, sink, kafka), pipeline.Options{})
 }
 
 // recordText shows all parts of a record, and distinguishes null from empty.
@@ -54,7 +55,7 @@ func TestPlainSinksKeepEmptyValues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := p.binder.catalog.Sinks[0].Connector.KeepsEmpty; got != want {
+		if got := p.Binder.Catalog.Sinks[0].Connector.KeepsEmpty; got != want {
 			t.Errorf("%s: KeepsEmpty is %t", encode, got)
 		}
 	}

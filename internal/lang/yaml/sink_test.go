@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
@@ -52,7 +53,7 @@ sinks:
   all: {from: numbers, file: {dir: out}}
   some: {from: [numbers, s], fields: [n, id], file: {dir: out}}
   totals: {from: counts, file: {dir: out}}
-`), Options{Dir: dir})
+`), pipeline.Options{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +110,7 @@ streams:
 sinks:
   totals: {from: totals, sqlite: {path: shop.db, table: totals, columns: [customer, total, orders], key: customer}}
   orders: {from: known, sqlite: {path: shop.db, table: orders, columns: [id, customer]}}
-`), Options{Dir: dir})
+`), pipeline.Options{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +165,7 @@ streams:
       - aggregate: {n: sum(n), moves: count()}
 sinks:
   stock: {from: stock, sqlite: {path: shop.db, table: stock, columns: [item, shop, n], key: [shop, item], delete_if: n == 0 && moves > 1}}
-`, i, batches), Options{Dir: dir})
+`, i, batches), pipeline.Options{Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,11 +208,11 @@ sinks:
       brokers: ["b:9092"]
       topic: t
       key: user
-`), Options{})
+`), pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := p.compile()
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +290,7 @@ func TestFormsOfFiles(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "in.jsonl"), []byte(rows), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := Parse("p.yaml", []byte(formsOfFiles), Options{Dir: dir})
+	p, err := Parse("p.yaml", []byte(formsOfFiles), pipeline.Options{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -348,7 +349,7 @@ func TestFormsOfFiles(t *testing.T) {
 
 	// What a column can't hold stops a pipeline that isn't told to skip it.
 	strict := strings.NewReplacer("skip", "stop", "dir: out", "dir: other").Replace(formsOfFiles)
-	p, err = Parse("p.yaml", []byte(strict), Options{Dir: dir})
+	p, err = Parse("p.yaml", []byte(strict), pipeline.Options{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}

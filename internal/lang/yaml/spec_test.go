@@ -1,13 +1,14 @@
 package yaml
 
 import (
-	"errors"
-	"os"
+	"cmp"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -23,7 +24,7 @@ sources:
     decode: string
 streams:
   x: {from: s, steps: [{aggregate: {n: count()}}]}
-`), Options{Env: func(n string) (string, bool) {
+`), pipeline.Options{Env: func(n string) (string, bool) {
 		v, ok := map[string]string{"PW": secret, "T": "${PW}"}[n]
 		return v, ok
 	}})
@@ -42,23 +43,6 @@ streams:
 	}
 	if pl, err := p.Plan(); err != nil || strings.Contains(pl.Text+strings.Join(pl.Lines, ""), secret) {
 		t.Errorf("a secret in the plan, or %v", err)
-	}
-}
-
-func TestLoad(t *testing.T) {
-	_, err := Load("testdata/none.yaml", Options{})
-	var ps Problems
-	if !errors.As(err, &ps) || !strings.Contains(err.Error(), "testdata/none.yaml: can't be read: no such file") {
-		t.Errorf("a file that isn't there: %v", err)
-	}
-	dir := t.TempDir()
-	file := filepath.Join(dir, "p.yaml")
-	if err := os.WriteFile(file, []byte("pipeline: \xff\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var p Problem
-	if _, err := Load(file, Options{}); !errors.As(err, &p) || p.Line != 1 || p.File != file {
-		t.Errorf("a file that isn't UTF-8: %v", err)
 	}
 }
 
@@ -165,31 +149,12 @@ streams:
 	}
 }
 
-func TestDurations(t *testing.T) {
-	for in, want := range map[string]time.Duration{
-		"500ms": 500 * time.Millisecond, "24h": 24 * time.Hour, "7d": 168 * time.Hour, "1d12h": 36 * time.Hour, "0s": 0, "0": 0,
-		"1.5d": 36 * time.Hour, "1h30m": 90 * time.Minute,
-	} {
-		if got, err := parseDuration(in); err != nil || got != want {
-			t.Errorf("%s: %s, %v", in, got, err)
-		}
+// load is spec.Load for a file in YAML.
+func load(path string, opts pipeline.Options) (*pipeline.Pipeline, error) {
+	src, err := diag.ReadFile(path)
+	if err != nil {
+		return nil, err
 	}
-	for _, in := range []string{"", "5", "d", "1dd", "1e3d", "-1s", "-1d", "1d-2d", "200000d", "1w", "NaNd", "0x1d", "1 d"} {
-		if got, err := parseDuration(in); err == nil {
-			t.Errorf("%q is taken for %s", in, got)
-		}
-	}
-}
-
-func TestSizes(t *testing.T) {
-	for in, want := range map[string]int64{"64MiB": 64 << 20, "1 GiB": 1 << 30, "10": 10, "5kB": 5000, "5KB": 5000, "7B": 7} {
-		if got, err := parseSize(in); err != nil || got != want {
-			t.Errorf("%s: %d, %v", in, got, err)
-		}
-	}
-	for _, in := range []string{"", "MiB", "-1", "1.5MiB", "9999999999999GiB", "1TB"} {
-		if got, err := parseSize(in); err == nil {
-			t.Errorf("%q is taken for %d", in, got)
-		}
-	}
+	opts.Dir = cmp.Or(opts.Dir, filepath.Dir(path))
+	return Parse(path, src, opts)
 }

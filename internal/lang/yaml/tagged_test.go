@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 func TestJSONAfterASchemaID(t *testing.T) {
@@ -42,7 +43,7 @@ func TestAvroKeysAndSchemaIDsInHeaders(t *testing.T) {
 	reg.RequireToken("t0ken")
 	key, guid := reg.Add("sales-key", "AVRO", `"string"`), schematest.GUID(reg.Add("sales-value", "AVRO", saleSchema))
 	file := saleYAML("avro, decode_key: avro", fmt.Sprintf("connections: {registry: {url: %q, token: t0ken, headers: {X-Team: a}}}", reg.URL))
-	p, err := Parse("p.yaml", []byte(strings.Replace(file, "[shop.city]", "[_key.value]", 1)), Options{})
+	p, err := Parse("p.yaml", []byte(strings.Replace(file, "[shop.city]", "[_key.value]", 1)), pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

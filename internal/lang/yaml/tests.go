@@ -3,6 +3,10 @@ package yaml
 import (
 	"fmt"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
 // Test is one test of a pipeline: batches of records and their expected results.
@@ -12,8 +16,8 @@ type Test struct {
 	Tables  map[string][]*Literal
 	Batches []TestBatch
 
-	r  *reporter
-	at pos
+	r  *diag.Reporter
+	at diag.Pos
 }
 
 // TestBatch is one batch of a Test; its txid is its number, from 1.
@@ -53,44 +57,44 @@ type TestCall struct {
 
 // ProblemAt reports an error in a literal that is detected only when the test runs. A nil literal refers to the whole
 // test.
-func (t *Test) ProblemAt(l *Literal, hint, format string, args ...any) Problem {
+func (t *Test) ProblemAt(l *Literal, hint, format string, args ...any) diag.Problem {
 	at := t.at
 	if l != nil {
 		at = l.keyAt
 	}
-	return t.r.problem(at, hint, fmt.Sprintf(format, args...))
+	return t.r.Problem(at, hint, fmt.Sprintf(format, args...))
 }
 
 // PlaceOf returns the file and line of a literal.
-func (t *Test) PlaceOf(l *Literal) string { return fmt.Sprintf("%s:%d", t.r.file, l.keyAt.line) }
+func (t *Test) PlaceOf(l *Literal) string { return fmt.Sprintf("%s:%d", t.r.File, l.keyAt.Line) }
 
-func testsField() *field {
-	rows := func(name, doc, example string) *field {
-		return &field{name: name, kind: kindValue, doc: doc, example: example}
+func testsField() *setting.Field {
+	rows := func(name, doc, example string) *setting.Field {
+		return &setting.Field{Name: name, Kind: setting.Data, Doc: doc, Example: example}
 	}
-	return &field{name: "tests", kind: kindList, doc: "Tests for `tridentd test`. They can also be in `NAME_test.yaml` next to this file.", item: &field{
-		name: "test", kind: kindObject, doc: "One test.", fields: []*field{
-			{name: "name", kind: kindString, required: true, doc: "The test name."},
-			{name: "tables", kind: kindMap, keys: kindName, doc: "Rows that replace static tables' files. Unlisted tables are read from their files.", item: rows("table", "The table's rows, as records.", "")},
-			{name: "batches", kind: kindList, required: true, doc: "The batches, in order from txid 1.", item: &field{
-				name: "batch", kind: kindObject, doc: "One batch. It may be empty: `{}`.", fields: []*field{
-					{name: "records", kind: kindMap, keys: kindRef, doc: "The input records per source. `NAME` is partition 0; `NAME/2` is partition 2.", item: rows("records of", "The records.", "")},
-					{name: "clock", kind: kindString, def: "previous batch + 1s", doc: "The batch timestamp (RFC 3339). The first defaults to 2026-01-01T00:00:00Z."},
-					{name: "watermark", kind: kindString, def: "derived from the records", doc: "The watermark (RFC 3339) of all event time sources before this batch. Windows that end by then close in this batch."},
-					{name: "idle", kind: kindList, item: &field{kind: kindString}, def: "none", example: "idle: [payments]", doc: "Idle sources (`NAME`) or partitions (`NAME/2`). They do not hold back the next batch's watermark."},
-					{name: "expect", kind: kindObject, doc: "The expected results after the batch commits.", fields: []*field{
-						{name: "states", kind: kindMap, keys: kindName, doc: "All rows of each state to check. Only listed fields are compared; key fields are required.", item: rows("rows of", "The state's rows.", "")},
-						{name: "sinks", kind: kindMap, keys: kindName, doc: "All of the batch's records for each sink to check, in order. Only listed fields are compared; `_key` is the key. No destination is contacted.", item: rows("records for", "The records.", "")},
-						{name: "queries", kind: kindList, doc: "Query calls made after the batch, and their expected results.", item: &field{
-							name: "call", kind: kindObject, doc: "One call, made as over HTTP.", fields: []*field{
-								{name: "call", kind: kindValue, required: true, doc: "The query's name."},
-								{name: "args", kind: kindValue, def: "none", example: "args: {customer: ann}", doc: "The argument values. Omitted arguments are null."},
+	return &setting.Field{Name: "tests", Kind: setting.List, Doc: "Tests for `tridentd test`. They can also be in `NAME_test.yaml` next to this file.", Item: &setting.Field{
+		Name: "test", Kind: setting.Object, Doc: "One test.", Fields: []*setting.Field{
+			{Name: "name", Kind: setting.String, Required: true, Doc: "The test name."},
+			{Name: "tables", Kind: setting.Map, Keys: setting.Name, Doc: "Rows that replace static tables' files. Unlisted tables are read from their files.", Item: rows("table", "The table's rows, as records.", "")},
+			{Name: "batches", Kind: setting.List, Required: true, Doc: "The batches, in order from txid 1.", Item: &setting.Field{
+				Name: "batch", Kind: setting.Object, Doc: "One batch. It may be empty: `{}`.", Fields: []*setting.Field{
+					{Name: "records", Kind: setting.Map, Keys: setting.FieldRef, Doc: "The input records per source. `NAME` is partition 0; `NAME/2` is partition 2.", Item: rows("records of", "The records.", "")},
+					{Name: "clock", Kind: setting.String, Default: "previous batch + 1s", Doc: "The batch timestamp (RFC 3339). The first defaults to 2026-01-01T00:00:00Z."},
+					{Name: "watermark", Kind: setting.String, Default: "derived from the records", Doc: "The watermark (RFC 3339) of all event time sources before this batch. Windows that end by then close in this batch."},
+					{Name: "idle", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Example: "idle: [payments]", Doc: "Idle sources (`NAME`) or partitions (`NAME/2`). They do not hold back the next batch's watermark."},
+					{Name: "expect", Kind: setting.Object, Doc: "The expected results after the batch commits.", Fields: []*setting.Field{
+						{Name: "states", Kind: setting.Map, Keys: setting.Name, Doc: "All rows of each state to check. Only listed fields are compared; key fields are required.", Item: rows("rows of", "The state's rows.", "")},
+						{Name: "sinks", Kind: setting.Map, Keys: setting.Name, Doc: "All of the batch's records for each sink to check, in order. Only listed fields are compared; `_key` is the key. No destination is contacted.", Item: rows("records for", "The records.", "")},
+						{Name: "queries", Kind: setting.List, Doc: "Query calls made after the batch, and their expected results.", Item: &setting.Field{
+							Name: "call", Kind: setting.Object, Doc: "One call, made as over HTTP.", Fields: []*setting.Field{
+								{Name: "call", Kind: setting.Data, Required: true, Doc: "The query's name."},
+								{Name: "args", Kind: setting.Data, Default: "none", Example: "args: {customer: ann}", Doc: "The argument values. Omitted arguments are null."},
 								rows("answer", "All result rows. Order matters only if the query sorts. Only listed fields are compared.", "answer: [{country: Sweden, orders: 2}]"),
-								{name: "error", kind: kindValue, doc: "Instead of `answer`: a substring of the expected error."},
+								{Name: "error", Kind: setting.Data, Doc: "Instead of `answer`: a substring of the expected error."},
 							},
 						}},
 						rows("rejected", "The rejected rows, ordered by source, partition and offset; none by default. Compares any of `kind`, `source`, `partition`, `offset`, `key`, `value`, `dead` (became a dead letter), and substrings of `step` and `cause`.", "rejected:\n  - {kind: late, source: views}"),
-						{name: "error", kind: kindValue, doc: "A substring of the error that must stop the pipeline. Last batch only."},
+						{Name: "error", Kind: setting.Data, Doc: "A substring of the error that must stop the pipeline. Last batch only."},
 					}},
 				},
 			}},
@@ -99,62 +103,62 @@ func testsField() *field {
 }
 
 // testGrammar is the whole of what a file of tests may hold.
-func testGrammar() *field {
-	return &field{
-		name: "test file", kind: kindObject,
-		fields: []*field{
-			{name: "pipeline", kind: kindString, doc: "The pipeline file.", def: "the test's file without `_test`"},
-			func() *field {
+func testGrammar() *setting.Field {
+	return &setting.Field{
+		Name: "test file", Kind: setting.Object,
+		Fields: []*setting.Field{
+			{Name: "pipeline", Kind: setting.String, Doc: "The pipeline file.", Default: "the test's file without `_test`"},
+			func() *setting.Field {
 				f := testsField()
-				f.required = true
+				f.Required = true
 				return f
 			}(),
 		},
 	}
 }
 
-// loadTestFile reads a file of tests; of is the pipeline's file, if it is named.
-func loadTestFile(path string, opts Options) (tests []*Test, of string, err error) {
-	src, err := readFile(path)
+// LoadTestFile reads a file of tests. of is the pipeline's file, if it names one.
+func LoadTestFile(path string, opts pipeline.Options) (tests []*Test, of string, err error) {
+	src, err := diag.ReadFile(path)
 	if err != nil {
 		return nil, "", err
 	}
-	r, err := reportOn(path, src, yamlDialect)
+	r, err := diag.NewReporter(path, src, dialect)
 	if err != nil {
 		return nil, "", err
 	}
-	root := parseSettings(r, opts.lookupEnv(), testGrammar())
+	root := parseSettings(r, opts.LookupEnv(), testGrammar())
 	if root == nil {
-		return nil, "", r.err()
+		return nil, "", r.Err()
 	}
-	tests = testReader{r}.tests(root.get("tests"))
-	return tests, root.get("pipeline").str(), r.err()
+	tests = testReader{r}.tests(root.Get("tests"))
+	return tests, root.Get("pipeline").Str(), r.Err()
 }
 
 // testReader reads the tests in a file.
-type testReader struct{ *reporter }
+type testReader struct{ *diag.Reporter }
 
 // tests reads a list of tests, as far as that goes without the pipeline.
-func (r testReader) tests(n *node) []*Test {
+func (r testReader) tests(n *setting.Node) []*Test {
 	if n == nil {
 		return nil
 	}
 	var all []*Test
 	names := map[string]bool{}
-	for _, c := range n.list {
-		t := &Test{Name: c.get("name").str(), Place: fmt.Sprintf("%s:%d", r.file, c.at.line), Tables: map[string][]*Literal{}, r: r.reporter, at: c.at}
+	for _, c := range n.List {
+		t := &Test{Name: c.Get("name").Str(), Place: fmt.Sprintf("%s:%d", r.File, c.At.Line), Tables: map[string][]*Literal{}, r: r.Reporter, at: c.At}
 		if names[t.Name] {
-			r.add(c.get("name").at, "", "two tests have this name")
+			r.Add(c.Get("name").At, "", "two tests have this name")
 		}
 		names[t.Name] = true
-		if tables := c.get("tables"); tables != nil {
-			for _, name := range tables.keys {
-				t.Tables[name] = r.listOf(literalOf(tables.values[name]), "the rows of a table")
+		if tables := c.Get("tables"); tables != nil {
+			for _, name := range tables.Keys {
+				t.Tables[name] = r.listOf(literalOf(tables.Values[name]), "the rows of a table")
 			}
 		}
-		if batches := c.get("batches"); batches != nil {
-			for i, b := range batches.list {
-				t.Batches = append(t.Batches, r.testBatch(b, i == len(batches.list)-1))
+		if batches := c.Get("batches"); batches != nil {
+			for i, b := range batches.List {
+				t.Batches = append(t.Batches, r.testBatch(b, i == len(batches.List)-1))
 			}
 		}
 		all = append(all, t)
@@ -162,87 +166,87 @@ func (r testReader) tests(n *node) []*Test {
 	return all
 }
 
-func (r testReader) testBatch(n *node, last bool) TestBatch {
+func (r testReader) testBatch(n *setting.Node, last bool) TestBatch {
 	b := TestBatch{Records: map[string][]*Literal{}, Expect: Expectation{States: map[string]*Literal{}}}
 	instant := func(name string) (at time.Time) {
-		if c := n.get(name); c != nil {
+		if c := n.Get(name); c != nil {
 			var err error
-			if at, err = time.Parse(time.RFC3339Nano, c.text); err != nil {
-				r.add(c.at, "write it as 2026-01-01T00:00:00Z", "%s: %q is not a valid time", name, c.text)
+			if at, err = time.Parse(time.RFC3339Nano, c.Text); err != nil {
+				r.Add(c.At, "write it as 2026-01-01T00:00:00Z", "%s: %q is not a valid time", name, c.Text)
 			}
 		}
 		return at
 	}
 	b.Clock, b.Watermark = instant("clock"), instant("watermark")
-	if idle := n.get("idle"); idle != nil {
-		b.Idle = idle.texts()
+	if idle := n.Get("idle"); idle != nil {
+		b.Idle = idle.Texts()
 	}
-	if records := n.get("records"); records != nil {
-		for _, name := range records.keys {
+	if records := n.Get("records"); records != nil {
+		for _, name := range records.Keys {
 			b.RecordKeys = append(b.RecordKeys, name)
-			b.Records[name] = r.listOf(literalOf(records.values[name]), "records")
+			b.Records[name] = r.listOf(literalOf(records.Values[name]), "records")
 		}
 	}
-	e := n.get("expect")
-	if states := e.get("states"); states != nil {
-		for _, name := range states.keys {
-			rows := literalOf(states.values[name])
+	e := n.Get("expect")
+	if states := e.Get("states"); states != nil {
+		for _, name := range states.Keys {
+			rows := literalOf(states.Values[name])
 			r.rowsOf(rows)
 			b.Expect.Names = append(b.Expect.Names, name)
 			b.Expect.States[name] = rows
 		}
 	}
-	if sinks := e.get("sinks"); sinks != nil {
+	if sinks := e.Get("sinks"); sinks != nil {
 		b.Expect.Sinks = map[string]*Literal{}
-		for _, name := range sinks.keys {
-			rows := literalOf(sinks.values[name])
+		for _, name := range sinks.Keys {
+			rows := literalOf(sinks.Values[name])
 			r.rowsOf(rows)
 			b.Expect.Outputs = append(b.Expect.Outputs, name)
 			b.Expect.Sinks[name] = rows
 		}
 	}
-	if calls := e.get("queries"); calls != nil {
-		for _, c := range calls.list {
+	if calls := e.Get("queries"); calls != nil {
+		for _, c := range calls.List {
 			if call, ok := r.testCall(c); ok {
 				b.Expect.Calls = append(b.Expect.Calls, call)
 			}
 		}
 	}
-	if rejected := e.get("rejected"); rejected != nil {
+	if rejected := e.Get("rejected"); rejected != nil {
 		b.Expect.Rejected = literalOf(rejected)
 		r.rowsOf(literalOf(rejected))
 	}
-	if c := e.get("error"); c != nil {
+	if c := e.Get("error"); c != nil {
 		want := literalOf(c)
 		b.Expect.Error = want
 		switch {
 		case want.Kind != LiteralText || want.Text == "":
-			r.add(want.at, "", "error must be a substring of the error message, not %s", want.Kind)
+			r.Add(want.at, "", "error must be a substring of the error message, not %s", want.Kind)
 		case !last:
-			r.add(c.keyAt, "", "no batch can follow one that stops the pipeline")
+			r.Add(c.KeyAt, "", "no batch can follow one that stops the pipeline")
 		}
 	}
 	return b
 }
 
 // testCall parses a query call; ok is false if it is invalid.
-func (r testReader) testCall(n *node) (call TestCall, ok bool) {
-	literal := func(name string) *Literal { return literalOf(n.get(name)) }
+func (r testReader) testCall(n *setting.Node) (call TestCall, ok bool) {
+	literal := func(name string) *Literal { return literalOf(n.Get(name)) }
 	call = TestCall{Query: literal("call"), Args: literal("args"), Answer: literal("answer"), Error: literal("error")}
 	switch {
 	case call.Query == nil: // reported
 		return call, false
 	case call.Query.Kind != LiteralText:
-		r.add(call.Query.at, "", "call must be the name of a query, not %s", call.Query.Kind)
+		r.Add(call.Query.at, "", "call must be the name of a query, not %s", call.Query.Kind)
 		return call, false
 	case call.Args != nil && call.Args.Kind != LiteralMap:
-		r.add(call.Args.at, "", "arguments must be a mapping, not %s", call.Args.Kind)
+		r.Add(call.Args.at, "", "arguments must be a mapping, not %s", call.Args.Kind)
 		return call, false
 	case (call.Answer == nil) == (call.Error == nil):
-		r.add(call.Query.keyAt, "", "a call has either an answer or an error")
+		r.Add(call.Query.keyAt, "", "a call has either an answer or an error")
 		return call, false
 	case call.Error != nil && (call.Error.Kind != LiteralText || call.Error.Text == ""):
-		r.add(call.Error.at, "", "error must be a substring of the error message, not %s", call.Error.Kind)
+		r.Add(call.Error.at, "", "error must be a substring of the error message, not %s", call.Error.Kind)
 	case call.Answer != nil:
 		r.rowsOf(call.Answer)
 	}
@@ -252,7 +256,7 @@ func (r testReader) testCall(n *node) (call TestCall, ok bool) {
 // listOf takes a list, or reports that it is none.
 func (r testReader) listOf(l *Literal, what string) []*Literal {
 	if l.Kind != LiteralList {
-		r.add(l.at, "", "%s must be a list, not %s", what, l.Kind)
+		r.Add(l.at, "", "%s must be a list, not %s", what, l.Kind)
 	}
 	return l.List
 }
@@ -261,7 +265,7 @@ func (r testReader) listOf(l *Literal, what string) []*Literal {
 func (r testReader) rowsOf(l *Literal) {
 	for _, row := range r.listOf(l, "rows") {
 		if row.Kind != LiteralMap {
-			r.add(row.at, "", "a row must be a mapping, not %s", row.Kind)
+			r.Add(row.at, "", "a row must be a mapping, not %s", row.Kind)
 		}
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
 )
 
 const savedPipeline = `# Orders by city
@@ -25,8 +28,8 @@ streams:
       - aggregate: {n: count()}
 `
 
-func parseText(src string) (*Pipeline, error) {
-	return Parse("p.yaml", []byte(src), Options{Env: func(string) (string, bool) { return "", false }})
+func parseText(src string) (*pipeline.Pipeline, error) {
+	return Parse("p.yaml", []byte(src), pipeline.Options{Env: func(string) (string, bool) { return "", false }})
 }
 
 func TestEncodingAndLineEndsChangeNeitherPlanNorPositions(t *testing.T) {
@@ -51,7 +54,7 @@ func TestEncodingAndLineEndsChangeNeitherPlanNorPositions(t *testing.T) {
 			t.Errorf("%s: another plan, or %v", name, err)
 		}
 		_, err := parseText(save(strings.Replace(savedPipeline, "count()", "cuont()", 1)))
-		if p, _ := errors.AsType[Problem](err); p.Line != 14 || p.Column != 24 {
+		if p, _ := errors.AsType[diag.Problem](err); p.Line != 14 || p.Column != 24 {
 			t.Errorf("%s: expected a problem at 14:24, got %v", name, err)
 		}
 	}
@@ -114,8 +117,8 @@ func TestProblemsShowNoSecrets(t *testing.T) {
 	}
 }
 
-func planText(t fataler, p *Pipeline) string {
-	pl, err := p.compile()
+func planText(t fataler, p *pipeline.Pipeline) string {
+	pl, err := p.Compile()
 	if err != nil {
 		t.Fatalf("%v", err)
 	}

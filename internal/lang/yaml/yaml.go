@@ -1,38 +1,48 @@
 package yaml
 
-import "slices"
+import (
+	"slices"
 
-var yamlDialect = dialect{redact: redact, diagnose: reportLookalikes}
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/yaml/steps"
+)
+
+var dialect = diag.Dialect{Redact: redact, Diagnose: reportLookalikes}
 
 // grammar is the whole of what a pipeline file may hold.
-func grammar() *field { return declarationGrammar(streamsField(), queriesField(), testsField()) }
+func grammar() *setting.Field {
+	return decl.Grammar(steps.StreamsField(), steps.QueriesField(), testsField())
+}
 
-// parseYAML checks the pipeline in src. Messages use name as the file name.
-func parseYAML(name string, src []byte, opts Options) (*Pipeline, error) {
-	return parseIn(language{dialect: yamlDialect, read: readYAML}, name, src, opts)
+// Parse checks the pipeline in src. Messages use name as the file name.
+func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
+	return pipeline.Parse(pipeline.Language{Dialect: dialect, Read: read}, name, src, opts)
 }
 
 // withTests is the computation of a file, with the tests that the file has.
 type withTests struct {
-	computation
+	pipeline.Computation
 	tests []*Test
 }
 
-func readYAML(f *pipelineFile) (*declaration, computation, error) {
-	root := parseSettings(f.reporter, f.env, grammar())
+func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
+	root := parseSettings(f.Reporter, f.Env, grammar())
 	if root == nil {
-		return nil, nil, f.err()
+		return nil, nil, f.Err()
 	}
-	d, err := f.declare(root)
+	d, err := f.Declare(root)
 	if err != nil {
 		return nil, nil, err
 	}
-	streams := readStreams(f.exprReader, d)
-	return d, withTests{streams, testReader{f.reporter}.tests(root.get("tests"))}, nil
+	streams := steps.Read(f.ExprReader, d)
+	return d, withTests{streams, testReader{f.Reporter}.tests(root.Get("tests"))}, nil
 }
 
-// testsIn returns the tests in the file of a pipeline. Only a file in YAML can have any.
-func testsIn(p *Pipeline) []*Test {
-	c, _ := p.computation.(withTests)
+// TestsIn returns the tests in the file of a pipeline. Only a file in YAML can have any.
+func TestsIn(p *pipeline.Pipeline) []*Test {
+	c, _ := p.Computation.(withTests)
 	return slices.Clone(c.tests)
 }

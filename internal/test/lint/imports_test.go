@@ -17,6 +17,13 @@ var ceilings = map[string]string{
 	"pebblestate": "op", "savepoint": "op", "server": "base", "engine": "runtime", "replay": "runtime",
 }
 
+// frontEnds are the languages of pipeline files. Neither depends on the other, and the rest of internal/lang on neither.
+var frontEnds = []string{"internal/lang/sql", "internal/lang/yaml"}
+
+func sameFrontEnd(a, b string) bool {
+	return slices.ContainsFunc(frontEnds, func(dir string) bool { return within(a, dir) && within(b, dir) })
+}
+
 // common are the libraries that any package may import, except for the coordinator.
 var common = []string{
 	"github.com/cenkalti/backoff", "github.com/cespare/xxhash", "github.com/hashicorp/go-hclog",
@@ -139,6 +146,9 @@ func (g graph) faults(name string) (all []string) {
 		}
 	}
 	for _, dep := range g.reach(name) {
+		if within(dep, frontEnds...) && within(name, "internal/lang") && !sameFrontEnd(name, dep) {
+			all = append(all, "may not depend on the front end "+dep)
+		}
 		if height(name) >= 0 && height(dep) > height(name) || within(dep, "internal/test") && !within(name, tools...) {
 			all = append(all, "may not depend on "+dep+", which is in a higher folder")
 		}
@@ -213,6 +223,10 @@ func TestWhichImportsAreRefused(t *testing.T) {
 		{"internal/operate/a", module + "/engine", false},
 		{"engine", module + "/internal/runtime/a", false},
 		{"engine", module + "/internal/operate/a", true},
+		{"internal/lang/sql", module + "/internal/lang/yaml/steps", true},
+		{"internal/lang/decl", module + "/internal/lang/sql/sqlexpr", true},
+		{"internal/lang/sql", module + "/internal/lang/sql/sqlexpr", false},
+		{"internal/lang/sql", module + "/internal/lang/decl", false},
 		{"internal/new", "fmt", true},
 		{"daemon", module + "/internal/test/testenv", true},
 		{"emitter/kafka", kafka, false},

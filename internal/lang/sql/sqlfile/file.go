@@ -1,5 +1,5 @@
 // Package sqlfile reads the statements of a pipeline file in SQL: its settings, tables, views and sinks. It binds their
-// queries, and leaves the meaning of settings and options to package spec, which has them for YAML too.
+// queries, and leaves the meaning of settings and options to package sql.
 package sqlfile
 
 import (

@@ -1,0 +1,48 @@
+package connectors
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tridentd/tridentd/connector"
+)
+
+// NoConnectionError is the error of a connector that names no server when `connections` has none for it either.
+type NoConnectionError struct {
+	Kind    string // the key under `connections`
+	Setting string // names the server
+	Example string // of that setting's value
+}
+
+// Error returns a message that lacks its subject: the source, sink or state.
+func (e *NoConnectionError) Error() string {
+	return fmt.Sprintf("names no %s, and there is no %s under connections", e.Setting, e.Kind)
+}
+
+// firstSet returns own, or shared if the file omits own.
+func firstSet(own, shared connector.Value) connector.Value {
+	if own.Set {
+		return own
+	}
+	return shared
+}
+
+// databaseURL returns the connector's own database, or else the one of its kind under `connections`.
+func databaseURL(c connector.Config) (url, passwordFile string, err error) {
+	from := c.Value // a connector with its own URL must not receive the shared password
+	if !c.Get("url").Set {
+		if from = c.Connections.Get(c.Key); !from.Set {
+			return "", "", &NoConnectionError{c.Key, "url", "${" + strings.ToUpper(c.Key) + "_URL}"}
+		}
+	}
+	return from.Get("url").Text, firstSet(c.Get("password_file"), from.Get("password_file")).Text, nil
+}
+
+func passwordFile() connector.Setting {
+	return connector.Setting{Name: "password_file", Kind: connector.String, Doc: "A password file, read for each connection."}
+}
+
+// deleteExpired is a setting of every built-in external store.
+func deleteExpired() connector.Setting {
+	return connector.Setting{Name: "delete_expired", Kind: connector.Bool, Default: "false", Doc: "Also deletes the mirrored rows of windows past their retention."}
+}

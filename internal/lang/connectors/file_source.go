@@ -1,0 +1,74 @@
+package connectors
+
+import (
+	"errors"
+
+	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/emitter/file"
+)
+
+// FileSourceSettings returns the settings of a file source that a static table has too.
+func FileSourceSettings() []connector.Setting {
+	const detected = "detected"
+	choice := func(name, doc string, values ...string) connector.Setting {
+		return connector.Setting{Name: name, Kind: connector.Enum, Enum: values, Default: detected, Doc: doc}
+	}
+	texts := &connector.Setting{Kind: connector.String}
+	return []connector.Setting{
+		{
+			Name: "paths", Kind: connector.List, Required: true, Item: texts, Example: "paths: [data/*.csv.gz]",
+			Doc: "Files or glob patterns. See [files.md](files.md).",
+		},
+		choice("compression", "The compression.", "none", "gzip", "zstd", "bzip2", "lz4"),
+		{Name: "encoding", Kind: connector.String, Default: "UTF-8 or UTF-16", Doc: "For example `windows-1252`."},
+		choice("line_end", "`cr`: CR ends lines too.", "lf", "cr"),
+		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},
+		{Name: "header_line", Kind: connector.Int, Min: 1, Default: detected, Doc: "CSV: the header's line number."},
+		{
+			Name: "columns", Kind: connector.List, Item: texts, Example: "columns: [id, city, amount]",
+			Doc: "CSV: the column names of files without a header. With `header_line`, they replace that line's.",
+		},
+		{
+			Name: "quotes", Kind: connector.Enum, Enum: []string{"strict", "bare", "none"}, Default: "strict",
+			Doc: "CSV: `bare` allows quotes inside unquoted fields; with `none`, every quote is text.",
+		},
+		{
+			Name: "escape", Kind: connector.Enum, Enum: []string{"none", "backslash"}, Default: "none",
+			Doc: "CSV: a backslash escapes a quote, a separator, a line end or a backslash.",
+		},
+		{Name: "decimal", Kind: connector.String, Default: detected, Doc: "CSV: `\".\"` or `\",\"`."},
+		choice("spaces", "CSV: spaces around text.", "trim", "keep"),
+		{Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip", Doc: "CSV: rows with only separators."},
+		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV: columns that are null if missing."},
+		choice("layout", "JSON: how values are arranged.", "lines", "array", "values"),
+	}
+}
+
+// fileSequenceSettings returns the settings of a file source that a static table does not have.
+func fileSequenceSettings() []connector.Setting {
+	return []connector.Setting{
+		{Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "concurrent", Doc: "Reads the files as one sequence."},
+		{Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run", Doc: "Follows log rotation by content."},
+	}
+}
+
+// NewFileSource constructs a file source from the settings of a source or of a static table.
+func NewFileSource(v connector.Value) (file.Source, error) {
+	format := file.Format{
+		Compression: v.Get("compression").Text, Encoding: v.Get("encoding").Text, LineEnd: v.Get("line_end").Text,
+		Separator: v.Get("separator").Text, HeaderLine: int(v.Get("header_line").Int), Decimal: v.Get("decimal").Text,
+		Spaces: v.Get("spaces").Text, BlankRows: v.Get("blank_rows").Text, Layout: v.Get("layout").Text,
+		Quotes: v.Get("quotes").Text, Escape: v.Get("escape").Text,
+	}
+	src := file.Paths(v.Get("paths").Texts()...).WithFormat(format).WithColumns(v.Get("columns").Texts()...)
+	if v.Get("order").Set {
+		src = src.OrderByName()
+	}
+	if rotate := v.Get("rotate"); rotate.Set {
+		src = src.Rotate(rotate.Bool)
+	}
+	if e, ok := errors.AsType[*file.SettingError](src.Validate()); ok {
+		return src, v.Get(e.Setting).Errorf("", "%v", e)
+	}
+	return src, nil
+}

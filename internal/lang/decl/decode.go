@@ -1,0 +1,166 @@
+package decl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+func sourceDecode() *setting.Field {
+	f := decodeField("The value format. `json`: an object's fields, or any other document as `value`. `csv`: delimited text with a header. `string` (UTF-8), `bytes`: the field `value`. `avro`, `protobuf`: decoded with a schema file or registry. `parquet`: Parquet files. `debezium`: [change events](formats.md#change-data-capture).")
+	f.Enum = append(f.Enum, "string", "bytes", "avro", "protobuf", "parquet", "debezium")
+	f.EnumOr.Fields = append(append(f.EnumOr.Fields, schemaFormats()...), debeziumField())
+	return f
+}
+
+func decodeField(doc string) *setting.Field {
+	return &setting.Field{
+		Name: "decode", Kind: setting.Enum, Enum: []string{"json", "csv"}, Doc: doc,
+		EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
+			{Name: "csv", Kind: setting.Object, Operator: true, Doc: "CSV with options.", Fields: []*setting.Field{
+				{Name: "null_values", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Example: `null_values: ["NA", ""]`, Doc: "Strings read as null in any column."},
+				{
+					Name: "nulls", Kind: setting.Enum, Enum: []string{"unquoted"}, Default: "quotes make no difference",
+					Doc: "`unquoted` reads CSV as PostgreSQL's `COPY` writes it: an empty cell is null, and `\"\"` is empty. " +
+						"With `null_values`, those are null instead, unless they are in quotes.",
+				},
+			}},
+		}},
+	}
+}
+
+// Decode says how a record's value is read.
+type Decode struct {
+	at            diag.Pos
+	Kind          string // json, csv, string, bytes, avro, protobuf
+	nulls         []string
+	unquotedNulls bool
+	Types         []Type
+	// Of files: what detection may rely on, and catalog.Format's Optional and WholeTo.
+	content  emitter.Content
+	optional []string
+	WholeTo  string
+	Renamed  bool // a column of the header line has lost its spaces
+	// Of avro and protobuf: what stands in the file, nil for nothing, and what became of it.
+	Settings     *setting.Node
+	Schema       *Schema
+	Changes      *debezium.Options // nil unless the kind is debezium
+	IgnoresZones bool              // of change events: see cdc.CorrectZones
+
+	key            *Decode // from decode_key; nil if keys are not decoded
+	SkipTombstones bool
+}
+
+// decode reads the settings decode and types of a source or a static table.
+func (b *reader) decode(n *setting.Node, what string) Decode {
+	var d Decode
+	if v := n.Get("decode"); v != nil {
+		d.at = v.At
+		switch op, settings := v.Operator(); {
+		case op == "csv":
+			d.Kind, d.nulls = "csv", settings.Get("null_values").Texts()
+			d.unquotedNulls = settings.Has("nulls")
+		case settings != nil:
+			d.Kind, d.Settings = op, settings
+		default:
+			d.Kind = v.Text
+		}
+	}
+	d.SkipTombstones = n.Get("tombstones").Str() == "skip"
+	d.key = decodeKeyOf(n.Get("decode_key"))
+	types := n.Get("types")
+	if types == nil {
+		return d
+	}
+	ofValue := func(name string) bool { _, inKey := catalog.KeyPath(name); return !inKey }
+	if (d.Kind == "string" || d.Kind == "bytes") && slices.ContainsFunc(types.Keys, ofValue) {
+		b.Add(types.KeyAt, "", "%s: types are for json and csv; decode: %s gives the field value", what, d.Kind)
+		return d
+	}
+	for _, name := range types.Keys {
+		t := types.Values[name]
+		if catalog.IsProperty(name) && ofValue(name) {
+			b.Add(t.KeyAt, "write "+catalog.DataPrefix+name+" for a field of that name in the data",
+				"%s is a record property, so its type is fixed", name)
+			continue
+		}
+		d.Types = append(d.Types, b.declaredType(name, t))
+	}
+	return d
+}
+
+var encodings = map[string]catalog.Encoding{
+	"json": catalog.JSON, "csv": catalog.CSV, "string": catalog.String, "bytes": catalog.Bytes,
+	"avro": catalog.BySchema, "protobuf": catalog.BySchema, "parquet": catalog.BySchema, "debezium": catalog.BySchema,
+}
+
+// Format converts the settings decode and types. It checks the declared fields against the header line, if any.
+func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
+	for _, t := range d.Types {
+		if header != nil && !slices.Contains(header, catalog.DataName(t.Name)) {
+			r.Add(t.At, diag.Nearest(t.Name, header), "the file has no column %s", t.Name)
+		}
+	}
+	f := catalog.Format{Encoding: encodings[d.Kind], Types: DeclaredFields(d.Types), Header: header, Nulls: d.nulls}
+	f.Optional, f.WholeTo, f.UnquotedNulls = d.optional, d.WholeTo, d.unquotedNulls
+	if d.Changes != nil {
+		d.changeFormat(&f)
+	} else if s := d.Schema; s != nil {
+		f.Schema = catalog.Schema{Has: s.has, NewDecoder: s.Schemas().NewDecoder}
+		if s.container && s.avro == nil {
+			f.Schema.Missing = schemacodec.MissingInFile
+		} else if s.Registry != nil && s.avro == nil && s.proto == nil {
+			f.Schema.Missing, f.Schema.Header = s.Schemas().MissingInRegistry, schemaid.Header(s.format == "protobuf")
+		}
+		for _, sf := range s.fields() {
+			f.Schema.Fields = append(f.Schema.Fields, types.Field{Name: sf.Name, Type: types.Of(sf.Type.Kind)})
+		}
+	}
+	f.Times = timeFormats(d.Types, "")
+	f.SkipTombstones = d.SkipTombstones
+	if d.key != nil {
+		f.Key = new(d.key.Format(r, nil))
+		f.Types, f.Key.Types = splitKeyTypes(f.Types)
+		f.Key.Times = timeFormats(d.Types, expr.Key+".")
+	}
+	return f
+}
+
+// Text returns the format's part of plan text.
+func (d *Decode) Text() string {
+	text := "decode " + d.Kind
+	if len(d.nulls) > 0 {
+		text += fmt.Sprintf(" nulls %q", d.nulls)
+	}
+	if d.unquotedNulls {
+		text += " nulls unquoted"
+	}
+	if d.Schema != nil {
+		text += d.Schema.text()
+	}
+	if d.Changes != nil {
+		text += d.Changes.Describe()
+	}
+	if d.key != nil {
+		text += " key (" + d.key.Text() + ")"
+	}
+	var types []string
+	for _, t := range d.Types {
+		types = append(types, t.Name+" "+t.text())
+	}
+	if len(types) > 0 {
+		slices.Sort(types)
+		text += " types " + strings.Join(types, ", ")
+	}
+	return text
+}

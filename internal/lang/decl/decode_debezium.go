@@ -1,0 +1,158 @@
+package decl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+func debeziumField() *setting.Field {
+	registry := registryField()
+	registry.Default, registry.Doc = "from `connections`", "The schema registry of Avro events."
+	return &setting.Field{Name: "debezium", Kind: setting.Object, Operator: true, Doc: "Debezium's change events.", Fields: []*setting.Field{
+		{Name: "format", Kind: setting.Enum, Enum: []string{"json", "avro"}, Default: "json", Doc: "The connector's converter."},
+		registry,
+		{
+			Name: "flattened", Kind: setting.Bool, Default: "false",
+			Doc: "Whether the transform `ExtractNewRecordState` has replaced the events with their rows.",
+		},
+		{
+			Name: "scales", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.Int}, Example: "scales: {amount: 2}",
+			Doc: "For JSON without schemas: the scale of each decimal in base64.",
+		},
+		{
+			Name: "decimals", Kind: setting.Enum, Enum: []string{"string"}, Default: "none",
+			Doc: "For JSON without schemas: the connector's `decimal.handling.mode`, if it is `string`.",
+		},
+		{
+			Name: "binary", Kind: setting.Enum, Enum: debezium.BinaryModes, Default: "base64, with a warning if a value is also hex",
+			Doc: "The connector's `binary.handling.mode`, for strings that are declared as `bytes`.",
+		},
+		{
+			Name: "dates", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
+			Doc: "For JSON without schemas: the columns that count days.",
+		},
+		{
+			Name: "renamed", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}},
+			Example: "renamed: {amount: net_amount}",
+			Doc:     "The new names of columns that the database has renamed. They are read from the events that lack the column.",
+		},
+		{
+			Name: "dropped", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
+			Doc: "The columns that the database has dropped. They are null in the events that lack them.",
+		},
+		{
+			Name: "placeholder", Kind: setting.String, Default: "Debezium's",
+			Doc: "The connector's `unavailable.value.placeholder`.",
+		},
+		{
+			Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
+			Doc: "The source that reads the connector's transaction topic. Batches then end at commits.",
+		},
+		{
+			Name: "tables", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "from the events and the topics' names",
+			Example: "tables: [public.orders]", Doc: "With `transactions`: the database tables that this source has events of.",
+		},
+		{
+			Name: "transaction_timeout", Kind: setting.Duration, Min: 1, Default: "none",
+			Doc: "With `transactions`: how long to wait for the rest of a transaction before applying it in part.",
+		},
+	}}
+}
+
+// readDebezium reads the settings of a source with decode: debezium.
+func (b *reader) readDebezium(s *Source, dir string) {
+	d, n := &s.Decode, s.Decode.Settings
+	d.Changes = &debezium.Options{Dates: n.Get("dates").Texts(), Placeholder: n.Get("placeholder").Str()}
+	d.Changes.TextDecimals, d.Changes.Binary = n.Has("decimals"), n.Get("binary").Str()
+	if flattened := n.Get("flattened"); flattened != nil {
+		d.Changes.Flattened = flattened.Bool
+	}
+	if scales := n.Get("scales"); scales != nil {
+		d.Changes.Scales = map[string]int{}
+		for _, name := range scales.Keys {
+			d.Changes.Scales[name] = int(scales.Get(name).Int)
+		}
+	}
+	if renamed := n.Get("renamed"); renamed != nil {
+		d.Changes.Renamed = map[string][]string{}
+		for _, name := range renamed.Keys {
+			d.Changes.Renamed[name] = renamed.Get(name).Texts()
+		}
+	}
+	d.Changes.Dropped = n.Get("dropped").Texts()
+	if i := slices.IndexFunc(d.Types, func(t Type) bool { return t.Name == catalog.OpField }); i >= 0 {
+		b.Add(d.Types[i].At, "remove it", "%s names the operation of a change event, and is a string", catalog.OpField)
+	}
+	for _, t := range d.Types {
+		if _, inKey := catalog.KeyPath(t.Name); !inKey && strings.Contains(t.Name, ".") {
+			b.Add(t.At, "name the column itself, without after.; parse_json reads a JSON column",
+				"%s is not a column of a table", t.Name)
+		}
+	}
+	switch format := n.Get("format"); {
+	case format.Str() != "avro":
+		if r := n.Get("registry"); r != nil {
+			b.Add(r.KeyAt, "format: avro", "source %s: JSON events need no registry", s.Name)
+		}
+	case s.connector != "kafka" && s.connector != "":
+		b.Add(format.At, "format: json", "avro needs binary records, which a %s source does not have", s.connector)
+	case !n.Has("registry") && !b.d.connections().Has("registry"):
+		b.Add(format.At, "registry: {url: http://127.0.0.1:8081}", "source %s: Avro events need a registry", s.Name)
+	default:
+		d.Schema = b.schema("avro", n, d.at, dir, "source "+s.Name)
+	}
+}
+
+// changeFormat completes the format of a source of change events.
+func (d *Decode) changeFormat(f *catalog.Format) {
+	inspector := debezium.InspectJSON(d.Changes.Flattened)
+	if d.Schema != nil {
+		inspector = debeziumavro.Inspect(d.Schema.Registry, d.Changes.Flattened)
+	}
+	f.Schema = catalog.Schema{
+		Missing: inspector.Missing, Header: inspector.Header,
+		Fields: []types.Field{{Name: catalog.OpField, Type: types.Of(vec.String)}},
+		Has:    func(path string) bool { return !strings.Contains(path, ".") },
+	}
+	f.Changes = func(columns []debezium.Column, mem *vec.Arena) *debezium.Decoder {
+		decoder := debezium.NewDecoder(*d.Changes, columns, d.changeReader(), mem)
+		if d.IgnoresZones {
+			decoder.IgnoreZones()
+		}
+		return decoder
+	}
+}
+
+func (d *Decode) changeReader() debezium.NewReader {
+	if d.Schema != nil {
+		return debeziumavro.NewReader(d.Schema.Registry)
+	}
+	return debezium.ReadJSON
+}
+
+// Transactions returns nil unless the source's batches end at commits.
+func (d *Decode) Transactions() *debezium.Transactions {
+	if d.Changes == nil || !d.Settings.Has("transactions") {
+		return nil
+	}
+	n := d.Settings
+	t := &debezium.Transactions{Commits: n.Get("transactions").Str(), Tables: n.Get("tables").Texts(), NewReader: d.changeReader()}
+	if timeout := n.Get("transaction_timeout"); timeout != nil {
+		t.Timeout = timeout.Duration
+	}
+	return t
+}
+
+// HasCommits reports whether another source names this one as that of its transaction topic.
+func (d *Declaration) HasCommits(source string) bool {
+	return slices.ContainsFunc(d.Sources, func(s *Source) bool {
+		return s.Decode.Changes != nil && s.Decode.Settings.Get("transactions").Str() == source
+	})
+}

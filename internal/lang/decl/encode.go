@@ -1,0 +1,167 @@
+package decl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+// encodeFormats are the forms of records that follow a schema, as encode takes them.
+func encodeFormats() []*setting.Field {
+	return []*setting.Field{
+		{Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro binary encoding.", Fields: []*setting.Field{
+			{Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.avsc", Doc: "The writer schema file (JSON)."},
+			encodeRegistry(), subjectField(), registerField(),
+		}},
+		{Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.", Fields: []*setting.Field{
+			{Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.proto", Doc: "A .proto file. Imports are relative to its directory."},
+			{Name: "message", Kind: setting.String, Default: "the only message", Doc: "The message type to write."},
+			encodeRegistry(), subjectField(), registerField(),
+		}},
+	}
+}
+
+func encodeRegistry() *setting.Field {
+	f := registryField()
+	f.Default = "none"
+	f.Doc = "The schema registry; records start with the schema ID. `shared` uses `connections`."
+	return f
+}
+
+func subjectField() *setting.Field {
+	return &setting.Field{Name: "subject", Kind: setting.String, Default: "`TOPIC-value`", Example: "subject: orders-value", Doc: "The registry subject."}
+}
+
+func registerField() *setting.Field {
+	return &setting.Field{Name: "register", Kind: setting.Bool, Default: "false", Doc: "Registers the schema at startup if the subject lacks it. Otherwise it must be registered already."}
+}
+
+// Encode says what a sink's rows are written as.
+type Encode struct {
+	At       diag.Pos
+	Form     string        // json, avro, protobuf, bytes, string
+	settings *setting.Node // of avro and protobuf; nil: none are given
+	Schema   *Schema
+	Names    []string        // of the fields that rows have, on any way
+	Subject  *schema.Subject // nil: records begin with no id
+}
+
+func encodeOf(n *setting.Node) Encode {
+	if n == nil {
+		return Encode{Form: "json"}
+	}
+	d := Encode{At: n.At, Form: n.Text}
+	if op, settings := n.Operator(); settings != nil {
+		d.Form, d.settings = op, settings
+	}
+	return d
+}
+
+// Plain reports whether a record's value is one field as it is.
+func (d *Encode) Plain() bool { return d.Form == "bytes" || d.Form == "string" }
+
+// text says what decides the bytes.
+func (d *Encode) text() string {
+	if d.Schema == nil {
+		return d.Form
+	}
+	return d.Form + d.Schema.text()
+}
+
+// encodeSchema reads the schema that a sink writes by.
+func (b *reader) encodeSchema(s *Sink, dir string) {
+	d := &s.Encode
+	switch {
+	case d.Form != "avro" && d.Form != "protobuf" && !d.Plain():
+	case s.Connector != "kafka" && s.Connector != "":
+		b.Add(d.At, "encode: json", "sink %s: %s is a binary format, which only Kafka sinks support", s.Name, d.Form)
+	case d.Plain():
+	case d.settings == nil:
+		b.Add(d.At, "encode: {"+d.Form+": {schema: order."+map[string]string{"avro": "avsc", "protobuf": "proto"}[d.Form]+"}}", "sink %s: %s needs a schema", s.Name, d.Form)
+	case d.settings.Get("schema") != nil:
+		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
+		d.Subject = b.subject(s)
+	}
+}
+
+// subject reads where the registry of a sink has its schema.
+func (b *reader) subject(s *Sink) *schema.Subject {
+	d := s.Encode.Schema
+	n := s.Encode.settings
+	if !n.Has("registry") {
+		for _, name := range []string{"subject", "register"} {
+			if c := n.Get(name); c != nil {
+				b.Add(c.At, "registry: shared, or registry: {url: http://127.0.0.1:8081}", "sink %s: %s needs a registry, and none is set", s.Name, name)
+			}
+		}
+		return nil
+	}
+	if d.Registry == nil || d.avro == nil && d.proto == nil {
+		return nil // reported already
+	}
+	name := s.Settings.Get("topic").Str() + "-value"
+	if c := n.Get("subject"); c != nil {
+		name = c.Text
+	}
+	r := n.Get("register")
+	register := r != nil && r.Bool
+	if d.avro != nil {
+		return d.Registry.AvroSubject(name, d.source, register)
+	}
+	if imports := d.proto.Imports(); len(imports) > 0 {
+		b.Add(n.Get("schema").At, "put what the message needs into one file", "sink %s: a schema that imports %s cannot be used with a registry", s.Name, strings.Join(imports, ", "))
+		return nil
+	}
+	return d.Registry.ProtoSubject(name, d.source, d.proto.Index(), register)
+}
+
+// rowWriterOf makes a writer of rows with fields, or tells what keeps them from being written.
+func (d *Encode) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (catalog.RowWriter, error) {
+	if d.Form == "avro" {
+		return schemacodec.NewAvroWriter(d.Schema.avro, fields, cols)
+	}
+	return schemacodec.NewProtoWriter(d.Schema.proto, fields, cols)
+}
+
+// Writer is rowWriterOf for what was checked.
+func (d *Encode) Writer(fields []schemacodec.Field, cols []*vec.Column) catalog.RowWriter {
+	w, err := d.rowWriterOf(fields, cols)
+	if err != nil {
+		panic("spec: cannot write rows that match the schema: " + err.Error())
+	}
+	return w
+}
+
+// fitsSchema checks that the rows which a sink takes on one way can be written by its schema.
+func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
+	for _, f := range fields {
+		if !slices.Contains(s.Encode.Names, f.Name) {
+			s.Encode.Names = append(s.Encode.Names, f.Name)
+		}
+	}
+	d := s.Encode.Schema
+	if d == nil || d.avro == nil && d.proto == nil || len(fields) == 0 {
+		return
+	}
+	_, err := s.Encode.rowWriterOf(fields, nil)
+	if err == nil {
+		return
+	}
+	all := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		all = joined.Unwrap()
+	}
+	for _, err := range all {
+		hint := ""
+		if len(s.Fields) == 0 && strings.Contains(err.Error(), "has no such field") {
+			hint = "select the fields to write with fields: [a, b]"
+		}
+		r.Add(s.Encode.settings.Get("schema").At, hint, "sink %s: %v", s.Name, err)
+	}
+}

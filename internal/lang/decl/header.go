@@ -1,0 +1,243 @@
+package decl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+// fileInput is a source or a static table that reads CSV or JSON files.
+type fileInput struct {
+	what     string // for messages
+	settings *setting.Node
+	decode   *Decode
+	key      *setting.Node // of a static table
+	header   *[]string     // receives the columns
+	used     []string      // the fields that steps and sinks name
+}
+
+// ColumnSpelling is about the columns that a pipeline file spells in another case or spacing than their header line.
+type ColumnSpelling struct {
+	AsPipeline bool // they take the pipeline's spelling
+	Differs    bool // there is such a column
+}
+
+// readHeaders samples the files of sources and static tables. A misspelt column is then an error in the pipeline file
+// and not of its run, and the notes say what was detected. A file that cannot be read now is left to the run.
+// src is the pipeline file.
+func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelling) {
+	var inputs []fileInput
+	for _, s := range d.Sources {
+		if s.connector == "file" {
+			inputs = append(inputs, fileInput{"source " + s.Name, s.Settings, &s.Decode, nil, &s.Header, s.Named})
+		}
+	}
+	for _, s := range d.Statics {
+		inputs = append(inputs, fileInput{"state " + s.Name, s.file, &s.Decode, s.Key, &s.Header, s.Named})
+	}
+	var words []string
+	for _, in := range inputs {
+		if in.decode.Kind != "csv" && in.decode.Kind != "json" {
+			continue
+		}
+		in.decode.content = in.content()
+		in.decode.optional = in.settings.Get("optional_columns").Texts()
+		samples := d.sample(in, dir)
+		if in.decode.Kind != "csv" {
+			continue
+		}
+		*in.header = d.headerOf(in, samples)
+		if words == nil {
+			words = wordsOf(src)
+		}
+		if renamed := spellAs(*in.header, words); !slices.Equal(renamed, *in.header) {
+			if spelling.Differs = true; spelling.AsPipeline {
+				*in.header = renamed
+			}
+		}
+	}
+}
+
+// content returns what the pipeline declares about the records.
+func (in fileInput) content() emitter.Content {
+	if in.decode.Kind == "json" {
+		return emitter.Content{JSON: true}
+	}
+	c := emitter.Content{Nulls: in.decode.unquotedNulls}
+	optional := in.settings.Get("optional_columns").Texts()
+	for _, t := range in.decode.Types {
+		name := catalog.DataName(t.Name)
+		if !slices.Contains(optional, name) {
+			c.Columns = append(c.Columns, name)
+		}
+		if t.Kind == vec.Int || t.Kind == vec.Float || t.Kind == vec.Decimal {
+			c.Numbers = append(c.Numbers, name)
+		}
+	}
+	if in.key != nil && !slices.Contains(c.Columns, in.key.Text) {
+		c.Columns = append(c.Columns, in.key.Text)
+	}
+	for _, name := range in.used {
+		if column := catalog.DataName(name); !catalog.IsProperty(name) && !slices.Contains(optional, column) {
+			c.Used = append(c.Used, column)
+		}
+	}
+	slices.Sort(c.Used)
+	c.Used = slices.Compact(c.Used)
+	return c
+}
+
+// expecting tells a source that detects how its input is written what the pipeline declares about it.
+func (d *Decode) expecting(src emitter.Source) emitter.Source {
+	if s, ok := d.withContainer(src).(emitter.Detecting); ok {
+		return s.Expect(d.content)
+	}
+	return src
+}
+
+// sample returns the samples of the files that can be read, and notes what was found in them.
+func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
+	src, err := connectors.NewFileSource(in.settings.ConnectorValue("file"))
+	if err != nil {
+		return nil // reported when the source is constructed
+	}
+	framing := emitter.Lines
+	if in.decode.Kind == "csv" {
+		framing = emitter.CSV
+	}
+	samples, _ := src.Expect(in.decode.content).(file.Source).Samples(dir, framing) // the run reports a bad pattern
+	var formats []string
+	files := map[string][]string{}
+	for _, s := range samples {
+		found := "read as " + s.String()
+		switch {
+		case batch.CodeOf(s.Err) == batch.CodeFileMissing:
+			continue
+		case s.Err != nil:
+			found = fmt.Sprintf("can't be read yet: %v", cmp.Or(errors.Unwrap(s.Err), s.Err))
+		case s.OtherHeaderLine > 0:
+			found += fmt.Sprintf("; if line %d is the header, set header_line: %[1]d", s.OtherHeaderLine)
+		case s.AssumedHeader:
+			found += fmt.Sprintf("; line %d is taken for the header, so set columns if it is a row, or else header_line", max(s.Format.HeaderLine, 1))
+		case s.Format == file.Format{}:
+			continue
+		}
+		if files[found] == nil {
+			formats = append(formats, found)
+		}
+		files[found] = append(files[found], s.Name)
+	}
+	const mostNotes = 10
+	for _, found := range formats[:min(len(formats), mostNotes)] {
+		which := csvscan.List(files[found][:1])
+		if n := len(files[found]) - 1; n > 0 {
+			which += fmt.Sprintf(" and %d more", n)
+		}
+		d.Notes = append(d.Notes, fmt.Sprintf("%s: %s: %s", in.what, which, found))
+	}
+	return slices.DeleteFunc(samples, func(s file.Sample) bool { return s.Columns == nil })
+}
+
+// headerOf returns the columns that all files have, and the declared and optional ones that any has. It returns nil if
+// there is no file yet. A declared column that only some files have is left to the run, which names the file.
+func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
+	if len(samples) == 0 {
+		d.Notes = append(d.Notes, in.what+": no file could be looked at: its columns are checked when it runs")
+		return nil
+	}
+	var all, last []string
+	files := map[string]int{} // by folded name: how many of the distinct headers have it
+	headers := 0
+	for _, s := range samples {
+		if slices.Equal(s.Columns, last) {
+			continue
+		}
+		last = s.Columns
+		headers++
+		here := map[string]bool{}
+		for _, name := range s.Columns {
+			folded := csvscan.Fold(name)
+			if files[folded] == 0 || headers == 1 {
+				all = append(all, name)
+			}
+			if !here[folded] {
+				here[folded] = true
+				files[folded]++
+			}
+		}
+	}
+	declared := slices.Concat(in.decode.content.Columns, in.decode.optional)
+	index := csvscan.NewHeader(all)
+	exact := map[int]bool{}
+	for _, name := range declared {
+		if i := index.Find(name); i >= 0 && !exact[i] {
+			exact[i], all[i] = all[i] == name, name
+		} else if i == csvscan.Missing && slices.Contains(in.decode.optional, name) {
+			all = append(all, name)
+		}
+	}
+	header, partial := []string{}, []string(nil)
+	for _, name := range all {
+		trimmed := strings.TrimSpace(name)
+		switch {
+		case slices.Contains(declared, name):
+			header = append(header, name)
+		case files[csvscan.Fold(name)] < headers:
+			partial = append(partial, trimmed)
+		case index.Find(trimmed) == index.Find(name):
+			in.decode.Renamed = in.decode.Renamed || trimmed != name
+			header = append(header, trimmed)
+		default:
+			header = append(header, name) // another column has the trimmed name
+		}
+	}
+	// An unnamed column at the end is usually a separator that ends each line. The run warns if it has values.
+	if i := slices.Index(header, ""); i >= 0 && i < len(header)-1 && len(header) == len(all) {
+		d.Notes = append(d.Notes, fmt.Sprintf("%s: column %d has no name; to read it, declare it under types as %s",
+			in.what, i+1, csvscan.Name("", i)))
+	}
+	if partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" }); len(partial) > 0 {
+		d.Notes = append(d.Notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
+			in.what, csvscan.List(partial)))
+	}
+	return header
+}
+
+var word = regexp.MustCompile(`[\pL_][\pL\pN_]*`)
+
+// wordsOf returns the distinct words of a pipeline file, without those of comment lines.
+func wordsOf(src []byte) (words []string) {
+	for line := range strings.Lines(string(src)) {
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+			words = append(words, word.FindAllString(line, -1)...)
+		}
+	}
+	slices.Sort(words)
+	return slices.Compact(words)
+}
+
+// spellAs returns the columns, each renamed to the word that differs from it only in case or spacing, unless a word
+// has its exact name.
+func spellAs(columns, words []string) []string {
+	index, renamed := csvscan.NewHeader(columns), slices.Clone(columns)
+	for _, w := range words {
+		if i := index.Find(w); i >= 0 {
+			if _, exact := slices.BinarySearch(words, columns[i]); !exact {
+				renamed[i] = w
+			}
+		}
+	}
+	return renamed
+}

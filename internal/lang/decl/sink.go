@@ -1,0 +1,224 @@
+package decl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+func sinkField() *setting.Field {
+	return &setting.Field{Name: "sink", Kind: setting.Object, Fields: slices.Concat([]*setting.Field{
+		{
+			Name: "from", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.Name}, Example: "from: unpaid",
+			Doc: "The input source or stream. A list merges them.",
+		},
+	}, connectorFields(connector.Sinks), []*setting.Field{
+		{
+			Name: "encode", Kind: setting.Enum, Enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string"}, Default: "json",
+			Doc:    "The value format. `json`: an object of the row's fields. Files only: `csv`, `parquet`. Kafka only: `avro` and `protobuf`, with a schema; `bytes` and `string`, which write `value` or the only field (null is a tombstone).",
+			EnumOr: &setting.Field{Kind: setting.Object, Fields: encodeFormats()},
+		},
+		changesField(),
+		deliveredByField(),
+		{Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "all known fields", Example: "fields: [id, amount]", Doc: "The fields to write, in order. Known fields come from `types`, a file header or steps; undeclared JSON fields must be listed."},
+	})}
+}
+
+func deliveredByField() *setting.Field {
+	return &setting.Field{
+		Name: "delivered_by", Kind: setting.Enum, Enum: []string{"master", "slots"}, Default: "master",
+		Doc: "Who writes the output of a cluster. `slots` spreads the work, but a reader may see part of a batch. " +
+			"For Kafka, PostgreSQL, Redis and buckets.",
+	}
+}
+
+// Sink is one of `sinks`.
+type Sink struct {
+	Name      string
+	At        diag.Pos
+	From      []*setting.Node
+	Connector string
+	Settings  *setting.Node
+	Key       *Expr
+	Remove    *Expr      // of a table: which rows remove that of their key; nil: none
+	Deletes   *expr.Expr // with changes: upsert, the rows that delete their key; otherwise nil
+	Fields    []*setting.Node
+	Table     bool   // of a database, which the target's text describes wholly
+	File      *Files // nil: another connector
+	Encode    Encode
+	Record    Record
+	BySlots   *setting.Node // the setting delivered_by, if it is slots
+	Changes   *Changes      // nil unless the sink takes changes; from then names their stream
+
+	// Declaration.Connect sets these.
+	Target   connector.Sink // nil after a problem
+	Describe string         // the target's own description
+
+	SQLTypes map[string]sqlfunc.Type // of the columns of its query, by name. Only SQL sets them.
+}
+
+func (b *reader) sink(name string, n *setting.Node) *Sink {
+	s := &Sink{Name: name, At: n.KeyAt}
+	if f := n.Get("from"); f != nil {
+		s.From = f.List
+	}
+	for i, f := range s.From {
+		if slices.ContainsFunc(s.From[:i], func(g *setting.Node) bool { return g.Text == f.Text }) {
+			b.Add(f.At, "", "%s is listed twice", f.Text)
+		}
+	}
+	if f := n.Get("fields"); f != nil {
+		s.Fields = f.List
+	}
+	if by := n.Get("delivered_by"); by.Str() == "slots" {
+		s.BySlots = by
+	}
+	s.Connector, s.Settings = n.Operator()
+	switch connectors.TraitsOf(s.Connector).Rows {
+	case connectors.AsRecords:
+		b.kafkaRecord(s)
+	case connectors.AsColumns:
+		b.tableRows(s, n)
+	case connectors.AsFiles:
+		b.fileRows(s, n)
+	case connectors.AsValues:
+	}
+	form := n.Get("encode")
+	if s.File == nil && (form.Str() == "csv" || form.Str() == "parquet") {
+		b.Add(form.At, "encode: json", "%s is only for file sinks", form.Text)
+	}
+	if !s.Table {
+		s.Encode = encodeOf(form)
+		if k := s.Settings.Get("key"); k != nil && k.Field.Kind == setting.Expr {
+			s.Key = &b.AppendExpr(nil, "key", k)[0]
+		}
+	}
+	if changes := n.Get("changes"); changes != nil {
+		b.readChanges(s, changes)
+	}
+	return s
+}
+
+// Text says what the sink does, without what has no effect on its output.
+func (s *Sink) Text() string {
+	parts := []string{s.Describe}
+	switch {
+	case s.File != nil:
+		parts = append(parts, string(s.File.format.Form))
+		if s.File.micros {
+			parts = append(parts, "time_unit us")
+		}
+		if s.File.By != nil {
+			parts = append(parts, fmt.Sprintf("by %s of %s", s.File.Unit, s.File.By.Text))
+		}
+	case !s.Table:
+		parts = append(parts, s.Encode.text())
+	}
+	if s.Key != nil {
+		parts = append(parts, "key "+s.Key.Parsed.String())
+	}
+	if s.Remove != nil {
+		parts = append(parts, "removed if "+s.Remove.Parsed.String())
+	}
+	parts = append(parts, s.Record.text()...)
+	if len(s.Fields) > 0 && !s.Table {
+		parts = append(parts, "fields "+strings.Join(setting.TextsOf(s.Fields), ", "))
+	}
+	return strings.Join(parts, ", ") + ", from " + strings.Join(slices.Sorted(slices.Values(setting.TextsOf(s.From))), ", ")
+}
+
+// Label names the sink in messages.
+func (s *Sink) Label() string {
+	if s.From == nil { // it takes dead letters
+		return s.Name
+	}
+	return "sink " + s.Name
+}
+
+// connectSink constructs the connector of a sink from a table.
+func connectSink[T connector.Sink](c *checker, t *connector.Table[T], s *Sink) {
+	target, ok := constructEntry(c, t, connectorUse{s.Name, s.Label(), s.At, s.Settings})
+	if !ok {
+		return
+	}
+	if builtin, ok := any(target).(connectors.OutputSetter); ok {
+		builtin.SetOutput(s.Output())
+	}
+	s.Target, s.Describe = target, target.Describe()
+}
+
+// Output returns what a built-in connector needs to know about the sink beyond its own settings.
+func (s *Sink) Output() connectors.Output {
+	o := connectors.Output{
+		Keyless: s.Key == nil && s.From != nil, // dead letters keep their keys
+		Routed:  s.Record.Topic != nil, Deletes: s.Remove != nil, Upsert: s.Deletes != nil, Subject: s.Encode.Subject,
+	}
+	if s.Table {
+		o.Documents = s.documents(setting.TextsOf(s.Fields))
+	}
+	if s.File != nil {
+		o.Format = &s.File.format
+	}
+	return o
+}
+
+// RemovalKey lists the fields of the record that deletes a row; see Sink.Remove.
+func (s *Sink) RemovalKey() []string { return s.Settings.Get("key").Texts() }
+
+// NewValidator returns a function that rejects an encoded row that the sink cannot store; nil if it stores any.
+func (s *Sink) NewValidator() func(row []byte) error {
+	if s.File == nil {
+		return nil
+	}
+	return s.File.format.Fits()
+}
+
+// CheckFields checks that the sink can write rows with these fields. It is called once for each path that leads to
+// the sink; from names the path in messages.
+func (s *Sink) CheckFields(r *diag.Reporter, fields []schemacodec.Field, from string) {
+	s.fitsSchema(r, fields)
+	if s.File != nil {
+		s.fileColumns(r, fields, from)
+	}
+}
+
+// tableRows makes a sink's columns its fields. entry is the sink's entry under `sinks`.
+func (b *reader) tableRows(s *Sink, entry *setting.Node) {
+	s.Table = true
+	for _, f := range []string{"encode", "fields"} {
+		if v := entry.Get(f); v != nil {
+			b.Add(v.KeyAt, "leave it out", "%s cannot be used with a table; its columns setting selects what is written", f)
+		}
+	}
+	if f := s.Settings.Get("columns"); f != nil {
+		s.Fields = f.List
+	}
+	if r := s.Settings.Get("delete_if"); r != nil {
+		s.Remove = &b.AppendExpr(nil, "delete_if", r)[0]
+		if !s.Settings.Has("key") {
+			b.Add(r.KeyAt, "key: id", "delete_if needs a key to find the row to delete")
+		}
+	}
+}
+
+// Names lists the fields that a sink names.
+func (s *Sink) Names() []string {
+	var all []string
+	for _, x := range []*Expr{s.Key, s.Remove} {
+		if x != nil {
+			all = append(all, x.Parsed.Fields()...)
+		}
+	}
+	for _, f := range s.Fields {
+		all = append(all, f.Text)
+	}
+	return all
+}

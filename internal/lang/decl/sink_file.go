@@ -1,0 +1,117 @@
+package decl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/sink/filesink"
+)
+
+// Files is the format of a sink's files.
+type Files struct {
+	format filesink.Format
+	micros bool          // timestamps in Parquet are microseconds
+	scale  int           // of decimals in Parquet
+	By     *setting.Node // the field whose time names the folder; nil: no folders
+	Unit   filesink.Unit
+	first  string // where the rows come from that gave the format its columns
+}
+
+// fileRows sets the format of a file sink. entry is the sink's entry under `sinks`.
+func (b *reader) fileRows(s *Sink, entry *setting.Node) {
+	n, form := s.Settings, entry.Get("encode")
+	d := &Files{scale: filesink.DefaultScale}
+	d.format = filesink.Format{Form: filesink.FormJSON, Compression: n.Get("compression").Str()}
+	if text := form.Str(); text == "csv" || text == "parquet" {
+		d.format.Form = filesink.Form(text)
+	}
+	if by := n.Get("by"); by != nil {
+		d.By, d.Unit = by.Get("field"), filesink.Unit(by.Get("unit").Str())
+	}
+	if c := n.Get("compression"); c.Str() == "snappy" && d.format.Form != filesink.FormParquet {
+		b.Add(c.At, "compression: zstd", "only Parquet has snappy")
+	}
+	if e := n.Get("escape_formulas"); e != nil {
+		if d.format.EscapeFormulas = e.Bool; e.Bool && d.format.Form != filesink.FormCSV {
+			b.Add(e.KeyAt, "encode: csv", "escape_formulas applies only to CSV")
+		}
+	}
+	if u := n.Get("time_unit"); u != nil {
+		if d.micros = u.Text == "us"; d.format.Form != filesink.FormParquet {
+			b.Add(u.KeyAt, "encode: parquet", "time_unit applies only to Parquet")
+		}
+	}
+	if sc := n.Get("scale"); sc != nil {
+		d.scale = int(sc.Int)
+		switch {
+		case d.format.Form != filesink.FormParquet:
+			b.Add(sc.KeyAt, "encode: parquet", "scale applies only to Parquet")
+		case sc.Int > filesink.MaxScale:
+			b.Add(sc.At, "", "scale is above %d", filesink.MaxScale)
+		}
+	}
+	s.File = d
+}
+
+// column returns the file column for a field.
+func (d *Files) column(name string, t vec.Type) filesink.Column {
+	if d.format.Form == filesink.FormCSV {
+		return filesink.Column{Name: name} // all are text
+	}
+	col := filesink.Column{Name: name, Scale: d.scale, Type: columnTypes[t.Kind]}
+	if t.Kind == vec.List {
+		col.Elem = columnTypes[t.Elem]
+	}
+	if d.micros {
+		return col.InMicroseconds()
+	}
+	return col
+}
+
+var columnTypes = map[vec.Kind]filesink.Type{
+	vec.Null: filesink.TypeString, vec.Bool: filesink.TypeBool, vec.Int: filesink.TypeInt, vec.Float: filesink.TypeFloat, vec.Decimal: filesink.TypeDecimal,
+	vec.String: filesink.TypeString, vec.Bytes: filesink.TypeBytes, vec.Time: filesink.TypeTimestamp,
+	vec.Any: filesink.TypeJSON, vec.List: filesink.TypeList,
+}
+
+// fileColumns takes the columns of CSV and Parquet files from the first path, and compares the other paths with it.
+func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from string) {
+	d := s.File
+	if d.format.Form == filesink.FormJSON {
+		return
+	}
+	columns := make([]filesink.Column, len(fields))
+	for i, f := range fields {
+		columns[i] = d.column(f.Name, f.Type)
+		switch t := s.SQLTypes[f.Name]; {
+		case d.format.Form != filesink.FormParquet || !s.WritesDocumentText(t):
+		case t.Array:
+			columns[i].Elem = filesink.TypeJSONText
+		default:
+			columns[i].Type = filesink.TypeJSONText
+		}
+	}
+	if d.format.Columns == nil {
+		d.format.Columns, d.first = columns, from
+		return
+	}
+	if !slices.Equal(d.format.Columns, columns) {
+		r.Add(s.At, "list fields that all of them have, with the same types", "sink %s: %s have the columns %s, %s have %s, but all rows of a file need the same columns", s.Name, from, d.text(columns), d.first, d.text(d.format.Columns))
+	}
+}
+
+// text lists the columns as files have them: those of CSV have no types.
+func (d *Files) text(columns []filesink.Column) string {
+	all := make([]string, len(columns))
+	for i := range columns {
+		all[i] = columns[i].Name
+		if d.format.Form == filesink.FormParquet {
+			all[i] += " " + columns[i].Type.String()
+		}
+	}
+	return strings.Join(all, ", ")
+}

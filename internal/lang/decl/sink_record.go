@@ -1,0 +1,42 @@
+package decl
+
+// Record holds the expressions that compute the parts of a Kafka record other than its key and value.
+type Record struct {
+	Topic, Timestamp, Tombstone *Expr // nil if not set
+	Headers                     []Expr
+}
+
+// kafkaRecord reads the settings of a Kafka sink that are expressions over its rows.
+func (b *reader) kafkaRecord(s *Sink) {
+	optional := func(name string) *Expr {
+		if n := s.Settings.Get(name); n != nil {
+			return &b.AppendExpr(nil, name, n)[0]
+		}
+		return nil
+	}
+	d := &s.Record
+	d.Topic, d.Timestamp, d.Tombstone = optional("topic_by"), optional("timestamp"), optional("delete_if")
+	if headers := s.Settings.Get("headers"); headers != nil {
+		for _, name := range headers.Keys {
+			if n := headers.Get(name); n != nil {
+				d.Headers = b.AppendExpr(d.Headers, name, n)
+			}
+		}
+	}
+	if d.Tombstone != nil && !s.Settings.Has("key") {
+		b.Add(d.Tombstone.Node.At, "key: id", "sink %s: delete_if needs a key, because a tombstone deletes by key", s.Name)
+	}
+}
+
+// text returns the plan text of the settings that are set.
+func (d *Record) text() (parts []string) {
+	for _, x := range []*Expr{d.Topic, d.Timestamp, d.Tombstone} {
+		if x != nil {
+			parts = append(parts, x.Name+" "+x.Parsed.String())
+		}
+	}
+	for _, h := range d.Headers {
+		parts = append(parts, "header "+h.Name+" = "+h.Parsed.String())
+	}
+	return parts
+}

@@ -1,0 +1,94 @@
+package decl
+
+import (
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/sink/filesink"
+	"github.com/tridentd/tridentd/sink/sqlsink"
+)
+
+// This file decides how a sink in SQL writes a value, by the type of its column and the sink's format.
+
+// Convert implements catalog.Sink.Convert.
+func (s *Sink) Convert(field rel.Column) *scalar.Expr {
+	t := s.SQLTypes[field.Name]
+	output := scalar.NewColumn(scalar.Source{Text: field.Name}, field.ID, field.Type)
+	switch {
+	case s.WritesDocumentText(t):
+		return sqlfunc.DocumentText(output)
+	case s.WritesDocumentValue(field.Name, t):
+		return sqlfunc.DocumentValue(output)
+	case s.WritesBytes(t), s.schemaHasType(field.Name, t):
+		return sqlfunc.FromOutput(output, t)
+	}
+	return nil
+}
+
+// WritesDocumentText reports whether the sink stores the text of each jsonb in a column of type t. CSV and SQLite have no
+// arrays, and store one as a JSON array of its documents.
+func (s *Sink) WritesDocumentText(t sqlfunc.Type) bool {
+	switch {
+	case t.Elem() != sqlfunc.JSONB:
+		return false
+	case s.Connector == "postgres", s.hasFiles(filesink.FormParquet):
+		return true
+	}
+	return !t.Array && (s.Connector == "sqlite" || s.hasFiles(filesink.FormCSV))
+}
+
+func (s *Sink) hasFiles(form filesink.Form) bool {
+	return s.File != nil && s.File.format.Form == form
+}
+
+// WritesBytes reports whether a column of type t is a bytea that becomes the whole value of a record.
+func (s *Sink) WritesBytes(t sqlfunc.Type) bool {
+	return t == sqlfunc.Bytea && s.Encode.Form == "bytes"
+}
+
+// schemaHasType reports whether the sink's schema has the column's own type, where JSON has a string or a double.
+func (s *Sink) schemaHasType(column string, t sqlfunc.Type) bool {
+	class := s.classOf(column)
+	return class == schemacodec.BytesField && t.Elem() == sqlfunc.Bytea ||
+		class == schemacodec.TimeField && t.Elem() == sqlfunc.Date ||
+		class == schemacodec.Float32Field && t.Elem() == sqlfunc.Float4
+}
+
+// WritesDocumentValue reports whether a column of type t is a jsonb, and the sink's schema has an object for it.
+func (s *Sink) WritesDocumentValue(column string, t sqlfunc.Type) bool {
+	return t.Elem() == sqlfunc.JSONB && s.classOf(column) == schemacodec.ObjectField
+}
+
+// classOf returns the class of a column's field in the sink's schema, if it has one.
+func (s *Sink) classOf(column string) schemacodec.FieldClass {
+	switch d := s.Encode.Schema; {
+	case d != nil && d.avro != nil:
+		return d.avro.ClassOf(column)
+	case d != nil && d.proto != nil:
+		return d.proto.ClassOf(column)
+	}
+	return schemacodec.OtherField
+}
+
+// EncodedFields returns the fields of the sink's rows with the types that the encoder gets.
+func (s *Sink) EncodedFields(fields []rel.Column) (all []schemacodec.Field) {
+	for _, f := range fields {
+		t := f.Type.Type
+		if x := s.Convert(f); x != nil {
+			t = x.Type.Type
+		}
+		all = append(all, schemacodec.Field{Name: f.Name, Type: t})
+	}
+	return all
+}
+
+// documents returns sqlsink.Config.Documents for a table with the given columns.
+func (s *Sink) documents(columns []string) (all []sqlsink.Document) {
+	for _, name := range columns {
+		if t := s.SQLTypes[name]; s.WritesDocumentText(t) {
+			all = append(all, sqlsink.Document{Column: name, Array: t.Array})
+		}
+	}
+	return all
+}

@@ -1,0 +1,63 @@
+package diag
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// This file turns a file as an editor has saved it into the text that a parser reads.
+
+const MaxFileBytes = 1 << 20
+
+// ReadFile reads a pipeline file or a test file, or enough of it to show that it is too large.
+func ReadFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	var src []byte
+	if err == nil {
+		src, err = io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
+		err = errors.Join(err, f.Close())
+	}
+	if pe, ok := errors.AsType[*fs.PathError](err); ok {
+		err = fmt.Errorf("can't be read: %w", pe.Err)
+	}
+	if err != nil {
+		return nil, Problems{{File: path, Msg: err.Error()}}
+	}
+	return src, nil
+}
+
+// NewReporter returns the reporter of a file. It accepts UTF-8, UTF-16 with a byte order mark, and any kind of line end.
+func NewReporter(name string, src []byte, d Dialect) (*Reporter, error) {
+	if len(src) > MaxFileBytes {
+		return nil, Problems{{
+			File: name, Msg: fmt.Sprintf("the file is larger than the limit of %d MiB", MaxFileBytes>>20),
+			Hint: "keep data in files of its own",
+		}}
+	}
+	if bytes.HasPrefix(src, []byte("\xff\xfe")) || bytes.HasPrefix(src, []byte("\xfe\xff")) {
+		var err error
+		if src, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), src); err != nil {
+			return nil, Problems{{File: name, Msg: "the file is not valid UTF-16", Hint: "save it as UTF-8"}}
+		}
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(string(src), "\ufeff"))
+	r := &Reporter{File: name, Text: text, Lines: strings.Split(text, "\n"), dialect: d}
+	for i, line := range r.Lines {
+		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
+			r.Add(Pos{Line: i + 1, Column: 1}, "save the file as UTF-8", "the line is not UTF-8 text")
+		}
+	}
+	if r.Failed() {
+		return nil, r.Err()
+	}
+	return r, nil
+}

@@ -1,0 +1,171 @@
+package pipeline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/bind"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+// AddWrite checks what a sink takes from the rows of one path, and adds that to the plan. It does not modify e.
+func (b *Binder) AddWrite(s *decl.Sink, e *bind.Env) {
+	b.warnOfDeletes(s, e)
+	e = e.Clone()
+	e.DefineMembers(s.Label(), setting.TextsOf(s.Fields))
+	b.Written.Outputs = append(b.Written.Outputs, b.write(s, e))
+}
+
+// write checks what a sink takes from the rows of one path.
+func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
+	w := &rel.Write{Exit: e.Exit(s.Label()), Sink: s.Name}
+	var names []string
+	if s.Encode.Plain() {
+		names, w.Plain, w.Text = b.plainField(s, e), true, s.Encode.Form == "string"
+	} else {
+		names = b.sinkFields(s, e)
+	}
+	for _, name := range names {
+		column, _ := e.Column(name)
+		w.Fields = append(w.Fields, column)
+	}
+	if s.Key != nil {
+		w.Key, _ = b.key(*s.Key, e)
+	}
+	if s.Remove != nil {
+		w.Remove = b.Condition(*s.Remove, "delete_if", e)
+	}
+	if b.record(&s.Record, w, e); s.Deletes != nil {
+		if x, errs := s.Deletes.BindAs(e.Scope, "filter", types.Bool.Type); len(errs) == 0 { // otherwise delete_if has been reported
+			w.Remove, w.Tombstone = x, !s.Table
+		}
+	}
+	if s.Table && w.Remove != nil {
+		for _, k := range s.RemovalKey() {
+			if i := slices.Index(names, k); i >= 0 {
+				w.RemoveKey = append(w.RemoveKey, i)
+			}
+		}
+	}
+	if s.File != nil && s.File.By != nil {
+		w.FolderTime = b.folderTime(s.File.By, e)
+	}
+	from := "rows on another way"
+	if e.Source != nil {
+		from = "rows of " + e.Source.Scan.Source
+	}
+	s.CheckFields(b.Reporter, s.EncodedFields(w.Fields), from)
+	return w
+}
+
+func codecFields(fields []types.Field) (all []schemacodec.Field) {
+	for _, f := range fields {
+		all = append(all, schemacodec.Field{Name: f.Name, Type: f.Type.Type})
+	}
+	return all
+}
+
+// sinkFields returns the fields that a sink writes: those that it lists, or else all that are known.
+func (b *Binder) sinkFields(s *decl.Sink, e *bind.Env) []string {
+	var all []string
+	switch src := e.Source; {
+	case len(s.Fields) > 0:
+		for i, f := range s.Fields {
+			if b.ListedTwice(s.Fields, i) {
+				continue
+			}
+			if _, ok := e.Scope.Lookup(f.Text); !ok {
+				b.Add(f.At, NearestField(f.Text, e), "there is no field %s here", f.Text)
+				continue
+			}
+			all = append(all, f.Text)
+		}
+	case e.Open() && src != nil && len(src.Format.Types) == 0:
+		b.Add(s.At, "fields: [a, b]", "sink %s: the fields of the documents of %s are unknown", s.Name, src.Scan.Source)
+	default:
+		all = slices.DeleteFunc(slices.DeleteFunc(e.Scope.Names(), catalog.IsProperty), s.Hides)
+		if len(all) == 0 {
+			b.Add(s.At, "fields: [_offset]", "sink %s: the rows have no fields", s.Name)
+		}
+	}
+	return all
+}
+
+// folderTime returns the column of the timestamp that selects a row's directory.
+func (b *Binder) folderTime(by *setting.Node, e *bind.Env) rel.ColumnID {
+	f, ok := e.Column(by.Text)
+	switch {
+	case !ok:
+		b.Add(by.At, NearestField(by.Text, e), "there is no field %s here", by.Text)
+	case f.Type.Kind != vec.Time:
+		b.Add(by.At, "declare it under types, or set: {"+by.Text+": timestamp("+by.Text+")}",
+			"partitioning into directories needs a timestamp, %s is %s", by.Text, TypeText(f.Type))
+	}
+	return f.ID
+}
+
+// record checks the expressions of d, and adds them to w.
+func (b *Binder) record(d *decl.Record, w *rel.Write, e *bind.Env) {
+	typed := func(x *decl.Expr, want, hint string, kinds ...vec.Kind) *scalar.Expr {
+		if x == nil {
+			return nil
+		}
+		bound, t := b.Typed(*x, e)
+		if t.Kind != vec.Any && !slices.Contains(kinds, t.Kind) {
+			b.Add(x.Node.Place(0), hint, "%s needs %s, this is %s", x.Name, want, TypeText(t))
+		}
+		return bound
+	}
+	w.Topic = typed(d.Topic, "a string", "convert it with string()", vec.String, vec.Bytes)
+	w.Timestamp = typed(d.Timestamp, "a timestamp", "convert it with timestamp()", vec.Time)
+	for _, h := range d.Headers {
+		x, _ := b.Typed(h, e)
+		w.Headers = append(w.Headers, rel.Header{Name: h.Name, Value: x})
+	}
+	if x := d.Tombstone; x != nil {
+		w.Remove, w.Tombstone = b.Condition(*x, x.Name, e), true
+	}
+}
+
+// plainField returns the one field that a sink with the encoding bytes or string writes as its records' value.
+func (b *Binder) plainField(s *decl.Sink, e *bind.Env) []string {
+	if len(s.Fields) == 0 && slices.Contains(e.Scope.Names(), "value") {
+		return []string{"value"}
+	}
+	all := b.sinkFields(s, e)
+	if len(all) > 1 {
+		b.Add(s.Encode.At, "fields: ["+all[0]+"]",
+			"sink %s: encode: %s writes one field, and there are %d", s.Name, s.Encode.Form, len(all))
+	}
+	return all
+}
+
+// warnOfDeletes warns if a sink receives a stream whose rows can be deleted.
+func (b *Binder) warnOfDeletes(s *decl.Sink, e *bind.Env) {
+	deleting := slices.DeleteFunc(slices.Clone(e.Rows().Producers), func(op rel.Operator) bool {
+		a, ok := op.(*rel.Aggregate)
+		return ok && !b.Builder.Retracted(a) && a.State.TTL == nil && !a.Windows.Keyed()
+	})
+	if len(deleting) > 0 {
+		b.Warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s, "+
+			"and if the pipeline has run before, then run tridentd migrate --backfill %s.changes.events, "+
+			"which does not remove the rows whose deletes the sink has missed",
+			s.Label(), ProducerNames(deleting), s.SuggestedChanges(), s.Name)
+	}
+}
+
+// ProducerNames lists, for messages, the streams of some operators.
+func ProducerNames(all []rel.Operator) string {
+	var names []string
+	for _, x := range all {
+		names = append(names, x.Base().Stream)
+	}
+	return strings.Join(slices.Compact(names), ", ")
+}

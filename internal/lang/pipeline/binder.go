@@ -1,0 +1,68 @@
+package pipeline
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/rules"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/bind"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/op/stored"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Binder builds the relational plan of a pipeline. It adds what is declared: sources, tables and sinks. A computation
+// calls it for those, and adds its own nodes between them.
+type Binder struct {
+	*decl.ExprReader
+	Decl    *decl.Declaration
+	Builder *bind.Builder
+	Kept    Choices
+	Written rel.Plan // as the file has it
+	Catalog catalog.Catalog
+	Report  plan.Report
+
+	// optimize sets these.
+	Optimized *rel.Plan
+	Stages    *stages.Graph
+}
+
+func newBinder(r *decl.ExprReader, d *decl.Declaration, kept Choices) *Binder {
+	return &Binder{
+		ExprReader: r, Decl: d, Builder: bind.NewBuilder(), Kept: kept,
+		Catalog: catalog.Catalog{
+			Sources: map[string]*catalog.Source{}, Tables: map[string]*catalog.Table{}, IsTransient: transient.Is,
+		},
+		Report: plan.Report{SinkStates: map[string][]string{}},
+	}
+}
+
+// Optimize rewrites a plan in which no problem was found, and cuts it into stages.
+func (b *Binder) Optimize() {
+	for _, d := range b.Decl.ExternalStates {
+		b.ownerOf(d.Name).Base().State.External = true
+	}
+	b.Optimized = rules.Optimize(&b.Written)
+	b.Stages = stages.Cut(b.Optimized)
+}
+
+// ownerOf returns the operator that keeps a state, which must exist.
+func (b *Binder) ownerOf(name string) rel.Operator {
+	return b.Written.Operators[slices.IndexFunc(b.Written.Operators, func(op rel.Operator) bool {
+		return op.Base().State != nil && op.Base().State.Name == name
+	})]
+}
+
+// Stage returns what an operator of the written plan has become. It is valid after optimize.
+func (b *Binder) Stage(op rel.Operator) *stages.Operator {
+	return b.Stages.Operators[slices.Index(b.Written.Operators, op)]
+}
+
+// stateSchema returns the schema of a state. It is valid after optimize.
+func (b *Binder) stateSchema(name string) state.Schema {
+	return stored.Of(b.Stage(b.ownerOf(name))).Rows
+}

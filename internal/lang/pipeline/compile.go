@@ -1,0 +1,102 @@
+package pipeline
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/vecop"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Compile returns a new physical plan.
+func (p *Pipeline) Compile() (*plan.Plan, error) {
+	pl, err := p.compileWith(nil)
+	if err != nil {
+		return nil, err
+	}
+	pl.Compiler = p.compileFor
+	return pl, nil
+}
+
+// compileWith is compile for a store that has the named copies.
+func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
+	saves, err := p.planSavepoints()
+	if err != nil {
+		return nil, err
+	}
+	pl := vecop.Compile(stages.WithCopies(p.Binder.Optimized, copies), &p.Binder.Catalog)
+	computed := p.Computation.Describe(pl)
+	if err := p.planDerivation(pl); err != nil {
+		return nil, err
+	}
+	p.correctColumnNames(pl)
+	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.Decl.Name, p.Decl.Limits, p.Decl.Ledger, p.Decl.Memory, saves
+	pl.Migration = p.Decl.Migration
+	pl.Text, pl.Definition, pl.Lines = p.text(computed), p.definition(computed), p.lines(computed)
+	pl.Coordination, pl.Dead, pl.Report = p.planKeeper(), p.planDead(), p.Binder.Report
+	if p.Decl.Journal != nil {
+		if err := pl.SetJournal(p.Decl.Journal, p.Decl.Dir); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.planCluster(pl, computed.OneSlot); err != nil {
+		return nil, err
+	}
+	if err := p.planOutside(pl); err != nil {
+		return nil, err
+	}
+	for _, q := range pl.Queries {
+		pl.Lines = append(pl.Lines, q.Lines...)
+	}
+	p.correctSchemas(pl)
+	p.correctSinkValues(pl)
+	p.planTransactions(pl)
+	p.watchColumns(pl, computed.LostColumnRemedy)
+	p.Computation.Correct(pl)
+	pl.SetStepPolicies(computed.Policies)
+	pl.SetRejectedRetention(p.Decl.Rejected)
+	return pl, nil
+}
+
+// compileFor is the pipeline's plan.Compiler. Choices that change the relational plan need the file to be read again.
+func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
+	if len(c.NonRetracting)+len(c.Outdated)+len(c.Queries) == 0 {
+		return p.compileWith(c.Copies)
+	}
+	kept := Choices{Choices: c}
+	for _, op := range p.Binder.Written.Operators {
+		if s := op.Base().State; s != nil && s.TTL != nil && p.Binder.Builder.Retracted(op) {
+			kept.RetractingTTLs = append(kept.RetractingTTLs, s.Name)
+		}
+	}
+	old, err := p.reparse(kept)
+	if err != nil {
+		return nil, err
+	}
+	return old.compileWith(c.Copies)
+}
+
+// planDerivation lets a migration compute states and copies from the stored states.
+func (p *Pipeline) planDerivation(pl *plan.Plan) (err error) {
+	pl.Deriver = vecop.Deriver{Logical: p.Binder.Optimized, Catalog: &p.Binder.Catalog, Functions: p.functions}
+	if slices.ContainsFunc(pl.Copies, func(c plan.Copy) bool { return c.Needed == "" }) {
+		if pl.Logical, err = p.Binder.Optimized.Marshal(); err != nil {
+			return fmt.Errorf("encoding the plan for the store: %w", err)
+		}
+	}
+	return nil
+}
+
+// fillCatalog attaches the connectors to the catalog.
+func (p *Pipeline) fillCatalog() {
+	c := &p.Binder.Catalog
+	for _, s := range p.Decl.Sources {
+		c.Sources[s.Name].Connector = p.wireSource(s)
+	}
+	for _, s := range p.Decl.Statics {
+		src := p.planSource(s.Name, s.Input, s.Decode.Kind)
+		c.Tables[s.Name].Connector = plan.Static{Name: s.Name, Open: src.Open, Check: src.Check}
+	}
+	c.Sinks = p.planSinks()
+}

@@ -1,0 +1,61 @@
+package pipeline
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// definition describes the pipeline by its parts: what text says as a whole.
+func (p *Pipeline) definition(computed Description) *plan.Definition {
+	d := &plan.Definition{Flows: p.flows()}
+	for _, s := range p.Decl.Sources {
+		part := plan.Part{Name: s.Name, Settings: []plan.Setting{
+			{Name: "input", Value: s.Input.Describe, Items: s.Input.Inputs},
+			{Name: "decode", Value: s.Decode.Text()},
+			{Name: "on_bad_record", Value: s.OnBad.String(), Policy: true},
+		}}
+		if s.OnBad == plan.DeadLetter || computed.Policies.Dead() {
+			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.Decl.Dead.Limit.Definition(), Policy: true})
+		}
+		zoned := func(t decl.Type) bool { return t.Time != nil && t.Time.Zone != nil }
+		if s.Decode.Changes != nil && !s.Decode.IgnoresZones && slices.ContainsFunc(s.Decode.Types, zoned) {
+			part.Settings = append(part.Settings, cdc.ZoneSetting)
+		}
+		if s.Decode.SkipTombstones {
+			part.Settings = append(part.Settings, plan.Setting{Name: "tombstones", Value: "skip", Policy: true})
+		}
+		if t := s.Time; t != nil {
+			part.Settings = append(part.Settings,
+				plan.Setting{Name: "time", Value: s.TimeField.Text},
+				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
+				plan.Setting{Name: "idle", Value: cmp.Or(t.Idle, plan.DefaultIdle).String(), Policy: true},
+				plan.Setting{Name: "future", Value: cmp.Or(t.Future, plan.DefaultFuture).String(), Policy: true})
+		}
+		d.Sources = append(d.Sources, part)
+	}
+	for _, s := range p.Decl.Statics {
+		d.Tables = append(d.Tables, plan.Part{Name: s.Name, Settings: []plan.Setting{
+			{Name: "input", Value: s.Input.Describe},
+			{Name: "decode", Value: s.Decode.Text()},
+			{Name: "key", Value: s.Key.Text},
+		}})
+	}
+	p.Computation.Define(d)
+	return d
+}
+
+// flows describes the sinks.
+func (p *Pipeline) flows() []plan.Flow {
+	var all []plan.Flow
+	for _, s := range p.Decl.Sinks {
+		all = append(all, plan.Flow{Name: "sink " + s.Name, Text: s.Text()})
+	}
+	if p.Decl.Dead != nil {
+		all = append(all, plan.Flow{Name: "dead letters", Text: p.Decl.Dead.Sink.Describe})
+	}
+	return all
+}

@@ -1,0 +1,144 @@
+package pipeline
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/stored"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// text is the canonical description of everything that decides the results.
+func (p *Pipeline) text(computed Description) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "pipeline %s\n", p.Decl.Name)
+	for _, s := range p.Decl.Sources {
+		fmt.Fprintf(&b, "source %s: %s; %s; on_bad_record %d", s.Name, s.Input.Describe, s.Decode.Text(), s.OnBad)
+		if t := s.Time; t != nil {
+			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.TimeField.Text, t.Lateness, cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture))
+		}
+		if s.Decode.SkipTombstones {
+			b.WriteString("; tombstones skip")
+		}
+		if s.Load {
+			b.WriteString("; load first")
+		}
+		b.WriteByte('\n')
+	}
+	for _, s := range p.Decl.Statics {
+		fmt.Fprintf(&b, "static %s: %s; %s; key %s\n", s.Name, s.Input.Describe, s.Decode.Text(), s.Key.Text)
+	}
+	for _, f := range p.Customs() {
+		fmt.Fprintf(&b, "function %s, %s\n", f, f.Purity())
+	}
+	b.WriteString(computed.Text)
+	for _, s := range p.Decl.Sinks {
+		fmt.Fprintf(&b, "sink %s: %s\n", s.Name, s.Text())
+	}
+	if d := p.Decl.Dead; d != nil {
+		fmt.Fprintf(&b, "dead letters: %s, %s\n", p.Decl.Dead.Sink.Describe, d.Limit.Definition())
+	}
+	return b.String()
+}
+
+// lines describe the plan for people.
+func (p *Pipeline) lines(computed Description) []string {
+	var lines []string
+	for i, s := range p.Decl.Sources {
+		lines = append(lines, fmt.Sprintf("source %s: %s", s.Name, s.Input.Describe))
+		lines = append(lines, "  "+s.Decode.Text()+"; fields in use: "+p.Binder.fieldsInUse(i))
+		if t := s.Time; t != nil {
+			lines = append(lines, fmt.Sprintf("  event time %s, lateness %s, idle after %s, at most %s ahead", s.TimeField.Text, t.Lateness,
+				cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture)))
+		}
+		if con := s.Input; con.Mirror != nil {
+			lines = append(lines, "  committed offsets are shown in consumer group "+con.Kafka.Group)
+		}
+		if s.Decode.SkipTombstones {
+			lines = append(lines, "  tombstones are skipped")
+		}
+		if s.Load {
+			lines = append(lines, "  read to its present end before other sources begin")
+		}
+		lines = append(lines, "  "+[...]string{plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected", plan.DeadLetter: "bad records become dead letters"}[s.OnBad])
+	}
+	for _, s := range p.Decl.Statics {
+		lines = append(lines, fmt.Sprintf("table %s: %s, by %s", s.Name, s.Input.Describe, s.Key.Text))
+	}
+	for _, f := range p.Customs() {
+		lines = append(lines, fmt.Sprintf("function %s, %s", f, f.Purity()))
+	}
+	lines = append(lines, computed.Lines...)
+	for _, s := range p.Decl.Sinks {
+		lines = append(lines, fmt.Sprintf("sink %s: %s; ranges are made durable before output leaves, batches commit one by one", s.Name, s.Text()))
+	}
+	if d := p.Decl.Dead; d != nil {
+		lines = append(lines, fmt.Sprintf("dead letters: %s; at most %s; ranges are made durable before output leaves, batches commit one by one", p.Decl.Dead.Sink.Describe, d.Limit))
+	}
+	if p.Decl.Keeper != nil {
+		lines = append(lines, p.Decl.Keeper.Describe(p.Decl.Name))
+	}
+	for _, n := range p.Decl.Notes {
+		lines = append(lines, "note: "+n)
+	}
+	return lines
+}
+
+// ColumnsText describes columns for people.
+func ColumnsText(cols []state.Column) string {
+	var parts []string
+	for _, c := range cols {
+		parts = append(parts, c.Name+" "+c.Type)
+	}
+	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+// FieldsText describes fields for people.
+func FieldsText(fields []types.Field) string { return ColumnsText(types.StateColumns(fields)) }
+
+// DescribeState returns the line that describes a state for people: how it is written, and which rows are sent on.
+func DescribeState(x *stages.Operator, how, sent string) string {
+	s, rows := x.State, stored.Of(x).Rows
+	if s.TTL != nil {
+		how += "; expire: " + s.TTL.String()
+	}
+	return fmt.Sprintf("state %s: %s by %s; %s%s; %d shards",
+		s.Name, ColumnsText(rows.Values), ColumnsText(rows.Key), how, sent, plan.DefaultShards)
+}
+
+// DescribeStateful returns the line that describes an operator which keeps rows in a state. step is its plan text.
+func DescribeStateful(x *stages.Operator, step string) string {
+	return fmt.Sprintf("stage %s: %s; in state %s; %d shards", x.Name, step, x.State.Name, plan.DefaultShards)
+}
+
+// DescribeStateless is DescribeStateful for an operator that works on each batch separately, in the given tasks.
+func DescribeStateless(x *stages.Operator, step, tasks string) string {
+	return fmt.Sprintf("stage %s: %s; of each batch; %s", x.Name, step, tasks)
+}
+
+// StreamText returns a stream's part of plan text, with one line for each step.
+func StreamText(name string, from, steps []string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "stream %s from %s\n", name, strings.Join(slices.Sorted(slices.Values(from)), ", "))
+	for _, step := range steps {
+		fmt.Fprintf(&b, "  %s\n", step)
+	}
+	return b.String()
+}
+
+// fieldsInUse lists the fields that are decoded for the source with the given index.
+func (b *Binder) fieldsInUse(source int) string {
+	var all []string
+	for _, col := range b.Optimized.Sources[source].Columns {
+		if col.Needed() && col.Origin != rel.FromExpr {
+			all = append(all, col.Name)
+		}
+	}
+	return cmp.Or(strings.Join(all, ", "), "none")
+}

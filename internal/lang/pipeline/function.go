@@ -1,0 +1,72 @@
+package pipeline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+)
+
+// Func is a Go function that expressions in a pipeline file can call by name.
+type Func struct {
+	custom *scalar.Custom
+	err    error
+}
+
+// Function implements spec.Function.
+func Function(name string, f any, purity scalar.Purity) Func {
+	c, err := expr.NewCustom(name, f, purity)
+	return Func{c, err}
+}
+
+// functions are those of the options, or what is wrong with them.
+func (o *Options) functions(file string) (*scalar.Functions, diag.Problems) {
+	var all []*scalar.Custom
+	var wrong diag.Problems
+	for _, f := range o.Functions {
+		switch {
+		case f.err != nil:
+			wrong = append(wrong, diag.Problem{File: file, Msg: f.err.Error()})
+		case f.custom == nil:
+			wrong = append(wrong, diag.Problem{File: file, Msg: "a function that wasn't made by spec.Function"})
+		default:
+			all = append(all, f.custom)
+		}
+	}
+	fs, err := scalar.NewFunctions(all)
+	if err != nil {
+		wrong = append(wrong, diag.Problem{File: file, Msg: err.Error()})
+	}
+	return fs, wrong
+}
+
+// Customs lists the functions of Go that the pipeline calls, by name.
+func (p *Pipeline) Customs() []*scalar.Custom {
+	all := p.Computation.Customs()
+	add := func(x *decl.Expr) {
+		if x != nil {
+			all = append(all, x.Parsed.Customs()...)
+		}
+	}
+	for _, s := range p.Decl.Sources {
+		add(s.TimeExpr)
+	}
+	for _, s := range p.Decl.Sinks {
+		add(s.Key)
+		add(s.Remove)
+	}
+	slices.SortFunc(all, func(a, b *scalar.Custom) int { return strings.Compare(a.Name(), b.Name()) })
+	return slices.Compact(all)
+}
+
+// noteOutside notes the functions that a replay can't be sure of.
+func (p *Pipeline) noteOutside() {
+	for _, c := range p.Customs() {
+		if c.Purity() == scalar.Outside {
+			p.Decl.Notes = append(p.Decl.Notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package pipeline
+
+import (
+	"os"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/plan/released"
+)
+
+// Options configure how a pipeline file is read. spec.Options documents them.
+type Options struct {
+	Env       func(name string) (string, bool)
+	Dir       string
+	Functions []Func
+}
+
+// LookupEnv returns Env or its default.
+func (o *Options) LookupEnv() func(string) (string, bool) {
+	if o.Env == nil {
+		return os.LookupEnv
+	}
+	return o.Env
+}
+
+// Parse checks the pipeline in src, which is written in the given language. Messages use name as the file name.
+func Parse(l Language, name string, src []byte, opts Options) (*Pipeline, error) {
+	spelling := new(decl.ColumnSpelling)
+	p, err := parse(l, name, src, opts, spelling, Choices{})
+	if err != nil && spelling.Differs {
+		// The names of a header line are tried as written first, so that a valid pipeline keeps its meaning.
+		spelling.AsPipeline = true
+		p, err = parse(l, name, src, opts, spelling, Choices{})
+	}
+	if err == nil {
+		src = slices.Clone(src)
+		p.reparse = func(kept Choices) (*Pipeline, error) {
+			return parse(l, name, src, opts, new(*spelling), kept)
+		}
+	}
+	return p, err
+}
+
+// parse reads a file once. kept gives some of its parts the meaning that they have in a store.
+func parse(l Language, name string, src []byte, opts Options, spelling *decl.ColumnSpelling, kept Choices) (*Pipeline, error) {
+	r, err := diag.NewReporter(name, src, l.Dialect)
+	if err != nil {
+		return nil, err
+	}
+	functions, wrong := opts.functions(name)
+	if len(wrong) > 0 {
+		return nil, wrong
+	}
+	f := &File{
+		ExprReader: &decl.ExprReader{Reporter: r, Parser: expr.Parser{Functions: functions}},
+		Env:        opts.LookupEnv(), dir: opts.Dir, Kept: kept,
+	}
+	d, c, err := l.Read(f)
+	if err != nil {
+		return nil, err
+	}
+	d.ReadFiles(f.ExprReader, src, spelling)
+	p := &Pipeline{Decl: d, Binder: newBinder(f.ExprReader, d, kept), Computation: c, functions: functions}
+	c.Bind(p.Binder)
+	d.Connect(r)
+	p.checkCluster()
+	p.checkDelivery()
+	if r.Failed() {
+		return nil, r.Err()
+	}
+	c.Finish()
+	p.checkOutside()
+	if r.Failed() {
+		return nil, r.Err()
+	}
+	p.fillCatalog()
+	p.noteOutside()
+	return p, nil
+}
+
+// Pipeline is a checked pipeline. It is immutable.
+type Pipeline struct {
+	Decl        *decl.Declaration
+	Binder      *Binder
+	Computation Computation
+
+	functions *scalar.Functions
+	reparse   func(Choices) (*Pipeline, error) // see parse
+}
+
+// Name is the pipeline's name.
+func (p *Pipeline) Name() string { return p.Decl.Name }
+
+// Dir is the directory that relative paths in the file are relative to.
+func (p *Pipeline) Dir() string { return p.Decl.Dir }
+
+// Notes returns remarks about the pipeline that are not errors.
+func (p *Pipeline) Notes() []string { return slices.Clone(p.Decl.Notes) }
+
+// Plan compiles the pipeline into a new plan, which is for this module's own use. engine.Pipeline.Plan lists the
+// members that other programs may read.
+func (p *Pipeline) Plan() (*released.Plan, error) {
+	pl, err := p.Compile()
+	return released.Of(pl), err
+}

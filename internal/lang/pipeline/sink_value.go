@@ -1,0 +1,56 @@
+package pipeline
+
+import (
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+)
+
+// SinkValue converts the value of a record that the pipeline produced for a sink into a JSON object with the fields of
+// the sink's rows, whatever the sink's encoding is.
+func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
+	i := slices.IndexFunc(p.Decl.Sinks, func(s *decl.Sink) bool { return s.Name == sink })
+	if i < 0 {
+		return nil, fmt.Errorf("the pipeline has no sink %s", sink)
+	}
+	d := &p.Decl.Sinks[i].Encode
+	if d.Plain() {
+		v := value.BytesOf(b)
+		if utf8.Valid(b) {
+			v = value.StringOf(string(b))
+		}
+		out := append(value.AppendJSON([]byte{'{'}, value.StringOf(d.Names[0])), ':')
+		return append(value.AppendJSON(out, v), '}'), nil
+	}
+	if d.Schema == nil {
+		return b, nil
+	}
+	var fields []catalog.Target
+	for _, name := range d.Names {
+		c := new(vec.Column)
+		c.Reset(vec.Type{Kind: vec.Any}, 1)
+		fields = append(fields, catalog.Target{Name: name, Type: c.Type, Column: c})
+	}
+	// The sink adds the schema ID when it sends a record. An empty value is a valid message, not a null.
+	schemas := d.Schema.Schemas()
+	schemas.Registry = nil
+	record := &batch.Record{Value: append([]byte{}, b...)}
+	if err := schemas.NewDecoder(fields, new(vec.Arena)).Decode(record, 0); err != nil {
+		return nil, fmt.Errorf("sink %s: %w", sink, err)
+	}
+	out := []byte{'{'}
+	for i, f := range fields {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = append(value.AppendJSON(out, value.StringOf(f.Name)), ':')
+		out = value.AppendJSON(out, f.Column.Value(0))
+	}
+	return append(out, '}'), nil
+}

@@ -1,0 +1,102 @@
+package pipeline
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/deadletter"
+	"github.com/tridentd/tridentd/sink/filesink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// sinkValues is the correction of the sinks that have written some types as if their format were JSON.
+var sinkValues = plan.Correction{Name: "sink-values", Since: txstate.Semantics4}
+
+// correctSinkValues declares the correction if it changes the output of a sink.
+func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
+	for _, s := range p.Decl.Sinks {
+		for column, t := range s.SQLTypes { // order: any of them has the same effect
+			if s.WritesDocumentText(t) || s.WritesDocumentValue(column, t) || s.WritesBytes(t) {
+				pl.Correct(sinkValues)
+			}
+		}
+	}
+}
+
+// planSinks returns the sinks of a plan, that of dead letters among them, sorted by name.
+func (p *Pipeline) planSinks() []*catalog.Sink {
+	var all []*catalog.Sink
+	for _, s := range p.Decl.Sinks {
+		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s.Target), NewValidator: s.NewValidator}
+		if out.Connector.KeepsEmpty = s.Encode.Plain(); s.Encode.Schema != nil {
+			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
+				return s.Encode.Writer(codecFields(fields), columns)
+			}
+		}
+		out.Convert, out.Connector.BySlots = s.Convert, s.BySlots != nil
+		if s.File != nil {
+			out.Folder = func(at time.Time) string { return filesink.Folder(at, s.File.Unit) }
+		}
+		all = append(all, out)
+	}
+	if p.Decl.Dead != nil {
+		all = append(all, &catalog.Sink{Connector: p.planSink(plan.DeadLettersSink, p.Decl.Dead.Sink.Describe+", dead letters", p.Decl.Dead.Sink.Target)})
+	}
+	slices.SortFunc(all, func(a, b *catalog.Sink) int { return strings.Compare(a.Connector.Name, b.Connector.Name) })
+	return all
+}
+
+// planSink wires a connector and the optional methods that it has.
+func (p *Pipeline) planSink(name, describe string, target connector.Sink) plan.Sink {
+	out := plan.Sink{Name: name, Describe: describe, Check: p.checkOf(target)}
+	open := func(name string, env plan.Env) (sink.Sink, error) {
+		return target.Open(p.Decl.Name, name, p.inDir(env))
+	}
+	out.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
+	if name != plan.DeadLettersSink {
+		_ = out.Divide(target, open) // checkDelivery has reported the error if it matters
+	}
+	if t, ok := target.(interface{ AtLeastOnce() bool }); ok {
+		out.AtLeastOnce = t.AtLeastOnce()
+	}
+	if t, ok := target.(interface {
+		Transactions(pipeline, name string) (sink.Transactions, error)
+	}); ok {
+		out.Transactions = func() (sink.Transactions, error) { return t.Transactions(p.Decl.Name, name) }
+	}
+	return out
+}
+
+// planDead returns the plan's dead-letter settings; nil if there are none.
+func (p *Pipeline) planDead() *plan.DeadLetters {
+	d := p.Decl.Dead
+	if d == nil {
+		return nil
+	}
+	target := p.Decl.Dead.Sink.Target.(connector.DeadLetterSink)
+	read := func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
+		return target.ReadLetters(ctx, p.inDir(env), p.Decl.Name, yield)
+	}
+	return &plan.DeadLetters{Limit: d.Limit, Encode: target.Encode, Read: read}
+}
+
+// checkDelivery reports the sinks that have `delivered_by: slots` although slots cannot deliver to their targets.
+func (p *Pipeline) checkDelivery() {
+	for _, s := range p.Decl.Sinks {
+		if target := s.Target; s.BySlots != nil && target != nil {
+			if err := new(plan.Sink).Divide(target, nil); err != nil {
+				msg, hint := diag.MessageAndHint(err)
+				p.Binder.Add(s.BySlots.At, hint, "sink %s (%s): %s", s.Name, s.Connector, msg)
+			}
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// watchColumns stops the pipeline when the events of a source cease to have a column.
+func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
+	sources := map[string]cdc.ChangeSource{}
+	for _, s := range p.Decl.Sources {
+		if o := s.Decode.Changes; o != nil {
+			sources[s.Name] = cdc.ChangeSource{
+				Renamed: o.Renamed, Remedy: func(column string) string { return fmt.Sprintf(remedy, column, s.Name) },
+			}
+		}
+	}
+	cdc.WatchColumns(pl, sources)
+}
+
+// wireSource returns a source of a plan. The compiler adds its tasks.
+func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
+	src := p.planSource(s.Name, s.Input, s.Decode.Kind)
+	src.OnBad, src.Time, src.LoadFirst = s.OnBad, s.Time, s.Load
+	src.Check = s.Decode.CheckRegistries(src.Check)
+	if s.Decode.Changes != nil {
+		src.Check = doctor.Then(src.Check, debezium.Limits{})
+	}
+	return src
+}
+
+// planSource wires a connector and the optional interfaces that it implements.
+func (p *Pipeline) planSource(id string, in decl.Input, decode string) plan.Source {
+	framing := emitter.Lines
+	if decode == "csv" {
+		framing = emitter.CSV
+	}
+	out := plan.Source{ID: id, Mirrored: in.Mirrored, Check: p.checkOf(in.Source)}
+	out.Open = func(env plan.Env) (emitter.Emitter, error) { return in.Source.Open(id, framing, p.inDir(env)) }
+	if s, ok := in.Source.(decl.MirroredSource); ok && len(in.Mirrored) > 0 {
+		out.Mirror = func(env plan.Env) (txstate.Mirror, error) { return s.Mirror(p.Decl.Name, id, p.inDir(env)) }
+	}
+	if s, ok := in.Source.(exportedSource); ok {
+		out.Exporter = func(env plan.Env, group string) (txstate.Mirror, error) {
+			return s.Exporter(p.Decl.Name, id, group, p.inDir(env))
+		}
+	}
+	if s, ok := in.Source.(emitter.Surveyed); ok {
+		out.Survey = func(ctx context.Context, env plan.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
+			return s.Survey(ctx, id, framing, p.inDir(env), q)
+		}
+	}
+	if s, ok := in.Source.(emitter.Resending); ok {
+		out.Resend = func(ctx context.Context, env plan.Env, records []emitter.Resent) (int, error) {
+			return s.Resend(ctx, p.inDir(env), records)
+		}
+	}
+	return out
+}
+
+// inDir makes a connector resolve relative paths against the directory of the pipeline file.
+func (p *Pipeline) inDir(env plan.Env) plan.Env {
+	env.Dir = p.Decl.Dir
+	return env
+}
+
+// checkOf returns the doctor check of a connector, or nil if it has none.
+func (p *Pipeline) checkOf(v any) func(context.Context, doctor.Env) []doctor.Finding {
+	ch, ok := v.(doctor.Checker)
+	if !ok {
+		return nil
+	}
+	return func(ctx context.Context, env doctor.Env) []doctor.Finding {
+		env.Dir = p.Decl.Dir
+		return ch.Check(ctx, env)
+	}
+}
+
+// exportedSource has the method that engine.ExportedSource adds to a source.
+type exportedSource interface {
+	Exporter(pipeline, id, place string, env emitter.Env) (txstate.Mirror, error)
+}
+
+// correctSchemas declares the corrections for sources that read records with schema IDs, or change events.
+func (p *Pipeline) correctSchemas(pl *plan.Plan) {
+	for _, s := range p.Decl.Sources {
+		if d := s.Decode.Schema; d != nil && d.Registry != nil {
+			pl.Correct(plan.SchemaResolution)
+		}
+		if s.Decode.Changes != nil {
+			pl.Correct(cdc.Correction)
+		}
+	}
+}
+
+// planTransactions makes batches end at the commits of the sources that ask for it.
+func (p *Pipeline) planTransactions(pl *plan.Plan) {
+	sources := map[string]*debezium.Transactions{}
+	for _, s := range p.Decl.Sources {
+		sources[s.Name] = s.Decode.Transactions()
+	}
+	cdc.InstallTransactions(pl, sources)
+}
+
+// correctColumnNames declares the correction for sinks that write the names of a header line without their spaces.
+func (p *Pipeline) correctColumnNames(pl *plan.Plan) {
+	for _, s := range p.Decl.Sources {
+		if s.Decode.Renamed && s.Decode.WholeTo != "" {
+			pl.Correct(plan.Correction{Name: "column-names", Since: txstate.SemanticsStableDigests})
+		}
+	}
+}

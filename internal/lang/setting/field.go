@@ -1,0 +1,95 @@
+package setting
+
+// Kind says what a setting's value is.
+type Kind uint8
+
+// The kinds of values.
+const (
+	String    Kind = iota // free text
+	Name                  // the name of a source, stream, state or pipeline
+	FieldName             // a new name for a field of a row
+	FieldRef              // a field of a row, by its name
+	Int                   // a whole number, at least min
+	Bool                  // true or false
+	Duration              // "500ms", "24h", "7d"
+	Size                  // bytes: "64MiB"
+	Share                 // more than none of a whole, and at most all: "1%", 0.01
+	Enum                  // one of enum
+	Expr                  // an expression over the row's fields
+	Aggregate             // a call of an aggregate function
+	List                  // a list of items; a single scalar is a list of one
+	Map                   // names of the user's choice, each with an item
+	Object                // fields
+	Data                  // any value, as data
+)
+
+// Field describes one setting. The grammar is a tree of them, and the only description of it: the parser, the
+// reference page and the JSON Schema are all derived from it.
+type Field struct {
+	Name    string
+	Kind    Kind
+	Doc     string
+	Default string // the default, as the reference shows it
+	// Example is shown by the reference, as YAML.
+	Example string
+
+	Required bool
+	Min      int64
+	Enum     []string
+	Item     *Field
+	Keys     Kind // of a map: Name, FieldName or FieldRef
+	Fields   []*Field
+
+	// Operator marks the settings of an object of which exactly one must be given: a source's connector, a step's
+	// operator. of names the operator that a setting is an option of; empty: of any.
+	Operator bool
+	Of       string
+	// Registered marks an entry of a table of package connector.
+	Registered bool
+
+	// EnumOr gives, for an enum or a number, the object that may stand in its place.
+	EnumOr *Field
+}
+
+// Child returns the setting of an object that has the given name, or nil.
+func (f *Field) Child(name string) *Field {
+	for _, c := range f.Fields {
+		if c.Name == name {
+			return c
+		}
+	}
+	return nil
+}
+
+// childNames lists what may be written in an object.
+func (f *Field) childNames() []string {
+	var names []string
+	for _, c := range f.Fields {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// Operators lists the settings of an object of which exactly one must be given.
+func (f *Field) Operators() []string {
+	var names []string
+	for _, c := range f.Fields {
+		if c.Operator {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// Member returns the grammar of what a mapping has under a key; nil if that is unknown. f may be nil.
+func (f *Field) Member(key string) *Field {
+	switch {
+	case f == nil:
+		return nil
+	case f.Kind == Map:
+		return f.Item
+	case f.EnumOr != nil:
+		return f.EnumOr.Child(key)
+	}
+	return f.Child(key)
+}

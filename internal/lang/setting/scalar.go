@@ -1,0 +1,270 @@
+package setting
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+)
+
+// scalar reads a value that is not a collection, or the object that may stand in its place.
+func (r *Reader) scalar(n *Node, what string, v Raw) *Node {
+	f, hint := n.Field, ""
+	switch v.Shape {
+	case shapeScalar:
+		n.Text, n.Exact, n.TextAt, n.Indent = v.Text, v.Exact, v.TextAt, v.Indent
+		return r.substituted(n, what)
+	case ShapeNull:
+		r.Add(n.KeyAt, "", "%s has no value", what)
+		return nil
+	case ShapeMapping:
+		if f.EnumOr != nil {
+			return v.Reread(f.EnumOr, what, n.KeyAt)
+		}
+		if f.Kind == Expr || f.Kind == Aggregate {
+			hint = "quote an expression that holds \": \" or begins with {"
+		}
+	case ShapeList:
+		if f.Kind == Expr {
+			hint = "quote an expression that begins with ["
+		}
+	}
+	r.Add(n.At, hint, "%s must be %s, not %s", what, wanted(f), v.Shape)
+	return nil
+}
+
+// substituted puts the environment into the scalar's text and reads it as its field's kind.
+func (r *Reader) substituted(n *Node, what string) *Node {
+	f := n.Field
+	text, changed, err := expandEnv(n.Text, r.Env)
+	if err != nil {
+		r.Add(n.Place(strings.Index(n.Text, "${")), "", "%v", err)
+		return nil
+	}
+	if changed {
+		n.Text, n.Exact = text, false
+	}
+	if err := parseScalar(n); err != nil {
+		r.Add(n.At, suggestion(f, n.Text), "%s: %v", what, err)
+		return nil
+	}
+	return n
+}
+
+func suggestion(f *Field, text string) string {
+	if f.Kind != Enum {
+		return ""
+	}
+	return diag.Nearest(text, f.Enum)
+}
+
+func wanted(f *Field) string {
+	switch f.Kind {
+	case Int:
+		return "a whole number"
+	case Bool:
+		return "true or false"
+	case Duration:
+		return "a duration such as 10s"
+	case Size:
+		return "a size such as 64MiB"
+	case Enum:
+		return "one of " + strings.Join(f.Enum, ", ")
+	case Expr:
+		return "an expression"
+	case Aggregate:
+		return "a call of an aggregate such as count()"
+	case Name, FieldName, FieldRef:
+		return "a name"
+	default:
+		return "a text"
+	}
+}
+
+// parseScalar reads the scalar's text as its field's kind.
+func parseScalar(n *Node) (err error) {
+	f := n.Field
+	switch f.Kind {
+	case Int:
+		if n.Int, err = strconv.ParseInt(strings.ReplaceAll(n.Text, "_", ""), 10, 64); err != nil {
+			return fmt.Errorf("%q is not a whole number", n.Text)
+		}
+		if n.Int < f.Min {
+			return fmt.Errorf("%d is below %d", n.Int, f.Min)
+		}
+	case Bool:
+		switch n.Text {
+		case "true":
+			n.Bool = true
+		case "false":
+		default:
+			return fmt.Errorf("%q is neither true nor false", n.Text)
+		}
+	case Duration:
+		if n.Duration, err = ParseDuration(n.Text); err != nil {
+			return err
+		}
+		if int64(n.Duration) < f.Min {
+			return errors.New("it must be more than 0")
+		}
+	case Size:
+		if n.Int, err = parseSize(n.Text); err != nil {
+			return err
+		}
+		if n.Int < f.Min {
+			return errors.New("it must be more than 0")
+		}
+	case Share:
+		if n.Share, err = parseShare(n.Text); err != nil {
+			return err
+		}
+	case Enum:
+		if !slices.Contains(f.Enum, n.Text) {
+			return fmt.Errorf("%q is not one of %s", n.Text, strings.Join(f.Enum, ", "))
+		}
+	case Name, FieldName, FieldRef:
+		return checkAs(f.Kind, n.Text)
+	case Expr, Aggregate:
+		if strings.TrimSpace(n.Text) == "" {
+			return errors.New("the expression is empty")
+		}
+	case String, List, Map, Object, Data:
+	}
+	return nil
+}
+
+// ParseDuration reads a duration as time.ParseDuration does, and also days, as in "7d" or "1.5d". It rejects
+// negative ones.
+func ParseDuration(s string) (time.Duration, error) {
+	form := errors.New(`a duration is a number and a unit, as in "500ms", "10s", "24h" or "7d"`)
+	rest, days := s, time.Duration(0)
+	if i := strings.IndexByte(s, 'd'); i > 0 {
+		n, err := strconv.ParseFloat(s[:i], 64)
+		if err != nil || strings.ContainsAny(s[:i], "eExXpP_nN") {
+			return 0, form
+		}
+		if math.Abs(n) > 100_000 {
+			return 0, fmt.Errorf("%s is more than 100,000 days", s)
+		}
+		days, rest = time.Duration(n*float64(24*time.Hour)), s[i+1:]
+		if rest == "" {
+			rest = "0"
+		}
+	}
+	d, err := time.ParseDuration(rest)
+	if err != nil {
+		return 0, form
+	}
+	if d += days; d < 0 {
+		return 0, errors.New("a duration can't be negative here")
+	}
+	return d, nil
+}
+
+// parseShare reads a part of a whole, in percent or of 1.
+func parseShare(s string) (float64, error) {
+	num, percent := strings.CutSuffix(s, "%")
+	part, err := strconv.ParseFloat(strings.TrimSpace(num), 64)
+	if err != nil {
+		return 0, errors.New(`write a percentage or a fraction, as in "1%" or 0.01`)
+	}
+	if percent {
+		part /= 100
+	}
+	if !(part > 0 && part <= 1) {
+		return 0, fmt.Errorf("%s is not above 0 and at most 100%%", s)
+	}
+	return part, nil
+}
+
+var sizeUnits = []struct {
+	suffix string
+	factor int64
+}{
+	{"KiB", 1 << 10},
+	{"MiB", 1 << 20},
+	{"GiB", 1 << 30},
+	{"kB", 1e3},
+	{"KB", 1e3},
+	{"MB", 1e6},
+	{"GB", 1e9},
+	{"B", 1},
+}
+
+// parseSize reads a number of bytes with or without a unit.
+func parseSize(s string) (int64, error) {
+	form := errors.New(`a size is a number and a unit, as in "512KiB", "64MiB" or "1GiB"`)
+	num, factor := s, int64(1)
+	for _, u := range sizeUnits {
+		if n, ok := strings.CutSuffix(s, u.suffix); ok {
+			num, factor = strings.TrimSpace(n), u.factor
+			break
+		}
+	}
+	n, err := strconv.ParseInt(num, 10, 64)
+	if err != nil || n < 0 {
+		return 0, form
+	}
+	if n > math.MaxInt64/factor {
+		return 0, fmt.Errorf("%s is too large", s)
+	}
+	return n * factor, nil
+}
+
+// checkAs returns an error if s is not a name of the given kind.
+func checkAs(k Kind, s string) error {
+	switch {
+	case k == Name:
+		return CheckName(s)
+	case k == FieldName:
+		return CheckFieldName(s)
+	case s == "":
+		return errors.New("a field's name can't be empty")
+	}
+	return nil
+}
+
+// CheckName returns an error if s cannot name a pipeline, source, stream or state.
+func CheckName(s string) error {
+	if strings.HasPrefix(s, "_") {
+		return errors.New("names that start with _ are reserved")
+	}
+	if len(s) > 200 {
+		return errors.New("a name has at most 200 characters")
+	}
+	for i := range len(s) {
+		c := s[i]
+		switch {
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
+		case (c == '_' || c == '-') && i > 0:
+		default:
+			return errors.New("a name is made of letters, digits, - and _, and begins with a letter or digit")
+		}
+	}
+	if s == "" {
+		return errors.New("a name can't be empty")
+	}
+	return nil
+}
+
+// CheckFieldName returns an error if s cannot name a field in an expression.
+func CheckFieldName(s string) error {
+	for i := range len(s) {
+		c := s[i]
+		switch {
+		case c == '_', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
+		case '0' <= c && c <= '9' && i > 0:
+		default:
+			return errors.New("a field's name is made of letters, digits and _, and doesn't begin with a digit")
+		}
+	}
+	if s == "" {
+		return errors.New("a field's name can't be empty")
+	}
+	return nil
+}

@@ -1,0 +1,35 @@
+package setting
+
+import (
+	"testing"
+	"time"
+)
+
+func TestDurations(t *testing.T) {
+	for in, want := range map[string]time.Duration{
+		"500ms": 500 * time.Millisecond, "24h": 24 * time.Hour, "7d": 168 * time.Hour, "1d12h": 36 * time.Hour, "0s": 0, "0": 0,
+		"1.5d": 36 * time.Hour, "1h30m": 90 * time.Minute,
+	} {
+		if got, err := ParseDuration(in); err != nil || got != want {
+			t.Errorf("%s: %s, %v", in, got, err)
+		}
+	}
+	for _, in := range []string{"", "5", "d", "1dd", "1e3d", "-1s", "-1d", "1d-2d", "200000d", "1w", "NaNd", "0x1d", "1 d"} {
+		if got, err := ParseDuration(in); err == nil {
+			t.Errorf("%q is taken for %s", in, got)
+		}
+	}
+}
+
+func TestSizes(t *testing.T) {
+	for in, want := range map[string]int64{"64MiB": 64 << 20, "1 GiB": 1 << 30, "10": 10, "5kB": 5000, "5KB": 5000, "7B": 7} {
+		if got, err := parseSize(in); err != nil || got != want {
+			t.Errorf("%s: %d, %v", in, got, err)
+		}
+	}
+	for _, in := range []string{"", "MiB", "-1", "1.5MiB", "9999999999999GiB", "1TB"} {
+		if got, err := parseSize(in); err == nil {
+			t.Errorf("%q is taken for %d", in, got)
+		}
+	}
+}

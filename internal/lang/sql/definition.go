@@ -1,0 +1,131 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/op/stored"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Define implements computation.
+func (s *script) Define(d *plan.Definition) {
+	s.defineStreams(d)
+	for _, op := range s.operators {
+		before := s.upstream(op)
+		def := plan.StateDefinition{Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name), Joins: s.statesOf(before[:len(before)-1])}
+		if i := slices.IndexFunc(s.queries, func(q *query) bool { return op == q.view }); i >= 0 {
+			def.Paths = s.queries[i].ways
+		}
+		for _, def.Schema = range stored.Of(s.binder.Stage(op)).All() {
+			d.States = append(d.States, def)
+		}
+	}
+	for _, q := range s.queries {
+		d.Queries = append(d.Queries, q.chosen)
+		d.Flows = append(d.Flows, plan.Flow{Name: "query " + q.Name, Text: q.text(), Sources: plan.SourcesOf(q.ways)})
+		if q.sink {
+			d.Sinks = append(d.Sinks, s.defineSink(q))
+		}
+		for i := range d.States {
+			if q.sink && strings.HasPrefix(d.States[i].Schema.Name, q.Name+".changes.") {
+				d.States[i].Joins = s.statesOf(s.operatorsOf(q))
+			}
+		}
+	}
+	for i := range d.States {
+		d.States[i].NeedsAllInput = true
+	}
+}
+
+// defineStreams adds the tables and the changes of sinks to a definition.
+func (s *script) defineStreams(d *plan.Definition) {
+	var flows []plan.Flow
+	for _, stream := range s.streams {
+		before := []plan.Path{{Source: stream.from}}
+		if stream.query != nil {
+			before = stream.query.ways
+		}
+		var def plan.StateDefinition
+		for _, w := range before {
+			def.Paths = append(def.Paths, plan.Path{Source: w.Source, Steps: slices.Concat(w.Steps, stream.steps)})
+		}
+		for _, def.Schema = range stored.Of(s.binder.Stage(stream.operator)).All() {
+			d.States = append(d.States, def)
+		}
+		flows = append(flows, plan.Flow{Name: "stream " + stream.name, Text: stream.text(), Sources: plan.SourcesOf(def.Paths)})
+	}
+	d.Flows = append(flows, d.Flows...)
+}
+
+func (s *script) defineSink(q *query) plan.QuerySink {
+	def := plan.QuerySink{Name: q.Name, Query: q.chosen.Query, Sources: plan.SourcesOf(q.ways)}
+	def.Destination = q.target.Connector
+	for _, name := range []string{"table", "topic", "topic_by", "hash"} { // another server or directory lacks the sink's progress
+		if n := q.target.Settings.Get(name); n != nil {
+			def.Destination += " " + n.Text
+		}
+	}
+	for _, x := range s.binder.Stages.Operators {
+		if e, ok := x.Node.(*rel.Events); ok && x.FillsSink() && strings.HasPrefix(e.Retained, q.Name+".changes.") {
+			def.State, def.Upserts = e.Retained, e.State != nil
+			for _, f := range e.Fields {
+				def.Columns = append(def.Columns, types.StateColumns([]types.Field{f.Field})...)
+			}
+		}
+	}
+	return def
+}
+
+func waysFrom(sources []string, step string) (all []plan.Path) {
+	for _, source := range slices.Compact(slices.Sorted(slices.Values(sources))) {
+		all = append(all, plan.Path{Source: source, Steps: []string{step}})
+	}
+	return all
+}
+
+// upstream lists the operators of queries that the rows of some nodes come from, each once and after its inputs.
+func (s *script) upstream(nodes ...rel.Node) (all []rel.Operator) {
+	var visit func(n rel.Node)
+	visit = func(n rel.Node) {
+		for step, ok := n.(rel.RowStep); ok; step, ok = n.(rel.RowStep) {
+			n = step.Own().From
+		}
+		op, _ := n.(rel.Operator)
+		if !slices.Contains(s.operators, op) || slices.Contains(all, op) {
+			return
+		}
+		if l, ok := op.(*rel.StateLookup); ok {
+			visit(l.In)
+		}
+		for _, in := range op.Base().Inputs {
+			visit(in.From)
+		}
+		all = append(all, op)
+	}
+	for _, n := range nodes {
+		visit(n)
+	}
+	return all
+}
+
+// operatorsOf lists the operators that a query's results come from.
+func (s *script) operatorsOf(q *query) []rel.Operator {
+	var nodes []rel.Node
+	for _, p := range q.result.Paths {
+		nodes = append(nodes, p.Node)
+	}
+	return s.upstream(nodes...)
+}
+
+// statesOf lists the names of all states of some operators. It is valid after Finish.
+func (s *script) statesOf(operators []rel.Operator) (names []string) {
+	for _, op := range operators {
+		for _, schema := range stored.Of(s.binder.Stage(op)).All() {
+			names = append(names, schema.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,112 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+const lostColumnRemedy = `if it was renamed, add the option renamed."%[1]s" = 'NEW_NAME' to table %[2]s; ` +
+	"if it was dropped, add dropped = '%[1]s' to read it as null"
+
+// Describe implements computation.
+func (s *script) Describe(pl *plan.Plan) pipeline.Description {
+	pl.SQLColumns, pl.SpellMigration = s.columns(), spellMigration
+	var text strings.Builder
+	var lines, operators []string
+	for _, stream := range s.streams {
+		text.WriteString(stream.text())
+		x := s.binder.Stage(stream.operator)
+		if stream.query == nil {
+			lines = append(lines, fmt.Sprintf("table %s from %s: %s", stream.name, stream.from, stream.steps[0]))
+			operators = append(operators, pipeline.DescribeTable(x))
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("stream %s from %s", stream.name, stream.from))
+		for i, step := range stream.steps {
+			lines = append(lines, fmt.Sprintf("  %d %s", i+1, step))
+		}
+		operators = append(operators, pipeline.DescribeEvents(x, stream.steps[len(stream.steps)-1]))
+	}
+	for _, q := range s.queries {
+		text.WriteString(q.label() + ": " + q.text() + "\n")
+	}
+	return pipeline.Description{Text: text.String(), Lines: slices.Concat(lines, s.lines(), operators), LostColumnRemedy: lostColumnRemedy}
+}
+
+// Correct implements computation. No release has run queries with another meaning.
+func (*script) Correct(*plan.Plan) {}
+
+func (s *stream) text() string { return pipeline.StreamText(s.name, []string{s.from}, s.steps) }
+
+// columns returns plan.Plan.SQLColumns.
+func (s *script) columns() map[string][]plan.SQLColumn {
+	all := map[string][]plan.SQLColumn{}
+	add := func(name string, columns []sqlquery.Column, key []string) {
+		for _, c := range columns {
+			all[name] = append(all[name], plan.SQLColumn{
+				Name: c.Name, Kind: string(c.Type.Kind), Array: c.Type.Array, Precision: c.Type.Precision, Scale: c.Type.Scale,
+				PrimaryKey: slices.Contains(key, c.Name),
+			})
+		}
+	}
+	for _, t := range s.content.Tables {
+		add(t.Name, t.Columns, t.Key)
+	}
+	for _, v := range s.content.Views {
+		add(v.Name, v.Bound.Columns, nil)
+	}
+	return all
+}
+
+// text covers the plan as well as the query, because two plans have different states.
+func (q *query) text() string {
+	return fmt.Sprintf("query %s, plan %s, columns %q", q.chosen.Query, q.result.Fingerprint, q.columnNames())
+}
+
+// lines describe the queries for people.
+func (s *script) lines() (all []string) {
+	for _, q := range s.queries {
+		var columns []string
+		for _, c := range q.Bound.Columns {
+			columns = append(columns, c.Name+" "+c.Type.String())
+		}
+		all = append(append(all, q.label()+" ("+strings.Join(columns, ", ")+")"), q.result.Tree[1:]...)
+	}
+	return all
+}
+
+// Customs implements computation.
+func (s *script) Customs() (all []*scalar.Custom) {
+	for _, q := range s.queries {
+		if q.changes != nil {
+			for _, x := range q.target.Changes.Hidden {
+				all = append(all, x.Parsed.Customs()...)
+			}
+		}
+	}
+	for _, name := range s.functions.Names() {
+		c, f := s.functions.Custom(name), s.functions.Lookup(name)
+		if c != nil && slices.ContainsFunc(s.queries, func(q *query) bool {
+			return q.computes(func(x *scalar.Expr) bool { return x.Func == f })
+		}) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// spellMigration returns the declaration of a migration, in one line.
+func spellMigration(m *plan.Migration) string {
+	var statements []string
+	for _, s := range decl.MigrationSettings(m, plan.Rename.String) {
+		statements = append(statements, "SET migration."+s.Key+" = '"+strings.Join(s.Values, "', '")+"';")
+	}
+	return strings.Join(statements, " ")
+}

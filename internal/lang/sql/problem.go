@@ -1,0 +1,57 @@
+package sql
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/secret"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+)
+
+// This file adapts problems to a file in SQL. It works on the text, because that may not be valid SQL.
+
+// sqlOption finds a name and its value, also if the = or the closing quote is missing. Its groups are these two.
+var sqlOption = regexp.MustCompile(`(?i)([\w.\-"]+)(?:\s*=\s*|\s+TO\s+|\s*)(E?'(?:[^'\n]|'')*'?|\$\w*\$.*)|([\w.\-"]+)\s*=\s*([^\s,;)]+)`)
+
+// redact implements diag.Dialect.Redact.
+func redact(r *diag.Reporter, n int) (line string, secrets []string) {
+	before := r.Line(n-1) + " " // a value may be on the line after its name
+	text := before + r.Line(n)
+	var b strings.Builder
+	done := len(before)
+	for _, m := range sqlOption.FindAllStringSubmatchIndex(text, -1) {
+		if m[2] < 0 {
+			m = m[4:]
+		}
+		path := strings.Split(strings.ReplaceAll(text[m[2]:m[3]], `"`, ""), ".")
+		isHeader := len(path) > 1 && path[len(path)-2] == "headers"
+		if value := text[m[4]:m[5]]; m[5] > done && (isHeader || diag.IsSecretKey(path[len(path)-1])) && !strings.HasPrefix(value, "'${") {
+			start := max(m[4], done)
+			secrets = append(secrets, diag.SecretParts(value)...)
+			b.WriteString(text[done:start] + secret.Mask(text[start:m[5]]))
+			done = m[5]
+		}
+	}
+	return secret.MaskAddresses(b.String() + text[done:]), secrets
+}
+
+// reword implements diag.Dialect.Reword.
+func reword(msg, hint string) (string, string) { return messageInSQL.Replace(msg), hintInSQL(hint) }
+
+// messageInSQL gives the settings that SQL has other names for those names.
+var messageInSQL = strings.NewReplacer("needs decode: ", "needs a format: ", "decode: ", "format: ", "encode: ", "format: ")
+
+// yamlExample finds a hint that is one setting in YAML. Its groups are the words before it, the key and the value.
+var yamlExample = regexp.MustCompile(`^(for example |as in |write |set )?([a-z_]+): \[?"?([^\s"'\[\]{}]+|\$\{\w+\}|[\w, ]+)"?\]?$`)
+
+// hintInSQL rewrites the hints of the settings' grammar, which are written for YAML.
+func hintInSQL(hint string) string {
+	m := yamlExample.FindStringSubmatch(hint)
+	if m == nil || m[2] == "known" {
+		return hint
+	}
+	if m[2] == "decode" || m[2] == "encode" {
+		m[2] = "format"
+	}
+	return m[1] + m[2] + " = '" + m[3] + "'"
+}

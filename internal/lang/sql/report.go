@@ -1,0 +1,95 @@
+package sql
+
+import (
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Finish implements computation.
+func (s *script) Finish() {
+	s.binder.Optimize()
+	s.reportStreams()
+	s.reportQueries()
+}
+
+// reportStreams adds the tables and the changes of sinks to what validate reports.
+func (s *script) reportStreams() {
+	b := s.binder
+	for _, d := range b.Decl.Sinks {
+		b.Report.SinkStates[d.Name] = nil
+	}
+	for _, stream := range s.streams {
+		var causes []string
+		if q := stream.query; q != nil {
+			b.Report.SinkStates[q.Name] = b.StatesFor(stream.operator)
+			for _, x := range q.target.Changes.Hidden {
+				causes = append(causes, pipeline.BatchFunctions(x.Parsed)...)
+			}
+		}
+		for _, cause := range append(causes, b.OperatorCauses(stream.operator)...) {
+			b.DependsOnBatches(stream.label, cause)
+		}
+	}
+}
+
+// reportQueries adds the queries to what validate reports. Operators that go by event time are the only ones whose results can
+// differ from PostgreSQL's.
+func (s *script) reportQueries() {
+	for _, q := range s.queries {
+		kind, operators := "append-only", s.operatorsOf(q)
+		if !q.root.AppendOnly() {
+			kind = "updating, " + q.keyText()
+		}
+		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
+		s.warnOfLostZeros(q)
+		for _, op := range operators {
+			if q.sink {
+				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)
+			}
+			if s.binder.Builder.Of(op).Bounded {
+				s.binder.Report.BatchDependent = append(s.binder.Report.BatchDependent, plan.Remark{
+					What: q.label(), Says: "rows wait for the watermark in " + op.Base().Name + ", and " + pipeline.LateByBatches,
+				})
+			}
+		}
+	}
+}
+
+// warnOfLostZeros warns if the results of a query depend on the trailing zeros that a column of type numeric drops.
+func (s *script) warnOfLostZeros(q *query) {
+	if !q.computes(sqlfunc.AssumesScale) {
+		return
+	}
+	for _, t := range s.content.Tables {
+		for _, column := range t.Columns {
+			if column.Type == sqlfunc.Numeric && q.reads(t.Name, column.Name) {
+				s.binder.Warn("%s can differ from PostgreSQL in the text of a number or in the last digits of a quotient, because "+
+					"%s.%s drops trailing zeros; declare its scale, as in numeric(12,2)", q.label(), t.Name, column.Name)
+			}
+		}
+	}
+}
+
+// keyText says what identifies the results.
+func (q *query) keyText() string {
+	var all []int
+	for i := range q.Bound.Columns {
+		all = append(all, i)
+	}
+	key, ok := lower.KeyAmong(q.root, all)
+	switch {
+	case q.root.Unique():
+		return "a single row"
+	case !ok:
+		return "without a key"
+	}
+	var names []string
+	for _, i := range key {
+		names = append(names, q.Bound.Columns[i].Name)
+	}
+	return "keyed by (" + strings.Join(names, ", ") + ")"
+}

@@ -1,0 +1,157 @@
+package sql
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/planner"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// The suffixes of the streams that a file in SQL implies. No name that a user can write has a dot.
+const (
+	tableStream = ".table" // keeps the rows of a table with a primary key
+	queryStream = ".query" // the results of a sink's query
+)
+
+// Parse checks the pipeline in src. Messages use name as the file name.
+func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
+	return pipeline.Parse(pipeline.Language{Dialect: diag.Dialect{Redact: redact, Reword: reword}, Read: read}, name, src, opts)
+}
+
+// script is the computation of a file in SQL.
+type script struct {
+	*diag.Reporter
+	content   *sqlfile.File
+	functions *scalar.Functions
+	queries   []*query // by name
+
+	// Bind sets these.
+	binder    *pipeline.Binder
+	streams   []*stream      // by name
+	operators []rel.Operator // of the queries
+}
+
+func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
+	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept.Queries)
+	d, err := f.Declare(s.settings(f.Env))
+	if err != nil {
+		return nil, nil, err
+	}
+	d.CheckDeadLetters(f.Reporter, decl.DeadLetterUse{}, false)
+	d.SortByName()
+	s.declareColumns(d)
+	return d, s, nil
+}
+
+// query is a materialized view or a sink.
+type query struct {
+	*sqlfile.Query
+	sink   bool
+	root   *algebra.Node // the plan; nil after a mistake
+	chosen plan.QueryPlan
+
+	// These are set when it is added to the relational plan.
+	result  *lower.Result
+	view    *rel.View // nil for a sink
+	ways    []plan.Path
+	target  *decl.Sink // nil for a view
+	changes *stream    // nil unless it is a sink that takes changes
+}
+
+// readStatements reads a file and plans its queries. A query keeps its plan among chosen if it has not changed.
+func readStatements(r *diag.Reporter, functions *scalar.Functions, chosen []plan.QueryPlan) *script {
+	keepsBytes := func(connector string) bool { return connectors.TraitsOf(connector).Bytes }
+	s := &script{Reporter: r, content: sqlfile.Read(r.File, r.Text, functions, keepsBytes), functions: functions}
+	for _, e := range s.content.Errors {
+		r.Add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
+	}
+	for i, q := range slices.Concat(s.content.Views, s.content.Sinks) {
+		s.queries = append(s.queries, &query{Query: q, sink: i >= len(s.content.Views)})
+		if q.Bound != nil {
+			s.plan(s.queries[i], chosen)
+		}
+	}
+	slices.SortFunc(s.queries, func(a, b *query) int { return strings.Compare(a.Name, b.Name) })
+	return s
+}
+
+func (s *script) pos(offset int) diag.Pos {
+	line, column := s.content.Position(offset)
+	return diag.Pos{Line: line, Column: column}
+}
+
+func (s *script) plan(q *query, chosen []plan.QueryPlan) {
+	q.chosen = plan.QueryPlan{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
+	var err error
+	if i := slices.IndexFunc(chosen, q.hasQueryOf); i >= 0 {
+		q.chosen = chosen[i]
+		if q.root, err = algebra.Unmarshal(q.chosen.Plan, s.functions); err != nil {
+			q.root = nil
+			s.Add(s.pos(q.At), "run the build that has written the store", "this build cannot run the stored plan of %s: %v", q.Name, err)
+		}
+		return
+	}
+	if q.root, err = planner.Plan(q.Bound.Root, q.Bound.IDs); err == nil {
+		q.chosen.Plan, err = algebra.Marshal(q.root)
+	}
+	if err != nil {
+		hint := "use fewer subqueries, or split it into several pipelines"
+		if errors.Is(err, planner.ErrImpureJoin) {
+			hint = "call it in the SELECT list of a materialized view, and join that"
+		}
+		q.root = nil
+		s.Add(s.pos(q.At), hint, "%s: %v", q.Name, err)
+	}
+}
+
+func (q *query) hasQueryOf(p plan.QueryPlan) bool {
+	return p.Name == q.Name && p.Query == q.chosen.Query
+}
+
+func (q *query) label() string {
+	if q.sink {
+		return "sink " + q.Name
+	}
+	return "view " + q.Name
+}
+
+func (q *query) columnNames() (all []string) {
+	for _, c := range q.Bound.Columns {
+		all = append(all, c.Name)
+	}
+	return all
+}
+
+// computes reports whether f is true for a part of an expression of the plan.
+func (q *query) computes(f func(*scalar.Expr) bool) bool {
+	return q.root.Contains(func(n *algebra.Node) bool {
+		for _, e := range n.Expressions() {
+			for x := range e.Nodes() {
+				if f(x) {
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
+
+// reads reports whether the plan reads a column of a table.
+func (q *query) reads(table, column string) bool {
+	return q.root.Contains(func(t *algebra.Node) bool {
+		i := slices.IndexFunc(t.Into, func(c algebra.Column) bool { return c.Name == column })
+		return t.Op == algebra.Table && t.Name == table && i >= 0 &&
+			q.root.Contains(func(n *algebra.Node) bool { return slices.Contains(n.Uses(), t.Into[i].ID) })
+	})
+}

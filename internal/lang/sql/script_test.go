@@ -1,0 +1,177 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/planner"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+const sqlTables = `
+CREATE TABLE customers (id bigint PRIMARY KEY, country text NOT NULL, name text) WITH (connector = 'file', paths = 'c', format = 'debezium');
+CREATE TABLE orders (id bigint PRIMARY KEY, customer bigint, amount bigint) WITH (connector = 'file', paths = 'o', format = 'debezium');
+CREATE TABLE clicks (url text, at timestamptz) WITH (connector = 'file', paths = 'k', format = 'json', event_time = 'at');
+`
+
+// The command "check" prints a file's problems, or its plan. "queries" does that for a file that begins with sqlTables,
+// and leaves out the lines about those.
+func TestSQLFiles(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			text := d.Input
+			if d.Cmd == "queries" {
+				text = strings.TrimPrefix(sqlTables, "\n") + text
+			}
+			env := func(name string) (string, bool) { return "from-the-environment", name == "SET" }
+			p, err := Parse("p.sql", []byte(text), pipeline.Options{Dir: t.TempDir(), Env: env})
+			if err != nil {
+				return err.Error() + "\n"
+			}
+			pl, err := p.Compile()
+			if err != nil {
+				return err.Error() + "\n"
+			}
+			lines := pl.Lines
+			if d.Cmd == "queries" {
+				lines = slices.DeleteFunc(lines[slices.Index(lines, p.Computation.(*script).lines()[0]):], func(l string) bool { return strings.HasPrefix(l, "state ") })
+			}
+			for _, r := range pl.Report.BatchDependent {
+				lines = append(lines, r.What+": "+r.Says)
+			}
+			return strings.Join(append(lines, pl.Report.Warnings...), "\n") + "\n"
+		})
+	})
+}
+
+func compileSQL(t *testing.T, queries string, functions ...pipeline.Func) *plan.Plan {
+	t.Helper()
+	p, err := Parse("p.sql", []byte(sqlTables+queries), pipeline.Options{Functions: functions})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pl
+}
+
+func stateNames(pl *plan.Plan) (all []string) {
+	for _, s := range pl.Definition.States {
+		all = append(all, s.Schema.Name)
+	}
+	slices.Sort(all)
+	return all
+}
+
+const revenueView = `CREATE MATERIALIZED VIEW revenue AS
+	SELECT country, sum(amount) AS total FROM orders o, customers c WHERE c.id = o.customer AND amount > 0 GROUP BY country;`
+
+func TestReformattingKeepsThePlan(t *testing.T) {
+	was := compileSQL(t, revenueView)
+	is := compileSQL(t, "-- by country\n"+strings.NewReplacer(" ", "\n", "SELECT", "select", "o,", "x,", "o.", "x.").Replace(revenueView))
+	if is.Text != was.Text || !slices.Equal(stateNames(is), stateNames(was)) {
+		t.Errorf("was:\n%s%q\nis:\n%s%q", was.Text, stateNames(was), is.Text, stateNames(is))
+	}
+}
+
+func TestAddedViewsChangeNoOtherState(t *testing.T) {
+	was := compileSQL(t, revenueView)
+	wider := strings.NewReplacer("revenue", "a_wider", "country,", "country, max(name),").Replace(revenueView)
+	is := compileSQL(t, wider+revenueView+"CREATE MATERIALIZED VIEW a_reader AS SELECT total FROM revenue WHERE country > 'M';")
+	for _, s := range was.Definition.States {
+		if !slices.ContainsFunc(is.Definition.States, func(o plan.StateDefinition) bool {
+			return o.Schema.Name == s.Schema.Name && slices.Equal(o.Schema.Values, s.Schema.Values) && slices.Equal(o.Joins, s.Joins)
+		}) {
+			t.Errorf("state %s has changed", s.Schema.Name)
+		}
+	}
+	joins := slices.DeleteFunc(stateNames(is), func(name string) bool { return !strings.HasPrefix(name, "join.") || strings.Count(name, ".") > 1 })
+	if len(joins) != 2 {
+		t.Errorf("the reader must share the view's join, and the wider view must not: %q", joins)
+	}
+}
+
+// The stored plan stands for that of an earlier build, which did not push filters down.
+func TestStoredPlanIsKept(t *testing.T) {
+	q := sqlfile.Read("p.sql", sqlTables+revenueView, nil, nil).Views[0].Bound
+	for _, r := range planner.Rules {
+		if r.Name != "push_filters" {
+			q.Root = r.Apply(q.Root, q.IDs)
+		}
+	}
+	fresh := compileSQL(t, revenueView)
+	chosen := slices.Clone(fresh.Definition.Queries)
+	if same, err := fresh.Compile(plan.Choices{Queries: chosen}); same != fresh || err != nil {
+		t.Errorf("its own plans change the pipeline: %v", err)
+	}
+	var err error
+	if chosen[0].Plan, err = algebra.Marshal(q.Root); err != nil {
+		t.Fatal(err)
+	}
+	kept, err := fresh.Compile(plan.Choices{Queries: chosen})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kept.Text == fresh.Text || slices.Equal(stateNames(kept), stateNames(fresh)) || string(kept.Definition.Queries[0].Plan) != string(chosen[0].Plan) {
+		t.Errorf("the stored plan is not used:\n%s", strings.Join(kept.Lines, "\n"))
+	}
+	changed := compileSQL(t, strings.Replace(revenueView, "> 0", "> 1", 1))
+	if same, err := changed.Compile(plan.Choices{Queries: chosen}); same != changed || err != nil {
+		t.Errorf("a changed query takes the stored plan: %v", err)
+	}
+	chosen[0].Plan = []byte(`{"Version":99}`)
+	if _, err := fresh.Compile(plan.Choices{Queries: chosen}); err == nil || !strings.Contains(err.Error(), "cannot run the stored plan of revenue") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestSQLCallsGoFunctions(t *testing.T) {
+	host := pipeline.Function("host_of", func(url string) string { return strings.Split(url, "/")[0] }, scalar.Pure)
+	const view = "CREATE TABLE hosts WITH (connector = 'file', dir = 'out') AS SELECT host_of(url) AS host FROM clicks;"
+	p, err := Parse("p.sql", []byte(sqlTables+view), pipeline.Options{Functions: []pipeline.Func{host}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(pl.Text, "function host_of(") {
+		t.Errorf("the plan's text lacks the function:\n%s", pl.Text)
+	}
+	r := enginetest.Run(t, engine.Wrap(pl), enginetest.Input{"clicks": {`{"url":"example.org/a","at":"2025-01-01T00:00:00Z"}`}})
+	if out := r.Output("hosts", 1); len(out) != 1 || string(out[0].Value) != `{"host":"example.org"}` {
+		t.Errorf("the sink has %v", out)
+	}
+}
+
+func TestSQLJoinNeedsPureFunctions(t *testing.T) {
+	near := pipeline.Function("near", func(a, b int64) bool { return a == b }, scalar.Outside)
+	text := sqlTables + "CREATE MATERIALIZED VIEW v AS SELECT o.id FROM orders o LEFT JOIN customers c ON near(o.id, c.id);"
+	if _, err := Parse("p.sql", []byte(text), pipeline.Options{Functions: []pipeline.Func{near}}); err == nil || !strings.Contains(err.Error(), "not pure") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// No file makes the binder, the planner or the compiler panic.
+func FuzzSQL(f *testing.F) {
+	f.Add(revenueView)
+	f.Add("CREATE MATERIALIZED VIEW v AS SELECT rank() OVER w, nope, (SELECT x FROM y) FROM orders GROUP BY ROLLUP(z) WINDOW w AS (ORDER BY 1);")
+	f.Add("CREATE TABLE s WITH (connector = 'kafka', topic = 't', key = 'a, b') AS SELECT * FROM nowhere UNION VALUES (1);")
+	f.Fuzz(func(t *testing.T, queries string) {
+		if p, err := Parse("p.sql", []byte(sqlTables+queries), pipeline.Options{}); err == nil {
+			_, _ = p.Compile() // only a panic fails
+		}
+	})
+}

@@ -1,0 +1,156 @@
+package sql
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+)
+
+// This file turns the statements SET and CREATE TABLE into settings.
+
+// declaredBySQL has the sections of the grammar, and the setting of PostgreSQL, that a file in SQL has other means for.
+var declaredBySQL = map[string]string{
+	"sources": "use CREATE TABLE ... WITH (...)", "states": "use CREATE TABLE with a PRIMARY KEY", "streams": "use CREATE VIEW",
+	"sinks": "use CREATE TABLE ... WITH (...) AS SELECT", "queries": "query a materialized view",
+	"tests": "write them in NAME_test.yaml, next to this file", "timezone": "it is always UTC; use AT TIME ZONE in a query",
+}
+
+// settings returns the file's checked settings.
+func (s *script) settings(env func(string) (string, bool)) *setting.Node {
+	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
+	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
+	root := new(option)
+	for _, o := range s.content.Settings {
+		if instead, ok := declaredBySQL[o.Path[0]]; ok {
+			s.Add(s.pos(o.At), instead, "%s cannot be set", o.Path[0])
+		} else {
+			s.put(root, o)
+		}
+	}
+	if root.find("pipeline") == nil {
+		name := strings.TrimSuffix(filepath.Base(s.File), filepath.Ext(s.File))
+		if err := setting.CheckName(name); err != nil {
+			s.Add(diag.Pos{}, "write SET pipeline = 'name';", "the pipeline cannot be named after the file: %v", err)
+			name = "unnamed"
+		}
+		root.below(0, "pipeline").imply(name)
+	}
+	for _, t := range s.content.Tables {
+		s.source(root, g, t)
+	}
+	for _, q := range s.queries {
+		if q.sink {
+			s.sink(root, g, q)
+		} else if err := setting.CheckName(q.Name); err != nil {
+			s.Add(s.pos(q.At), "", "%s: %v", strconv.Quote(q.Name), err)
+		}
+	}
+	s.checkPurpose()
+	g.Child("sources").Required = false // checkPurpose has reported it
+	n := s.reading(&setting.Reader{Reporter: s.Reporter, Env: env}, root)(g, "the file", diag.Pos{})
+	nameInputs(n)
+	return n
+}
+
+// checkPurpose checks that the pipeline reads and does something.
+func (s *script) checkPurpose() {
+	keyed := slices.ContainsFunc(s.content.Tables, func(t *sqlfile.Table) bool { return t.Key != nil })
+	switch {
+	case s.Failed():
+	case len(s.content.Tables) == 0:
+		s.Add(diag.Pos{}, "declare one: CREATE TABLE name (columns) WITH (connector = ...);", "the pipeline has no table to read")
+	case len(s.queries) == 0 && !keyed:
+		s.Add(diag.Pos{}, "add CREATE MATERIALIZED VIEW name AS SELECT ...;", "there is no materialized view and no sink: the pipeline would do nothing")
+	}
+}
+
+// nameInputs makes each sink read the stream of its query, whose name the grammar would reject.
+func nameInputs(root *setting.Node) {
+	for _, s := range root.Get("sinks").All() {
+		if from := s.Get("from"); from != nil {
+			from.List[0].Text += queryStream
+		}
+	}
+}
+
+// optionGroup is a set of options, and the setting that they go below.
+type optionGroup struct {
+	names []string
+	to    func(at int) *option
+}
+
+// group returns the options of a part of the grammar, which may be nil. They go below a path.
+func group(f *setting.Field, parent *option, path []string, except ...string) optionGroup {
+	g := optionGroup{to: func(at int) *option { return parent.below(at, path...) }}
+	for _, c := range cmp.Or(f, new(setting.Field)).Fields {
+		if !c.Registered && !slices.Contains(except, c.Name) {
+			g.names = append(g.names, c.Name)
+		}
+	}
+	return g
+}
+
+// route puts each option into the first group that has it. The caller reads those named own.
+func (s *script) route(options []sqlfile.Option, own []string, groups ...optionGroup) {
+	known := slices.Clone(own)
+	for _, g := range groups {
+		known = append(known, g.names...)
+	}
+	for _, o := range options {
+		switch i := slices.IndexFunc(groups, func(g optionGroup) bool { return slices.Contains(g.names, o.Path[0]) }); {
+		case slices.Contains(own, o.Name()):
+		case i >= 0:
+			s.put(groups[i].to(o.At), o)
+		default:
+			s.Add(s.pos(o.At), cmp.Or(diag.Nearest(o.Path[0], known), "known: "+strings.Join(known, ", ")), "unknown option %s", strconv.Quote(o.Name()))
+		}
+	}
+}
+
+// single returns the value of an option that has at most one.
+func (s *script) single(options []sqlfile.Option, name string) (v sqlfile.Literal, ok bool) {
+	i := slices.IndexFunc(options, func(o sqlfile.Option) bool { return o.Name() == name })
+	if i < 0 {
+		return v, false
+	}
+	if values := options[i].Values; len(values) > 1 {
+		s.Add(s.pos(values[1].At), "remove one of them", "%s is given twice", name)
+	}
+	return options[i].Values[0], true
+}
+
+// connector returns the grammar of the connector that the options select; nil after a mistake.
+func (s *script) connector(options []sqlfile.Option, of *setting.Field, name string, at int) *setting.Field {
+	v, ok := s.single(options, "connector")
+	switch c, known := of.Child(v.Text), of.Operators(); {
+	case setting.CheckName(name) != nil:
+		s.Add(s.pos(at), "", "%s: %v", strconv.Quote(name), setting.CheckName(name))
+	case !ok:
+		s.Add(s.pos(at), "add WITH (connector = '...'), with one of "+strings.Join(known, ", "), "table %s needs a connector", name)
+	case c == nil || !c.Operator:
+		s.Add(s.pos(v.At), cmp.Or(diag.Nearest(v.Text, known), "known: "+strings.Join(known, ", ")), "there is no connector %s for a %s", v.Text, of.Name)
+	default:
+		return c
+	}
+	return nil
+}
+
+// formatGroups returns the options of a format, which go below the setting decode or encode. They can be written with the
+// format's name in front, as in debezium.format.
+func formatGroups(of *setting.Field, entry *option, key, format string) []optionGroup {
+	options := of.Child(key).Member(format)
+	if options == nil {
+		return nil
+	}
+	return []optionGroup{
+		group(options, entry, []string{key, format}, "format"),
+		{[]string{format}, func(at int) *option { return entry.below(at, key) }},
+	}
+}

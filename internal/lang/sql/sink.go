@@ -1,0 +1,175 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/planner"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+)
+
+// sink adds the settings of a table that a query writes.
+func (s *script) sink(root *option, g *setting.Field, q *query) {
+	of := g.Child("sinks").Item
+	c := s.connector(q.Options, of, q.Name, q.At)
+	if c == nil {
+		return
+	}
+	entry := root.below(q.At, "sinks", q.Name)
+	target := entry.below(q.At, c.Name)
+	format, hasFormat := s.single(q.Options, "format")
+	s.route(q.Options, []string{"connector", "format"}, append([]optionGroup{
+		group(c, entry, []string{c.Name}), group(of, entry, nil, "from", "encode"),
+	}, formatGroups(of, entry, "encode", format.Text)...)...)
+	if hasFormat && entry.find("encode") == nil {
+		entry.below(format.At, "encode").values = append(entry.below(format.At, "encode").values, format)
+	}
+	entry.below(q.At, "from").imply(q.Name)
+	w := sqlSink{script: s, q: q, entry: entry, target: target, key: c.Child("key")}
+	columns := []string{"unknown"} // after a mistake in the query, the sink is checked without its rows
+	if q.root != nil {
+		columns = q.columnNames()
+	}
+	if op := entry.find("changes", "op"); op != nil && op.values != nil {
+		columns = slices.Insert(columns, 0, op.values[0].Text)
+	}
+	if w.isTable = connectors.TraitsOf(c.Name).Rows == connectors.AsColumns; w.isTable {
+		target.below(q.At, "columns").imply(columns...)
+	} else if format.Text != "string" && format.Text != "bytes" {
+		entry.below(q.At, "fields").imply(columns...)
+	}
+	if q.Key != nil && (w.isTable || c.Name == "kafka") {
+		w.setKey(q.Key)
+	}
+	switch {
+	case q.root == nil:
+		if w.isTable && w.key.Required {
+			w.setKey(columns)
+		}
+	case q.root.AppendOnly(), entry.find("changes", "op") != nil:
+	case w.isTable || c.Name == "kafka":
+		w.upsert()
+	default:
+		s.Add(s.pos(q.At), "add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view",
+			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
+	}
+}
+
+// sqlSink is a sink while its settings are being completed.
+type sqlSink struct {
+	*script
+	q             *query
+	entry, target *option
+	key           *setting.Field // the connector's setting of that name; nil if it has none
+	isTable       bool           // its key is a list of columns, and not an expression
+}
+
+// setKey sets the key of the connector, unless the options do.
+func (w sqlSink) setKey(columns []string) {
+	key := w.target.below(w.q.At, "key")
+	switch {
+	case w.isTable:
+		key.imply(columns...)
+	case len(columns) == 1:
+		key.imply(fieldExpression(columns[0]))
+	default:
+		var members []string
+		for _, c := range columns {
+			members = append(members, strconv.Quote(c)+": "+fieldExpression(c))
+		}
+		key.imply("{" + strings.Join(members, ", ") + "}")
+	}
+}
+
+// upsert makes the sink replace and delete rows by a key that identifies them and cannot be null.
+func (w sqlSink) upsert() {
+	q, names := w.q, w.q.columnNames()
+	w.entry.below(q.At, "changes").imply("upsert")
+	written, at := q.Key, q.At
+	if key := w.target.find("key"); key != nil && key.at != q.At {
+		written, at = nil, key.at
+		for _, v := range key.values {
+			written = append(written, splitNames(v.Text)...)
+		}
+		if !w.isTable && len(written) > 1 && !slices.ContainsFunc(written, func(name string) bool { return !slices.Contains(names, name) }) {
+			key.values = nil
+			w.setKey(written)
+		}
+	}
+	key, mistake := q.upsertKey(q.root, q.Bound.Columns, written)
+	if mistake != nil && q.ForKeys != nil {
+		if root, err := planner.Plan(q.ForKeys.Root, q.ForKeys.IDs); err == nil {
+			key, mistake = q.upsertKey(root, q.ForKeys.Columns, written)
+		}
+	}
+	if mistake != nil {
+		w.Add(w.pos(at), mistake.Hint, "%s", mistake.Msg)
+	} else if key != nil {
+		w.setKey(key)
+	}
+	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
+		w.setKey(names[:1])
+	}
+}
+
+// upsertKey checks the key that the user has written for a sink or, if that is nil, derives and returns one. root is a plan
+// of the sink's query, with the given columns.
+func (q *query) upsertKey(root *algebra.Node, columns []sqlquery.Column, written []string) ([]string, *sqlfunc.Mistake) {
+	var all, notNull, given []int
+	for i, c := range columns {
+		all = append(all, i)
+		if c.NotNull {
+			notNull = append(notNull, i)
+		}
+		if slices.Contains(written, c.Name) {
+			given = append(given, i)
+		}
+	}
+	named := func(indices []int) (names []string) {
+		for _, i := range indices {
+			names = append(names, columns[i].Name)
+		}
+		return names
+	}
+	refuse := func(hint, format string, args ...any) ([]string, *sqlfunc.Mistake) {
+		return nil, &sqlfunc.Mistake{Msg: fmt.Sprintf(format, args...), Hint: hint}
+	}
+	derived, derivedOK := lower.KeyAmong(root, notNull)
+	someKey, unique := lower.KeyAmong(root, all)
+	key := strings.Join(named(someKey), ", ")
+	switch {
+	case !unique:
+		return refuse("select the primary keys of the tables or all columns of GROUP BY, or add the option changes.op = 'op'",
+			"the rows of sink %s can change, and no columns of its query are known to identify them", q.Name)
+	case written != nil && (len(given) == 0 || !lower.Identifies(root, given)):
+		return refuse("use "+key, "the key of sink %s is not known to identify the rows of its query", q.Name)
+	case written != nil: // the sink rejects a row whose key is null
+		return nil, nil
+	case root.Unique():
+		return refuse("add 1 AS id to the query, and the option key = 'id'", "sink %s has a single row, and needs a key", q.Name)
+	case derivedOK:
+		return named(derived), nil
+	}
+	return refuse("declare it NOT NULL, filter out the nulls, or add the option key = '"+key+"' to make a null a bad record",
+		"sink %s replaces rows by their key (%s), which can be null", q.Name, key)
+}
+
+// sinkTypes returns the types of the columns that a sink writes, by name.
+func (s *script) sinkTypes(sink string) map[string]sqlfunc.Type {
+	q := s.queries[slices.IndexFunc(s.queries, func(q *query) bool { return q.Name == sink })]
+	if q.Bound == nil {
+		return nil
+	}
+	types := map[string]sqlfunc.Type{}
+	for _, c := range q.Bound.Columns {
+		types[c.Name] = c.Type
+	}
+	return types
+}

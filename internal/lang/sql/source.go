@@ -1,0 +1,131 @@
+package sql
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/lang/bind"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+)
+
+// source adds the settings of a table that is read.
+func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
+	of := g.Child("sources").Item
+	c := s.connector(t.Options, of, t.Name, t.At)
+	if c == nil {
+		return
+	}
+	entry := root.below(t.At, "sources", t.Name)
+	entry.below(t.At, c.Name)
+	format, hasFormat := s.single(t.Options, "format")
+	groups := append([]optionGroup{
+		group(c, entry, []string{c.Name}), group(of, entry, nil, "decode", "time"),
+		group(of.Child("time"), entry, []string{"time"}, "field", "expr"),
+	}, formatGroups(of, entry, "decode", format.Text)...)
+	if t.Key != nil {
+		table := root.below(t.At, "states", t.Name, "latest")
+		groups = append(groups, group(decl.LatestField(), table, nil, "from", "key", "fields", "history"))
+		implyTable(table, t)
+	}
+	s.route(t.Options, []string{"connector", "format", sqlfile.EventTime}, groups...)
+	switch v, timed := s.single(t.Options, sqlfile.EventTime); {
+	case t.Time != "":
+		entry.below(v.At, "time", "field").imply(t.Time)
+	case entry.find("time") != nil:
+		if o := entry.find("time").children[0]; !timed {
+			s.Add(s.pos(o.at), "add event_time = 'column'", "%s needs an event time", o.key)
+		}
+		entry.children = slices.DeleteFunc(entry.children, func(c *option) bool { return c.key == "time" })
+	}
+	if format.Text == "debezium" {
+		s.describeChanges(entry, t, format.At)
+	}
+	if format.Text != "string" && format.Text != "bytes" {
+		declareTypes(entry, t)
+	}
+	if hasFormat && entry.find("decode") == nil {
+		entry.below(format.At, "decode").values = []sqlfile.Literal{format}
+	}
+}
+
+// implyTable sets the key and the fields of a table of latest values. It stores all its columns.
+func implyTable(table *option, t *sqlfile.Table) {
+	var key, fields []string
+	for _, name := range t.Key {
+		key = append(key, fieldExpression(name))
+	}
+	for _, c := range t.Columns {
+		fields = append(fields, c.Name)
+	}
+	table.below(t.At, "from").imply(t.Name)
+	table.below(t.At, "key").imply(key...)
+	if fields != nil {
+		table.below(t.At, "fields").imply(fields...)
+	}
+}
+
+// fieldExpression returns the expression that reads a field, whatever its name.
+func fieldExpression(name string) string {
+	if x, err := expr.Parse(name); err == nil && setting.CheckFieldName(name) == nil {
+		if field, _ := x.Name(); field == name {
+			return name
+		}
+	}
+	return bind.FieldText(name)
+}
+
+// declareTypes sets the types that the columns are decoded as, unless the options say more about one.
+func declareTypes(entry *option, t *sqlfile.Table) {
+	for _, c := range t.Columns {
+		if !catalog.IsProperty(c.Name) && c.Name != catalog.OpField {
+			entry.below(c.At, "types", c.Name).imply(c.Type.Decoded().Kind.String())
+		}
+	}
+}
+
+// describeChanges completes the settings of a source of change events.
+func (s *script) describeChanges(entry *option, t *sqlfile.Table, at int) {
+	var dates []string
+	events := t.Key == nil && !t.Broken
+	for _, c := range t.Columns {
+		if events = events && c.Name != catalog.OpField; c.Type.Is(sqlexpr.Date) {
+			dates = append(dates, c.Name)
+		}
+	}
+	if dates != nil {
+		entry.below(at, "decode", "debezium", "dates").imply(dates...)
+	}
+	if events {
+		s.Add(s.pos(t.At), "declare that of the source's table; to read the events themselves, add the column _op text",
+			"%s has change events, so it needs a PRIMARY KEY", t.Name)
+	}
+}
+
+// declareColumns tells the declaration which columns its sources and sinks have.
+func (s *script) declareColumns(d *decl.Declaration) {
+	for _, source := range d.Sources {
+		t := s.table(source.Name)
+		for _, c := range t.Columns {
+			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{Name: c.Name, Type: c.Type, Stored: t.Key != nil})
+		}
+	}
+	for _, t := range d.Tables {
+		source := d.Source(t.Name)
+		for _, x := range t.Key {
+			source.Named = append(source.Named, x.Parsed.Fields()...)
+		}
+		source.Named = append(source.Named, t.Named()...)
+	}
+	for _, target := range d.Sinks {
+		target.SQLTypes = s.sinkTypes(target.Name)
+	}
+}
+
+// table returns the statement that declares a source.
+func (s *script) table(source string) *sqlfile.Table {
+	return s.content.Tables[slices.IndexFunc(s.content.Tables, func(t *sqlfile.Table) bool { return t.Name == source })]
+}

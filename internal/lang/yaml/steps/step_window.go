@@ -1,0 +1,171 @@
+package steps
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/window"
+)
+
+func windowKind() stepKind {
+	return stepKind{field: windowField(), role: roleWindow, parse: func(_ *modeler, st *stepDecl, _ *setting.Node) stepOp {
+		st.lates[0] = st.n.Get("late")
+		return &windowStep{stepDecl: st}
+	}}
+}
+
+func windowField() *setting.Field {
+	return &setting.Field{Name: "window", Kind: setting.Object, Operator: true, Doc: "Assigns rows to windows; the next aggregate keeps one row per window and group. In event time, a row is late and goes to `_rejected` if none of its windows ends after the previous batch's watermark.", Fields: []*setting.Field{
+		{Name: "tumbling", Kind: setting.Duration, Operator: true, Min: 1, Example: "tumbling: 1h", Doc: "Consecutive windows of this length, aligned to 1970-01-01T00:00:00Z."},
+		{Name: "sliding", Kind: setting.Duration, Operator: true, Min: 1, Example: "sliding: 1h", Doc: "Windows of this length, starting at intervals of `every`."},
+		{Name: "session", Kind: setting.Duration, Operator: true, Min: 1, Example: "session: 30m", Doc: "The session gap: a group's rows less than this far apart share a window. It spans from the first row to the last row plus the gap."},
+		{Name: "count", Kind: setting.Int, Operator: true, Min: 1, Example: "count: 100", Doc: "Windows of N rows per group, in read order."},
+		{Name: "every", Kind: setting.String, Default: "none", Example: "every: 5m", Doc: "The slide: a duration for `sliding`, a number of rows for `count`."},
+		{Name: "offset", Kind: setting.Duration, Default: "0s", Doc: "Shifts tumbling and sliding window boundaries."},
+		{Name: "zone", Kind: setting.String, Default: "UTC", Example: "zone: Europe/Berlin", Doc: "The time zone of tumbling and sliding windows. Days start at local midnight, and last 23 or 25 hours when clocks change."},
+		{Name: "by", Kind: setting.Enum, Enum: []string{"event", "batch"}, Default: "event", Doc: "Whether time windows use event time (the source's `time`) or the batch timestamp, under which no row is late."},
+		{Name: "late", Kind: setting.Name, Default: "none", Doc: "A stream that receives late rows instead of `_rejected`; other streams can read it. Event time only."},
+		{Name: "retention", Kind: setting.Duration, Default: "7d", Min: 1, Doc: "How long closed windows are kept, in batch time (event time for sessions)."},
+	}}
+}
+
+type windowStep struct {
+	*stepDecl
+	windows *plan.Windows // set by check
+}
+
+func (s *windowStep) text() string {
+	op, arg := s.n.Operator()
+	text := "window " + op + " "
+	if op == "count" {
+		text += strconv.FormatInt(arg.Int, 10)
+	} else {
+		text += arg.Duration.String()
+	}
+	if n := s.n.Get("every"); n != nil {
+		if d, err := setting.ParseDuration(n.Text); err == nil && op == "sliding" {
+			text += " every " + d.String()
+		} else {
+			text += " every " + n.Text
+		}
+	}
+	if n := s.n.Get("offset"); n != nil {
+		text += " offset " + n.Duration.String()
+	}
+	if n := s.n.Get("zone"); n != nil {
+		text += " zone " + n.Text
+	}
+	if n := s.n.Get("by"); n.Str() == "batch" {
+		text += " by batch time"
+	}
+	if n := s.n.Get("late"); n != nil {
+		text += " late to " + n.Text
+	}
+	if n := s.n.Get("retention"); n != nil {
+		text += " kept " + n.Duration.String()
+	}
+	return text
+}
+
+func (s *windowStep) definition() string {
+	text, _, _ := strings.Cut(s.text(), " kept ")
+	text, _, _ = strings.Cut(text, " late to ")
+	return text
+}
+
+func (s *windowStep) check(c *typeChecker, p *path) {
+	p.window = nil
+	shape, ok := s.shape(c.Reporter)
+	if ok {
+		shape, ok = s.applyOptions(c.Reporter, shape)
+	}
+	if !ok {
+		return
+	}
+	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: plan.DefaultRetention}
+	if n := s.n.Get("retention"); n != nil {
+		s.windows.Retention = n.Duration
+	}
+	if s.windows.ByEventTime() {
+		c.needsTime("a window", s.stepDecl, p)
+	} else if late := s.lates[0]; late != nil {
+		c.Add(late.At, "", "nothing is late by batch time")
+	}
+}
+
+// shape reads the kind and the size of the windows. ok is false if a problem has been reported.
+func (s *windowStep) shape(r *diag.Reporter) (shape window.Windows, ok bool) {
+	op, arg := s.n.Operator()
+	switch every := s.n.Get("every"); {
+	case op == "":
+	case op == "sliding" && every == nil:
+		r.Add(arg.KeyAt, "as in {sliding: 1h, every: 5m}", "sliding needs every")
+	case op == "sliding":
+		d, err := setting.ParseDuration(every.Text)
+		if err != nil || d <= 0 || d > arg.Duration {
+			r.Add(every.At, "", "every must be a duration above 0 of at most %s, the windows' length", arg.Text)
+			break
+		}
+		shape = window.Sliding(arg.Duration, d)
+		if err = shape.Validate(); err != nil {
+			r.Add(every.At, "", "%v", err)
+		}
+		return shape, err == nil
+	case op == "count" && every == nil:
+		return window.SlidingCount(arg.Int, arg.Int), true
+	case op == "count":
+		n, err := strconv.ParseInt(every.Text, 10, 64)
+		if err != nil || n < 1 || n > arg.Int {
+			r.Add(every.At, "", "every must be a number of rows from 1 to %d, the window size", arg.Int)
+			break
+		}
+		return window.SlidingCount(arg.Int, n), true
+	case every != nil:
+		r.Add(every.KeyAt, "every is for sliding and count", "%s windows follow each other", op)
+	case op == "session":
+		return window.Session(arg.Duration), true
+	default:
+		return window.Tumbling(arg.Duration), true
+	}
+	return shape, false
+}
+
+// applyOptions applies the settings by, offset and zone. ok is false if a problem has been reported.
+func (s *windowStep) applyOptions(r *diag.Reporter, shape window.Windows) (_ window.Windows, ok bool) {
+	offset, zone, by := s.n.Get("offset"), s.n.Get("zone"), s.n.Get("by")
+	switch n := cmp.Or(offset, zone); {
+	case n != nil && shape.Kind() != window.OfTime:
+		r.Add(n.KeyAt, "", "%s is for tumbling and sliding windows", n.Field.Name)
+		return shape, false
+	case shape.Kind() == window.OfCount && s.lates[0] != nil:
+		r.Add(s.lates[0].KeyAt, "", "nothing is late in count windows")
+		return shape, false
+	case shape.Kind() == window.OfCount && by != nil:
+		r.Add(by.KeyAt, "", "count windows do not use time")
+		return shape, false
+	case by.Str() == "batch":
+		shape = shape.ByBatchTime()
+	}
+	if offset != nil {
+		if shape = shape.Offset(offset.Duration); shape.Validate() != nil {
+			limit := "the window, " + s.n.Get("tumbling").Str()
+			if shape.Slide() != 0 {
+				limit = "every, " + s.n.Get("every").Text
+			}
+			r.Add(offset.At, "", "the offset %s must be less than %s", offset.Text, limit)
+			return shape, false
+		}
+	}
+	if zone != nil {
+		shape = shape.Zone(zone.Text)
+		if err := shape.Validate(); err != nil {
+			r.Add(zone.At, "", "%v", err)
+			return shape, false
+		}
+	}
+	return shape, true
+}

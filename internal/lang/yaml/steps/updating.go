@@ -1,0 +1,76 @@
+package steps
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+)
+
+// This file holds what the steps share about updating streams (docs/guide/updating-streams.md).
+
+// takeAsEvents is called by a step that cannot take retractions. From there on, the updates of a path are plain rows.
+func (c *typeChecker) takeAsEvents(st *stepDecl, p *path) {
+	if rows := p.Rows(); rows.Updating() {
+		c.Warn("%s takes each update of %s as a new row, so its result depends on batch boundaries; "+
+			"put to_events: new_values before it if that is intended", st.label, pipeline.ProducerNames(rows.Producers))
+		c.DependsOnBatches(st.label, "takes each update as a new row")
+	}
+	p.NewValues()
+}
+
+// ownState returns the name of the state of a step in the middle of a stream. Steps that are alike are numbered.
+func (st *stepDecl) ownState(kind string, alike func(*stepDecl) bool) string {
+	n := 1
+	for _, before := range st.stream.steps[:st.index] {
+		if before.name == st.name && (alike == nil || alike(before)) {
+			n++
+		}
+	}
+	if n == 1 {
+		return st.stream.name + "." + kind
+	}
+	return st.stream.name + "." + kind + "." + strconv.Itoa(n)
+}
+
+// refuseInQuery reports a step that keeps a state, if it is in a query.
+func (c *typeChecker) refuseInQuery(st *stepDecl) {
+	if c.outer != nil {
+		c.Add(st.at, "", "a query keeps no state, so it can have no %s", st.name)
+	}
+}
+
+// keyedSend ends a path at an operator that keeps rows by the fields in forwardStep.by.
+func (s *forwardStep) keyedSend(c *typeChecker, p *path, end rel.Exit) *rel.Input {
+	c.refuseInQuery(s.stepDecl)
+	return c.KeyBy(c.operators[s.stepDecl], s.by, p.Env, end, s.at)
+}
+
+// describe describes a step that keeps rows in a state of its own.
+func (s *forwardStep) describe(x *stages.Operator) string {
+	return pipeline.DescribeStateful(x, s.op.text())
+}
+
+// hasOneRowFor reports whether the rows of a path are updating, and no two current ones agree in the given columns.
+func (p *path) hasOneRowFor(columns []rel.ColumnID) bool {
+	rows := p.Rows()
+	return rows.Updating() && rows.Unique && !slices.ContainsFunc(rows.Key, func(c rel.ColumnID) bool { return !slices.Contains(columns, c) })
+}
+
+// warnOfEvents warns of the streams that take change events for rows, unless something looks at their operation.
+func (c *typeChecker) warnOfEvents(d *decl.Source) {
+	if d.Decode.Changes == nil || slices.Contains(d.Named, catalog.OpField) {
+		return
+	}
+	for _, s := range c.m.streams {
+		if !s.table && slices.ContainsFunc(s.inputs(), setting.HasText(d.Name)) {
+			c.Warn("stream %s takes each change event of %s as a new row, deletes included; "+
+				"read a latest table of the source, or use the field %s", s.name, d.Name, catalog.OpField)
+		}
+	}
+}
