@@ -34,7 +34,7 @@ func (w tables) awaitTotals(j *job, want int) {
 	})
 }
 
-func TestRemedyForAPoolThatIsTooSmallForTheSlots(t *testing.T) {
+func TestSlotsNameAPoolThatIsTooSmall(t *testing.T) {
 	t.Parallel()
 	w := newTables(t, "postgres")
 	pooled := func(connections string) string {

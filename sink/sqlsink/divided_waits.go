@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
@@ -42,7 +40,7 @@ func (s *Sink) limitBegin(ctx context.Context) (context.Context, context.CancelF
 
 // interrupted returns why ctx has ended, along with err if the server was not reached.
 func interrupted(ctx context.Context, err error) error {
-	if _, connecting := errors.AsType[*pgconn.ConnectError](err); connecting {
+	if _, connecting := errors.AsType[*sqldb.PostgresConnectError](err); connecting {
 		return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 	}
 	return context.Cause(ctx)
@@ -68,7 +66,7 @@ func (s *Sink) loadCheckedShape(ctx context.Context) (t shape, err error) {
 // explainWait returns the error of a divided sink that has waited in vain, and nil for any other failure.
 func (s *Sink) explainWait(op string, err error) *batch.Error {
 	_, classified := errors.AsType[*batch.Error](err)
-	_, unreachable := errors.AsType[*pgconn.ConnectError](err)
+	_, unreachable := errors.AsType[*sqldb.PostgresConnectError](err)
 	if !s.cfg.Divided || classified || unreachable {
 		return nil
 	}

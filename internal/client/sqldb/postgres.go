@@ -104,6 +104,9 @@ func configError(remedy, format string, args ...any) *batch.Error {
 // PostgresError is an error that the server has reported.
 type PostgresError = pgconn.PgError
 
+// PostgresConnectError is the failure to connect to the server.
+type PostgresConnectError = pgconn.ConnectError
+
 // Postgres is the dialect of PostgreSQL 12 and later.
 type Postgres struct{}
 
