@@ -1,4 +1,4 @@
-package sqlexpr_test
+package sqlfunc_test
 
 import (
 	"os"
@@ -10,7 +10,7 @@ import (
 )
 
 func TestTheReferenceListsEveryFunction(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/sql-functions.md")
+	page, err := os.ReadFile("../../../docs/reference/sql-functions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
