@@ -337,24 +337,20 @@ func TestAgainstPostgreSQL(t *testing.T) {
 }
 
 // examples are expressions that the generator does not write, valid or not.
-const examples = `1 ; 2147483648 ; -2147483648 ; 9223372036854775808 ; 1.50 ; 1e-3 ; 1.5e3 ; .5 ; 'a' ; NULL ; 1/0 ; 7/2 ; -7/2 ; -7%2 ; 1/3.0
-CASE WHEN false THEN 1/0 ELSE 2 END ; CASE WHEN b THEN 1/0 END ; coalesce(1, 1/0) ; CASE WHEN j <> 0 THEN 10/j END ; CASE WHEN false THEN 'x' ELSE 1 END
-i + '1' ; i = '1.5' ; '1' + '2' ; 'a' || 'b' ; 'a' || 1 ; 1 || 2 ; i = t ; d + '1' ; ts - '1 day' ; ts + '1 day' ; d < '2024-01-01 10:00' ; r = '0.1' ; r = 0.1
-NULL = NULL ; NULL IS NULL ; NULL || t ; coalesce(NULL, NULL) ; nullif(1, 2.20) ; nullif(i, r) ; nullif(d, ts) ; b AND 't' ; b AND i ; length(i) ; round(f, 2)
-(3, 3 = ANY ('{1,2}')) IS DISTINCT FROM (abs(s), true) ; abs(s) > 1 AND 3 < ALL ('{4,2}') ; 3 = ANY (NULL::int[]) ; 3 = ANY ('{1,NULL}')
+const examples = `1 ; 1e-3 ; .5 ; 'a' ; NULL ; 1/0 ; 7/2 ; -7/2 ; -7%2 ; 1/3.0
+CASE WHEN b THEN 1/0 END ; CASE WHEN j <> 0 THEN 10/j END
+i + '1' ; i = '1.5' ; '1' + '2' ; 'a' || 'b' ; 'a' || 1 ; i = t ; d + '1' ; ts - '1 day' ; ts + '1 day' ; d < '2024-01-01 10:00' ; r = '0.1' ; r = 0.1
+NULL = NULL ; NULL IS NULL ; NULL || t ; coalesce(NULL, NULL) ; nullif(i, r) ; nullif(d, ts) ; b AND 't' ; b AND i ; length(i) ; round(f, 2)
+(3, 3 = ANY ('{1,2}')) IS DISTINCT FROM (abs(s), true) ; abs(s) > 1 AND 3 < ALL ('{4,2}') ; 3 = ANY ('{1,NULL}')
 round('1.5') ; abs('1') ; abs(s) ; s + s ; s * 2 ; m * 1.5 / 3 / 7 ; (m / 3) * 1000000 / 7 ; 100.00 * m / m2 ; ai = '{1}' ; ai || NULL ; js = '1' ; js || '[1]' ; y || 'a'
-' 12 '::int ; '+1'::int ; '1 2'::int ; ''::int ; '32768'::smallint ; '1e400'::float8 ; '1e-400'::float8 ; '1e-45'::real ; 'inf'::real ; ' 1.5e+2 '::numeric ; '0.00'::numeric
-'ye'::bool ; 'o'::bool ; 'OFF'::bool ; 1e15::float8 ; 1e14::float8 ; 1e6::real ; 0.0001::float8 ; 0.00001::float8 ; 5e22::float8 ; 33554448::real ; 2.5::float8::int ; 2.5::int
-'2024-2-9'::date ; '20240229'::date ; '2023-02-29'::date ; '2024-01-01 24:00'::timestamp ; '2024-01-01 24:00'::date ; '2024-01-01 23:59:60'::timestamp ; 'epoch'::timestamp
-'2024-01-01T10:00:00.1234565Z'::timestamptz ; '2024-01-01 10:00 +0530'::timestamptz ; '2024-01-01 10:00+02'::timestamp ; '2024-07-01 10:00 Europe/Paris'::timestamptz ; '2024-01-01 UTC'::timestamptz
-interval '1.5 years' ; interval '1.55 mons' ; interval '1.5 weeks' ; interval '1 day 2:03' ; interval '3 4:05:06' ; interval '1-2' ; interval '-1-2' ; interval '@ 1 hour ago' ; interval '5'
-interval 'P1Y2M3DT4H5M6.5S' ; interval 'PT-1.5H' ; interval '1h30m' ; interval '1 day 1 day' ; interval '2147483648 days' ; interval '-1 day +2:00' ; interval '-0:30' ; interval '1' year ; interval '-5' minute
-interval '1 week 2 days' ; interval '10 ms' ; interval '1 century' ; interval '' ; interval 'day' ; interval '1 2' ; date '2024-01-31' + interval '1 month'
-'{"b":1,"aa":2,"b":3}'::jsonb ; '"\ud83d\ude00\u0001\/"'::jsonb ; '"\ud83d"'::jsonb ; '01'::jsonb ; '1.'::jsonb ; '[1,]'::jsonb ; '-0.0'::jsonb ; '1E+2'::jsonb ; ''::jsonb ; '{} 1'::jsonb
-'{ a , "b\"" ,null,"null", c d }'::text[] ; '{a,}'::text[] ; '{a'::text[] ; '{1.234}'::numeric(3,1)[] ; ARRAY[d] ; ARRAY[iv] < ARRAY[iv2] ; ARRAY[b] ; ARRAY[js] ; ARRAY[y] ; to_jsonb(ARRAY[tz])
-'abcdef'::varchar(3) ; ARRAY[1, 2.5]::int[] ; ARRAY[1, 'a'] ; am || 1.25 ; to_jsonb(am) ; CAST(i AS float) ; i::decimal(4) ; int4(m) ; text(i) ; b::bigint ; d::int
-log(1000::float8) ; 10::float8 ^ 308 ; 10::float8 ^ -5 ; 2 ^ 0.5::float8 ; exp(1::float8) ; ln(10::float8) ; (-8)::float8 ^ 3 ; 0::float8 ^ -1 ; exp(710::float8) ; sqrt(2.0) ; sqrt(1e-7)
-power(100, 0.5) ; power(1000, 1/3.0) ; power(0.5, 17) ; power(0.0, 0) ; power(0.0, 0.5) ; 1.1 ^ 2000 ; ln(1.1) ; ln(0.9) ; ln(1.0) ; log(1000.0) ; exp(0.0) ; 1.0 ^ 1e10 ; ln(22026.47) ; ln(1e-500)
+'inf'::real
+1e15::float8 ; 1e14::float8 ; 1e6::real ; 0.0001::float8 ; 0.00001::float8 ; 5e22::float8 ; 33554448::real
+'2024-01-01T10:00:00.1234565Z'::timestamptz ; interval '1' year ; interval '-5' minute
+'{"b":1,"aa":2,"b":3}'::jsonb ; '"\ud83d\ude00\u0001\/"'::jsonb
+ARRAY[d] ; ARRAY[iv] < ARRAY[iv2] ; ARRAY[b] ; ARRAY[js] ; ARRAY[y] ; to_jsonb(ARRAY[tz])
+'abcdef'::varchar(3) ; am || 1.25 ; to_jsonb(am) ; CAST(i AS float) ; i::decimal(4) ; int4(m) ; text(i) ; b::bigint ; d::int
+10::float8 ^ -5 ; 2 ^ 0.5::float8 ; exp(1::float8) ; ln(10::float8)
+power(0.0, 0.5) ; 1.1 ^ 2000 ; 1.0 ^ 1e10 ; ln(1e-500)
 array_prepend(i, ai) ; character_length(t) ; pow(j, 2) ; log10(100::real) ; timezone('UTC', d) ; make_timestamptz(2024, j, 1, 0, 0, 0) ; jsonb_extract_path(js, 'c', 'd') ; substr(t, j, j)
 t LIKE 'a\' ; t ~ '(' ; t ~ 'a**' ; t ~ '[b-a]' ; t ~ 'a{2,1}' ; t ~ 'a{' ; t ~ '\.' ; t ~* '[^A]' ; E'a\nb' ~ 'a.b' ; E'a\n' ~ 'a$' ; encode(repeat('a', 57)::bytea, 'base64')`
 

@@ -1,0 +1,8 @@
+CREATE TABLE t (id int PRIMARY KEY, k text, i int, n numeric(6,2), f float8, b boolean, s text, d interval, j jsonb);
+INSERT INTO t VALUES
+  (1, 'many', 2147483647, 1.50, 0.5::float8, true, 'b', interval '1 day', jsonb '{"a": 1}'),
+  (2, 'many', 2147483647, 2.25, 1.5, false, 'a', '1 mon', '[1]'),
+  (3, 'many', -3, -10, 4, true, 'b', '-2 hours', 'null'),
+  (4, 'many', NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+  (5, 'one', 7, 0.10, -2, true, '', '90 minutes', '"x"'),
+  (6, 'nulls', NULL, NULL, NULL, NULL, NULL, NULL, NULL);
