@@ -333,8 +333,11 @@ func (g *generator) plain(depth int, outer []column, kinds []kind) string {
 
 func (g *generator) grouped(depth int, outer []column, kinds []kind) string {
 	rows, own := g.rows(depth, outer)
-	if g.chance(20) {
+	switch g.IntN(16) {
+	case 0:
 		return g.byConjunction(rows, own, kinds)
+	case 1:
+		return g.byAliases(rows, own, kinds)
 	}
 	var keys []string
 	var groups []column
@@ -386,6 +389,26 @@ func (g *generator) byConjunction(rows string, own []column, kinds []kind) strin
 		exprs = append(exprs, g.aggregate(k, own, ""))
 	}
 	return "SELECT " + selectList(exprs) + rows + " GROUP BY " + both + " HAVING " + oneOf(g, "", "count(*) > 1 AND ") + both
+}
+
+// byAliases returns a query over grouping sets whose keys are several names of one column.
+func (g *generator) byAliases(rows string, own []column, kinds []kind) string {
+	c, name := oneOf(g, own...), g.alias()
+	p, q := oneOf(g, "g1", "1", c.ref), oneOf(g, "g2", "2")
+	if g.chance(2) {
+		p, q = q, p
+	}
+	sets := fmt.Sprintf(oneOf(g, "%s, ROLLUP(%s)", "ROLLUP(%s, %s)", "CUBE(%s, %s)", "GROUPING SETS (%s, %s)"), p, q)
+	inner := fmt.Sprintf("SELECT %[1]s AS g1, %[1]s AS g2, %[1]s AS g3, GROUPING(%[1]s) AS mask%[2]s GROUP BY %[3]s", c.ref, rows, sets)
+	results := []column{{ref: name + ".mask", kind: kInt}}
+	for _, alias := range []string{".g1", ".g2", ".g3"} {
+		results = append(results, column{ref: name + alias, kind: c.kind})
+	}
+	var exprs []string
+	for _, k := range kinds {
+		exprs = append(exprs, g.operand(k, []column{oneOf(g, results...)}))
+	}
+	return "SELECT " + selectList(exprs) + " FROM (" + inner + ") " + name
 }
 
 // windowed returns a query with window functions over a subquery.

@@ -42,6 +42,9 @@ type Binder struct {
 	nodes  map[*scalar.Expr]nodeInfo
 	guards []guard
 
+	uncorrected bool // see WithoutCorrections
+	corrections []string
+
 	allNodes, constantBytes int // of all expressions so far
 }
 

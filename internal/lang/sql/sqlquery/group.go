@@ -1,6 +1,7 @@
 package sqlquery
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -28,6 +29,9 @@ type grouping struct {
 	sets [][]*groupKey
 	set  algebra.Column // the index in sets
 
+	// twins has the values of the results that equal another result, if there are several grouping sets.
+	twins map[*target]sqlexpr.Value
+
 	ungrouped map[algebra.ID]column // the latest reference to each column of the input
 }
 
@@ -37,7 +41,12 @@ type groupKey struct {
 	input  algebra.ID     // the column of the input that is equal where the value is
 	column algebra.Column // of the aggregate
 	result sqlexpr.Value  // over the groups
+	at     int            // the offset of its first mention
+	// hidden is set if an earlier result of the SELECT is a key with the same value. Expressions then read that one.
+	hidden bool
 }
+
+func (k *groupKey) isColumn(id algebra.ID) bool { return !k.value.Bad() && k.value.X.Column == id }
 
 // calls are the distinct calls of one node.
 type calls struct {
@@ -80,13 +89,15 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 	}
 	if len(sets) > 1 {
 		g.set = k.ids.New("grouping_set", types.Int.Type)
+		g.twins = g.findTwins(targets)
 	}
 	bound := map[*ast.Node]*groupKey{}
 	for _, set := range sets {
 		var keys []*groupKey
 		for _, n := range set {
 			if bound[n] == nil {
-				bound[n] = g.bindKey(n, targets)
+				key, at := g.bindKey(n, targets), k.offset(n)
+				bound[n], key.at = key, min(cmp.Or(key.at, at), at)
 			}
 			keys = append(keys, bound[n])
 		}
@@ -94,6 +105,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 			g.sets = append(g.sets, keys)
 		}
 	}
+	hideLaterTwins(targets)
 	for _, key := range g.keys {
 		if g.set.ID != 0 && !g.failed() && !isOwnKey(key.value) {
 			key.result = sqlexpr.IfValue(g.inSet(key), key.result, sqlexpr.Null(key.result.Type))
@@ -163,15 +175,56 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) *groupKey {
 	if path := parse.Names(n.GetColumnRef().GetFields()); len(path) != 1 || len(called(g.rows.names.columns, path[0])) == 0 {
 		i, ok = g.rows.position(n, results, g.rows.names.unknown, "GROUP BY")
 	}
-	switch {
-	case !ok:
+	if !ok {
 		return g.key(sqlexpr.Value{}, "")
-	case i < 0:
-		return g.key(g.rows.value(n), sqlexpr.ColumnName(n))
-	case targets[i].key == nil:
-		targets[i].key = g.key(g.typed(targets[i].bind(g.rows), targets[i].at), targets[i].name)
 	}
-	return targets[i].key
+	if i < 0 {
+		v := g.rows.value(n)
+		i = slices.IndexFunc(targets, func(t *target) bool { return same(g.twins[t], v) })
+		if i < 0 || !g.Corrects(sqlexpr.GroupingAliases) {
+			return g.key(v, sqlexpr.ColumnName(n))
+		}
+	}
+	t := targets[i]
+	switch twin := g.twins[t]; {
+	case t.key != nil:
+	case !twin.Bad() && g.Corrects(sqlexpr.GroupingAliases):
+		t.key = g.newKey(twin, t.name)
+	default:
+		t.key = g.key(g.typed(t.bind(g.rows), t.at), t.name)
+	}
+	return t.key
+}
+
+// findTwins returns grouping.twins. As in PostgreSQL, each of them can be a key of its own, so that a grouping set has
+// one without the other. An expression in GROUP BY stands for the first that equals it.
+func (g *grouping) findTwins(targets []*target) map[*target]sqlexpr.Value {
+	values := make([]sqlexpr.Value, len(targets))
+	twins := map[*target]sqlexpr.Value{}
+	for i, t := range targets {
+		if !isOverOneRow(t.node) {
+			continue
+		}
+		values[i] = g.typed(t.bind(g.rows), t.at)
+		if first := slices.IndexFunc(values[:i], func(v sqlexpr.Value) bool { return same(v, values[i]) }); first >= 0 {
+			twins[targets[first]], twins[t] = values[first], values[i]
+		}
+	}
+	return twins
+}
+
+// hideLaterTwins sets groupKey.hidden.
+func hideLaterTwins(targets []*target) {
+	var visible []*groupKey
+	for _, t := range targets {
+		if t.key == nil || slices.Contains(visible, t.key) {
+			continue
+		}
+		t.key.hidden = slices.ContainsFunc(visible, func(k *groupKey) bool { return same(k.value, t.key.value) })
+		if !t.key.hidden {
+			visible = append(visible, t.key)
+		}
+	}
 }
 
 // isOwnKey reports whether a value can be restored from its key.
@@ -179,9 +232,21 @@ func isOwnKey(v sqlexpr.Value) bool { return v.Type.IsKey() && v.Text == nil }
 
 // key returns the key for a value, and adds it if it is new.
 func (g *grouping) key(v sqlexpr.Value, name string) *groupKey {
-	if i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return same(k.value, v) }); i >= 0 {
+	if k := g.find(v); k != nil {
+		return k
+	}
+	return g.newKey(v, name)
+}
+
+// find returns the key that an expression with the given value reads, or nil.
+func (g *grouping) find(v sqlexpr.Value) *groupKey {
+	if i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.hidden && same(k.value, v) }); i >= 0 {
 		return g.keys[i]
 	}
+	return nil
+}
+
+func (g *grouping) newKey(v sqlexpr.Value, name string) *groupKey {
 	k := &groupKey{value: v, result: v}
 	if g.keys = append(g.keys, k); g.failed() {
 		if !v.Bad() {
@@ -224,15 +289,14 @@ func (g *grouping) inSet(k *groupKey) *expr {
 // read returns a column of the input as an expression over the groups sees it. Grouping by the primary key of a table
 // allows all its columns. Any other column is returned as it is, because it may be part of a key's expression.
 func (g *grouping) read(e *entry, at int) sqlexpr.Value {
-	grouped := func(id algebra.ID) int {
-		return slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.value.Bad() && k.value.X.Column == id })
-	}
-	if i := grouped(e.X.Column); i >= 0 && g.keys[i].value.Type == e.Type {
+	i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.hidden && k.isColumn(e.X.Column) })
+	if i >= 0 && g.keys[i].value.Type == e.Type {
 		return g.keys[i].result
 	}
 	missing := func(id algebra.ID) bool { // in some grouping set
-		i := grouped(id)
-		return i < 0 || slices.ContainsFunc(g.sets, func(set []*groupKey) bool { return !slices.Contains(set, g.keys[i]) })
+		return slices.ContainsFunc(g.sets, func(set []*groupKey) bool {
+			return !slices.ContainsFunc(set, func(k *groupKey) bool { return k.isColumn(id) })
+		})
 	}
 	if e.of != nil && len(e.of.key) > 0 && !slices.ContainsFunc(e.of.key, missing) {
 		key := g.key(e.Value, e.name)
@@ -259,10 +323,8 @@ func (g *grouping) replace(v sqlexpr.Value) sqlexpr.Value {
 		}
 		return c
 	})
-	for _, k := range g.keys {
-		if same(k.value, overInput) {
-			return k.result
-		}
+	if k := g.find(overInput); k != nil {
+		return k.result
 	}
 	return v
 }
@@ -309,15 +371,18 @@ func (g *grouping) mask(f *ast.GroupingFunc) sqlexpr.Value {
 	masks := make([]int64, len(g.sets))
 	for _, n := range f.Args {
 		v := g.rows.value(n)
-		i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return same(k.value, v) })
+		equal := slices.DeleteFunc(slices.Clone(g.keys), func(k *groupKey) bool { return !same(k.value, v) })
 		switch {
 		case v.Bad():
 			return v
-		case i < 0 || len(f.Args) > 31:
+		case len(equal) == 0 || len(f.Args) > 31:
 			return g.Errorf(g.offset(n), "", "GROUPING takes up to 31 expressions of GROUP BY")
 		}
+		// Of equal keys, PostgreSQL takes the first in GROUP BY here, and not the first in the SELECT list.
+		key := slices.MinFunc(equal, func(a, b *groupKey) int { return cmp.Compare(a.at, b.at) })
 		for set, keys := range g.sets {
-			if masks[set] <<= 1; !slices.Contains(keys, g.keys[i]) {
+			masks[set] <<= 1
+			if !slices.Contains(keys, key) {
 				masks[set]++
 			}
 		}

@@ -57,12 +57,23 @@ type Query struct {
 	Root    *algebra.Node // an algebra.View
 	IDs     *algebra.Columns
 	Columns []Column
+
+	// Uncorrected is the tree that the query had before the named Corrections. It is nil if none applies.
+	Uncorrected *algebra.Node
+	Corrections []string
 }
 
 // Bind binds a named query, which may read the relations in catalog. It returns nil if exprs has reported a mistake, or
 // if the query reads a broken relation.
 func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
-	return bind(&binder{Binder: exprs, catalog: catalog}, r)
+	q := bind(&binder{Binder: exprs, catalog: catalog}, r)
+	if q == nil || len(exprs.Corrections()) == 0 {
+		return q
+	}
+	if old := bind(&binder{Binder: exprs.WithoutCorrections(), catalog: catalog}, r); old != nil {
+		q.Uncorrected, q.Corrections = old.Root, exprs.Corrections()
+	}
+	return q
 }
 
 // BindForKeys is Bind for finding out which columns identify the results, and which can be null. Its tree must not be

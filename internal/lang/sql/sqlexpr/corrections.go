@@ -1,0 +1,30 @@
+package sqlexpr
+
+import "slices"
+
+// A store knows a query by a digest of its bound tree, so a correction that changes the tree hides the query from the
+// stores that have it. A Binder can therefore also bind without the corrections, which gives the digest of those stores.
+
+// The corrections, by their names in docs/internals/format.md.
+const (
+	// FloatOverflow makes a sum, mean or variance of finite floats fail if it overflows.
+	FloatOverflow = "float-overflow"
+	// GroupingAliases makes equal results of a SELECT separate keys of its grouping sets.
+	GroupingAliases = "grouping-aliases"
+)
+
+// Corrects is called where a correction changes what is bound. It reports whether the Binder applies corrections.
+func (b *Binder) Corrects(name string) bool {
+	if !b.uncorrected && !slices.Contains(b.corrections, name) {
+		b.corrections = append(b.corrections, name)
+	}
+	return !b.uncorrected
+}
+
+// Corrections returns the names of the corrections that have been applied so far, sorted.
+func (b *Binder) Corrections() []string { return slices.Sorted(slices.Values(b.corrections)) }
+
+// WithoutCorrections returns a new Binder for the same file that applies no correction.
+func (b *Binder) WithoutCorrections() *Binder {
+	return &Binder{File: b.File, Functions: b.Functions, uncorrected: true}
+}
