@@ -53,6 +53,9 @@ type AggregateCall struct {
 	Distinct bool
 	Order    []SortKey    // for a percentile or mode, that of WITHIN GROUP
 	Filter   *scalar.Expr // nil for none
+	// ChecksOverflow, if set, is called for a result in double precision that can overflow. If it returns false, that
+	// result becomes infinite instead of failing.
+	ChecksOverflow func() bool
 }
 
 // SortKey is an element of ORDER BY.
@@ -276,10 +279,13 @@ func (a *aggregation) largestScale(v Value) *scalar.Expr {
 
 func (a *aggregation) buildSum() (Value, error) {
 	total := a.sum(a.Args[0])
-	if a.Args[0].Type == Float4 {
+	switch {
+	case a.Args[0].Type == Float4:
 		return Cast(total, Float4, Assignment)
+	case a.Distinct: // sumOfList checks each addition
+		return total, nil
 	}
-	return total, nil
+	return a.checked(total), nil
 }
 
 // buildAverage divides the sum by the count. The sum is null where the count is zero.
@@ -290,7 +296,7 @@ func (a *aggregation) buildAverage() (Value, error) {
 	}
 	if total.Type == Float8 && !a.Distinct { // which does not fail on underflow
 		a.parts = nil
-		return a.part(aggfunc.Avg, Float8, a.Args[0].X), nil
+		return a.checked(a.part(aggfunc.Avg, Float8, a.Args[0].X)), nil
 	}
 	return Call("/", total, a.count(a.Args[0]))
 }

@@ -134,7 +134,7 @@ func (a *aggregation) spread(sample, root bool) (Value, error) {
 }
 
 func (a *aggregation) floatSpread(x Value, sample, root bool) Value {
-	v := a.part(aggfunc.Variance, Float8, x.X)
+	v := a.checked(a.part(aggfunc.Variance, Float8, x.X))
 	if !sample {
 		n, mean := a.count(x), a.part(aggfunc.Avg, Float8, x.X)
 		// For a single number the result is zero, or NaN if the number is not finite.

@@ -87,12 +87,12 @@ func CanFail(e *scalar.Expr) bool {
 }
 
 // CanFailInPractice is CanFail without the sums, differences and products of numerics, which fail only if they have
-// more than 1,000 digits.
+// more than 1,000 digits, and without the overflow of an aggregate of floats.
 func CanFailInPractice(e *scalar.Expr) bool {
 	for n := range e.Nodes() {
 		f := byFunc[n.Func]
 		exact := f != nil && (f.name == "+" || f.name == "-" || f.name == "*") && (f.result == scaled || f.result.Is(Numeric))
-		if n.Op == scalar.Apply && (f == nil || f.fails && !exact) {
+		if n.Op == scalar.Apply && (f == nil || f.fails && !exact && f != checkedTotal) {
 			return true
 		}
 	}

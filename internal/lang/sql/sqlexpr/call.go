@@ -257,6 +257,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 	if ListsRows(call) && !slices.ContainsFunc(order, sqlfunc.SortKey.Bad) {
 		c.Order = append(c.Order, order...)
 	}
+	c.ChecksOverflow = func() bool { return b.Corrects(FloatOverflow) }
 	a, err := sqlfunc.NewAggregate(c)
 	b.report(at, err)
 	return a
