@@ -188,6 +188,7 @@ func mistakes(w *world) {
 		`SELECT * FROM "best.top"`:      "an encoding that SQL cannot read",
 		"SELECT 1 / (id - 5999) FROM t": "division by zero",
 
+		"SELECT rank() OVER w FROM t WINDOW w AS (ORDER BY id), w AS (ORDER BY g)":        "window w is already defined",
 		"SELECT sum(x::int) FROM (VALUES ('1'), ('oops')) v(x)":                           "oops",
 		"SELECT count(*) FROM generate_series(1, 3) a, generate_series(1, a * 3000000) b": "more than 32 MiB",
 		"SELECT * FROM (VALUES (1)) a(x) LEFT JOIN (VALUES (1)) b(y) ON 1 / (x - y) > 0":  "division by zero",

@@ -109,8 +109,10 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 func (b *binder) view(v *Relation) relation {
 	r, ok := b.views[v]
 	if !ok {
-		if r = b.named(v); v.Materialized {
-			r = b.stored(v, r)
+		own := len(b.tolerated)
+		r = b.named(v)
+		if v.Materialized {
+			r, b.tolerated = b.stored(v, r), b.tolerated[:own] // the view's own query reports its mistakes
 		}
 		b.views[v] = r
 	}

@@ -7,6 +7,7 @@ package sqlquery
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -61,6 +62,8 @@ type Query struct {
 	// Uncorrected is the tree that the query had before the named Corrections. It is nil if none applies.
 	Uncorrected *algebra.Node
 	Corrections []string
+	// Tolerated are mistakes that an earlier release accepted. The query may run only in a store that has it already.
+	Tolerated []*parse.Error
 }
 
 // Bind binds a named query, which may read the relations in catalog. It returns nil if exprs has reported a mistake, or
@@ -89,7 +92,7 @@ func bind(b *binder, r *Relation) *Query {
 	if b.failed() {
 		return nil
 	}
-	q := &Query{Root: result.node.On(slices.Concat(result.node.In, b.ids.Shared())...), IDs: b.ids}
+	q := &Query{Root: result.node.On(slices.Concat(result.node.In, b.ids.Shared())...), IDs: b.ids, Tolerated: b.tolerated}
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
 		q.Columns = append(q.Columns, Column{Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at})
@@ -107,8 +110,18 @@ type binder struct {
 	copied  int                    // nodes, so far
 	read    []*algebra.Node        // of the views and WITH queries that have been referred to
 
+	tolerated     []*parse.Error
 	outermost     outermost
 	groupsByValue bool // see BindForKeys
+}
+
+// tolerate reports a mistake for Query.Tolerated. No store has an ad hoc query, so there it is a mistake like any other.
+func (b *binder) tolerate(offset int, hint, format string, args ...any) {
+	if b.outermost.AdHoc != nil {
+		b.Errorf(offset, hint, format, args...)
+		return
+	}
+	b.tolerated = append(b.tolerated, &parse.Error{Offset: offset, Msg: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 func (b *binder) failed() bool { return b.broken || len(b.Errors()) > 0 }

@@ -45,6 +45,7 @@ func (t *target) bind(s *scope) sqlexpr.Value {
 
 // selection binds a SELECT.
 func (k *block) selection() relation {
+	k.checkWindowNames()
 	from := k.from()
 	node := k.scope(from.names, "WHERE").filter(from.node, k.stmt.WhereClause)
 	targets, unknown := k.targets(from.names)

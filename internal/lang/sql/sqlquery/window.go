@@ -89,6 +89,18 @@ func (w *windows) call(call *ast.FuncCall) sqlexpr.Value {
 	return o.rank(algebra.Ranking(name))
 }
 
+// checkWindowNames reports the names that the WINDOW clause defines twice.
+func (k *block) checkWindowNames() {
+	defined := map[string]bool{}
+	for _, n := range k.stmt.WindowClause {
+		def := n.GetWindowDef()
+		if defined[def.Name] {
+			k.tolerate(int(def.Location), "remove or rename this definition", "window %s is already defined", def.Name)
+		}
+		defined[def.Name] = true
+	}
+}
+
 // definition resolves the names in an OVER clause. It may refer to the first visible windows of the WINDOW clause.
 func (w *windows) definition(def *ast.WindowDef, visible int) *ast.WindowDef {
 	name := def.Refname
