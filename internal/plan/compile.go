@@ -74,7 +74,9 @@ func (p *Plan) hasOtherPlanThan(stored []QueryPlan) bool {
 		return false
 	}
 	return slices.ContainsFunc(p.Definition.Queries, func(own QueryPlan) bool {
-		i := slices.IndexFunc(stored, func(s QueryPlan) bool { return s.Name == own.Name && s.Query == own.Query })
+		i := slices.IndexFunc(stored, func(s QueryPlan) bool {
+			return s.Name == own.Name && (s.Query == own.Query || p.CorrectionsOf(s) != nil)
+		})
 		return i >= 0 && !stored[i].Equal(own)
 	})
 }

@@ -31,6 +31,8 @@ type Plan struct {
 
 	// Choices are the decisions of a store that the plan has been compiled with.
 	Choices Choices
+	// QueryHistory has an element for each query in SQL.
+	QueryHistory []QueryHistory
 	// Compiler implements Compile. It may be nil if no choice can affect the plan.
 	Compiler Compiler
 	// Deriver lets a migration fill states from other states. It is nil for a pipeline in Go.

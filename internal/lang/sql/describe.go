@@ -40,9 +40,6 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	return pipeline.Description{Text: text.String(), Lines: slices.Concat(lines, s.lines(), operators), LostColumnRemedy: lostColumnRemedy}
 }
 
-// Correct implements computation. No release has run queries with another meaning.
-func (*script) Correct(*plan.Plan) {}
-
 func (s *stream) text() string { return pipeline.StreamText(s.name, []string{s.from}, s.steps) }
 
 // columns returns plan.Plan.SQLColumns.

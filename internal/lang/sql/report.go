@@ -46,6 +46,7 @@ func (s *script) reportQueries() {
 		}
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
 		s.warnOfLostZeros(q)
+		s.warnOfTolerated(q)
 		for _, op := range operators {
 			if q.sink {
 				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)

@@ -57,9 +57,10 @@ func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 // query is a materialized view or a sink.
 type query struct {
 	*sqlfile.Query
-	sink   bool
-	root   *algebra.Node // the plan; nil after a mistake
-	chosen plan.QueryPlan
+	sink    bool
+	root    *algebra.Node // the plan; nil after a mistake
+	chosen  plan.QueryPlan
+	history plan.QueryHistory
 
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
@@ -92,9 +93,10 @@ func (s *script) pos(offset int) diag.Pos {
 }
 
 func (s *script) plan(q *query, chosen []plan.QueryPlan) {
-	q.chosen = plan.QueryPlan{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
+	q.history = s.historyOf(q)
+	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
 	var err error
-	if i := slices.IndexFunc(chosen, q.hasQueryOf); i >= 0 {
+	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
 		q.chosen = chosen[i]
 		if q.root, err = algebra.Unmarshal(q.chosen.Plan, s.functions); err != nil {
 			q.root = nil
@@ -113,10 +115,6 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		q.root = nil
 		s.Add(s.pos(q.At), hint, "%s: %v", q.Name, err)
 	}
-}
-
-func (q *query) hasQueryOf(p plan.QueryPlan) bool {
-	return p.Name == q.Name && p.Query == q.chosen.Query
 }
 
 func (q *query) label() string {

@@ -42,6 +42,9 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	if err != nil || head.Txid == 0 {
 		return err
 	}
+	if err := CheckQueries(ctx, db, p); err != nil {
+		return err
+	}
 	continuing, err := PlanOn(ctx, db, p, hclog.NewNullLogger())
 	if err != nil {
 		return err
@@ -160,16 +163,27 @@ func (c *Change) Unreplayable(why string, given plandiff.Decisions) error {
 	return c.refuse(errors.New("the migration reruns the ledger, but "+why), given)
 }
 
-func (c *Change) refuse(cause error, given plandiff.Decisions) error {
+// suggest adds to the given decisions those that settle the change, and reports whether the migration then reads the
+// sources again. ok is false if no decisions settle it.
+func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, rereads, ok bool) {
 	is, stored := Of(c.Plan), c.WithAbsentCopies()
 	d := plandiff.Suggest(c.Was, is, stored, given)
 	r, err := plandiff.Resolve(c.Was, is, stored, d)
 	if err != nil || len(r.Open) > 0 {
+		return d, false, false
+	}
+	rereads = c.NeedsInput(r)
+	d.FromInput = d.FromInput || rereads && c.Trimmed
+	return d, rereads, true
+}
+
+func (c *Change) refuse(cause error, given plandiff.Decisions) error {
+	is, stored := Of(c.Plan), c.WithAbsentCopies()
+	d, rereads, ok := c.suggest(given)
+	if !ok {
 		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause,
 			"undo the change, or make it in smaller steps, each with its own migration")
 	}
-	rereads := c.NeedsInput(r)
-	d.FromInput = d.FromInput || rereads && c.Trimmed
 	m := c.migrationOf(d)
 
 	text := "undo the change, or stop the pipeline and run `tridentd migrate FILE" + flagsOf(&m) + "`"

@@ -19,7 +19,7 @@ import (
 // PlanOn returns the plan that continues a store: p with the store's semantics, with the plans that the store has for its
 // queries in SQL, and with its copies (CopiesOn).
 func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	p, err := queriesOn(ctx, db, p)
+	p, err := queriesOn(ctx, db, p, log)
 	if err != nil {
 		return nil, err
 	}
@@ -30,20 +30,6 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 		return nil, err
 	}
 	return CopiesOn(db, p)
-}
-
-// queriesOn returns the plan in which each SQL query that has not changed keeps the plan that the store has for it.
-func queriesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
-	if p.Definition == nil || len(p.Definition.Queries) == 0 {
-		return p, nil
-	}
-	was, _, err := Stored(ctx, db, Of(p))
-	if err != nil {
-		return nil, err
-	}
-	choices := p.Choices
-	choices.Queries = was.Queries
-	return p.Compile(choices)
 }
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its

@@ -159,8 +159,29 @@ func (t *Target) announce(r *resolution) Result {
 	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, refusal: r.refusal}
 }
 
-// resolve applies the decisions to the differences between pl and the pipeline that wrote db.
+// resolve applies the decisions to the differences between pl and the pipeline that wrote db. Unless the decisions also
+// correct all outdated queries, the plan of its result keeps those that they do not rebuild.
 func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	if err := definition.CheckQueries(ctx, db, pl); err != nil {
+		return nil, err
+	}
+	r, err := o.resolveFor(ctx, pl, db)
+	if err != nil || len(r.Open) == 0 || r.options.RebuildAll {
+		return r, err
+	}
+	kept, err := definition.KeepingOutdatedQueries(ctx, db, pl, r.options.Rebuild)
+	if err != nil || kept == pl {
+		return r, err
+	}
+	partial, err := o.resolveFor(ctx, kept, db)
+	if err != nil { // the decisions name states that only a corrected query has
+		return r, nil //nolint:nilerr // r says which decisions are missing for that
+	}
+	return partial, nil
+}
+
+// resolveFor is resolve for the plan as it is.
+func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	c, err := definition.ChangeOf(ctx, db, pl)
 	if err != nil {
 		return nil, err
@@ -268,7 +289,8 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	m.o = r.options
+	m.o, m.Target = r.options, new(*m.Target)
+	m.Plan = r.change.Plan
 	result, edits := m.announce(r), m.edits(r)
 	if err := result.Undecided(); err != nil || len(edits.Did) == 0 {
 		return result, usage.Wrap(err)

@@ -204,6 +204,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			}
 			guarded = true
 		}
+		if err := definition.CheckQueries(ctx, db, s.cfg.Plan); err != nil {
+			return err
+		}
 		if cfg.Plan, err = definition.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
 			return err
 		}

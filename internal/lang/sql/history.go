@@ -1,0 +1,41 @@
+package sql
+
+import (
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// historyOf relates a bound query to what earlier releases made of it.
+func (s *script) historyOf(q *query) plan.QueryHistory {
+	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
+	if q.Bound.Uncorrected != nil {
+		if old := lower.Fingerprint(q.Bound.Uncorrected); old != h.Query {
+			h.Uncorrected, h.Corrections = old, q.Bound.Corrections
+		}
+	}
+	if len(q.Bound.Tolerated) > 0 {
+		m := q.Bound.Tolerated[0]
+		line, column := s.content.Position(m.Offset)
+		cause := fmt.Errorf("line %d, column %d: %s", line, column, m.Msg)
+		h.Mistake = batch.NewError(batch.Permanent, batch.CodeConfiguration, q.label(), cause, m.Hint)
+	}
+	return h
+}
+
+// Correct implements computation.
+func (s *script) Correct(pl *plan.Plan) {
+	for _, q := range s.queries {
+		pl.QueryHistory = append(pl.QueryHistory, q.history)
+	}
+}
+
+// warnOfTolerated warns of the mistakes with which a query runs only in a store that has it already.
+func (s *script) warnOfTolerated(q *query) {
+	for _, m := range q.Bound.Tolerated {
+		s.binder.Warn("%s runs only in a store that has it already, because in line %d, %s; %s",
+			q.label(), s.pos(m.Offset).Line, m.Msg, m.Hint)
+	}
+}
