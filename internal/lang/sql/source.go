@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -92,7 +92,7 @@ func (s *script) describeChanges(entry *option, t *sqlfile.Table, at int) {
 	var dates []string
 	events := t.Key == nil && !t.Broken
 	for _, c := range t.Columns {
-		if events = events && c.Name != catalog.OpField; c.Type.Is(sqlexpr.Date) {
+		if events = events && c.Name != catalog.OpField; c.Type.Is(sqlfunc.Date) {
 			dates = append(dates, c.Name)
 		}
 	}

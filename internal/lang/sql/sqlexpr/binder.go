@@ -18,16 +18,16 @@ import (
 // Scope resolves the parts of an expression that depend on its query. After a mistake a method returns what
 // Binder.Errorf has returned.
 type Scope interface {
-	Column(ref *ast.ColumnRef) Value
+	Column(ref *ast.ColumnRef) sqlfunc.Value
 	// Aggregate is called for an aggregate without OVER.
-	Aggregate(call *ast.FuncCall) Value
+	Aggregate(call *ast.FuncCall) sqlfunc.Value
 	// Window is called for any function with OVER.
-	Window(call *ast.FuncCall) Value
-	Subquery(link *ast.SubLink) Value
+	Window(call *ast.FuncCall) sqlfunc.Value
+	Subquery(link *ast.SubLink) sqlfunc.Value
 	// Other is called for GROUPING and for set-returning functions. It returns false where they are not allowed.
-	Other(n *ast.Node) (Value, bool)
+	Other(n *ast.Node) (sqlfunc.Value, bool)
 	// Bound may replace the value of a node, such as one that is a key of GROUP BY. It sees operands first.
-	Bound(n *ast.Node, v Value) Value
+	Bound(n *ast.Node, v sqlfunc.Value) sqlfunc.Value
 }
 
 // Binder binds the expressions of a file. After a mistake it continues with a bad Value, which causes no further ones.
@@ -75,17 +75,17 @@ func (b *Binder) exhausted() bool {
 func (b *Binder) Errors() []*parse.Error { return slices.Concat(b.errs, b.custom.Errors()).Sorted() }
 
 // Errorf reports a mistake at an offset of the file. hint says what to write instead, and may be empty.
-func (b *Binder) Errorf(offset int, hint, format string, args ...any) Value {
+func (b *Binder) Errorf(offset int, hint, format string, args ...any) sqlfunc.Value {
 	return b.ErrorOf(nil, offset, hint, format, args...)
 }
 
 // ErrorOf is Errorf for a mistake that has a parse.Error.Cause.
-func (b *Binder) ErrorOf(cause error, offset int, hint, format string, args ...any) Value {
+func (b *Binder) ErrorOf(cause error, offset int, hint, format string, args ...any) sqlfunc.Value {
 	const most = 1000
 	if len(b.errs) < most {
 		b.errs.Add(&parse.Error{Offset: max(offset, 0), Msg: fmt.Sprintf(format, args...), Hint: hint, Cause: cause})
 	}
-	return Value{}
+	return sqlfunc.Value{}
 }
 
 // report reports an error of package sqlfunc, and returns whether there was one.
@@ -99,10 +99,10 @@ func (b *Binder) report(at int, err error) bool {
 }
 
 // at returns a function that takes the results of a function of package sqlfunc, and reports its error.
-func (b *Binder) at(offset int) func(Value, error) Value {
-	return func(v Value, err error) Value {
+func (b *Binder) at(offset int) func(sqlfunc.Value, error) sqlfunc.Value {
+	return func(v sqlfunc.Value, err error) sqlfunc.Value {
 		if b.report(offset, err) {
-			return Value{}
+			return sqlfunc.Value{}
 		}
 		return v
 	}
@@ -117,14 +117,16 @@ func Suggest(name string, known []string) string {
 }
 
 // Bind binds an expression. A string literal or NULL has the type Unknown.
-func (b *Binder) Bind(n *ast.Node, s Scope) Value { return b.checked(b.bind(n, s), position(n)) }
+func (b *Binder) Bind(n *ast.Node, s Scope) sqlfunc.Value {
+	return b.checked(b.bind(n, s), position(n))
+}
 
 // Value is Bind for a place that takes any type, where a literal is text.
-func (b *Binder) Value(n *ast.Node, s Scope) Value { return known(b.Bind(n, s)) }
+func (b *Binder) Value(n *ast.Node, s Scope) sqlfunc.Value { return known(b.Bind(n, s)) }
 
-func known(v Value) Value {
-	if v.Type == Unknown {
-		v.Type = Text
+func known(v sqlfunc.Value) sqlfunc.Value {
+	if v.Type == sqlfunc.Unknown {
+		v.Type = sqlfunc.Text
 	}
 	return v
 }
@@ -137,37 +139,37 @@ func (b *Binder) Condition(n *ast.Node, s Scope, clause string) *scalar.Expr {
 	return new(scalar.Expr)
 }
 
-func (b *Binder) condition(n *ast.Node, s Scope, clause string) Value {
+func (b *Binder) condition(n *ast.Node, s Scope, clause string) sqlfunc.Value {
 	v := b.bind(n, s)
-	if !v.Bad() && v.Type != Bool && v.Type != Unknown {
+	if !v.Bad() && v.Type != sqlfunc.Bool && v.Type != sqlfunc.Unknown {
 		return b.Errorf(parse.Location(n), "compare it with something", "%s needs a boolean, but %s is %s", clause, v.X.Subject(), v.Type)
 	}
-	return b.Cast(v, Bool, Implicit, position(n))
+	return b.Cast(v, sqlfunc.Bool, sqlfunc.Implicit, position(n))
 }
 
 // checked reports the parts of a whole expression that fail for every row, as PostgreSQL does when it plans a query.
-func (b *Binder) checked(v Value, at int) Value {
+func (b *Binder) checked(v sqlfunc.Value, at int) sqlfunc.Value {
 	if v.Bad() || b.exhausted() {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	if b.allNodes += b.size(v.X, at); !b.affordable(v, at) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	failed := false
 	for n := range v.X.Nodes() {
 		if b.exhausted() {
-			return Value{}
+			return sqlfunc.Value{}
 		}
 		failed = b.report(b.nodes[n].at, sqlfunc.Failure(n)) || failed
 	}
 	if failed {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return v
 }
 
 // affordable reports a value that exceeds a limit.
-func (b *Binder) affordable(v Value, at int) bool {
+func (b *Binder) affordable(v sqlfunc.Value, at int) bool {
 	switch {
 	case b.size(v.X, at) > maxNodes || b.size(v.Text, at) > maxNodes || b.allNodes > maxAllNodes:
 		b.Errorf(at, "compute its parts in a subquery", "the expression is too complex")
@@ -198,19 +200,19 @@ func (b *Binder) size(e *scalar.Expr, at int) int {
 	return info.size
 }
 
-func (b *Binder) bind(n *ast.Node, s Scope) Value {
+func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 	if b.exhausted() { // which has been reported
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	v := b.node(n, s)
 	if v.Bad() || b.exhausted() || !b.affordable(v, position(n)) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return s.Bound(n, v)
 }
 
-func (b *Binder) bindAll(nodes []*ast.Node, s Scope) []Value {
-	all := make([]Value, len(nodes))
+func (b *Binder) bindAll(nodes []*ast.Node, s Scope) []sqlfunc.Value {
+	all := make([]sqlfunc.Value, len(nodes))
 	for i, n := range nodes {
 		all[i] = b.bind(n, s)
 	}
@@ -250,7 +252,7 @@ func position(n *ast.Node) int {
 	return parse.Location(n)
 }
 
-func (b *Binder) node(n *ast.Node, s Scope) Value {
+func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 	switch x := n.GetNode().(type) {
 	case *ast.Node_ColumnRef:
 		return s.Column(x.ColumnRef)
@@ -272,7 +274,7 @@ func (b *Binder) node(n *ast.Node, s Scope) Value {
 		return b.caseExpr(x.CaseExpr, s)
 	case *ast.Node_CoalesceExpr:
 		args := x.CoalesceExpr.Args
-		all := b.inTurn(len(args), s, IsNull, func(i int) Value { return b.bind(args[i], s) })
+		all := b.inTurn(len(args), s, sqlfunc.IsNull, func(i int) sqlfunc.Value { return b.bind(args[i], s) })
 		return b.oneOf("COALESCE", int(x.CoalesceExpr.Location), all, sqlfunc.FirstNotNull)
 	case *ast.Node_MinMaxExpr:
 		return b.extreme(x.MinMaxExpr, s)
@@ -302,7 +304,7 @@ func (b *Binder) node(n *ast.Node, s Scope) Value {
 }
 
 // Cast converts a value to a type.
-func (b *Binder) Cast(v Value, to Type, how Coercion, at int) Value {
+func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at int) sqlfunc.Value {
 	if v.Bad() {
 		return v
 	}
@@ -310,8 +312,8 @@ func (b *Binder) Cast(v Value, to Type, how Coercion, at int) Value {
 }
 
 // Unify converts values to their common type. what names the construct that needs it, such as "UNION".
-func (b *Binder) Unify(what string, at int, all ...Value) []Value {
-	converted := make([]Value, len(all))
+func (b *Binder) Unify(what string, at int, all ...sqlfunc.Value) []sqlfunc.Value {
+	converted := make([]sqlfunc.Value, len(all))
 	if anyBad(all...) || len(all) == 0 {
 		return converted
 	}
@@ -322,14 +324,16 @@ func (b *Binder) Unify(what string, at int, all ...Value) []Value {
 	}
 	for i, v := range all {
 		if converted[i] = v; !v.Type.Is(t) {
-			converted[i] = b.Cast(v, t, Implicit, at)
+			converted[i] = b.Cast(v, t, sqlfunc.Implicit, at)
 		}
 	}
 	if anyBad(converted...) {
-		return make([]Value, len(all))
+		return make([]sqlfunc.Value, len(all))
 	}
 	return sqlfunc.Align(converted...)
 }
 
 // Operator applies a binary operator.
-func (b *Binder) Operator(op string, l, r Value, at int) Value { return b.Call(op, at, l, r) }
+func (b *Binder) Operator(op string, l, r sqlfunc.Value, at int) sqlfunc.Value {
+	return b.Call(op, at, l, r)
+}

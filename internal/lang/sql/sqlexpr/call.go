@@ -17,15 +17,15 @@ import (
 // FuncName returns the name of the function that is called.
 func FuncName(call *ast.FuncCall) string { return unqualified(call.Funcname) }
 
-func (b *Binder) funcCall(n *ast.Node, s Scope) Value {
+func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := n.GetFuncCall()
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.Functions.Custom(name) != nil; {
 	case call.Over != nil:
 		return s.Window(call)
-	case IsAggregate(name):
+	case sqlfunc.IsAggregate(name):
 		return s.Aggregate(call)
-	case IsSetReturning(name):
+	case sqlfunc.IsSetReturning(name):
 		if v, ok := s.Other(n); ok {
 			return v
 		}
@@ -33,7 +33,7 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) Value {
 	case !own && !sqlfunc.Exists(name) && (call.AggStar || call.AggWithinGroup || call.AggOrder != nil):
 		return b.unknownFunction(name, at)
 	case !b.isPlain(call):
-		return Value{}
+		return sqlfunc.Value{}
 	case own:
 		return b.goFunction(name, at, call.Args, b.bindAll(call.Args, s))
 	case name == "make_interval":
@@ -61,46 +61,46 @@ func (b *Binder) isPositional(call *ast.FuncCall) bool {
 var clocks = []string{"now", "transaction_timestamp", "statement_timestamp"}
 
 // Call applies a built-in function or an operator.
-func (b *Binder) Call(name string, at int, args ...Value) Value {
+func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value {
 	t, isType := sqlfunc.Named(name)
 	switch {
 	case slices.Contains(clocks, name) && len(args) == 0:
-		return b.now(name+"()", Timestamptz, at)
+		return b.now(name+"()", sqlfunc.Timestamptz, at)
 	case isType && len(args) == 1:
-		return b.Cast(args[0], t, Explicit, at)
+		return b.Cast(args[0], t, sqlfunc.Explicit, at)
 	case !sqlfunc.Exists(name):
 		return b.unknownFunction(name, at)
 	case anyBad(args...):
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return b.at(at)(sqlfunc.Call(name, args...))
 }
 
 // goFunction calls one of the program's functions. It gets intervals and jsonb as text.
-func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []Value) Value {
+func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []sqlfunc.Value) sqlfunc.Value {
 	if anyBad(args...) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	f, xs := b.Functions.Lookup(name), make([]*scalar.Expr, len(args))
 	for i, a := range args {
-		if a.Type.Elem() == Interval {
-			a = b.Cast(a, Type{Kind: Text.Kind, Array: a.Type.Array}, Explicit, at)
+		if a.Type.Elem() == sqlfunc.Interval {
+			a = b.Cast(a, sqlfunc.Type{Kind: sqlfunc.Text.Kind, Array: a.Type.Array}, sqlfunc.Explicit, at)
 		}
-		if a.Type.Is(Numeric) && !takesDecimal(f, i, len(args)) {
-			a = b.Cast(a, Float8, Implicit, at)
+		if a.Type.Is(sqlfunc.Numeric) && !takesDecimal(f, i, len(args)) {
+			a = b.Cast(a, sqlfunc.Float8, sqlfunc.Implicit, at)
 		}
 		if a.Bad() {
 			return a
 		}
 		x := *a.X
-		if x.Start = parse.Location(nodes[i]); a.Type == Unknown && x.Value.IsNull() {
+		if x.Start = parse.Location(nodes[i]); a.Type == sqlfunc.Unknown && x.Value.IsNull() {
 			x.Type.Type = vec.Type{Kind: vec.Null}
 		}
 		xs[i] = &x
 	}
 	e := b.custom.Call(scalar.Source{Text: name + "(…)", Start: at, At: at}, f, xs...)
 	if e.Op == scalar.Invalid {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return sqlfunc.Input(e, sqlfunc.TypeOfColumn(e.Type.Type))
 }
@@ -108,29 +108,29 @@ func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []Value
 // takesDecimal reports whether a function takes a decimal as argument i of n. A null fits any other parameter.
 func takesDecimal(f *scalar.Function, i, n int) bool {
 	probe := slices.Repeat([]*scalar.Expr{scalar.NewConstant(scalar.Source{}, vec.Type{Kind: vec.Null}, value.NullValue())}, n)
-	probe[i] = sqlfunc.Column(1, "", Numeric, true).X
+	probe[i] = sqlfunc.Column(1, "", sqlfunc.Numeric, true).X
 	return new(scalar.Builder).Call(scalar.Source{}, f, probe...).Op != scalar.Invalid
 }
 
-func (b *Binder) now(spelling string, t Type, at int) Value {
+func (b *Binder) now(spelling string, t sqlfunc.Type, at int) sqlfunc.Value {
 	if b.Now == nil {
 		return b.Errorf(at, "use a time from the rows, or filter by time when you query the view",
 			"%s is not supported in a view, whose rows depend only on its input", spelling)
 	}
 	v, err := value.FromTime(b.Now.Truncate(time.Microsecond))
 	if b.report(at, err) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
-	return b.Cast(Constant(Timestamptz, v), t, Explicit, at)
+	return b.Cast(sqlfunc.Constant(sqlfunc.Timestamptz, v), t, sqlfunc.Explicit, at)
 }
 
 func keyword(f *ast.SQLValueFunction) string {
 	return strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(f.Op.String(), "SVFOP_"), "_N"))
 }
 
-func (b *Binder) keywordFunction(f *ast.SQLValueFunction) Value {
+func (b *Binder) keywordFunction(f *ast.SQLValueFunction) sqlfunc.Value {
 	word, at := keyword(f), int(f.Location)
-	t, ok := map[string]Type{"current_date": Date, "current_timestamp": Timestamptz, "localtimestamp": Timestamp}[word]
+	t, ok := map[string]sqlfunc.Type{"current_date": sqlfunc.Date, "current_timestamp": sqlfunc.Timestamptz, "localtimestamp": sqlfunc.Timestamp}[word]
 	if !ok {
 		return b.Errorf(at, "put double quotes around the name if it is a column", "%s is not supported", word)
 	}
@@ -143,8 +143,8 @@ func (b *Binder) keywordFunction(f *ast.SQLValueFunction) Value {
 var intervalParameters = []string{"years", "months", "weeks", "days", "hours", "mins", "secs"}
 
 // makeInterval fills in the arguments that were left out.
-func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) Value {
-	args := slices.Repeat([]Value{Constant(Int4, value.IntOf(0))}, len(intervalParameters))
+func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
+	args := slices.Repeat([]sqlfunc.Value{sqlfunc.Constant(sqlfunc.Int4, value.IntOf(0))}, len(intervalParameters))
 	given := make([]bool, len(args))
 	for i, n := range call.Args {
 		if named := n.GetNamedArgExpr(); named != nil {
@@ -193,7 +193,7 @@ var alternatives = [][2]string{
 	{"|/", "write sqrt(x)"},
 }
 
-func (b *Binder) unknownFunction(name string, at int) Value {
+func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 	all := slices.Concat(sqlfunc.Names(), sqlfunc.AggregateNames(), sqlfunc.SetNames())
 	for _, own := range b.Functions.Names() {
 		if b.Functions.Custom(own) != nil {
@@ -213,9 +213,9 @@ func (b *Binder) unknownFunction(name string, at int) Value {
 }
 
 // SetReturning binds a call of a set-returning function. It returns nil after a mistake.
-func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *Set {
+func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 	name, at := FuncName(call), int(call.Location)
-	if !IsSetReturning(name) {
+	if !sqlfunc.IsSetReturning(name) {
 		b.Errorf(at, Suggest(name, sqlfunc.SetNames()), "%s is not a set-returning function that is supported", name)
 		return nil
 	}
@@ -224,7 +224,7 @@ func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *Set {
 		return nil
 	}
 	set, err := sqlfunc.NewSet(name, args...)
-	if b.report(at, err) || b.checked(Value{X: set.List}, at).Bad() {
+	if b.report(at, err) || b.checked(sqlfunc.Value{X: set.List}, at).Bad() {
 		return nil
 	}
 	return set
@@ -232,9 +232,9 @@ func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *Set {
 
 // Aggregate binds a call of an aggregate, whose arguments are in the given scope. It ignores OVER, and returns nil after
 // a mistake. If the call ListsRows, order continues its own ORDER BY.
-func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.SortKey) *Aggregate {
+func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.SortKey) *sqlfunc.Aggregate {
 	c, at := sqlfunc.AggregateCall{Name: FuncName(call), Distinct: call.AggDistinct}, int(call.Location)
-	if !IsAggregate(c.Name) {
+	if !sqlfunc.IsAggregate(c.Name) {
 		b.unknownFunction(c.Name, at)
 		return nil
 	}
@@ -271,7 +271,7 @@ func ListsRows(call *ast.FuncCall) bool {
 func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 	at, ordered := int(call.Location), sqlfunc.IsOrderedSet(c.Name)
 	isArgument := func(k sqlfunc.SortKey) bool {
-		return slices.ContainsFunc(c.Args, func(a Value) bool { return a.X.Equal(k.X) })
+		return slices.ContainsFunc(c.Args, func(a sqlfunc.Value) bool { return a.X.Equal(k.X) })
 	}
 	switch {
 	case call.AggStar != (c.Name == "count" && len(c.Args) == 0):
@@ -280,7 +280,7 @@ func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 		b.Errorf(at, "", "%s needs WITHIN GROUP (ORDER BY x), with one value", c.Name)
 	case !ordered && call.AggWithinGroup:
 		b.Errorf(at, "write ORDER BY after its arguments", "%s takes no WITHIN GROUP", c.Name)
-	case ordered && slices.ContainsFunc(c.Args, func(a Value) bool { return a.X.Op != scalar.Constant }):
+	case ordered && slices.ContainsFunc(c.Args, func(a sqlfunc.Value) bool { return a.X.Op != scalar.Constant }):
 		b.Errorf(at, "", "the argument of %s must be a constant", c.Name)
 	case c.Distinct && slices.ContainsFunc(c.Order, func(k sqlfunc.SortKey) bool { return !isArgument(k) }):
 		b.Errorf(at, "", "with DISTINCT, %s can be ordered only by its arguments", c.Name)

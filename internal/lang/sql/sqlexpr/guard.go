@@ -17,16 +17,16 @@ type guard struct {
 	reached func(*scalar.Expr) *scalar.Expr // returns the condition on the operand
 }
 
-func notTrue(x *scalar.Expr) *scalar.Expr  { return Not(IsTrue(x)) }
-func notFalse(x *scalar.Expr) *scalar.Expr { return notTrue(Not(x)) }
+func notTrue(x *scalar.Expr) *scalar.Expr  { return sqlfunc.Not(sqlfunc.IsTrue(x)) }
+func notFalse(x *scalar.Expr) *scalar.Expr { return notTrue(sqlfunc.Not(x)) }
 
 // dropGuards keeps the first n guards.
 func (b *Binder) dropGuards(n int) { b.guards = b.guards[:n] }
 
 // inTurn binds operands of which each is evaluated only where reached holds for all earlier ones.
-func (b *Binder) inTurn(n int, s Scope, reached func(*scalar.Expr) *scalar.Expr, bind func(i int) Value) []Value {
+func (b *Binder) inTurn(n int, s Scope, reached func(*scalar.Expr) *scalar.Expr, bind func(i int) sqlfunc.Value) []sqlfunc.Value {
 	defer b.dropGuards(len(b.guards))
-	all := make([]Value, n)
+	all := make([]sqlfunc.Value, n)
 	for i := range all {
 		all[i] = bind(i)
 		b.guards = append(b.guards, guard{s, all[i].X, reached})
@@ -39,7 +39,7 @@ func (b *Binder) Reached(s Scope) *scalar.Expr {
 	e := sqlfunc.True()
 	for _, g := range slices.Backward(b.guards) {
 		if g.scope == s && g.operand != nil {
-			e = If(g.reached(g.operand), e, sqlfunc.False()) // unlike those of AND, its operands keep their order
+			e = sqlfunc.If(g.reached(g.operand), e, sqlfunc.False()) // unlike those of AND, its operands keep their order
 		}
 	}
 	return e

@@ -71,10 +71,10 @@ var columns = []column{
 // table is a Scope with the columns above. The parts of its aggregates are further columns.
 type table struct {
 	*sqlexpr.Binder
-	parts []sqlexpr.Part
+	parts []sqlfunc.Part
 }
 
-var columnTypes = func() (all []sqlexpr.Type) {
+var columnTypes = func() (all []sqlfunc.Type) {
 	for _, c := range columns {
 		f, _ := parse.Parse("", []byte("SELECT NULL::"+c.declared))
 		t, _ := new(sqlexpr.Binder).Type(result(f).GetTypeCast().TypeName)
@@ -91,7 +91,7 @@ func result(f *parse.File) *ast.Node {
 	return f.Statements[0].Stmt.GetSelectStmt().TargetList[0].GetResTarget().Val
 }
 
-func (s *table) Column(ref *ast.ColumnRef) sqlexpr.Value {
+func (s *table) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	name := strings.Join(parse.Names(ref.Fields), ".")
 	i := slices.IndexFunc(columns, func(c column) bool { return c.name == name })
 	if i < 0 {
@@ -100,10 +100,10 @@ func (s *table) Column(ref *ast.ColumnRef) sqlexpr.Value {
 	return sqlfunc.Column(scalar.ColumnID(i+1), name, columnTypes[i], true)
 }
 
-func (s *table) Aggregate(call *ast.FuncCall) sqlexpr.Value {
+func (s *table) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 	a := s.Binder.Aggregate(call, s)
 	if a == nil {
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	}
 	var results []*scalar.Expr
 	for _, p := range a.Parts {
@@ -113,19 +113,19 @@ func (s *table) Aggregate(call *ast.FuncCall) sqlexpr.Value {
 	return a.Finish(results)
 }
 
-func (s *table) Window(call *ast.FuncCall) sqlexpr.Value {
+func (s *table) Window(call *ast.FuncCall) sqlfunc.Value {
 	return s.Errorf(int(call.Location), "", "no windows")
 }
 
-func (s *table) Subquery(link *ast.SubLink) sqlexpr.Value {
+func (s *table) Subquery(link *ast.SubLink) sqlfunc.Value {
 	return s.Errorf(int(link.Location), "", "no subqueries")
 }
-func (*table) Other(*ast.Node) (sqlexpr.Value, bool)            { return sqlexpr.Value{}, false }
-func (*table) Bound(_ *ast.Node, v sqlexpr.Value) sqlexpr.Value { return v }
+func (*table) Other(*ast.Node) (sqlfunc.Value, bool)            { return sqlfunc.Value{}, false }
+func (*table) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value { return v }
 
 // bound is an expression over the table.
 type bound struct {
-	sqlexpr.Value
+	sqlfunc.Value
 	*table
 	node *ast.Node
 	errs []*parse.Error

@@ -16,24 +16,24 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
-func (b *Binder) constant(c *ast.A_Const) Value {
+func (b *Binder) constant(c *ast.A_Const) sqlfunc.Value {
 	switch {
 	case c.Isnull:
-		return Null(Unknown)
+		return sqlfunc.Null(sqlfunc.Unknown)
 	case c.GetIval() != nil:
-		return Constant(Int4, value.IntOf(int64(c.GetIval().Ival)))
+		return sqlfunc.Constant(sqlfunc.Int4, value.IntOf(int64(c.GetIval().Ival)))
 	case c.GetFval() != nil:
 		return b.number(c.GetFval().Fval, int(c.Location))
 	case c.GetBoolval() != nil:
-		return Constant(Bool, value.BoolOf(c.GetBoolval().Boolval))
+		return sqlfunc.Constant(sqlfunc.Bool, value.BoolOf(c.GetBoolval().Boolval))
 	case c.GetSval() != nil:
-		return Constant(Unknown, value.StringOf(c.GetSval().Sval))
+		return sqlfunc.Constant(sqlfunc.Unknown, value.StringOf(c.GetSval().Sval))
 	}
 	return b.Errorf(int(c.Location), `write bytes as '\x0aff'::bytea`, "bit strings are not supported")
 }
 
 // number binds a literal with a point or an exponent, or an integer that the parser has not converted.
-func (b *Binder) number(text string, at int) Value {
+func (b *Binder) number(text string, at int) sqlfunc.Value {
 	text = strings.ReplaceAll(text, "_", "")
 	if strings.ContainsAny(text, "xXoObB") && len(text) < decimal.MaxDigits {
 		if n, ok := new(big.Int).SetString(text, 0); ok {
@@ -42,13 +42,13 @@ func (b *Binder) number(text string, at int) Value {
 	}
 	if n, err := pgtext.ParseInt(text, 64); err == nil {
 		if n >= math.MinInt32 && n <= math.MaxInt32 {
-			return Constant(Int4, value.IntOf(n))
+			return sqlfunc.Constant(sqlfunc.Int4, value.IntOf(n))
 		}
-		return Constant(Int8, value.IntOf(n))
+		return sqlfunc.Constant(sqlfunc.Int8, value.IntOf(n))
 	}
 	n, err := pgtext.ParseNumeric(text)
 	if b.report(at, err) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return sqlfunc.Number(n)
 }
@@ -74,12 +74,12 @@ func unqualified(list []*ast.Node) string {
 }
 
 // Type resolves the name of a type.
-func (b *Binder) Type(n *ast.TypeName) (Type, bool) {
+func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name, at := unqualified(n.Names), int(n.Location)
 	t, ok := sqlfunc.Named(name)
 	switch {
 	case name == "varchar":
-		t = Text
+		t = sqlfunc.Text
 	case replacements[name] != "":
 		b.Errorf(at, "use "+replacements[name], "the type %s is not supported", strings.Replace(name, "bpchar", "char(n)", 1))
 		return t, false
@@ -129,7 +129,7 @@ func modifiers(n *ast.TypeName) (all []int) {
 // intervalFields has the unit for each mask that the parser makes of a single field, as in interval '3' month.
 var intervalFields = map[int]string{1 << 1: "month", 1 << 2: "year", 1 << 3: "day", 1 << 10: "hour", 1 << 11: "minute", 1 << 12: "second"}
 
-func (b *Binder) typeCast(c *ast.TypeCast, s Scope) Value {
+func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 	at := position(c.Arg)
 	if m := modifiers(c.TypeName); unqualified(c.TypeName.Names) == "interval" && len(m) == 1 && c.TypeName.ArrayBounds == nil {
 		unit, amount := intervalFields[m[0]], c.Arg.GetAConst().GetSval().GetSval()
@@ -146,42 +146,42 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) Value {
 	}
 	v := b.bind(c.Arg, s)
 	if !ok {
-		return Value{}
+		return sqlfunc.Value{}
 	}
-	return b.Cast(v, t, Explicit, at)
+	return b.Cast(v, t, sqlfunc.Explicit, at)
 }
 
-func (b *Binder) array(a *ast.A_ArrayExpr, s Scope) Value {
+func (b *Binder) array(a *ast.A_ArrayExpr, s Scope) sqlfunc.Value {
 	at := int(a.Location)
 	if len(a.Elements) == 0 {
 		return b.Errorf(at, "add a cast, as in ARRAY[]::text[]", "the type of an empty array is unknown")
 	}
 	all := b.Unify("ARRAY", at, b.bindAll(a.Elements, s)...)
 	if anyBad(all...) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return b.at(at)(sqlfunc.Array(all...))
 }
 
 // typedArray binds ARRAY[…]::t, which casts each element by itself.
-func (b *Binder) typedArray(a *ast.A_ArrayExpr, t Type, s Scope) Value {
+func (b *Binder) typedArray(a *ast.A_ArrayExpr, t sqlfunc.Type, s Scope) sqlfunc.Value {
 	if len(a.Elements) == 0 {
-		return Constant(t, value.ListOf(nil))
+		return sqlfunc.Constant(t, value.ListOf(nil))
 	}
 	all := b.bindAll(a.Elements, s)
 	for i, v := range all {
 		if v.Type.Array {
 			return b.at(int(a.Location))(v, pgtext.ErrDimensions)
 		}
-		all[i] = b.Cast(v, t.Elem(), Explicit, position(a.Elements[i]))
+		all[i] = b.Cast(v, t.Elem(), sqlfunc.Explicit, position(a.Elements[i]))
 	}
 	if anyBad(all...) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return b.at(int(a.Location))(sqlfunc.Array(all...))
 }
 
-func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) Value {
+func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value {
 	v := b.bind(n.Arg, s)
 	if v.Type.Array && len(n.Indirection) > 1 {
 		return b.at(at)(v, pgtext.ErrDimensions)
@@ -191,13 +191,13 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) Value {
 		if index == nil {
 			return b.Errorf(at, "read a member of jsonb with -> or ->>", "composite types are not supported")
 		}
-		var bounds [2]Value
+		var bounds [2]sqlfunc.Value
 		for i, bound := range []*ast.Node{index.Lidx, index.Uidx} {
 			if bound == nil {
 				continue
 			}
 			if bounds[i] = b.bind(bound, s); bounds[i].Bad() {
-				v = Value{}
+				v = sqlfunc.Value{}
 			}
 		}
 		switch {
@@ -211,12 +211,12 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) Value {
 	return v
 }
 
-func (b *Binder) collate(c *ast.CollateClause, s Scope) Value {
+func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	v := b.bind(c.Arg, s)
 	if name := unqualified(c.Collname); name != "C" && name != "POSIX" && name != "default" {
 		return b.Errorf(int(c.Location), "leave it out: text is compared byte by byte", "the collation %s is not supported", name)
 	}
-	if !v.Bad() && v.Type != Unknown && v.Type.Kind != Text.Kind {
+	if !v.Bad() && v.Type != sqlfunc.Unknown && v.Type.Kind != sqlfunc.Text.Kind {
 		return b.Errorf(int(c.Location), "", "%s has no collation", v.Type)
 	}
 	return v

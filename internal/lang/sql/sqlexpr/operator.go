@@ -10,7 +10,7 @@ import (
 )
 
 // operand is one value, or the values of a row such as (a, b).
-type operand []Value
+type operand []sqlfunc.Value
 
 func (b *Binder) operand(n *ast.Node, s Scope) operand {
 	if row := n.GetRowExpr(); len(row.GetArgs()) > 1 {
@@ -20,25 +20,25 @@ func (b *Binder) operand(n *ast.Node, s Scope) operand {
 }
 
 // combine applies a function of conditions, unless one of them is bad.
-func combine(f func(...*scalar.Expr) *scalar.Expr, all ...Value) Value {
+func combine(f func(...*scalar.Expr) *scalar.Expr, all ...sqlfunc.Value) sqlfunc.Value {
 	if anyBad(all...) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	xs := make([]*scalar.Expr, len(all))
 	for i, v := range all {
 		xs[i] = v.X
 	}
-	return Value{X: f(xs...), Type: Bool}
+	return sqlfunc.Value{X: f(xs...), Type: sqlfunc.Bool}
 }
 
-func negateIf(negate bool, v Value) Value {
+func negateIf(negate bool, v sqlfunc.Value) sqlfunc.Value {
 	if negate && !v.Bad() {
-		v.X = Not(v.X)
+		v.X = sqlfunc.Not(v.X)
 	}
 	return v
 }
 
-func (b *Binder) operation(e *ast.A_Expr, s Scope) Value {
+func (b *Binder) operation(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	op, at := unqualified(e.Name), int(e.Location)
 	switch e.Kind {
 	case ast.A_Expr_Kind_AEXPR_IN:
@@ -75,71 +75,71 @@ func (b *Binder) sameLength(l, r operand, at int) bool {
 }
 
 // compare compares values or rows. The first pair that is not equal decides the order of two rows.
-func (b *Binder) compare(op string, l, r operand, at int) Value {
+func (b *Binder) compare(op string, l, r operand, at int) sqlfunc.Value {
 	if !b.sameLength(l, r, at) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	last := len(l) - 1
 	v := b.Call(op, at, l[last], r[last])
 	for i := last - 1; i >= 0; i-- {
 		switch op {
 		case "=":
-			v = combine(And, b.Call(op, at, l[i], r[i]), v)
+			v = combine(sqlfunc.And, b.Call(op, at, l[i], r[i]), v)
 		case "<>":
-			v = combine(Or, b.Call(op, at, l[i], r[i]), v)
+			v = combine(sqlfunc.Or, b.Call(op, at, l[i], r[i]), v)
 		default:
-			v = combine(func(xs ...*scalar.Expr) *scalar.Expr { return If(xs[0], xs[1], xs[2]) },
+			v = combine(func(xs ...*scalar.Expr) *scalar.Expr { return sqlfunc.If(xs[0], xs[1], xs[2]) },
 				b.Call("=", at, l[i], r[i]), v, b.Call(op, at, l[i], r[i]))
 		}
 	}
 	return v
 }
 
-func (b *Binder) notDistinct(l, r operand, at int) Value {
+func (b *Binder) notDistinct(l, r operand, at int) sqlfunc.Value {
 	if !b.sameLength(l, r, at) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	var all []*scalar.Expr
 	for i := range l {
 		x, y, err := sqlfunc.Comparable("IS DISTINCT FROM", l[i], r[i])
 		if b.report(at, err) {
-			return Value{}
+			return sqlfunc.Value{}
 		}
-		all = append(all, NotDistinct(Key(x), Key(y)))
+		all = append(all, sqlfunc.NotDistinct(sqlfunc.Key(x), sqlfunc.Key(y)))
 	}
-	return Value{X: And(all...), Type: Bool}
+	return sqlfunc.Value{X: sqlfunc.And(all...), Type: sqlfunc.Bool}
 }
 
 // nullIf has the type that the comparison converts its first operand to.
-func (b *Binder) nullIf(l, r Value, at int) Value {
+func (b *Binder) nullIf(l, r sqlfunc.Value, at int) sqlfunc.Value {
 	if anyBad(l, r) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	l, r, err := sqlfunc.Comparable("NULLIF", l, r)
 	if b.report(at, err) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
-	return IfValue(Compare("=", Key(l), Key(r)), Null(l.Type), l)
+	return IfValue(sqlfunc.Compare("=", sqlfunc.Key(l), sqlfunc.Key(r)), sqlfunc.Null(l.Type), l)
 }
 
-func (b *Binder) between(e *ast.A_Expr, symmetric bool, s Scope) Value {
+func (b *Binder) between(e *ast.A_Expr, symmetric bool, s Scope) sqlfunc.Value {
 	bounds, at := e.Rexpr.GetList().GetItems(), int(e.Location)
 	x, low, high := b.operand(e.Lexpr, s), b.operand(bounds[0], s), b.operand(bounds[1], s)
-	within := func(low, high operand) Value {
-		return combine(And, b.compare(">=", x, low, at), b.compare("<=", x, high, at))
+	within := func(low, high operand) sqlfunc.Value {
+		return combine(sqlfunc.And, b.compare(">=", x, low, at), b.compare("<=", x, high, at))
 	}
 	if symmetric {
-		return combine(Or, within(low, high), within(high, low))
+		return combine(sqlfunc.Or, within(low, high), within(high, low))
 	}
 	return within(low, high)
 }
 
 // in converts x and the constants of the list to their common type, if there are several and they have one. It compares
 // x with each of the other items separately.
-func (b *Binder) in(e *ast.A_Expr, s Scope) Value {
+func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	x, at := b.operand(e.Lexpr, s), int(e.Location)
 	var items, others []operand
-	var constants, tests []Value
+	var constants, tests []sqlfunc.Value
 	for _, n := range e.Rexpr.GetList().GetItems() {
 		item := b.operand(n, s)
 		if items = append(items, item); len(item) == 1 && !item[0].Bad() && item[0].X.Op == scalar.Constant {
@@ -151,29 +151,29 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) Value {
 	if _, conflict := sqlfunc.CommonType(sqlfunc.Types(slices.Concat(x, constants))...); conflict < 0 &&
 		len(constants) > 1 && len(x) == 1 && !x[0].Bad() && !x[0].Type.Array {
 		all := b.Unify("IN", at, slices.Concat(x, constants)...)
-		if x[0].Type != Unknown && !anyBad(all...) && all[0].Type == Float4 && x[0].Type != Float4 {
-			all[0] = b.Cast(x[0], Float8, Implicit, at) // only the list is converted to real
+		if x[0].Type != sqlfunc.Unknown && !anyBad(all...) && all[0].Type == sqlfunc.Float4 && x[0].Type != sqlfunc.Float4 {
+			all[0] = b.Cast(x[0], sqlfunc.Float8, sqlfunc.Implicit, at) // only the list is converted to real
 		}
 		for i := 1; i < len(all); i++ {
 			all[i] = b.checked(all[i], at)
 		}
 		if anyBad(all...) {
-			return Value{}
+			return sqlfunc.Value{}
 		}
-		tests, items = []Value{{X: sqlfunc.In(all[0], all[1:]), Type: Bool}}, others
+		tests, items = []sqlfunc.Value{{X: sqlfunc.In(all[0], all[1:]), Type: sqlfunc.Bool}}, others
 	}
 	for _, item := range items {
 		tests = append(tests, b.compare("=", x, item, at))
 	}
-	return combine(Or, tests...)
+	return combine(sqlfunc.Or, tests...)
 }
 
-func (b *Binder) quantified(op string, all bool, x, array Value, at int) Value {
-	if array.Type == Unknown && !x.Bad() {
-		array = b.Cast(array, known(x).Type.Plain().ArrayOf(), Implicit, at)
+func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int) sqlfunc.Value {
+	if array.Type == sqlfunc.Unknown && !x.Bad() {
+		array = b.Cast(array, known(x).Type.Plain().ArrayOf(), sqlfunc.Implicit, at)
 	}
 	if anyBad(x, array) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	if !array.Type.Array {
 		return b.Errorf(at, "write x IN (a, b), or ANY (ARRAY[a, b])", "ANY and ALL need an array or a subquery, not %s", array.Type)
@@ -181,53 +181,53 @@ func (b *Binder) quantified(op string, all bool, x, array Value, at int) Value {
 	return b.at(at)(sqlfunc.Quantified(op, all, x, array))
 }
 
-func (b *Binder) logic(e *ast.BoolExpr, s Scope) Value {
-	word, f, undecided := "AND", And, notFalse
+func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {
+	word, f, undecided := "AND", sqlfunc.And, notFalse
 	switch e.Boolop {
 	case ast.BoolExprType_NOT_EXPR:
 		return negateIf(true, b.condition(e.Args[0], s, "NOT"))
 	case ast.BoolExprType_OR_EXPR:
-		word, f, undecided = "OR", Or, notTrue
+		word, f, undecided = "OR", sqlfunc.Or, notTrue
 	default:
 	}
-	return combine(f, b.inTurn(len(e.Args), s, undecided, func(i int) Value { return b.condition(e.Args[i], s, word) })...)
+	return combine(f, b.inTurn(len(e.Args), s, undecided, func(i int) sqlfunc.Value { return b.condition(e.Args[i], s, word) })...)
 }
 
 // nullTest is true for a row if it is true for all of its values.
-func (b *Binder) nullTest(e *ast.NullTest, s Scope) Value {
+func (b *Binder) nullTest(e *ast.NullTest, s Scope) sqlfunc.Value {
 	all := b.operand(e.Arg, s)
 	for i, v := range all {
 		if !v.Bad() {
-			all[i] = negateIf(e.Nulltesttype == ast.NullTestType_IS_NOT_NULL, Value{X: IsNull(v.X), Type: Bool})
+			all[i] = negateIf(e.Nulltesttype == ast.NullTestType_IS_NOT_NULL, sqlfunc.Value{X: sqlfunc.IsNull(v.X), Type: sqlfunc.Bool})
 		}
 	}
-	return combine(And, all...)
+	return combine(sqlfunc.And, all...)
 }
 
-func (b *Binder) booleanTest(e *ast.BooleanTest, s Scope) Value {
+func (b *Binder) booleanTest(e *ast.BooleanTest, s Scope) sqlfunc.Value {
 	v := b.condition(e.Arg, s, "IS")
 	if v.Bad() {
 		return v
 	}
 	switch e.Booltesttype {
 	case ast.BoolTestType_IS_TRUE, ast.BoolTestType_IS_NOT_TRUE:
-		v.X = IsTrue(v.X)
+		v.X = sqlfunc.IsTrue(v.X)
 	case ast.BoolTestType_IS_FALSE, ast.BoolTestType_IS_NOT_FALSE:
-		v.X = IsTrue(Not(v.X))
+		v.X = sqlfunc.IsTrue(sqlfunc.Not(v.X))
 	default:
-		v.X = IsNull(v.X)
+		v.X = sqlfunc.IsNull(v.X)
 	}
 	negations := []ast.BoolTestType{ast.BoolTestType_IS_NOT_TRUE, ast.BoolTestType_IS_NOT_FALSE, ast.BoolTestType_IS_NOT_UNKNOWN}
 	return negateIf(slices.Contains(negations, e.Booltesttype), v)
 }
 
-func (b *Binder) caseExpr(e *ast.CaseExpr, s Scope) Value {
-	var subject Value
+func (b *Binder) caseExpr(e *ast.CaseExpr, s Scope) sqlfunc.Value {
+	var subject sqlfunc.Value
 	if e.Arg != nil {
 		subject = known(b.bind(e.Arg, s))
 	}
 	var conditions []*scalar.Expr
-	var results []Value
+	var results []sqlfunc.Value
 	defer b.dropGuards(len(b.guards))
 	for _, arm := range e.Args {
 		when := arm.GetCaseWhen()
@@ -236,34 +236,34 @@ func (b *Binder) caseExpr(e *ast.CaseExpr, s Scope) Value {
 		} else {
 			conditions = append(conditions, b.Call("=", int(when.Location), subject, b.bind(when.Expr, s)).X)
 		}
-		b.guards = append(b.guards, guard{s, conditions[len(conditions)-1], IsTrue})
+		b.guards = append(b.guards, guard{s, conditions[len(conditions)-1], sqlfunc.IsTrue})
 		results = append(results, b.bind(when.Result, s))
 		b.guards[len(b.guards)-1].reached = notTrue
 	}
-	otherwise := Null(Unknown)
+	otherwise := sqlfunc.Null(sqlfunc.Unknown)
 	if e.Defresult != nil {
 		otherwise = b.bind(e.Defresult, s)
 	}
-	return b.oneOf("CASE", int(e.Location), append(results, otherwise), func(results ...Value) Value {
+	return b.oneOf("CASE", int(e.Location), append(results, otherwise), func(results ...sqlfunc.Value) sqlfunc.Value {
 		if slices.Contains(conditions, nil) {
-			return Value{}
+			return sqlfunc.Value{}
 		}
 		return sqlfunc.Case(conditions, results)
 	})
 }
 
-func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) Value {
+func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 	word := "LEAST"
 	if e.Op == ast.MinMaxOp_IS_GREATEST {
 		word = "GREATEST"
 	}
-	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...Value) Value { return sqlfunc.Extreme(word == "GREATEST", all...) })
+	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value { return sqlfunc.Extreme(word == "GREATEST", all...) })
 }
 
 // oneOf binds a construct that returns one of its operands, in their common type.
-func (b *Binder) oneOf(what string, at int, all []Value, pick func(...Value) Value) Value {
+func (b *Binder) oneOf(what string, at int, all []sqlfunc.Value, pick func(...sqlfunc.Value) sqlfunc.Value) sqlfunc.Value {
 	if all = b.Unify(what, at, all...); anyBad(all...) {
-		return Value{}
+		return sqlfunc.Value{}
 	}
 	return pick(all...)
 }

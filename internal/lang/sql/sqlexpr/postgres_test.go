@@ -96,7 +96,7 @@ func (j *judge) answers(t *testing.T, query string, n int) ([]string, error) {
 }
 
 // asText evaluates the text of a value, from a stored plan.
-func asText(t *testing.T, v sqlexpr.Value, rows *vec.Rows) (all []string) {
+func asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []string) {
 	text, _ := sqlfunc.Cast(v, sqlfunc.Text, sqlfunc.Explicit)
 	out, failures := eval(stored(t, text.X), rows)
 	for i := range rows.N {
@@ -234,7 +234,7 @@ func (j *judge) describeRow(e *scalar.Expr, row int) (text string) {
 }
 
 // checkProperties compares what a planner is told about an expression with its results.
-func checkProperties(t *testing.T, text string, v sqlexpr.Value, rows *vec.Rows, results []string) {
+func checkProperties(t *testing.T, text string, v sqlfunc.Value, rows *vec.Rows, results []string) {
 	t.Helper()
 	out, failures := eval(v.X, rows)
 	var passed []int32
@@ -417,7 +417,7 @@ func (j *judge) checkAggregate(t *testing.T, text string, same func(got, want st
 }
 
 // accumulate computes a part for each group, as the table of aggregate functions defines it.
-func (j *judge) accumulate(t *testing.T, p sqlexpr.Part) *vec.Column {
+func (j *judge) accumulate(t *testing.T, p sqlfunc.Part) *vec.Column {
 	var args []*vec.Column
 	for _, x := range p.Args {
 		column, failures := eval(stored(t, x), j.rows)
@@ -445,7 +445,7 @@ func (j *judge) accumulate(t *testing.T, p sqlexpr.Part) *vec.Column {
 	return out
 }
 
-func reduce(t *testing.T, p sqlexpr.Part, all []value.Value) value.Value {
+func reduce(t *testing.T, p sqlfunc.Part, all []value.Value) value.Value {
 	slices.SortFunc(all, value.Compare)
 	switch name := p.Fn.Name; {
 	case name == "count" || name == "count_if":

@@ -5,8 +5,8 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
@@ -107,7 +107,7 @@ func (r *reader) eventTime(t *Table) {
 		v := o.Values[0]
 		switch i := r.column(t.Relation, v.Text, v.At); {
 		case i < 0:
-		case !t.Columns[i].Type.Is(sqlexpr.Timestamptz) && !t.Columns[i].Type.Is(sqlexpr.Timestamp):
+		case !t.Columns[i].Type.Is(sqlfunc.Timestamptz) && !t.Columns[i].Type.Is(sqlfunc.Timestamp):
 			r.errorf(v.At, "declare it as timestamptz", "event time needs a timestamp, %s is %s", v.Text, t.Columns[i].Type)
 		default:
 			t.Time = v.Text

@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // The bits of ast.WindowDef.FrameOptions. The bit for the end of a frame is twice that for its start.
@@ -54,7 +53,7 @@ type frame struct {
 type bound struct {
 	side      side
 	unbounded bool
-	offset    sqlexpr.Value // a constant, unless the bound is unbounded or the current row
+	offset    sqlfunc.Value // a constant, unless the bound is unbounded or the current row
 }
 
 var (
@@ -111,7 +110,7 @@ func (w *windows) bound(mode frameMode, options int32, offset *ast.Node, order [
 	case !b.hasOffset():
 	case mode != byRange:
 		n, _ := w.constant(offset, "the offset of a frame", 0, math.MaxInt32)
-		b.offset = sqlexpr.Constant(sqlexpr.Int8, value.IntOf(n))
+		b.offset = sqlfunc.Constant(sqlfunc.Int8, value.IntOf(n))
 	case len(order) != 1:
 		w.Errorf(w.offset(offset), "", "RANGE with an offset needs exactly one expression in ORDER BY")
 	case !order[0].Bad():
@@ -121,27 +120,27 @@ func (w *windows) bound(mode frameMode, options int32, offset *ast.Node, order [
 }
 
 // distance binds the offset of a RANGE over the given value.
-func (w *windows) distance(n *ast.Node, of sqlexpr.Value) sqlexpr.Value {
+func (w *windows) distance(n *ast.Node, of sqlfunc.Value) sqlfunc.Value {
 	at, t := w.offset(n), of.Type
 	switch {
-	case t.Is(sqlexpr.Date), t.Is(sqlexpr.Timestamp), t.Is(sqlexpr.Timestamptz), t.Is(sqlexpr.Interval):
-		t = sqlexpr.Interval
-	case t.Is(sqlexpr.Int2), t.Is(sqlexpr.Int4), t.Is(sqlexpr.Int8):
-		t = sqlexpr.Int8
-	case t.Is(sqlexpr.Float4), t.Is(sqlexpr.Float8):
-		t = sqlexpr.Float8
-	case t.Is(sqlexpr.Numeric):
-		t = sqlexpr.Numeric
+	case t.Is(sqlfunc.Date), t.Is(sqlfunc.Timestamp), t.Is(sqlfunc.Timestamptz), t.Is(sqlfunc.Interval):
+		t = sqlfunc.Interval
+	case t.Is(sqlfunc.Int2), t.Is(sqlfunc.Int4), t.Is(sqlfunc.Int8):
+		t = sqlfunc.Int8
+	case t.Is(sqlfunc.Float4), t.Is(sqlfunc.Float8):
+		t = sqlfunc.Float8
+	case t.Is(sqlfunc.Numeric):
+		t = sqlfunc.Numeric
 	default:
 		return w.Errorf(at, "use ROWS", "RANGE with an offset needs an order by a number or a time, this is %s", t)
 	}
-	v := w.Cast(w.Bind(n, w.scope), t, sqlexpr.Implicit, at)
-	valid := w.Operator(">=", v, w.Cast(sqlexpr.Constant(sqlexpr.Text, value.StringOf("0")), t, sqlexpr.Explicit, at), at)
+	v := w.Cast(w.Bind(n, w.scope), t, sqlfunc.Implicit, at)
+	valid := w.Operator(">=", v, w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at), at)
 	if !valid.Bad() && (valid.X.Op != scalar.Constant || valid.X.Value.IsNull() || !valid.X.Value.Bool()) {
 		return w.Errorf(at, "", "the offset of a frame must be a constant that is not negative")
 	}
-	if t == sqlexpr.Int8 { // the edge of a frame may be beyond the range of the type
-		return w.Cast(v, sqlexpr.Numeric, sqlexpr.Implicit, at)
+	if t == sqlfunc.Int8 { // the edge of a frame may be beyond the range of the type
+		return w.Cast(v, sqlfunc.Numeric, sqlfunc.Implicit, at)
 	}
 	return v
 }
@@ -257,7 +256,7 @@ func (p *partitions) add(f *framed) {
 		// The operator's range reaches back from an ascending timestamp.
 		last := order[len(order)-1]
 		if f.mode == byRange && f.start.hasOffset() && f.end.side == current && !last.Descending && p.base.Column(last.Column).Type == types.Time.Type {
-			over.Range, _ = sqlexpr.Duration(f.start.offset)
+			over.Range, _ = sqlfunc.Duration(f.start.offset)
 		}
 		if over.Range <= 0 {
 			p.joinFrames(f)
@@ -376,7 +375,7 @@ func (p *partitions) position(mode frameMode) sortKey {
 }
 
 // reaches returns the condition that another row is at a bound of the current row's frame, or on the given side of it.
-func (p *partitions) reaches(row sortKey, other sqlexpr.Value, b bound, inside side) *expr {
+func (p *partitions) reaches(row sortKey, other sqlfunc.Value, b bound, inside side) *expr {
 	if b.unbounded {
 		return sqlfunc.True()
 	}

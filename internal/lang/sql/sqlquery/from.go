@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/window"
@@ -250,7 +251,7 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 		k.Errorf(at, "call each WITH ORDINALITY, and join them on it", "ROWS FROM, unnest of several arrays and column definitions are not supported")
 	case call != nil && (name == "tumble" || name == "hop") && !f.Ordinality:
 		r.columns = s.timeWindows(call, name)
-	case call != nil && sqlexpr.IsSetReturning(name):
+	case call != nil && sqlfunc.IsSetReturning(name):
 		var position algebra.Column
 		r.columns, position = s.unnest(call)
 		if r.order = byPosition(position); f.Ordinality && r.columns != nil {
@@ -311,16 +312,16 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	var all []column
 	for _, name := range []string{"window_start", "window_end"} {
 		c := s.ids.New(name, types.Time.Type)
-		step.Into, all = append(step.Into, c), append(all, column{sqlexpr.Column(c.ID, name, t.Type, false), name, at})
+		step.Into, all = append(step.Into, c), append(all, column{sqlfunc.Column(c.ID, name, t.Type, false), name, at})
 	}
 	s.steps.add(step)
 	return all
 }
 
 // instant binds the time that a function of windows takes.
-func (s *scope) instant(n *ast.Node, function string) sqlexpr.Value {
+func (s *scope) instant(n *ast.Node, function string) sqlfunc.Value {
 	switch v := s.value(n); {
-	case v.Bad(), v.Type.Is(sqlexpr.Timestamp), v.Type.Is(sqlexpr.Timestamptz):
+	case v.Bad(), v.Type.Is(sqlfunc.Timestamp), v.Type.Is(sqlfunc.Timestamptz):
 		return v
 	default:
 		return s.Errorf(s.offset(n), "cast it to timestamptz", "%s() needs a timestamp, this is %s", function, v.Type)
@@ -329,11 +330,11 @@ func (s *scope) instant(n *ast.Node, function string) sqlexpr.Value {
 
 // length binds the length of windows. It returns 0 after a mistake.
 func (s *scope) length(n *ast.Node, function string) time.Duration {
-	v := s.Cast(s.Bind(n, s), sqlexpr.Interval, sqlexpr.Implicit, s.offset(n))
+	v := s.Cast(s.Bind(n, s), sqlfunc.Interval, sqlfunc.Implicit, s.offset(n))
 	if v.Bad() {
 		return 0
 	}
-	d, ok := sqlexpr.Duration(v)
+	d, ok := sqlfunc.Duration(v)
 	if !ok || d <= 0 {
 		s.Errorf(s.offset(n), "for months or years, group by date_trunc()", "%s() needs a constant interval above 0, without months", function)
 		return 0

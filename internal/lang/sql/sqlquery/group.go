@@ -30,17 +30,17 @@ type grouping struct {
 	set  algebra.Column // the index in sets
 
 	// twins has the values of the results that equal another result, if there are several grouping sets.
-	twins map[*target]sqlexpr.Value
+	twins map[*target]sqlfunc.Value
 
 	ungrouped map[algebra.ID]column // the latest reference to each column of the input
 }
 
 // groupKey is an expression of GROUP BY.
 type groupKey struct {
-	value  sqlexpr.Value  // over the input
+	value  sqlfunc.Value  // over the input
 	input  algebra.ID     // the column of the input that is equal where the value is
 	column algebra.Column // of the aggregate
-	result sqlexpr.Value  // over the groups
+	result sqlfunc.Value  // over the groups
 	at     int            // the offset of its first mention
 	// hidden is set if an earlier result of the SELECT is a key with the same value. Expressions then read that one.
 	hidden bool
@@ -64,7 +64,7 @@ func (c *calls) add(ids *algebra.Columns, call algebra.Call, t types.Type) *expr
 }
 
 // finish adds the parts of an aggregate function with add, and returns its result.
-func finish(a *sqlexpr.Aggregate, add func(algebra.Call, types.Type) *expr) sqlexpr.Value {
+func finish(a *sqlfunc.Aggregate, add func(algebra.Call, types.Type) *expr) sqlfunc.Value {
 	var results []*expr
 	for _, p := range a.Parts {
 		results = append(results, add(algebra.Call{Fn: p.Fn.Name, Param: p.Param, Args: p.Args}, p.Type))
@@ -108,7 +108,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 	hideLaterTwins(targets)
 	for _, key := range g.keys {
 		if g.set.ID != 0 && !g.failed() && !isOwnKey(key.value) {
-			key.result = sqlexpr.IfValue(g.inSet(key), key.result, sqlexpr.Null(key.result.Type))
+			key.result = sqlexpr.IfValue(g.inSet(key), key.result, sqlfunc.Null(key.result.Type))
 		}
 	}
 	g.rows.clause = "the arguments of an aggregate function"
@@ -176,7 +176,7 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) *groupKey {
 		i, ok = g.rows.position(n, results, g.rows.names.unknown, "GROUP BY")
 	}
 	if !ok {
-		return g.key(sqlexpr.Value{}, "")
+		return g.key(sqlfunc.Value{}, "")
 	}
 	if i < 0 {
 		v := g.rows.value(n)
@@ -198,15 +198,15 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) *groupKey {
 
 // findTwins returns grouping.twins. As in PostgreSQL, each of them can be a key of its own, so that a grouping set has
 // one without the other. An expression in GROUP BY stands for the first that equals it.
-func (g *grouping) findTwins(targets []*target) map[*target]sqlexpr.Value {
-	values := make([]sqlexpr.Value, len(targets))
-	twins := map[*target]sqlexpr.Value{}
+func (g *grouping) findTwins(targets []*target) map[*target]sqlfunc.Value {
+	values := make([]sqlfunc.Value, len(targets))
+	twins := map[*target]sqlfunc.Value{}
 	for i, t := range targets {
 		if !isOverOneRow(t.node) {
 			continue
 		}
 		values[i] = g.typed(t.bind(g.rows), t.at)
-		if first := slices.IndexFunc(values[:i], func(v sqlexpr.Value) bool { return same(v, values[i]) }); first >= 0 {
+		if first := slices.IndexFunc(values[:i], func(v sqlfunc.Value) bool { return same(v, values[i]) }); first >= 0 {
 			twins[targets[first]], twins[t] = values[first], values[i]
 		}
 	}
@@ -228,10 +228,10 @@ func hideLaterTwins(targets []*target) {
 }
 
 // isOwnKey reports whether a value can be restored from its key.
-func isOwnKey(v sqlexpr.Value) bool { return v.Type.IsKey() && v.Text == nil }
+func isOwnKey(v sqlfunc.Value) bool { return v.Type.IsKey() && v.Text == nil }
 
 // key returns the key for a value, and adds it if it is new.
-func (g *grouping) key(v sqlexpr.Value, name string) *groupKey {
+func (g *grouping) key(v sqlfunc.Value, name string) *groupKey {
 	if k := g.find(v); k != nil {
 		return k
 	}
@@ -239,25 +239,25 @@ func (g *grouping) key(v sqlexpr.Value, name string) *groupKey {
 }
 
 // find returns the key that an expression with the given value reads, or nil.
-func (g *grouping) find(v sqlexpr.Value) *groupKey {
+func (g *grouping) find(v sqlfunc.Value) *groupKey {
 	if i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.hidden && same(k.value, v) }); i >= 0 {
 		return g.keys[i]
 	}
 	return nil
 }
 
-func (g *grouping) newKey(v sqlexpr.Value, name string) *groupKey {
+func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 	k := &groupKey{value: v, result: v}
 	if g.keys = append(g.keys, k); g.failed() {
 		if !v.Bad() {
-			k.result = sqlexpr.Column(g.ids.New(name, v.Type.Column()).ID, name, v.Type, true)
+			k.result = sqlfunc.Column(g.ids.New(name, v.Type.Column()).ID, name, v.Type, true)
 		}
 		return k
 	}
 	if g.rows != nil {
 		g.input = g.rows.steps.over(g.input)
 	}
-	equal := sqlexpr.Key(v)
+	equal := sqlfunc.Key(v)
 	if g.groupsByValue {
 		equal = v.X
 	}
@@ -267,10 +267,10 @@ func (g *grouping) newKey(v sqlexpr.Value, name string) *groupKey {
 		k.column = g.ids.New(name, k.column.Type)
 	}
 	if !isOwnKey(v) {
-		k.result = finish(sqlexpr.Any(v), g.call)
+		k.result = finish(sqlfunc.Any(v), g.call)
 	}
 	if v.Type.IsKey() || g.groupsByValue {
-		k.result.X = sqlexpr.Column(k.column.ID, name, v.Type, v.X.Type.Nullable || g.set.ID != 0).X
+		k.result.X = sqlfunc.Column(k.column.ID, name, v.Type, v.X.Type.Nullable || g.set.ID != 0).X
 	}
 	return k
 }
@@ -288,7 +288,7 @@ func (g *grouping) inSet(k *groupKey) *expr {
 
 // read returns a column of the input as an expression over the groups sees it. Grouping by the primary key of a table
 // allows all its columns. Any other column is returned as it is, because it may be part of a key's expression.
-func (g *grouping) read(e *entry, at int) sqlexpr.Value {
+func (g *grouping) read(e *entry, at int) sqlfunc.Value {
 	i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.hidden && k.isColumn(e.X.Column) })
 	if i >= 0 && g.keys[i].value.Type == e.Type {
 		return g.keys[i].result
@@ -310,7 +310,7 @@ func (g *grouping) read(e *entry, at int) sqlexpr.Value {
 }
 
 // replace returns the result of the key that a value is the expression of, or else the value.
-func (g *grouping) replace(v sqlexpr.Value) sqlexpr.Value {
+func (g *grouping) replace(v sqlfunc.Value) sqlfunc.Value {
 	if v.X.Op == scalar.Constant || !slices.ContainsFunc(g.keys, func(k *groupKey) bool { return k.value.Type == v.Type }) {
 		return v
 	}
@@ -353,12 +353,12 @@ func (g *grouping) isUngrouped(id algebra.ID) bool {
 	return ofInput && !slices.ContainsFunc(g.keys, func(k *groupKey) bool { return k.column.ID == id })
 }
 
-func (g *grouping) aggregate(call *ast.FuncCall) sqlexpr.Value {
+func (g *grouping) aggregate(call *ast.FuncCall) sqlfunc.Value {
 	own, foreign := g.rows.own, g.rows.foreign
 	a := g.Binder.Aggregate(call, g.rows, g.listOrder...)
 	switch {
 	case a == nil:
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	case g.rows.own == own && g.rows.foreign > foreign:
 		return g.Errorf(int(call.Location), "compute it in the enclosing query, in a subquery of its FROM",
 			"an aggregate function that reads only the columns of an enclosing query is not supported")
@@ -367,7 +367,7 @@ func (g *grouping) aggregate(call *ast.FuncCall) sqlexpr.Value {
 }
 
 // mask binds GROUPING(a, b, ...), which has a bit for each argument that the row's set lacks.
-func (g *grouping) mask(f *ast.GroupingFunc) sqlexpr.Value {
+func (g *grouping) mask(f *ast.GroupingFunc) sqlfunc.Value {
 	masks := make([]int64, len(g.sets))
 	for _, n := range f.Args {
 		v := g.rows.value(n)
@@ -387,15 +387,15 @@ func (g *grouping) mask(f *ast.GroupingFunc) sqlexpr.Value {
 			}
 		}
 	}
-	var values []sqlexpr.Value
+	var values []sqlfunc.Value
 	for _, m := range masks {
-		values = append(values, sqlexpr.Constant(sqlexpr.Int4, value.IntOf(m)))
+		values = append(values, sqlfunc.Constant(sqlfunc.Int4, value.IntOf(m)))
 	}
 	return pick(g.set.Ref(), 0, values)
 }
 
 // pick returns the value whose index, counted from first, is in a column.
-func pick(index *expr, first int, values []sqlexpr.Value) sqlexpr.Value {
+func pick(index *expr, first int, values []sqlfunc.Value) sqlfunc.Value {
 	if len(values) == 1 {
 		return values[0]
 	}

@@ -33,7 +33,7 @@ func (s *scope) inputOrder() []sortKey {
 
 // byPosition returns the order by a column that numbers the rows.
 func byPosition(c algebra.Column) []sortKey {
-	return []sortKey{{Value: sqlexpr.Column(c.ID, c.Name, sqlexpr.Int8, false)}}
+	return []sortKey{{Value: sqlfunc.Column(c.ID, c.Name, sqlfunc.Int8, false)}}
 }
 
 func sortKeysOf(order []sortKey) (all []sqlfunc.SortKey) {

@@ -10,17 +10,16 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // sortKey is an item of ORDER BY.
 type sortKey struct {
-	sqlexpr.Value
+	sqlfunc.Value
 	descending, nullsFirst bool
 	at                     int
 }
 
-func valuesOf(order []sortKey) (all []sqlexpr.Value) {
+func valuesOf(order []sortKey) (all []sqlfunc.Value) {
 	for _, o := range order {
 		all = append(all, o.Value)
 	}
@@ -29,20 +28,20 @@ func valuesOf(order []sortKey) (all []sqlexpr.Value) {
 
 // orderBy binds the ORDER BY of a query, whose items may name its results.
 func (s *scope) orderBy(items []*ast.Node, results relation) []sortKey {
-	return s.sortKeys(items, func(n *ast.Node) sqlexpr.Value { return s.resultOrValue(n, results, "ORDER BY") })
+	return s.sortKeys(items, func(n *ast.Node) sqlfunc.Value { return s.resultOrValue(n, results, "ORDER BY") })
 }
 
-func (s *scope) resultOrValue(n *ast.Node, results relation, clause string) sqlexpr.Value {
+func (s *scope) resultOrValue(n *ast.Node, results relation, clause string) sqlfunc.Value {
 	switch i, ok := s.position(n, results.columns, results.unknown, clause); {
 	case !ok:
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	case i >= 0:
 		return s.typed(results.columns[i].Value, s.offset(n))
 	}
 	return s.value(n)
 }
 
-func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlexpr.Value) (all []sortKey) {
+func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlfunc.Value) (all []sortKey) {
 	for _, n := range items {
 		by := n.GetSortBy()
 		o := sortKey{Value: bind(by.Node), descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC, at: s.offset(by.Node)}
@@ -57,7 +56,7 @@ func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlexpr.Value) 
 }
 
 // distinctOn binds the expressions of DISTINCT ON; nil if there are none.
-func (s *scope) distinctOn(results relation, order []sortKey) (all []sqlexpr.Value) {
+func (s *scope) distinctOn(results relation, order []sortKey) (all []sqlfunc.Value) {
 	for _, n := range s.stmt.DistinctClause {
 		if n.GetNode() != nil { // a plain DISTINCT has one empty item
 			all = append(all, s.resultOrValue(n, results, "DISTINCT ON"))
@@ -65,10 +64,10 @@ func (s *scope) distinctOn(results relation, order []sortKey) (all []sqlexpr.Val
 	}
 	missing := slices.Clone(all)
 	for _, o := range order {
-		if len(missing) > 0 && !s.failed() && !slices.ContainsFunc(all, func(v sqlexpr.Value) bool { return same(v, o.Value) }) {
+		if len(missing) > 0 && !s.failed() && !slices.ContainsFunc(all, func(v sqlfunc.Value) bool { return same(v, o.Value) }) {
 			s.Errorf(o.at, "list them first", "ORDER BY must begin with the expressions of DISTINCT ON")
 		}
-		missing = slices.DeleteFunc(missing, func(v sqlexpr.Value) bool { return same(v, o.Value) })
+		missing = slices.DeleteFunc(missing, func(v sqlfunc.Value) bool { return same(v, o.Value) })
 	}
 	return all
 }
@@ -118,7 +117,7 @@ func (k *block) rowCount(n *ast.Node, what string) (count int64, ok bool) {
 		return 0, false
 	}
 	s := k.scope(names{}, what)
-	switch v := k.Cast(k.Bind(n, s), sqlexpr.Int8, sqlexpr.Assignment, k.offset(n)); {
+	switch v := k.Cast(k.Bind(n, s), sqlfunc.Int8, sqlfunc.Assignment, k.offset(n)); {
 	case v.Bad():
 	case v.X.Op != scalar.Constant:
 		k.Errorf(k.offset(n), "filter on row_number() OVER (ORDER BY ...) in a subquery", "%s must be a constant", what)
@@ -132,12 +131,12 @@ func (k *block) rowCount(n *ast.Node, what string) (count int64, ok bool) {
 }
 
 // top returns an algebra.Rank over the rows of a relation.
-func (k *block) top(r relation, partition []sqlexpr.Value, order []sortKey, ranking algebra.Ranking, limit int64) *algebra.Node {
+func (k *block) top(r relation, partition []sqlfunc.Value, order []sortKey, ranking algebra.Ranking, limit int64) *algebra.Node {
 	n := &algebra.Node{Op: algebra.Rank, Settings: algebra.Settings{Ranking: ranking, Limit: limit}}
 	in := r.node
 	in, n.Keys = k.keys(in, partition)
 	in, n.Order = k.sorted(in, slices.DeleteFunc(slices.Clone(order), func(o sortKey) bool {
-		return slices.ContainsFunc(partition, func(v sqlexpr.Value) bool { return same(v, o.Value) })
+		return slices.ContainsFunc(partition, func(v sqlfunc.Value) bool { return same(v, o.Value) })
 	}))
 	if ranking == algebra.RowNumber {
 		n.Ties = ties(in, n.Keys, n.Order, reads(r.values()...))
@@ -147,10 +146,10 @@ func (k *block) top(r relation, partition []sqlexpr.Value, order []sortKey, rank
 }
 
 // keys returns n with columns that are equal where the values are.
-func (b *binder) keys(n *algebra.Node, values []sqlexpr.Value) (*algebra.Node, []algebra.ID) {
+func (b *binder) keys(n *algebra.Node, values []sqlfunc.Value) (*algebra.Node, []algebra.ID) {
 	var keys []*expr
 	for _, v := range values {
-		keys = append(keys, sqlexpr.Key(v))
+		keys = append(keys, sqlfunc.Key(v))
 	}
 	n, ids := b.ids.Compute(n, "key", keys...)
 	return n, algebra.Distinct(ids...)
@@ -167,7 +166,7 @@ func (b *binder) sorted(n *algebra.Node, order []sortKey) (_ *algebra.Node, all 
 		if o.X.Type.Nullable && o.nullsFirst == o.descending { // null is the least value of an algebra.Sort
 			add("is_null", sqlfunc.IsNull(o.X), o.nullsFirst)
 		}
-		add("key", sqlexpr.Key(o.Value), o.descending)
+		add("key", sqlfunc.Key(o.Value), o.descending)
 	}
 	return n, all
 }

@@ -25,7 +25,7 @@ import (
 // Column is a column of a table, or a result of a query.
 type Column struct {
 	Name    string
-	Type    sqlexpr.Type
+	Type    sqlfunc.Type
 	NotNull bool
 	At      int // its offset in the file
 	// Stored is the type of the values that a state holds for the column. It is zero for a column of a source.
@@ -136,7 +136,7 @@ type relation struct {
 
 // column is a named value over the rows of a relation.
 type column struct {
-	sqlexpr.Value
+	sqlfunc.Value
 	name string
 	at   int
 }
@@ -145,7 +145,7 @@ func single() *algebra.Node { return &algebra.Node{Op: algebra.Single} }
 
 func unknownRelation() relation { return relation{node: single(), unknown: true} }
 
-func (r relation) values() (all []sqlexpr.Value) {
+func (r relation) values() (all []sqlfunc.Value) {
 	for _, c := range r.columns {
 		all = append(all, c.Value)
 	}
@@ -161,7 +161,7 @@ func (b *binder) named(r *Relation) relation {
 	}
 	for i, c := range result.columns {
 		if i < len(r.Columns) {
-			c.Value, c.name = b.Cast(c.Value, r.Columns[i].Type, sqlexpr.Assignment, c.at), r.Columns[i].Name
+			c.Value, c.name = b.Cast(c.Value, r.Columns[i].Type, sqlfunc.Assignment, c.at), r.Columns[i].Name
 			result.columns[i] = c
 		}
 		if slices.ContainsFunc(result.columns[:i], func(o column) bool { return o.name == c.name }) {
@@ -183,7 +183,7 @@ func (b *binder) stored(r *Relation, result relation) relation {
 	for _, c := range result.columns {
 		output := c.X
 		if !r.KeepsBytes || c.Type.Elem() != sqlfunc.Bytea {
-			output = sqlexpr.Output(c.Value)
+			output = sqlfunc.Output(c.Value)
 		}
 		var id []algebra.ID
 		result.node, id = b.ids.Compute(result.node, c.name+"_shown", output)
@@ -231,15 +231,15 @@ func (b *binder) computed(r relation) relation {
 }
 
 // typed makes an untyped literal a text.
-func (b *binder) typed(v sqlexpr.Value, at int) sqlexpr.Value {
-	if !v.Bad() && v.Type == sqlexpr.Unknown {
-		return b.Cast(v, sqlexpr.Text, sqlexpr.Implicit, at)
+func (b *binder) typed(v sqlfunc.Value, at int) sqlfunc.Value {
+	if !v.Bad() && v.Type == sqlfunc.Unknown {
+		return b.Cast(v, sqlfunc.Text, sqlfunc.Implicit, at)
 	}
 	return v
 }
 
 // mapped returns a value with each of its expressions replaced by what f returns for it.
-func mapped(v sqlexpr.Value, f func(*scalar.Expr) *scalar.Expr) sqlexpr.Value {
+func mapped(v sqlfunc.Value, f func(*scalar.Expr) *scalar.Expr) sqlfunc.Value {
 	if v.Bad() {
 		return v
 	}
@@ -250,7 +250,7 @@ func mapped(v sqlexpr.Value, f func(*scalar.Expr) *scalar.Expr) sqlexpr.Value {
 }
 
 // withNulls returns a value that is a column, and says whether it can be null.
-func withNulls(v sqlexpr.Value, nullable bool) sqlexpr.Value {
+func withNulls(v sqlfunc.Value, nullable bool) sqlfunc.Value {
 	return mapped(v, func(e *scalar.Expr) *scalar.Expr {
 		c := *e
 		c.Type.Nullable = nullable
@@ -321,7 +321,7 @@ func (b *binder) table(t *Relation, alias string) relation {
 			r.node.Time = into.ID
 		}
 		r.node.Into, r.node.Exprs = append(r.node.Into, into), append(r.node.Exprs, x)
-		r.columns = append(r.columns, column{Value: sqlexpr.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked), name: c.Name})
+		r.columns = append(r.columns, column{Value: sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked), name: c.Name})
 	}
 	return r
 }
@@ -329,7 +329,7 @@ func (b *binder) table(t *Relation, alias string) relation {
 // Converted returns the value of a table's column, given the ID under which it is decoded.
 func Converted(c Column, decoded algebra.ID) *scalar.Expr {
 	t := types.Type{Type: cmp.Or(c.Stored, c.Type.Decoded()), Nullable: true}
-	return sqlexpr.Input(scalar.NewColumn(scalar.Source{Text: c.Name}, decoded, t), c.Type).X
+	return sqlfunc.Input(scalar.NewColumn(scalar.Source{Text: c.Name}, decoded, t), c.Type).X
 }
 
 // commonTable is a query of a WITH clause, in a list of those that are visible.

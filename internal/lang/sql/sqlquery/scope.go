@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
@@ -100,7 +101,7 @@ func (k *block) scope(n names, clause string) *scope {
 }
 
 // Column implements sqlexpr.Scope.
-func (s *scope) Column(ref *ast.ColumnRef) sqlexpr.Value {
+func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	path, at := parse.Names(ref.Fields), int(ref.Location)
 	switch {
 	case ref.Fields[len(path)-1].GetAStar() != nil:
@@ -119,7 +120,7 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlexpr.Value {
 			known := namesOf(final.columns)
 			return s.Errorf(at, cmp.Or(sqlexpr.Suggest(path[1], known), "it has "+strings.Join(known, ", ")), "%s has no column %s", path[0], path[1])
 		case final != nil, len(path) == 1 && owner.names.unknown:
-			return sqlexpr.Value{}
+			return sqlfunc.Value{}
 		}
 	}
 	return s.noColumn(path, at)
@@ -141,7 +142,7 @@ func (s *scope) find(path []string) (found []*entry, final *item) {
 }
 
 // readFrom returns the value of a column of owner, which is s or a scope that encloses it, and counts the reference.
-func (s *scope) readFrom(owner *scope, e *entry, at int) sqlexpr.Value {
+func (s *scope) readFrom(owner *scope, e *entry, at int) sqlfunc.Value {
 	for inner := s; inner != owner; inner = inner.parent {
 		inner.foreign++
 	}
@@ -150,14 +151,14 @@ func (s *scope) readFrom(owner *scope, e *entry, at int) sqlexpr.Value {
 }
 
 // read returns the value of one of the scope's columns.
-func (s *scope) read(e *entry, at int) sqlexpr.Value {
+func (s *scope) read(e *entry, at int) sqlfunc.Value {
 	if s.groups != nil && !e.Bad() {
 		return s.groups.read(e, at)
 	}
 	return e.Value
 }
 
-func (s *scope) noColumn(path []string, at int) sqlexpr.Value {
+func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 	var tables, columns []string
 	for o := s; o != nil; o = o.parent {
 		columns = append(columns, namesOf(o.names.columns)...)
@@ -205,7 +206,7 @@ func qualifiers(all []*entry) string {
 }
 
 // Aggregate implements sqlexpr.Scope.
-func (s *scope) Aggregate(call *ast.FuncCall) sqlexpr.Value {
+func (s *scope) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 	if s.groups == nil {
 		hint := ""
 		if s.clause == "WHERE" {
@@ -217,7 +218,7 @@ func (s *scope) Aggregate(call *ast.FuncCall) sqlexpr.Value {
 }
 
 // Window implements sqlexpr.Scope.
-func (s *scope) Window(call *ast.FuncCall) sqlexpr.Value {
+func (s *scope) Window(call *ast.FuncCall) sqlfunc.Value {
 	if s.windows == nil {
 		return s.Errorf(int(call.Location), "compute it in a subquery", "window functions are not allowed in %s", s.clause)
 	}
@@ -225,12 +226,12 @@ func (s *scope) Window(call *ast.FuncCall) sqlexpr.Value {
 }
 
 // Other implements sqlexpr.Scope.
-func (s *scope) Other(n *ast.Node) (sqlexpr.Value, bool) {
+func (s *scope) Other(n *ast.Node) (sqlfunc.Value, bool) {
 	switch {
 	case n.GetGroupingFunc() != nil && s.groups != nil:
 		return s.groups.mask(n.GetGroupingFunc()), true
 	case n.GetFuncCall() == nil || s.sets == nil:
-		return sqlexpr.Value{}, false
+		return sqlfunc.Value{}, false
 	}
 	call := n.GetFuncCall()
 	if len(*s.sets) > 0 {
@@ -244,7 +245,7 @@ func (s *scope) Other(n *ast.Node) (sqlexpr.Value, bool) {
 }
 
 // Bound implements sqlexpr.Scope.
-func (s *scope) Bound(_ *ast.Node, v sqlexpr.Value) sqlexpr.Value {
+func (s *scope) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value {
 	if s.groups != nil && !v.Bad() {
 		return s.groups.replace(v)
 	}
@@ -252,12 +253,12 @@ func (s *scope) Bound(_ *ast.Node, v sqlexpr.Value) sqlexpr.Value {
 }
 
 // checked reports the columns that a value over groups reads although they are not grouped by.
-func (s *scope) checked(v sqlexpr.Value) sqlexpr.Value {
+func (s *scope) checked(v sqlfunc.Value) sqlfunc.Value {
 	if s.groups != nil && !v.Bad() && !s.groups.check(v.X.Columns()) {
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	}
 	return v
 }
 
 // value binds a whole expression.
-func (s *scope) value(n *ast.Node) sqlexpr.Value { return s.checked(s.Value(n, s)) }
+func (s *scope) value(n *ast.Node) sqlfunc.Value { return s.checked(s.Value(n, s)) }

@@ -33,7 +33,7 @@ type target struct {
 	key   *groupKey // if GROUP BY names it
 }
 
-func (t *target) bind(s *scope) sqlexpr.Value {
+func (t *target) bind(s *scope) sqlfunc.Value {
 	switch {
 	case t.owner != nil:
 		return s.checked(s.readFrom(t.owner, t.entry, t.at))
@@ -96,7 +96,7 @@ func (k *block) selection() relation {
 }
 
 // reads lists the columns that values read.
-func reads(values ...sqlexpr.Value) (all []algebra.ID) {
+func reads(values ...sqlfunc.Value) (all []algebra.ID) {
 	for _, v := range values {
 		all = append(all, v.X.Columns()...)
 	}
@@ -139,7 +139,7 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 // aggregates reports whether the query has groups.
 func (k *block) aggregates() bool {
 	return len(k.stmt.GroupClause) > 0 || k.stmt.HavingClause != nil || slices.ContainsFunc(k.functionCalls(), func(call *ast.FuncCall) bool {
-		return call.Over == nil && sqlexpr.IsAggregate(sqlexpr.FuncName(call))
+		return call.Over == nil && sqlfunc.IsAggregate(sqlexpr.FuncName(call))
 	})
 }
 
@@ -211,7 +211,7 @@ func (s *scope) condition(n *ast.Node) (all []*expr) {
 
 // isGroupedWhole reports whether a conjunction in HAVING is a key of GROUP BY, and its terms are not.
 func (s *scope) isGroupedWhole(and *ast.Node) bool {
-	isCondition := func(k *groupKey) bool { return k.value.Type == sqlexpr.Bool }
+	isCondition := func(k *groupKey) bool { return k.value.Type == sqlfunc.Bool }
 	if s.groups == nil || !slices.ContainsFunc(s.groups.keys, isCondition) || !isOverOneRow(and) {
 		return false
 	}
@@ -228,7 +228,7 @@ func isOverOneRow(n *ast.Node) bool {
 	parse.Walk(n, func(n *ast.Node) bool {
 		if call := n.GetFuncCall(); call != nil {
 			name := sqlexpr.FuncName(call)
-			ok = ok && call.Over == nil && !sqlexpr.IsAggregate(name) && !sqlexpr.IsSetReturning(name)
+			ok = ok && call.Over == nil && !sqlfunc.IsAggregate(name) && !sqlfunc.IsSetReturning(name)
 		}
 		ok = ok && n.GetSubLink() == nil && n.GetGroupingFunc() == nil
 		return ok
@@ -237,7 +237,7 @@ func isOverOneRow(n *ast.Node) bool {
 }
 
 // same reports whether two values are computed in the same way.
-func same(a, b sqlexpr.Value) bool {
+func same(a, b sqlfunc.Value) bool {
 	return !a.Bad() && !b.Bad() && a.Type == b.Type && sameExpr(a.X, b.X)
 }
 

@@ -9,14 +9,13 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // valuesList binds VALUES. Its rows are the numbers of the lists, and each column picks its value by that number.
 func (k *block) valuesList() relation {
 	s, index := k.scope(names{}, "VALUES"), k.ids.New("row", types.Int.Type)
 	first := k.stmt.ValuesLists[0].GetList().Items
-	columns, indices := make([][]sqlexpr.Value, len(first)), []*expr(nil)
+	columns, indices := make([][]sqlfunc.Value, len(first)), []*expr(nil)
 	for row, list := range k.stmt.ValuesLists {
 		items := list.GetList().Items
 		if len(items) != len(first) {
@@ -92,7 +91,7 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	for i, c := range sides[0].columns {
 		other := sides[1].columns[i]
 		both := k.Unify(op, other.at, c.Value, other.Value)
-		if c.Value = (sqlexpr.Value{Type: both[0].Type}); !both[0].Bad() && !both[1].Bad() {
+		if c.Value = (sqlfunc.Value{Type: both[0].Type}); !both[0].Bad() && !both[1].Bad() {
 			if c.X = add(c.name, both[0].X, both[1].X); both[0].Text != nil && both[1].Text != nil {
 				c.Text = add(c.name+"_text", both[0].Text, both[1].Text)
 			}

@@ -11,11 +11,10 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // Subquery implements sqlexpr.Scope.
-func (s *scope) Subquery(link *ast.SubLink) sqlexpr.Value {
+func (s *scope) Subquery(link *ast.SubLink) sqlfunc.Value {
 	switch {
 	case link.SubLinkType == ast.SubLinkType_EXPR_SUBLINK:
 		return s.scalarSubquery(link)
@@ -24,7 +23,7 @@ func (s *scope) Subquery(link *ast.SubLink) sqlexpr.Value {
 	}
 	q, ok := s.quantified(link)
 	if !ok {
-		return sqlexpr.Value{Type: sqlexpr.Bool}
+		return sqlfunc.Value{Type: sqlfunc.Bool}
 	}
 	result := s.exists(algebra.Where(q.rows, q.matches))
 	if unknown := s.unknown(q); unknown != nil {
@@ -33,7 +32,7 @@ func (s *scope) Subquery(link *ast.SubLink) sqlexpr.Value {
 	if q.negated {
 		result = sqlfunc.Not(result)
 	}
-	return sqlexpr.Value{X: result, Type: sqlexpr.Bool}
+	return sqlfunc.Value{X: result, Type: sqlfunc.Bool}
 }
 
 func isQuantified(link *ast.SubLink) bool {
@@ -49,11 +48,11 @@ func (s *scope) subquery(link *ast.SubLink) relation {
 	return r
 }
 
-func (s *scope) scalarSubquery(link *ast.SubLink) sqlexpr.Value {
+func (s *scope) scalarSubquery(link *ast.SubLink) sqlfunc.Value {
 	r := s.subquery(link)
 	switch {
 	case r.unknown:
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	case len(r.columns) != 1:
 		return s.Errorf(int(link.Location), "write a subquery for each column, or join it with LATERAL",
 			"a subquery that is used as a value must have one column, and this has %d", len(r.columns))
@@ -61,7 +60,7 @@ func (s *scope) scalarSubquery(link *ast.SubLink) sqlexpr.Value {
 	v := s.typed(r.columns[0].Value, r.columns[0].at)
 	switch {
 	case s.failed():
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	case hasOneRow(r.node):
 		s.attach(algebra.Inner, r.node)
 		return v
@@ -72,7 +71,7 @@ func (s *scope) scalarSubquery(link *ast.SubLink) sqlexpr.Value {
 	}
 	g := &grouping{binder: s.binder, input: r.node}
 	several := sqlfunc.Compare(">", g.call(algebra.Call{Fn: aggfunc.Count.Name}, types.Int), algebra.Int(1))
-	v = finish(sqlexpr.Any(v), g.call)
+	v = finish(sqlfunc.Any(v), g.call)
 	v.X = sqlfunc.If(several, sqlfunc.Fail("a subquery that is used as a value has more than one row", v.X.Type.Type), v.X)
 	total := g.groups()
 	total.Total = true
@@ -146,7 +145,7 @@ func (s *scope) quantified(link *ast.SubLink) (q quantifier, ok bool) {
 	for i, n := range operands {
 		left := s.checked(s.Bind(n, s))
 		term := s.Operator(op, left, r.columns[i].Value, at)
-		if !term.Bad() && term.Type != sqlexpr.Bool {
+		if !term.Bad() && term.Type != sqlfunc.Bool {
 			s.Errorf(at, "", "ANY and ALL need a comparison, and %s gives %s", op, term.Type)
 		}
 		if terms = append(terms, term.X); len(operands) == 1 && opposites[op] != "" {

@@ -25,7 +25,7 @@ type windows struct {
 // ordering is a PARTITION BY with an ORDER BY, and all that is computed over it.
 type ordering struct {
 	*binder
-	partition []sqlexpr.Value
+	partition []sqlfunc.Value
 	order     []sortKey
 	ranks     []rank
 	frames    []*framed
@@ -44,7 +44,7 @@ type framed struct {
 
 // session is a call of session_start.
 type session struct {
-	partition []sqlexpr.Value
+	partition []sqlfunc.Value
 	node      *algebra.Node // without its input and keys
 }
 
@@ -57,7 +57,7 @@ var windowFunctions = map[string][2]int{
 const windowFunctionNames = "row_number, rank, dense_rank, percent_rank, cume_dist, ntile, lag, lead, first_value, last_value, " +
 	"session_start"
 
-func (w *windows) call(call *ast.FuncCall) sqlexpr.Value {
+func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 	name, at := sqlexpr.FuncName(call), int(call.Location)
 	def := w.definition(call.Over, len(w.stmt.WindowClause))
 	o := w.ordering(def)
@@ -66,7 +66,7 @@ func (w *windows) call(call *ast.FuncCall) sqlexpr.Value {
 	switch {
 	case call.AggDistinct || len(call.AggOrder) > 0:
 		return w.Errorf(at, "aggregate in a subquery, and join it", "a window function takes no DISTINCT or ORDER BY in its arguments")
-	case sqlexpr.IsAggregate(name):
+	case sqlfunc.IsAggregate(name):
 		return w.aggregate(call, o, f)
 	case !known:
 		return w.Errorf(at, "there are the aggregate functions, "+windowFunctionNames, "%s() is not supported as a window function", name)
@@ -144,12 +144,12 @@ func (w *windows) ordering(def *ast.WindowDef) *ordering {
 	return o
 }
 
-func (o *ordering) rank(r algebra.Ranking) sqlexpr.Value {
+func (o *ordering) rank(r algebra.Ranking) sqlfunc.Value {
 	i := slices.IndexFunc(o.ranks, func(known rank) bool { return known.Ranking == r })
 	if i < 0 {
 		i, o.ranks = len(o.ranks), append(o.ranks, rank{r, o.ids.New(string(r), types.Int.Type)})
 	}
-	return sqlexpr.Column(o.ranks[i].into.ID, string(r), sqlexpr.Int8, false)
+	return sqlfunc.Column(o.ranks[i].into.ID, string(r), sqlfunc.Int8, false)
 }
 
 // over returns the result of a call over a frame.
@@ -161,14 +161,14 @@ func (o *ordering) over(f frame, call algebra.Call, t types.Type) *expr {
 	return o.frames[i].add(o.ids, call, t)
 }
 
-func (w *windows) aggregate(call *ast.FuncCall, o *ordering, f frame) sqlexpr.Value {
+func (w *windows) aggregate(call *ast.FuncCall, o *ordering, f frame) sqlfunc.Value {
 	var order []sqlfunc.SortKey
 	if sqlexpr.ListsRows(call) { // it must agree with the frames and the other functions about the rows that tie
 		order = []sqlfunc.SortKey{{Value: o.rank(algebra.RowNumber)}}
 	}
 	a := w.Binder.Aggregate(call, w.scope, order...)
 	if a == nil {
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	}
 	return finish(a, func(c algebra.Call, t types.Type) *expr {
 		if w.groups != nil {
@@ -183,7 +183,7 @@ const maxLag = 1000
 
 // constant binds an integer argument that must be the same for all rows.
 func (w *windows) constant(n *ast.Node, what string, least, most int64) (_ int64, ok bool) {
-	v := w.Cast(w.Bind(n, w.scope), sqlexpr.Int8, sqlexpr.Implicit, w.offset(n))
+	v := w.Cast(w.Bind(n, w.scope), sqlfunc.Int8, sqlfunc.Implicit, w.offset(n))
 	if v.Bad() {
 		return 0, false
 	}
@@ -195,8 +195,8 @@ func (w *windows) constant(n *ast.Node, what string, least, most int64) (_ int64
 }
 
 // neighbor binds lag or lead, which is lag in the opposite order.
-func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlexpr.Value {
-	values, n, ok := []sqlexpr.Value{w.value(call.Args[0])}, int64(1), true
+func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.Value {
+	values, n, ok := []sqlfunc.Value{w.value(call.Args[0])}, int64(1), true
 	if len(call.Args) > 1 {
 		n, ok = w.constant(call.Args[1], "the offset", -maxLag, maxLag)
 	}
@@ -204,8 +204,8 @@ func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlexpr.V
 		values = w.Unify(sqlexpr.FuncName(call), w.offset(call.Args[2]), values[0], w.checked(w.Bind(call.Args[2], w.scope)))
 	}
 	switch {
-	case !ok || slices.ContainsFunc(values, sqlexpr.Value.Bad):
-		return sqlexpr.Value{}
+	case !ok || slices.ContainsFunc(values, sqlfunc.Value.Bad):
+		return sqlfunc.Value{}
 	case n == 0:
 		return values[0]
 	}
@@ -223,15 +223,15 @@ func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlexpr.V
 }
 
 // share binds the functions that relate a row's rank to the size of its partition.
-func (w *windows) share(call *ast.FuncCall, name string, o *ordering) sqlexpr.Value {
+func (w *windows) share(call *ast.FuncCall, name string, o *ordering) sqlfunc.Value {
 	at := int(call.Location)
-	count := func(f frame) sqlexpr.Value {
-		return sqlexpr.Value{X: o.over(f, algebra.Call{Fn: aggfunc.Count.Name}, types.Int), Type: sqlexpr.Int8}
+	count := func(f frame) sqlfunc.Value {
+		return sqlfunc.Value{X: o.over(f, algebra.Call{Fn: aggfunc.Count.Name}, types.Int), Type: sqlfunc.Int8}
 	}
-	number := func(n int64) sqlexpr.Value { return sqlexpr.Constant(sqlexpr.Int8, value.IntOf(n)) }
-	op := func(l sqlexpr.Value, op string, r sqlexpr.Value) sqlexpr.Value { return w.Operator(op, l, r, at) }
-	ratio := func(a, b sqlexpr.Value) sqlexpr.Value {
-		return op(w.Cast(a, sqlexpr.Float8, sqlexpr.Implicit, at), "/", w.Cast(b, sqlexpr.Float8, sqlexpr.Implicit, at))
+	number := func(n int64) sqlfunc.Value { return sqlfunc.Constant(sqlfunc.Int8, value.IntOf(n)) }
+	op := func(l sqlfunc.Value, op string, r sqlfunc.Value) sqlfunc.Value { return w.Operator(op, l, r, at) }
+	ratio := func(a, b sqlfunc.Value) sqlfunc.Value {
+		return op(w.Cast(a, sqlfunc.Float8, sqlfunc.Implicit, at), "/", w.Cast(b, sqlfunc.Float8, sqlfunc.Implicit, at))
 	}
 	one, total := number(1), count(wholePartition)
 	switch name {
@@ -242,22 +242,22 @@ func (w *windows) share(call *ast.FuncCall, name string, o *ordering) sqlexpr.Va
 	}
 	n, ok := w.constant(call.Args[0], "the number of buckets", 1, 1<<31-1)
 	if !ok {
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	}
 	// The first buckets have one row more than the others.
 	row, size, larger := op(o.rank(algebra.RowNumber), "-", one), op(total, "/", number(n)), op(total, "%", number(n))
 	bucket := sqlexpr.IfValue(op(row, "<", op(larger, "*", op(size, "+", one))).X,
 		op(row, "/", op(size, "+", one)), op(op(row, "-", larger), "/", size))
-	return w.Cast(op(bucket, "+", one), sqlexpr.Int4, sqlexpr.Explicit, at)
+	return w.Cast(op(bucket, "+", one), sqlfunc.Int4, sqlfunc.Explicit, at)
 }
 
-func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) sqlexpr.Value {
+func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) sqlfunc.Value {
 	t, gap := w.instant(call.Args[0], "session_start"), w.length(call.Args[1], "session_start")
 	switch {
 	case len(def.OrderClause) > 0 || def.FrameOptions&frameExplicit != 0:
 		return w.Errorf(int(def.Location), "remove it", "session_start() orders the rows by its first argument, so it takes only PARTITION BY")
 	case t.Bad() || gap == 0:
-		return sqlexpr.Value{}
+		return sqlfunc.Value{}
 	}
 	i := slices.IndexFunc(w.sessions, func(s session) bool {
 		return slices.EqualFunc(s.partition, o.partition, same) && s.node.Windows.Gap == gap && sameExpr(s.node.Exprs[0], t.X)
@@ -267,7 +267,7 @@ func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) s
 		n.Windows.Gap = gap
 		i, w.sessions = len(w.sessions), append(w.sessions, session{o.partition, n})
 	}
-	return sqlexpr.Column(w.sessions[i].node.Into[0].ID, "session_start", t.Type, t.X.Type.Nullable)
+	return sqlfunc.Column(w.sessions[i].node.Into[0].ID, "session_start", t.Type, t.X.Type.Nullable)
 }
 
 // build adds the results of all calls to the rows of n. later lists the columns that the rest of the query reads.
