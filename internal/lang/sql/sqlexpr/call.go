@@ -130,7 +130,9 @@ func keyword(f *ast.SQLValueFunction) string {
 
 func (b *Binder) keywordFunction(f *ast.SQLValueFunction) sqlfunc.Value {
 	word, at := keyword(f), int(f.Location)
-	t, ok := map[string]sqlfunc.Type{"current_date": sqlfunc.Date, "current_timestamp": sqlfunc.Timestamptz, "localtimestamp": sqlfunc.Timestamp}[word]
+	t, ok := map[string]sqlfunc.Type{
+		"current_date": sqlfunc.Date, "current_timestamp": sqlfunc.Timestamptz, "localtimestamp": sqlfunc.Timestamp,
+	}[word]
 	if !ok {
 		return b.Errorf(at, "put double quotes around the name if it is a column", "%s is not supported", word)
 	}

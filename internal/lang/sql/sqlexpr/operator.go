@@ -257,7 +257,9 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 	if e.Op == ast.MinMaxOp_IS_GREATEST {
 		word = "GREATEST"
 	}
-	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value { return sqlfunc.Extreme(word == "GREATEST", all...) })
+	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value {
+		return sqlfunc.Extreme(word == "GREATEST", all...)
+	})
 }
 
 // oneOf binds a construct that returns one of its operands, in their common type.
