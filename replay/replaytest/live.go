@@ -18,7 +18,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
@@ -61,7 +60,7 @@ func (l Live) withDefaults() Live {
 // Record saves in dir the records that Live reads, for use with Recorded. It replaces an earlier recording.
 func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	t.Helper()
-	pl, err := released.Unwrap(build().Plan())
+	pl, err := planOf(build())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +74,7 @@ func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 }
 
 func (l Live) verify(ctx context.Context, build func() *engine.Pipeline) ([]string, error) {
-	pl, err := released.Unwrap(build().Plan())
+	pl, err := planOf(build())
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -46,7 +45,7 @@ const (
 )
 
 func (dir Recorded) verify(ctx context.Context, build func() *engine.Pipeline) ([]string, error) {
-	pl, err := released.Unwrap(build().Plan())
+	pl, err := planOf(build())
 	if err != nil {
 		return nil, err
 	}

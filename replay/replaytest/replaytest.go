@@ -52,7 +52,7 @@ func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 const Crashes = 20
 
 func verify(ctx context.Context, build func() *engine.Pipeline, in *scripted.Input, more ...scripted.Circumstances) ([]string, error) {
-	return in.Verify(ctx, func() (*plan.Plan, error) { return released.Unwrap(build().Plan()) }, scripted.Options{Crashes: Crashes, More: more})
+	return in.Verify(ctx, func() (*plan.Plan, error) { return planOf(build()) }, scripted.Options{Crashes: Crashes, More: more})
 }
 
 // Ledger is the parent of a pipeline's data directory. The recorded batches are rerun and compared with the ledger and
@@ -89,3 +89,5 @@ func (dir Ledger) verify(ctx context.Context, build func() *engine.Pipeline) (di
 func nothing(what string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "verify", errors.New(what), "give the test input that has records: without any, nothing is proved")
 }
+
+func planOf(p *engine.Pipeline) (*plan.Plan, error) { return released.Unwrap(p.Plan()) }
