@@ -32,8 +32,8 @@ func connectorFields[T any](t *connector.Table[T]) []*setting.Field {
 	return fields
 }
 
-// checker constructs the connectors of a declaration, which checks their settings.
-type checker struct {
+// connecting is a declaration while its connectors are being constructed, which checks their settings.
+type connecting struct {
 	*diag.Reporter
 	d *Declaration
 	// mirrored maps each thing that a source's mirror writes to that source.
@@ -43,7 +43,7 @@ type checker struct {
 // Connect constructs the connectors of everything that is declared, and reports the settings that they reject. It does
 // no I/O.
 func (d *Declaration) Connect(r *diag.Reporter) {
-	c := &checker{Reporter: r, d: d, mirrored: map[string]string{}}
+	c := &connecting{Reporter: r, d: d, mirrored: map[string]string{}}
 	for _, s := range d.Sources {
 		s.Input = c.connectSource(s)
 	}
@@ -56,7 +56,7 @@ func (d *Declaration) Connect(r *diag.Reporter) {
 	if d.Dead != nil {
 		connectSink(c, connector.DeadLetters, d.Dead.Sink)
 	}
-	c.outsideStores()
+	c.externalStores()
 	d.Keeper = c.keeper(d.Settings.Get("zookeeper"))
 	d.Journal = c.journal(d.Settings.Get("ledger"))
 }
@@ -70,7 +70,7 @@ type connectorUse struct {
 }
 
 // constructEntry calls the constructor of the connector that u selects. If ok is false, an error has been reported.
-func constructEntry[T any](c *checker, t *connector.Table[T], u connectorUse) (v T, ok bool) {
+func constructEntry[T any](c *connecting, t *connector.Table[T], u connectorUse) (v T, ok bool) {
 	for _, e := range t.Entries() {
 		if u.settings != nil && e.Name == u.settings.Field.Name {
 			return construct(c, u, e.New)
@@ -80,7 +80,7 @@ func constructEntry[T any](c *checker, t *connector.Table[T], u connectorUse) (v
 }
 
 // construct calls a constructor with the settings of u. If ok is false, an error has been reported.
-func construct[T any](c *checker, u connectorUse, constructor func(connector.Config) (T, error)) (zero T, ok bool) {
+func construct[T any](c *connecting, u connectorUse, constructor func(connector.Config) (T, error)) (zero T, ok bool) {
 	key := u.settings.Field.Name
 	if u.settings.Incomplete() {
 		return zero, false
@@ -102,7 +102,7 @@ func construct[T any](c *checker, u connectorUse, constructor func(connector.Con
 	return v, true
 }
 
-func (c *checker) constructorError(u connectorUse, err error) {
+func (c *connecting) constructorError(u connectorUse, err error) {
 	// Only the result of errors.Join is split: fmt.Errorf with several %w has text of its own.
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && err.Error() == fmt.Sprint(errors.Join(joined.Unwrap()...)) {
 		for _, err := range joined.Unwrap() {

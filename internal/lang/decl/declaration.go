@@ -33,7 +33,7 @@ type Declaration struct {
 	Migration  *plan.Migration
 	Cluster    *setting.Node
 
-	// connect sets these.
+	// Connect sets these.
 	Keeper  *connect.Keeper     // nil: there is no ZooKeeper
 	Journal plan.JournalService // nil: the store is only in the data directory
 

@@ -133,7 +133,7 @@ func (d *Encode) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (ca
 func (d *Encode) Writer(fields []schemacodec.Field, cols []*vec.Column) catalog.RowWriter {
 	w, err := d.rowWriterOf(fields, cols)
 	if err != nil {
-		panic("spec: cannot write rows that match the schema: " + err.Error())
+		panic("decl: cannot write rows that match the schema: " + err.Error())
 	}
 	return w
 }

@@ -14,8 +14,8 @@ type ExternalState struct {
 	Store    connector.State
 }
 
-// outsideStores creates the external store of each state that has one.
-func (c *checker) outsideStores() {
+// externalStores creates the external store of each state that has one.
+func (c *connecting) externalStores() {
 	for _, d := range c.d.ExternalStates {
 		d.Store, _ = constructEntry(c, connector.States, connectorUse{d.Name, "state " + d.Name, d.At, d.Settings})
 	}

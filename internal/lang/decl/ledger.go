@@ -36,7 +36,7 @@ func ledgerField() *setting.Field {
 }
 
 // journal returns the place that the setting ledger names. It returns nil if there is none, or after reporting a fault.
-func (c *checker) journal(ledger *setting.Node) plan.JournalService {
+func (c *connecting) journal(ledger *setting.Node) plan.JournalService {
 	kind, build := "postgres", connectors.NewPostgresJournal
 	if k := ledger.Get("kafka"); k != nil {
 		if ledger.Get("postgres") != nil {

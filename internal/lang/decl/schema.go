@@ -244,6 +244,7 @@ func (d *Decode) CheckRegistries(check sourceCheck) sourceCheck {
 	return check
 }
 
+// Schemas returns what a decoder needs to find the schema of a record.
 func (d *Schema) Schemas() schemadecode.Schemas {
 	return schemadecode.Schemas{
 		Protobuf: d.format == "protobuf", Avro: d.avro, Proto: d.proto, Registry: d.Registry, Container: d.container,

@@ -144,7 +144,7 @@ func (s *Sink) Label() string {
 }
 
 // connectSink constructs the connector of a sink from a table.
-func connectSink[T connector.Sink](c *checker, t *connector.Table[T], s *Sink) {
+func connectSink[T connector.Sink](c *connecting, t *connector.Table[T], s *Sink) {
 	target, ok := constructEntry(c, t, connectorUse{s.Name, s.Label(), s.At, s.Settings})
 	if !ok {
 		return

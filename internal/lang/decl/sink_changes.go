@@ -144,7 +144,7 @@ func (b *reader) deleteCondition(s *Sink) *expr.Expr {
 func mustParse(text string) *expr.Expr {
 	x, err := expr.Parse(text)
 	if err != nil {
-		panic("spec: " + err.Error())
+		panic("decl: " + err.Error())
 	}
 	return x
 }

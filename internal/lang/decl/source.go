@@ -123,7 +123,7 @@ func inputOf(src emitter.Source) Input {
 }
 
 // connectSource constructs the connector of a source.
-func (c *checker) connectSource(d *Source) Input {
+func (c *connecting) connectSource(d *Source) Input {
 	src, ok := constructEntry(c, connector.Sources, connectorUse{d.Name, "source " + d.Name, d.At, d.Settings})
 	if !ok {
 		return Input{}
@@ -140,7 +140,7 @@ func (c *checker) connectSource(d *Source) Input {
 }
 
 // unshared reports a source whose mirror writes the same thing as that of another source.
-func (c *checker) unshared(d *Source, mirrored []string) {
+func (c *connecting) unshared(d *Source, mirrored []string) {
 	for _, what := range mirrored {
 		if other, ok := c.mirrored[what]; ok {
 			c.Add(d.At, "give one of them group: NAME, or group: off", "sources %s and %s would both write %s", other, d.Name, what)

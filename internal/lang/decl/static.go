@@ -42,7 +42,7 @@ func (b *reader) static(name string, n, settings *setting.Node) *Static {
 }
 
 // connectStatic constructs the file source of a static table.
-func (c *checker) connectStatic(d *Static) Input {
+func (c *connecting) connectStatic(d *Static) Input {
 	if d.file == nil {
 		return Input{} // the parser has reported it
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
+// LatestField returns the grammar of a table of latest values.
 func LatestField() *setting.Field {
 	return &setting.Field{Name: "latest", Kind: setting.Object, Operator: true, Doc: "The latest row per key of a source or stream, for `lookup` or as an updating stream. Tombstones delete rows. See [tables.md](tables.md).", Fields: append([]*setting.Field{
 		{Name: "from", Kind: setting.Name, Required: true, Doc: "The input source or stream."},

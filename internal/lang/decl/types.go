@@ -86,6 +86,7 @@ func (b *reader) declaredType(name string, n *setting.Node) Type {
 	return t
 }
 
+// DeclaredFields returns the fields that some types declare.
 func DeclaredFields(declared []Type) []types.Field {
 	var all []types.Field
 	for _, t := range declared {

@@ -44,7 +44,7 @@ func keeperField() *setting.Field {
 }
 
 // keeper makes what keeps the pipeline's record; nil if nothing does. It reports settings that can't be used.
-func (c *checker) keeper(n *setting.Node) *connect.Keeper {
+func (c *connecting) keeper(n *setting.Node) *connect.Keeper {
 	if n == nil || len(n.Failed) > 0 || !n.Has("servers") {
 		return nil // not given, or reported already
 	}
@@ -91,7 +91,7 @@ func (c *checker) keeper(n *setting.Node) *connect.Keeper {
 }
 
 // keeperError reports what ZooKeeper's settings say of themselves, at the setting that the text begins with.
-func (c *checker) keeperError(n *setting.Node, err error) {
+func (c *connecting) keeperError(n *setting.Node, err error) {
 	msg, hint := diag.MessageAndHint(err)
 	name, _, _ := strings.Cut(msg, ":")
 	at := n.KeyAt

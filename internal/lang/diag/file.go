@@ -16,6 +16,7 @@ import (
 
 // This file turns a file as an editor has saved it into the text that a parser reads.
 
+// MaxFileBytes is the size of the largest file that is read.
 const MaxFileBytes = 1 << 20
 
 // ReadFile reads a pipeline file or a test file, or enough of it to show that it is too large.

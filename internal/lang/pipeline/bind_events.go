@@ -31,7 +31,7 @@ func (b *Binder) PartitionBy(op rel.Operator, by *setting.Node, e *bind.Env, end
 	return in
 }
 
-// KeyBy is PartitionBy for an operator whose key consists of those fields. It reports conflicting types at at.
+// KeyBy is PartitionBy for an operator whose key consists of those fields. Conflicting types are reported at the given position.
 func (b *Binder) KeyBy(op rel.Operator, by *setting.Node, e *bind.Env, end rel.Exit, at diag.Pos) *rel.Input {
 	x := op.Base()
 	first := len(x.Inputs) == 0

@@ -40,7 +40,7 @@ func (b *Binder) Condition(x decl.Expr, what string, e *bind.Env) *scalar.Expr {
 	return cmp.Or(bound, scalar.Null())
 }
 
-// key is typed for an expression that must be a single value.
+// key is Typed for an expression that must be a single value.
 func (b *Binder) key(x decl.Expr, e *bind.Env) (*scalar.Expr, types.Type) {
 	bound, t := b.Typed(x, e)
 	if t.Kind == vec.List {

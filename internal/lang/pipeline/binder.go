@@ -26,7 +26,7 @@ type Binder struct {
 	Catalog catalog.Catalog
 	Report  plan.Report
 
-	// optimize sets these.
+	// Optimize sets these.
 	Optimized *rel.Plan
 	Stages    *stages.Graph
 }
@@ -57,12 +57,12 @@ func (b *Binder) ownerOf(name string) rel.Operator {
 	})]
 }
 
-// Stage returns what an operator of the written plan has become. It is valid after optimize.
+// Stage returns what an operator of the written plan has become. It is valid after Optimize.
 func (b *Binder) Stage(op rel.Operator) *stages.Operator {
 	return b.Stages.Operators[slices.Index(b.Written.Operators, op)]
 }
 
-// stateSchema returns the schema of a state. It is valid after optimize.
+// stateSchema returns the schema of a state. It is valid after Optimize.
 func (b *Binder) stateSchema(name string) state.Schema {
 	return stored.Of(b.Stage(b.ownerOf(name))).Rows
 }

@@ -19,7 +19,7 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 	return pl, nil
 }
 
-// compileWith is compile for a store that has the named copies.
+// compileWith is Compile for a store that has the named copies.
 func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	saves, err := p.planSavepoints()
 	if err != nil {
@@ -31,19 +31,20 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 		return nil, err
 	}
 	p.correctColumnNames(pl)
-	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.Decl.Name, p.Decl.Limits, p.Decl.Ledger, p.Decl.Memory, saves
-	pl.Migration = p.Decl.Migration
+	d := p.Decl
+	pl.Name, pl.Batch, pl.Ledger, pl.Memory = d.Name, d.Limits, d.Ledger, d.Memory
+	pl.Savepoints, pl.Migration = saves, d.Migration
 	pl.Text, pl.Definition, pl.Lines = p.text(computed), p.definition(computed), p.lines(computed)
-	pl.Coordination, pl.Dead, pl.Report = p.planKeeper(), p.planDead(), p.Binder.Report
-	if p.Decl.Journal != nil {
-		if err := pl.SetJournal(p.Decl.Journal, p.Decl.Dir); err != nil {
+	pl.Coordination, pl.Dead, pl.Report = p.planCoordination(), p.planDead(), p.Binder.Report
+	if d.Journal != nil {
+		if err := pl.SetJournal(d.Journal, d.Dir); err != nil {
 			return nil, err
 		}
 	}
 	if err := p.planCluster(pl, computed.OneSlot); err != nil {
 		return nil, err
 	}
-	if err := p.planOutside(pl); err != nil {
+	if err := p.planExternalStates(pl); err != nil {
 		return nil, err
 	}
 	for _, q := range pl.Queries {
@@ -55,7 +56,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	p.watchColumns(pl, computed.LostColumnRemedy)
 	p.Computation.Correct(pl)
 	pl.SetStepPolicies(computed.Policies)
-	pl.SetRejectedRetention(p.Decl.Rejected)
+	pl.SetRejectedRetention(d.Rejected)
 	return pl, nil
 }
 

@@ -62,8 +62,8 @@ func (p *Pipeline) Customs() []*scalar.Custom {
 	return slices.Compact(all)
 }
 
-// noteOutside notes the functions that a replay can't be sure of.
-func (p *Pipeline) noteOutside() {
+// noteUnreplayable notes the functions that a replay can't be sure of.
+func (p *Pipeline) noteUnreplayable() {
 	for _, c := range p.Customs() {
 		if c.Purity() == scalar.Outside {
 			p.Decl.Notes = append(p.Decl.Notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")

@@ -43,7 +43,7 @@ type Computation interface {
 	// Bind adds the sources, the tables, its own nodes and the sinks to the binder's plan, and reports mistakes in
 	// fields and types. It is also called if the file has problems already.
 	Bind(b *Binder)
-	// Finish calls the binder's optimize, and completes its report. It is called only if there is no problem so far.
+	// Finish calls the binder's Optimize, and completes its report. It is called only if there is no problem so far.
 	Finish()
 	// Customs lists the functions of Go that it calls, in any order and possibly with repetitions.
 	Customs() []*scalar.Custom

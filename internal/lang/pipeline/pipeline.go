@@ -72,12 +72,12 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 		return nil, r.Err()
 	}
 	c.Finish()
-	p.checkOutside()
+	p.checkExternalStates()
 	if r.Failed() {
 		return nil, r.Err()
 	}
 	p.fillCatalog()
-	p.noteOutside()
+	p.noteUnreplayable()
 	return p, nil
 }
 

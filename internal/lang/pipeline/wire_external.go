@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// checkOutside checks that each external store can hold the rows of its state.
-func (p *Pipeline) checkOutside() {
+// checkExternalStates checks that each external store can hold the rows of its state.
+func (p *Pipeline) checkExternalStates() {
 	for _, d := range p.Decl.ExternalStates {
 		if _, err := d.Store.Describe(p.Binder.stateSchema(d.Name)); err != nil {
 			msg, hint := diag.MessageAndHint(err)
@@ -22,8 +22,8 @@ func (p *Pipeline) checkOutside() {
 	}
 }
 
-// planOutside adds the external states to a plan.
-func (p *Pipeline) planOutside(pl *plan.Plan) error {
+// planExternalStates adds the external states to a plan.
+func (p *Pipeline) planExternalStates(pl *plan.Plan) error {
 	for _, d := range p.Decl.ExternalStates {
 		o, err := plan.NewExternalState(p.Decl.Name, *pl.Written(d.Name), d.Store)
 		if err != nil {
@@ -46,8 +46,9 @@ func (p *Pipeline) planOutside(pl *plan.Plan) error {
 	return nil
 }
 
-// planKeeper is the keeper as a plan holds it, nil if there is none: what it reads lies beside the pipeline's file.
-func (p *Pipeline) planKeeper() *plan.Coordination {
+// planCoordination returns the plan's coordination service, or nil if there is none. Its relative paths are relative to
+// the pipeline's directory.
+func (p *Pipeline) planCoordination() *plan.Coordination {
 	if p.Decl.Keeper == nil {
 		return nil
 	}
@@ -72,7 +73,7 @@ func (p *Pipeline) planKeeper() *plan.Coordination {
 	return k
 }
 
-// planSavepoints names the place from wherever the process runs.
+// planSavepoints returns the settings of savepoints, with a local directory as an absolute path.
 func (p *Pipeline) planSavepoints() (plan.Savepoints, error) {
 	s := p.Decl.Savepoints
 	if s.To == "" {

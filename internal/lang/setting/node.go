@@ -58,6 +58,7 @@ func (n *Node) Operator() (string, *Node) {
 	return "", nil
 }
 
+// Str returns the text of a scalar, or "" if n is nil.
 func (n *Node) Str() string {
 	if n == nil {
 		return ""

@@ -26,7 +26,7 @@ type stream struct {
 	query      *query // whose results it takes; nil for a table
 }
 
-// Bind implements computation. The operators of the queries go between those of the tables and those of the sinks.
+// Bind implements pipeline.Computation. The operators of the queries go between those of the tables and those of the sinks.
 func (s *script) Bind(b *pipeline.Binder) {
 	s.binder = b
 	tables := map[string]lower.Table{}

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Define implements computation.
+// Define implements pipeline.Computation.
 func (s *script) Define(d *plan.Definition) {
 	s.defineStreams(d)
 	for _, op := range s.operators {

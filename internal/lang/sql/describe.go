@@ -15,7 +15,7 @@ import (
 const lostColumnRemedy = `if it was renamed, add the option renamed."%[1]s" = 'NEW_NAME' to table %[2]s; ` +
 	"if it was dropped, add dropped = '%[1]s' to read it as null"
 
-// Describe implements computation.
+// Describe implements pipeline.Computation.
 func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	pl.SQLColumns, pl.SpellMigration = s.columns(), spellMigration
 	var text strings.Builder
@@ -79,7 +79,7 @@ func (s *script) lines() (all []string) {
 	return all
 }
 
-// Customs implements computation.
+// Customs implements pipeline.Computation.
 func (s *script) Customs() (all []*scalar.Custom) {
 	for _, q := range s.queries {
 		if q.changes != nil {

@@ -25,7 +25,7 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 	return h
 }
 
-// Correct implements computation.
+// Correct implements pipeline.Computation.
 func (s *script) Correct(pl *plan.Plan) {
 	for _, q := range s.queries {
 		pl.QueryHistory = append(pl.QueryHistory, q.history)

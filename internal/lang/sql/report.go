@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Finish implements computation.
+// Finish implements pipeline.Computation.
 func (s *script) Finish() {
 	s.binder.Optimize()
 	s.reportStreams()

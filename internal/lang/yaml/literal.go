@@ -80,7 +80,7 @@ func (l *Literal) AppendJSON(dst []byte) []byte {
 		}
 		return append(dst, '}')
 	}
-	panic("spec: a literal of no kind")
+	panic("yaml: a literal of no kind")
 }
 
 // literalOf returns the value of a setting that holds data; nil if n is nil.

@@ -117,7 +117,7 @@ func (p *referencePage) writeLine(line string) {
 			fmt.Fprintf(&p.out, "| `%s` | %s | %s |\n", m.Name, m.Type.Type, m.Doc)
 		}
 	default:
-		panic("spec: the reference has a directive " + line)
+		panic("yaml: the reference has a directive " + line)
 	}
 }
 
@@ -184,7 +184,7 @@ func fieldAt(f *setting.Field, path string) *setting.Field {
 			continue
 		}
 		if f = inner(f).Child(name); f == nil {
-			panic("spec: the grammar has no " + path)
+			panic("yaml: the grammar has no " + path)
 		}
 	}
 	return inner(f)
@@ -246,5 +246,5 @@ func valueText(f *setting.Field, settings string) string {
 	case setting.Data:
 		return "any value"
 	}
-	panic("spec: a field of no kind")
+	panic("yaml: a field of no kind")
 }

@@ -14,7 +14,7 @@ func Schema() []byte {
 	s["title"] = "tridentd pipeline"
 	b, err := json.MarshalIndent(s, "", "  ") // the keys of maps are written in order
 	if err != nil {
-		panic("spec: the schema can't be written: " + err.Error())
+		panic("yaml: the schema can't be written: " + err.Error())
 	}
 	return append(b, '\n')
 }
@@ -76,7 +76,7 @@ func shapeOf(f *setting.Field) object {
 	case setting.Data:
 		return object{}
 	}
-	panic("spec: a field of no kind")
+	panic("yaml: a field of no kind")
 }
 
 func namePattern(k setting.Kind) string {

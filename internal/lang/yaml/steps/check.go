@@ -12,7 +12,7 @@ import (
 
 // typeChecker checks the fields and types in the streams of a model, and builds the relational plan as it goes. It
 // visits the sources and then the operators in the order of the plan, and follows every path from each (check_path.go).
-// That of the pipeline is its computation.
+// The typeChecker of the pipeline is its pipeline.Computation, and each query has one of its own.
 type typeChecker struct {
 	*pipeline.Binder // nil before Bind
 	m                *model
@@ -32,7 +32,7 @@ type typeChecker struct {
 	keepsMembers bool // a keep step retains a member of an object without the object
 }
 
-// Bind implements computation.
+// Bind implements pipeline.Computation.
 func (c *typeChecker) Bind(b *pipeline.Binder) {
 	m := c.m
 	c.Binder = b

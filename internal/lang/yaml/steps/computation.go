@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Finish implements computation. It may report problems of peeks.
+// Finish implements pipeline.Computation. It may report problems of peeks.
 func (c *typeChecker) Finish() {
 	c.fillPeeks()
 	c.fillEnds()
@@ -22,7 +22,7 @@ func (c *typeChecker) Finish() {
 	c.finishReport()
 }
 
-// Customs implements computation.
+// Customs implements pipeline.Computation.
 func (c *typeChecker) Customs() (all []*scalar.Custom) {
 	for _, s := range c.m.streams {
 		for _, st := range s.steps {
@@ -40,7 +40,7 @@ func (c *typeChecker) Customs() (all []*scalar.Custom) {
 const lostColumnRemedy = "if it was renamed, set renamed: {%[1]s: NEW_NAME} under decode.debezium of source %[2]s; " +
 	"if it was dropped, set dropped: [%[1]s] there to read it as null"
 
-// Describe implements computation.
+// Describe implements pipeline.Computation.
 func (c *typeChecker) Describe(pl *plan.Plan) pipeline.Description {
 	pl.Streams, pl.SpellMigration = sync.OnceValue(c.readableStreams), spellMigration
 	if c.keepsMembers {
@@ -83,7 +83,7 @@ func hasOneKey(st *stepDecl, op rel.Operator) bool {
 	return false
 }
 
-// Define implements computation.
+// Define implements pipeline.Computation.
 func (c *typeChecker) Define(d *plan.Definition) {
 	var streams []plan.Flow
 	for _, s := range c.m.streams {

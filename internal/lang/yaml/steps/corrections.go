@@ -53,7 +53,7 @@ func (c *typeChecker) takeRetractions(st *stepDecl, p *path) {
 	}
 }
 
-// Correct implements computation.
+// Correct implements pipeline.Computation.
 func (c *typeChecker) Correct(pl *plan.Plan) {
 	c.planRetraction(pl)
 	c.planCorrections(pl)

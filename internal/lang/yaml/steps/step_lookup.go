@@ -116,7 +116,7 @@ func (s *lookupStep) assume(c *typeChecker, p *path) {
 	}
 }
 
-// KeyAt is where a problem with the length of the key is reported.
+// keyAt is where a problem with the length of the key is reported.
 func (s *lookupStep) keyAt() diag.Pos {
 	if key := s.n.Get("key"); key != nil {
 		return key.KeyAt

@@ -103,7 +103,7 @@ const (
 	batchTimeField = " batch time" // of the row's last change
 )
 
-// exposeTimes copies the event time of each input of a rel.Shuffler to TimeField, and returns the columns.
+// exposeTimes copies the event time of each input of a rel.Shuffler to timeField, and returns the columns.
 func (c *typeChecker) exposeTimes(op rel.Operator) (columns []rel.ColumnID) {
 	for _, in := range op.Base().Inputs {
 		columns = append(columns, c.exposeTime(in, timeField, rel.GetTime{}))
