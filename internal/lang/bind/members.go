@@ -58,7 +58,9 @@ func (e *Env) Compute(label, name, src string) {
 		return // the name is too long for an expression, and is reported as unknown
 	}
 	if bound, errs := x.Bind(e.Scope); len(errs) == 0 {
-		e.Node = &rel.Project{Step: e.Step(label), Exprs: []*scalar.Expr{bound}, Into: []rel.Column{e.DefineObject(name)}}
+		e.Node = &rel.Project{
+			Step: e.Step(label), Exprs: []*scalar.Expr{bound}, Into: []rel.Column{e.DefineObject(name)},
+		}
 	}
 }
 

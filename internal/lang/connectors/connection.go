@@ -39,10 +39,15 @@ func databaseURL(c connector.Config) (url, passwordFile string, err error) {
 }
 
 func passwordFile() connector.Setting {
-	return connector.Setting{Name: "password_file", Kind: connector.String, Doc: "A password file, read for each connection."}
+	return connector.Setting{
+		Name: "password_file", Kind: connector.String, Doc: "A password file, read for each connection.",
+	}
 }
 
 // deleteExpired is a setting of every built-in external store.
 func deleteExpired() connector.Setting {
-	return connector.Setting{Name: "delete_expired", Kind: connector.Bool, Default: "false", Doc: "Also deletes the mirrored rows of windows past their retention."}
+	return connector.Setting{
+		Name: "delete_expired", Kind: connector.Bool, Default: "false",
+		Doc: "Also deletes the mirrored rows of windows past their retention.",
+	}
 }

@@ -13,7 +13,10 @@ import (
 )
 
 func init() {
-	lettersTable := connector.Setting{Name: "table", Kind: connector.String, Required: true, Example: "table: dead_letters", Doc: "The table, created if missing. Pipelines may share it."}
+	lettersTable := connector.Setting{
+		Name: "table", Kind: connector.String, Required: true, Example: "table: dead_letters",
+		Doc: "The table, created if missing. Pipelines may share it.",
+	}
 
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name:     "postgres",
@@ -28,8 +31,9 @@ func init() {
 		New:      newTableLetters,
 	})
 	connector.States.Register(connector.Entry[connector.State]{
-		Name:     "postgres",
-		Doc:      "Mirrors an aggregate's state to a PostgreSQL table, which always reflects a committed batch. See [states.md](states.md).",
+		Name: "postgres",
+		Doc: "Mirrors an aggregate's state to a PostgreSQL table, which always reflects a committed batch. See " +
+			"[states.md](states.md).",
 		Settings: append(PostgresConnection(false), tableStateSettings()...),
 		New:      newTableState,
 	})
@@ -39,7 +43,10 @@ func init() {
 		Name: "sqlite",
 		Doc:  "A SQLite table. Each batch is one transaction.",
 		Settings: append([]connector.Setting{
-			{Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db", Doc: "An existing database file."},
+			{
+				Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db",
+				Doc: "An existing database file.",
+			},
 		}, tableSinkSettings()...),
 		New: newTableSink,
 	})
@@ -47,7 +54,10 @@ func init() {
 		Name: "sqlite",
 		Doc:  "A SQLite table, one row per dead letter.",
 		Settings: []connector.Setting{
-			{Name: "path", Kind: connector.String, Required: true, Example: "path: dead.db", Doc: "The database file, created if missing."},
+			{
+				Name: "path", Kind: connector.String, Required: true, Example: "path: dead.db",
+				Doc: "The database file, created if missing.",
+			},
 			lettersTable,
 		},
 		New: newTableLetters,
@@ -56,7 +66,10 @@ func init() {
 		Name: "sqlite",
 		Doc:  "Like `postgres`, in SQLite.",
 		Settings: append([]connector.Setting{
-			{Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db", Doc: "The database file, created if missing."},
+			{
+				Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db",
+				Doc: "The database file, created if missing.",
+			},
 		}, tableStateSettings()...),
 		New: newTableState,
 	})
@@ -66,8 +79,10 @@ func init() {
 // PostgresConnection returns the settings of a database. shared selects those under `connections`.
 func PostgresConnection(shared bool) []connector.Setting {
 	url := connector.Setting{
-		Name: "url", Kind: connector.String, Required: shared, Default: "from `connections`", Example: "url: ${DATABASE_URL}",
-		Doc: "`postgres://user:password@host:port/database?sslmode=verify-full`. Keep passwords in the environment.",
+		Name: "url", Kind: connector.String, Required: shared, Default: "from `connections`",
+		Example: "url: ${DATABASE_URL}",
+		Doc: "`postgres://user:password@host:port/database?sslmode=verify-full`. Keep passwords in the " +
+			"environment.",
 	}
 	if shared {
 		url.Default = ""
@@ -77,25 +92,35 @@ func PostgresConnection(shared bool) []connector.Setting {
 
 func tableSinkSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "table", Kind: connector.String, Required: true, Example: "table: totals", Doc: "An existing table, such as `sales.orders` or `'\"Sales\".\"Order\"'`. Names are case-sensitive."},
 		{
-			Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field}, Example: "columns: [customer, total]",
-			Doc: "The columns to write, from fields of the same name.",
+			Name: "table", Kind: connector.String, Required: true, Example: "table: totals",
+			Doc: "An existing table, such as `sales.orders` or `'\"Sales\".\"Order\"'`. Names are case-sensitive.",
 		},
 		{
-			Name: "key", Kind: connector.List, Item: &connector.Setting{Kind: connector.Field}, Default: "none", Example: "key: customer",
-			Doc: "Upserts by these columns, which must be `NOT NULL` and the primary key or a unique index. Without it, rows are inserted.",
+			Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field},
+			Example: "columns: [customer, total]",
+			Doc:     "The columns to write, from fields of the same name.",
+		},
+		{
+			Name: "key", Kind: connector.List, Item: &connector.Setting{Kind: connector.Field}, Default: "none",
+			Example: "key: customer",
+			Doc: "Upserts by these columns, which must be `NOT NULL` and the primary key or a unique index. " +
+				"Without it, rows are inserted.",
 		},
 		{
 			Name: "delete_if", Kind: connector.Expr, Default: "none", Example: "delete_if: orders == 0",
-			Doc: "If true, deletes the row with this `key` instead of writing it. May use any field. Null counts as false.",
+			Doc: "If true, deletes the row with this `key` instead of writing it. May use any field. Null counts as " +
+				"false.",
 		},
 	}
 }
 
 func tableStateSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "table", Kind: connector.String, Default: "the state's name", Example: "table: revenue", Doc: "The table, created if missing."},
+		{
+			Name: "table", Kind: connector.String, Default: "the state's name", Example: "table: revenue",
+			Doc: "The table, created if missing.",
+		},
 		deleteExpired(),
 	}
 }

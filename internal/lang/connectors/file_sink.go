@@ -25,22 +25,58 @@ func init() {
 		Name: "file",
 		Doc:  "Files in a directory or bucket: one per batch, unless `roll` is set.",
 		Settings: []connector.Setting{
-			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: archive", Doc: "The directory, created if missing, or a bucket URL: `s3://bucket/prefix?region=eu-west-1`."},
-			{Name: "by", Kind: connector.Object, Doc: "Partitions the output into subdirectories by a timestamp field, such as `day=2026-01-31/hour=07`. A batch writes one file in each that it has rows for.", Example: "by: {field: at, unit: hour}", Settings: []connector.Setting{
-				{Name: "field", Kind: connector.Field, Required: true, Doc: "A timestamp field. Rows where it is null share a directory."},
-				{Name: "unit", Kind: connector.Enum, Enum: []string{string(filesink.Day), string(filesink.Hour)}, Required: true, Doc: "The time span of a directory, in UTC."},
-			}},
-			{Name: "roll", Kind: connector.Object, Doc: "Combines batches into larger files. Committed rows stay hidden until a limit is reached or the run ends.", Example: "roll: {size: 256MiB, every: 5m}", Settings: []connector.Setting{
-				{Name: "size", Kind: connector.Size, Min: 1, Default: "128MiB", Doc: "The size at which files roll, measured as uncompressed JSON lines across all directories."},
-				{Name: "every", Kind: connector.Duration, Min: 1, Default: "10m", Doc: "The maximum time that rows wait, even if no more arrive."},
-			}},
-			{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"}, Default: "none; snappy for Parquet", Doc: "The compression codec. `snappy` is Parquet only."},
-			{Name: "escape_formulas", Kind: connector.Bool, Default: "false", Doc: "CSV: prefixes `'` to text starting with `=`, `+`, `-` or `@`, which spreadsheets run as a formula."},
+			{
+				Name: "dir", Kind: connector.String, Required: true, Example: "dir: archive",
+				Doc: "The directory, created if missing, or a bucket URL: `s3://bucket/prefix?region=eu-west-1`.",
+			},
+			{
+				Name: "by", Kind: connector.Object,
+				Doc: "Partitions the output into subdirectories by a timestamp field, such as " +
+					"`day=2026-01-31/hour=07`. A batch writes one file in each that it has rows for.",
+				Example: "by: {field: at, unit: hour}", Settings: []connector.Setting{
+					{
+						Name: "field", Kind: connector.Field, Required: true,
+						Doc: "A timestamp field. Rows where it is null share a directory.",
+					},
+					{
+						Name: "unit", Kind: connector.Enum, Enum: []string{string(filesink.Day), string(filesink.Hour)},
+						Required: true, Doc: "The time span of a directory, in UTC.",
+					},
+				},
+			},
+			{
+				Name: "roll", Kind: connector.Object,
+				Doc: "Combines batches into larger files. Committed rows stay hidden until a limit is reached or " +
+					"the run ends.",
+				Example: "roll: {size: 256MiB, every: 5m}", Settings: []connector.Setting{
+					{
+						Name: "size", Kind: connector.Size, Min: 1, Default: "128MiB",
+						Doc: "The size at which files roll, measured as uncompressed JSON lines across all " +
+							"directories.",
+					},
+					{
+						Name: "every", Kind: connector.Duration, Min: 1, Default: "10m",
+						Doc: "The maximum time that rows wait, even if no more arrive.",
+					},
+				},
+			},
+			{
+				Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"},
+				Default: "none; snappy for Parquet", Doc: "The compression codec. `snappy` is Parquet only.",
+			},
+			{
+				Name: "escape_formulas", Kind: connector.Bool, Default: "false",
+				Doc: "CSV: prefixes `'` to text starting with `=`, `+`, `-` or `@`, which spreadsheets run as a " +
+					"formula.",
+			},
 			{
 				Name: "time_unit", Kind: connector.Enum, Enum: []string{"ns", "us"}, Default: "ns",
 				Doc: "The Parquet timestamp unit. `ns` covers only the years 1678 to 2261.",
 			},
-			{Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale), Doc: "The scale of Parquet decimals (precision 38). A value with more decimal places is a bad record."},
+			{
+				Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale),
+				Doc: "The scale of Parquet decimals (precision 38). A value with more decimal places is a bad record.",
+			},
 		},
 		New: newFileSink,
 	})
@@ -48,7 +84,10 @@ func init() {
 		Name: "file",
 		Doc:  "JSON Lines files, one per batch with dead letters.",
 		Settings: []connector.Setting{
-			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: dead", Doc: "The directory, created if missing."},
+			{
+				Name: "dir", Kind: connector.String, Required: true, Example: "dir: dead",
+				Doc: "The directory, created if missing.",
+			},
 		},
 		New: newFileLetters,
 	})

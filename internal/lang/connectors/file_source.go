@@ -38,7 +38,10 @@ func FileSourceSettings() []connector.Setting {
 		},
 		{Name: "decimal", Kind: connector.String, Default: detected, Doc: "CSV: `\".\"` or `\",\"`."},
 		choice("spaces", "CSV: spaces around text.", "trim", "keep"),
-		{Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip", Doc: "CSV: rows with only separators."},
+		{
+			Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip",
+			Doc: "CSV: rows with only separators.",
+		},
 		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV: columns that are null if missing."},
 		choice("layout", "JSON: how values are arranged.", "lines", "array", "values"),
 	}
@@ -47,8 +50,14 @@ func FileSourceSettings() []connector.Setting {
 // fileSequenceSettings returns the settings of a file source that a static table does not have.
 func fileSequenceSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "concurrent", Doc: "Reads the files as one sequence."},
-		{Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run", Doc: "Follows log rotation by content."},
+		{
+			Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "concurrent",
+			Doc: "Reads the files as one sequence.",
+		},
+		{
+			Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run",
+			Doc: "Follows log rotation by content.",
+		},
 	}
 }
 

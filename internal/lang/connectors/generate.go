@@ -14,9 +14,16 @@ func init() {
 		Name: "generate",
 		Doc:  "Synthetic test records, determined by seed, partition and offset.",
 		Settings: []connector.Setting{
-			{Name: "kind", Kind: connector.String, Required: true, Example: "kind: events", Doc: "`words` (lines of text), `users` (JSON with user, page, ms, n), `orders` (id, customer, amount, placed_at) or `events` (sensor, value, at; slightly out of order)."},
+			{
+				Name: "kind", Kind: connector.String, Required: true, Example: "kind: events",
+				Doc: "`words` (lines of text), `users` (JSON with user, page, ms, n), `orders` (id, customer, " +
+					"amount, placed_at) or `events` (sensor, value, at; slightly out of order).",
+			},
 			{Name: "seed", Kind: connector.Int, Min: 0, Default: "0", Doc: "The random seed."},
-			{Name: "rate", Kind: connector.Int, Min: 0, Default: "0, unlimited", Doc: "Records per second, across all partitions."},
+			{
+				Name: "rate", Kind: connector.Int, Min: 0, Default: "0, unlimited",
+				Doc: "Records per second, across all partitions.",
+			},
 			{Name: "partitions", Kind: connector.Int, Min: 1, Default: "1", Doc: "The number of partitions."},
 			{Name: "count", Kind: connector.Int, Min: 0, Default: "0, unlimited", Doc: "The total number of records."},
 		},

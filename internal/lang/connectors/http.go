@@ -13,17 +13,40 @@ import (
 func init() {
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "http",
-		Doc:  "An HTTP endpoint. Delivery is at least once; a request resent after a crash has the same `Idempotency-Key`.",
+		Doc: "An HTTP endpoint. Delivery is at least once; a request resent after a crash has the same " +
+			"`Idempotency-Key`.",
 		Settings: []connector.Setting{
-			{Name: "url", Kind: connector.String, Required: true, Example: "url: ${ALERTS_URL}", Doc: "The `http` or `https` URL."},
-			{Name: "per", Kind: connector.Enum, Enum: []string{"batch", "record"}, Default: "batch", Doc: "One request per batch (a JSON array, in output order) or per record."},
-			{Name: "lines", Kind: connector.Bool, Default: "false", Doc: "With `per: batch`: sends JSON Lines instead of an array."},
-			{Name: "method", Kind: connector.Enum, Enum: []string{"POST", "PUT", "PATCH"}, Default: "POST", Doc: "The HTTP method."},
-			{Name: "headers", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String}, Example: "headers: {X-Team: shop}", Doc: "Request headers."},
-			{Name: "header_files", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String}, Example: "header_files: {X-Api-Key: /run/secrets/alerts}", Doc: "Headers whose values are read from files for each batch."},
+			{
+				Name: "url", Kind: connector.String, Required: true, Example: "url: ${ALERTS_URL}",
+				Doc: "The `http` or `https` URL.",
+			},
+			{
+				Name: "per", Kind: connector.Enum, Enum: []string{"batch", "record"}, Default: "batch",
+				Doc: "One request per batch (a JSON array, in output order) or per record.",
+			},
+			{
+				Name: "lines", Kind: connector.Bool, Default: "false",
+				Doc: "With `per: batch`: sends JSON Lines instead of an array.",
+			},
+			{
+				Name: "method", Kind: connector.Enum, Enum: []string{"POST", "PUT", "PATCH"}, Default: "POST",
+				Doc: "The HTTP method.",
+			},
+			{
+				Name: "headers", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String},
+				Example: "headers: {X-Team: shop}", Doc: "Request headers.",
+			},
+			{
+				Name: "header_files", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String},
+				Example: "header_files: {X-Api-Key: /run/secrets/alerts}",
+				Doc:     "Headers whose values are read from files for each batch.",
+			},
 			{Name: "token_file", Kind: connector.String, Doc: "A bearer token file, read for each batch."},
 			{Name: "ca_file", Kind: connector.String, Doc: "Trusted CAs (PEM), replacing the system's."},
-			{Name: "timeout", Kind: connector.Duration, Min: 1, Default: "30s", Doc: "The request timeout, including the response."},
+			{
+				Name: "timeout", Kind: connector.Duration, Min: 1, Default: "30s",
+				Doc: "The request timeout, including the response.",
+			},
 		},
 		New: newHTTPSink,
 	})

@@ -23,12 +23,35 @@ func init() {
 		Name: "kafka",
 		Doc:  "Kafka topics.",
 		Settings: append(KafkaConnection(false),
-			connector.Setting{Name: "topics", Kind: connector.List, Item: &connector.Setting{Kind: connector.String}, Doc: "The topics to read. Set this or `pattern`."},
-			connector.Setting{Name: "pattern", Kind: connector.String, Doc: "A regular expression matching whole topic names. Topics created later are read from the beginning."},
-			connector.Setting{Name: "start", Kind: connector.String, Default: "earliest", Example: "start: committed:earliest", Doc: "Where the first run starts: `earliest`, `latest`, `timestamp:` plus an RFC 3339 time, or `committed:earliest` / `committed:latest` (the group's offset, with a fallback). Later runs resume after the last batch."},
-			connector.Setting{Name: "mode", Kind: connector.Enum, Enum: []string{"transactional", "opaque"}, Default: "transactional", Doc: "Trident's spout types. Both behave the same: a retry rereads the recorded ranges if output may have been written, and is replanned otherwise. See [guarantees.md](guarantees.md)."},
-			connector.Setting{Name: "group", Kind: connector.String, Default: "`tridentd-PIPELINE`", Example: "group: off", Doc: "The consumer group that committed offsets are published to, or `off`. Two sources of one topic need different groups."},
-			connector.Setting{Name: "isolation", Kind: connector.Enum, Enum: []string{"read_committed", "read_uncommitted"}, Default: "read_committed", Doc: "Whether to read open and aborted transactions (`isolation.level`)."},
+			connector.Setting{
+				Name: "topics", Kind: connector.List, Item: &connector.Setting{Kind: connector.String},
+				Doc: "The topics to read. Set this or `pattern`.",
+			},
+			connector.Setting{
+				Name: "pattern", Kind: connector.String,
+				Doc: "A regular expression matching whole topic names. Topics created later are read from the " +
+					"beginning.",
+			},
+			connector.Setting{
+				Name: "start", Kind: connector.String, Default: "earliest", Example: "start: committed:earliest",
+				Doc: "Where the first run starts: `earliest`, `latest`, `timestamp:` plus an RFC 3339 time, or " +
+					"`committed:earliest` / `committed:latest` (the group's offset, with a fallback). Later runs " +
+					"resume after the last batch.",
+			},
+			connector.Setting{
+				Name: "mode", Kind: connector.Enum, Enum: []string{"transactional", "opaque"}, Default: "transactional",
+				Doc: "Trident's spout types. Both behave the same: a retry rereads the recorded ranges if output may " +
+					"have been written, and is replanned otherwise. See [guarantees.md](guarantees.md).",
+			},
+			connector.Setting{
+				Name: "group", Kind: connector.String, Default: "`tridentd-PIPELINE`", Example: "group: off",
+				Doc: "The consumer group that committed offsets are published to, or `off`. Two sources of one topic " +
+					"need different groups.",
+			},
+			connector.Setting{
+				Name: "isolation", Kind: connector.Enum, Enum: []string{"read_committed", "read_uncommitted"},
+				Default: "read_committed", Doc: "Whether to read open and aborted transactions (`isolation.level`).",
+			},
 			kafkaRack,
 		),
 		New: newKafkaSource,
@@ -37,12 +60,34 @@ func init() {
 		Name: "kafka",
 		Doc:  "A Kafka topic. By default each batch is one transaction.",
 		Settings: kafkaTarget(
-			connector.Setting{Name: "key", Kind: connector.Expr, Default: "none", Example: "key: id", Doc: "The record key, as text; null means no key. Without keys, a batch goes to one partition."},
-			connector.Setting{Name: "headers", Kind: connector.Map, AnyKey: true, Item: &connector.Setting{Kind: connector.Expr, Doc: "The header's value, as text. Null omits the header."}, Example: "headers: {trace: _headers.trace}", Doc: "Record headers."},
-			connector.Setting{Name: "timestamp", Kind: connector.Expr, Default: "the event time", Example: "timestamp: _timestamp", Doc: "The record timestamp. Null selects the batch timestamp."},
-			connector.Setting{Name: "topic_by", Kind: connector.Expr, Default: "none", Doc: "The topic of each record. Null selects `topic`."},
-			connector.Setting{Name: "delete_if", Kind: connector.Expr, Default: "none", Doc: "Selects the rows that become tombstones. Needs `key`."},
-			connector.Setting{Name: "partitioner", Kind: connector.Enum, Enum: []string{"murmur2", "crc32", "fnv1a"}, Default: "murmur2", Doc: "The key hash: that of Kafka's Java client, librdkafka or Sarama, respectively."},
+			connector.Setting{
+				Name: "key", Kind: connector.Expr, Default: "none", Example: "key: id",
+				Doc: "The record key, as text; null means no key. Without keys, a batch goes to one partition.",
+			},
+			connector.Setting{
+				Name: "headers", Kind: connector.Map, AnyKey: true,
+				Item: &connector.Setting{
+					Kind: connector.Expr, Doc: "The header's value, as text. Null omits the header.",
+				},
+				Example: "headers: {trace: _headers.trace}", Doc: "Record headers.",
+			},
+			connector.Setting{
+				Name: "timestamp", Kind: connector.Expr, Default: "the event time", Example: "timestamp: _timestamp",
+				Doc: "The record timestamp. Null selects the batch timestamp.",
+			},
+			connector.Setting{
+				Name: "topic_by", Kind: connector.Expr, Default: "none",
+				Doc: "The topic of each record. Null selects `topic`.",
+			},
+			connector.Setting{
+				Name: "delete_if", Kind: connector.Expr, Default: "none",
+				Doc: "Selects the rows that become tombstones. Needs `key`.",
+			},
+			connector.Setting{
+				Name: "partitioner", Kind: connector.Enum, Enum: []string{"murmur2", "crc32", "fnv1a"},
+				Default: "murmur2",
+				Doc:     "The key hash: that of Kafka's Java client, librdkafka or Sarama, respectively.",
+			},
 		),
 		New: func(c connector.Config) (connector.Sink, error) { return newKafkaSink(c) },
 	})
@@ -61,7 +106,8 @@ var kafkaRack = connector.Setting{
 // KafkaConnection returns the settings of a cluster. shared selects those under `connections`.
 func KafkaConnection(shared bool) []connector.Setting {
 	brokers := connector.Setting{
-		Name: "brokers", Kind: connector.List, Required: shared, Item: &connector.Setting{Kind: connector.String}, Default: "from `connections`", Example: `brokers: ["${KAFKA_BROKERS}"]`,
+		Name: "brokers", Kind: connector.List, Required: shared, Item: &connector.Setting{Kind: connector.String},
+		Default: "from `connections`", Example: `brokers: ["${KAFKA_BROKERS}"]`,
 		Doc: "Bootstrap brokers (`host:port`). Elements may be comma-separated lists.",
 	}
 	var more []connector.Setting
@@ -70,42 +116,106 @@ func KafkaConnection(shared bool) []connector.Setting {
 	}
 	return append([]connector.Setting{
 		brokers,
-		{Name: "tls", Kind: connector.Object, Doc: "Enables TLS. `tls: {}` trusts the system's CAs.", Settings: []connector.Setting{
-			{Name: "enabled", Kind: connector.Bool, Default: "true", Doc: "`false` disables TLS."},
-			{Name: "ca_file", Kind: connector.String, Doc: "Trusted CAs (PEM), replacing the system's."},
-			{Name: "cert_file", Kind: connector.String, Doc: "The client certificate (PEM)."},
-			{Name: "key_file", Kind: connector.String, Doc: "The client key (PEM)."},
-			{Name: "server_name", Kind: connector.String, Default: "the broker's host", Doc: "The name expected in broker certificates."},
-			{Name: "insecure_skip_verify", Kind: connector.Bool, Default: "false", Doc: "Accepts any certificate. For testing only."},
-		}},
+		{
+			Name: "tls", Kind: connector.Object, Doc: "Enables TLS. `tls: {}` trusts the system's CAs.",
+			Settings: []connector.Setting{
+				{Name: "enabled", Kind: connector.Bool, Default: "true", Doc: "`false` disables TLS."},
+				{Name: "ca_file", Kind: connector.String, Doc: "Trusted CAs (PEM), replacing the system's."},
+				{Name: "cert_file", Kind: connector.String, Doc: "The client certificate (PEM)."},
+				{Name: "key_file", Kind: connector.String, Doc: "The client key (PEM)."},
+				{
+					Name: "server_name", Kind: connector.String, Default: "the broker's host",
+					Doc: "The name expected in broker certificates.",
+				},
+				{
+					Name: "insecure_skip_verify", Kind: connector.Bool, Default: "false",
+					Doc: "Accepts any certificate. For testing only.",
+				},
+			},
+		},
 		{Name: "sasl", Kind: connector.Object, Doc: "SASL authentication.", Settings: []connector.Setting{
-			{Name: "mechanism", Kind: connector.Enum, Required: true, Enum: kafka.Mechanisms(), Doc: "The SASL mechanism. `GSSAPI` is Kerberos."},
+			{
+				Name: "mechanism", Kind: connector.Enum, Required: true, Enum: kafka.Mechanisms(),
+				Doc: "The SASL mechanism. `GSSAPI` is Kerberos.",
+			},
 			{Name: "user", Kind: connector.String, Doc: "The username for `PLAIN` and `SCRAM-…`."},
-			{Name: "password", Kind: connector.String, Doc: "The password. Prefer an environment variable or file.", Example: "password: ${KAFKA_PASSWORD}"},
+			{
+				Name: "password", Kind: connector.String, Doc: "The password. Prefer an environment variable or file.",
+				Example: "password: ${KAFKA_PASSWORD}",
+			},
 			{Name: "password_file", Kind: connector.String, Doc: "A password file."},
-			{Name: "token_file", Kind: connector.String, Doc: "`OAUTHBEARER`: a token file, reread when the token expires."},
-			{Name: "principal", Kind: connector.String, Doc: "`GSSAPI`: the client principal, `NAME@REALM`.", Example: "principal: app@EXAMPLE.COM"},
-			{Name: "keytab_file", Kind: connector.String, Doc: "`GSSAPI`: the principal's keytab, unless a password is set."},
-			{Name: "krb5_conf", Kind: connector.String, Default: kafka.DefaultKRB5Conf, Doc: "`GSSAPI`: the Kerberos configuration."},
-			{Name: "service", Kind: connector.String, Default: kafka.DefaultService, Doc: "`GSSAPI`: the service in broker principals, `<service>/<host>`."},
-			{Name: "disable_fast", Kind: connector.Bool, Default: "false", Doc: "`GSSAPI`: disables FAST negotiation, as some Active Directory servers require."},
-			{Name: "access_key", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the access key. Without keys, the environment (`AWS_ACCESS_KEY_ID`, …) is used."},
-			{Name: "secret_key", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the secret key. Prefer an environment variable or file.", Example: "secret_key: ${MSK_SECRET_KEY}"},
-			{Name: "session_token", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the session token for temporary keys."},
-			{Name: "credentials_file", Kind: connector.String, Doc: "`AWS_MSK_IAM`: a file like `~/.aws/credentials`, instead of keys. Reread for each connection."},
-			{Name: "profile", Kind: connector.String, Default: kafka.DefaultAWSProfile, Doc: "`AWS_MSK_IAM`: the profile in `credentials_file`."},
+			{
+				Name: "token_file", Kind: connector.String,
+				Doc: "`OAUTHBEARER`: a token file, reread when the token expires.",
+			},
+			{
+				Name: "principal", Kind: connector.String, Doc: "`GSSAPI`: the client principal, `NAME@REALM`.",
+				Example: "principal: app@EXAMPLE.COM",
+			},
+			{
+				Name: "keytab_file", Kind: connector.String,
+				Doc: "`GSSAPI`: the principal's keytab, unless a password is set.",
+			},
+			{
+				Name: "krb5_conf", Kind: connector.String, Default: kafka.DefaultKRB5Conf,
+				Doc: "`GSSAPI`: the Kerberos configuration.",
+			},
+			{
+				Name: "service", Kind: connector.String, Default: kafka.DefaultService,
+				Doc: "`GSSAPI`: the service in broker principals, `<service>/<host>`.",
+			},
+			{
+				Name: "disable_fast", Kind: connector.Bool, Default: "false",
+				Doc: "`GSSAPI`: disables FAST negotiation, as some Active Directory servers require.",
+			},
+			{
+				Name: "access_key", Kind: connector.String,
+				Doc: "`AWS_MSK_IAM`: the access key. Without keys, the environment (`AWS_ACCESS_KEY_ID`, …) is used.",
+			},
+			{
+				Name: "secret_key", Kind: connector.String,
+				Doc:     "`AWS_MSK_IAM`: the secret key. Prefer an environment variable or file.",
+				Example: "secret_key: ${MSK_SECRET_KEY}",
+			},
+			{
+				Name: "session_token", Kind: connector.String,
+				Doc: "`AWS_MSK_IAM`: the session token for temporary keys.",
+			},
+			{
+				Name: "credentials_file", Kind: connector.String,
+				Doc: "`AWS_MSK_IAM`: a file like `~/.aws/credentials`, instead of keys. Reread for each connection.",
+			},
+			{
+				Name: "profile", Kind: connector.String, Default: kafka.DefaultAWSProfile,
+				Doc: "`AWS_MSK_IAM`: the profile in `credentials_file`.",
+			},
 		}},
 	}, more...)
 }
 
 // kafkaTarget returns the settings of an output topic, with more after the topic's name.
 func kafkaTarget(more ...connector.Setting) []connector.Setting {
-	fields := append(KafkaConnection(false), connector.Setting{Name: "topic", Kind: connector.String, Required: true, Doc: "An existing topic."})
+	fields := append(KafkaConnection(false), connector.Setting{
+		Name: "topic", Kind: connector.String, Required: true, Doc: "An existing topic.",
+	})
 	return append(append(fields, more...),
-		connector.Setting{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Default: "none", Doc: "The compression codec."},
-		connector.Setting{Name: "transactions", Kind: connector.Enum, Enum: []string{"on", "off"}, Default: "on", Doc: "Use `off` if the cluster lacks or forbids transactions. Delivery is then at least once: a crash can cause duplicates."},
-		connector.Setting{Name: "transaction_timeout", Kind: connector.Duration, Min: 1, Default: "60s", Doc: "Kafka's `transaction.timeout.ms`. Each batch must be produced within this time, or brokers abort it."},
-		connector.Setting{Name: "max_record_bytes", Kind: connector.Size, Min: 1, Default: "1,000,012 bytes", Doc: "The maximum record size."},
+		connector.Setting{
+			Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "snappy", "lz4", "zstd"},
+			Default: "none", Doc: "The compression codec.",
+		},
+		connector.Setting{
+			Name: "transactions", Kind: connector.Enum, Enum: []string{"on", "off"}, Default: "on",
+			Doc: "Use `off` if the cluster lacks or forbids transactions. Delivery is then at least once: a crash " +
+				"can cause duplicates.",
+		},
+		connector.Setting{
+			Name: "transaction_timeout", Kind: connector.Duration, Min: 1, Default: "60s",
+			Doc: "Kafka's `transaction.timeout.ms`. Each batch must be produced within this time, or brokers abort it.",
+		},
+		connector.Setting{
+			Name: "max_record_bytes", Kind: connector.Size, Min: 1, Default: "1,000,012 bytes",
+			Doc: "The maximum record size.",
+		},
 	)
 }
 
@@ -138,8 +248,9 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 		Mechanism: sasl.Get("mechanism").Text, User: sasl.Get("user").Text, Password: sasl.Get("password").Text,
 		PasswordFile: sasl.Get("password_file").Text, TokenFile: sasl.Get("token_file").Text,
 		Principal: sasl.Get("principal").Text, KeytabFile: sasl.Get("keytab_file").Text,
-		KRB5Conf: sasl.Get("krb5_conf").Text, Service: sasl.Get("service").Text, DisableFAST: sasl.Get("disable_fast").Bool,
-		AccessKey: sasl.Get("access_key").Text, SecretKey: sasl.Get("secret_key").Text,
+		KRB5Conf: sasl.Get("krb5_conf").Text, Service: sasl.Get("service").Text,
+		DisableFAST: sasl.Get("disable_fast").Bool,
+		AccessKey:   sasl.Get("access_key").Text, SecretKey: sasl.Get("secret_key").Text,
 		SessionToken: sasl.Get("session_token").Text, CredentialsFile: sasl.Get("credentials_file").Text,
 		Profile: sasl.Get("profile").Text,
 	}

@@ -10,8 +10,15 @@ func init() {
 		Name: "redis",
 		Doc:  "Like `postgres`, in a Redis hash.",
 		Settings: append(RedisConnection(false),
-			connector.Setting{Name: "key", Kind: connector.String, Default: "`tridentd:{PIPELINE.STATE}`", Example: "key: revenue", Doc: "The hash that holds the rows."},
-			connector.Setting{Name: "values", Kind: connector.Enum, Enum: []string{"plain", "transactional", "opaque"}, Default: "plain", Doc: "The value format: plain, or Trident's `[txid, value]` or `[txid, value, previous value]`."},
+			connector.Setting{
+				Name: "key", Kind: connector.String, Default: "`tridentd:{PIPELINE.STATE}`", Example: "key: revenue",
+				Doc: "The hash that holds the rows.",
+			},
+			connector.Setting{
+				Name: "values", Kind: connector.Enum, Enum: []string{"plain", "transactional", "opaque"},
+				Default: "plain",
+				Doc:     "The value format: plain, or Trident's `[txid, value]` or `[txid, value, previous value]`.",
+			},
 			deleteExpired(),
 		),
 		New: newRedisState,
@@ -23,13 +30,16 @@ func init() {
 		Settings: append(RedisConnection(false),
 			connector.Setting{Name: "hash", Kind: connector.String, Required: true, Doc: "The hash name."},
 			connector.Setting{
-				Name: "columns", Kind: connector.List, Required: true, Item: fields, Doc: "The fields to write, including the key.",
+				Name: "columns", Kind: connector.List, Required: true, Item: fields,
+				Doc: "The fields to write, including the key.",
 			},
 			connector.Setting{
-				Name: "key", Kind: connector.List, Required: true, Item: fields, Doc: "The columns that identify an entry.",
+				Name: "key", Kind: connector.List, Required: true, Item: fields,
+				Doc: "The columns that identify an entry.",
 			},
 			connector.Setting{
-				Name: "delete_if", Kind: connector.Expr, Default: "none", Doc: "Selects the rows that delete their entry.",
+				Name: "delete_if", Kind: connector.Expr, Default: "none",
+				Doc: "Selects the rows that delete their entry.",
 			},
 		),
 		New: newRedisSink,
@@ -40,8 +50,10 @@ func init() {
 // RedisConnection returns the settings of a database. shared selects those under `connections`.
 func RedisConnection(shared bool) []connector.Setting {
 	url := connector.Setting{
-		Name: "url", Kind: connector.String, Required: shared, Default: "from `connections`", Example: "url: ${REDIS_URL}",
-		Doc: "`redis://user:password@host:port/0`, or `rediss://…` for TLS. For a cluster, any node. Keep passwords in the environment.",
+		Name: "url", Kind: connector.String, Required: shared, Default: "from `connections`",
+		Example: "url: ${REDIS_URL}",
+		Doc: "`redis://user:password@host:port/0`, or `rediss://…` for TLS. For a cluster, any node. Keep " +
+			"passwords in the environment.",
 	}
 	if shared {
 		url.Default = ""

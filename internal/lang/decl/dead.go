@@ -12,14 +12,30 @@ import (
 func deadLettersField() *setting.Field {
 	return &setting.Field{
 		Name: "dead_letters", Kind: setting.Object,
-		Doc:     "The dead-letter queue (DLQ) for `on_bad_record: dead_letter`. See [dead-letters.md](dead-letters.md).",
+		Doc: "The dead-letter queue (DLQ) for `on_bad_record: dead_letter`. See " +
+			"[dead-letters.md](dead-letters.md).",
 		Example: "dead_letters: {kafka: {topic: orders-dead}}",
 		Fields: append(connectorFields(connector.DeadLetters),
-			&setting.Field{Name: "limit", Kind: setting.Object, Default: "1,000 or 1% within 1h", Doc: "Stops the pipeline when bad records exceed `count` or `share`. If only one is set, the other is unlimited. Late and future rows do not count.", Fields: []*setting.Field{
-				{Name: "count", Kind: setting.Int, Min: 1, Default: "1,000", Doc: "The maximum number of dead letters."},
-				{Name: "share", Kind: setting.Share, Default: "1%", Example: "share: 0.5%", Doc: "The maximum fraction of records read from all sources. Up to 10 dead letters never exceed it."},
-				{Name: "within", Kind: setting.Duration, Min: 1, Default: "1h", Doc: "The period counted, in batch time."},
-			}},
+			&setting.Field{
+				Name: "limit", Kind: setting.Object, Default: "1,000 or 1% within 1h",
+				Doc: "Stops the pipeline when bad records exceed `count` or `share`. If only one is set, the other " +
+					"is unlimited. Late and future rows do not count.",
+				Fields: []*setting.Field{
+					{
+						Name: "count", Kind: setting.Int, Min: 1, Default: "1,000",
+						Doc: "The maximum number of dead letters.",
+					},
+					{
+						Name: "share", Kind: setting.Share, Default: "1%", Example: "share: 0.5%",
+						Doc: "The maximum fraction of records read from all sources. Up to 10 dead letters never " +
+							"exceed it.",
+					},
+					{
+						Name: "within", Kind: setting.Duration, Min: 1, Default: "1h",
+						Doc: "The period counted, in batch time.",
+					},
+				},
+			},
 		),
 	}
 }
@@ -73,7 +89,8 @@ func (d *Declaration) CheckDeadLetters(r *diag.Reporter, step DeadLetterUse, inc
 	}
 	at := d.Dead.Sink.At
 	if use.What == "" && !incomplete {
-		r.Add(at, "set on_bad_record: dead_letter", "dead_letters is unused: no source or step has the policy dead_letter")
+		r.Add(at, "set on_bad_record: dead_letter",
+			"dead_letters is unused: no source or step has the policy dead_letter")
 	}
 	for _, s := range d.Sinks {
 		if s.Name == plan.DeadLettersSink {

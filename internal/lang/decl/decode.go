@@ -28,10 +28,14 @@ func decodeField(doc string) *setting.Field {
 		Name: "decode", Kind: setting.Enum, Enum: []string{"json", "csv"}, Doc: doc,
 		EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
 			{Name: "csv", Kind: setting.Object, Operator: true, Doc: "CSV with options.", Fields: []*setting.Field{
-				{Name: "null_values", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Example: `null_values: ["NA", ""]`, Doc: "Strings read as null in any column."},
+				{
+					Name: "null_values", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
+					Default: "none", Example: `null_values: ["NA", ""]`, Doc: "Strings read as null in any column.",
+				},
 				{
 					Name: "nulls", Kind: setting.Enum, Enum: []string{"unquoted"}, Default: "quotes make no difference",
-					Doc: "`unquoted` reads CSV as PostgreSQL's `COPY` writes it: an empty cell is null, and `\"\"` is empty. " +
+					Doc: "`unquoted` reads CSV as PostgreSQL's `COPY` writes it: an empty cell is null, and `\"\"` " +
+						"is empty. " +
 						"With `null_values`, those are null instead, unless they are in quotes.",
 				},
 			}},

@@ -15,55 +15,67 @@ import (
 func debeziumField() *setting.Field {
 	registry := registryField()
 	registry.Default, registry.Doc = "from `connections`", "The schema registry of Avro events."
-	return &setting.Field{Name: "debezium", Kind: setting.Object, Operator: true, Doc: "Debezium's change events.", Fields: []*setting.Field{
-		{Name: "format", Kind: setting.Enum, Enum: []string{"json", "avro"}, Default: "json", Doc: "The connector's converter."},
-		registry,
-		{
-			Name: "flattened", Kind: setting.Bool, Default: "false",
-			Doc: "Whether the transform `ExtractNewRecordState` has replaced the events with their rows.",
+	return &setting.Field{
+		Name: "debezium", Kind: setting.Object, Operator: true, Doc: "Debezium's change events.",
+		Fields: []*setting.Field{
+			{
+				Name: "format", Kind: setting.Enum, Enum: []string{"json", "avro"}, Default: "json",
+				Doc: "The connector's converter.",
+			},
+			registry,
+			{
+				Name: "flattened", Kind: setting.Bool, Default: "false",
+				Doc: "Whether the transform `ExtractNewRecordState` has replaced the events with their rows.",
+			},
+			{
+				Name: "scales", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.Int},
+				Example: "scales: {amount: 2}",
+				Doc:     "For JSON without schemas: the scale of each decimal in base64.",
+			},
+			{
+				Name: "decimals", Kind: setting.Enum, Enum: []string{"string"}, Default: "none",
+				Doc: "For JSON without schemas: the connector's `decimal.handling.mode`, if it is `string`.",
+			},
+			{
+				Name: "binary", Kind: setting.Enum, Enum: debezium.BinaryModes,
+				Default: "base64, with a warning if a value is also hex",
+				Doc:     "The connector's `binary.handling.mode`, for strings that are declared as `bytes`.",
+			},
+			{
+				Name: "dates", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
+				Doc: "For JSON without schemas: the columns that count days.",
+			},
+			{
+				Name: "renamed", Kind: setting.Map, Keys: setting.FieldRef,
+				Item:    &setting.Field{Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}},
+				Example: "renamed: {amount: net_amount}",
+				Doc: "The new names of columns that the database has renamed. They are read from the events that " +
+					"lack the column.",
+			},
+			{
+				Name: "dropped", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
+				Doc: "The columns that the database has dropped. They are null in the events that lack them.",
+			},
+			{
+				Name: "placeholder", Kind: setting.String, Default: "Debezium's",
+				Doc: "The connector's `unavailable.value.placeholder`.",
+			},
+			{
+				Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
+				Doc: "The source that reads the connector's transaction topic. Batches then end at commits.",
+			},
+			{
+				Name: "tables", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
+				Default: "from the events and the topics' names",
+				Example: "tables: [public.orders]",
+				Doc:     "With `transactions`: the database tables that this source has events of.",
+			},
+			{
+				Name: "transaction_timeout", Kind: setting.Duration, Min: 1, Default: "none",
+				Doc: "With `transactions`: how long to wait for the rest of a transaction before applying it in part.",
+			},
 		},
-		{
-			Name: "scales", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.Int}, Example: "scales: {amount: 2}",
-			Doc: "For JSON without schemas: the scale of each decimal in base64.",
-		},
-		{
-			Name: "decimals", Kind: setting.Enum, Enum: []string{"string"}, Default: "none",
-			Doc: "For JSON without schemas: the connector's `decimal.handling.mode`, if it is `string`.",
-		},
-		{
-			Name: "binary", Kind: setting.Enum, Enum: debezium.BinaryModes, Default: "base64, with a warning if a value is also hex",
-			Doc: "The connector's `binary.handling.mode`, for strings that are declared as `bytes`.",
-		},
-		{
-			Name: "dates", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
-			Doc: "For JSON without schemas: the columns that count days.",
-		},
-		{
-			Name: "renamed", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}},
-			Example: "renamed: {amount: net_amount}",
-			Doc:     "The new names of columns that the database has renamed. They are read from the events that lack the column.",
-		},
-		{
-			Name: "dropped", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
-			Doc: "The columns that the database has dropped. They are null in the events that lack them.",
-		},
-		{
-			Name: "placeholder", Kind: setting.String, Default: "Debezium's",
-			Doc: "The connector's `unavailable.value.placeholder`.",
-		},
-		{
-			Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
-			Doc: "The source that reads the connector's transaction topic. Batches then end at commits.",
-		},
-		{
-			Name: "tables", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "from the events and the topics' names",
-			Example: "tables: [public.orders]", Doc: "With `transactions`: the database tables that this source has events of.",
-		},
-		{
-			Name: "transaction_timeout", Kind: setting.Duration, Min: 1, Default: "none",
-			Doc: "With `transactions`: how long to wait for the rest of a transaction before applying it in part.",
-		},
-	}}
+	}
 }
 
 // readDebezium reads the settings of a source with decode: debezium.
@@ -143,7 +155,9 @@ func (d *Decode) Transactions() *debezium.Transactions {
 		return nil
 	}
 	n := d.Settings
-	t := &debezium.Transactions{Commits: n.Get("transactions").Str(), Tables: n.Get("tables").Texts(), NewReader: d.changeReader()}
+	t := &debezium.Transactions{
+		Commits: n.Get("transactions").Str(), Tables: n.Get("tables").Texts(), NewReader: d.changeReader(),
+	}
 	if timeout := n.Get("transaction_timeout"); timeout != nil {
 		t.Timeout = timeout.Duration
 	}

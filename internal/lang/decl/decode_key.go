@@ -19,7 +19,8 @@ func decodeKeyField() *setting.Field {
 func tombstonesField() *setting.Field {
 	return &setting.Field{
 		Name: "tombstones", Kind: setting.Enum, Enum: []string{"skip"}, Default: "a bad record",
-		Doc: "`skip` ignores records with a null value and counts them as filtered. They still delete rows of `latest` " +
+		Doc: "`skip` ignores records with a null value and counts them as filtered. They still delete rows of " +
+			"`latest` " +
 			"tables.",
 	}
 }

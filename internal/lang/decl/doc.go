@@ -8,8 +8,8 @@
 //	ReadFiles   reads the schemas that it names, and samples its input files
 //	Connect     constructs its connectors
 //
-// Each file has the grammar of one concept next to the code that reads it. To add a setting of the whole pipeline, write
-// its field in such a file, list it in Grammar, and read it in readSettings. Package pipeline copies it to the plan.
-// An option of a source, table or sink goes into source.go, table.go or sink.go. SQL needs no change: SET and WITH take
-// whatever the grammar has.
+// Each file has the grammar of one concept next to the code that reads it. To add a setting of the whole pipeline,
+// write its field in such a file, list it in Grammar, and read it in readSettings. Package pipeline copies it to the
+// plan. An option of a source, table or sink goes into source.go, table.go or sink.go. SQL needs no change: SET and
+// WITH take whatever the grammar has.
 package decl

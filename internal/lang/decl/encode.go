@@ -16,14 +16,23 @@ import (
 func encodeFormats() []*setting.Field {
 	return []*setting.Field{
 		{Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro binary encoding.", Fields: []*setting.Field{
-			{Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.avsc", Doc: "The writer schema file (JSON)."},
+			{
+				Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.avsc",
+				Doc: "The writer schema file (JSON).",
+			},
 			encodeRegistry(), subjectField(), registerField(),
 		}},
-		{Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.", Fields: []*setting.Field{
-			{Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.proto", Doc: "A .proto file. Imports are relative to its directory."},
-			{Name: "message", Kind: setting.String, Default: "the only message", Doc: "The message type to write."},
-			encodeRegistry(), subjectField(), registerField(),
-		}},
+		{
+			Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.",
+			Fields: []*setting.Field{
+				{
+					Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.proto",
+					Doc: "A .proto file. Imports are relative to its directory.",
+				},
+				{Name: "message", Kind: setting.String, Default: "the only message", Doc: "The message type to write."},
+				encodeRegistry(), subjectField(), registerField(),
+			},
+		},
 	}
 }
 
@@ -35,11 +44,17 @@ func encodeRegistry() *setting.Field {
 }
 
 func subjectField() *setting.Field {
-	return &setting.Field{Name: "subject", Kind: setting.String, Default: "`TOPIC-value`", Example: "subject: orders-value", Doc: "The registry subject."}
+	return &setting.Field{
+		Name: "subject", Kind: setting.String, Default: "`TOPIC-value`", Example: "subject: orders-value",
+		Doc: "The registry subject.",
+	}
 }
 
 func registerField() *setting.Field {
-	return &setting.Field{Name: "register", Kind: setting.Bool, Default: "false", Doc: "Registers the schema at startup if the subject lacks it. Otherwise it must be registered already."}
+	return &setting.Field{
+		Name: "register", Kind: setting.Bool, Default: "false",
+		Doc: "Registers the schema at startup if the subject lacks it. Otherwise it must be registered already.",
+	}
 }
 
 // Encode says what a sink's rows are written as.
@@ -83,7 +98,10 @@ func (b *reader) encodeSchema(s *Sink, dir string) {
 		b.Add(d.At, "encode: json", "sink %s: %s is a binary format, which only Kafka sinks support", s.Name, d.Form)
 	case d.Plain():
 	case d.settings == nil:
-		b.Add(d.At, "encode: {"+d.Form+": {schema: order."+map[string]string{"avro": "avsc", "protobuf": "proto"}[d.Form]+"}}", "sink %s: %s needs a schema", s.Name, d.Form)
+		b.Add(d.At, "encode: {"+d.Form+": {schema: order."+map[string]string{
+			"avro": "avsc", "protobuf": "proto",
+		}[d.Form]+"}}",
+			"sink %s: %s needs a schema", s.Name, d.Form)
 	case d.settings.Get("schema") != nil:
 		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
 		d.Subject = b.subject(s)
@@ -97,7 +115,8 @@ func (b *reader) subject(s *Sink) *schema.Subject {
 	if !n.Has("registry") {
 		for _, name := range []string{"subject", "register"} {
 			if c := n.Get(name); c != nil {
-				b.Add(c.At, "registry: shared, or registry: {url: http://127.0.0.1:8081}", "sink %s: %s needs a registry, and none is set", s.Name, name)
+				b.Add(c.At, "registry: shared, or registry: {url: http://127.0.0.1:8081}",
+					"sink %s: %s needs a registry, and none is set", s.Name, name)
 			}
 		}
 		return nil
@@ -115,7 +134,8 @@ func (b *reader) subject(s *Sink) *schema.Subject {
 		return d.Registry.AvroSubject(name, d.source, register)
 	}
 	if imports := d.proto.Imports(); len(imports) > 0 {
-		b.Add(n.Get("schema").At, "put what the message needs into one file", "sink %s: a schema that imports %s cannot be used with a registry", s.Name, strings.Join(imports, ", "))
+		b.Add(n.Get("schema").At, "put what the message needs into one file",
+			"sink %s: a schema that imports %s cannot be used with a registry", s.Name, strings.Join(imports, ", "))
 		return nil
 	}
 	return d.Registry.ProtoSubject(name, d.source, d.proto.Index(), register)

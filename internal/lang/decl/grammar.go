@@ -14,24 +14,52 @@ func Grammar(streams, queries, tests *setting.Field) *setting.Field {
 		Name: "pipeline file", Kind: setting.Object,
 		Doc: "A pipeline: sources, the streams that read them, and the states that the streams maintain.",
 		Fields: []*setting.Field{
-			{Name: "pipeline", Kind: setting.Name, Required: true, Doc: "The pipeline name, also used for its data directory and default consumer group.", Example: "pipeline: words"},
+			{
+				Name: "pipeline", Kind: setting.Name, Required: true,
+				Doc:     "The pipeline name, also used for its data directory and default consumer group.",
+				Example: "pipeline: words",
+			},
 			batchField(),
 			ledgerField(),
 			clusterField(),
-			{Name: "memory_limit", Kind: setting.Size, Min: plan.MinMemoryLimit, Default: "GOMEMLIMIT, or half of the cgroup's or machine's memory", Doc: "The memory budget for caches, fetched records and in-flight batches. When memory is short, batches shrink and wait for each other."},
+			{
+				Name: "memory_limit", Kind: setting.Size, Min: plan.MinMemoryLimit,
+				Default: "GOMEMLIMIT, or half of the cgroup's or machine's memory",
+				Doc: "The memory budget for caches, fetched records and in-flight batches. When memory is short, " +
+					"batches shrink and wait for each other.",
+			},
 			savepointsField(),
 			migrationField(),
 			connectionsField(),
 			keeperField(),
 			OnBadRecord("The default policy for records that fail decoding or a step."),
-			{Name: "rejected", Kind: setting.Object, Doc: "The retention of the state `_rejected`, which holds skipped and late rows.", Fields: []*setting.Field{
-				{Name: "retention", Kind: setting.Duration, Min: 1, Default: "unlimited", Doc: "How long a rejected row is kept, in batch time. It may stay up to 10% longer, and until the next batch."},
-			}},
+			{
+				Name: "rejected", Kind: setting.Object,
+				Doc: "The retention of the state `_rejected`, which holds skipped and late rows.",
+				Fields: []*setting.Field{
+					{
+						Name: "retention", Kind: setting.Duration, Min: 1, Default: "unlimited",
+						Doc: "How long a rejected row is kept, in batch time. It may stay up to 10% longer, and " +
+							"until the next batch.",
+					},
+				},
+			},
 			deadLettersField(),
-			{Name: "sources", Kind: setting.Map, Keys: setting.Name, Required: true, Doc: "The inputs, by name.", Item: sourceField()},
-			{Name: "states", Kind: setting.Map, Keys: setting.Name, Doc: "Tables and mirrored states. Undeclared states are kept only in the local store.", Item: stateField()},
+			{
+				Name: "sources", Kind: setting.Map, Keys: setting.Name, Required: true, Doc: "The inputs, by name.",
+				Item: sourceField(),
+			},
+			{
+				Name: "states", Kind: setting.Map, Keys: setting.Name,
+				Doc:  "Tables and mirrored states. Undeclared states are kept only in the local store.",
+				Item: stateField(),
+			},
 			streams,
-			{Name: "sinks", Kind: setting.Map, Keys: setting.Name, Doc: "The outputs. Each batch is written whole and once; destinations identify a sink by its name.", Item: sinkField()},
+			{
+				Name: "sinks", Kind: setting.Map, Keys: setting.Name,
+				Doc:  "The outputs. Each batch is written whole and once; destinations identify a sink by its name.",
+				Item: sinkField(),
+			},
 			queries,
 			tests,
 		},
@@ -42,21 +70,39 @@ func Grammar(streams, queries, tests *setting.Field) *setting.Field {
 func OnBadRecord(doc string) *setting.Field {
 	return &setting.Field{
 		Name: "on_bad_record", Kind: setting.Enum, Enum: []string{"stop", "skip", "dead_letter"}, Default: "stop",
-		Doc: doc + " `stop` fails with the record's location and cause before its batch is applied; `skip` stores it in `_rejected`; `dead_letter` sends it to `dead_letters`.",
+		Doc: doc + " `stop` fails with the record's location and cause before its batch is applied; `skip` stores it " +
+			"in `_rejected`; `dead_letter` sends it to `dead_letters`.",
 	}
 }
 
 func stateField() *setting.Field {
 	own := []*setting.Field{staticField(), LatestField()}
-	return &setting.Field{Name: "state", Kind: setting.Object, Fields: append(own, connectorFields(connector.States)...)}
+	return &setting.Field{
+		Name: "state", Kind: setting.Object, Fields: append(own, connectorFields(connector.States)...),
+	}
 }
 
 // connectionsField is the section `connections`: servers that several connectors share.
 func connectionsField() *setting.Field {
-	return &setting.Field{Name: "connections", Kind: setting.Object, Doc: "Shared server connections.", Fields: []*setting.Field{
-		{Name: "kafka", Kind: setting.Object, Doc: "The default Kafka cluster.", Fields: setting.FieldsOf(connectors.KafkaConnection(true))},
-		{Name: "registry", Kind: setting.Object, Doc: "The default schema registry for `avro` and `protobuf`. Not used if they set only `schema`.", Fields: registryFields()},
-		{Name: "postgres", Kind: setting.Object, Doc: "The default PostgreSQL database for states and sinks.", Fields: setting.FieldsOf(connectors.PostgresConnection(true))},
-		{Name: "redis", Kind: setting.Object, Doc: "The default Redis database.", Fields: setting.FieldsOf(connectors.RedisConnection(true))},
-	}}
+	return &setting.Field{
+		Name: "connections", Kind: setting.Object, Doc: "Shared server connections.", Fields: []*setting.Field{
+			{
+				Name: "kafka", Kind: setting.Object, Doc: "The default Kafka cluster.",
+				Fields: setting.FieldsOf(connectors.KafkaConnection(true)),
+			},
+			{
+				Name: "registry", Kind: setting.Object,
+				Doc:    "The default schema registry for `avro` and `protobuf`. Not used if they set only `schema`.",
+				Fields: registryFields(),
+			},
+			{
+				Name: "postgres", Kind: setting.Object, Doc: "The default PostgreSQL database for states and sinks.",
+				Fields: setting.FieldsOf(connectors.PostgresConnection(true)),
+			},
+			{
+				Name: "redis", Kind: setting.Object, Doc: "The default Redis database.",
+				Fields: setting.FieldsOf(connectors.RedisConnection(true)),
+			},
+		},
+	}
 }

@@ -8,31 +8,70 @@ import (
 )
 
 func ledgerField() *setting.Field {
-	return &setting.Field{Name: "ledger", Kind: setting.Object, Doc: "The history of committed batches, used by `ledger`, `replay` and to rebuild earlier states.", Fields: []*setting.Field{
-		{
-			Name: "changes", Kind: setting.Enum, Enum: []string{"digests", "keep"}, Default: "digests",
-			Doc: "`digests` stores a digest of each batch's changes, so replay can find the first batch that differs. `keep` also stores the changes on disk, so replay can show the key and both values.",
+	return &setting.Field{
+		Name: "ledger", Kind: setting.Object,
+		Doc: "The history of committed batches, used by `ledger`, `replay` and to rebuild earlier states.",
+		Fields: []*setting.Field{
+			{
+				Name: "changes", Kind: setting.Enum, Enum: []string{"digests", "keep"}, Default: "digests",
+				Doc: "`digests` stores a digest of each batch's changes, so replay can find the first batch that " +
+					"differs. `keep` also stores the changes on disk, so replay can show the key and both values.",
+			},
+			{
+				Name: "retention", Kind: setting.Object,
+				Doc: "Retention limits; the first one reached applies. Entries that replay's starting point or a " +
+					"savepoint needs are never trimmed.",
+				Fields: []*setting.Field{
+					{
+						Name: "age", Kind: setting.Duration, Default: "7d",
+						Doc: "The maximum age since commit; `0s` is unlimited.",
+					},
+					{
+						Name: "size", Kind: setting.Size, Default: "2GiB",
+						Doc: "The maximum disk size, including kept changes; `0` is unlimited.",
+					},
+					{
+						Name: "batches", Kind: setting.Int, Min: 1, Default: "unlimited",
+						Doc: "The maximum number of batches.",
+					},
+				},
+			},
+			{
+				Name: "held", Kind: setting.Object,
+				Doc: "Limits the entries that are kept beyond `retention` because a savepoint needs them. An older " +
+					"savepoint can still be restored, but not rolled forward with `--to-txid`.",
+				Fields: []*setting.Field{
+					{
+						Name: "age", Kind: setting.Duration, Default: "unlimited",
+						Doc: "The maximum age since commit; `0s` is unlimited.",
+					},
+					{
+						Name: "size", Kind: setting.Size, Default: "unlimited",
+						Doc: "The maximum disk size, including kept changes; `0` is unlimited.",
+					},
+				},
+			},
+			{
+				Name: "postgres", Kind: setting.Object,
+				Doc: "Stores the ledger, offsets, states and lock in PostgreSQL. The data directory becomes " +
+					"disposable, and `run --standby` can take over on any host. See [no-disk.md](no-disk.md).",
+				Fields: append(setting.FieldsOf(connectors.PostgresConnection(false)), &setting.Field{
+					Name: "lease", Kind: setting.Duration, Default: "10s",
+					Doc: "How long after the leader's last heartbeat a standby may take over; at least 200ms.",
+				}),
+			},
+			{
+				Name: "kafka", Kind: setting.Object,
+				Doc: "Like `postgres`, but in the Kafka topic `tridentd.<pipeline>.journal`, which the first run " +
+					"creates.",
+				Fields: append(setting.FieldsOf(connectors.KafkaConnection(false)), &setting.Field{
+					Name: "lease", Kind: setting.Duration, Default: "10s",
+					Doc: "The session timeout of the group that elects the leader. Brokers require at least 6s by " +
+						"default.",
+				}),
+			},
 		},
-		{Name: "retention", Kind: setting.Object, Doc: "Retention limits; the first one reached applies. Entries that replay's starting point or a savepoint needs are never trimmed.", Fields: []*setting.Field{
-			{Name: "age", Kind: setting.Duration, Default: "7d", Doc: "The maximum age since commit; `0s` is unlimited."},
-			{Name: "size", Kind: setting.Size, Default: "2GiB", Doc: "The maximum disk size, including kept changes; `0` is unlimited."},
-			{Name: "batches", Kind: setting.Int, Min: 1, Default: "unlimited", Doc: "The maximum number of batches."},
-		}},
-		{Name: "held", Kind: setting.Object, Doc: "Limits the entries that are kept beyond `retention` because a savepoint needs them. An older savepoint can still be restored, but not rolled forward with `--to-txid`.", Fields: []*setting.Field{
-			{Name: "age", Kind: setting.Duration, Default: "unlimited", Doc: "The maximum age since commit; `0s` is unlimited."},
-			{Name: "size", Kind: setting.Size, Default: "unlimited", Doc: "The maximum disk size, including kept changes; `0` is unlimited."},
-		}},
-		{
-			Name: "postgres", Kind: setting.Object,
-			Doc:    "Stores the ledger, offsets, states and lock in PostgreSQL. The data directory becomes disposable, and `run --standby` can take over on any host. See [no-disk.md](no-disk.md).",
-			Fields: append(setting.FieldsOf(connectors.PostgresConnection(false)), &setting.Field{Name: "lease", Kind: setting.Duration, Default: "10s", Doc: "How long after the leader's last heartbeat a standby may take over; at least 200ms."}),
-		},
-		{
-			Name: "kafka", Kind: setting.Object,
-			Doc:    "Like `postgres`, but in the Kafka topic `tridentd.<pipeline>.journal`, which the first run creates.",
-			Fields: append(setting.FieldsOf(connectors.KafkaConnection(false)), &setting.Field{Name: "lease", Kind: setting.Duration, Default: "10s", Doc: "The session timeout of the group that elects the leader. Brokers require at least 6s by default."}),
-		},
-	}}
+	}
 }
 
 // journal returns the place that the setting ledger names. It returns nil if there is none, or after reporting a fault.
@@ -98,7 +137,8 @@ func clusterField() *setting.Field {
 		Doc: "Spreads the pipeline over all processes that run it. Implies `ledger: {kafka: {}}`.",
 		Fields: []*setting.Field{{
 			Name: "slots", Kind: setting.Int, Min: 1, Required: true, Example: "slots: 12",
-			Doc: "The number of parts into which states and work are divided, at most 256. Changing it needs a savepoint.",
+			Doc: "The number of parts into which states and work are divided, at most 256. Changing it needs a " +
+				"savepoint.",
 		}},
 	}
 }

@@ -7,17 +7,31 @@ import (
 
 func migrationField() *setting.Field {
 	names := func(name, doc string) *setting.Field {
-		return &setting.Field{Name: name, Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Doc: doc}
+		return &setting.Field{
+			Name: name, Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Doc: doc,
+		}
 	}
 	return &setting.Field{
 		Name: "migration", Kind: setting.Object,
-		Doc: "What happens to the stored states, if this version of the pipeline does not fit them. It is applied once.",
+		Doc: "What happens to the stored states, if this version of the pipeline does not fit them. It is applied " +
+			"once.",
 		Fields: []*setting.Field{
-			{Name: "name", Kind: setting.Name, Required: true, Doc: "Identifies the change. A store applies each name once, so give each change a new one."},
+			{
+				Name: "name", Kind: setting.Name, Required: true,
+				Doc: "Identifies the change. A store applies each name once, so give each change a new one.",
+			},
 			names("rebuild", "Existing states to recompute with this version, or `all`."),
 			names("backfill", "New states to fill from the input that has been read so far."),
-			{Name: "from_input", Kind: setting.Bool, Default: "false", Doc: "Rebuilds and backfills from what the sources still hold, if the ledger has been trimmed or recorded input is gone."},
-			{Name: "accept", Kind: setting.Bool, Default: "false", Doc: "Keeps the rows of states although the steps that feed them have changed, and treats what looks renamed as new."},
+			{
+				Name: "from_input", Kind: setting.Bool, Default: "false",
+				Doc: "Rebuilds and backfills from what the sources still hold, if the ledger has been trimmed or " +
+					"recorded input is gone.",
+			},
+			{
+				Name: "accept", Kind: setting.Bool, Default: "false",
+				Doc: "Keeps the rows of states although the steps that feed them have changed, and treats what looks " +
+					"renamed as new.",
+			},
 			names("rename", "States and sources that have a new name, each as `OLD=NEW`. If a state and a source have the same name, put `state:` or `source:` in front."),
 			names("drop", "States that are no longer in the pipeline, and whose rows are deleted."),
 		},

@@ -23,13 +23,25 @@ const sharedRegistry = "shared"
 
 func registryFields() []*setting.Field {
 	return []*setting.Field{
-		{Name: "url", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.String}, Example: "url: http://127.0.0.1:8081", Doc: "The registry URL. Additional URLs are used for failover."},
+		{
+			Name: "url", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.String},
+			Example: "url: http://127.0.0.1:8081", Doc: "The registry URL. Additional URLs are used for failover.",
+		},
 		{Name: "user", Kind: setting.String, Doc: "The username."},
-		{Name: "password", Kind: setting.String, Doc: "The password. Prefer an environment variable or file.", Example: "password: ${REGISTRY_PASSWORD}"},
+		{
+			Name: "password", Kind: setting.String, Doc: "The password. Prefer an environment variable or file.",
+			Example: "password: ${REGISTRY_PASSWORD}",
+		},
 		{Name: "password_file", Kind: setting.String, Doc: "A password file."},
-		{Name: "token", Kind: setting.String, Doc: "A bearer token, instead of a username.", Example: "token: ${REGISTRY_TOKEN}"},
+		{
+			Name: "token", Kind: setting.String, Doc: "A bearer token, instead of a username.",
+			Example: "token: ${REGISTRY_TOKEN}",
+		},
 		{Name: "token_file", Kind: setting.String, Doc: "A token file, read for each request."},
-		{Name: "headers", Kind: setting.Map, Keys: setting.String, Item: &setting.Field{Kind: setting.String}, Doc: "Additional HTTP headers.", Example: "headers: {target-sr-cluster: lsrc-123}"},
+		{
+			Name: "headers", Kind: setting.Map, Keys: setting.String, Item: &setting.Field{Kind: setting.String},
+			Doc: "Additional HTTP headers.", Example: "headers: {target-sr-cluster: lsrc-123}",
+		},
 		{Name: "tls", Kind: setting.Object, Doc: "Certificates for an https URL.", Fields: []*setting.Field{
 			{Name: "ca_file", Kind: setting.String, Doc: "Trusted CAs (PEM), replacing the system's."},
 			{Name: "cert_file", Kind: setting.String, Doc: "The client certificate (PEM)."},
@@ -40,24 +52,42 @@ func registryFields() []*setting.Field {
 
 func registryField() *setting.Field {
 	return &setting.Field{
-		Name: "registry", Kind: setting.Enum, Enum: []string{sharedRegistry}, Default: "none with `schema`, otherwise from `connections`",
-		Doc:    "The schema registry; records start with the writer schema's ID. `shared` uses `connections`.",
-		EnumOr: &setting.Field{Kind: setting.Object, Fields: registryFields()},
+		Name: "registry", Kind: setting.Enum, Enum: []string{sharedRegistry},
+		Default: "none with `schema`, otherwise from `connections`",
+		Doc:     "The schema registry; records start with the writer schema's ID. `shared` uses `connections`.",
+		EnumOr:  &setting.Field{Kind: setting.Object, Fields: registryFields()},
 	}
 }
 
 // schemaFormats are the forms of records that follow a schema, as decode takes them.
 func schemaFormats() []*setting.Field {
 	return []*setting.Field{
-		{Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro's binary encoding, or Avro container files.", Fields: []*setting.Field{
-			{Name: "schema", Kind: setting.String, Example: "schema: order.avsc", Doc: "A schema file (JSON): the reader schema with a registry or container files, otherwise the writer schema."},
-			registryField(),
-		}},
-		{Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.", Fields: []*setting.Field{
-			{Name: "schema", Kind: setting.String, Example: "schema: order.proto", Doc: "A .proto file. Imports are relative to its directory. With a registry, a record of another message type is a bad record."},
-			{Name: "message", Kind: setting.String, Default: "the only message", Doc: "The message type of the records."},
-			registryField(),
-		}},
+		{
+			Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro's binary encoding, or Avro container files.",
+			Fields: []*setting.Field{
+				{
+					Name: "schema", Kind: setting.String, Example: "schema: order.avsc",
+					Doc: "A schema file (JSON): the reader schema with a registry or container files, otherwise the " +
+						"writer schema.",
+				},
+				registryField(),
+			},
+		},
+		{
+			Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.",
+			Fields: []*setting.Field{
+				{
+					Name: "schema", Kind: setting.String, Example: "schema: order.proto",
+					Doc: "A .proto file. Imports are relative to its directory. With a registry, a record of another " +
+						"message type is a bad record.",
+				},
+				{
+					Name: "message", Kind: setting.String, Default: "the only message",
+					Doc: "The message type of the records.",
+				},
+				registryField(),
+			},
+		},
 	}
 }
 
@@ -151,7 +181,8 @@ func (b *reader) schema(format string, n *setting.Node, at diag.Pos, dir, what s
 	case reg != nil, file == nil && shared != nil:
 		d.Registry = b.registry(shared)
 	case file == nil && !n.Has("registry") && !n.Has("schema"):
-		b.Add(at, "for example schema: order.avsc, or registry: {url: http://127.0.0.1:8081}", "%s: %s needs a schema or a registry", what, format)
+		b.Add(at, "for example schema: order.avsc, or registry: {url: http://127.0.0.1:8081}",
+			"%s: %s needs a schema or a registry", what, format)
 	}
 	if file == nil {
 		if m := n.Get("message"); m != nil {
@@ -209,9 +240,11 @@ func (d *Schema) read(path, message string) error {
 func (b *reader) registry(n *setting.Node) *schema.Registry {
 	tls := n.Get("tls")
 	cfg := schema.Config{
-		URLs: n.Get("url").Texts(), User: n.Get("user").Str(), Password: n.Get("password").Str(), PasswordFile: n.Get("password_file").Str(),
-		CAFile: tls.Get("ca_file").Str(), CertFile: tls.Get("cert_file").Str(), KeyFile: tls.Get("key_file").Str(),
-		Token: n.Get("token").Str(), TokenFile: n.Get("token_file").Str(), Headers: map[string]string{},
+		URLs: n.Get("url").Texts(), User: n.Get("user").Str(), Password: n.Get("password").Str(),
+		PasswordFile: n.Get("password_file").Str(),
+		CAFile:       tls.Get("ca_file").Str(), CertFile: tls.Get("cert_file").Str(),
+		KeyFile: tls.Get("key_file").Str(),
+		Token:   n.Get("token").Str(), TokenFile: n.Get("token_file").Str(), Headers: map[string]string{},
 	}
 	if headers := n.Get("headers"); headers != nil {
 		for _, name := range headers.Keys {

@@ -17,18 +17,27 @@ import (
 func sinkField() *setting.Field {
 	return &setting.Field{Name: "sink", Kind: setting.Object, Fields: slices.Concat([]*setting.Field{
 		{
-			Name: "from", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.Name}, Example: "from: unpaid",
-			Doc: "The input source or stream. A list merges them.",
+			Name: "from", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.Name},
+			Example: "from: unpaid",
+			Doc:     "The input source or stream. A list merges them.",
 		},
 	}, connectorFields(connector.Sinks), []*setting.Field{
 		{
-			Name: "encode", Kind: setting.Enum, Enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string"}, Default: "json",
-			Doc:    "The value format. `json`: an object of the row's fields. Files only: `csv`, `parquet`. Kafka only: `avro` and `protobuf`, with a schema; `bytes` and `string`, which write `value` or the only field (null is a tombstone).",
+			Name: "encode", Kind: setting.Enum,
+			Enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string"}, Default: "json",
+			Doc: "The value format. `json`: an object of the row's fields. Files only: `csv`, `parquet`. Kafka " +
+				"only: `avro` and `protobuf`, with a schema; `bytes` and `string`, which write `value` or the only " +
+				"field (null is a tombstone).",
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: encodeFormats()},
 		},
 		changesField(),
 		deliveredByField(),
-		{Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "all known fields", Example: "fields: [id, amount]", Doc: "The fields to write, in order. Known fields come from `types`, a file header or steps; undeclared JSON fields must be listed."},
+		{
+			Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+			Default: "all known fields", Example: "fields: [id, amount]",
+			Doc: "The fields to write, in order. Known fields come from `types`, a file header or steps; undeclared " +
+				"JSON fields must be listed.",
+		},
 	})}
 }
 
@@ -195,7 +204,8 @@ func (b *reader) tableRows(s *Sink, entry *setting.Node) {
 	s.Table = true
 	for _, f := range []string{"encode", "fields"} {
 		if v := entry.Get(f); v != nil {
-			b.Add(v.KeyAt, "leave it out", "%s cannot be used with a table; its columns setting selects what is written", f)
+			b.Add(v.KeyAt, "leave it out",
+				"%s cannot be used with a table; its columns setting selects what is written", f)
 		}
 	}
 	if f := s.Settings.Get("columns"); f != nil {

@@ -19,8 +19,10 @@ const (
 
 func changesField() *setting.Field {
 	return &setting.Field{
-		Name: "changes", Kind: setting.Enum, Enum: []string{"upsert"}, Default: "new rows only", Example: "changes: upsert",
-		Doc: "Writes the deletes of an updating stream too. `upsert` replaces or deletes the row of each changed `key` " +
+		Name: "changes", Kind: setting.Enum, Enum: []string{"upsert"}, Default: "new rows only",
+		Example: "changes: upsert",
+		Doc: "Writes the deletes of an updating stream too. `upsert` replaces or deletes the row of each changed " +
+			"`key` " +
 			"in a table or in Redis, and writes keyed records and tombstones to Kafka.",
 		EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
 			{

@@ -73,7 +73,8 @@ func (d *Files) column(name string, t vec.Type) filesink.Column {
 }
 
 var columnTypes = map[vec.Kind]filesink.Type{
-	vec.Null: filesink.TypeString, vec.Bool: filesink.TypeBool, vec.Int: filesink.TypeInt, vec.Float: filesink.TypeFloat, vec.Decimal: filesink.TypeDecimal,
+	vec.Null: filesink.TypeString, vec.Bool: filesink.TypeBool, vec.Int: filesink.TypeInt,
+	vec.Float: filesink.TypeFloat, vec.Decimal: filesink.TypeDecimal,
 	vec.String: filesink.TypeString, vec.Bytes: filesink.TypeBytes, vec.Time: filesink.TypeTimestamp,
 	vec.Any: filesink.TypeJSON, vec.List: filesink.TypeList,
 }
@@ -100,7 +101,9 @@ func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from st
 		return
 	}
 	if !slices.Equal(d.format.Columns, columns) {
-		r.Add(s.At, "list fields that all of them have, with the same types", "sink %s: %s have the columns %s, %s have %s, but all rows of a file need the same columns", s.Name, from, d.text(columns), d.first, d.text(d.format.Columns))
+		r.Add(s.At, "list fields that all of them have, with the same types",
+			"sink %s: %s have the columns %s, %s have %s, but all rows of a file need the same columns", s.Name, from,
+			d.text(columns), d.first, d.text(d.format.Columns))
 	}
 }
 

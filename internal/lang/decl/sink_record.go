@@ -24,7 +24,8 @@ func (b *reader) kafkaRecord(s *Sink) {
 		}
 	}
 	if d.Tombstone != nil && !s.Settings.Has("key") {
-		b.Add(d.Tombstone.Node.At, "key: id", "sink %s: delete_if needs a key, because a tombstone deletes by key", s.Name)
+		b.Add(d.Tombstone.Node.At, "key: id",
+			"sink %s: delete_if needs a key, because a tombstone deletes by key", s.Name)
 	}
 }
 

@@ -26,8 +26,8 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 	return nil
 }
 
-// WritesDocumentText reports whether the sink stores the text of each jsonb in a column of type t. CSV and SQLite have no
-// arrays, and store one as a JSON array of its documents.
+// WritesDocumentText reports whether the sink stores the text of each jsonb in a column of type t. CSV and SQLite have
+// no arrays, and store one as a JSON array of its documents.
 func (s *Sink) WritesDocumentText(t sqlfunc.Type) bool {
 	switch {
 	case t.Elem() != sqlfunc.JSONB:

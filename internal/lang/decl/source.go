@@ -16,21 +16,42 @@ import (
 )
 
 func sourceField() *setting.Field {
-	return &setting.Field{Name: "source", Kind: setting.Object, Fields: slices.Concat(connectorFields(connector.Sources), []*setting.Field{
-		sourceDecode(),
-		decodeKeyField(),
-		tombstonesField(),
-		typesField(),
-		{Name: "time", Kind: setting.Object, Doc: "Event time, which windows need.", Fields: []*setting.Field{
-			{Name: "field", Kind: setting.FieldRef, Doc: "The event time field, declared as a timestamp."},
-			{Name: "expr", Kind: setting.Expr, Doc: "An expression instead of `field`, such as `timestamp(day + \" \" + clock)`."},
-			{Name: "lateness", Kind: setting.Duration, Default: "0s", Doc: "How far out of order events may arrive. The watermark stays this far behind the latest event time."},
-			{Name: "idle", Kind: setting.Duration, Default: "1m", Doc: "A partition that has had no new record for this long no longer holds back the watermark."},
-			{Name: "future", Kind: setting.Duration, Default: "1h", Doc: "A row whose time is more than this ahead of the batch timestamp is rejected. It goes to `_rejected`, or to `dead_letters` under that policy."},
-		}},
-		OnBadRecord("Overrides the pipeline's policy."),
-		{Name: "load", Kind: setting.Enum, Enum: []string{"first"}, Default: "with the others", Doc: "Fills this source's tables before any lookup: the other sources wait until it has reached the end that it had when the pipeline first started."},
-	})}
+	return &setting.Field{
+		Name: "source", Kind: setting.Object,
+		Fields: slices.Concat(connectorFields(connector.Sources), []*setting.Field{
+			sourceDecode(),
+			decodeKeyField(),
+			tombstonesField(),
+			typesField(),
+			{Name: "time", Kind: setting.Object, Doc: "Event time, which windows need.", Fields: []*setting.Field{
+				{Name: "field", Kind: setting.FieldRef, Doc: "The event time field, declared as a timestamp."},
+				{
+					Name: "expr", Kind: setting.Expr,
+					Doc: "An expression instead of `field`, such as `timestamp(day + \" \" + clock)`.",
+				},
+				{
+					Name: "lateness", Kind: setting.Duration, Default: "0s",
+					Doc: "How far out of order events may arrive. The watermark stays this far behind the latest " +
+						"event time.",
+				},
+				{
+					Name: "idle", Kind: setting.Duration, Default: "1m",
+					Doc: "A partition that has had no new record for this long no longer holds back the watermark.",
+				},
+				{
+					Name: "future", Kind: setting.Duration, Default: "1h",
+					Doc: "A row whose time is more than this ahead of the batch timestamp is rejected. It goes to " +
+						"`_rejected`, or to `dead_letters` under that policy.",
+				},
+			}},
+			OnBadRecord("Overrides the pipeline's policy."),
+			{
+				Name: "load", Kind: setting.Enum, Enum: []string{"first"}, Default: "with the others",
+				Doc: "Fills this source's tables before any lookup: the other sources wait until it has reached the " +
+					"end that it had when the pipeline first started.",
+			},
+		}),
+	}
 }
 
 // Source is one of `sources`.
@@ -143,7 +164,8 @@ func (c *connecting) connectSource(d *Source) Input {
 func (c *connecting) unshared(d *Source, mirrored []string) {
 	for _, what := range mirrored {
 		if other, ok := c.mirrored[what]; ok {
-			c.Add(d.At, "give one of them group: NAME, or group: off", "sources %s and %s would both write %s", other, d.Name, what)
+			c.Add(d.At, "give one of them group: NAME, or group: off",
+				"sources %s and %s would both write %s", other, d.Name, what)
 			return
 		}
 	}

@@ -9,12 +9,18 @@ import (
 )
 
 func staticField() *setting.Field {
-	return &setting.Field{Name: "static", Kind: setting.Object, Operator: true, Doc: "A `lookup` table, loaded at startup.", Fields: []*setting.Field{
-		{Name: "file", Kind: setting.Object, Operator: true, Required: true, Doc: "The table's files.", Fields: setting.FieldsOf(connectors.FileSourceSettings())},
-		tableDecode(),
-		typesField(),
-		{Name: "key", Kind: setting.FieldRef, Required: true, Doc: "The lookup field. Its values must be unique."},
-	}}
+	return &setting.Field{
+		Name: "static", Kind: setting.Object, Operator: true, Doc: "A `lookup` table, loaded at startup.",
+		Fields: []*setting.Field{
+			{
+				Name: "file", Kind: setting.Object, Operator: true, Required: true, Doc: "The table's files.",
+				Fields: setting.FieldsOf(connectors.FileSourceSettings()),
+			},
+			tableDecode(),
+			typesField(),
+			{Name: "key", Kind: setting.FieldRef, Required: true, Doc: "The lookup field. Its values must be unique."},
+		},
+	}
 }
 
 // Static is a static table of `states`.

@@ -11,13 +11,33 @@ import (
 
 // LatestField returns the grammar of a table of latest values.
 func LatestField() *setting.Field {
-	return &setting.Field{Name: "latest", Kind: setting.Object, Operator: true, Doc: "The latest row per key of a source or stream, for `lookup` or as an updating stream. Tombstones delete rows. See [tables.md](tables.md).", Fields: append([]*setting.Field{
-		{Name: "from", Kind: setting.Name, Required: true, Doc: "The input source or stream."},
-		{Name: "key", Kind: setting.List, Item: &setting.Field{Kind: setting.Expr}, Required: true, Example: "key: string(_key)", Doc: "The key fields or expressions. Key columns take the field's name, or `key`, `key2`, … for expressions. A null key is a bad record."},
-		{Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "known fields, and those that lookups use", Example: "fields: [name, country]", Doc: "The non-key fields to keep."},
-		{Name: "history", Kind: setting.Duration, Min: 1, Default: "none", Example: "history: 30d", Doc: "How long replaced rows are kept, in event time, for a `lookup` with `as_of`."},
-		{Name: "remove", Kind: setting.Expr, Default: "none", Example: `remove: op == "d"`, Doc: "If true, deletes the row with this key."},
-	}, TTLFields("")...)}
+	return &setting.Field{
+		Name: "latest", Kind: setting.Object, Operator: true,
+		Doc: "The latest row per key of a source or stream, for `lookup` or as an updating stream. Tombstones delete " +
+			"rows. See [tables.md](tables.md).",
+		Fields: append([]*setting.Field{
+			{Name: "from", Kind: setting.Name, Required: true, Doc: "The input source or stream."},
+			{
+				Name: "key", Kind: setting.List, Item: &setting.Field{Kind: setting.Expr}, Required: true,
+				Example: "key: string(_key)",
+				Doc: "The key fields or expressions. Key columns take the field's name, or `key`, `key2`, … for " +
+					"expressions. A null key is a bad record.",
+			},
+			{
+				Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+				Default: "known fields, and those that lookups use", Example: "fields: [name, country]",
+				Doc: "The non-key fields to keep.",
+			},
+			{
+				Name: "history", Kind: setting.Duration, Min: 1, Default: "none", Example: "history: 30d",
+				Doc: "How long replaced rows are kept, in event time, for a `lookup` with `as_of`.",
+			},
+			{
+				Name: "remove", Kind: setting.Expr, Default: "none", Example: `remove: op == "d"`,
+				Doc: "If true, deletes the row with this key.",
+			},
+		}, TTLFields("")...),
+	}
 }
 
 // Table is a table that keeps the latest row of each key: an entry of `states` with `latest`, or a table in SQL that
@@ -37,7 +57,8 @@ type Table struct {
 func (b *reader) table(name string, n, settings *setting.Node) *Table {
 	t := &Table{
 		Name: name, At: n.KeyAt, Settings: settings,
-		From: settings.Get("from"), Fields: settings.Get("fields"), History: settings.Get("history"), TTL: TTLOf(settings),
+		From: settings.Get("from"), Fields: settings.Get("fields"), History: settings.Get("history"),
+		TTL: TTLOf(settings),
 	}
 	if key := settings.Get("key"); key != nil {
 		t.Key = b.tableKey(key)

@@ -9,8 +9,16 @@ import (
 // TTLFields returns the settings that make rows expire: as options of the given operator, or of none.
 func TTLFields(of string) []*setting.Field {
 	return []*setting.Field{
-		{Name: "ttl", Kind: setting.Duration, Of: of, Min: 1, Default: "none", Example: "ttl: 30d", Doc: "Expires a row this long after its last change. Windows use `retention` instead. See [tables.md](tables.md#rows-that-expire)."},
-		{Name: "ttl_by", Kind: setting.Enum, Of: of, Enum: []string{"event", "batch"}, Default: "event", Doc: "`event` measures `ttl` from the latest event time that changed the row to the watermark or, in an aggregate or a `dedup` of append-only rows, to a later row of its key; `batch` uses batch timestamps."},
+		{
+			Name: "ttl", Kind: setting.Duration, Of: of, Min: 1, Default: "none", Example: "ttl: 30d",
+			Doc: "Expires a row this long after its last change. Windows use `retention` instead. See " +
+				"[tables.md](tables.md#rows-that-expire).",
+		},
+		{
+			Name: "ttl_by", Kind: setting.Enum, Of: of, Enum: []string{"event", "batch"}, Default: "event",
+			Doc: "`event` measures `ttl` from the latest event time that changed the row to the watermark or, in an " +
+				"aggregate or a `dedup` of append-only rows, to a later row of its key; `batch` uses batch timestamps.",
+		},
 	}
 }
 

@@ -17,18 +17,27 @@ import (
 func typesField() *setting.Field {
 	epochs := []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns", "timestamp_days"}
 	return &setting.Field{
-		Name: "types", Kind: setting.Map, Keys: setting.FieldRef, Example: "types: {amount: decimal, placed_at: timestamp}",
+		Name: "types", Kind: setting.Map, Keys: setting.FieldRef,
+		Example: "types: {amount: decimal, placed_at: timestamp}",
 		Doc: "Field types, checked on every record. Undeclared CSV columns are strings, and JSON fields " +
 			"are `any`. See [Times](formats.md#times) for units, layouts and zones.",
 		Item: &setting.Field{
-			Kind: setting.Enum, Enum: slices.Concat(types.ScalarNames(), epochs, []string{"any"}), Doc: "The field's type.",
+			Kind: setting.Enum, Enum: slices.Concat(types.ScalarNames(), epochs, []string{"any"}),
+			Doc: "The field's type.",
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
 				{
-					Name: "type", Kind: setting.Enum, Enum: append([]string{"timestamp"}, epochs...), Default: "timestamp",
-					Doc: "The suffix is the unit of numbers since 1970.",
+					Name: "type", Kind: setting.Enum, Enum: append([]string{"timestamp"}, epochs...),
+					Default: "timestamp",
+					Doc:     "The suffix is the unit of numbers since 1970.",
 				},
-				{Name: "layout", Kind: setting.String, Default: "all common layouts", Doc: "The time layout, such as `%d/%m/%Y %H:%M`."},
-				{Name: "zone", Kind: setting.String, Default: "UTC", Doc: "The zone for times without one, such as `Europe/Paris`."},
+				{
+					Name: "layout", Kind: setting.String, Default: "all common layouts",
+					Doc: "The time layout, such as `%d/%m/%Y %H:%M`.",
+				},
+				{
+					Name: "zone", Kind: setting.String, Default: "UTC",
+					Doc: "The zone for times without one, such as `Europe/Paris`.",
+				},
 			}},
 		},
 	}

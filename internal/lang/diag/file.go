@@ -36,7 +36,8 @@ func ReadFile(path string) ([]byte, error) {
 	return src, nil
 }
 
-// NewReporter returns the reporter of a file. It accepts UTF-8, UTF-16 with a byte order mark, and any kind of line end.
+// NewReporter returns the reporter of a file. It accepts UTF-8, UTF-16 with a byte order mark, and any kind of line
+// end.
 func NewReporter(name string, src []byte, d Dialect) (*Reporter, error) {
 	if len(src) > MaxFileBytes {
 		return nil, Problems{{

@@ -31,7 +31,8 @@ func (b *Binder) PartitionBy(op rel.Operator, by *setting.Node, e *bind.Env, end
 	return in
 }
 
-// KeyBy is PartitionBy for an operator whose key consists of those fields. Conflicting types are reported at the given position.
+// KeyBy is PartitionBy for an operator whose key consists of those fields. Conflicting types are reported at the given
+// position.
 func (b *Binder) KeyBy(op rel.Operator, by *setting.Node, e *bind.Env, end rel.Exit, at diag.Pos) *rel.Input {
 	x := op.Base()
 	first := len(x.Inputs) == 0
@@ -57,7 +58,8 @@ func (b *Binder) CheckOperationField(name string, e *bind.Env, at diag.Pos) {
 	}
 }
 
-// AddEventsInput ends a path at an operator that makes events. key lists the fields that identify a row, and may be nil.
+// AddEventsInput ends a path at an operator that makes events. key lists the fields that identify a row, and may be
+// nil.
 func (b *Binder) AddEventsInput(op *rel.Events, key *setting.Node, e *bind.Env, end rel.Exit, at diag.Pos) {
 	b.KeyBy(op, key, e, end, at)
 	if key != nil && e.Rows().Updating() {

@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
-// Typed binds an expression and returns its type. If it is invalid, or always null, that type is Any, so that uses of its
-// value are not reported as well.
+// Typed binds an expression and returns its type. If it is invalid, or always null, that type is Any, so that uses of
+// its value are not reported as well.
 func (b *Binder) Typed(x decl.Expr, e *bind.Env) (*scalar.Expr, types.Type) {
 	switch bound, errs := x.Parsed.Bind(e.Scope); {
 	case len(errs) > 0:
@@ -77,7 +77,8 @@ func (b *Binder) merge(at diag.Pos, f *types.Field, t types.Type) {
 
 // Disagree reports that two paths give a field different types.
 func (b *Binder) Disagree(at diag.Pos, what string, one, other types.Type) {
-	b.Add(at, "declare the same type for both in types", "the merged streams disagree: %s is %s in one and %s in another",
+	b.Add(at, "declare the same type for both in types",
+		"the merged streams disagree: %s is %s in one and %s in another",
 		what, TypeText(one), TypeText(other))
 }
 

@@ -89,7 +89,8 @@ func (b *Binder) checkTransactions(s *decl.Source) {
 	case commits.Decode.Changes != nil:
 		b.Add(n.At, hint, "source %s has change events, not the records of the transaction topic", n.Text)
 	case s.Decode.Changes.Flattened:
-		b.Add(n.KeyAt, "remove the transform from the connector", "flattened events do not say which transaction they belong to")
+		b.Add(n.KeyAt, "remove the transform from the connector",
+			"flattened events do not say which transaction they belong to")
 	}
 }
 

@@ -72,7 +72,8 @@ func (b *Binder) AddTableInput(l *rel.Latest, t *decl.Table, e *bind.Env, end re
 func (b *Binder) checkCapturedKey(t *decl.Table) {
 	for _, x := range t.Key {
 		if name, ok := x.Parsed.Name(); !ok || catalog.IsProperty(name) || name == catalog.OpField {
-			b.Add(x.Node.At, "name the columns of the primary key", "the key of a table of change events consists of columns")
+			b.Add(x.Node.At, "name the columns of the primary key",
+				"the key of a table of change events consists of columns")
 		}
 	}
 }

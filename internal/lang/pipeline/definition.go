@@ -19,7 +19,9 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 			{Name: "on_bad_record", Value: s.OnBad.String(), Policy: true},
 		}}
 		if s.OnBad == plan.DeadLetter || computed.Policies.Dead() {
-			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.Decl.Dead.Limit.Definition(), Policy: true})
+			part.Settings = append(part.Settings, plan.Setting{
+				Name: "dead_letters", Value: p.Decl.Dead.Limit.Definition(), Policy: true,
+			})
 		}
 		zoned := func(t decl.Type) bool { return t.Time != nil && t.Time.Zone != nil }
 		if s.Decode.Changes != nil && !s.Decode.IgnoresZones && slices.ContainsFunc(s.Decode.Types, zoned) {

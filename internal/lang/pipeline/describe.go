@@ -21,7 +21,8 @@ func (p *Pipeline) text(computed Description) string {
 	for _, s := range p.Decl.Sources {
 		fmt.Fprintf(&b, "source %s: %s; %s; on_bad_record %d", s.Name, s.Input.Describe, s.Decode.Text(), s.OnBad)
 		if t := s.Time; t != nil {
-			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.TimeField.Text, t.Lateness, cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture))
+			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.TimeField.Text, t.Lateness,
+				cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture))
 		}
 		if s.Decode.SkipTombstones {
 			b.WriteString("; tombstones skip")
@@ -66,7 +67,10 @@ func (p *Pipeline) lines(computed Description) []string {
 		if s.Load {
 			lines = append(lines, "  read to its present end before other sources begin")
 		}
-		lines = append(lines, "  "+[...]string{plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected", plan.DeadLetter: "bad records become dead letters"}[s.OnBad])
+		lines = append(lines, "  "+[...]string{
+			plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected",
+			plan.DeadLetter: "bad records become dead letters",
+		}[s.OnBad])
 	}
 	for _, s := range p.Decl.Statics {
 		lines = append(lines, fmt.Sprintf("table %s: %s, by %s", s.Name, s.Input.Describe, s.Key.Text))

@@ -70,7 +70,7 @@ type Description struct {
 // Choices are the earlier meanings and plans that a store has kept. They are zero for a new store.
 type Choices struct {
 	plan.Choices
-	// RetractingTTLs names the states with a TTL that retract in the corrected plan. If an outdated state upstream makes
-	// their input append-only, their TTLs have the old meaning too.
+	// RetractingTTLs names the states with a TTL that retract in the corrected plan. If an outdated state upstream
+	// makes their input append-only, their TTLs have the old meaning too.
 	RetractingTTLs []string
 }

@@ -75,10 +75,12 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 		add(op.Interval() && canBeLate, LateByBatches)
 	case *rel.Over:
 		add(op.ByEventTime() && canBeLate, LateByBatches)
-		add(op.ByEventTime() && (op.Range == 0 || slices.ContainsFunc(op.Values, isLag)), "among rows with the same time, "+arrivalOrder)
+		add(op.ByEventTime() && (op.Range == 0 || slices.ContainsFunc(op.Values, isLag)),
+			"among rows with the same time, "+arrivalOrder)
 	case *rel.StateLookup:
 		add(op.AsOf(), LateByBatches)
-		add(op.AsOf() && b.Builder.Retracted(op.In), "a row keeps the version that it has found, even if that changes later")
+		add(op.AsOf() && b.Builder.Retracted(op.In),
+			"a row keeps the version that it has found, even if that changes later")
 		add(!op.AsOf(), "finds the row of "+op.In.Base().State.Name+" as the current batch leaves it")
 	case *rel.Latest: // change events carry their log positions
 		add(!op.Captured && !b.Builder.Retracted(op), "which row of a key is kept "+arrivalOrder)

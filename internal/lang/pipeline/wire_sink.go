@@ -49,7 +49,9 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 		all = append(all, out)
 	}
 	if p.Decl.Dead != nil {
-		all = append(all, &catalog.Sink{Connector: p.planSink(plan.DeadLettersSink, p.Decl.Dead.Sink.Describe+", dead letters", p.Decl.Dead.Sink.Target)})
+		all = append(all, &catalog.Sink{
+			Connector: p.planSink(plan.DeadLettersSink, p.Decl.Dead.Sink.Describe+", dead letters", p.Decl.Dead.Sink.Target),
+		})
 	}
 	slices.SortFunc(all, func(a, b *catalog.Sink) int { return strings.Compare(a.Connector.Name, b.Connector.Name) })
 	return all

@@ -23,7 +23,8 @@ func FieldsOf(settings []connector.Setting) []*Field {
 
 func fieldOf(s connector.Setting) *Field {
 	f := &Field{
-		Name: s.Name, Kind: settingKinds[s.Kind], Doc: s.Doc, Default: s.Default, Example: s.Example, Required: s.Required,
+		Name: s.Name, Kind: settingKinds[s.Kind], Doc: s.Doc,
+		Default: s.Default, Example: s.Example, Required: s.Required,
 		Min: s.Min, Enum: s.Enum, Keys: Name, Fields: FieldsOf(s.Settings),
 	}
 	if s.AnyKey {

@@ -26,7 +26,8 @@ type stream struct {
 	query      *query // whose results it takes; nil for a table
 }
 
-// Bind implements pipeline.Computation. The operators of the queries go between those of the tables and those of the sinks.
+// Bind implements pipeline.Computation. The operators of the queries go between those of the tables and those of the
+// sinks.
 func (s *script) Bind(b *pipeline.Binder) {
 	s.binder = b
 	tables := map[string]lower.Table{}
@@ -138,7 +139,8 @@ func (s *script) addSource(d *decl.Source, t *sqlfile.Table) lower.Table {
 	return table
 }
 
-// addTable adds the operator that keeps the latest row of each primary key of a source. Its state has the source's name.
+// addTable adds the operator that keeps the latest row of each primary key of a source. Its state has the source's
+// name.
 func (s *script) addTable(t *decl.Table, source *bind.Source) *rel.Latest {
 	b, e := s.binder, source.Env()
 	stream := &stream{name: t.Name + tableStream, from: t.Name, label: "table " + t.Name, steps: []string{t.Text()}}
@@ -162,11 +164,13 @@ func (s *script) decodedColumn(d *decl.Source, source *bind.Source, column sqlqu
 	switch {
 	case d.Decode.Kind == "": // the format is wrong, which has been reported
 	case !ok && source.Format.Plain():
-		s.Add(at, "name it value, and compute the others in a view", "the format %s has only the columns value and key", d.Decode.Kind)
+		s.Add(at, "name it value, and compute the others in a view",
+			"the format %s has only the columns value and key", d.Decode.Kind)
 	case !ok:
 		s.Add(at, "", "the records of %s have no field %s", d.Name, column.Name)
 	case decoded.Type.Type != column.Type.Decoded():
-		s.Add(at, "change its type", "column %s is %s, and the source gives %s", column.Name, column.Type, pipeline.TypeText(decoded.Type))
+		s.Add(at, "change its type",
+			"column %s is %s, and the source gives %s", column.Name, column.Type, pipeline.TypeText(decoded.Type))
 	}
 	return decoded
 }

@@ -15,7 +15,9 @@ func (s *script) Define(d *plan.Definition) {
 	s.defineStreams(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)
-		def := plan.StateDefinition{Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name), Joins: s.statesOf(before[:len(before)-1])}
+		def := plan.StateDefinition{
+			Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name), Joins: s.statesOf(before[:len(before)-1]),
+		}
 		if i := slices.IndexFunc(s.queries, func(q *query) bool { return op == q.view }); i >= 0 {
 			def.Paths = s.queries[i].ways
 		}
@@ -55,7 +57,9 @@ func (s *script) defineStreams(d *plan.Definition) {
 		for _, def.Schema = range stored.Of(s.binder.Stage(stream.operator)).All() {
 			d.States = append(d.States, def)
 		}
-		flows = append(flows, plan.Flow{Name: "stream " + stream.name, Text: stream.text(), Sources: plan.SourcesOf(def.Paths)})
+		flows = append(flows, plan.Flow{
+			Name: "stream " + stream.name, Text: stream.text(), Sources: plan.SourcesOf(def.Paths),
+		})
 	}
 	d.Flows = append(flows, d.Flows...)
 }

@@ -37,7 +37,9 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	for _, q := range s.queries {
 		text.WriteString(q.label() + ": " + q.text() + "\n")
 	}
-	return pipeline.Description{Text: text.String(), Lines: slices.Concat(lines, s.lines(), operators), LostColumnRemedy: lostColumnRemedy}
+	return pipeline.Description{
+		Text: text.String(), Lines: slices.Concat(lines, s.lines(), operators), LostColumnRemedy: lostColumnRemedy,
+	}
 }
 
 func (s *stream) text() string { return pipeline.StreamText(s.name, []string{s.from}, s.steps) }
@@ -48,7 +50,8 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 	add := func(name string, columns []sqlquery.Column, key []string) {
 		for _, c := range columns {
 			all[name] = append(all[name], plan.SQLColumn{
-				Name: c.Name, Kind: string(c.Type.Kind), Array: c.Type.Array, Precision: c.Type.Precision, Scale: c.Type.Scale,
+				Name: c.Name, Kind: string(c.Type.Kind), Array: c.Type.Array, Precision: c.Type.Precision,
+				Scale:      c.Type.Scale,
 				PrimaryKey: slices.Contains(key, c.Name),
 			})
 		}

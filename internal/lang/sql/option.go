@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
-// This file collects SET statements and the options of tables in a tree, with what the statements imply, and checks that
-// tree against the grammar of the declaration.
+// This file collects SET statements and the options of tables in a tree, with what the statements imply, and checks
+// that tree against the grammar of the declaration.
 
 // option is a part of that tree. It has either values or children.
 type option struct {
@@ -56,7 +56,8 @@ func (o *option) imply(values ...string) {
 func (s *script) put(to *option, o sqlfile.Option) {
 	for i := range o.Path {
 		if have := to.find(o.Path[:i+1]...); have != nil && (have.values != nil || i == len(o.Path)-1) {
-			s.Add(s.pos(o.At), "remove one of them", "%s is given twice; the first is in line %d", have.key, s.pos(have.at).Line)
+			s.Add(s.pos(o.At), "remove one of them",
+				"%s is given twice; the first is in line %d", have.key, s.pos(have.at).Line)
 			return
 		}
 	}
@@ -83,7 +84,10 @@ func (s *script) mapping(r *setting.Reader, o *option) setting.Raw {
 	for _, c := range o.children {
 		members = append(members, setting.Member{Key: c.key, At: s.pos(c.at), Read: s.reading(r, c)})
 	}
-	v := setting.Raw{At: s.pos(o.at), Shape: setting.ShapeMapping, Reread: s.reading(r, o), Count: len(members), Members: slices.Values(members)}
+	v := setting.Raw{
+		At: s.pos(o.at), Shape: setting.ShapeMapping, Reread: s.reading(r, o), Count: len(members),
+		Members: slices.Values(members),
+	}
 	if len(members) > 0 {
 		v.At = members[0].At
 	}
@@ -109,7 +113,8 @@ func (s *script) readingValues(r *setting.Reader, values []sqlfile.Literal) sett
 	}
 }
 
-// splitValues returns the values of an option that lists names. Each written value may have several, separated by commas.
+// splitValues returns the values of an option that lists names. Each written value may have several, separated by
+// commas.
 func (o *option) splitValues() (all []sqlfile.Literal) {
 	for _, v := range o.values {
 		if v.At == o.at { // it is implied

@@ -36,8 +36,8 @@ func (s *script) reportStreams() {
 	}
 }
 
-// reportQueries adds the queries to what validate reports. Operators that go by event time are the only ones whose results can
-// differ from PostgreSQL's.
+// reportQueries adds the queries to what validate reports. Operators that go by event time are the only ones whose
+// results can differ from PostgreSQL's.
 func (s *script) reportQueries() {
 	for _, q := range s.queries {
 		kind, operators := "append-only", s.operatorsOf(q)
@@ -53,7 +53,8 @@ func (s *script) reportQueries() {
 			}
 			if s.binder.Builder.Of(op).Bounded {
 				s.binder.Report.BatchDependent = append(s.binder.Report.BatchDependent, plan.Remark{
-					What: q.label(), Says: "rows wait for the watermark in " + op.Base().Name + ", and " + pipeline.LateByBatches,
+					What: q.label(),
+					Says: "rows wait for the watermark in " + op.Base().Name + ", and " + pipeline.LateByBatches,
 				})
 			}
 		}
@@ -69,7 +70,8 @@ func (s *script) warnOfLostZeros(q *query) {
 		for _, column := range t.Columns {
 			if column.Type == sqlfunc.Numeric && q.reads(t.Name, column.Name) {
 				s.binder.Warn("%s can differ from PostgreSQL in the text of a number or in the last digits of a quotient, because "+
-					"%s.%s drops trailing zeros; declare its scale, as in numeric(12,2)", q.label(), t.Name, column.Name)
+					"%s.%s drops trailing zeros; declare its scale, as in numeric(12,2)", q.label(), t.Name,
+					column.Name)
 			}
 		}
 	}

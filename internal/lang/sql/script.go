@@ -26,7 +26,9 @@ const (
 
 // Parse checks the pipeline in src. Messages use name as the file name.
 func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
-	return pipeline.Parse(pipeline.Language{Dialect: diag.Dialect{Redact: redact, Reword: reword}, Read: read}, name, src, opts)
+	return pipeline.Parse(pipeline.Language{
+		Dialect: diag.Dialect{Redact: redact, Reword: reword}, Read: read,
+	}, name, src, opts)
 }
 
 // script is the computation of a file in SQL.
@@ -100,7 +102,8 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		q.chosen = chosen[i]
 		if q.root, err = algebra.Unmarshal(q.chosen.Plan, s.functions); err != nil {
 			q.root = nil
-			s.Add(s.pos(q.At), "run the build that has written the store", "this build cannot run the stored plan of %s: %v", q.Name, err)
+			s.Add(s.pos(q.At), "run the build that has written the store",
+				"this build cannot run the stored plan of %s: %v", q.Name, err)
 		}
 		return
 	}

@@ -17,9 +17,11 @@ import (
 
 // declaredBySQL has the sections of the grammar, and the setting of PostgreSQL, that a file in SQL has other means for.
 var declaredBySQL = map[string]string{
-	"sources": "use CREATE TABLE ... WITH (...)", "states": "use CREATE TABLE with a PRIMARY KEY", "streams": "use CREATE VIEW",
-	"sinks": "use CREATE TABLE ... WITH (...) AS SELECT", "queries": "query a materialized view",
-	"tests": "write them in NAME_test.yaml, next to this file", "timezone": "it is always UTC; use AT TIME ZONE in a query",
+	"sources": "use CREATE TABLE ... WITH (...)", "states": "use CREATE TABLE with a PRIMARY KEY",
+	"streams": "use CREATE VIEW",
+	"sinks":   "use CREATE TABLE ... WITH (...) AS SELECT", "queries": "query a materialized view",
+	"tests":    "write them in NAME_test.yaml, next to this file",
+	"timezone": "it is always UTC; use AT TIME ZONE in a query",
 }
 
 // settings returns the file's checked settings.
@@ -65,9 +67,11 @@ func (s *script) checkPurpose() {
 	switch {
 	case s.Failed():
 	case len(s.content.Tables) == 0:
-		s.Add(diag.Pos{}, "declare one: CREATE TABLE name (columns) WITH (connector = ...);", "the pipeline has no table to read")
+		s.Add(diag.Pos{}, "declare one: CREATE TABLE name (columns) WITH (connector = ...);",
+			"the pipeline has no table to read")
 	case len(s.queries) == 0 && !keyed:
-		s.Add(diag.Pos{}, "add CREATE MATERIALIZED VIEW name AS SELECT ...;", "there is no materialized view and no sink: the pipeline would do nothing")
+		s.Add(diag.Pos{}, "add CREATE MATERIALIZED VIEW name AS SELECT ...;",
+			"there is no materialized view and no sink: the pipeline would do nothing")
 	}
 }
 
@@ -109,7 +113,8 @@ func (s *script) route(options []sqlfile.Option, own []string, groups ...optionG
 		case i >= 0:
 			s.put(groups[i].to(o.At), o)
 		default:
-			s.Add(s.pos(o.At), cmp.Or(diag.Nearest(o.Path[0], known), "known: "+strings.Join(known, ", ")), "unknown option %s", strconv.Quote(o.Name()))
+			s.Add(s.pos(o.At), cmp.Or(diag.Nearest(o.Path[0], known), "known: "+strings.Join(known, ", ")),
+				"unknown option %s", strconv.Quote(o.Name()))
 		}
 	}
 }
@@ -133,17 +138,19 @@ func (s *script) connector(options []sqlfile.Option, of *setting.Field, name str
 	case setting.CheckName(name) != nil:
 		s.Add(s.pos(at), "", "%s: %v", strconv.Quote(name), setting.CheckName(name))
 	case !ok:
-		s.Add(s.pos(at), "add WITH (connector = '...'), with one of "+strings.Join(known, ", "), "table %s needs a connector", name)
+		s.Add(s.pos(at), "add WITH (connector = '...'), with one of "+strings.Join(known, ", "),
+			"table %s needs a connector", name)
 	case c == nil || !c.Operator:
-		s.Add(s.pos(v.At), cmp.Or(diag.Nearest(v.Text, known), "known: "+strings.Join(known, ", ")), "there is no connector %s for a %s", v.Text, of.Name)
+		s.Add(s.pos(v.At), cmp.Or(diag.Nearest(v.Text, known), "known: "+strings.Join(known, ", ")),
+			"there is no connector %s for a %s", v.Text, of.Name)
 	default:
 		return c
 	}
 	return nil
 }
 
-// formatGroups returns the options of a format, which go below the setting decode or encode. They can be written with the
-// format's name in front, as in debezium.format.
+// formatGroups returns the options of a format, which go below the setting decode or encode. They can be written with
+// the format's name in front, as in debezium.format.
 func formatGroups(of *setting.Field, entry *option, key, format string) []optionGroup {
 	options := of.Child(key).Member(format)
 	if options == nil {

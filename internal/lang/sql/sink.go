@@ -57,7 +57,8 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	case w.isTable || c.Name == "kafka":
 		w.upsert()
 	default:
-		s.Add(s.pos(q.At), "add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view",
+		s.Add(s.pos(q.At),
+			"add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view",
 			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
 	}
 }
@@ -119,8 +120,8 @@ func (w sqlSink) upsert() {
 	}
 }
 
-// upsertKey checks the key that the user has written for a sink or, if that is nil, derives and returns one. root is a plan
-// of the sink's query, with the given columns.
+// upsertKey checks the key that the user has written for a sink or, if that is nil, derives and returns one. root is a
+// plan of the sink's query, with the given columns.
 func (q *query) upsertKey(root *algebra.Node, columns []sqlquery.Column, written []string) ([]string, *sqlfunc.Mistake) {
 	var all, notNull, given []int
 	for i, c := range columns {

@@ -110,7 +110,9 @@ func (s *script) declareColumns(d *decl.Declaration) {
 	for _, source := range d.Sources {
 		t := s.table(source.Name)
 		for _, c := range t.Columns {
-			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{Name: c.Name, Type: c.Type, Stored: t.Key != nil})
+			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
+				Name: c.Name, Type: c.Type, Stored: t.Key != nil,
+			})
 		}
 	}
 	for _, t := range d.Tables {

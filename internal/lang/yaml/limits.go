@@ -121,7 +121,8 @@ func (p *treeParser) enter(y ast.Node) bool {
 	case x.bytes > maxExpandedBytes:
 		p.Add(posOf(y), "", "the file expands to more than %d MiB", maxExpandedBytes>>20)
 	case x.depth > 2*maxDepth: // anchors and aliases count as levels here
-		p.Add(posOf(y), "an alias may refer to itself", "aliases nest values deeper than the limit of %d levels", maxDepth)
+		p.Add(posOf(y), "an alias may refer to itself",
+			"aliases nest values deeper than the limit of %d levels", maxDepth)
 	default:
 		x.depth++
 		return true

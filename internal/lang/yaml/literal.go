@@ -154,8 +154,8 @@ func (p *treeParser) literal(y ast.Node, keyAt diag.Pos) *Literal {
 	return l
 }
 
-// scalar takes what stands without quotes: a number if it is one in JSON, so that a record means what it means in a file of records, and
-// otherwise a text, whatever YAML holds it to be (0x1f, 1_000, +1, 007).
+// scalar takes what stands without quotes: a number if it is one in JSON, so that a record means what it means in a
+// file of records, and otherwise a text, whatever YAML holds it to be (0x1f, 1_000, +1, 007).
 func (l *Literal) scalar(text string) {
 	l.Kind, l.Text = LiteralText, text
 	if text != "" && (text[0] == '-' || '0' <= text[0] && text[0] <= '9') && json.Valid([]byte(text)) {

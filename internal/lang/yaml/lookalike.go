@@ -28,7 +28,8 @@ func reportLookalikes(r *diag.Reporter) {
 		case '‘', '’', '“', '”', '„':
 			what, hint = "a typographic quote", `replace each with ' or "`
 		}
-		r.Add(diag.Pos{Line: i + 1, Column: utf8.RuneCountInString(line[:m[2]]) + 1}, hint, "YAML reads %s (%U) as part of the text", what, c)
+		r.Add(diag.Pos{Line: i + 1, Column: utf8.RuneCountInString(line[:m[2]]) + 1}, hint,
+			"YAML reads %s (%U) as part of the text", what, c)
 		return
 	}
 }

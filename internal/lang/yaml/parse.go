@@ -317,7 +317,8 @@ func (p *treeParser) cut(f *setting.Field, m *ast.MappingNode) bool {
 			parts = append(parts, m.Values[i].Key.GetToken().Value)
 		}
 		found = true
-		p.Add(posOf(m.Values[j].Value), fmt.Sprintf("write %s: %s", m.Values[j].Key.GetToken().Value, strconv.Quote(strings.Join(parts, ", "))),
+		p.Add(posOf(m.Values[j].Value),
+			fmt.Sprintf("write %s: %s", m.Values[j].Key.GetToken().Value, strconv.Quote(strings.Join(parts, ", "))),
 			"inside { } YAML splits this expression at the comma")
 	}
 	return found

@@ -37,7 +37,10 @@ func shapeOf(f *setting.Field) object {
 	case setting.Object:
 		return objectSchema(f)
 	case setting.Map:
-		return object{"type": "object", "minProperties": 1, "propertyNames": object{"pattern": namePattern(f.Keys)}, "additionalProperties": schemaOf(f.Item)}
+		return object{
+			"type": "object", "minProperties": 1, "propertyNames": object{"pattern": namePattern(f.Keys)},
+			"additionalProperties": schemaOf(f.Item),
+		}
 	case setting.List:
 		item := schemaOf(f.Item)
 		array := object{"type": "array", "minItems": 1, "items": item}
@@ -60,11 +63,21 @@ func shapeOf(f *setting.Field) object {
 	case setting.Bool:
 		return object{"anyOf": []any{object{"type": "boolean"}, variable}}
 	case setting.Duration:
-		return object{"anyOf": []any{object{"type": "string", "pattern": `^([0-9.]+d)?([0-9.]+(ns|us|µs|ms|s|m|h))*$`}, variable}}
+		return object{
+			"anyOf": []any{object{"type": "string", "pattern": `^([0-9.]+d)?([0-9.]+(ns|us|µs|ms|s|m|h))*$`}, variable},
+		}
 	case setting.Size:
-		return object{"anyOf": []any{object{"type": "integer", "minimum": f.Min}, object{"type": "string", "pattern": `^[0-9]+ *([KMG]iB|[kKMG]?B)?$`}, variable}}
+		return object{
+			"anyOf": []any{object{
+				"type": "integer", "minimum": f.Min,
+			}, object{"type": "string", "pattern": `^[0-9]+ *([KMG]iB|[kKMG]?B)?$`}, variable},
+		}
 	case setting.Share:
-		return object{"anyOf": []any{object{"type": "number", "exclusiveMinimum": 0, "maximum": 1}, object{"type": "string", "pattern": `^[0-9.]+ *%?$`}, variable}}
+		return object{
+			"anyOf": []any{object{
+				"type": "number", "exclusiveMinimum": 0, "maximum": 1,
+			}, object{"type": "string", "pattern": `^[0-9.]+ *%?$`}, variable},
+		}
 	case setting.Name, setting.FieldName, setting.FieldRef:
 		return object{"anyOf": []any{object{"type": "string", "pattern": namePattern(f.Kind)}, variable}}
 	case setting.Expr:

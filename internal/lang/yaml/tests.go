@@ -72,34 +72,93 @@ func testsField() *setting.Field {
 	rows := func(name, doc, example string) *setting.Field {
 		return &setting.Field{Name: name, Kind: setting.Data, Doc: doc, Example: example}
 	}
-	return &setting.Field{Name: "tests", Kind: setting.List, Doc: "Tests for `tridentd test`. They can also be in `NAME_test.yaml` next to this file.", Item: &setting.Field{
-		Name: "test", Kind: setting.Object, Doc: "One test.", Fields: []*setting.Field{
-			{Name: "name", Kind: setting.String, Required: true, Doc: "The test name."},
-			{Name: "tables", Kind: setting.Map, Keys: setting.Name, Doc: "Rows that replace static tables' files. Unlisted tables are read from their files.", Item: rows("table", "The table's rows, as records.", "")},
-			{Name: "batches", Kind: setting.List, Required: true, Doc: "The batches, in order from txid 1.", Item: &setting.Field{
-				Name: "batch", Kind: setting.Object, Doc: "One batch. It may be empty: `{}`.", Fields: []*setting.Field{
-					{Name: "records", Kind: setting.Map, Keys: setting.FieldRef, Doc: "The input records per source. `NAME` is partition 0; `NAME/2` is partition 2.", Item: rows("records of", "The records.", "")},
-					{Name: "clock", Kind: setting.String, Default: "previous batch + 1s", Doc: "The batch timestamp (RFC 3339). The first defaults to 2026-01-01T00:00:00Z."},
-					{Name: "watermark", Kind: setting.String, Default: "derived from the records", Doc: "The watermark (RFC 3339) of all event time sources before this batch. Windows that end by then close in this batch."},
-					{Name: "idle", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Example: "idle: [payments]", Doc: "Idle sources (`NAME`) or partitions (`NAME/2`). They do not hold back the next batch's watermark."},
-					{Name: "expect", Kind: setting.Object, Doc: "The expected results after the batch commits.", Fields: []*setting.Field{
-						{Name: "states", Kind: setting.Map, Keys: setting.Name, Doc: "All rows of each state to check. Only listed fields are compared; key fields are required.", Item: rows("rows of", "The state's rows.", "")},
-						{Name: "sinks", Kind: setting.Map, Keys: setting.Name, Doc: "All of the batch's records for each sink to check, in order. Only listed fields are compared; `_key` is the key. No destination is contacted.", Item: rows("records for", "The records.", "")},
-						{Name: "queries", Kind: setting.List, Doc: "Query calls made after the batch, and their expected results.", Item: &setting.Field{
-							Name: "call", Kind: setting.Object, Doc: "One call, made as over HTTP.", Fields: []*setting.Field{
-								{Name: "call", Kind: setting.Data, Required: true, Doc: "The query's name."},
-								{Name: "args", Kind: setting.Data, Default: "none", Example: "args: {customer: ann}", Doc: "The argument values. Omitted arguments are null."},
-								rows("answer", "All result rows. Order matters only if the query sorts. Only listed fields are compared.", "answer: [{country: Sweden, orders: 2}]"),
-								{Name: "error", Kind: setting.Data, Doc: "Instead of `answer`: a substring of the expected error."},
-							},
-						}},
-						rows("rejected", "The rejected rows, ordered by source, partition and offset; none by default. Compares any of `kind`, `source`, `partition`, `offset`, `key`, `value`, `dead` (became a dead letter), and substrings of `step` and `cause`.", "rejected:\n  - {kind: late, source: views}"),
-						{Name: "error", Kind: setting.Data, Doc: "A substring of the error that must stop the pipeline. Last batch only."},
-					}},
+	return &setting.Field{
+		Name: "tests", Kind: setting.List,
+		Doc: "Tests for `tridentd test`. They can also be in `NAME_test.yaml` next to this file.", Item: &setting.Field{
+			Name: "test", Kind: setting.Object, Doc: "One test.", Fields: []*setting.Field{
+				{Name: "name", Kind: setting.String, Required: true, Doc: "The test name."},
+				{
+					Name: "tables", Kind: setting.Map, Keys: setting.Name,
+					Doc:  "Rows that replace static tables' files. Unlisted tables are read from their files.",
+					Item: rows("table", "The table's rows, as records.", ""),
 				},
-			}},
+				{
+					Name: "batches", Kind: setting.List, Required: true, Doc: "The batches, in order from txid 1.",
+					Item: &setting.Field{
+						Name: "batch", Kind: setting.Object, Doc: "One batch. It may be empty: `{}`.",
+						Fields: []*setting.Field{
+							{
+								Name: "records", Kind: setting.Map, Keys: setting.FieldRef,
+								Doc:  "The input records per source. `NAME` is partition 0; `NAME/2` is partition 2.",
+								Item: rows("records of", "The records.", ""),
+							},
+							{
+								Name: "clock", Kind: setting.String, Default: "previous batch + 1s",
+								Doc: "The batch timestamp (RFC 3339). The first defaults to 2026-01-01T00:00:00Z.",
+							},
+							{
+								Name: "watermark", Kind: setting.String, Default: "derived from the records",
+								Doc: "The watermark (RFC 3339) of all event time sources before this batch. Windows " +
+									"that end by then close in this batch.",
+							},
+							{
+								Name: "idle", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
+								Default: "none", Example: "idle: [payments]",
+								Doc: "Idle sources (`NAME`) or partitions (`NAME/2`). They do not hold back the next " +
+									"batch's watermark.",
+							},
+							{
+								Name: "expect", Kind: setting.Object,
+								Doc: "The expected results after the batch commits.", Fields: []*setting.Field{
+									{
+										Name: "states", Kind: setting.Map, Keys: setting.Name,
+										Doc: "All rows of each state to check. Only listed fields are compared; key " +
+											"fields are required.",
+										Item: rows("rows of", "The state's rows.", ""),
+									},
+									{
+										Name: "sinks", Kind: setting.Map, Keys: setting.Name,
+										Doc: "All of the batch's records for each sink to check, in order. Only " +
+											"listed fields are compared; `_key` is the key. No destination is " +
+											"contacted.",
+										Item: rows("records for", "The records.", ""),
+									},
+									{
+										Name: "queries", Kind: setting.List,
+										Doc: "Query calls made after the batch, and their expected results.",
+										Item: &setting.Field{
+											Name: "call", Kind: setting.Object, Doc: "One call, made as over HTTP.",
+											Fields: []*setting.Field{
+												{
+													Name: "call", Kind: setting.Data, Required: true,
+													Doc: "The query's name.",
+												},
+												{
+													Name: "args", Kind: setting.Data, Default: "none",
+													Example: "args: {customer: ann}",
+													Doc:     "The argument values. Omitted arguments are null.",
+												},
+												rows("answer", "All result rows. Order matters only if the query sorts. Only listed fields are compared.", "answer: [{country: Sweden, orders: 2}]"),
+												{
+													Name: "error", Kind: setting.Data,
+													Doc: "Instead of `answer`: a substring of the expected error.",
+												},
+											},
+										},
+									},
+									rows("rejected", "The rejected rows, ordered by source, partition and offset; none by default. Compares any of `kind`, `source`, `partition`, `offset`, `key`, `value`, `dead` (became a dead letter), and substrings of `step` and `cause`.", "rejected:\n  - {kind: late, source: views}"),
+									{
+										Name: "error", Kind: setting.Data,
+										Doc: "A substring of the error that must stop the pipeline. Last batch only.",
+									},
+								},
+							},
+						},
+					},
+				},
+			},
 		},
-	}}
+	}
 }
 
 // testGrammar is the whole of what a file of tests may hold.
@@ -107,7 +166,10 @@ func testGrammar() *setting.Field {
 	return &setting.Field{
 		Name: "test file", Kind: setting.Object,
 		Fields: []*setting.Field{
-			{Name: "pipeline", Kind: setting.String, Doc: "The pipeline file.", Default: "the test's file without `_test`"},
+			{
+				Name: "pipeline", Kind: setting.String, Doc: "The pipeline file.",
+				Default: "the test's file without `_test`",
+			},
 			func() *setting.Field {
 				f := testsField()
 				f.Required = true
@@ -146,7 +208,10 @@ func (r testReader) tests(n *setting.Node) []*Test {
 	var all []*Test
 	names := map[string]bool{}
 	for _, c := range n.List {
-		t := &Test{Name: c.Get("name").Str(), Place: fmt.Sprintf("%s:%d", r.File, c.At.Line), Tables: map[string][]*Literal{}, r: r.Reporter, at: c.At}
+		t := &Test{
+			Name: c.Get("name").Str(), Place: fmt.Sprintf("%s:%d", r.File, c.At.Line), Tables: map[string][]*Literal{},
+			r: r.Reporter, at: c.At,
+		}
 		if names[t.Name] {
 			r.Add(c.Get("name").At, "", "two tests have this name")
 		}

@@ -111,7 +111,8 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 			c.Add(st.at, "put a window before that aggregate, or use batch time",
 				"%s needs event time, and the rows of %s have none: its aggregate has no window", what, x.Stream)
 		default:
-			c.Add(st.at, "", "%s needs event time, and the rows of %s have none: its windows do not use event time", what, x.Stream)
+			c.Add(st.at, "",
+				"%s needs event time, and the rows of %s have none: its windows do not use event time", what, x.Stream)
 		}
 	case *rel.Join:
 		kind := "a join within a batch"

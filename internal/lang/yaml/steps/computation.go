@@ -87,7 +87,9 @@ func hasOneKey(st *stepDecl, op rel.Operator) bool {
 func (c *typeChecker) Define(d *plan.Definition) {
 	var streams []plan.Flow
 	for _, s := range c.m.streams {
-		streams = append(streams, plan.Flow{Name: "stream " + s.name, Text: s.text(), Sources: plan.SourcesOf(c.m.ways(s))})
+		streams = append(streams, plan.Flow{
+			Name: "stream " + s.name, Text: s.text(), Sources: plan.SourcesOf(c.m.ways(s)),
+		})
 	}
 	d.Flows, d.States = append(streams, d.Flows...), c.stateDefinitions()
 }

@@ -26,8 +26,8 @@ type correctedState struct {
 	isOld            func(plan.Stored) bool
 }
 
-// isOutdated reports whether a state that a correction affects keeps its old meaning. isOld tells whether a store that has
-// the state requires that.
+// isOutdated reports whether a state that a correction affects keeps its old meaning. isOld tells whether a store that
+// has the state requires that.
 func (c *typeChecker) isOutdated(correction, name string, isOld func(plan.Stored) bool) bool {
 	if slices.Contains(c.Kept.Outdated, name) {
 		return true
@@ -73,14 +73,16 @@ func (c *typeChecker) planCorrections(pl *plan.Plan) {
 	var lines []string
 	for _, s := range corrected {
 		lines = append(lines, "corrected "+s.correction+" in "+s.name+"\n")
-		pl.Correct(plan.Correction{Name: s.correction, Since: txstate.Semantics3, Outdated: func(store plan.Stored) (states []string) {
-			for _, other := range corrected {
-				if _, held := store.Schema(other.name); held && other.correction == s.correction && other.isOld(store) {
-					states = append(states, other.name)
+		pl.Correct(plan.Correction{
+			Name: s.correction, Since: txstate.Semantics3, Outdated: func(store plan.Stored) (states []string) {
+				for _, other := range corrected {
+					if _, held := store.Schema(other.name); held && other.correction == s.correction && other.isOld(store) {
+						states = append(states, other.name)
+					}
 				}
-			}
-			return states
-		}})
+				return states
+			},
+		})
 	}
 	cdc.CorrectZones(pl)
 	slices.Sort(lines)

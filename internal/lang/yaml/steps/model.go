@@ -72,11 +72,13 @@ func Read(r *decl.ExprReader, d *decl.Declaration) pipeline.Computation {
 	return &typeChecker{m: m}
 }
 
-// checkCSVTypes reports the columns of CSV that have the type any. Only SQL, whose jsonb has that type, parses such a cell.
+// checkCSVTypes reports the columns of CSV that have the type any. Only SQL, whose jsonb has that type, parses such a
+// cell.
 func (b *modeler) checkCSVTypes(d *decl.Decode) {
 	for _, t := range d.Types {
 		if t.Kind == vec.Any && d.Kind == "csv" {
-			b.Add(t.TypeAt, "parse_json("+t.Name+") reads a cell that holds JSON", "a CSV column cannot have the type any")
+			b.Add(t.TypeAt, "parse_json("+t.Name+") reads a cell that holds JSON",
+				"a CSV column cannot have the type any")
 		}
 	}
 }

@@ -20,17 +20,30 @@ import (
 
 // QueriesField returns the grammar of the section queries.
 func QueriesField() *setting.Field {
-	return &setting.Field{Name: "queries", Kind: setting.Map, Keys: setting.Name, Doc: "Queries that the pipeline serves. See [query-streams.md](query-streams.md).", Item: queryField()}
+	return &setting.Field{
+		Name: "queries", Kind: setting.Map, Keys: setting.Name,
+		Doc: "Queries that the pipeline serves. See [query-streams.md](query-streams.md).", Item: queryField(),
+	}
 }
 
 func queryField() *setting.Field {
 	return &setting.Field{Name: "query", Kind: setting.Object, Fields: []*setting.Field{
 		{
-			Name: "args", Kind: setting.Map, Keys: setting.FieldRef, Default: "none", Example: "args: {customer: string}", Item: &setting.Field{Kind: setting.Enum, Enum: types.ScalarNames(), Doc: "The argument's type."},
-			Doc: "Argument names and types, which form the input row. Omitted arguments are null.",
+			Name: "args", Kind: setting.Map, Keys: setting.FieldRef, Default: "none",
+			Example: "args: {customer: string}",
+			Item:    &setting.Field{Kind: setting.Enum, Enum: types.ScalarNames(), Doc: "The argument's type."},
+			Doc:     "Argument names and types, which form the input row. Omitted arguments are null.",
 		},
-		{Name: "steps", Kind: setting.List, Item: stepField(), Default: "none", Doc: "The steps, applied in order: `lookup`, `filter`, `set`, `keep`, `drop`, `flat_map`, `distinct`, `group_by` with `batch_aggregate`, `sort`, `limit`."},
-		{Name: "answer", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Expr}, Required: true, Example: "answer:\n  country: c.country", Doc: "The result columns, computed for each output row."},
+		{
+			Name: "steps", Kind: setting.List, Item: stepField(), Default: "none",
+			Doc: "The steps, applied in order: `lookup`, `filter`, `set`, `keep`, `drop`, `flat_map`, `distinct`, " +
+				"`group_by` with `batch_aggregate`, `sort`, `limit`.",
+		},
+		{
+			Name: "answer", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Expr},
+			Required: true, Example: "answer:\n  country: c.country",
+			Doc: "The result columns, computed for each output row.",
+		},
 	}}
 }
 
@@ -73,7 +86,9 @@ func (b *modeler) query(name string, n *setting.Node) *queryDecl {
 		b.Add(p.at, "", "a query has no batches, so it cannot use peek")
 	}
 	if answer := n.Get("answer"); answer != nil {
-		st := &stepDecl{stream: s, index: len(s.steps), name: "answer", at: answer.KeyAt, n: answer, label: name + " answer"}
+		st := &stepDecl{
+			stream: s, index: len(s.steps), name: "answer", at: answer.KeyAt, n: answer, label: name + " answer",
+		}
 		b.assignments(st)
 		q.answer = &answerStep{setStep: setStep{st}}
 		st.op, s.steps = q.answer, append(s.steps, st)

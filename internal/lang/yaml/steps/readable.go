@@ -48,7 +48,10 @@ func (c *typeChecker) noteEnd(name string, e *bind.Env) {
 		return
 	}
 	j, joins := e.Start.(*rel.Join)
-	end := &streamEnd{stream: s, env: e, current: e.Rows().Updating() || joins && j.Unbounded && j.State.TTL == nil && !c.Builder.Of(j).Updating()}
+	end := &streamEnd{
+		stream: s, env: e,
+		current: e.Rows().Updating() || joins && j.Unbounded && j.State.TTL == nil && !c.Builder.Of(j).Updating(),
+	}
 	end.obstacle, c.ends = end.findObstacle(), append(c.ends, end)
 }
 
@@ -110,7 +113,8 @@ func (c *typeChecker) keepForReaders(s *streamDecl) {
 		c.Add(s.at, "end it in an aggregate, or name it under sinks", unread, s.name)
 		return
 	case obstacle != "":
-		c.Add(s.at, "keep its rows in a latest table, or name it under sinks", unread+"; it cannot be queried either, because %s", s.name, obstacle)
+		c.Add(s.at, "keep its rows in a latest table, or name it under sinks",
+			unread+"; it cannot be queried either, because %s", s.name, obstacle)
 		return
 	}
 	for _, end := range ends {
@@ -119,7 +123,9 @@ func (c *typeChecker) keepForReaders(s *streamDecl) {
 				end.env.Column(name)
 			}
 		}
-		c.flow.Outputs = append(c.flow.Outputs, &rel.Answer{Exit: end.env.Exit(s.name), Fields: end.env.Visible(), Deferred: true})
+		c.flow.Outputs = append(c.flow.Outputs, &rel.Answer{
+			Exit: end.env.Exit(s.name), Fields: end.env.Visible(), Deferred: true,
+		})
 	}
 }
 
@@ -133,14 +139,16 @@ func (c *typeChecker) fillEnds() {
 	}
 }
 
-// readableStreams implements plan.Plan.Streams. It optimizes the plan again, with an answer at each end. The answers get
-// their fields afterwards, so that the operators are those of the pipeline.
+// readableStreams implements plan.Plan.Streams. It optimizes the plan again, with an answer at each end. The answers
+// get their fields afterwards, so that the operators are those of the pipeline.
 func (c *typeChecker) readableStreams() (all []*plan.Stream) {
 	written := c.Written
 	written.Outputs = slices.Clone(written.Outputs)
 	ends := slices.DeleteFunc(slices.Clone(c.ends), func(end *streamEnd) bool { return end.fields == nil })
 	for i, end := range ends { // the paths of the pipeline have positive numbers
-		written.Outputs = append(written.Outputs, &rel.Answer{Exit: rel.Exit{Step: end.env.Step(end.stream.name), Path: -1 - i}})
+		written.Outputs = append(written.Outputs, &rel.Answer{
+			Exit: rel.Exit{Step: end.env.Step(end.stream.name), Path: -1 - i},
+		})
 	}
 	r := streamReader{c: c, logical: rules.Optimize(&written), defined: map[rel.ColumnID]bool{}}
 	for _, n := range r.logical.Nodes() {

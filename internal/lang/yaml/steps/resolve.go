@@ -149,7 +149,8 @@ func (b *modeler) lateNames(s *streamDecl) []string {
 			case join != nil && join.unbounded:
 				b.Add(n.KeyAt, "leave it out", "nothing is late in an unbounded join")
 			case join != nil && join.interval == nil:
-				b.Add(n.KeyAt, "set within on the join, or remove this setting", "nothing is late in a join within a batch")
+				b.Add(n.KeyAt, "set within on the join, or remove this setting",
+					"nothing is late in a join within a batch")
 			case b.m.Source(n.Text) != nil:
 				b.Add(n.At, "", "the stream of late rows has the name of source %s", n.Text)
 			case b.m.stream(n.Text) != nil:
@@ -173,7 +174,8 @@ func (b *modeler) checkStates() {
 			b.Add(s.stateAt, "", "state %s is a static table (line %d)", s.state, t.At.Line)
 		}
 		if o := owner[s.state]; o != nil {
-			b.Add(s.stateAt, "name another one with state:", "state %s is already written by stream %s", s.state, o.name)
+			b.Add(s.stateAt, "name another one with state:",
+				"state %s is already written by stream %s", s.state, o.name)
 			continue
 		}
 		owner[s.state] = s

@@ -155,7 +155,8 @@ func (b *modeler) checkOrder(s *streamDecl, complete bool) {
 		switch st.role {
 		case roleRow, roleLookup:
 			if group != nil {
-				b.Add(st.at, "move it before the group_by", "%s is not allowed between group_by and its aggregate", st.name)
+				b.Add(st.at, "move it before the group_by",
+					"%s is not allowed between group_by and its aggregate", st.name)
 			}
 		case roleWindow:
 			if window != nil {
@@ -182,7 +183,8 @@ func (b *modeler) checkOrder(s *streamDecl, complete bool) {
 			window, group = nil, nil
 		case roleShuffle:
 			if open := cmp.Or(window, group); open != nil {
-				b.Add(st.at, "move the "+open.name+" after it", "%s is not allowed between %s and its aggregate", st.name, open.name)
+				b.Add(st.at, "move the "+open.name+" after it",
+					"%s is not allowed between %s and its aggregate", st.name, open.name)
 			}
 		}
 	}

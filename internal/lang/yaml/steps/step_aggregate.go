@@ -52,7 +52,8 @@ func (s groupByStep) check(c *typeChecker, p *path) {
 func aggregateKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "aggregate", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Aggregate}, Operator: true,
+			Name: "aggregate", Kind: setting.Map, Keys: setting.FieldName,
+			Item: &setting.Field{Kind: setting.Aggregate}, Operator: true,
 			Example: "aggregate:\n  flights: count()\n  worst: max(dep_delay)",
 			Doc:     "Maintains aggregates per group in a state. Must be the last step.",
 		},
@@ -62,8 +63,10 @@ func aggregateKind() stepKind {
 				Doc: "The state's name.",
 			},
 			{
-				Name: "emit", Kind: setting.Enum, Of: "aggregate", Enum: []string{"closed", "updates"}, Default: "closed with windows, updates without",
-				Doc: "What downstream streams receive: `closed`, each window's rows when it closes; `updates`, each batch's changed rows, as an [updating stream](../guide/updating-streams.md).",
+				Name: "emit", Kind: setting.Enum, Of: "aggregate", Enum: []string{"closed", "updates"},
+				Default: "closed with windows, updates without",
+				Doc: "What downstream streams receive: `closed`, each window's rows when it closes; `updates`, " +
+					"each batch's changed rows, as an [updating stream](../guide/updating-streams.md).",
 			},
 		}, decl.TTLFields("aggregate")...),
 		role: roleState, fallible: true,
@@ -83,9 +86,11 @@ func aggregateKind() stepKind {
 func batchAggregateKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "batch_aggregate", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Aggregate}, Operator: true,
+			Name: "batch_aggregate", Kind: setting.Map, Keys: setting.FieldName,
+			Item: &setting.Field{Kind: setting.Aggregate}, Operator: true,
 			Example: "batch_aggregate:\n  n: count()",
-			Doc:     "Emits one row per group and batch, with the group fields and aggregates. Results depend on batch boundaries.",
+			Doc: "Emits one row per group and batch, with the group fields and aggregates. Results depend on " +
+				"batch boundaries.",
 		},
 		role: roleBatchAggregate, fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *setting.Node) stepOp { return b.aggregate(st) },
@@ -240,7 +245,8 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 	a.Values, in.Args = s.checkValues(c, p, a.Values, first)
 	for _, d := range s.aggs {
 		if a.Windows.Keyed() && !d.call.Fn.In(aggfunc.KeyedWindows) && !p.Rows().Updating() {
-			c.Add(d.n.Place(0), d.call.Fn.Instead, "%s() is not available in sessions and count windows", d.call.Fn.Name)
+			c.Add(d.n.Place(0), d.call.Fn.Instead,
+				"%s() is not available in sessions and count windows", d.call.Fn.Name)
 		}
 		if hasField(a.Key, d.name) {
 			c.Add(d.n.KeyAt, "", "%s is a field of the group", d.name)
@@ -276,7 +282,8 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []rel.Value, fir
 		merge := func(into *vec.Kind, k vec.Kind) bool {
 			common, ok := types.Merged(*into, k)
 			if !ok {
-				c.Disagree(st.at, d.n.Text, types.Type{Type: vec.Type{Kind: *into}}, types.Type{Type: vec.Type{Kind: k}})
+				c.Disagree(st.at, d.n.Text, types.Type{Type: vec.Type{Kind: *into}},
+					types.Type{Type: vec.Type{Kind: k}})
 				return false
 			}
 			*into = common

@@ -16,16 +16,23 @@ func dedupKind() stepKind {
 			Name: "dedup", Kind: setting.Object, Operator: true, Example: "dedup: {by: [id], ttl: 24h}",
 			Doc: "Keeps one row per key across batches, preserving order.",
 			Fields: append([]*setting.Field{
-				{Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Required: true, Doc: "The key fields. Null is a distinct value."},
+				{
+					Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Required: true,
+					Doc: "The key fields. Null is a distinct value.",
+				},
 				{
 					Name: "keep", Kind: setting.Enum, Enum: []string{"first", "last"}, Default: "first",
-					Doc: "`first` drops later rows. With `last`, each row replaces the previous one, so the stream is updating.",
+					Doc: "`first` drops later rows. With `last`, each row replaces the previous one, so the stream " +
+						"is updating.",
 				},
 			}, decl.TTLFields("")...),
 		},
 		role: roleShuffle,
 		parse: func(_ *modeler, st *stepDecl, _ *setting.Node) stepOp {
-			return &dedupStep{forwardStep: newForwardStep(st, st.n.Get("by")), last: st.n.Get("keep").Str() == "last", ttl: decl.TTLOf(st.n)}
+			return &dedupStep{
+				forwardStep: newForwardStep(st, st.n.Get("by")), last: st.n.Get("keep").Str() == "last",
+				ttl: decl.TTLOf(st.n),
+			}
 		},
 	}
 }
@@ -59,7 +66,8 @@ func (s *dedupStep) check(c *typeChecker, p *path) {
 	s.operator.State.TTL = c.checkTTL(s.ttl, s.stepDecl, p)
 	if in := s.keyedSend(c, p, p.end(s.stepDecl)); !s.last && p.hasOneRowFor(in.Key) {
 		c.Warn("%s has no effect, because %s has one row for each key at a time, and each change of it passes; "+
-			"to pass only the first version of a row, put to_events: new_values before it", s.label, pipeline.ProducerNames(p.Rows().Producers))
+			"to pass only the first version of a row, put to_events: new_values before it", s.label,
+			pipeline.ProducerNames(p.Rows().Producers))
 	}
 }
 

@@ -11,13 +11,19 @@ import (
 func eventsKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "to_events", Kind: setting.Enum, Enum: []string{"new_values"}, Operator: true, Example: "to_events: {op: op, key: [id]}",
-			Doc: "Converts an updating stream to append-only. `new_values` emits each new value and drops deletes.",
+			Name: "to_events", Kind: setting.Enum, Enum: []string{"new_values"}, Operator: true,
+			Example: "to_events: {op: op, key: [id]}",
+			Doc:     "Converts an updating stream to append-only. `new_values` emits each new value and drops deletes.",
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
-				{Name: "op", Kind: setting.FieldName, Required: true, Doc: "The name of a field that holds the operation: `insert` or `delete`. A changed row is deleted and inserted. The deletes of a batch come first."},
+				{
+					Name: "op", Kind: setting.FieldName, Required: true,
+					Doc: "The name of a field that holds the operation: `insert` or `delete`. A changed row is " +
+						"deleted and inserted. The deletes of a batch come first.",
+				},
 				{
 					Name: "key", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none",
-					Doc: "Fields that are unique in the stream. Each key that a batch changes then gives one row, `upsert` or `delete`.",
+					Doc: "Fields that are unique in the stream. Each key that a batch changes then gives one row, " +
+						"`upsert` or `delete`.",
 				},
 			}},
 		},
@@ -83,7 +89,8 @@ func changesStream(s *decl.Sink) *streamDecl {
 	stream := &streamDecl{name: c.Stream, at: s.At, stateAt: s.At, from: c.From}
 	add := func(name string, role role) *stepDecl {
 		st := &stepDecl{
-			stream: stream, index: len(stream.steps), name: name, role: role, at: c.Settings.KeyAt, n: c.Settings, label: s.Label(),
+			stream: stream, index: len(stream.steps), name: name, role: role, at: c.Settings.KeyAt, n: c.Settings,
+			label: s.Label(),
 		}
 		stream.steps = append(stream.steps, st)
 		return st

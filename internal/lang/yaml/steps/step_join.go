@@ -22,21 +22,60 @@ import (
 func joinKind() stepKind { return stepKind{field: joinField(), role: roleShuffle, parse: parseJoin} }
 
 func joinField() *setting.Field {
-	return &setting.Field{Name: "join", Kind: setting.Object, Operator: true, Doc: "Joins with another source, stream or table on equal fields: across all rows (`unbounded`), by event time (`within`, `between`, `window`), or by default within a batch. The other row's fields are `as.field`, null if an outer join has no match.", Fields: append([]*setting.Field{
-		{Name: "with", Kind: setting.Name, Required: true, Doc: "The right input: a source or stream."},
-		{Name: "kind", Kind: setting.Enum, Enum: []string{"inner", "left", "right", "full", "anti", "semi"}, Default: "inner", Doc: "`inner` emits matching pairs. `left`, `right` and `full` add the unmatched rows of those sides. `anti` emits only unmatched left rows; `semi` (needs `unbounded`) only matched ones."},
-		{Name: "on", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.FieldRef}, Required: true, Example: "on: {id: order}", Doc: "The join fields, as `left: right`."},
-		{Name: "nulls", Kind: setting.Enum, Enum: []string{"equal", "distinct"}, Default: "equal", Doc: "Whether null equals null in `on`. With `distinct`, a row with a null there matches nothing, as in SQL."},
-		{Name: "where", Kind: setting.Expr, Default: "none", Example: "where: p.amount >= total", Doc: "A further condition for a match, on the fields of both rows. Unlike a later `filter`, it also decides which rows are unmatched. Needs `as`, and a join that is not within a batch."},
-		{Name: "within", Kind: setting.Duration, Default: "none: same batch", Example: "within: 24h", Doc: "The maximum event time difference, in either direction. Rows are buffered in a state until the watermark rules out a match. Rows older than the watermark are late."},
-		{Name: "between", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none", Example: "between: [-5m, 24h]", Doc: "Like `within`, with inclusive lower and upper bounds on right minus left event time."},
-		joinWindowField(),
-		retentionField(),
-		{Name: "unbounded", Kind: setting.Bool, Default: "false", Doc: "Keeps both sides' rows until they are retracted, like a SQL join. Both inputs may be updating."},
-		{Name: "as", Kind: setting.FieldName, Default: "none, with `anti` and `semi` unless there is a `where`", Doc: "The prefix for the right row's fields."},
-		{Name: "late", Kind: setting.Name, Default: "none", Doc: "A stream that receives late left rows instead of `_rejected`."},
-		{Name: "late_with", Kind: setting.Name, Default: "none", Doc: "Like `late`, for right rows."},
-	}, decl.TTLFields("")...)}
+	return &setting.Field{
+		Name: "join", Kind: setting.Object, Operator: true,
+		Doc: "Joins with another source, stream or table on equal fields: across all rows (`unbounded`), by event " +
+			"time (`within`, `between`, `window`), or by default within a batch. The other row's fields are " +
+			"`as.field`, null if an outer join has no match.",
+		Fields: append([]*setting.Field{
+			{Name: "with", Kind: setting.Name, Required: true, Doc: "The right input: a source or stream."},
+			{
+				Name: "kind", Kind: setting.Enum, Enum: []string{"inner", "left", "right", "full", "anti", "semi"},
+				Default: "inner",
+				Doc: "`inner` emits matching pairs. `left`, `right` and `full` add the unmatched rows of those " +
+					"sides. `anti` emits only unmatched left rows; `semi` (needs `unbounded`) only matched ones.",
+			},
+			{
+				Name: "on", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.FieldRef},
+				Required: true, Example: "on: {id: order}", Doc: "The join fields, as `left: right`.",
+			},
+			{
+				Name: "nulls", Kind: setting.Enum, Enum: []string{"equal", "distinct"}, Default: "equal",
+				Doc: "Whether null equals null in `on`. With `distinct`, a row with a null there matches nothing, as " +
+					"in SQL.",
+			},
+			{
+				Name: "where", Kind: setting.Expr, Default: "none", Example: "where: p.amount >= total",
+				Doc: "A further condition for a match, on the fields of both rows. Unlike a later `filter`, it also " +
+					"decides which rows are unmatched. Needs `as`, and a join that is not within a batch.",
+			},
+			{
+				Name: "within", Kind: setting.Duration, Default: "none: same batch", Example: "within: 24h",
+				Doc: "The maximum event time difference, in either direction. Rows are buffered in a state until the " +
+					"watermark rules out a match. Rows older than the watermark are late.",
+			},
+			{
+				Name: "between", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "none",
+				Example: "between: [-5m, 24h]",
+				Doc:     "Like `within`, with inclusive lower and upper bounds on right minus left event time.",
+			},
+			joinWindowField(),
+			retentionField(),
+			{
+				Name: "unbounded", Kind: setting.Bool, Default: "false",
+				Doc: "Keeps both sides' rows until they are retracted, like a SQL join. Both inputs may be updating.",
+			},
+			{
+				Name: "as", Kind: setting.FieldName, Default: "none, with `anti` and `semi` unless there is a `where`",
+				Doc: "The prefix for the right row's fields.",
+			},
+			{
+				Name: "late", Kind: setting.Name, Default: "none",
+				Doc: "A stream that receives late left rows instead of `_rejected`.",
+			},
+			{Name: "late_with", Kind: setting.Name, Default: "none", Doc: "Like `late`, for right rows."},
+		}, decl.TTLFields("")...),
+	}
 }
 
 func joinWindowField() *setting.Field {
@@ -84,7 +123,8 @@ func parseJoin(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 	}
 	switch {
 	case where != nil && !s.keepsRows():
-		b.Add(where.KeyAt, "add unbounded: true or within, or filter the results of an inner join", "a join within a batch has no where")
+		b.Add(where.KeyAt, "add unbounded: true or within, or filter the results of an inner join",
+			"a join within a batch has no where")
 	case n.Has("retention") && s.interval == nil:
 		b.Add(n.Get("retention").KeyAt, "use ttl in an unbounded join", "retention needs within, between or window")
 	case s.unbounded && s.interval != nil:
@@ -160,7 +200,8 @@ func (b *modeler) bounds(n *setting.Node) *[2]time.Duration {
 		}
 	}
 	if bounds[0] > bounds[1] {
-		b.Add(n.List[0].At, "swap them", "the lower bound %s is above the upper bound %s", n.List[0].Text, n.List[1].Text)
+		b.Add(n.List[0].At, "swap them",
+			"the lower bound %s is above the upper bound %s", n.List[0].Text, n.List[1].Text)
 	}
 	return &bounds
 }
@@ -304,8 +345,8 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	}
 }
 
-// separateNulls makes nulls distinct in a join that is not unbounded. It returns a further column of the key, which differs
-// between the sides for the rows that have a null. That is the zero Column if none is needed.
+// separateNulls makes nulls distinct in a join that is not unbounded. It returns a further column of the key, which
+// differs between the sides for the rows that have a null. That is the zero Column if none is needed.
 func (s *joinStep) separateNulls(p *path, side int) rel.Column {
 	if s.unbounded || s.nulls != "distinct" {
 		return rel.Column{}
@@ -333,7 +374,8 @@ func (s *joinStep) checkResults(c *typeChecker) {
 	for _, x := range s.exprs {
 		s.operator.Condition = c.Condition(x, "where", e)
 		if names := x.Parsed.BatchFunctions(); len(names) > 0 {
-			c.Add(x.Node.At, "set a field to it before the join", "%s() depends on the batch, so a pair that matches now may not match when it is retracted", names[0])
+			c.Add(x.Node.At, "set a field to it before the join",
+				"%s() depends on the batch, so a pair that matches now may not match when it is retracted", names[0])
 		} else if cond := s.operator.Condition; cond != nil && !cond.Deterministic() {
 			c.Add(x.Node.At, "set a field to it before the join, or declare the function pure",
 				"a function here is not pure, so a pair that matches now may not match when it is retracted")
@@ -352,11 +394,13 @@ func (s *joinStep) warnOfKeys(c *typeChecker) {
 		left, right := s.keyTypes[i][0], s.keyTypes[i][1]
 		if s.nulls == "" && slices.ContainsFunc(left, nullable) && slices.ContainsFunc(right, nullable) {
 			c.Warn("%s: %s and %s can both be null, and all such rows match each other; "+
-				"set nulls: distinct for the rule of SQL, or nulls: equal if that is intended", s.label, pair[0].name, pair[1].name)
+				"set nulls: distinct for the rule of SQL, or nulls: equal if that is intended", s.label, pair[0].name,
+				pair[1].name)
 		}
 		if len(left) > 0 && len(right) > 0 && left[0].Type != right[0].Type {
 			c.Warn("%s: %s is %s and %s is %s, and values of different types, such as 7 and \"7\", never match; "+
-				"declare the same type for both under types", s.label, pair[0].name, pipeline.TypeText(left[0]), pair[1].name, pipeline.TypeText(right[0]))
+				"declare the same type for both under types", s.label, pair[0].name, pipeline.TypeText(left[0]),
+				pair[1].name, pipeline.TypeText(right[0]))
 		}
 	}
 }

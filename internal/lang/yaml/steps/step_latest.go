@@ -79,7 +79,8 @@ func (s *latestStep) check(c *typeChecker, p *path) {
 	}
 	if l.History > 0 && p.hasOneRowFor(key) {
 		c.Warn("%s has no earlier versions, because %s has one row for each key and takes it back when it changes; "+
-			"to keep each update as a version, read a stream with to_events: new_values", s.label, pipeline.ProducerNames(p.Rows().Producers))
+			"to keep each update as a version, read a stream with to_events: new_values", s.label,
+			pipeline.ProducerNames(p.Rows().Producers))
 	}
 }
 
@@ -95,8 +96,8 @@ func (s *latestStep) storedTime(p *path, in *rel.Input) string {
 	return ""
 }
 
-// defaultFields returns, sorted, what a table stores if it lists no fields: the known ones, and those that are named after
-// lookups in the table.
+// defaultFields returns, sorted, what a table stores if it lists no fields: the known ones, and those that are named
+// after lookups in the table.
 func (s *latestStep) defaultFields(c *typeChecker, p *path) []string {
 	all := p.Scope.Names()
 	for _, stream := range c.m.streams {

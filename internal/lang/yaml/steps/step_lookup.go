@@ -23,17 +23,35 @@ func lookupKind() stepKind {
 }
 
 func lookupField() *setting.Field {
-	return &setting.Field{Name: "lookup", Kind: setting.Object, Operator: true, Doc: "Looks up a row in a static table, `latest` table or stream state (except session and count windows). Its fields are `as.field`, null without a match. Lookups see the current batch's updates.", Fields: []*setting.Field{
-		{Name: "state", Kind: setting.Name, Required: true, Doc: "The table or state."},
-		{Name: "key", Kind: setting.List, Item: &setting.Field{Kind: setting.Expr}, Default: "none, for an aggregate without `group_by`", Example: "key: customer", Doc: "One expression per key field, in order. A windowed state's key begins with the window start."},
-		{Name: "as", Kind: setting.FieldName, Required: true, Doc: "The prefix for the matching row's fields."},
-		{Name: "as_of", Kind: setting.FieldRef, Default: "none: the current row", Example: "as_of: at", Doc: "A timestamp field. Returns the version at that time from a table with `history`, once the table's watermark has passed it."},
-		{
-			Name: "retention", Kind: setting.Duration, Min: 1, Default: "as in a `join`, and at least the table's `history`",
-			Doc: "With `as_of` and an updating input: how far `as_of` may be behind the table's watermark when a row changes. A later change is late.",
+	return &setting.Field{
+		Name: "lookup", Kind: setting.Object, Operator: true,
+		Doc: "Looks up a row in a static table, `latest` table or stream state (except session and count windows). " +
+			"Its fields are `as.field`, null without a match. Lookups see the current batch's updates.",
+		Fields: []*setting.Field{
+			{Name: "state", Kind: setting.Name, Required: true, Doc: "The table or state."},
+			{
+				Name: "key", Kind: setting.List, Item: &setting.Field{Kind: setting.Expr},
+				Default: "none, for an aggregate without `group_by`", Example: "key: customer",
+				Doc: "One expression per key field, in order. A windowed state's key begins with the window start.",
+			},
+			{Name: "as", Kind: setting.FieldName, Required: true, Doc: "The prefix for the matching row's fields."},
+			{
+				Name: "as_of", Kind: setting.FieldRef, Default: "none: the current row", Example: "as_of: at",
+				Doc: "A timestamp field. Returns the version at that time from a table with `history`, once the " +
+					"table's watermark has passed it.",
+			},
+			{
+				Name: "retention", Kind: setting.Duration, Min: 1,
+				Default: "as in a `join`, and at least the table's `history`",
+				Doc: "With `as_of` and an updating input: how far `as_of` may be behind the table's watermark " +
+					"when a row changes. A later change is late.",
+			},
+			{
+				Name: "kind", Kind: setting.Enum, Enum: []string{"left", "inner"}, Default: "left",
+				Doc: "`left` keeps unmatched rows, with nulls; `inner` drops them.",
+			},
 		},
-		{Name: "kind", Kind: setting.Enum, Enum: []string{"left", "inner"}, Default: "left", Doc: "`left` keeps unmatched rows, with nulls; `inner` drops them."},
-	}}
+	}
 }
 
 // lookupStep is a lookup. One in a static table runs within its task. One in any other state is an operator, because
@@ -98,7 +116,8 @@ func (s *lookupStep) check(c *typeChecker, p *path) {
 	case s.looksUp == nil || as == nil:
 		s.assume(c, p)
 	case s.asOf != nil && !s.hasHistory(c):
-		c.Add(s.asOf.KeyAt, "as in latest: {from: rates, key: id, history: 30d}", "as_of needs a table with a history, in a stream")
+		c.Add(s.asOf.KeyAt, "as in latest: {from: rates, key: id, history: 30d}",
+			"as_of needs a table with a history, in a stream")
 		s.assume(c, p)
 	case s.operator == nil:
 		s.checkStatic(c, p)
@@ -157,7 +176,8 @@ func (s *lookupStep) checkStatic(c *typeChecker, p *path) {
 
 func (s *lookupStep) checkKey(c *typeChecker, x decl.Expr, what string, want, have types.Type) {
 	if _, ok := types.Merged(want.Kind, have.Kind); !ok {
-		c.Add(x.Node.Place(0), "", "%s of %s is %s, this is %s", what, s.looksUp.Text, pipeline.TypeText(want), pipeline.TypeText(have))
+		c.Add(x.Node.Place(0), "",
+			"%s of %s is %s, this is %s", what, s.looksUp.Text, pipeline.TypeText(want), pipeline.TypeText(have))
 	}
 }
 
@@ -205,7 +225,8 @@ func (s *lookupStep) checkAsOf(c *typeChecker, p *path) []rel.ColumnID {
 		c.Add(s.asOf.At, pipeline.KeyHint(s.asOf.Text, p.Env), "there is no field %s here", s.asOf.Text)
 		return nil
 	case f.Type.Kind != vec.Time:
-		c.Add(s.asOf.At, "declare it under types", "as_of needs a timestamp, %s is %s", s.asOf.Text, pipeline.TypeText(f.Type))
+		c.Add(s.asOf.At, "declare it under types",
+			"as_of needs a timestamp, %s is %s", s.asOf.Text, pipeline.TypeText(f.Type))
 	}
 	switch x := c.times[p.Start]; {
 	case f.ID == p.Rows().TimeColumn:
@@ -239,7 +260,8 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 		if len(key) == 0 {
 			text = "empty, as it has a single row"
 		}
-		c.Add(s.keyAt(), "", "the key of %s is %s, but the lookup's key has length %d", s.looksUp.Text, text, len(s.exprs))
+		c.Add(s.keyAt(), "",
+			"the key of %s is %s, but the lookup's key has length %d", s.looksUp.Text, text, len(s.exprs))
 	default:
 		for _, have := range s.keyTypes {
 			for i, k := range key {

@@ -15,21 +15,37 @@ func overKind() stepKind {
 		field: &setting.Field{
 			Name: "over", Kind: setting.Object, Operator: true,
 			Example: "over: {per: [card], range: 1h, set: {spent: sum(amount), previous: lag(amount)}}",
-			Doc:     "Adds aggregates over each row's *frame* (the row and its predecessors), like SQL's `OVER`. See [windows.md](windows.md#over-windows).",
+			Doc: "Adds aggregates over each row's *frame* (the row and its predecessors), like SQL's `OVER`. See " +
+				"[windows.md](windows.md#over-windows).",
 			Fields: []*setting.Field{
 				{
-					Name: "set", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Aggregate}, Required: true,
+					Name: "set", Kind: setting.Map, Keys: setting.FieldName,
+					Item: &setting.Field{Kind: setting.Aggregate}, Required: true,
 					Doc: "The new fields: aggregates, or `lag(x)` and `lag(x, n)`, the value of the nth row before.",
 				},
-				{Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none: one group", Doc: "Limits a frame to the rows that have the same values in these fields."},
+				{
+					Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+					Default: "none: one group",
+					Doc:     "Limits a frame to the rows that have the same values in these fields.",
+				},
 				{
 					Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Default: "event time",
-					Doc: "The fields that order the rows, each optionally followed by `desc`. With `by`, rows do not wait for the watermark, and the stream is updating.",
+					Doc: "The fields that order the rows, each optionally followed by `desc`. With `by`, rows do not " +
+						"wait for the watermark, and the stream is updating.",
 				},
-				{Name: "rows", Kind: setting.Int, Min: 1, Default: "all", Doc: "The number of rows in the frame, including the row itself."},
-				{Name: "range", Kind: setting.Duration, Min: 1, Default: "none", Doc: "How far back in time the frame reaches, instead of `rows`."},
+				{
+					Name: "rows", Kind: setting.Int, Min: 1, Default: "all",
+					Doc: "The number of rows in the frame, including the row itself.",
+				},
+				{
+					Name: "range", Kind: setting.Duration, Min: 1, Default: "none",
+					Doc: "How far back in time the frame reaches, instead of `rows`.",
+				},
 				retentionField(),
-				{Name: "late", Kind: setting.Name, Default: "none", Doc: "The name of a stream that takes late rows, instead of `_rejected`."},
+				{
+					Name: "late", Kind: setting.Name, Default: "none",
+					Doc: "The name of a stream that takes late rows, instead of `_rejected`.",
+				},
 			},
 		},
 		role: roleShuffle, fallible: true, parse: parseOver,
@@ -57,7 +73,8 @@ func parseOver(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 	case updating && st.lates[0] != nil:
 		b.Add(st.lates[0].KeyAt, "remove by to use event time", "nothing is late in an over with by")
 	case updating && n.Has("retention"):
-		b.Add(n.Get("retention").KeyAt, "remove by to use event time", "an over with by keeps its rows until they are retracted")
+		b.Add(n.Get("retention").KeyAt, "remove by to use event time",
+			"an over with by keeps its rows until they are retracted")
 	case updating && s.span != nil && s.order.descending[0]:
 		b.Add(s.order.n.List[0].At, "remove desc", "a range needs an ascending order")
 	}
@@ -105,7 +122,9 @@ func (s *overStep) text() string {
 
 func (s *overStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 	x.State = &rel.State{Name: s.ownState("over", nil)}
-	o := &rel.Over{Shuffle: rel.Shuffle{Exchange: x}, Order: rel.Ordering{Descending: s.order.descending, Text: s.orderText()}}
+	o := &rel.Over{
+		Shuffle: rel.Shuffle{Exchange: x}, Order: rel.Ordering{Descending: s.order.descending, Text: s.orderText()},
+	}
 	if s.rows != nil {
 		o.Rows = s.rows.Int
 	}

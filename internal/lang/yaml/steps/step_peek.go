@@ -25,7 +25,10 @@ func peekKind() stepKind {
 			Name: "peek", Kind: setting.Int, Min: 1, Operator: true, Example: "peek: {fields: [user, amount], rows: 5}",
 			Doc: "Logs the first N rows of each batch at info level. All rows pass unchanged.",
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
-				{Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "all available", Example: "fields: [user, amount]", Doc: "The fields to show."},
+				{
+					Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+					Default: "all available", Example: "fields: [user, amount]", Doc: "The fields to show.",
+				},
 				{Name: "rows", Kind: setting.Int, Min: 1, Default: "10", Doc: "The maximum rows logged per batch."},
 			}},
 		},
@@ -53,7 +56,8 @@ type peekDecl struct {
 func (b *modeler) checkPeeks(s *streamDecl) {
 	for _, p := range s.peeks {
 		if s.aggregates() && p.before == len(s.steps) {
-			b.Add(p.at, "peek before it, or in a stream that begins at "+s.name, "peek is not allowed after an aggregate")
+			b.Add(p.at, "peek before it, or in a stream that begins at "+s.name,
+				"peek is not allowed after an aggregate")
 		}
 	}
 }
@@ -98,7 +102,8 @@ func (c *typeChecker) addPeeks(p *path, s *streamDecl, step int) {
 	}
 }
 
-// fillPeeks gives each peek the fields that it lists, or else all, including undeclared ones that only later steps name.
+// fillPeeks gives each peek the fields that it lists, or else all, including undeclared ones that only later steps
+// name.
 func (c *typeChecker) fillPeeks() {
 	for _, p := range c.peeks {
 		if p.fields == nil {
@@ -126,7 +131,8 @@ func (c *typeChecker) checkPeeks() {
 		}
 		for i, name := range p.fields.Texts() {
 			if !slices.Contains(shown, p.node.Shows[i]) {
-				c.Add(p.fields.List[i].At, hint, "peek shows only fields that the pipeline already reads, and no other step uses %s", name)
+				c.Add(p.fields.List[i].At, hint,
+					"peek shows only fields that the pipeline already reads, and no other step uses %s", name)
 			}
 		}
 	}

@@ -40,9 +40,10 @@ func (s filterStep) check(c *typeChecker, p *path) {
 func setKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "set", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Expr}, Operator: true,
-			Example: "set:\n  airline: al.name",
-			Doc:     "Adds or replaces fields. Expressions see the row as it was before the step.",
+			Name: "set", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Expr},
+			Operator: true,
+			Example:  "set:\n  airline: al.name",
+			Doc:      "Adds or replaces fields. Expressions see the row as it was before the step.",
 		},
 		fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
@@ -120,8 +121,9 @@ func (s dropStep) check(c *typeChecker, p *path) {
 func flatMapKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "flat_map", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Expr}, Operator: true,
-			Example: "flat_map:\n  word: split(lower(value), \" \")",
+			Name: "flat_map", Kind: setting.Map, Keys: setting.FieldName, Item: &setting.Field{Kind: setting.Expr},
+			Operator: true,
+			Example:  "flat_map:\n  word: split(lower(value), \" \")",
 			Doc: "Emits one row per list element, or per object member as `{key, value}`. The element " +
 				"goes in the named field; other fields stay. Null emits nothing.",
 		},
@@ -151,7 +153,8 @@ func (s flatMapStep) check(c *typeChecker, p *path) {
 	case t.Kind == vec.List && t.Elem != vec.Null:
 		element.Type = types.Of(t.Elem)
 	case t.Kind != vec.List && t.Kind != vec.Any:
-		c.Add(x.Node.Place(0), `split(s, " ") makes a list of a string`, "flat_map needs a list, this is %s", pipeline.TypeText(t))
+		c.Add(x.Node.Place(0), `split(s, " ") makes a list of a string`,
+			"flat_map needs a list, this is %s", pipeline.TypeText(t))
 	}
 	c.Settable(x.Name, x.Node.KeyAt)
 	p.Unnest(s.label, list, element)

@@ -59,8 +59,10 @@ func (c *typeChecker) checkLateness(st *stepDecl, op rel.Operator) {
 func sortKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "sort", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Operator: true, Example: "sort: [amount desc, id]",
-			Doc: "Stably sorts each batch by these fields, ascending unless `desc`. Null is smallest; NaN is the largest number.",
+			Name: "sort", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Operator: true,
+			Example: "sort: [amount desc, id]",
+			Doc: "Stably sorts each batch by these fields, ascending unless `desc`. Null is smallest; NaN is the " +
+				"largest number.",
 		},
 		role: roleShuffle,
 		parse: func(_ *modeler, st *stepDecl, _ *setting.Node) stepOp {
@@ -146,12 +148,18 @@ func limitKind() stepKind {
 			Doc: "Keeps the first N rows of each batch.",
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
 				{Name: "rows", Kind: setting.Int, Min: 1, Required: true, Doc: "The rows to keep per batch."},
-				{Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none: one group", Example: "per: [customer]", Doc: "Applies the limit per combination of these fields. Null is a distinct value."},
+				{
+					Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+					Default: "none: one group", Example: "per: [customer]",
+					Doc: "Applies the limit per combination of these fields. Null is a distinct value.",
+				},
 			}},
 		},
 		role: roleShuffle,
 		parse: func(_ *modeler, st *stepDecl, _ *setting.Node) stepOp {
-			return &limitStep{forwardStep: newForwardStep(st, st.n.Get("per")), rows: cmp.Or(st.n.Get("rows"), st.n).Int}
+			return &limitStep{
+				forwardStep: newForwardStep(st, st.n.Get("per")), rows: cmp.Or(st.n.Get("rows"), st.n).Int,
+			}
 		},
 	}
 }
@@ -190,10 +198,16 @@ const defaultTasks = 16
 func repartitionKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "repartition", Kind: setting.Enum, Enum: []string{"shuffle", "global"}, Operator: true, Example: "repartition: {by: [user], into: 8}",
-			Doc: "Changes the parallelism of later steps. `shuffle` spreads rows evenly over 16 tasks; `global` sends all to one. Affects only row order.",
+			Name: "repartition", Kind: setting.Enum, Enum: []string{"shuffle", "global"}, Operator: true,
+			Example: "repartition: {by: [user], into: 8}",
+			Doc: "Changes the parallelism of later steps. `shuffle` spreads rows evenly over 16 tasks; `global` " +
+				"sends all to one. Affects only row order.",
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
-				{Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none: `shuffle`", Example: "by: [user]", Doc: "Rows with equal values go to the same task."},
+				{
+					Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+					Default: "none: `shuffle`", Example: "by: [user]",
+					Doc: "Rows with equal values go to the same task.",
+				},
 				{Name: "into", Kind: setting.Int, Min: 1, Default: "16", Doc: "The number of tasks, at most 256."},
 			}},
 		},

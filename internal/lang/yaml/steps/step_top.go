@@ -15,22 +15,37 @@ const maxTopRows = 10_000
 func topKind() stepKind {
 	return stepKind{
 		field: &setting.Field{
-			Name: "top_n", Kind: setting.Object, Operator: true, Example: "top_n: {rows: 3, by: [price desc], per: [auction], rank: place}",
-			Doc: "Keeps the top N rows across batches. The stream is updating.",
+			Name: "top_n", Kind: setting.Object, Operator: true,
+			Example: "top_n: {rows: 3, by: [price desc], per: [auction], rank: place}",
+			Doc:     "Keeps the top N rows across batches. The stream is updating.",
 			Fields: []*setting.Field{
-				{Name: "rows", Kind: setting.Int, Min: 1, Required: true, Doc: "How many ranks each group keeps, at most 10,000."},
+				{
+					Name: "rows", Kind: setting.Int, Min: 1, Required: true,
+					Doc: "How many ranks each group keeps, at most 10,000.",
+				},
 				{
 					Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.String}, Required: true,
 					Doc: "The fields to rank by, each optionally followed by `desc`. Null is the smallest value.",
 				},
 				{
 					Name: "ties", Kind: setting.Enum, Enum: []string{"break", "keep", "dense"}, Default: "break",
-					Doc: "How rows that are equal in `by` are ranked. `break` orders them by the fields that later steps read (1, 2, 3). " +
-						"With `keep` they share a rank (1, 1, 3), and with `dense` no rank is skipped (1, 1, 2). All rows of a rank are kept.",
+					Doc: "How rows that are equal in `by` are ranked. `break` orders them by the fields that later " +
+						"steps read (1, 2, 3). " +
+						"With `keep` they share a rank (1, 1, 3), and with `dense` no rank is skipped (1, 1, 2). All " +
+						"rows of a rank are kept.",
 				},
-				{Name: "offset", Kind: setting.Int, Default: "0", Doc: "How many ranks are skipped first. They count towards the limit of `rows`."},
-				{Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Default: "none: one group", Doc: "Ranks the rows separately for each combination of these fields."},
-				{Name: "rank", Kind: setting.FieldName, Default: "none", Doc: "The name of a field that holds the row's rank, from 1."},
+				{
+					Name: "offset", Kind: setting.Int, Default: "0",
+					Doc: "How many ranks are skipped first. They count towards the limit of `rows`.",
+				},
+				{
+					Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
+					Default: "none: one group", Doc: "Ranks the rows separately for each combination of these fields.",
+				},
+				{
+					Name: "rank", Kind: setting.FieldName, Default: "none",
+					Doc: "The name of a field that holds the row's rank, from 1.",
+				},
 			},
 		},
 		role: roleShuffle,
@@ -85,7 +100,8 @@ func (s *topStep) text() string {
 func (s *topStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 	x.State = &rel.State{Name: s.ownState("top", nil)}
 	return &rel.TopN{
-		Shuffle: rel.Shuffle{Exchange: x}, Rows: int(s.rows), Offset: int(s.offset), Ranking: s.ranking, Order: s.order.ordering(),
+		Shuffle: rel.Shuffle{Exchange: x}, Rows: int(s.rows), Offset: int(s.offset), Ranking: s.ranking,
+		Order: s.order.ordering(),
 	}
 }
 

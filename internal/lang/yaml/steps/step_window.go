@@ -12,25 +12,66 @@ import (
 )
 
 func windowKind() stepKind {
-	return stepKind{field: windowField(), role: roleWindow, parse: func(_ *modeler, st *stepDecl, _ *setting.Node) stepOp {
-		st.lates[0] = st.n.Get("late")
-		return &windowStep{stepDecl: st}
-	}}
+	return stepKind{
+		field: windowField(), role: roleWindow, parse: func(_ *modeler, st *stepDecl, _ *setting.Node) stepOp {
+			st.lates[0] = st.n.Get("late")
+			return &windowStep{stepDecl: st}
+		},
+	}
 }
 
 func windowField() *setting.Field {
-	return &setting.Field{Name: "window", Kind: setting.Object, Operator: true, Doc: "Assigns rows to windows; the next aggregate keeps one row per window and group. In event time, a row is late and goes to `_rejected` if none of its windows ends after the previous batch's watermark.", Fields: []*setting.Field{
-		{Name: "tumbling", Kind: setting.Duration, Operator: true, Min: 1, Example: "tumbling: 1h", Doc: "Consecutive windows of this length, aligned to 1970-01-01T00:00:00Z."},
-		{Name: "sliding", Kind: setting.Duration, Operator: true, Min: 1, Example: "sliding: 1h", Doc: "Windows of this length, starting at intervals of `every`."},
-		{Name: "session", Kind: setting.Duration, Operator: true, Min: 1, Example: "session: 30m", Doc: "The session gap: a group's rows less than this far apart share a window. It spans from the first row to the last row plus the gap."},
-		{Name: "count", Kind: setting.Int, Operator: true, Min: 1, Example: "count: 100", Doc: "Windows of N rows per group, in read order."},
-		{Name: "every", Kind: setting.String, Default: "none", Example: "every: 5m", Doc: "The slide: a duration for `sliding`, a number of rows for `count`."},
-		{Name: "offset", Kind: setting.Duration, Default: "0s", Doc: "Shifts tumbling and sliding window boundaries."},
-		{Name: "zone", Kind: setting.String, Default: "UTC", Example: "zone: Europe/Berlin", Doc: "The time zone of tumbling and sliding windows. Days start at local midnight, and last 23 or 25 hours when clocks change."},
-		{Name: "by", Kind: setting.Enum, Enum: []string{"event", "batch"}, Default: "event", Doc: "Whether time windows use event time (the source's `time`) or the batch timestamp, under which no row is late."},
-		{Name: "late", Kind: setting.Name, Default: "none", Doc: "A stream that receives late rows instead of `_rejected`; other streams can read it. Event time only."},
-		{Name: "retention", Kind: setting.Duration, Default: "7d", Min: 1, Doc: "How long closed windows are kept, in batch time (event time for sessions)."},
-	}}
+	return &setting.Field{
+		Name: "window", Kind: setting.Object, Operator: true,
+		Doc: "Assigns rows to windows; the next aggregate keeps one row per window and group. In event time, a row " +
+			"is late and goes to `_rejected` if none of its windows ends after the previous batch's watermark.",
+		Fields: []*setting.Field{
+			{
+				Name: "tumbling", Kind: setting.Duration, Operator: true, Min: 1, Example: "tumbling: 1h",
+				Doc: "Consecutive windows of this length, aligned to 1970-01-01T00:00:00Z.",
+			},
+			{
+				Name: "sliding", Kind: setting.Duration, Operator: true, Min: 1, Example: "sliding: 1h",
+				Doc: "Windows of this length, starting at intervals of `every`.",
+			},
+			{
+				Name: "session", Kind: setting.Duration, Operator: true, Min: 1, Example: "session: 30m",
+				Doc: "The session gap: a group's rows less than this far apart share a window. It spans from the " +
+					"first row to the last row plus the gap.",
+			},
+			{
+				Name: "count", Kind: setting.Int, Operator: true, Min: 1, Example: "count: 100",
+				Doc: "Windows of N rows per group, in read order.",
+			},
+			{
+				Name: "every", Kind: setting.String, Default: "none", Example: "every: 5m",
+				Doc: "The slide: a duration for `sliding`, a number of rows for `count`.",
+			},
+			{
+				Name: "offset", Kind: setting.Duration, Default: "0s",
+				Doc: "Shifts tumbling and sliding window boundaries.",
+			},
+			{
+				Name: "zone", Kind: setting.String, Default: "UTC", Example: "zone: Europe/Berlin",
+				Doc: "The time zone of tumbling and sliding windows. Days start at local midnight, and last 23 or 25 " +
+					"hours when clocks change.",
+			},
+			{
+				Name: "by", Kind: setting.Enum, Enum: []string{"event", "batch"}, Default: "event",
+				Doc: "Whether time windows use event time (the source's `time`) or the batch timestamp, under which " +
+					"no row is late.",
+			},
+			{
+				Name: "late", Kind: setting.Name, Default: "none",
+				Doc: "A stream that receives late rows instead of `_rejected`; other streams can read it. Event time " +
+					"only.",
+			},
+			{
+				Name: "retention", Kind: setting.Duration, Default: "7d", Min: 1,
+				Doc: "How long closed windows are kept, in batch time (event time for sessions).",
+			},
+		},
+	}
 }
 
 type windowStep struct {

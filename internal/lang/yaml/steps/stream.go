@@ -15,17 +15,29 @@ import (
 
 // StreamsField returns the grammar of the section streams.
 func StreamsField() *setting.Field {
-	return &setting.Field{Name: "streams", Kind: setting.Map, Keys: setting.Name, Doc: "The processing steps, as named streams.", Item: streamField()}
+	return &setting.Field{
+		Name: "streams", Kind: setting.Map, Keys: setting.Name, Doc: "The processing steps, as named streams.",
+		Item: streamField(),
+	}
 }
 
 func streamField() *setting.Field {
 	return &setting.Field{Name: "stream", Kind: setting.Object, Fields: []*setting.Field{
 		{
-			Name: "from", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.Name}, Example: "from: [orders, returns]",
-			Doc: "The input source or stream. A list merges them.",
+			Name: "from", Kind: setting.List, Required: true, Item: &setting.Field{Kind: setting.Name},
+			Example: "from: [orders, returns]",
+			Doc:     "The input source or stream. A list merges them.",
 		},
-		{Name: "parallelism", Kind: setting.Int, Min: 1, Default: "all cores", Doc: "The maximum concurrent tasks (source partitions or stage shards). Limits memory use, or load on a server that a function calls, without affecting results. If streams share a source, the lowest limit applies."},
-		{Name: "steps", Kind: setting.List, Required: true, Item: stepField(), Doc: "The steps, applied in order. Each is one operator and its options."},
+		{
+			Name: "parallelism", Kind: setting.Int, Min: 1, Default: "all cores",
+			Doc: "The maximum concurrent tasks (source partitions or stage shards). Limits memory use, or load on a " +
+				"server that a function calls, without affecting results. If streams share a source, the lowest " +
+				"limit applies.",
+		},
+		{
+			Name: "steps", Kind: setting.List, Required: true, Item: stepField(),
+			Doc: "The steps, applied in order. Each is one operator and its options.",
+		},
 	}}
 }
 

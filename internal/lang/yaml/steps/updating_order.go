@@ -33,8 +33,8 @@ func keyOfState(n rel.Node) []rel.Column {
 }
 
 // rowOrder returns the columns that order the rows of a stage after their event time. These are the time field and the
-// offset of a record, the time field and the key of a table, and the key of an aggregate. Other operators get the order of
-// their inputs, and are made to carry its columns.
+// offset of a record, the time field and the key of a table, and the key of an aggregate. Other operators get the order
+// of their inputs, and are made to carry its columns.
 func (c *typeChecker) rowOrder(start rel.Node) (order []rel.Column) {
 	pick := func(wanted func(rel.Column) bool) {
 		if i := slices.IndexFunc(start.Defines(), wanted); i >= 0 {
@@ -63,8 +63,8 @@ func (c *typeChecker) rowOrder(start rel.Node) (order []rel.Column) {
 	return append(order, keyOfState(start)...)
 }
 
-// commonOrder returns the leading columns of rowOrder that have the same types on all inputs of one side of an operator. Each
-// element has the column of every input, which is zero for those of the other side.
+// commonOrder returns the leading columns of rowOrder that have the same types on all inputs of one side of an
+// operator. Each element has the column of every input, which is zero for those of the other side.
 func (c *typeChecker) commonOrder(op rel.Operator, side int) (common [][]rel.Column) {
 	inputs, first := op.Base().Inputs, -1
 	for i, in := range inputs {
@@ -183,13 +183,14 @@ func (c *typeChecker) retractOver(st *stepDecl, o *rel.Over) {
 // retentionField is the setting that bounds the state of a step in event time whose input is updating.
 func retentionField() *setting.Field {
 	return &setting.Field{
-		Name: "retention", Kind: setting.Duration, Min: 1, Default: "7d, or none if the steps before it keep all of its input rows",
-		Doc: "With an updating input: for how long of event time a row can still change. A later change is late.",
+		Name: "retention", Kind: setting.Duration, Min: 1,
+		Default: "7d, or none if the steps before it keep all of its input rows",
+		Doc:     "With an updating input: for how long of event time a row can still change. A later change is late.",
 	}
 }
 
-// retention returns the setting retention of a join, an OVER window or a lookup that retracts. Without one, its state is
-// bounded only if an input has rows that are never retracted.
+// retention returns the setting retention of a join, an OVER window or a lookup that retracts. Without one, its state
+// is bounded only if an input has rows that are never retracted.
 func (c *typeChecker) retention(st *stepDecl, op rel.Operator) time.Duration {
 	if n := st.n.Get("retention"); n != nil {
 		return n.Duration
@@ -216,9 +217,10 @@ func (c *typeChecker) leavesRows(op rel.Operator) bool {
 	}
 }
 
-// retractIntervalJoin makes an interval join an unbounded one whose times must match, and returns the environment of its
-// results. These have the times that they would have in an append-only join: the later one of a pair, and for an unmatched
-// row the last at which it could match. A window after the join is therefore open for as long as a match can be on time.
+// retractIntervalJoin makes an interval join an unbounded one whose times must match, and returns the environment of
+// its results. These have the times that they would have in an append-only join: the later one of a pair, and for an
+// unmatched row the last at which it could match. A window after the join is therefore open for as long as a match can
+// be on time.
 func (s *joinStep) retractIntervalJoin(c *typeChecker) *bind.Env {
 	j, alias := s.operator, cmp.Or(s.alias, " right")
 	if j.Window == nil && j.Between == nil {
