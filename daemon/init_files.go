@@ -157,13 +157,41 @@ func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 		}
 		var nulls []string
 		p.Records = len(rows)
-		if p.Fields, nulls = starter.FromCSV(columns, rows, dialect.Number); len(nulls) > 0 {
-			for i, text := range nulls {
-				nulls[i] = starter.Literal(text)
-			}
-			p.Decode.Below = []starter.Setting{{Name: "null_values", Values: nulls, List: true}}
+		p.Fields, nulls = starter.FromCSV(columns, rows, dialect.Number)
+		p.Decode.Below = nullSettings(samples, nulls)
+	}
+}
+
+// nullSettings returns the settings that say which cells of CSV files are null. nulls are the texts that stand for it.
+//
+// Files with both empty cells and "" mean them as PostgreSQL's COPY does: null, and the empty text. That reading takes no
+// cell in quotes for null, so it does not suit files that quote one of the texts.
+func nullSettings(samples []file.Sample, nulls []string) (settings []starter.Setting) {
+	spellings := func(text string) (unquoted, quoted bool) {
+		for _, s := range samples {
+			u, q := s.Spellings(text)
+			unquoted, quoted = unquoted || u, quoted || q
+		}
+		return unquoted, quoted
+	}
+	quotesNull := slices.ContainsFunc(nulls, func(text string) bool {
+		_, quoted := spellings(text)
+		return quoted
+	})
+	var values []string
+	for _, text := range nulls {
+		values = append(values, starter.Literal(text))
+	}
+	if unquoted, quoted := spellings(""); unquoted && quoted && !quotesNull {
+		settings = append(settings, starter.Setting{Name: "nulls", Values: []string{"unquoted"}})
+		if len(values) > 0 { // they take the place of the empty cell
+			values = append(values, "")
 		}
 	}
+	if len(values) > 0 {
+		settings = append(settings, starter.Setting{Name: "null_values", Values: values, List: true})
+	}
+	return settings
 }
 
 // columnKey is what the spellings of one column in several files have in common.

@@ -148,6 +148,22 @@ func (s Sample) Rows() (rows [][]string) {
 	return rows
 }
 
+// Spellings reports whether a well-formed CSV record has a cell with the given text without quotes, and in quotes.
+func (s Sample) Spellings(text string) (unquoted, quoted bool) {
+	for _, r := range s.Records {
+		cells, _, err := s.dialect.csv.Split(r.Value, nil, nil)
+		if err != nil || csvscan.Count(cells, len(s.Columns)) != nil {
+			continue
+		}
+		for i, inQuotes := range s.dialect.csv.Quoted(r.Value, nil) {
+			if string(cells[i]) == text {
+				unquoted, quoted = unquoted || !inQuotes, quoted || inQuotes
+			}
+		}
+	}
+	return unquoted, quoted
+}
+
 // String says what was found, in the words of a pipeline file: `csv, separator: ";", header_line: 3`.
 func (s Sample) String() string {
 	if settings := s.Format.String(); settings != "" {

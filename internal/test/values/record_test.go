@@ -24,7 +24,7 @@ func TestRecord(t *testing.T) {
 	recordParquet(t, "testdata/duckdb.parquet")
 }
 
-func execute(t *testing.T, input, command string, args ...string) {
+func runProducer(t *testing.T, input, command string, args ...string) {
 	cmd := exec.CommandContext(t.Context(), command, args...)
 	cmd.Stdin = strings.NewReader(input)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -35,7 +35,7 @@ func execute(t *testing.T, input, command string, args ...string) {
 // recordDebezium runs Debezium, in one JVM, and writes its events to a directory.
 func recordDebezium(t *testing.T, dir string) {
 	d := newDatabase(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical")), createAwkward()+createOrders)
-	execute(t, "", "testdata/producers/debezium.sh", dir, d.url, doubleAwkward()+alterOrders, strconv.Itoa(rows+orderChanges))
+	runProducer(t, "", "testdata/producers/debezium.sh", dir, d.url, doubleAwkward()+alterOrders, strconv.Itoa(rows+orderChanges))
 }
 
 // duckTypes has the types of DuckDB that differ from PostgreSQL's. Parquet's own interval has neither a sign nor
@@ -56,5 +56,5 @@ func recordParquet(t *testing.T, file string) {
 	argument, err := json.Marshal(types)
 	check(t, err)
 	lines := d.lines("SELECT to_json(t)::text FROM (SELECT id, " + texts + " FROM awkward ORDER BY id) t")
-	execute(t, strings.Join(lines, "\n"), "python3", "testdata/producers/parquet.py", file, string(argument))
+	runProducer(t, strings.Join(lines, "\n"), "python3", "testdata/producers/parquet.py", file, string(argument))
 }

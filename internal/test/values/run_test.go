@@ -40,6 +40,13 @@ func (p project) write(name, text string) {
 	check(p.t, os.WriteFile(p.path(name), []byte(text), 0o600))
 }
 
+func (p project) read(name string) string {
+	p.t.Helper()
+	text, err := os.ReadFile(p.path(name))
+	check(p.t, err)
+	return string(text)
+}
+
 // exits runs a command on the file p.sql, checks its exit status, and returns all that it has printed.
 func (p project) exits(want int, command string, args ...string) string {
 	p.t.Helper()
@@ -48,12 +55,11 @@ func (p project) exits(want int, command string, args ...string) string {
 	check(p.t, err)
 	status := daemon.Execute(p.t.Context(), args, out, out)
 	check(p.t, out.Close())
-	printed, err := os.ReadFile(out.Name())
-	check(p.t, err)
+	printed := p.read("output")
 	if status != want {
 		p.t.Fatalf("%s exits with %d, want %d:\n%s", command, status, want, printed)
 	}
-	return string(printed)
+	return printed
 }
 
 // run writes a pipeline and runs it until it has caught up.
