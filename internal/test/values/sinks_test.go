@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
 	_ "modernc.org/sqlite"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -123,5 +127,49 @@ func TestQuotedNamesOfTables(t *testing.T) {
 	var id int
 	if err := lite.QueryRowContext(t.Context(), `SELECT id FROM "Order.s"`).Scan(&id); err != nil || id != 7 {
 		t.Errorf("SQLite has %d, error %v", id, err)
+	}
+}
+
+// readRecord returns the value of the first record in the topic.
+func (b broker) readRecord() []byte {
+	fetches := b.client(kgo.ConsumeTopics("rows"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollRecords(b.t.Context(), 1)
+	check(b.t, fetches.Err())
+	return fetches.Records()[0].Value
+}
+
+// Our own reader could undo a mistake of the writer, so these records are compared with their bytes.
+func TestBytesOfRecords(t *testing.T) {
+	const avro, protobuf = "format = 'avro', schema = 'schema.proto'", "format = 'protobuf', schema = 'schema.proto'"
+	record := func(of string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"value","type":` + of + "}]}"
+	}
+	document, err := structpb.NewValue(map[string]any{"a": []any{1.5, nil, "x"}})
+	check(t, err)
+	message, err := proto.Marshal(document)
+	check(t, err)
+	for name, c := range map[string]struct{ value, options, schema, want string }{
+		"bytea as bytes": {`'\x00ff'::bytea`, "format = 'bytes'", "", "\x00\xff"},
+		"bytea as text":  {`'\x00ff'::bytea`, "format = 'string'", "", `\x00ff`},
+		"bytea in Avro":  {`'\x00ff'::bytea`, avro, record(`"bytes"`), "\x04\x00\xff"},
+		"date in Avro":   {`date '1970-01-03'`, avro, record(`{"type":"int","logicalType":"date"}`), "\x04"},
+		"real in Avro":   {`real '0.1'`, avro, record(`"float"`), "\xcd\xcc\xcc\x3d"},
+		"jsonb as a map": {`'{"a": 1}'::jsonb`, avro, record(`{"type":"map","values":"long"}`), "\x02\x02a\x02\x00"},
+		"jsonb as a Value": {
+			`'{"a": [1.5, null, "x"]}'::jsonb`, protobuf,
+			`syntax = "proto3"; import "google/protobuf/struct.proto"; message R { google.protobuf.Value value = 1; }`,
+			string(protowire.AppendBytes([]byte{0x0a}, message)),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, b := newProject(t), newBroker(t)
+			p.write("in.jsonl", `{"id":1}`+"\n")
+			p.write("schema.proto", c.schema)
+			p.run(0, fromJSON("src (id int)")+fmt.Sprintf(`CREATE TABLE s WITH (connector = 'kafka', brokers = '%s', topic = 'rows', %s)
+				AS SELECT %s AS value FROM src WHERE id = 1`, b.addr, c.options, c.value))
+			if got := string(b.readRecord()); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
 	}
 }
