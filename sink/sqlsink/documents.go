@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
 )
 
 // Document names a column whose field holds a JSON document, as a string with its text. Unlike the document itself, such
-// a string keeps JSON's null apart from SQL's. An object may also be given as it is.
+// a string keeps JSON's null apart from SQL's. An object may also be given as it is, and so may an array that is
+// not an element of another.
 //
 // A column of json, jsonb or a type of text gets the document. A column of another type takes it as it takes any field.
 type Document struct {
@@ -63,7 +65,8 @@ func (s *Sink) inlineDocuments() error {
 		if s.found[i].Kind == jsonscan.Missing {
 			continue
 		}
-		text, err := appendInlined(nil, s.found[i])
+		d, _ := s.cfg.document(s.cfg.Columns[i])
+		text, err := jsonvalue.AppendDocument(nil, s.found[i], d.Array)
 		if err == nil {
 			s.found[i], err = jsonscan.Value(text)
 		}
@@ -72,24 +75,4 @@ func (s *Sink) inlineDocuments() error {
 		}
 	}
 	return nil
-}
-
-// appendInlined appends a field as JSON, with the text of a string, or of each string in an array, in its place.
-func appendInlined(dst []byte, f jsonscan.Field) (_ []byte, err error) {
-	if f.Kind == jsonscan.String {
-		return jsonscan.Unescape(dst, f.Raw)
-	}
-	if f.Kind != jsonscan.Array {
-		return append(dst, f.Raw...), nil
-	}
-	dst = append(dst, '[')
-	empty := len(dst)
-	jsonscan.Elements(f.Raw, func(e jsonscan.Field) bool {
-		if len(dst) > empty {
-			dst = append(dst, ',')
-		}
-		dst, err = appendInlined(dst, e)
-		return err == nil
-	})
-	return append(dst, ']'), err
 }

@@ -14,7 +14,8 @@ import (
 
 // DocumentText converts the Output of a jsonb, or of each element of an array of them, for a format that stores the text
 // of a document. The result is a string with that text. JSON's null then differs from SQL's, the string "1" from the
-// number, and an array in an array from a second dimension. An object stays as it is, because it is none of these.
+// number, and an array in an array from a second dimension. An object stays as it is, and so does an array that is not
+// an element, because neither can be mistaken.
 func DocumentText(output *scalar.Expr) *scalar.Expr {
 	return documentText.call("", output.Type.Type, []*scalar.Expr{output})
 }
@@ -31,11 +32,14 @@ func FromOutput(output *scalar.Expr, t Type) *scalar.Expr {
 }
 
 var (
-	documentText = helper("document_text(any) any", eachOutput(func(v value.Value) (value.Value, error) {
-		if v.IsJSON() && strings.HasPrefix(v.Str(), "{") {
+	documentText = helper("document_text(any) any", fn1(func(v value.Value) (value.Value, error) {
+		switch {
+		case v.Kind() == value.List:
+			return eachElement(v, textUnlessObject)
+		case v.IsJSON() && strings.HasPrefix(v.Str(), "["):
 			return v, nil
 		}
-		return value.StringOf(vec.Text(value.AppendJSON(nil, v))), nil
+		return textUnlessObject(v)
 	}))
 	documentValue = helper("document_value(any) any?", eachOutput(func(v value.Value) (value.Value, error) {
 		return new(jsonvalue.Decoder).Parse(value.AppendJSON(nil, v), new(vec.Arena))
@@ -49,6 +53,13 @@ var (
 		})
 	}))
 )
+
+func textUnlessObject(document value.Value) (value.Value, error) {
+	if document.IsJSON() && strings.HasPrefix(document.Str(), "{") {
+		return document, nil
+	}
+	return value.StringOf(vec.Text(value.AppendJSON(nil, document))), nil
+}
 
 // eachOutput returns a kernel that converts a value of Output, or each element if that is an array.
 func eachOutput(convert func(value.Value) (value.Value, error)) kernel {

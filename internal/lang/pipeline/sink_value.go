@@ -9,6 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 )
 
@@ -29,7 +31,7 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 		return append(value.AppendJSON(out, v), '}'), nil
 	}
 	if d.Schema == nil {
-		return b, nil
+		return withDocuments(p.Decl.Sinks[i], b)
 	}
 	var fields []catalog.Target
 	for _, name := range d.Names {
@@ -53,4 +55,29 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 		out = value.AppendJSON(out, f.Column.Value(0))
 	}
 	return append(out, '}'), nil
+}
+
+// withDocuments returns an encoded row with each document in place of its text, as a view shows it.
+func withDocuments(s *decl.Sink, row []byte) (_ []byte, err error) {
+	if len(row) == 0 || s.SQLTypes == nil {
+		return row, nil
+	}
+	out := []byte{'{'}
+	jsonscan.Members(row, func(name, field jsonscan.Field) bool {
+		if len(out) > 1 {
+			out = append(out, ',')
+		}
+		out = fmt.Appendf(out, `"%s":`, name.Raw)
+		column, _ := jsonscan.Unescape(nil, name.Raw) // the encoder has written it
+		switch t := s.SQLTypes[string(column)]; {
+		case s.WritesDocumentText(t):
+			out, err = jsonvalue.AppendDocument(out, field, t.Array)
+		case field.Kind == jsonscan.String:
+			out = fmt.Appendf(out, `"%s"`, field.Raw)
+		default:
+			out = append(out, field.Raw...)
+		}
+		return err == nil
+	})
+	return append(out, '}'), err
 }

@@ -38,7 +38,8 @@ func expectText(t *testing.T, printed string, parts ...string) {
 	}
 }
 
-// Each change of the columns comes as the first event after a restart. The test follows the remedies.
+// Each change of the columns comes as the first event after a restart, and the first also after a migration.
+// The test follows the remedies.
 func TestLostColumnStopsTheRun(t *testing.T) {
 	for _, format := range []string{"schemas", "avro"} {
 		t.Run(format, func(t *testing.T) {
@@ -47,6 +48,7 @@ func TestLostColumnStopsTheRun(t *testing.T) {
 			source := newEvents(p, format)
 			source.add(lines[:2]...)
 			p.run(0, ordersPipeline(source, ""))
+			p.exits(0, "migrate", "--rebuild", "orders")
 
 			source.add(lines[2])
 			const renamed = `renamed."amount" = 'NEW_NAME'`

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 	_ "modernc.org/sqlite"
 
+	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -33,7 +34,7 @@ func (d database) expectLines(query string, want ...string) {
 // A table without arrays takes the sink's fast path. PostgreSQL computes what each table must hold.
 func TestDocumentsInColumnsOfEachType(t *testing.T) {
 	t.Parallel()
-	const documents = `SELECT id, t::jsonb AS d, ARRAY[t::jsonb, t::jsonb] AS ds FROM texts`
+	const documents = `SELECT id, t, t::jsonb AS d, ARRAY[t::jsonb, t::jsonb] AS ds FROM texts`
 	tables := []struct{ columns, query, want string }{
 		{"x jsonb", "d AS x", "d"},
 		{"x json", "d AS x", "d"},
@@ -45,6 +46,7 @@ func TestDocumentsInColumnsOfEachType(t *testing.T) {
 		{"x integer", "jsonb_build_array(nullif(id, 1)) -> 0 AS x", "nullif(id, 1)"},
 		{"x date", `'"2024-02-29"'::jsonb AS x`, "date '2024-02-29'"},
 		{"x integer[]", "jsonb_build_array(id, 1) AS x", "ARRAY[id, 1]"},
+		{"x text[]", "jsonb_build_array(t) AS x", "ARRAY[t]"},
 	}
 	d := newDatabase(t, testenv.Postgres(t), `CREATE DOMAIN document AS jsonb;
 		CREATE TABLE texts AS SELECT id::int, t
@@ -171,5 +173,23 @@ func TestBytesOfRecords(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestPipelineTestsSeeDocuments(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	p.write("p.sql", fromJSON("src (d jsonb, t text)")+
+		`CREATE TABLE out WITH (connector = 'postgres', url = 'postgres://127.0.0.1/unused', table = 'out') AS
+			SELECT d, ARRAY[d] AS ds, t FROM src`)
+	p.write("p_test.yaml", `tests:
+  - name: documents
+    batches:
+      - records: {src: [{d: 1, t: "1"}, {d: "1", t: x}, {d: [a], t: x}]}
+        expect: {sinks: {out: [{d: 1, ds: [1], t: "1"}, {d: "1", ds: ["1"], t: x}, {d: [a], ds: [[a]], t: x}]}}
+`)
+	var out strings.Builder
+	if status := daemon.Execute(t.Context(), []string{"test", p.path("p.sql")}, &out, &out); status != 0 {
+		t.Errorf("test exits with %d:\n%s", status, &out)
 	}
 }
