@@ -11,6 +11,10 @@ import (
 
 // RowColumns says which of the wanted columns a new row has. It is valid until the next event is decoded.
 type RowColumns struct {
+	Offset   int64  // of the record
+	Table    string // as in Event
+	Position Position
+
 	Wanted []Column
 	// Lacking lists the indices of the columns that the row does not have, even as null, except for Options.Dropped.
 	Lacking   []int
@@ -19,7 +23,7 @@ type RowColumns struct {
 
 // OnNewRow makes the decoder call f for each new row of a table that it has decoded. It does not call f for MongoDB's
 // documents, whose fields may come and go.
-func (d *Decoder) OnNewRow(f func(*batch.Record, *Event, RowColumns)) { d.onNewRow = f }
+func (d *Decoder) OnNewRow(f func(RowColumns)) { d.onNewRow = f }
 
 // Renamed returns Options.Renamed.
 func (d *Decoder) Renamed() map[string][]string { return d.renamed }
@@ -36,7 +40,9 @@ func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 			d.lacking = append(d.lacking, i)
 		}
 	}
-	d.onNewRow(r, e, RowColumns{Wanted: d.columns, Lacking: d.lacking, HasSchema: p.Types != nil})
+	d.onNewRow(RowColumns{
+		Offset: r.Offset, Table: e.Table, Position: e.Position, Wanted: d.columns, Lacking: d.lacking, HasSchema: p.Types != nil,
+	})
 }
 
 // lacks reports whether the schema, or else the row that was read last, has no such column.

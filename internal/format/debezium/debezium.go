@@ -165,10 +165,10 @@ type Decoder struct {
 	spare       []int  // memory for the lists of later events
 	buf         []byte
 
-	onNewRow func(*batch.Record, *Event, RowColumns) // may be nil
-	renamed  map[string][]string                     // see Options
-	dropped  []string                                // see Options
-	lacking  []int                                   // see RowColumns
+	onNewRow func(RowColumns)    // may be nil
+	renamed  map[string][]string // see Options
+	dropped  []string            // see Options
+	lacking  []int               // see RowColumns
 }
 
 // NewDecoder returns a decoder of the given columns. Values refer to the record or to mem.

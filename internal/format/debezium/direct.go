@@ -161,11 +161,12 @@ func (j *direct) readOrigin(doc []byte, present bool, into *Source) bool {
 // readAfter stores the new row. It handles the most common values itself.
 func (d *Decoder) readAfter(doc []byte, e *Event, to Target) bool {
 	found, types, i := d.direct.after.Found(), d.types(), to.Row
-	d.parts.Omitted = d.parts.Omitted[:0]
+	d.parts.Omitted = d.direct.omitted[:0]
 	for k, c := range to.Columns {
 		switch f, t, kind := &found[k], &types[k], c.Type.Kind; {
 		case f.Kind == jsonscan.Missing:
 			d.parts.Omitted = append(d.parts.Omitted, k)
+			d.direct.omitted = d.parts.Omitted
 			fallthrough
 		case f.Kind == jsonscan.Null:
 			c.SetNull(i)

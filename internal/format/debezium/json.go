@@ -21,6 +21,7 @@ type JSON struct {
 	columns []Column
 	mem     *vec.Arena
 	values  jsonvalue.Decoder
+	omitted []int // the memory of Parts.Omitted
 
 	envelope, event, source, row object
 	// The schemas of the last event and of the last key, which the next ones most likely have too.
@@ -230,15 +231,16 @@ func (j *JSON) readRow(doc []byte, p *Parts, into []value.Value) error {
 	if err != nil {
 		return err
 	}
-	p.Omitted = nil
+	j.omitted = j.omitted[:0]
 	for i := range found {
 		if found[i].Kind == jsonscan.Missing {
-			p.Omitted = append(p.Omitted, i)
+			j.omitted = append(j.omitted, i)
 		}
 		if into[i], err = j.column(&found[i], p.Types, i); err != nil {
 			return fmt.Errorf("field %s: %w", j.columns[i].Name, err)
 		}
 	}
+	p.Omitted = j.omitted
 	return nil
 }
 

@@ -135,48 +135,48 @@ func (t *sightingTask) Process(c *batch.Chunk) error {
 	return t.err
 }
 
-func (t *sightingTask) see(r *batch.Record, e *debezium.Event, row debezium.RowColumns) {
+func (t *sightingTask) see(row debezium.RowColumns) {
 	if t.tc.Legacy.NullsLostColumns {
 		return
 	}
-	if before, ok := t.lacked[e.Table]; !ok || !slices.Equal(before, row.Lacking) {
-		t.lacked[e.Table] = slices.Clone(row.Lacking)
-		t.send(hasColumns, r, e, row)
+	if before, ok := t.lacked[row.Table]; !ok || !slices.Equal(before, row.Lacking) {
+		t.lacked[row.Table] = slices.Clone(row.Lacking)
+		t.send(hasColumns, row)
 	}
 	switch {
 	case len(row.Lacking) == 0:
 	case row.HasSchema:
-		t.send(schemaLacks, r, e, row)
+		t.send(schemaLacks, row)
 	default:
-		t.send(rowLacks, r, e, row)
+		t.send(rowLacks, row)
 	}
 }
 
-func (t *sightingTask) send(kind byte, r *batch.Record, e *debezium.Event, row debezium.RowColumns) {
-	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: r.Offset}, e.Position}
+func (t *sightingTask) send(kind byte, row debezium.RowColumns) {
+	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, row.Position}
 	t.buf = at.append(append(t.buf[:0], kind))
 	for i := range row.Wanted {
 		if has := !slices.Contains(row.Lacking, i); has == (kind == hasColumns) {
 			t.buf = enc.AppendString(t.buf, row.Wanted[i].Name)
 		}
 	}
-	t.key = appendTableKey(t.key[:0], t.tc.Partition, e)
+	t.key = appendTableKey(t.key[:0], t.tc.Partition, &row)
 	if err := t.tc.Out[t.slot].Add(t.key, t.buf); err != nil {
 		t.err = batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "decode", err, "lower batch.max_records")
 	}
 }
 
-// appendTableKey appends the key in columnsState of the events that can be ordered with e.
-func appendTableKey(b []byte, from batch.Partition, e *debezium.Event) []byte {
+// appendTableKey appends the key in columnsState of the events that can be ordered with that of a row.
+func appendTableKey(b []byte, from batch.Partition, row *debezium.RowColumns) []byte {
 	const anyPartition = -1
 	topic, number := from.Topic, from.Number
-	if e.Position != (debezium.Position{}) {
+	if row.Position != (debezium.Position{}) {
 		number = anyPartition
-		if e.Table != "" {
+		if row.Table != "" {
 			topic = ""
 		}
 	}
-	b = value.AppendKeyString(value.AppendKeyString(b, from.Source), e.Table)
+	b = value.AppendKeyString(value.AppendKeyString(b, from.Source), row.Table)
 	return value.AppendKeyInt(value.AppendKeyString(b, topic), int64(number))
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // The database table whose columns change, and the statements whose events are recorded after those of its two rows.
@@ -40,7 +42,7 @@ func expectText(t *testing.T, printed string, parts ...string) {
 
 // Each change of the columns comes as the first event after a restart, and the first also after a migration.
 // The test follows the remedies.
-func TestLostColumnStopsTheRun(t *testing.T) {
+func TestRemedyForColumnMissing(t *testing.T) {
 	for _, format := range []string{"schemas", "avro"} {
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()
@@ -53,7 +55,7 @@ func TestLostColumnStopsTheRun(t *testing.T) {
 			source.add(lines[2])
 			const renamed = `renamed."amount" = 'NEW_NAME'`
 			for range 2 {
-				expectText(t, p.run(exitStopped, ordersPipeline(source, "")), "lacks the column amount", renamed, "column_missing")
+				expectText(t, p.run(exitStopped, ordersPipeline(source, "")), "lacks the column amount", renamed, string(batch.CodeColumnMissing))
 			}
 			p.expectOrders("1,10,a\n2,5,b\n")
 			options := ", " + strings.Replace(renamed, "NEW_NAME", "net_amount", 1)
