@@ -224,6 +224,9 @@ func (r *run) states() []string {
 	for _, p := range r.plan.Persists {
 		all = append(all, p.Schema.Name)
 	}
+	if r.plan.Streams == nil {
+		return all
+	}
 	for _, s := range r.plan.Streams() {
 		all = append(all, s.Schema.Name)
 	}
