@@ -87,6 +87,7 @@ has_version() { [[ $(kubectl get configmap "$1" -o 'jsonpath={.data.v}') == "$2"
 # check_rollbacks HELM NAME ARGUMENT...: upgrades and rollbacks keep the files of old pods, and give new pods theirs.
 check_rollbacks() {
   local helm=$1 name=$2 values=("${IMAGE[@]}" "${@:3}") released=$TMP/released-$2 first second
+  local -x HELM_MAX_HISTORY=0 # keeps all revisions
   mkdir "$released"
   git archive "$CHART_RELEASE:deploy/helm" | tar -C "$released" -x
   "$helm" install "$name" "$released" "${values[@]}" --set-string files.v=1 >/dev/null
@@ -99,16 +100,21 @@ check_rollbacks() {
   "$helm" rollback "$name" 2 >/dev/null
 
   "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=3 >/dev/null # revision 5
+  "$helm" rollback "$name" >/dev/null # the first change of the pipeline under this chart
+  has_version "$(mounted "$name")" 2
+  "$helm" rollback "$name" 5 >/dev/null
   "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=3 --set replicas=2 >/dev/null
-  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=4 >/dev/null # revision 7
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=4 >/dev/null # revision 9
   has_version "$second" 2
   "$helm" rollback "$name" >/dev/null
   has_version "$(mounted "$name")" 3
   kubectl delete configmap "$(mounted "$name")" >/dev/null
-  "$helm" rollback "$name" 7 >/dev/null
+  "$helm" rollback "$name" 9 >/dev/null
   has_version "$(mounted "$name")" 4
   "$helm" rollback "$name" 5 >/dev/null
   has_version "$(mounted "$name")" 3
+  "$helm" rollback "$name" 1 >/dev/null
+  has_version "$(mounted "$name")" 1
 }
 
 # mounts_as EXTENSION LINE...: the chart takes a pipeline file with these lines for that language.

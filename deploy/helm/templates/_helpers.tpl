@@ -11,6 +11,22 @@
 {{- else }}-version-{{ list .Values.pipeline .Values.files | toJson | sha256sum | trunc 10 }}{{ end -}}
 {{- end }}
 
+{{/*
+Returns the ConfigMap that the pods of an older chart mounted last, as JSON, or {}. The first upgrade finds it in the
+Deployment, and notes its name for the later ones.
+*/}}
+{{- define "tridentd.keptConfigMap" -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print (include "tridentd.name" .) "-pipeline") -}}
+{{- $name := dig "metadata" "annotations" "tridentd/kept-config-map" "" $installed -}}
+{{- $deployment := lookup "apps/v1" "Deployment" .Release.Namespace (include "tridentd.name" .) -}}
+{{- range dig "spec" "template" "spec" "volumes" list $deployment -}}
+  {{- if and (eq .name "pipeline") (not $name) }}{{ $name = .configMap.name }}{{ end -}}
+{{- end -}}
+{{- $found := dict -}}
+{{- if $name }}{{ $found = lookup "v1" "ConfigMap" .Release.Namespace $name }}{{ end -}}
+{{- if dig "metadata" "annotations" "helm.sh/resource-policy" "" $found }}{{ toJson $found }}{{ else }}{}{{ end -}}
+{{- end }}
+
 {{- define "tridentd.selector" -}}
 app.kubernetes.io/name: tridentd
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

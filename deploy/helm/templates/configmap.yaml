@@ -1,10 +1,15 @@
 {{- /* JSON keeps every byte. A block scalar at the end of a manifest would lose its trailing line breaks. */ -}}
 {{- $data := merge (dict (include "tridentd.file" .Values.pipeline) .Values.pipeline) .Values.files | toJson -}}
+{{- $kept := include "tridentd.keptConfigMap" . | fromJson -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "tridentd.name" . }}-pipeline
   labels: {{- include "tridentd.labels" . | nindent 4 }}
+  {{- with $kept }}
+  annotations:
+    tridentd/kept-config-map: {{ .metadata.name }}
+  {{- end }}
 data: {{ $data }}
 {{- if ne .Values.storage.mode "volume" }}
 ---
@@ -20,23 +25,17 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 immutable: true
 data: {{ $data }}
-{{- $deployment := lookup "apps/v1" "Deployment" .Release.Namespace (include "tridentd.name" .) }}
-{{- range dig "spec" "template" "spec" "volumes" list $deployment }}
-{{- if eq .name "pipeline" }}
-{{- $mounted := lookup "v1" "ConfigMap" $.Release.Namespace .configMap.name }}
-{{- if dig "metadata" "annotations" "helm.sh/resource-policy" "" $mounted }}
+{{- end }}
+{{- with $kept }}
 ---
-# The installed chart has kept its ConfigMap that way. It stays in this revision, so that Helm 3 can roll back to it.
+# An older chart has kept this ConfigMap that way. It stays in every revision, so that Helm 3 can roll back to each.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .configMap.name }}
+  name: {{ .metadata.name }}
   labels: {{- include "tridentd.labels" $ | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
 immutable: true
-data: {{ toJson $mounted.data }}
-{{- end }}
-{{- end }}
-{{- end }}
+data: {{ toJson .data }}
 {{- end }}
