@@ -69,12 +69,21 @@ func writerOf(o *Options) (w owner, ok bool) {
 	if err != nil || json.Unmarshal(b, &w) != nil {
 		return owner{}, false
 	}
-	return w, w.Host != self().Host || !hasExited(w.PID)
+	return w, !w.hasExited()
 }
 
-// hasExited reports whether this machine is known to have no process with the ID.
-func hasExited(pid int) bool {
-	p, err := os.FindProcess(pid)
+var processStarted = time.Now()
+
+// hasExited reports whether the owner is known to have exited. Nothing is known of the processes of another host.
+func (w owner) hasExited() bool {
+	me := self()
+	if w.Host != me.Host {
+		return false
+	}
+	if w.PID == me.PID { // a container's process gets the same ID at each restart
+		return w.Started.Before(processStarted)
+	}
+	p, err := os.FindProcess(w.PID)
 	if err != nil { // only on Windows
 		return !errors.Is(err, fs.ErrPermission)
 	}

@@ -98,15 +98,22 @@ func (d deniedLock) Lock(name string) (io.Closer, error) {
 
 // The file that names a writer outlives one that is killed, and must not make a reader look like a writer.
 func TestAwaitReadersAfterAKill(t *testing.T) {
-	o := testOptions(vfs.Default)
-	o.Dir, o.patience = filepath.Join(t.TempDir(), "words"), time.Nanosecond
-	mustClose(t, mustOpen(t, o))
 	child := exec.Command(os.Args[0], "-test.run=^$")
 	if err := child.Run(); err != nil {
 		t.Fatal(err)
 	}
-	killed := self()
-	killed.PID = child.Process.Pid
+	pids := map[string]int{"another ID": child.Process.Pid, "the same ID, as in a container": os.Getpid()}
+	for name, pid := range pids {
+		t.Run(name, func(t *testing.T) {
+			awaitReadersAfterAKill(t, owner{PID: pid, Host: self().Host, Started: processStarted.Add(-time.Minute)})
+		})
+	}
+}
+
+func awaitReadersAfterAKill(t *testing.T, killed owner) {
+	o := testOptions(vfs.Default)
+	o.Dir, o.patience = filepath.Join(t.TempDir(), "words"), time.Nanosecond
+	mustClose(t, mustOpen(t, o))
 	text, err := json.Marshal(killed)
 	if err = errors.Join(err, os.WriteFile(filepath.Join(o.Dir, ownerName), text, 0o600)); err != nil {
 		t.Fatal(err)
