@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/scratch"
 )
 
 const (
@@ -100,7 +101,7 @@ func makeRoom(dir string, replace bool) error {
 
 func (s *socket) listen() (err error) {
 	if len(s.path) > maxSocketPath {
-		short, err := os.MkdirTemp("", "tridentd-")
+		short, err := os.MkdirTemp(scratch.TempDir(), "tridentd-")
 		if err != nil {
 			return err
 		}

@@ -355,6 +355,29 @@ func TestLongPaths(t *testing.T) {
 	}
 }
 
+func TestSocketCreatesTheTemporaryDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), strings.Repeat("d", maxSocketPath))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	short, err := os.MkdirTemp("", "s") //nolint:usetesting // t.TempDir is too long already
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(short)
+	t.Setenv("TMPDIR", filepath.Join(short, "new"))
+	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := dial(t, dir).Status(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if err := s.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestNoPlaceForTheSocket(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), strings.Repeat("deep/", 30))
 	if err := os.MkdirAll(dir, 0o700); err != nil {

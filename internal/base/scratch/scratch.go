@@ -62,9 +62,15 @@ func orTempDir(dir string) (_, remedy string) {
 	if dir != "" {
 		return dir, ""
 	}
-	// TMPDIR may name a directory on a new volume. If it cannot be created, its first use reports the failure.
-	_ = os.Mkdir(os.TempDir(), 0o700)
-	return os.TempDir(), "; set TMPDIR to a directory that this user can write to"
+	return TempDir(), "; set TMPDIR to a directory that this user can write to"
+}
+
+// TempDir returns the system's temporary directory. It first creates it, because TMPDIR may name a directory on a new
+// volume. If that fails, the first use of the directory reports it.
+func TempDir() string {
+	dir := os.TempDir()
+	_ = os.Mkdir(dir, 0o700)
+	return dir
 }
 
 // tryLock locks f until it is closed. It returns false if the file is already locked.
