@@ -66,6 +66,21 @@ func TestMoreSlotsThanThePoolHasConnections(t *testing.T) {
 	}
 }
 
+func TestSlowStatementOfASlotIsNotBlamedOnAPool(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, `CREATE TABLE t (id integer);
+CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(60); RETURN NEW; END'`)
+	s := slots(t, p.url, 1)[0]
+	p.exec(t, "CREATE TRIGGER slow BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION slow()")
+	s.cfg.Timeout = 3 * time.Second
+	err := s.Prepare(t.Context(), output(1, `{"id":0}`))
+	expectTimeout(t, err, "writing the batch")
+	if strings.Contains(err.Error(), "pool") {
+		t.Errorf("the slot has a connection, but the error is: %v", err)
+	}
+}
+
 // One slot has prepared, an ALTER TABLE waits for it, and the other slot queues behind the ALTER TABLE.
 func TestSlotsYieldToAnAlterTable(t *testing.T) {
 	t.Parallel()

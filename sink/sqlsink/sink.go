@@ -284,6 +284,16 @@ func (s *Sink) drop() {
 	s.claimed, s.tx, s.out = false, nil, nil
 }
 
+// abandon drops a batch that has failed, and returns the failure.
+func (s *Sink) abandon(op string, err error) error {
+	connected := s.tx != nil
+	s.drop()
+	if connected && errors.Is(err, context.DeadlineExceeded) { // a statement is slow, so no pooler is to blame
+		return s.db.Failure(op, err)
+	}
+	return s.failure(op, err)
+}
+
 var errUnclaimed = errors.New("the sink isn't claimed, or has nothing prepared")
 
 // Prepare implements sink.Sink. It fails with batch.CodeBadRecord if the table refuses a record.
@@ -307,8 +317,7 @@ func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.
 	}
 	refused, err := s.prepare(ctx, out, max(limit, 1))
 	if err != nil {
-		s.drop()
-		return nil, s.failure("writing the batch", err)
+		return nil, s.abandon("writing the batch", err)
 	}
 	if len(refused) == 0 {
 		s.out = out
@@ -356,8 +365,7 @@ func (s *Sink) Commit(ctx context.Context) error {
 	next := sink.Progress{Txid: s.out.Txid, Epoch: s.out.Epoch, Chain: s.out.Chain}
 	err := s.commit(ctx, next)
 	if err != nil {
-		s.drop() // the outcome is the next claim's to find out
-		return s.failure("commit", err)
+		return s.abandon("commit", err) // the outcome is the next claim's to find out
 	}
 	s.progress, s.tx, s.out = next, nil, nil
 	return nil
