@@ -74,7 +74,8 @@ type Changes struct {
 // Load replaces the changes with those in deltas, to which they refer.
 func (c *Changes) Load(order ChangeOrder, deltas [][]byte) (err error) {
 	c.runs = nil
-	if c.list, err = ReadChanges(c.list[:0], deltas...); order == Consolidated && len(c.list) > 1 {
+	c.list, err = ReadChanges(c.list[:0], deltas...)
+	if order == Consolidated && len(c.list) > 1 {
 		c.list = consolidate(c.list)
 	}
 	return err

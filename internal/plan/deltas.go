@@ -67,7 +67,10 @@ func (d *Deltas) Reset(shards int) {
 	}
 	if cap(d.arena) <= keptBytes+keptTimes*len(d.arena) {
 		d.underused = 0
-	} else if d.underused++; d.underused == maxUnderused {
+	} else {
+		d.underused++
+	}
+	if d.underused == maxUnderused {
 		*d = Deltas{}
 	}
 	d.arena, d.entries, d.sorted, d.starts, d.shards = d.arena[:0], d.entries[:0], d.sorted[:0], d.starts[:0], shards
@@ -110,7 +113,8 @@ func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
 func (d *Deltas) relieve() error {
 	space := d.account.Space()
 	d.writeRun(space, d.inOrder)
-	if d.arena, d.entries = d.arena[:0], d.entries[:0]; cap(d.arena)+deltaBytes*cap(d.entries) > 4*space.Piece() {
+	d.arena, d.entries = d.arena[:0], d.entries[:0]
+	if cap(d.arena)+deltaBytes*cap(d.entries) > 4*space.Piece() {
 		d.arena, d.entries = nil, nil
 	}
 	return space.Err()

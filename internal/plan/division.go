@@ -55,7 +55,8 @@ func (p *Plan) deliveryRemarks() []Remark {
 	var others []Remark
 	for _, s := range p.Sinks {
 		if s.BySlots {
-			others = append(others, Remark{"sink " + s.Name, "delivered by the slots, so a reader may see one slot's part of a batch before another's"})
+			const says = "delivered by the slots, so a reader may see one slot's part of a batch before another's"
+			others = append(others, Remark{"sink " + s.Name, says})
 		}
 	}
 	if others != nil {

@@ -71,7 +71,8 @@ func (p *Plan) Explain(shards int) Explanation {
 	}
 	for _, o := range p.ExternalStates {
 		x.stage("state "+o.Schema.Name, o.Describe+": the batch's changes, sent when it commits")
-		x.Guarantees = append(x.Guarantees, Remark{"state " + o.Schema.Name, "exactly once (transactional): its rows are those of a whole batch"})
+		const says = "exactly once (transactional): its rows are those of a whole batch"
+		x.Guarantees = append(x.Guarantees, Remark{"state " + o.Schema.Name, says})
 	}
 	p.explainStates(&x)
 	p.explainGrowth(&x)
@@ -284,7 +285,8 @@ func Duration(d time.Duration) string {
 	days := ""
 	if d >= day {
 		days = fmt.Sprintf("%dd", d/day)
-		if d %= day; d == 0 {
+		d %= day
+		if d == 0 {
 			return days
 		}
 	}

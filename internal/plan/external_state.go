@@ -52,7 +52,8 @@ func NewExternalState(pipeline string, s state.Schema, to ExternalStore) (*Exter
 
 // Line returns the state's line for Plan.Lines.
 func (o *ExternalState) Line() string {
-	return "state " + o.Schema.Name + ": also in " + o.Describe + "; ranges are made durable before changes leave, batches commit one by one"
+	return "state " + o.Schema.Name + ": also in " + o.Describe +
+		"; ranges are made durable before changes leave, batches commit one by one"
 }
 
 // Written prepares the named state for an ExternalState, which needs complete rows instead of merge operands, and

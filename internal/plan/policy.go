@@ -49,7 +49,8 @@ func (p *Plan) SetStepPolicies(all StepPolicies) {
 // SetRejectedRetention sets RejectedRetention. Unless d is 0, it adds it to the text, the lines and the definition,
 // which must be complete.
 func (p *Plan) SetRejectedRetention(d time.Duration) {
-	if p.RejectedRetention = d; d > 0 {
+	p.RejectedRetention = d
+	if d > 0 {
 		p.addPolicy("retention of _rejected", d.String())
 	}
 }

@@ -76,7 +76,8 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 	default:
 		w.Shape = window.Tumbling(s.Size)
 	}
-	if w.Shape, w.Retention = w.Shape.Offset(s.Offset).Zone(s.Zone), s.Retention; s.ByBatch {
+	w.Shape, w.Retention = w.Shape.Offset(s.Offset).Zone(s.Zone), s.Retention
+	if s.ByBatch {
 		w.Shape = w.Shape.ByBatchTime()
 	}
 	return w.Shape.Validate()

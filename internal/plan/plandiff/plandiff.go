@@ -196,7 +196,7 @@ func (c *comparison) states() {
 	}
 }
 
-// wouldMiss reports whether a new state must be filled, because it has to be whole and its input is under way.
+// wouldMiss reports whether a new state must be filled, because it needs all input and some has been read.
 func wouldMiss(was *plan.Definition, s *plan.StateDefinition) bool {
 	underWay := func(w plan.Path) bool { return w.Source == plan.ConstantRows || part(was.Sources, w.Source) != nil }
 	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWay) ||

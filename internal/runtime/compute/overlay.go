@@ -38,7 +38,8 @@ func (o *overlay) get(shard int, key []byte) (w state.Write, known bool, err err
 		}
 	}
 	if o.spilled != nil {
-		if w, known, err = o.spilled.Find(shard, key); known || err != nil {
+		w, known, err = o.spilled.Find(shard, key)
+		if known || err != nil {
 			return w, known, err
 		}
 	}

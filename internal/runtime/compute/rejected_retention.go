@@ -127,7 +127,8 @@ func (s *Stages) rejectedThrough(ctx context.Context, txid batch.Txid, prior Pas
 			return nil, err
 		}
 		if _, changed := pending[string(row.Key)]; !changed && RejectedBy(row.Value) <= txid {
-			if keys = append(keys, bytes.Clone(row.Key)); len(keys) == maxExpired {
+			keys = append(keys, bytes.Clone(row.Key))
+			if len(keys) == maxExpired {
 				break
 			}
 		}

@@ -94,7 +94,8 @@ func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (
 	if len(shards) > 0 {
 		err = s.stages.runShards(ctx, in, shards)
 	}
-	if s.job.showPeeks(shards); err != nil {
+	s.job.showPeeks(shards)
+	if err != nil {
 		return out, err
 	}
 	e := in.exchange
@@ -141,7 +142,8 @@ func (p *Program) shipsRows(name string) bool {
 // EmitClosed runs the stage after an exchange over the rows of closing windows from all shares.
 func (s *Share) EmitClosed(ctx context.Context, exchange int, rows []state.Write) (tasks []Task, _ error) {
 	shards, err := s.stages.emitClosed(ctx, s.input(exchange), []shardOutput{{closed: rows}})
-	if s.job.showPeeks(shards); err != nil {
+	s.job.showPeeks(shards)
+	if err != nil {
 		return nil, err
 	}
 	for i := range shards {

@@ -85,7 +85,8 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 	for _, node := range out.nodes {
 		add(node.Key, node.Value)
 	}
-	if s.nodes = log(s.nodes); len(out.timers) > 0 {
+	s.nodes = log(s.nodes)
+	if len(out.timers) > 0 {
 		s.firstWake = min(s.firstWake, timerRows(e.OwnState().Schema.Name, out.timers, new(arena), add))
 	}
 	s.timers = log(s.timers)
@@ -174,7 +175,8 @@ func (w *Writes) settle(name string, runs []*spill.Run, shards int) *state.Write
 			}
 			final.Add(shard, spill.WriteEntry(digested))
 		}
-		if set.Writes += int64(n); n > 0 {
+		set.Writes += int64(n)
+		if n > 0 {
 			ordered = ordered.word(uint64(shard)).word(uint64(n)).word(own.sum())
 		}
 	}

@@ -153,7 +153,8 @@ func (s *Stages) sourceContext(j *Job, r batch.Range, before *watermark.Times) *
 	tc := s.taskContext(j, before, 0)
 	tc.Partition, tc.OnBad, tc.Out = r.Partition, src.OnBad, s.newDeltas(j, r.Source)
 	if src.Time != nil {
-		if tc.Future = src.Time.Future; tc.Future == 0 {
+		tc.Future = src.Time.Future
+		if tc.Future == 0 {
 			tc.Future = plan.DefaultFuture
 		}
 		tc.EventTime = before.PartTime(r.Partition)

@@ -31,7 +31,8 @@ type stateOutput struct {
 // StateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
 // assembles the result. The previous batch has finished its own state stage.
 func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read SourceOutput) (*Result, error) {
-	out := &stateOutput{tasks: read.Tasks, times: read.Times, Writes: Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space}}
+	out := &stateOutput{tasks: read.Tasks, times: read.Times}
+	out.Writes = Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space}
 	out.wakes = make(map[string]int64, len(s.Operators))
 	out.spans = make([]Span, len(s.plan.Exchanges)+len(s.plan.Persists))
 	stage, began := 0, s.cfg.Now()

@@ -160,7 +160,8 @@ func finishTask(tc *plan.TaskContext, p batch.Partition) Task {
 	t := Task{TaskOutput: out, Policy: tc.OnBad, Persist: tc.Persist, buffers: tc.Out}
 	for i := range tc.Sinks {
 		var run *spill.Run
-		if out.Sinks[i], run = tc.FinishSink(i); run != nil {
+		out.Sinks[i], run = tc.FinishSink(i)
+		if run != nil {
 			if t.spilled == nil {
 				t.spilled = make([]*spill.Run, len(tc.Sinks))
 			}

@@ -42,7 +42,8 @@ func (k *keyWorker) beginSweep(ctx context.Context) error {
 func (k *keyWorker) endSweep() {
 	if s := k.sweep; s != nil {
 		s.stop()
-		_, k.sweep = s.snapshot.Close(), nil // it only reads
+		_ = s.snapshot.Close() // it only reads
+		k.sweep = nil
 	}
 }
 

@@ -119,12 +119,14 @@ func (s *Stages) dueTimers(
 			}
 		}
 	}
-	if next = Never; first != nil {
+	next = Never
+	if first != nil {
 		if next, _, err = decodeTimer(first[len(lead):]); err != nil {
 			return keys, 0, err
 		}
 	}
-	if keys.Shards, err = keysOfTimers(due, len(lead)); disk == nil {
+	keys.Shards, err = keysOfTimers(due, len(lead))
+	if disk == nil {
 		return keys, next, err
 	}
 	for shard, held := range keys.Shards {
