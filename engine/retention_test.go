@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -195,6 +196,29 @@ func TestOutdatedTTLsKeepTheirMeaning(t *testing.T) {
 		warns := strings.Contains(log.String(), "event-ttl") && strings.Contains(log.String(), "--rebuild n")
 		if got.Sum() != ran.Sum() || warns != (ran == old) || rows["a"] != want {
 			t.Errorf("old %t: the rows are %v, and the log is %q", ran == old, rows, &log)
+		}
+	}
+}
+
+func TestAnOutdatedTTLAndAnIgnoredZoneCombine(t *testing.T) {
+	type row struct {
+		ID  int64
+		Day time.Time `trident_zone:"Europe/Paris"`
+	}
+	p := engine.New("test")
+	events := engine.From(p, "events", nowhere{}, debezium.JSON[row]().Dates("day"))
+	engine.Capture(events, "table", func(r row) int64 { return r.ID }, "id")
+	engine.Aggregate(engine.GroupBy(timedWords(p, "in", 0), initial), "n", agg.Count[string]("n")).TTL(time.Second)
+	current, err := released.Unwrap(p.Plan())
+	mustSucceed(t, err)
+	old, err := current.Compile(plan.Choices{Outdated: []string{"n", plan.OutdatedSource("events")}})
+	mustSucceed(t, err)
+	for pl, want := range map[*plan.Plan]bool{current: true, old: false} {
+		zoned := slices.ContainsFunc(pl.Definition.Sources, func(s plan.Part) bool {
+			return s.Setting(cdc.ZoneSetting.Name) != ""
+		})
+		if corrected := strings.Contains(pl.Text, "corrected event-ttl"); zoned != want || corrected != want {
+			t.Errorf("the zone applies: %t, the TTL is corrected: %t, want %t for both", zoned, corrected, want)
 		}
 	}
 }
