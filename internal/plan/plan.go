@@ -68,6 +68,8 @@ type Computation struct {
 
 	// Corrections lists the corrections of earlier releases' results that can affect this plan. See Correct.
 	Corrections []Correction
+	// Misread lists the sources that the correction ColumnTypes can affect.
+	Misread []*Misread
 	// Copies has an element for each operator that receives retractions. It may be empty if all need their copies.
 	Copies []Copy
 	// Logical is the encoded relational plan, which the store keeps for Deriver.Copies. It is nil unless a copy is

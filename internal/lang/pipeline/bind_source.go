@@ -14,10 +14,14 @@ import (
 
 // NewSource returns the source for a declaration, with its event time.
 func (b *Binder) NewSource(d *decl.Source) *bind.Source {
-	d.Decode.IgnoresZones = slices.Contains(b.Kept.Outdated, plan.OutdatedSource(d.Name))
+	outdated := slices.Contains(b.Kept.Outdated, plan.OutdatedSource(d.Name))
+	d.Decode.IgnoresZones = outdated && d.SQLColumns == nil // SQL is younger than that correction
 	format := d.Decode.Format(b.Reporter, d.Header)
 	for _, c := range d.SQLColumns {
 		format.DeclareSQL(c)
+	}
+	if outdated { // see plan.ColumnTypes
+		format.SQL = nil
 	}
 	s := b.Builder.Source(d.Name, &format)
 	b.Catalog.Sources[d.Name] = &catalog.Source{Format: s.Format}

@@ -30,6 +30,7 @@ func (s *script) Correct(pl *plan.Plan) {
 	for _, q := range s.queries {
 		pl.QueryHistory = append(pl.QueryHistory, q.history)
 	}
+	s.describeValues(pl)
 }
 
 // warnOfTolerated warns of the mistakes with which a query runs only in a store that has it already.

@@ -65,6 +65,11 @@ func TimerKey(name string, wake int64, key []byte) []byte {
 	return appendTimer(timersOf(name), wake, key)
 }
 
+// ParseTimerKey is the inverse of TimerKey, without the name.
+func ParseTimerKey(row []byte) (wake int64, key []byte, err error) {
+	return decodeTimer(afterColumns(row, 1))
+}
+
 // decodeTimer reads what follows timersOf in a row's key.
 func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 	at, rest, err := value.DecodeKey(b)

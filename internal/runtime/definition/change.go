@@ -26,14 +26,18 @@ type Change struct {
 	Was, Is plan.Definition
 	Stored  []state.Schema // of the store's states
 	Trimmed bool           // the ledger no longer begins at txid 1, or its input is gone
+	// Misread lists the sources that are outdated by plan.ColumnTypes.
+	Misread []*plan.Misread
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
 func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err error) {
 	first, _ := db.Ledger()
 	c = &Change{Plan: p, Is: Of(p), Trimmed: first > 1}
-	c.Was, c.Stored, err = Stored(ctx, db, c.Is)
-	return c, err
+	if c.Was, c.Stored, err = Stored(ctx, db, c.Is); err != nil {
+		return c, err
+	}
+	return c, c.complete(ctx, db)
 }
 
 // Check returns the error with which a run of p would refuse the store, unless a migration comes first. It writes nothing.
@@ -129,14 +133,24 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 // Derivation returns the plan that computes the states to refill from states that the migration leaves as they are. It
 // returns nil if the recorded batches must be run instead.
 func Derivation(p *plan.Plan, r *plandiff.Resolution) *plan.Plan {
+	if !isDerivable(p, r) {
+		return nil
+	}
+	return derive(p, r.Refill, r.Keeps)
+}
+
+// isDerivable reports whether the stored states keep their names, their layouts and their event times.
+func isDerivable(p *plan.Plan, r *plandiff.Resolution) bool {
 	moves := func(s plandiff.Step) bool {
 		return s.Action == plandiff.ActionRename || s.Difference != nil && s.Difference.Order != nil
 	}
-	if p.Deriver == nil || len(r.Retimed) > 0 || slices.ContainsFunc(r.Steps, moves) {
-		return nil
-	}
-	d := p.Deriver.States(r.Refill)
-	if d == nil || slices.ContainsFunc(d.Sources, func(s *plan.Source) bool { return !r.Keeps(s.ID) }) {
+	return p.Deriver != nil && len(r.Retimed) == 0 && !slices.ContainsFunc(r.Steps, moves)
+}
+
+// derive returns the plan that computes some states from others that are available, or nil if there is none.
+func derive(p *plan.Plan, states []string, available func(name string) bool) *plan.Plan {
+	d := p.Deriver.States(states)
+	if d == nil || slices.ContainsFunc(d.Sources, func(s *plan.Source) bool { return !available(s.ID) }) {
 		return nil
 	}
 	return d
@@ -144,7 +158,7 @@ func Derivation(p *plan.Plan, r *plandiff.Resolution) *plan.Plan {
 
 // NeedsInput reports whether a migration has to read the sources again.
 func (c *Change) NeedsInput(r *plandiff.Resolution) bool {
-	return len(r.Refill) > 0 && Derivation(c.Plan, r) == nil
+	return len(r.Refill) > 0 && Derivation(c.Plan, r) == nil && c.Rereading(r) == nil
 }
 
 // Refusal returns the error for the differences that the given decisions leave open. Its remedy is one command that

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
@@ -63,16 +64,20 @@ func semanticsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger)
 	return p.UnderInitialSemantics(store)
 }
 
-// hasInitialSemantics reports whether the newest ledger entry, committed or only recorded, has the initial semantics.
-func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
+// newestSemantics returns the version of the newest ledger entry, committed or only recorded.
+func newestSemantics(ctx context.Context, db Reader) (txstate.Semantics, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	if n := len(snap.Recorded); n > 0 {
-		return snap.Recorded[n-1].Semantics == txstate.SemanticsInitial, nil
+		return snap.Recorded[n-1].Semantics, nil
 	}
-	version, err := txstate.SemanticsOf(ctx, db.Store(), snap.Txid)
+	return txstate.SemanticsOf(ctx, db.Store(), snap.Txid)
+}
+
+func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
+	version, err := newestSemantics(ctx, db)
 	return version == txstate.SemanticsInitial, err
 }
 
@@ -100,13 +105,18 @@ func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []
 // correctedStates returns the notes of the migrations since the last batch. Earlier notes no longer hold, because that
 // batch had the initial semantics.
 func correctedStates(ctx context.Context, db Reader) (map[string]bool, error) {
-	notes := map[string]bool{}
 	snap, err := db.Store().Load(ctx)
 	if err != nil || len(snap.Recorded) > 0 {
-		return notes, err
+		return nil, err
 	}
+	return migrationNotes(ctx, db, snap.Txid)
+}
+
+// migrationNotes returns what the migrations list that end at a txid, without a batch between them.
+func migrationNotes(ctx context.Context, db Reader, last batch.Txid) (map[string]bool, error) {
+	notes := map[string]bool{}
 	renames := func(did string) bool { return strings.HasPrefix(did, plandiff.ActionRename+" ") }
-	for txid, more := snap.Txid, true; txid > 0 && more; txid-- {
+	for txid, more := last, true; txid > 0 && more; txid-- {
 		more = false
 		for e, err := range db.Store().Entries(ctx, txid, txid) {
 			if err != nil {

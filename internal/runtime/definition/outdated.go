@@ -14,7 +14,7 @@ import (
 // outdatedOn returns the plan in which the states that a store holds with an old meaning keep it, and logs how to
 // migrate them. See plan.Correction.Outdated.
 func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Outdated != nil }) {
+	if len(p.Misread) == 0 && !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Outdated != nil }) {
 		return p, nil
 	}
 	head, err := db.Store().Load(ctx)
@@ -34,11 +34,21 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 			names, states = append(names, c.Name), append(states, found...)
 		}
 	}
+	misread, err := misreadIn(ctx, db, p, &was)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range misread {
+		names, states = append(names, plan.ColumnTypes), append(states, plan.OutdatedSource(m.Source))
+	}
 	if len(states) == 0 {
 		return p, nil
 	}
 	slices.Sort(states)
-	warnOfCorrections(log, names, withDownstream(Of(p), &was, states))
+	warnOfCorrections(log, slices.Compact(names), withDownstream(Of(p), &was, states))
+	for _, m := range misread {
+		warnOfLostValues(log, m)
+	}
 	choices := p.Choices
 	choices.Outdated = slices.Compact(states)
 	return p.Compile(choices)
@@ -69,8 +79,21 @@ func withDownstream(is plan.Definition, was *plan.Definition, states []string) [
 			all = append(all, plandiff.Owner(s.Schema.Name))
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.Compact(slices.Sorted(slices.Values(asInSQL(&is, all))))
+}
+
+// asInSQL returns the states to rebuild by the names that a file in SQL has. The states of a query's operators are rebuilt
+// with its view or sink.
+func asInSQL(is *plan.Definition, states []string) []string {
+	if len(is.Queries) == 0 {
+		return states
+	}
+	follows := func(name string) bool {
+		return slices.ContainsFunc(is.States, func(s plan.StateDefinition) bool {
+			return slices.Contains(s.Joins, name) && slices.Contains(states, plandiff.Owner(s.Schema.Name))
+		})
+	}
+	return plandiff.ShortNames(is, slices.DeleteFunc(slices.Clone(states), follows))
 }
 
 func warnOfCorrections(log hclog.Logger, names, states []string) {

@@ -29,6 +29,11 @@ func (o Options) derivation(pl *plan.Plan, r *plandiff.Resolution) *plan.Plan {
 	if d == nil {
 		return nil
 	}
+	return withPoliciesOf(pl, d)
+}
+
+// withPoliciesOf gives a derivation the name and the policies for bad rows of its pipeline.
+func withPoliciesOf(pl, d *plan.Plan) *plan.Plan {
 	// A row that a step fails on stops the migration if it would stop a run. Otherwise it is left out.
 	onBad := plan.Skip
 	if slices.ContainsFunc(pl.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop }) {
@@ -60,11 +65,7 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	memory := exec.NewBudget(cmp.Or(m.Plan.Memory, m.MemoryLimit), 0, 0)
-	db, err := pebblestate.Open(ctx, pebblestate.Options{
-		Dir: dir, Pipeline: d.Name, Shards: from.Shards(), CreateIfMissing: true,
-		CacheBytes: memory.Cache, MemTableBytes: memory.MemTable, MaxSublevels: memory.Sublevels,
-	})
+	db, err := m.openScratch(ctx, dir, from.Shards())
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +84,15 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 		}
 	}
 	return db, nil
+}
+
+// openScratch creates an empty store in dir.
+func (m *migration) openScratch(ctx context.Context, dir string, shards int) (*pebblestate.DB, error) {
+	memory := exec.NewBudget(cmp.Or(m.Plan.Memory, m.MemoryLimit), 0, 0)
+	return pebblestate.Open(ctx, pebblestate.Options{
+		Dir: dir, Pipeline: m.Plan.Name, Shards: shards, CreateIfMissing: true,
+		CacheBytes: memory.Cache, MemTableBytes: memory.MemTable, MaxSublevels: memory.Sublevels,
+	})
 }
 
 // deriver runs a derivation, and holds the records of one batch at a time.

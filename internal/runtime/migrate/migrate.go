@@ -148,7 +148,8 @@ type resolution struct {
 	options   Options // with the decisions of that migration
 	decisions plandiff.Decisions
 	copies    copyEdits
-	refusal   error // nil unless a difference is open
+	rereading *definition.Rereading // nil unless outdated tables are corrected from their rows
+	refusal   error                 // nil unless a difference is open
 }
 
 // announce returns the result of a migration that has written nothing yet.
@@ -160,12 +161,19 @@ func (t *Target) announce(r *resolution) Result {
 }
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db. Unless the decisions also
-// correct all outdated queries, the plan of its result keeps those that they do not rebuild.
+// correct all outdated queries, the plan of its result keeps those that they do not rebuild. So it does with the sources
+// whose values were misread.
 func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	if err := definition.CheckQueries(ctx, db, pl); err != nil {
 		return nil, err
 	}
 	r, err := o.resolveFor(ctx, pl, db)
+	if err != nil {
+		return nil, err
+	}
+	if pl, err = r.change.KeepingMisread(r.Resolution); err == nil && pl != r.change.Plan {
+		r, err = o.resolveFor(ctx, pl, db)
+	}
 	if err != nil || len(r.Open) == 0 || r.options.RebuildAll {
 		return r, err
 	}
@@ -214,13 +222,17 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err := checkCells(ctx, db, c.Is, r.Resolution); err != nil {
 		return nil, err
 	}
+	if !o.FromInput {
+		r.rereading = c.Rereading(r.Resolution)
+	}
 	copies := copyPlanner{
-		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution, derived: o.derivation(pl, r.Resolution) != nil,
+		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
+		derived: r.rereading != nil || o.derivation(pl, r.Resolution) != nil,
 	}
 	if copies.derived {
 		for i, s := range r.Steps {
 			if s.Action == plandiff.ActionRebuild || s.Action == plandiff.ActionBackfill {
-				r.Steps[i].Means = "computed from the stored states upstream"
+				r.Steps[i].Means = r.derivedFrom(s.Name)
 			}
 		}
 	}
@@ -233,6 +245,14 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	}
 	r.copies, err = copies.edits()
 	return r, err
+}
+
+// derivedFrom says where the rows of a state come from that is refilled without the input.
+func (r *resolution) derivedFrom(name string) string {
+	if r.rereading.Covers(name) {
+		return "corrected from its stored rows, or from the recorded batches if those leave a doubt"
+	}
+	return "computed from the stored states upstream"
 }
 
 // decisions converts the options, and determines whether each rename is of a state or of a source.
@@ -299,7 +319,7 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 	if err != nil {
 		return result, err
 	}
-	edits.Did = append(edits.Did, notes...)
+	edits.Did = slices.Concat(edits.Did, notes, r.change.MisreadNotes())
 	m.step("creating a savepoint")
 	info, err := m.savepoint(ctx)
 	if err != nil {
@@ -309,7 +329,7 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 	m.reportSinks(r.Resolution)
 	m.step("changing a copy of the store")
 	result.Txid = snap.Txid + 1
-	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r.Resolution, &r.copies) })
+	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
 }
 
 func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
@@ -379,7 +399,7 @@ func (m *migration) edits(r *resolution) Edits {
 }
 
 // build creates a copy of the old store in dir and applies a resolution to it.
-func (m *migration) build(ctx context.Context, dir string, e Edits, r *plandiff.Resolution, copies *copyEdits) (err error) {
+func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolution) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
@@ -401,7 +421,7 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *plandiff.
 	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err
 	}
-	if err := m.writeCopies(ctx, copied, copies); err != nil {
+	if err := m.writeCopies(ctx, copied, &r.copies); err != nil {
 		return err
 	}
 	e.Now = time.Now() // clock: the ledger entry records it
@@ -411,9 +431,13 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *plandiff.
 			return serr
 		}
 		defer func() { err = errors.Join(err, remove()) }()
-		if store, d := filepath.Join(tmp, "store"), m.o.derivation(m.Plan, r); d != nil {
+		store := filepath.Join(tmp, "store")
+		switch d := m.o.derivation(m.Plan, r.Resolution); {
+		case r.rereading != nil:
+			e.From, err = m.reread(ctx, r.rereading, copied, tmp, &e)
+		case d != nil:
 			e.From, err = m.derive(ctx, d, copied, store)
-		} else {
+		default:
 			e.From, err = m.refill(ctx, store, &e)
 		}
 		if err != nil {

@@ -1,0 +1,208 @@
+package definition
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file finds the sources that the correction plan.ColumnTypes makes outdated. The first run on a store of release
+// 5435f998 inspects its rows. It stores the result as plan.MisreadSetting, which only a migration removes.
+
+// misreadIn returns the sources of p that have left wrong values in a store, whose definition is was.
+func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definition) (all []*plan.Misread, _ error) {
+	if len(p.Misread) == 0 {
+		return nil, nil
+	}
+	head, err := db.Store().Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	version, err := newestSemantics(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	notes := map[string]bool{}
+	undecided := plan.Predates(version, txstate.Semantics4) && (head.Txid > 0 || len(head.Recorded) > 0)
+	if undecided {
+		if notes, err = migrationNotes(ctx, db, head.Txid); err != nil {
+			return nil, err
+		}
+	}
+	for _, m := range p.Misread {
+		part, feeds := stored{definition: *was}.Source(m.Source)
+		wrong := part.Setting(plan.MisreadSetting.Name) != ""
+		if !wrong && feeds && undecided && !notes[misreadNote(m)] {
+			if wrong, err = holdsWrongValues(ctx, db, m, &head); err != nil {
+				return nil, err
+			}
+		}
+		if wrong {
+			all = append(all, m)
+		}
+	}
+	return all, nil
+}
+
+// misreadNote is how the ledger entry of a migration says that a source is no longer outdated.
+func misreadNote(m *plan.Misread) string { return "correct " + plan.ColumnTypes + " in " + m.Source }
+
+// holdsWrongValues reports whether a source has left a wrong value in a store, or may have.
+func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txstate.Snapshot) (bool, error) {
+	isRead := func(r txstate.RangeEntry) bool { return r.Source == m.Source && r.End > r.Start }
+	pending := slices.ContainsFunc(head.Recorded, func(e txstate.Entry) bool { return slices.ContainsFunc(e.Ranges, isRead) })
+	if m.Unseen || pending {
+		return true, nil
+	}
+	snap, err := db.Snapshot()
+	if err != nil {
+		return false, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	schemas, err := snap.Schemas()
+	if err != nil {
+		return false, err
+	}
+	reread := m.NewRereader()
+	for _, s := range schemas {
+		if s.Name != m.Source && s.Name != m.Source+plan.MirrorSuffix {
+			continue
+		}
+		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
+			if err != nil {
+				return false, err
+			}
+			if hasWrongValue(m, reread, s.Key, row.Key, value.ViewKey) || hasWrongValue(m, reread, s.Values, row.Value, value.ViewBinary) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// hasWrongValue checks the key or the values of a row. A corrupt one counts as wrong, and the migration reports it.
+func hasWrongValue(
+	m *plan.Misread, reread plan.Rereader, columns []state.Column, b []byte, decode func([]byte) (value.Value, []byte, error),
+) bool {
+	for _, c := range columns {
+		v, rest, err := decode(b)
+		if err != nil {
+			return true
+		}
+		b = rest
+		if !slices.Contains(m.Columns, c.Name) {
+			continue
+		}
+		if _, verdict := reread(c.Name, v); verdict != plan.Right {
+			return true
+		}
+	}
+	return false
+}
+
+// warnOfLostValues names the columns that a migration cannot correct from the store.
+func warnOfLostValues(log hclog.Logger, m *plan.Misread) {
+	if len(m.Lost) == 0 {
+		return
+	}
+	remedy := "the migration reads the recorded input again; if that is gone, the source must send the rows again afterwards"
+	if !m.Table {
+		remedy += ", and the migration needs --from-input, or --accept in place of --rebuild"
+	}
+	log.Warn("the store does not determine the right values of some columns", "correction", plan.ColumnTypes,
+		"table", m.Source, "columns", strings.Join(m.Lost, ", "), "remedy", remedy)
+}
+
+// complete adds to c.Was what release 5435f998 did not store about the sources in SQL.
+func (c *Change) complete(ctx context.Context, db Reader) (err error) {
+	if c.Misread, err = misreadIn(ctx, db, c.Plan, &c.Was); err != nil {
+		return err
+	}
+	c.Was.Sources = slices.Clone(c.Was.Sources)
+	for i := range c.Was.Sources {
+		was := &c.Was.Sources[i]
+		add := func(s plan.Setting) {
+			if s.Value != "" && was.Setting(s.Name) == "" {
+				was.Settings = append(slices.Clip(was.Settings), s)
+			}
+		}
+		is, _ := stored{definition: c.Is}.Source(was.Name)
+		add(plan.Setting{Name: plan.KeyTypesSetting, Value: is.Setting(plan.KeyTypesSetting)})
+		if slices.ContainsFunc(c.Misread, func(m *plan.Misread) bool { return m.Source == was.Name }) {
+			add(plan.MisreadSetting)
+		}
+	}
+	return nil
+}
+
+// KeepingMisread returns the plan in which the outdated sources stay so, unless a resolution corrects them. A table must be
+// rebuilt, which needs no input. For a stream, it is enough to accept the change.
+func (c *Change) KeepingMisread(r *plandiff.Resolution) (*plan.Plan, error) {
+	choices := c.Plan.Choices
+	choices.Outdated = slices.Clone(choices.Outdated)
+	for _, m := range c.Misread {
+		undecided := slices.ContainsFunc(r.Open, func(d plandiff.Difference) bool {
+			return d.Name == m.Source && d.Aspect == plan.MisreadSetting.Name
+		})
+		if m.Table && !slices.Contains(r.Refill, m.Source) || !m.Table && undecided {
+			choices.Outdated = append(choices.Outdated, plan.OutdatedSource(m.Source))
+		}
+	}
+	return c.Plan.Compile(choices)
+}
+
+// MisreadNotes returns what the ledger entry of a migration must list for the sources that it corrects.
+func (c *Change) MisreadNotes() (notes []string) {
+	for _, m := range c.Misread {
+		if !slices.Contains(c.Plan.Choices.Outdated, plan.OutdatedSource(m.Source)) {
+			notes = append(notes, misreadNote(m))
+		}
+	}
+	return notes
+}
+
+// Rereading is a way to refill states that needs no input: outdated tables are corrected from their own rows, and the
+// other states are computed from the tables.
+type Rereading struct {
+	Tables []*plan.Misread
+	// Derivation computes the other states; nil if there are none.
+	Derivation *plan.Plan
+}
+
+// Covers reports whether a state is one of the tables, or belongs to one. r may be nil.
+func (r *Rereading) Covers(name string) bool {
+	return r != nil && slices.ContainsFunc(r.Tables, func(m *plan.Misread) bool { return m.Source == plandiff.Owner(name) })
+}
+
+// Rereading returns nil unless a resolution refills an outdated table and can do without the input.
+func (c *Change) Rereading(r *plandiff.Resolution) *Rereading {
+	way := new(Rereading)
+	for _, m := range c.Misread {
+		changed := func(d plandiff.Difference) bool {
+			return plandiff.Owner(d.Name) == m.Source && d.Need != plandiff.Nothing && d.Aspect != plan.MisreadSetting.Name
+		}
+		if m.Table && slices.Contains(r.Refill, m.Source) && !slices.ContainsFunc(r.Differences, changed) {
+			way.Tables = append(way.Tables, m)
+		}
+	}
+	if len(way.Tables) == 0 || !isDerivable(c.Plan, r) {
+		return nil
+	}
+	others := slices.DeleteFunc(slices.Clone(r.Refill), way.Covers)
+	if len(others) == 0 {
+		return way
+	}
+	way.Derivation = derive(c.Plan, others, func(name string) bool { return r.Keeps(name) || way.Covers(name) })
+	if way.Derivation == nil {
+		return nil
+	}
+	return way
+}
