@@ -17,11 +17,15 @@ var ceilings = map[string]string{
 	"pebblestate": "op", "savepoint": "op", "server": "base", "engine": "runtime", "replay": "runtime",
 }
 
-// frontEnds are the languages of pipeline files. Neither depends on the other, and the rest of internal/lang on neither.
+// frontEnds are the languages of pipeline files. Neither depends on the other, and what they share depends on neither.
 var frontEnds = []string{"internal/lang/sql", "internal/lang/yaml"}
 
-func sameFrontEnd(a, b string) bool {
-	return slices.ContainsFunc(frontEnds, func(dir string) bool { return within(a, dir) && within(b, dir) })
+// mayUseFrontEnd reports whether a package of internal/lang may depend on dep, as far as the front ends are concerned.
+func mayUseFrontEnd(name, dep string) bool {
+	if name == "internal/lang/starter" { // it writes files in both languages
+		return true
+	}
+	return !slices.ContainsFunc(frontEnds, func(dir string) bool { return within(dep, dir) && !within(name, dir) })
 }
 
 // common are the libraries that any package may import, except for the coordinator.
@@ -146,7 +150,7 @@ func (g graph) faults(name string) (all []string) {
 		}
 	}
 	for _, dep := range g.reach(name) {
-		if within(dep, frontEnds...) && within(name, "internal/lang") && !sameFrontEnd(name, dep) {
+		if within(name, "internal/lang") && !mayUseFrontEnd(name, dep) {
 			all = append(all, "may not depend on the front end "+dep)
 		}
 		if height(name) >= 0 && height(dep) > height(name) || within(dep, "internal/test") && !within(name, tools...) {
