@@ -143,7 +143,7 @@ func (p *Pipeline) planDead(pl *plan.Plan) {
 	p.defineFlow(nil, "dead letters", t.Describe())
 	p.text = append(p.text, fmt.Sprintf("dead letters: %s, %s", t.Describe(), d.limit.Definition()))
 	pl.Lines = append(slices.Clip(pl.Lines), fmt.Sprintf("dead letters: %s; at most %s", t.Describe(), d.limit))
-	pl.Dead = &plan.DeadLetters{Limit: d.limit, Encode: func(l *deadletter.Letter, r *sink.Record) (err error) {
+	pl.DeadLetters = &plan.DeadLetters{Limit: d.limit, Encode: func(l *deadletter.Letter, r *sink.Record) (err error) {
 		defer func() {
 			if v := recover(); v != nil {
 				err = panicError(v)
@@ -152,7 +152,7 @@ func (p *Pipeline) planDead(pl *plan.Plan) {
 		return t.Encode(l, r)
 	}}
 	if lr, ok := t.(LettersReader); ok {
-		pl.Dead.Read = func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
+		pl.DeadLetters.Read = func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
 			return lr.ReadLetters(ctx, env, p.name, yield)
 		}
 	}

@@ -17,9 +17,9 @@ type Choices struct {
 	// Outdated names the states and sources that keep the meaning they had before a correction. See
 	// Correction.Outdated.
 	Outdated []string
-	// Queries are the plans that the store has for its SQL queries. A query that has not changed keeps its stored plan,
-	// because its states belong to that plan.
-	Queries []QueryPlan
+	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
+	// changed keeps its stored plan, because its states belong to that plan.
+	QueryPlans []QueryPlan
 	// Copies names the optional copies that operators keep of their input. See Copy.
 	Copies []string
 }
@@ -32,7 +32,7 @@ func (c Choices) Equal(o Choices) bool {
 // sameResults reports whether plans compiled with c and with o have the same text and definition.
 func (c Choices) sameResults(o Choices) bool {
 	return slices.Equal(c.NonRetracting, o.NonRetracting) && slices.Equal(c.Outdated, o.Outdated) &&
-		slices.EqualFunc(c.Queries, o.Queries, QueryPlan.Equal)
+		slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal)
 }
 
 // Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
@@ -44,9 +44,9 @@ type Compiler func(Choices) (*Plan, error)
 // The result has the connectors and the settings of p, including changes that the caller has made to them. Compile does
 // not modify p, and returns p itself if the choices make no difference.
 func (p *Plan) Compile(c Choices) (*Plan, error) {
-	replans := p.hasOtherPlanThan(c.Queries)
+	replans := p.hasOtherPlanThan(c.QueryPlans)
 	if !replans {
-		c.Queries = p.Choices.Queries
+		c.QueryPlans = p.Choices.QueryPlans
 	}
 	sameResults := c.sameResults(p.Choices)
 	if sameResults && p.keepsCopies(c.Copies) {

@@ -13,10 +13,10 @@ func compiled(calls *int) *Plan {
 	var compile Compiler
 	compile = func(c Choices) (*Plan, error) {
 		*calls++
-		p := &Plan{Text: fmt.Sprint(c.NonRetracting, c.Outdated, len(c.Queries)), Compiler: compile}
+		p := &Plan{Text: fmt.Sprint(c.NonRetracting, c.Outdated, len(c.QueryPlans)), Compiler: compile}
 		p.Definition = &Definition{Queries: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("new")}}}
-		if c.Queries != nil {
-			p.Definition.Queries = c.Queries
+		if c.QueryPlans != nil {
+			p.Definition.Queries = c.QueryPlans
 		}
 		p.Sources, p.Exchanges = []*Source{{ID: "in"}}, []*Exchange{NewExchange("x", nil)}
 		p.Copies = []Copy{{Schema: state.Schema{Name: "x.inputs"}, Kept: slices.Contains(c.Copies, "x.inputs")}}
@@ -33,8 +33,8 @@ func TestChoicesThatMakeNoDifferenceCompileNothing(t *testing.T) {
 	for name, c := range map[string]Choices{
 		"none":            {},
 		"an unknown copy": {Copies: []string{"y.inputs"}},
-		"the same plan":   {Queries: p.Definition.Queries},
-		"a changed query": {Queries: []QueryPlan{{Name: "v", Query: "other", Plan: []byte("old")}}},
+		"the same plan":   {QueryPlans: p.Definition.Queries},
+		"a changed query": {QueryPlans: []QueryPlan{{Name: "v", Query: "other", Plan: []byte("old")}}},
 	} {
 		if got, err := p.Compile(c); got != p || err != nil {
 			t.Errorf("%s: got another plan, or the error %v", name, err)
@@ -52,10 +52,10 @@ func TestCompileKeepsSettingsAndEarlierChoices(t *testing.T) {
 	p.Memory, p.Sources[0].LoadFirst, p.Exchanges[0].Parallel = 7, true, 3
 	want := Choices{
 		Outdated: []string{"x"}, Copies: []string{"x.inputs"},
-		Queries: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("old")}},
+		QueryPlans: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("old")}},
 	}
 	for _, decide := range []func(*Choices){
-		func(c *Choices) { c.Queries = want.Queries },
+		func(c *Choices) { c.QueryPlans = want.QueryPlans },
 		func(c *Choices) { c.Outdated = want.Outdated },
 		func(c *Choices) { c.Copies = want.Copies },
 	} {

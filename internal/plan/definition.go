@@ -21,7 +21,7 @@ type Definition struct {
 	States []StateDefinition `json:"states"`
 	// Flows are sorted by name.
 	Flows []Flow `json:"flows,omitempty"`
-	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.Queries.
+	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.
 	Sinks []QuerySink `json:"sinks,omitempty"`

@@ -52,10 +52,10 @@ type Computation struct {
 	// Sinks are sorted by name.
 	Sinks []*Sink
 
-	// Steps holds the policies for bad records that override those of the sources. See SetStepPolicies.
-	Steps StepPolicies
-	// Dead configures dead letters. It is nil if no source or step has the policy DeadLetter.
-	Dead *DeadLetters
+	// StepPolicies override the policies of the sources for the bad records of single steps. See SetStepPolicies.
+	StepPolicies StepPolicies
+	// DeadLetters is nil if no source or step has the policy DeadLetter.
+	DeadLetters *DeadLetters
 	// RejectedRetention is how long the state _rejected keeps a row. Zero means indefinitely. See SetRejectedRetention.
 	RejectedRetention time.Duration
 

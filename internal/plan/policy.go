@@ -32,12 +32,12 @@ func (all StepPolicies) Dead() bool {
 	return slices.ContainsFunc(all, func(p StepPolicy) bool { return p.OnBad == DeadLetter })
 }
 
-// SetStepPolicies sets Steps, and adds the policies to the text, the lines and the definition. Those must be complete.
+// SetStepPolicies sets StepPolicies, and adds them to the text, the lines and the definition, which must be complete.
 func (p *Plan) SetStepPolicies(all StepPolicies) {
 	if len(all) == 0 {
 		return
 	}
-	p.Steps = all
+	p.StepPolicies = all
 	var texts []string
 	for _, s := range all {
 		texts = append(texts, s.Step+" "+s.OnBad.String())
@@ -69,5 +69,5 @@ func (p *Plan) addPolicy(name, value string) {
 
 // Policy returns the policy for a row that a step of this task rejects.
 func (tc *TaskContext) Policy(kind RejectKind, step string) OnBad {
-	return tc.Steps.Of(kind, step, tc.OnBad)
+	return tc.StepPolicies.Of(kind, step, tc.OnBad)
 }

@@ -68,8 +68,8 @@ type TaskContext struct {
 	Index func(name string, key []byte) *index.Index
 	// OnBad is the policy of the source or stage. Call Policy for that of a step.
 	OnBad OnBad
-	// Steps is Plan.Steps.
-	Steps StepPolicies
+	// StepPolicies is Plan.StepPolicies.
+	StepPolicies StepPolicies
 	// Future is the source's EventTime.Future. See FutureLimit.
 	Future time.Duration
 	// Careful makes the task recover the panic of each user function, and treat it as a bad record of that step.

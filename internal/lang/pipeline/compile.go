@@ -35,7 +35,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory = d.Name, d.Limits, d.Ledger, d.Memory
 	pl.Savepoints, pl.Migration = saves, d.Migration
 	pl.Text, pl.Definition, pl.Lines = p.text(computed), p.definition(computed), p.lines(computed)
-	pl.Coordination, pl.Dead, pl.Report = p.planCoordination(), p.planDead(), p.Binder.Report
+	pl.Coordination, pl.DeadLetters, pl.Report = p.planCoordination(), p.planDead(), p.Binder.Report
 	if d.Journal != nil {
 		if err := pl.SetJournal(d.Journal, d.Dir); err != nil {
 			return nil, err
@@ -62,7 +62,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 
 // compileFor is the pipeline's plan.Compiler. Choices that change the relational plan need the file to be read again.
 func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
-	if len(c.NonRetracting)+len(c.Outdated)+len(c.Queries) == 0 {
+	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c}

@@ -45,7 +45,7 @@ type script struct {
 }
 
 func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
-	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept.Queries)
+	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept.QueryPlans)
 	d, err := f.Declare(s.settings(f.Env))
 	if err != nil {
 		return nil, nil, err

@@ -112,14 +112,14 @@ func TestStoredPlanIsKept(t *testing.T) {
 	}
 	fresh := compileSQL(t, revenueView)
 	chosen := slices.Clone(fresh.Definition.Queries)
-	if same, err := fresh.Compile(plan.Choices{Queries: chosen}); same != fresh || err != nil {
+	if same, err := fresh.Compile(plan.Choices{QueryPlans: chosen}); same != fresh || err != nil {
 		t.Errorf("its own plans change the pipeline: %v", err)
 	}
 	var err error
 	if chosen[0].Plan, err = algebra.Marshal(q.Root); err != nil {
 		t.Fatal(err)
 	}
-	kept, err := fresh.Compile(plan.Choices{Queries: chosen})
+	kept, err := fresh.Compile(plan.Choices{QueryPlans: chosen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,11 +127,11 @@ func TestStoredPlanIsKept(t *testing.T) {
 		t.Errorf("the stored plan is not used:\n%s", strings.Join(kept.Lines, "\n"))
 	}
 	changed := compileSQL(t, strings.Replace(revenueView, "> 0", "> 1", 1))
-	if same, err := changed.Compile(plan.Choices{Queries: chosen}); same != changed || err != nil {
+	if same, err := changed.Compile(plan.Choices{QueryPlans: chosen}); same != changed || err != nil {
 		t.Errorf("a changed query takes the stored plan: %v", err)
 	}
 	chosen[0].Plan = []byte(`{"Version":99}`)
-	if _, err := fresh.Compile(plan.Choices{Queries: chosen}); err == nil || !strings.Contains(err.Error(), "cannot run the stored plan of revenue") {
+	if _, err := fresh.Compile(plan.Choices{QueryPlans: chosen}); err == nil || !strings.Contains(err.Error(), "cannot run the stored plan of revenue") {
 		t.Errorf("got %v", err)
 	}
 }

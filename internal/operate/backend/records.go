@@ -144,7 +144,7 @@ func rejectedRow(row []value.Value) server.RejectedRow {
 
 // DeadLetters implements server.Auditor.
 func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (server.DeadLetters, error) {
-	dead := b.target.Plan.Dead
+	dead := b.target.Plan.DeadLetters
 	out := server.DeadLetters{Configured: dead != nil, Rows: []server.RejectedRow{}}
 	if dead == nil {
 		return out, nil

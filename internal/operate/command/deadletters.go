@@ -111,13 +111,13 @@ func (f *letterFlags) check(partitioned bool) error {
 
 func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	switch {
-	case pl.Dead == nil:
+	case pl.DeadLetters == nil:
 		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured", pl.Name)
-	case pl.Dead.Read == nil:
+	case pl.DeadLetters.Read == nil:
 		return usage.Errorf("pipeline %s: its dead-letter destination can't be read (it has no ReadLetters)", pl.Name)
 	}
 	var all []*deadletter.Letter
-	err := pl.Dead.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
+	err := pl.DeadLetters.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
 		if f.takes(l) {
 			all = append(all, l)
 		}

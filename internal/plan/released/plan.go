@@ -15,7 +15,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Plan describes a compiled pipeline. plan.Plan documents its fields and methods.
+// Plan describes a compiled pipeline. plan.Plan documents its fields and methods. There, Outside is named
+// ExternalStates, Steps is StepPolicies, Dead is DeadLetters, Keeper is Coordination, and KeepsInitial is
+// Choices.InitialSemantics.
 type Plan struct {
 	Name, Text string
 	Definition *Definition
@@ -66,6 +68,7 @@ func Of(compiled *plan.Plan) *Plan {
 	}
 	p.Definition, p.KeepsInitial = describeDefinition(compiled.Definition), compiled.Choices.InitialSemantics
 	p.Outside, p.Keeper = compiled.ExternalStates, compiled.Coordination
+	p.Steps, p.Dead = compiled.StepPolicies, compiled.DeadLetters
 	if retractions, declared := compiled.Correction(plan.Retractions); declared {
 		p.Initial = func(store plan.Stored) (*Plan, error) {
 			states, err := retractions.Affects(store)
@@ -89,6 +92,7 @@ func Compiled(p *Plan) *plan.Plan {
 	copyFields(&compiled, p)
 	compiled.Definition, compiled.Choices.InitialSemantics = p.Definition.applyTo(compiled.Definition), p.KeepsInitial
 	compiled.ExternalStates, compiled.Coordination = p.Outside, p.Keeper
+	compiled.StepPolicies, compiled.DeadLetters = p.Steps, p.Dead
 	compiled.Sources, compiled.Queries = nil, nil
 	for _, q := range p.Queries {
 		compiled.Queries = append(compiled.Queries, q.compiled)

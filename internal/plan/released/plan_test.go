@@ -60,6 +60,19 @@ func TestRenamedFieldsKeepTheirReleasedNames(t *testing.T) {
 	}
 }
 
+func TestPoliciesKeepTheirReleasedNames(t *testing.T) {
+	original := sample()
+	original.StepPolicies, original.DeadLetters = plan.StepPolicies{{Step: "map"}}, new(plan.DeadLetters)
+	p := Of(original)
+	if len(p.Steps) != 1 || p.Dead != original.DeadLetters {
+		t.Fatalf("got %+v", p)
+	}
+	p.Steps, p.Dead = nil, nil
+	if got := Compiled(p); got.StepPolicies != nil || got.DeadLetters != nil {
+		t.Errorf("a change is lost: %+v", got)
+	}
+}
+
 func TestChangedSettingsReachTheEngine(t *testing.T) {
 	original := sample()
 	p := Of(original)
@@ -115,7 +128,7 @@ func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
 		"Plan.Sources", "Plan.Exchanges", "Plan.Persists", "Plan.Queries", "Query.Exchanges", // described in turn
 		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive",
 		"Plan.Definition", "Definition.States", "Plan.KeepsInitial", "Plan.Outside", "Plan.Keeper", // renamed
-		"Exchange.Merge", "Exchange.InOrder", "Exchange.Reads",
+		"Plan.Steps", "Plan.Dead", "Exchange.Merge", "Exchange.InOrder", "Exchange.Reads",
 		"Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
 		"Persist.Apply", "Persist.Before", "Persist.Next", "Query.NewTask",
 	}

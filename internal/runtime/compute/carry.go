@@ -62,7 +62,7 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 			return c, err
 		}
 	}
-	if p.plan.Dead != nil {
+	if p.plan.DeadLetters != nil {
 		if c.tally, err = loadTally(ctx, db); err != nil {
 			return c, err
 		}

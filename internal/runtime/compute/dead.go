@@ -18,7 +18,7 @@ import (
 
 // IsDeadLetter reports whether a row that was rejected under a task's policy becomes a dead letter.
 func (p *Program) IsDeadLetter(r *plan.Rejected, policy plan.OnBad) bool {
-	return p.plan.Steps.Of(r.Kind, r.Step, policy) == plan.DeadLetter
+	return p.plan.StepPolicies.Of(r.Kind, r.Step, policy) == plan.DeadLetter
 }
 
 // DeadState is the state that counts dead letters, to enforce their limit.
@@ -62,7 +62,7 @@ func loadTally(ctx context.Context, db Store) (deadTally, error) {
 // assembleTally counts the batch's dead letters in DeadState and enforces their limit. A recorded batch has already
 // passed the limit that applied then, unless refusals are being added to it.
 func (p *Program) assembleTally(res *Result, before deadTally) error {
-	if p.plan.Dead == nil {
+	if p.plan.DeadLetters == nil {
 		return nil
 	}
 	var bad int64
@@ -72,9 +72,9 @@ func (p *Program) assembleTally(res *Result, before deadTally) error {
 			bad, last = bad+1, l
 		}
 	}
-	after, sum := before.Add(p.plan.Dead.Limit, res.Job.Time, bad, res.Counts.Read)
+	after, sum := before.Add(p.plan.DeadLetters.Limit, res.Job.Time, bad, res.Counts.Read)
 	if bad > 0 && (res.Job.Record == nil || res.Job.Amending) {
-		if err := checkDeadLimit(p.plan.Dead.Limit, sum, last); err != nil {
+		if err := checkDeadLimit(p.plan.DeadLetters.Limit, sum, last); err != nil {
 			return err
 		}
 	}
@@ -126,7 +126,7 @@ func (p *Program) letters(res *Result) iter.Seq[*deadletter.Letter] {
 func (p *Program) addLetters(res *Result, out *sink.Output) error {
 	for l := range p.letters(res) {
 		r := sink.Record{Offset: l.Offset, Timestamp: sink.NoTimestamp}
-		if err := p.plan.Dead.Encode(l, &r); err != nil {
+		if err := p.plan.DeadLetters.Encode(l, &r); err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeUserError, "sink "+plan.DeadLettersSink,
 				fmt.Errorf("a dead letter can't be written: %w; its cause: %s", err, l.Cause),
 				"fix the sink's Encode").At(l.Partition, l.Offset)

@@ -126,7 +126,7 @@ func SchemasOf(p *plan.Plan) []state.Schema {
 	if timers {
 		all = append(all, TimersSchema())
 	}
-	if p.Dead != nil {
+	if p.DeadLetters != nil {
 		all = append(all, DeadSchema())
 	}
 	if len(p.Sinks) > 0 {

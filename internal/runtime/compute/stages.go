@@ -141,7 +141,7 @@ func (s *Stages) taskContext(j *Job, before *watermark.Times, shard int) *plan.T
 func (s *Stages) resetContext(tc *plan.TaskContext, j *Job, before *watermark.Times, shard int) {
 	clear(tc.Sinks)
 	*tc = plan.TaskContext{
-		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, Steps: s.plan.Steps,
+		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
 		Watermarks: before.Marks, Statics: j.Tables,
 		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: tc.Sinks, Space: j.Space,
 	}

@@ -36,7 +36,7 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 // selects by name.
 func (c *Change) keepingQueries(keep func(name string) bool) (*plan.Plan, error) {
 	choices := c.Plan.Choices
-	choices.Queries = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
+	choices.QueryPlans = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
 		return c.Plan.CorrectionsOf(q) != nil && !keep(q.Name)
 	})
 	return c.Plan.Compile(choices)

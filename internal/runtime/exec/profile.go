@@ -126,7 +126,7 @@ func (s *StageProfile) addOutput(p *compute.Program, t compute.Task) {
 			s.Persisted[i]++
 		}
 	}
-	if len(t.Rejected) == 0 || p.Plan().Dead == nil {
+	if len(t.Rejected) == 0 || p.Plan().DeadLetters == nil {
 		return
 	}
 	dead := slices.IndexFunc(p.Plan().Sinks, func(k *plan.Sink) bool { return k.Name == plan.DeadLettersSink })

@@ -42,11 +42,11 @@ func withPoliciesOf(pl, d *plan.Plan) *plan.Plan {
 	for _, s := range d.Sources {
 		s.OnBad = onBad
 	}
-	for _, p := range pl.Steps {
+	for _, p := range pl.StepPolicies {
 		if p.OnBad == plan.DeadLetter {
 			p.OnBad = plan.Skip
 		}
-		d.Steps = append(d.Steps, p)
+		d.StepPolicies = append(d.StepPolicies, p)
 	}
 	d.Name = pl.Name
 	return d

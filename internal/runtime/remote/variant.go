@@ -15,7 +15,7 @@ import (
 func jobHead(p *plan.Plan) []byte {
 	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Outdated, enc.AppendString)
-	return enc.AppendList(b, p.Choices.Queries, func(b []byte, q plan.QueryPlan) []byte {
+	return enc.AppendList(b, p.Choices.QueryPlans, func(b []byte, q plan.QueryPlan) []byte {
 		return enc.AppendString(enc.AppendString(enc.AppendString(b, q.Name), q.Query), string(q.Plan))
 	})
 }
@@ -25,7 +25,7 @@ func readChoices(in *enc.Reader) plan.Choices {
 	return plan.Choices{
 		Copies:   enc.ReadList(in, (*enc.Reader).String),
 		Outdated: enc.ReadList(in, (*enc.Reader).String),
-		Queries: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
+		QueryPlans: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
 			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String())}
 		}),
 	}

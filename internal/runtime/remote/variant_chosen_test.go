@@ -12,12 +12,12 @@ func TestWorkerTakesThePlansOfTheMastersStore(t *testing.T) {
 	stored := []plan.QueryPlan{{Name: "v", Query: "q", Plan: []byte(`{"Version":1}`)}}
 	fresh := &plan.Plan{Text: "fresh", Definition: &plan.Definition{Queries: []plan.QueryPlan{{Name: "v", Query: "q"}}}}
 	fresh.Compiler = func(c plan.Choices) (*plan.Plan, error) {
-		if !slices.EqualFunc(c.Queries, stored, plan.QueryPlan.Equal) {
-			t.Errorf("got the plans %q", c.Queries)
+		if !slices.EqualFunc(c.QueryPlans, stored, plan.QueryPlan.Equal) {
+			t.Errorf("got the plans %q", c.QueryPlans)
 		}
 		return &plan.Plan{Text: "stored"}, nil
 	}
-	master, err := fresh.Compile(plan.Choices{Queries: stored})
+	master, err := fresh.Compile(plan.Choices{QueryPlans: stored})
 	if err != nil {
 		t.Fatal(err)
 	}
