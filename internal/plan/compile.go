@@ -9,13 +9,14 @@ import (
 // with the zero Choices, which suit a new store. Package internal/runtime/definition then inspects the store and calls
 // Plan.Compile. In a cluster, the master sends its choices to the workers.
 type Choices struct {
-	// InitialSemantics makes new batches follow semantics version 1, because a correction invalidates stored rows. See
-	// Correction.Affects.
+	// InitialSemantics makes new batches follow semantics version 1. It is set for a store of that version whose rows
+	// a later correction would invalidate. See Correction.Affects.
 	InitialSemantics bool
 	// NonRetracting names the aggregates that count each update of their input as a new row, as they did in version 1.
+	// It accompanies InitialSemantics.
 	NonRetracting []string
-	// Outdated names the states and sources that keep the meaning they had before a correction. See
-	// Correction.Outdated.
+	// Outdated names the states and sources that keep the meaning they had before a correction, while the rest of the
+	// pipeline follows the current version. See Correction.Outdated.
 	Outdated []string
 	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
 	// changed keeps its stored plan, because its states belong to that plan.
@@ -36,7 +37,7 @@ func (c Choices) sameResults(o Choices) bool {
 }
 
 // Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
-// it. It ignores Choices.InitialSemantics, which the executor applies.
+// it. It ignores Choices.InitialSemantics, which changes no task or exchange, only the Legacy that new batches get.
 type Compiler func(Choices) (*Plan, error)
 
 // Compile returns the plan of the same pipeline under other choices. To change one decision, start from p.Choices.

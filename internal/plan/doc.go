@@ -37,6 +37,7 @@
 // internal/op with an Operator and an Install function, which sets the Kind of an exchange to a Process. Package
 // internal/op/dedup is a small example. Package vecop and package engine each call Install. They also encode the deltas
 // that their tasks send to the operator, and set Exchange.Next to a StageTask that decodes what it emits.
+// docs/internals/architecture.md lists the steps in the compiler and in the languages.
 //
 // # Adding a source or a sink
 //
@@ -45,6 +46,7 @@
 //
 // # What must not change
 //
-// Plan.Text is hashed into the ledger, and a Definition is stored as JSON. Package released exposes the settings,
-// connectors and reports of this package to other modules, so those types can gain members but cannot lose any.
+// Plan.Text is hashed into the ledger, and a Definition is stored as JSON. The public method Pipeline.Plan returns
+// a description of a Plan, which the subpackage released defines. It exposes the settings, connectors and reports of
+// this package to other modules, so those types can gain members but cannot lose or rename any.
 package plan

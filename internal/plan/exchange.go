@@ -17,10 +17,11 @@ type Exchange struct {
 	// needs them, and it requires Next.
 	Retract func() StageTask
 	// Total, if set, makes the only row of an aggregate without groups exist from the first batch on. It requires a
-	// state.
+	// Fold or a Process.
 	Total *Total
 
-	// Helper marks an exchange that does part of the work of the following one. Users see them as one operator.
+	// Helper marks an exchange that does part of the work of the following one, such as keeping a copy of its input.
+	// Statistics show them as one operator.
 	Helper bool
 	// Upstream lists the earlier exchanges that this one must wait for. If it is nil, it waits for all of them.
 	Upstream *Upstream
@@ -47,7 +48,8 @@ type Shuffle struct {
 	// fit in memory. It requires a nil Merge.
 	Divisible bool
 	// Previews, if not zero, is the index of a later exchange. In a batch in which the shuffle has deltas of its own,
-	// it also gets those that have been sent to the later exchange so far, after its own.
+	// it also gets those that have been sent to the later exchange so far, after its own. Package cdc uses it when a
+	// primary key changes, to see the changes that the batch is about to make to the old row.
 	Previews int
 }
 
@@ -65,15 +67,16 @@ type Fold struct {
 type Process struct {
 	// NewOperator creates an operator for one goroutine.
 	NewOperator func() Operator
-	// Changes, if set, says that the deltas are encoded Change values, which the operator reads from
-	// KeyContext.Changes.
+	// Changes, unless it is NoChanges, says that the deltas are encoded Change values, and in which order the operator
+	// reads them from KeyContext.Changes.
 	Changes ChangeOrder
 	// Combine, if set, merges two deltas, in either order, into one with the same effect. See Exchange.Combiner.
 	Combine MergeFunc
 
 	// State holds the operator's private value for each key. It has no windows, and its Update and Emit are not used.
 	State *State
-	// Index holds the rows of KeyContext.Index. If it is nil, State holds them.
+	// Index holds the ordered rows of each key, which the operator reads and writes through KeyContext.Index. If it is
+	// nil, any such rows are stored in State, next to the values.
 	Index *State
 	// IndexOnly says that the operator stores no values in State, so the executor need not read any.
 	IndexOnly bool

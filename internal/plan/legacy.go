@@ -4,7 +4,7 @@ import "github.com/tridentd/tridentd/txstate"
 
 // Legacy names the behaviours of earlier semantics versions that a batch must reproduce, because it was recorded under
 // such a version. The zero value is the current behaviour. Tasks find it in TaskContext.Legacy, and operators in
-// KeyContext.Legacy. Code tests these fields and never compares versions.
+// KeyContext.Legacy. Code that computes a result tests these fields and never compares versions.
 //
 // To correct a result and still replay old batches exactly, add a field that names the old behaviour, set it in
 // LegacyOf, and list the correction in docs/internals/format.md. See also Correction.
@@ -23,8 +23,8 @@ type Legacy struct {
 	// ClosesWindowsByShard lets each shard emit its own rows of closing windows. The windows of one key then leave in
 	// the order of their shards, not of time.
 	ClosesWindowsByShard bool
-	// FoldsStateDigests digests the writes to a state in order. Later versions sum over shards, which the slots of a
-	// cluster can do independently.
+	// FoldsStateDigests hashes the writes to a state as one sequence. Later versions add up a hash of each shard,
+	// which the slots of a cluster can compute independently.
 	FoldsStateDigests bool
 	// DigestsCauses includes the step label and the cause in the digests of rejected rows and dead letters.
 	DigestsCauses bool
@@ -38,8 +38,8 @@ type Legacy struct {
 
 	// DigestsPrivateStates includes the timers and the private states of operators in the ledger entry.
 	DigestsPrivateStates bool
-	// FoldsSinkDigests digests all output for a sink in order. Later versions sum over tasks, which the slots of a
-	// cluster can do independently.
+	// FoldsSinkDigests hashes all output for a sink as one sequence. Later versions add up a hash of each task, which
+	// the slots of a cluster can compute independently.
 	FoldsSinkDigests bool
 	// OmitsEmptyTotal gives an aggregate without groups no row while it has no input rows.
 	OmitsEmptyTotal bool
@@ -51,7 +51,8 @@ type Legacy struct {
 	// SortsJoinRows stores the appended rows of an unbounded join by value instead of by arrival, unless both inputs
 	// are append-only.
 	SortsJoinRows bool
-	// ReplacedOperators says that the batch may have run on operators whose stored rows have been converted since.
+	// ReplacedOperators says that the batch may have run on operators that no longer exist, and whose stored rows have
+	// been converted. They are not reproduced: a replay takes the digests that depend on them from the ledger.
 	ReplacedOperators bool
 
 	// Behaviours of versions 1 to 3.
@@ -93,6 +94,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 }
 
 // Predates reports whether version is earlier than other. As in txstate.Entry, zero stands for the current version.
+// It is for decisions about a recorded batch as a whole, such as which corrections it lacks. Results depend on Legacy.
 func Predates(version, other txstate.Semantics) bool {
 	if version == 0 {
 		version = txstate.CurrentSemantics

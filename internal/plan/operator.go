@@ -40,7 +40,8 @@ type KeyContext struct {
 	Shard int
 	// OnBad is the policy for a row on which a user's function fails.
 	OnBad OnBad
-	// Now is the value of State.Clock. Timers up to it are due. It is txstate.NoTime while there is no watermark.
+	// Now is the operator's current time in nanoseconds: the watermark or the batch timestamp, as the Clock of
+	// Process.State says. Timers up to it are due. It is txstate.NoTime while there is no watermark.
 	Now int64
 
 	// Changes holds the key's deltas if Process.Changes is set.
@@ -50,13 +51,14 @@ type KeyContext struct {
 	Index *index.Index
 	// Output gives access to Process.Output.
 	Output Output
-	// Node reads an additional row of Process.State (see Nesting), as earlier batches have left it. The row stays valid
+	// Node reads a node, as earlier batches have left it. A node is a row that the operator stores in Process.State
+	// besides the values of its keys, such as a chunk of a long list; Nesting describes its key. The row stays valid
 	// until the shard is finished.
 	Node func(key []byte) (row []byte, ok bool, err error)
-	// PutNode writes such a row, or deletes it if value is nil. It copies both arguments.
+	// PutNode writes a node, or deletes it if value is nil. It copies both arguments.
 	PutNode func(key, value []byte)
 	// State reads the state of an earlier exchange, like TaskContext.State. In a cluster, it can read only the rows
-	// whose home is this shard.
+	// that this shard writes.
 	State func(name string) state.Reader
 
 	// Emit passes a row with the current key to Exchange.Next.

@@ -14,11 +14,12 @@ const DefaultShards = 256
 // Plan is a compiled pipeline. It is immutable once its front end has finished it.
 type Plan struct {
 	Name string
-	// Text is a canonical description of the Computation. The ledger records its hash with each batch, so its wording
-	// must not change. It leaves out comments and the RunSettings.
+	// Text is a canonical description of everything that determines the results of a batch. The ledger records its
+	// hash with each batch, so its wording must not change. It leaves out comments, the RunSettings, and what only
+	// readers use, such as Queries and Streams.
 	Text string
-	// Definition describes the same part by part, so that a change to the pipeline can be located. It may be nil; call
-	// Define for a complete one.
+	// Definition describes each source, state and sink separately. The store keeps it, so that a later run can say
+	// which part of the pipeline has changed. It may be nil; call Define for a complete one.
 	Definition *Definition
 	// Lines describe the plan to users, one line for each source, step, exchange and state. The command validate prints
 	// them.
@@ -31,7 +32,8 @@ type Plan struct {
 
 	// Choices are the decisions of a store that the plan has been compiled with.
 	Choices Choices
-	// QueryHistory has an element for each query in SQL.
+	// QueryHistory has an element for each query of a pipeline in SQL. It recognizes the query in a store whose release
+	// gave the same text another meaning.
 	QueryHistory []QueryHistory
 	// Compiler implements Compile. It may be nil if no choice can affect the plan.
 	Compiler Compiler
@@ -39,7 +41,7 @@ type Plan struct {
 	Deriver Deriver
 }
 
-// Computation is the part of a plan that determines its results.
+// Computation is what a plan computes: the results of its batches, and the ways in which clients can read them.
 type Computation struct {
 	// Sources are sorted by ID.
 	Sources []*Source
@@ -59,7 +61,8 @@ type Computation struct {
 	// RejectedRetention is how long the state _rejected keeps a row. Zero means indefinitely. See SetRejectedRetention.
 	RejectedRetention time.Duration
 
-	// Queries are the named queries that clients can call with arguments, sorted by name.
+	// Queries are the named queries that clients can call with arguments, sorted by name. The views of SQL are not
+	// among them: those are compiled to Exchanges.
 	Queries []*Query
 	// Streams returns the streams that clients can read by name, sorted. It may be nil.
 	Streams func() []*Stream
@@ -70,7 +73,8 @@ type Computation struct {
 	Corrections []Correction
 	// Misread lists the sources that the correction ColumnTypes can affect.
 	Misread []*Misread
-	// Copies has an element for each operator that receives retractions. It may be empty if all need their copies.
+	// Copies says, for each operator that receives retractions, whether it stores a copy of its input. It may be empty
+	// if no copy is optional.
 	Copies []Copy
 	// Logical is the encoded relational plan, which the store keeps for Deriver.Copies. It is nil unless a copy is
 	// optional.

@@ -12,7 +12,7 @@ type OnBad uint8
 const (
 	Stop       OnBad = iota // the pipeline stops, and reports the record's location and the cause
 	Skip                    // the record goes to the local state _rejected, in the same commit
-	DeadLetter              // the record goes to the sink of Plan.DeadLetters, like all other rejected rows of the source
+	DeadLetter              // the record goes to Plan.DeadLetters, like all other rejected rows of the source
 )
 
 // String returns the policy's name in pipeline files.

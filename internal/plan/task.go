@@ -95,7 +95,7 @@ type TaskContext struct {
 	// Out receives the deltas for each exchange, by index in Plan.Exchanges.
 	Out []*Deltas
 	// Persist receives the rows for each persist, by index in Plan.Persists, in the form that its Apply expects. An
-	// element is nil if there are none.
+	// element is nil if there are none. The tasks of a Query or a Stream leave their rows in its only element.
 	Persist []any
 	// Sinks receives the records for each sink, by index in Plan.Sinks. An element is nil if there are none.
 	Sinks    []*sink.Buffer
