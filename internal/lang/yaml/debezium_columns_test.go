@@ -103,3 +103,13 @@ func TestDeclaredChangesOfColumns(t *testing.T) {
 		}
 	}
 }
+
+// A task saves the reports that it remembers from earlier batches, which differ with the schedule and with crashes.
+func TestColumnsOfEventsAreNotedDeterministically(t *testing.T) {
+	in := []enginetest.Input{
+		{"events/0": {updateWith("t", 5, "body")}, "events/1": {updateWith("t", 1)}},
+		{"events/0": {updateWith("t", 6, "body"), updateWith("t", 4, "body")}, "events/1": {updateWith("t", 2)}},
+		{"events/0": {updateWith("t", 7, "body")}, "events/1": {updateWith("t", 3, "body"), updateWith("t", 8, "body")}},
+	}
+	enginetest.Deterministic(t, func() *engine.Pipeline { return countingBodies(t, "", debezium.JSON[bodyRow]())["Go"] }, in...)
+}

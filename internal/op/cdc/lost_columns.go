@@ -56,7 +56,7 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 		}
 		newTask := s.NewTask
 		s.NewTask = func() plan.Task {
-			t := &sightingTask{ChangeTask: newTask().(ChangeTask), slot: slot}
+			t := &sightingTask{ChangeTask: newTask().(ChangeTask), slot: slot, reported: map[batch.Partition]map[string]*report{}}
 			t.ChangeDecoder().OnNewRow(t.see)
 			return t
 		}
@@ -109,21 +109,47 @@ const (
 	rowLacks    // the event has no schema, and its row does not have them
 )
 
-// sightingTask is the task of a source of change events. It reports each event that lacks columns, and the columns of
-// each event that differs in these from the previous one of its table.
+// sightingTask is the task of a source of change events. It reports each event that lacks columns, and each event that
+// may be the earliest with one of its columns.
+//
+// Most batches report nothing, and so have no work for the slot that holds columnsState. That relies on what the task
+// remembers from earlier batches. No result depends on that memory, because a report that it saves would change nothing.
 type sightingTask struct {
 	ChangeTask
-	slot int
+	slot     int
+	reported map[batch.Partition]map[string]*report // by table
 
 	tc       *plan.TaskContext
-	lacked   map[string][]int // by table: debezium.RowColumns.Lacking of its previous event in this batch
+	tables   map[string]*report // of the current partition
 	key, buf []byte
 	err      error // the batch is too large
 }
 
+// report is the last event of a table in a partition whose columns a task has reported.
+type report struct {
+	sighting
+	lacking []int // see debezium.RowColumns
+}
+
+// covers reports whether r makes it needless to report the columns of an event. A batch that is retried reads the
+// record of r again, so only later records are covered.
+func (r *report) covers(at *sighting, lacking []int) bool {
+	return r != nil && at.Offset > r.Offset && slices.Equal(lacking, r.lacking) && !r.follows(at)
+}
+
+// maxReportedPartitions bounds sightingTask.reported. Each file is a partition.
+const maxReportedPartitions = 4096
+
 // Begin implements plan.Task.
 func (t *sightingTask) Begin(tc *plan.TaskContext) error {
-	t.tc, t.lacked, t.err = tc, map[string][]int{}, nil
+	t.tc, t.tables, t.err = tc, t.reported[tc.Partition], nil
+	if t.tables == nil {
+		if len(t.reported) == maxReportedPartitions {
+			clear(t.reported)
+		}
+		t.tables = map[string]*report{}
+		t.reported[tc.Partition] = t.tables
+	}
 	return t.ChangeTask.Begin(tc)
 }
 
@@ -139,21 +165,21 @@ func (t *sightingTask) see(row debezium.RowColumns) {
 	if t.tc.Legacy.NullsLostColumns {
 		return
 	}
-	if before, ok := t.lacked[row.Table]; !ok || !slices.Equal(before, row.Lacking) {
-		t.lacked[row.Table] = slices.Clone(row.Lacking)
-		t.send(hasColumns, row)
+	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, row.Position}
+	if !t.tables[row.Table].covers(&at, row.Lacking) {
+		t.tables[row.Table] = &report{at, slices.Clone(row.Lacking)}
+		t.send(hasColumns, &at, row)
 	}
 	switch {
 	case len(row.Lacking) == 0:
 	case row.HasSchema:
-		t.send(schemaLacks, row)
+		t.send(schemaLacks, &at, row)
 	default:
-		t.send(rowLacks, row)
+		t.send(rowLacks, &at, row)
 	}
 }
 
-func (t *sightingTask) send(kind byte, row debezium.RowColumns) {
-	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, row.Position}
+func (t *sightingTask) send(kind byte, at *sighting, row debezium.RowColumns) {
 	t.buf = at.append(append(t.buf[:0], kind))
 	for i := range row.Wanted {
 		if has := !slices.Contains(row.Lacking, i); has == (kind == hasColumns) {
