@@ -64,7 +64,7 @@ func (w *workspace) expectCorrected() {
 
 func TestMisreadStoresKeepTheirMeaningUntilTheyAreMigrated(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"jsonb", "keys", "values", "expiring"} {
+	for _, name := range []string{"jsonb", "keys", "values", "expiring", "joined"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, "5435f998/fault-"+name)
@@ -165,6 +165,18 @@ func TestRecordedBatchWithMisreadValues(t *testing.T) {
 	w.expectRows("sqlite result", `{"id":"`+someAccount+`","attrs":"{\"colour\": \"blue\"}"}`,
 		`{"id":"`+otherAccount+`","attrs":"{\"colour\": \"green\"}"}`,
 		`{"id":"c2aade11-1e2d-401a-9d8f-8dd1df5a2c33","attrs":"{\"colour\": \"grey\"}"}`)
+	w.expectCorrected()
+}
+
+// The remedy covers a chain of operators, and the rows of a snapshot keep their position when their keys change shards.
+func TestMisreadTableBeforeAJoin(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "5435f998/fault-joined")
+	_, command := w.misreadRemedy()
+	w.withoutInput(command)
+	w.expectRows("state total", `{"items":7,"n":1600}`)
+	w.resume()
+	w.expectRows("state total", `{"items":8,"n":2200}`)
 	w.expectCorrected()
 }
 
