@@ -64,7 +64,8 @@ func (t *Target) resolve() (*datadir.Target, error) {
 			target.Live = h
 		}
 	}
-	if target.MemoryLimit = t.MemoryLimit; t.Logger != nil {
+	target.MemoryLimit = t.MemoryLimit
+	if t.Logger != nil {
 		target.Notify = func(text string) { t.Logger.Info(embedded.Text(text), "pipeline", t.Pipeline.Name()) }
 	}
 	return target, nil

@@ -110,7 +110,8 @@ func TestStartRefusesAChangedPipelineUntilItIsMigrated(t *testing.T) {
 	if err != nil || m.Txid != 0 || len(m.Steps) == 0 {
 		t.Fatalf("dry run: %+v, %v", m, err)
 	}
-	if m, err = admin.Migrate(t.Context(), changed, admin.MigrateOptions{Rebuild: []string{"total"}}); m.Txid == 0 {
+	m, err = admin.Migrate(t.Context(), changed, admin.MigrateOptions{Rebuild: []string{"total"}})
+	if m.Txid == 0 {
 		t.Fatalf("migration: %+v, %v", m, err)
 	}
 	s.run(changed, "total", 4)

@@ -35,7 +35,8 @@ func (y *by) Add(x, v value.Value) error {
 
 // Reset makes y empty, and keeps its memory unless that is large.
 func (y *by) Reset() {
-	if *y = (by{max: y.max, cell: y.cell[:0]}); cap(y.cell) > 256 {
+	*y = (by{max: y.max, cell: y.cell[:0]})
+	if cap(y.cell) > 256 {
 		y.cell = nil
 	}
 }

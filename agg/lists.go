@@ -13,7 +13,8 @@ import (
 func HasLists(cells []byte) bool {
 	lists := false
 	err := eachCell(cells, func(t tag, _ []byte) error {
-		if lists = lists || t == tagCollect; t == tagCustom || t == tagList {
+		lists = lists || t == tagCollect
+		if t == tagCustom || t == tagList {
 			return errNotMerged
 		}
 		return nil
@@ -61,7 +62,8 @@ func PrependLists(earlier [][]byte, cells []byte) (whole []byte, err error) {
 	}
 	whole = make([]byte, 0, size)
 	err = eachCell(cells, func(t tag, payload []byte) (err error) {
-		if whole = append(whole, byte(t)); t != tagCollect {
+		whole = append(whole, byte(t))
+		if t != tagCollect {
 			whole = append(whole, payload...)
 			return nil
 		}

@@ -14,7 +14,8 @@ func listDeltas(t *testing.T, rng *rand.Rand, n int) (deltas [][]byte, all []byt
 	for i := range int64(n) {
 		d := AppendSumFloat(AppendCollect(nil, []value.Value{value.IntOf(i)}), rng.ExpFloat64(), 1)
 		d = AppendCollect(d, []value.Value{value.IntOf(-i), value.StringOf("x")}[:rng.IntN(3)])
-		if deltas = append(deltas, d); i == 0 {
+		deltas = append(deltas, d)
+		if i == 0 {
 			all = d
 		} else {
 			all = mergeOrFail(t, all, d)

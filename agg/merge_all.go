@@ -21,7 +21,8 @@ func mergeRows(dst []byte, rows [][]byte) (_ []byte, ok bool) {
 			rows[i] = row[1:]
 		}
 		var err error
-		if dst = append(dst, byte(t)); t == tagCollect {
+		dst = append(dst, byte(t))
+		if t == tagCollect {
 			dst, err = concatenate(dst, rows)
 		} else {
 			dst, err = foldCell(dst, t, rows)

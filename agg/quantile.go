@@ -157,7 +157,8 @@ func (h *histogram) read(b []byte) (rest []byte, err error) {
 		if step > 2*last || step < -last || i > 0 && step <= 0 {
 			return nil, errBuckets
 		}
-		if at += step; at > last || at < -last {
+		at += step
+		if at > last || at < -last {
 			return nil, errBuckets
 		}
 		h.bucket[i] = int32(at)
@@ -243,7 +244,8 @@ func (h *histogram) result() (value.Value, error) {
 	}
 	rank := aggfunc.QuantileRank(h.p, total)
 	for i, n := range h.n {
-		if rank -= n; rank <= 0 {
+		rank -= n
+		if rank <= 0 {
 			return value.FloatOf(min(max(border(h.bucket[i]), h.least), h.most)), nil
 		}
 	}
@@ -303,7 +305,8 @@ func (q Quantile[N]) String() string {
 }
 
 func (q *Quantile[N]) describe() (fn, typ string, err error) {
-	if fn = "quantile"; q.h.p != 0 {
+	fn = "quantile"
+	if q.h.p != 0 {
 		fn += "(" + value.FloatOf(q.h.p).String() + ")"
 	}
 	return fn, "float", nil

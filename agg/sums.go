@@ -49,7 +49,8 @@ func readIntSum(b []byte) (s intSum, rest []byte, err error) {
 		return s, nil, err
 	}
 	var w int
-	if s.sum, w = readInt128(b); w <= 0 {
+	s.sum, w = readInt128(b)
+	if w <= 0 {
 		return s, nil, errCut
 	}
 	return s, b[w:], nil

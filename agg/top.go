@@ -64,7 +64,8 @@ func (t *top) Add(x, weight value.Value) error {
 		}
 	}
 	e.x = e.x.Clone()
-	if e.weight = e.weight.Clone(); !t.weighted {
+	e.weight = e.weight.Clone()
+	if !t.weighted {
 		e.weight = e.x
 	}
 	i, _ := slices.BinarySearchFunc(t.entries, e, ranked.compare)

@@ -128,13 +128,15 @@ func (t *Totals) AppendCell(dst []byte) []byte {
 		for i := range m.ints.squares {
 			m.ints.squares[i] = binary.BigEndian.Uint64(squares[16-8*i:])
 		}
-		if m.floats = t.floats.moments(); floats > t.floats.n {
+		m.floats = t.floats.moments()
+		if floats > t.floats.n {
 			m.floats = floatMoments{floats, math.NaN(), math.NaN()}
 		}
 		return m.Append(dst)
 	}
 	s := NumberSum{ints, floatSum{floats, t.floatSum()}, decimalSum{t.decimals.n, t.decimals.sum}}
-	switch dst = append(dst, byte(t.tag)); t.tag {
+	dst = append(dst, byte(t.tag))
+	switch t.tag {
 	case tagSumInt, tagAvgInt:
 		return s.ints.append(dst)
 	case tagSumFloat, tagAvgFloat:
@@ -216,10 +218,12 @@ type exactSums struct {
 func (s *exactSums) add(mantissa int64, exp int, sign int64, squared bool) {
 	var m, signed big.Int
 	m.SetInt64(mantissa)
-	if signed.Set(&m); sign < 0 {
+	signed.Set(&m)
+	if sign < 0 {
 		signed.Neg(&m)
 	}
-	if s.n += sign; squared {
+	s.n += sign
+	if squared {
 		s.squares.add(m.Mul(&m, &signed), 2*exp)
 	}
 	s.sum.add(&signed, exp)
@@ -260,7 +264,8 @@ func (d *dyadic) add(m *big.Int, exp int) {
 		d.mantissa.Lsh(&d.mantissa, uint(d.exp-exp))
 		d.exp = exp
 	}
-	if d.mantissa.Add(&d.mantissa, m.Lsh(m, uint(exp-d.exp))); d.mantissa.Sign() == 0 {
+	d.mantissa.Add(&d.mantissa, m.Lsh(m, uint(exp-d.exp)))
+	if d.mantissa.Sign() == 0 {
 		d.exp = 0
 	}
 	zeros := d.mantissa.TrailingZeroBits()
@@ -283,7 +288,8 @@ func (d *dyadic) append(dst []byte) []byte {
 
 func (d *dyadic) read(r *enc.Reader) {
 	exp, negative := r.Int32(), r.Bool()
-	if d.exp = int(exp); d.mantissa.SetBytes(r.Bytes()).Sign() != 0 && negative {
+	d.exp = int(exp)
+	if d.mantissa.SetBytes(r.Bytes()).Sign() != 0 && negative {
 		d.mantissa.Neg(&d.mantissa)
 	}
 }

@@ -13,7 +13,8 @@ func (d *jsonDecoder[T]) Content() (json bool, columns, numbers []string) { retu
 func (d *csvDecoder[T]) Content() (json bool, columns, numbers []string) {
 	for i, kind := range d.kinds {
 		name := d.str.names[i]
-		if columns = append(columns, name); kind == csvscan.Integer || kind == csvscan.Real {
+		columns = append(columns, name)
+		if kind == csvscan.Integer || kind == csvscan.Real {
 			numbers = append(numbers, name)
 		}
 	}

@@ -101,7 +101,8 @@ func holdsTime(t reflect.Type) bool {
 func timeFormatOf(tag reflect.StructTag) (_ *timefmt.Format, text string, err error) {
 	var f timefmt.Format
 	if unit, ok := tag.Lookup(unitTag); ok {
-		if f.Unit = timefmt.Units[unit]; f.Unit == 0 {
+		f.Unit = timefmt.Units[unit]
+		if f.Unit == 0 {
 			return nil, "", fmt.Errorf("%s must be s, ms, us or ns, not %q", unitTag, unit)
 		}
 		text += " unit " + unit

@@ -229,7 +229,8 @@ func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) 
 		}
 		name := names.Snake(sf.Name)
 		if tagged {
-			if name = tag; name == "" {
+			name = tag
+			if name == "" {
 				return fmt.Errorf("%s.%s: the trident tag is empty", path, sf.Name)
 			}
 		}

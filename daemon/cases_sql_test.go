@@ -45,7 +45,8 @@ func cutCommits(t *testing.T, database string, commits *atomic.Int64) string {
 			if err != nil {
 				return
 			}
-			if moved = moved || bytes.Contains(buf[:n], []byte("SET txid")); moved && bytes.Contains(buf[:n], []byte("commit\x00")) {
+			moved = moved || bytes.Contains(buf[:n], []byte("SET txid"))
+			if moved && bytes.Contains(buf[:n], []byte("commit\x00")) {
 				moved = false
 				switch commits.Add(1) % 4 {
 				case 1:

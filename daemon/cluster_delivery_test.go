@@ -118,7 +118,8 @@ func TestSlotsDeliverTheChangesOfAQuery(t *testing.T) {
 	j.run(0)
 	got := b.committedValues("out")
 	want := []string{"", `{"customer":"ann","total":1}`, `{"customer":"ann","total":6}`, `{"customer":"bob","total":5}`, `{"customer":"cy","total":2}`}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("the topic holds %q, want %q", got, want)
 	}
 	if code, said := j.verify(); code != 0 {

@@ -98,7 +98,8 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 	var plans []string
 	var later int64
 	for _, e := range new2.j.ledger() {
-		if plans = append(plans, e.Plan); e.Plan != plans[0] {
+		plans = append(plans, e.Plan)
+		if e.Plan != plans[0] {
 			later += e.Records
 		}
 	}

@@ -46,9 +46,11 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 		if n > 0 {
 			text += fmt.Sprintf("cluster: {slots: %d}\n", n)
 		}
-		if name := fmt.Sprint("stage-", stage); stage > 0 {
+		name := fmt.Sprint("stage-", stage)
+		if stage > 0 {
 			succeeds("savepoint create", "--name", name)
-			if j.rewrite(b, text); stage == 2 {
+			j.rewrite(b, text)
+			if stage == 2 {
 				_, report, _ := j.command("doctor")
 				j.tells(report, fmt.Sprintf("spread over a cluster of %d slots", slots[1]))
 			}

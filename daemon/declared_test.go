@@ -303,7 +303,8 @@ func TestThePlanOfAMigrationFitsATerminal(t *testing.T) {
 	}
 	j.replace("total: sum(v)", strings.Join(columns, ", "))
 	code, out, _ := j.command("migrate", "--dry-run")
-	if j.tells(out, "decide    state sums", "column_19"); code != 3 {
+	j.tells(out, "decide    state sums", "column_19")
+	if code != 3 {
 		t.Errorf("exit %d", code)
 	}
 	for line := range strings.Lines(out) {

@@ -110,7 +110,8 @@ streams:
 	w.data = filepath.Join(w.dir, "empty")
 	w.finds(w.doctor(1), "error", record, "record_garbled", "")
 	children, _, err := conn.Children(root + "/trident/words")
-	if slices.Sort(children); err != nil || !slices.Equal(children, []string{"record", "sources"}) {
+	slices.Sort(children)
+	if err != nil || !slices.Equal(children, []string{"record", "sources"}) {
 		t.Errorf("doctor leaves %q, %v", children, err)
 	}
 	if all := get(); all[0] != "{oops" || all[1] != newer[1] {

@@ -75,7 +75,8 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	if f.sql || inSQL {
 		text, extension = p.SQL, ".sql"
 	}
-	if p.File = f.output; !named {
+	p.File = f.output
+	if !named {
 		p.File = p.Name + extension
 	}
 	var err error

@@ -56,7 +56,8 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 	if len(samples) == 0 {
 		return usage.Errorf("%s is empty, so there is nothing to sample", files[0])
 	}
-	if p.Decode.Name = samples[0].Decode; isContainer(p.Decode.Name) {
+	p.Decode.Name = samples[0].Decode
+	if isContainer(p.Decode.Name) {
 		return describeContainers(samples, p)
 	}
 	describeFiles(samples, p)

@@ -46,7 +46,8 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 		return fmt.Errorf("sampling topic %s: %w", f.topic, err)
 	}
 	all := len(values)
-	if values = slices.DeleteFunc(values, func(v []byte) bool { return v == nil }); len(values) == 0 {
+	values = slices.DeleteFunc(values, func(v []byte) bool { return v == nil })
+	if len(values) == 0 {
 		return usage.Errorf("topic %s has no record with a value to sample", f.topic)
 	}
 	p.Records, p.SkipsTombstones = len(values), len(values) < all

@@ -318,7 +318,8 @@ states: {counts: {redis: {url: "` + url + `", key: ` + key + `, values: plain}}}
 		t.Helper()
 		b.produce("t", value)
 		sent++
-		if j.awaitNext(sent); do("HMGET", key, "a", "b") != want {
+		j.awaitNext(sent)
+		if do("HMGET", key, "a", "b") != want {
 			t.Fatalf("record %d: %s, want %s", sent, do("HMGET", key, "a", "b"), want)
 		}
 	}

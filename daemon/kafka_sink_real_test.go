@@ -37,7 +37,8 @@ func (b *brokers) consume(topic string, n int) (all []*kgo.Record) {
 	ctx, cancel := context.WithTimeout(b.t.Context(), patience)
 	defer cancel()
 	for len(all) < n {
-		if all = append(all, cl.PollFetches(ctx).Records()...); ctx.Err() != nil {
+		all = append(all, cl.PollFetches(ctx).Records()...)
+		if ctx.Err() != nil {
 			b.t.Fatalf("topic %s has %d records, want %d", topic, len(all), n)
 		}
 	}

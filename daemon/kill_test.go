@@ -96,7 +96,8 @@ func runKilled(t *testing.T, file, data, store string, kills, batches int, seed 
 			t.Fatalf("kill %d: txid %d after %d", i+1, txid, last)
 		}
 		last = txid
-		if life = min(life*3/2, 120*time.Millisecond); 2*int(last)*kills > (i+1)*batches {
+		life = min(life*3/2, 120*time.Millisecond)
+		if 2*int(last)*kills > (i+1)*batches {
 			life = max(life/4, 2*time.Millisecond)
 		}
 	}

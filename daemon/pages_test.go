@@ -142,7 +142,8 @@ func (s *session) command(line string) (code int, printed []string) {
 	var out lockedBuffer
 	code = daemon.Execute(s.t.Context(), strings.Fields(line), &out, &out)
 	for l := range strings.Lines(out.String()) {
-		if l = strings.TrimRight(l, " \n"); !logLine.MatchString(l) && l != "" {
+		l = strings.TrimRight(l, " \n")
+		if !logLine.MatchString(l) && l != "" {
 			printed = append(printed, l)
 		}
 	}

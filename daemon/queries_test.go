@@ -98,7 +98,8 @@ func TestQueriesOverHTTP(t *testing.T) {
 		{"GET", "", "", 200, `"name":"hour","params":[{"name":"at","type":"timestamp"},{"name":"customers","type":"string"}]`},
 	} {
 		code, txid, got := ask(c.method, c.path, c.body)
-		if got = strings.TrimSpace(got); code != c.code || !strings.Contains(got, c.want) || c.path != "" && code == 200 && (got != c.want || txid != "2") {
+		got = strings.TrimSpace(got)
+		if code != c.code || !strings.Contains(got, c.want) || c.path != "" && code == 200 && (got != c.want || txid != "2") {
 			t.Errorf("%s %s %s: %d at txid %s, %s; want %d, %s", c.method, c.path, c.body, code, txid, got, c.code, c.want)
 		}
 	}

@@ -73,7 +73,8 @@ func (s *session) follow(block string, env []string) {
 		if err := cmd.Run(); err != nil {
 			s.t.Fatalf("%s: %v\n%s%s", command, err, &stdout, &stderr)
 		}
-		if want = strings.TrimRight(want, "\n"); want == "" || want == "…" {
+		want = strings.TrimRight(want, "\n")
+		if want == "" || want == "…" {
 			continue
 		}
 		s.commands++

@@ -33,7 +33,8 @@ func TestKillWhileTrimming(t *testing.T) {
 		}
 		cmd.Wait() //nolint:errcheck // it was killed
 		was := first
-		if first, ends = s.ledgerOf("data"); first > was {
+		first, ends = s.ledgerOf("data")
+		if first > was {
 			trimmed++
 		}
 		if first < was {

@@ -271,7 +271,8 @@ func cuttingFrom(size int) func(*testenv.Proxy, bool) {
 // failingWrites returns a fault that answers writes with an error code of the protocol.
 func failingWrites(code int32) func(*testenv.Proxy, bool) {
 	return func(p *testenv.Proxy, broken bool) {
-		if p.FailMulti(0); broken {
+		p.FailMulti(0)
+		if broken {
 			p.FailMulti(code)
 		}
 	}

@@ -22,7 +22,8 @@ func diesAtSecondCommit(after bool) func(string, bool) error {
 	commits := 0
 	return func(op string, done bool) error {
 		if op == "commit" && done == after {
-			if commits++; commits == 2 {
+			commits++
+			if commits == 2 {
 				return errDied
 			}
 		}

@@ -181,7 +181,8 @@ func (c *combine[K, T]) relieve(rc *rec) {
 			c.cells = c.table.Append(c.cells[:0], i*n/samples)
 			size = min(size, copies*len(c.cells))
 		}
-		if c.sampledAt, c.groupBytes = c.added, size; c.lists {
+		c.sampledAt, c.groupBytes = c.added, size
+		if c.lists {
 			c.groupBytes, c.valueBytes = 0, max(size*n/c.added, 16)
 		}
 	}
@@ -226,8 +227,10 @@ func (c *combine[K, T]) add(rc *rec, v T) { c.put(rc, 0, v) }
 
 // put adds a value to a window; false if that went wrong.
 func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
-	if c.added++; c.added%checkEvery == 0 && rc.tc.Space != nil {
-		if c.relieve(rc); c.timed {
+	c.added++
+	if c.added%checkEvery == 0 && rc.tc.Space != nil {
+		c.relieve(rc)
+		if c.timed {
 			rc.fail(c.runs.Check())
 		}
 	}
@@ -244,7 +247,8 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	var slot int32
 	var known bool
 	text, byText := any(&k.key).(*string)
-	if byText = byText && c.g.windows == nil && !c.timed; byText {
+	byText = byText && c.g.windows == nil && !c.timed
+	if byText {
 		slot = c.texts.Number(mem.Bytes(*text)) // every string can be encoded, so numbers and slots keep in step
 		known = int(slot) < len(c.ends)
 	} else {
@@ -336,7 +340,8 @@ func (g *Grouped[K, T]) encode(dst []byte, k groupKey[K]) ([]byte, error) {
 }
 
 func (c *combine[K, T]) flush(rc *rec) {
-	if c.account.Release(); c.timed {
+	c.account.Release()
+	if c.timed {
 		c.runs.End()
 	}
 	out := rc.tc.Out[c.index]

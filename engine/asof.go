@@ -136,7 +136,8 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 func (l *asOf[T, K, V]) find(rc *rec, key []byte, at int64) (*V, error) {
 	e := l.table.exchange
 	version, err := asof.VersionAt(rc.tc, e.OwnState().Schema.Name, e.IndexState().Schema.Name, key, at)
-	if rc.fail(err); version == nil || err != nil {
+	rc.fail(err)
+	if version == nil || err != nil {
 		return nil, nil
 	}
 	found := new(V)

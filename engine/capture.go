@@ -189,7 +189,8 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err e
 			c.oldRow, e.Before = old, old
 		}
 	}
-	if e.Key = c.oldKey; e.Op.Sets() {
+	e.Key = c.oldKey
+	if e.Op.Sets() {
 		if c.newKey, err = c.appendKey(c.newKey[:0], &from.After); err != nil {
 			return err
 		}

@@ -47,7 +47,8 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 	o := newOperator(name, inputOf(s))
 	wire := deduplicate(s, o, true, key, ttl)
 	out := outputOf[identified[T]](o)
-	if out.timed = s.timed; wire == nil {
+	out.timed = s.timed
+	if wire == nil {
 		return updatingOf(out)
 	}
 	from := newProducer(o.e, o.index, o.e.OwnState().Schema.Key)
@@ -92,7 +93,8 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		var keyBuf, position, delta []byte
 		b.begin = append(b.begin, func(*rec) { sent = 0 })
 		return func(rc *rec, v T) {
-			if delta = binary.AppendVarint(delta[:0], x.timeOf(rc)); !last {
+			delta = binary.AppendVarint(delta[:0], x.timeOf(rc))
+			if !last {
 				position = appendPosition(position[:0], rc, sent)
 				delta = enc.AppendBytes(enc.AppendUvarint(delta, uint64(rc.tc.Partition.Number)), position)
 				sent++

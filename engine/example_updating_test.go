@@ -24,7 +24,8 @@ func currentOrders(p *engine.Pipeline) engine.Updating[Order] { return ordersOf(
 func ordersOf(lines engine.Stream[string]) engine.Updating[Order] {
 	entries := engine.Map(lines, func(line string) (e codec.Entry[string, Order]) {
 		words := strings.Fields(line)
-		if e.Key = words[0]; len(words) == 3 {
+		e.Key = words[0]
+		if len(words) == 3 {
 			amount, _ := strconv.ParseInt(words[2], 10, 64)
 			e.Value = codec.Null[Order]{V: Order{words[0], words[1], amount}, Valid: true}
 		}

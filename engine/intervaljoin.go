@@ -231,7 +231,8 @@ func sendTimed[T any](
 			} else if !rc.guard(step, func() { keyBuf, err = key(keyBuf[:0], v) }) {
 				return
 			}
-			if wireBuf = wireBuf[:0]; err == nil && wire != nil {
+			wireBuf = wireBuf[:0]
+			if err == nil && wire != nil {
 				wireBuf, err = wire.Append(wireBuf, &v)
 			}
 			if err != nil {

@@ -88,7 +88,8 @@ func TestBatchJoins(t *testing.T) {
 		t.Helper()
 		got := enginetest.State[string, []string](r, state)["all"]
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) {
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", state, got, want)
 		}
 	}

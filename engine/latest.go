@@ -231,7 +231,8 @@ func (l *lastRows[K, V, T]) send(rc *rec, key []byte, at int64, delta []byte) er
 }
 
 func (l *lastRows[K, V, T]) end(rc *rec) {
-	if l.flush(rc, !l.spilled.Empty()); l.spilled.Empty() {
+	l.flush(rc, !l.spilled.Empty())
+	if l.spilled.Empty() {
 		return
 	}
 	send := func(key []byte, at int64, delta []byte) error { return l.send(rc, key, at, delta) }

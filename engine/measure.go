@@ -33,7 +33,8 @@ func (m Measure[T]) Where(f func(T) bool) Measure[T] {
 		})
 	}
 	earlier := m.where
-	if m.where = f; earlier != nil {
+	m.where = f
+	if earlier != nil {
 		m.where = func(row T) bool { return earlier(row) && f(row) }
 	}
 	return m
@@ -95,7 +96,8 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 		m.err = fmt.Errorf("measure %s: %w", m.column.Name, err)
 		return m
 	}
-	if m.function.Args++; m.function.Args == 1 {
+	m.function.Args++
+	if m.function.Args == 1 {
 		m.function.Type = cell.Columns()[0].Type
 	}
 	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) { return cell.Encode(dst, f(row)) })
@@ -104,7 +106,8 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 
 // withAddend is withArgument for a number that is summed. The sums hold integers of up to 64 bits with a sign.
 func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
-	if m = withArgument(m, f); m.function.Type != "int" {
+	m = withArgument(m, f)
+	if m.function.Type != "int" {
 		return m
 	}
 	encode := m.arguments[0]
@@ -234,7 +237,8 @@ func withOrder[T any](m Measure[T], order Order[T]) Measure[T] {
 // It is only for [Over] and [OverRows].
 func Lag[T, V any](name string, n int, f func(T) V) Measure[T] {
 	m := measureLike(aggfunc.Lag, agg.FirstOf(name, f))
-	if m.function.Param = strconv.Itoa(n); n < 1 {
+	m.function.Param = strconv.Itoa(n)
+	if n < 1 {
 		m.err = fmt.Errorf("measure %s: Lag looks back %d rows; it must be at least 1", name, n)
 	}
 	return withArgument(m, f)

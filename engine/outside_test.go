@@ -185,7 +185,8 @@ func TestWriteThroughDeaths(t *testing.T) {
 			if op == "refill" {
 				t.Errorf("call %d: a table is filled, and a batch that comes again comes to the same", at)
 			}
-			if calls++; calls == at {
+			calls++
+			if calls == at {
 				return errDied
 			}
 			return nil
@@ -217,7 +218,8 @@ func TestWriteThroughLater(t *testing.T) {
 	counted, last := r.counted, r.last
 	for i, outside := range []bool{false, true, false, true, true} {
 		r.write(40 + 15*i)
-		if r.counted, r.last = nil, nil; outside {
+		r.counted, r.last = nil, nil
+		if outside {
 			r.counted, r.last = counted, last
 		}
 		if err := r.run(); err != nil {
@@ -361,7 +363,8 @@ func TestExternalStateIsReadLocally(t *testing.T) {
 		m.Fault = func(op string, done bool) error {
 			switch {
 			case op == "commit" && done:
-				if commits++; commits == 4 { // both have the second batch
+				commits++
+				if commits == 4 { // both have the second batch
 					return errDied
 				}
 			case op == "refill":

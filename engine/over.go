@@ -133,7 +133,8 @@ func OverRows[R any, K comparable, T any](
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(g.u.producers, slices.Concat(key, rows))
 	o.p.report.updating(name, "the whole row")
-	if kept := over.InstallOrdered(o.e, o.rowsSchema(key, rows), w.frame, order.descending, horizon); horizon.Retention > 0 {
+	kept := over.InstallOrdered(o.e, o.rowsSchema(key, rows), w.frame, order.descending, horizon)
+	if horizon.Retention > 0 {
 		o.p.ageRows(kept, o.sources)
 	}
 	o.add(step + " per " + columnNames(key))
@@ -151,7 +152,8 @@ func OverRows[R any, K comparable, T any](
 		if err != nil {
 			return err
 		}
-		if t.identity = f.AppendIdentity(append(t.identity[:0], key...)); f.Final {
+		t.identity = f.AppendIdentity(append(t.identity[:0], key...))
+		if f.Final {
 			from.final(&t.rc, t.identity, &t.buf)
 			return nil
 		}

@@ -162,7 +162,8 @@ func (r *Reader[K, V]) All(ctx context.Context) iter.Seq2[Result[K, V], error] {
 					return err
 				}
 				row, err := r.decodeRow(stored)
-				if left--; err != nil || !yield(row, nil) || left == 0 {
+				left--
+				if err != nil || !yield(row, nil) || left == 0 {
 					return err
 				}
 			}
@@ -225,10 +226,12 @@ func (r *Reader[K, V]) scan(ctx context.Context, snap *pebblestate.Snapshot) ite
 				if !bytes.Equal(window, current) {
 					current, discarded = window, 0
 				}
-				if discarded++; discarded < rowsPerSeek {
+				discarded++
+				if discarded < rowsPerSeek {
 					continue
 				}
-				if rest.from = enc.PrefixEnd(window); bytes.Compare(key, r.keys.from) < 0 {
+				rest.from = enc.PrefixEnd(window)
+				if bytes.Compare(key, r.keys.from) < 0 {
 					rest.from = append(bytes.Clone(window), r.keys.from...)
 				}
 				if !r.probe(ctx, snap, window, &rest, yield) {
@@ -255,7 +258,8 @@ func (r *Reader[K, V]) probe(
 		if key := slices.Concat(window, r.exact); rest.has(key) {
 			stored, found, err := snap.Get(ctx, r.schema.Name, key)
 			if err = cmp.Or(err, ctx.Err()); err != nil || found {
-				if misses = 0; !yield(pebblestate.Row{Key: key, Value: stored}, err) || err != nil {
+				misses = 0
+				if !yield(pebblestate.Row{Key: key, Value: stored}, err) || err != nil {
 					return false
 				}
 			}

@@ -207,7 +207,8 @@ func TestReaderSelectsWhatAFilterOverAllRowsSelects(t *testing.T) {
 				sometimes("until", func() reader { return r.Until(b.Window.Start) },
 					func(x shopRow) bool { return x.Window.Start.Before(b.Window.Start) })
 			}
-			if n := rng.IntN(5); round%3 == 1 {
+			n := rng.IntN(5)
+			if round%3 == 1 {
 				r, want = r.Limit(n), want[:min(n, len(want))]
 			}
 			if got := collectRows(t, r.All(t.Context())); !slices.Equal(got, want) {

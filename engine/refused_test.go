@@ -174,7 +174,8 @@ func (r *refusing) exactlyOnce(when string) (refused int) {
 		for n := range refusingNumbers {
 			written := count(r.held(m), strconv.Itoa(n))
 			dead := count(letters, fmt.Sprintf("sink %s %d %d", name, n+min(n/7, 1), n))
-			if refused += dead; written+dead != 1 {
+			refused += dead
+			if written+dead != 1 {
 				r.t.Fatalf("%s: sink %s has %d %d times, and %d letters: %q", when, name, n, written, dead, letters)
 			}
 		}
@@ -212,7 +213,8 @@ func TestRefusedRowsFollowThePolicyOnceAcrossCrashes(t *testing.T) {
 		for at := 1; ; at += step {
 			r, calls := newRefusing(t), 0
 			r.fault = func(op string, _ bool) error {
-				switch calls++; {
+				calls++
+				switch {
 				case calls < at:
 					return nil
 				case mode != "fails":

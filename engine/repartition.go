@@ -154,7 +154,8 @@ func repartition[T any](s Stream[T], kind string, n int, place func(b *builder, 
 		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
 			t.rc.key = nil // a rejected row is identified by its own location
 			for i := range rows {
-				if t.pass(vals.vals[rows[i].at], &rows[i]); t.rc.err != nil {
+				t.pass(vals.vals[rows[i].at], &rows[i])
+				if t.rc.err != nil {
 					break
 				}
 			}

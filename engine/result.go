@@ -107,7 +107,8 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		p.errorf("%s: %w", step, err)
 		return out
 	}
-	if st.Emit |= kind; kind != plan.EmitCloses {
+	st.Emit |= kind
+	if kind != plan.EmitCloses {
 		st.NeedWholeRows()
 	}
 	s.stage(step)

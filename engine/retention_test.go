@@ -94,7 +94,8 @@ func TestChangesBeyondARetentionAreLate(t *testing.T) {
 			t.Errorf("%s has rejected nothing: %v", name, r.Rejected())
 		}
 	}
-	if r = enginetest.Run(t, ageing(0), in...); len(r.Rejected()) > 0 {
+	r = enginetest.Run(t, ageing(0), in...)
+	if len(r.Rejected()) > 0 {
 		t.Errorf("without a retention: %v", r.Rejected())
 	}
 }

@@ -229,7 +229,8 @@ func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 				}
 			}
 			if flags&flagTimed != 0 {
-				if r.time, w = binary.Varint(block); w <= 0 {
+				r.time, w = binary.Varint(block)
+				if w <= 0 {
 					return rows, errCutOff
 				}
 				block = block[w:]

@@ -88,7 +88,8 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 					return
 				}
 			}
-			if buf.Add(r); len(buf.Records)%16 == 0 {
+			buf.Add(r)
+			if len(buf.Records)%16 == 0 {
 				rc.tc.RelieveSink(def.index)
 			}
 		}

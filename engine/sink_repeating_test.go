@@ -63,7 +63,8 @@ func TestAtLeastOnce(t *testing.T) {
 		r := newSinkRun(t, 45)
 		calls := 0
 		fault := func(string, bool) error {
-			if calls++; calls == at {
+			calls++
+			if calls == at {
 				return died
 			}
 			return nil

@@ -209,7 +209,8 @@ func TestSinkDeaths(t *testing.T) {
 		r.targets["second"] = upper{m: &sinktest.Memory{}}
 		calls := 0
 		fault := func(string, bool) error {
-			if calls++; calls == at {
+			calls++
+			if calls == at {
 				return died
 			}
 			return nil
@@ -288,7 +289,8 @@ func TestSkipNeedsAnEqualChain(t *testing.T) {
 	commits := 0
 	m.Fault = func(op string, done bool) error {
 		if op == "commit" && done {
-			if commits++; commits == 2 {
+			commits++
+			if commits == 2 {
 				return died
 			}
 		}

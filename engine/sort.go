@@ -153,7 +153,8 @@ func first[T any](t *rowsTask[T], rows []row, n int) []row {
 // passAll forwards rows unchanged.
 func passAll[T any](t *rowsTask[T], vals []T, rows []row) error {
 	for i := range rows {
-		if t.pass(vals[rows[i].at], &rows[i]); t.rc.err != nil {
+		t.pass(vals[rows[i].at], &rows[i])
+		if t.rc.err != nil {
 			break
 		}
 	}

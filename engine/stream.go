@@ -195,7 +195,8 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 				rc.reject(plan.RejectFuture, step, rc.tc.FutureCause(ns))
 				return
 			}
-			if rc.time = ns; op != codec.OpSnapshot || !s.root.agesRows { // a snapshot is in no order of time
+			rc.time = ns
+			if op != codec.OpSnapshot || !s.root.agesRows { // a snapshot is in no order of time
 				rc.tc.EventTime = max(rc.tc.EventTime, ns)
 			}
 			next(rc, v)

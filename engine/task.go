@@ -82,7 +82,8 @@ func (rc *rec) rejectWith(rej plan.Rejected) {
 	if rc.tc.Silent {
 		return
 	}
-	if rej.Offset = rc.offset; rc.r != nil {
+	rej.Offset = rc.offset
+	if rc.r != nil {
 		rej.Timestamp = rc.r.Timestamp
 		rej.Key, rej.Value = bytes.Clone(rc.r.Key), bytes.Clone(rc.r.Value)
 		if rc.tc.Policy(rej.Kind, rej.Step) == plan.DeadLetter {

@@ -87,7 +87,8 @@ func (s *stateRows) expireRows(t plan.TTL) {
 	}
 	d := p.addStep(name, t.String())
 	if c := s.captured; c != nil {
-		if c.options.TTL = &t; t.ByEventTime() {
+		c.options.TTL = &t
+		if t.ByEventTime() {
 			ignoreSnapshots(s.sources)
 		}
 		c.install(s)

@@ -121,7 +121,8 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 			if row.kind == keyedwindow.Late {
 				return
 			}
-			if key = append(key[:0], rc.key...); s.keyed != nil { // the exchange's key lacks the window
+			key = append(key[:0], rc.key...)
+			if s.keyed != nil { // the exchange's key lacks the window
 				key = row.span.appendKey(key)
 			}
 			if row.kind == keyedwindow.Final {

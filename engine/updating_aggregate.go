@@ -44,7 +44,8 @@ func aggregateRows[K comparable, T any](g GroupedRows[K, T], name string, total 
 	a.Emit, a.AppendOnly = plan.EmitUpdates|plan.EmitDeletes, len(g.u.producers) == 0
 	a.Functions, a.results.Schema.Values = describeMeasures(measures)
 	grouping := " by " + columnNames(g.codec.Columns())
-	if a.Total = total; total {
+	a.Total = total
+	if total {
 		o.e.Total, grouping = &plan.Total{Key: value.AppendKeyBool(nil, true)}, " of all rows"
 	}
 	a.install()
@@ -103,7 +104,8 @@ func (a *retractingAggregate) expire(x Expiry) {
 		p.errorf("TTL: state %s always has its row; for one that expires, use AggregateRows with AllRows", a.o.name)
 		return
 	}
-	if a.expiry = a.o.expiry([]Expiry{x}); a.expiry.after == 0 {
+	a.expiry = a.o.expiry([]Expiry{x})
+	if a.expiry.after == 0 {
 		return
 	}
 	a.TTL, a.Clock = int64(x.after), x.clock

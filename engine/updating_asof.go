@@ -46,7 +46,8 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 		if err != nil {
 			return err
 		}
-		if t.identity = released.AppendIdentity(append(t.identity[:0], key...)); released.Final {
+		t.identity = released.AppendIdentity(append(t.identity[:0], key...))
+		if released.Final {
 			from.final(&t.rc, t.identity, &t.buf)
 			return nil
 		}

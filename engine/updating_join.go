@@ -163,7 +163,8 @@ func joinRows[K comparable, A, B, R any](
 		}
 		var r identified[R]
 		if len(from.followers) > 0 {
-			if t.identity = joined.AppendIdentity(append(t.identity[:0], key...)); joined.Final {
+			t.identity = joined.AppendIdentity(append(t.identity[:0], key...))
+			if joined.Final {
 				from.final(&t.rc, t.identity, &t.buf)
 				return nil
 			}
@@ -195,10 +196,12 @@ func joinRows[K comparable, A, B, R any](
 // sideEncoder encodes a row of join.Unbounded. at is nil unless times must match. Without a wire the row has no fields.
 func sideEncoder[T any](o *operator, x Expiry, side byte, at func(T) time.Time, wire *value.Wire[T]) encoder[T] {
 	return func(rc *rec, dst []byte, row T) ([]byte, error) {
-		switch dst = append(dst, side); {
+		dst = append(dst, side)
+		switch {
 		case at != nil:
 			ns, err := value.Nanos(at(row))
-			if dst = join.AppendStamp(dst, ns); err != nil {
+			dst = join.AppendStamp(dst, ns)
+			if err != nil {
 				return dst, err
 			}
 		case x.byEventTime(): // a late row counts as of the watermark

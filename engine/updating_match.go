@@ -82,7 +82,8 @@ func (m Matching[K, A, B]) NullsEqual() Matching[K, A, B] {
 // and is a bad record.
 func (m Matching[K, A, B]) Where(f func(a A, b B) bool) Matching[K, A, B] {
 	earlier := m.where
-	if m.where = f; earlier != nil {
+	m.where = f
+	if earlier != nil {
 		m.where = func(a A, b B) bool { return earlier(a, b) && f(a, b) }
 	}
 	return m

@@ -114,7 +114,8 @@ func inputOf[T any](s Stream[T]) input { return input{s.p, s.sources, s.trail, s
 // newOperator reserves a name. The caller then calls retract, if it takes retractions, and add.
 func newOperator(name string, inputs ...input) *operator {
 	p := inputs[0].p
-	if p.addState(name); p.hasStage(name) || p.names[name] {
+	p.addState(name)
+	if p.hasStage(name) || p.names[name] {
 		p.errorf("two operators are named %q", name)
 	}
 	return uncheckedOperator(name, inputs...)
@@ -225,7 +226,8 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 				return
 			}
 			copied := r.ID.Producer != 0 && rc.copies(o.retractor)
-			if tracked = tracked[:0]; copied {
+			tracked = tracked[:0]
+			if copied {
 				tracked = o.retractor.appendKey(tracked, r.ID)
 			}
 			if o.upserts {
@@ -318,7 +320,8 @@ func appendColumns(dst []state.Column, name string, t reflect.Type, outer []refl
 	if mem.KindOf(t) != mem.None || slices.Contains(outer, t) {
 		return append(dst, state.Column{Name: name, Type: scalarName(t)})
 	}
-	switch outer = append(outer, t); t.Kind() {
+	outer = append(outer, t)
+	switch t.Kind() {
 	case reflect.Struct:
 		for f := range t.Fields() {
 			if f.Tag.Get("trident") != "-" && (f.IsExported() || f.Anonymous) {

@@ -208,7 +208,8 @@ func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 			break
 		}
 		e := new(*old)
-		switch exchanges[i] = e; {
+		exchanges[i] = e
+		switch {
 		case uncopied[i]: // it keeps its place, and gets nothing
 			e.Kind = new(plan.Shuffle)
 		case retracting[old]:

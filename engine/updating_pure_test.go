@@ -50,7 +50,8 @@ func TestRowThatAPureFunctionRejectsIsNotRetracted(t *testing.T) {
 		return o
 	}))
 	r := enginetest.Run(t, p, feed{"orders": {"o1 ann 0", "o2 ann 10"}}, feed{"orders": {"o1 ann 50", "o2 ann 0"}})
-	if wantTotals(t, r, map[string]int64{"ann": 2}); len(r.Rejected()) != 2 {
+	wantTotals(t, r, map[string]int64{"ann": 2})
+	if len(r.Rejected()) != 2 {
 		t.Errorf("rejected: %v", r.Rejected())
 	}
 }

@@ -57,7 +57,8 @@ func TestRejectedRowIsNeverRetracted(t *testing.T) {
 	fails := map[string]func(u engine.Updating[Order]){
 		"step": func(u engine.Updating[Order]) {
 			totalOf(engine.ProcessRows(u, func(_ *engine.Batch, o Order, emit func(Order)) error {
-				if emit(o); o.Amount == 13 {
+				emit(o)
+				if o.Amount == 13 {
 					return errors.New("unlucky")
 				}
 				return nil
@@ -156,7 +157,8 @@ func storedRows(t *testing.T, p *engine.Pipeline, state string, in []feed) (n in
 		steps = append(steps, scripted.Step{Records: map[batch.Partition][]batch.Record{part: records}})
 	}
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -139,7 +139,8 @@ func (w RowWindows[T]) spread(u Updating[T], step string) Updating[windowedRow[T
 			}) {
 				return
 			}
-			if starts = append(starts[:0], at); !w.windows.Keyed() {
+			starts = append(starts[:0], at)
+			if !w.windows.Keyed() {
 				starts = layout.Starts(starts[:0], at)
 			}
 			for n, start := range starts {

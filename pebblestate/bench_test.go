@@ -67,7 +67,8 @@ func BenchmarkGet(b *testing.B) {
 			}
 			i := 0
 			for b.Loop() {
-				if i++; i == keys {
+				i++
+				if i == keys {
 					i = 0
 				}
 				if _, ok, err := r.Get(b.Context(), ws[i*7919%keys].Key); !ok || err != nil {

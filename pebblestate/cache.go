@@ -77,7 +77,8 @@ func (c *cache) get(shard int, key []byte) (value []byte, found bool, at uint64)
 	if s.keys.excludes(hash) {
 		return nil, true, s.commits
 	}
-	if value, found = s.values.get(c.budget, hash, key); value != nil {
+	value, found = s.values.get(c.budget, hash, key)
+	if value != nil {
 		s.unread = 0
 	}
 	return value, found, s.commits
@@ -123,7 +124,8 @@ func (c *cache) commit(shard int, dropped [][]byte, writes []state.Write) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.commits++; !s.read {
+	s.commits++
+	if !s.read {
 		return
 	}
 	if len(dropped) > 0 {

@@ -121,7 +121,8 @@ func (s *cacheShard) splitGaps(writes []state.Write, txid batch.Txid) {
 				g.from = after
 			}
 		}
-		if keep(g); len(kept) > maxGaps {
+		keep(g)
+		if len(kept) > maxGaps {
 			kept = nil
 			break
 		}

@@ -68,7 +68,8 @@ func (f *keyFilter) missed(small bool) (scan int) {
 	}
 	f.patience = max(f.patience, minPatience, f.keys/scannedPerMiss/2)
 	early := small && f.words == nil && f.patience == minPatience
-	if f.misses++; f.misses < f.patience && (!early || f.misses < smallPatience) {
+	f.misses++
+	if f.misses < f.patience && (!early || f.misses < smallPatience) {
 		return 0
 	}
 	scan = max(scannedPerMiss*f.patience, 3*f.keys)

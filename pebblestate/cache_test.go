@@ -78,7 +78,8 @@ func TestKeyFilterHidesNoKey(t *testing.T) {
 		}
 		sizes[len(db.current.Load().states["s"].cache.shards[0].keys.words)] = true
 	}
-	if delete(sizes, 0); len(sizes) < 2 {
+	delete(sizes, 0)
+	if len(sizes) < 2 {
 		t.Errorf("the filter had the sizes %v, want at least two", sizes)
 	}
 }

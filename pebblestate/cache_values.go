@@ -58,7 +58,8 @@ func (l *valueLog) find(hash uint64, key []byte) (slot, at int) {
 				return slot, at
 			}
 		}
-		if slot++; slot == len(l.slots) {
+		slot++
+		if slot == len(l.slots) {
 			slot = 0
 		}
 	}
@@ -100,7 +101,8 @@ func (l *valueLog) put(b *budget, hash uint64, key, value []byte) {
 		l.kill(at)
 	}
 	if size := entryHeader + len(key) + len(value); !l.fits(size) {
-		if l.move(b, size); !l.fits(size) {
+		l.move(b, size)
+		if !l.fits(size) {
 			return
 		}
 		slot, _ = l.find(hash, key)
@@ -179,7 +181,8 @@ func (l *valueLog) move(b *budget, size int) {
 	l.slots, l.log = make([]uint64, slots), make([]byte, 0, uint64(l.share)-slots*slotBytes)
 	for from < len(was.log) {
 		flags, key, value, end := logEntry(was.log, from)
-		if from = end; flags&entryDead != 0 {
+		from = end
+		if flags&entryDead != 0 {
 			continue
 		}
 		if flags&entryAbsent != 0 {

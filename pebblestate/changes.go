@@ -92,7 +92,8 @@ func encodeChanges(txid batch.Txid, sets []*state.WriteSet, put func(key, value 
 }
 
 func appendChange(b []byte, w *state.Write) []byte {
-	if b = enc.AppendBytes(append(b, itemWrite+byte(w.Op)), w.Key); w.Op == state.Delete {
+	b = enc.AppendBytes(append(b, itemWrite+byte(w.Op)), w.Key)
+	if w.Op == state.Delete {
 		return b
 	}
 	return enc.AppendBytes(b, w.Value)

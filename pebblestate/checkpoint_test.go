@@ -159,7 +159,8 @@ func TestCheckpointFails(t *testing.T) {
 			if !strings.HasPrefix(op.Path, "/copy") || op.Kind.ReadOrWrite() == errorfs.OpIsRead {
 				return nil
 			}
-			if left--; left >= 0 {
+			left--
+			if left >= 0 {
 				return nil
 			}
 			return syscall.ENOSPC

@@ -165,7 +165,8 @@ func buildWrite(db *DB, commits []Commit, states map[string]*table, limit int64)
 			}
 			return buildStream(db, commits[i], states, limit)
 		}
-		if size += entryBytes * int64(1+len(commits[i].Positions)); commits[i].Keep {
+		size += entryBytes * int64(1+len(commits[i].Positions))
+		if commits[i].Keep {
 			size += rows
 		}
 		rowBytes += rows
@@ -287,7 +288,8 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 	copied := false
 	put := func(s state.Schema) error {
 		if !copied {
-			if states = maps.Clone(states); states == nil {
+			states = maps.Clone(states)
+			if states == nil {
 				states = map[string]*table{}
 			}
 			copied = true

@@ -185,7 +185,8 @@ func TestScanFetchesAhead(t *testing.T) {
 		}
 		n := 0
 		for range snap.Scan(t.Context(), "s", nil, nil) {
-			if n++; n == 10 {
+			n++
+			if n == 10 {
 				break
 			}
 		}
@@ -616,7 +617,8 @@ func TestFits(t *testing.T) {
 		c := commitOf(txidOf(t, db)+1, setOf("s", 4, set("k", strings.Repeat("x", size))))
 		c.Keep = true
 		if err := db.Fits(c); err != nil {
-			if wantCode(t, err, batch.CodeBatchTooLarge); size < 14<<10 {
+			wantCode(t, err, batch.CodeBatchTooLarge)
+			if size < 14<<10 {
 				t.Errorf("%d bytes don't fit", size)
 			}
 			return

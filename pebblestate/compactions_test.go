@@ -149,7 +149,8 @@ func TestTablesWaitForCompaction(t *testing.T) {
 		close(fs.let)
 		wg.Wait()
 		mustHold(t, db, m)
-		if synctest.Wait(); db.Behind(func() {}) {
+		synctest.Wait()
+		if db.Behind(func() {}) {
 			t.Error("still behind, with nothing left to compact")
 		}
 	})

@@ -88,7 +88,8 @@ func TestAConversionIsAtomicWhereverItCrashes(t *testing.T) {
 	for disk := range crashes {
 		db := mustOpen(t, testOptions(disk))
 		version, a, b := outdated(t, db)
-		if versions[version]++; a != (version == 1) || !b {
+		versions[version]++
+		if a != (version == 1) || !b {
 			t.Errorf("format version %d: a is outdated: %v, b: %v", version, a, b)
 		}
 		want := after

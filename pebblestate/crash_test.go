@@ -49,7 +49,8 @@ func (c *crashPoints) MaybeError(op errorfs.Op) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ops++; c.rnd.IntN(c.every) != 0 {
+	c.ops++
+	if c.rnd.IntN(c.every) != 0 {
 		return nil
 	}
 	// What has been promised is read before the picture is taken, what has begun after it.

@@ -196,10 +196,12 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 
 // load takes the row at which the iterator is.
 func (c *Cursor) load(valid bool) (err error) {
-	if c.key, c.value, c.sought = nil, nil, false; !valid {
+	c.key, c.value, c.sought = nil, nil, false
+	if !valid {
 		return c.snap.db.failedRead(iteratorOf(c).Error())
 	}
-	if c.value, err = iteratorOf(c).ValueAndErr(); c.value == nil {
+	c.value, err = iteratorOf(c).ValueAndErr()
+	if c.value == nil {
 		c.value = []byte{}
 	}
 	c.key = iteratorOf(c).Key()[c.lead:]

@@ -37,7 +37,8 @@ func indexKey(row int) []byte { return []byte{state.IndexMark, 0, 0, 0, byte(row
 func (w *weights) set(f func(row int) int64) {
 	var writes []state.Write
 	for row, was := range w.want {
-		switch w.want[row] = f(row); w.want[row] {
+		w.want[row] = f(row)
+		switch w.want[row] {
 		case was:
 		case 0:
 			writes = append(writes, state.Write{Op: state.Delete, Key: indexKey(row)})

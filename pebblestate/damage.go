@@ -89,7 +89,8 @@ func also(err, cleanup error) error {
 
 // closed closes an iterator and returns err, or else what the iterator met.
 func (db *DB) closed(it io.Closer, err error) error {
-	if e := db.failedRead(it.Close()); err == nil {
+	e := db.failedRead(it.Close())
+	if err == nil {
 		err = e
 	}
 	return err
@@ -231,7 +232,8 @@ func chunkAt(b []byte, i int) int {
 		return 0
 	}
 	sum := crc32.Checksum(b[i+6:i+n], castagnoli)
-	if sum = sum>>15 | sum<<17; sum+0xa282ead8 != binary.LittleEndian.Uint32(b[i:]) {
+	sum = sum>>15 | sum<<17
+	if sum+0xa282ead8 != binary.LittleEndian.Uint32(b[i:]) {
 		return 0
 	}
 	return n

@@ -257,7 +257,8 @@ func FuzzFile(f *testing.F) {
 			return
 		}
 		now := slices.Clone(was)
-		if i := int(at) % len(was); cut {
+		i := int(at) % len(was)
+		if cut {
 			now = now[:i]
 		} else {
 			now[i] ^= flip

@@ -213,17 +213,20 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	e.Counts.Filtered, e.Semantics = txstate.Uncounted, txstate.SemanticsInitial
 	switch version {
 	case importVersion:
-		if e.Imported = r.String(); r.Err() == nil && e.Imported == "" {
+		e.Imported = r.String()
+		if r.Err() == nil && e.Imported == "" {
 			return e, fmt.Errorf("%w: a ledger entry of version %d that was imported from nowhere", enc.ErrMalformed, version)
 		}
 	case migrationVersion:
-		if e.Migrated = readSlice(r, 1, r.String); r.Err() == nil && len(e.Migrated) == 0 {
+		e.Migrated = readSlice(r, 1, r.String)
+		if r.Err() == nil && len(e.Migrated) == 0 {
 			return e, fmt.Errorf("%w: a ledger entry of version %d that migrated nothing", enc.ErrMalformed, version)
 		}
 	case countedVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
-		if e.Counts.Filtered = r.Varint(); r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
+		e.Counts.Filtered = r.Varint()
+		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
 	case sinkVersion, deadVersion, entryVersion, correctedVersion:
@@ -256,7 +259,8 @@ func readSlice[T any](r *enc.Reader, size int, read func() T) []T {
 	}
 	s := make([]T, 0, n)
 	for range n {
-		if v := read(); r.Err() == nil {
+		v := read()
+		if r.Err() == nil {
 			s = append(s, v)
 		}
 	}
@@ -322,7 +326,8 @@ func appendState(b []byte, id uint64, s *state.Schema) []byte {
 
 func decodeState(b []byte) (id uint64, s state.Schema, err error) {
 	r := enc.NewReader(b)
-	if id = r.Uvarint(); r.Err() != nil {
+	id = r.Uvarint()
+	if r.Err() != nil {
 		return 0, s, r.Err()
 	}
 	return id, s, json.Unmarshal(r.Rest(), &s)
@@ -356,7 +361,8 @@ func decodeStatic(b []byte) (t StaticTable, counts []int, err error) {
 	t.Parts = readSlice(r, 6, func() StaticPart {
 		p := StaticPart{Partition: readPartition(r)}
 		named := r.Bool()
-		if p.Fields = readSlice(r, 1, r.String); named && p.Fields == nil {
+		p.Fields = readSlice(r, 1, r.String)
+		if named && p.Fields == nil {
 			p.Fields = []string{}
 		}
 		counts = append(counts, int(r.Uvarint()))

@@ -58,7 +58,8 @@ func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size,
 				return size, err
 			}
 			size.Bytes += int64(len(row.Key) + len(row.Value))
-			if size.Keys++; size.Keys == tooManyRows {
+			size.Keys++
+			if size.Keys == tooManyRows {
 				return s.sizeOnDisk(s.v.states[name].prefix)
 			}
 		}

@@ -90,7 +90,8 @@ func (r *tableRows) addToTables(t *stagedTables) error {
 			lead := len(key)
 			for i := range writes {
 				w := writes[i]
-				if key = append(key[:lead], w.Key...); w.Op == state.Delete {
+				key = append(key[:lead], w.Key...)
+				if w.Op == state.Delete {
 					w.Value = nil
 				}
 				if err := t.add(kinds[w.Op], key, w.Value); err != nil {

@@ -89,7 +89,8 @@ func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 	}
 	var head txstate.JournalHead
 	err = o.Journal.Read(ctx, func(v txstate.JournalView) (err error) {
-		if head = v.Head(); head.Empty() {
+		head = v.Head()
+		if head.Empty() {
 			db, err = open(ctx, o)
 		} else {
 			db, err = openCopy(ctx, o, v)

@@ -100,7 +100,8 @@ func loadImage(o *Options, p *pebble.DB, v txstate.JournalView) (format, error) 
 		if err != nil {
 			return format{}, damagedJournal(o, fmt.Errorf("its image: %w", err))
 		}
-		if at, whole = behind(at, record), len(repr) == 0; whole {
+		at, whole = behind(at, record), len(repr) == 0
+		if whole {
 			break
 		}
 		b := p.NewBatch()
@@ -151,7 +152,8 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 			return misfit(err)
 		}
 		before := at
-		switch at = behind(at, record); {
+		at = behind(at, record)
+		switch {
 		case closing: // the parts must be stored first
 			if err = applyAt(db, b, before); err == nil {
 				err = closeParts(db, writes, at)

@@ -47,7 +47,8 @@ func (db *DB) Follow(ctx context.Context) (changed bool, err error) {
 		}
 		db.journal.image, db.journal.imageBytes = head.Image, head.ImageBytes
 		err := db.catchUp(v, false)
-		if changed = db.rec.mark != from; changed && err != nil {
+		changed = db.rec.mark != from
+		if changed && err != nil {
 			// Some writes were applied, and the next call starts after them.
 			if rerr := db.reload(); rerr != nil {
 				return errors.Join(ErrCannotFollow, rerr)

@@ -45,7 +45,8 @@ func journalStream(db *DB, w *write) error {
 		return syncBatch(db, b, db.rec.committed.txid)
 	}
 	err := w.stream(func(kind pebble.InternalKeyKind, key, value []byte) error {
-		if part = enc.AppendBytes(enc.AppendBytes(append(part, byte(kind)), key), value); len(part) < db.opts.partBytes {
+		part = enc.AppendBytes(enc.AppendBytes(append(part, byte(kind)), key), value)
+		if len(part) < db.opts.partBytes {
 			return nil
 		}
 		return flush()

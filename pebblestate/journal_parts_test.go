@@ -24,7 +24,8 @@ type cutAfter struct {
 }
 
 func (j *cutAfter) Append(ctx context.Context, after, to txstate.Mark, record []byte) error {
-	if j.left--; j.left == 0 {
+	j.left--
+	if j.left == 0 {
 		j.cut = j.how
 		defer func() { j.cut = noCut }()
 	}
@@ -53,10 +54,12 @@ func TestJournalTakesAWriteInParts(t *testing.T) {
 		mustClose(t, db)
 		db = mustOpen(t, j.options(dir))
 		done := txidOf(t, db) == txid
-		if outcomes[fmt.Sprint(err == nil, done)]++; done {
+		outcomes[fmt.Sprint(err == nil, done)]++
+		if done {
 			j.want.apply(s)
 		}
-		if mustHold(t, db, j.want); done && db.rec.hasParts {
+		mustHold(t, db, j.want)
+		if done && db.rec.hasParts {
 			t.Errorf("round %d: parts are left after the commit", round)
 		}
 		_, err = follower.Follow(ctx)

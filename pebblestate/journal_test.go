@@ -83,7 +83,8 @@ func (j *cutJournal) Append(ctx context.Context, after, to txstate.Mark, record 
 
 func (j *cutJournal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq2[[]byte, error]) error {
 	err := j.Journal.Replace(ctx, at, func(yield func([]byte, error) bool) {
-		if records(yield); j.cut == cutRequest {
+		records(yield)
+		if j.cut == cutRequest {
 			yield(nil, errCut)
 		}
 	})

@@ -19,7 +19,8 @@ var ledgerKinds = [...]byte{kindLedger, kindChanges}
 func (db *DB) Ledger() (first, last batch.Txid) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
-	if last = db.rec.committed.txid; last == 0 {
+	last = db.rec.committed.txid
+	if last == 0 {
 		return 0, 0
 	}
 	return db.rec.trimmed + 1, last

@@ -62,7 +62,8 @@ func TestReadersShare(t *testing.T) {
 	case <-time.After(5 * lockEvery):
 	}
 	mustClose(t, reader)
-	if db = <-opened; db == nil {
+	db = <-opened
+	if db == nil {
 		return
 	}
 	defer mustClose(t, db)

@@ -59,7 +59,8 @@ func (m *valueMerger) MergeNewer(value []byte) error { return m.add(value, false
 func (m *valueMerger) MergeOlder(value []byte) error { return m.add(value, true) }
 
 func (m *valueMerger) add(value []byte, backwards bool) error {
-	if m.backwards = backwards; len(m.acc) >= max(longValue, 2*len(value)) {
+	m.backwards = backwards
+	if len(m.acc) >= max(longValue, 2*len(value)) {
 		m.aside, m.acc = append(m.aside, m.acc), bytes.Clone(value)
 		return nil
 	}

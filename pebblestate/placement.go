@@ -91,7 +91,8 @@ func (db *DB) Place(ctx context.Context, p Placement) error {
 		return ErrClosed
 	}
 	was := v.placement
-	if p.States = slices.Clone(p.States); was.Seeded {
+	p.States = slices.Clone(p.States)
+	if was.Seeded {
 		if !p.Seeded || p.Generation != was.Generation || p.Slots != was.Slots {
 			return was.refuse("place", "it cannot be distributed again")
 		}

@@ -103,7 +103,8 @@ func (s *Snapshot) scanHead(ctx context.Context, name string, from, to, end []by
 		}
 		if bytes.Compare(row.Key, to) < 0 {
 			const perKey = 48
-			if asked, limit = asked+1, limit-len(row.Key)-perKey; limit < 0 {
+			asked, limit = asked+1, limit-len(row.Key)-perKey
+			if limit < 0 {
 				return nil, ErrLongQueue
 			}
 		} else if len(head.keys) == asked+ahead() {
@@ -209,14 +210,16 @@ func (h *queueHead) after(changes []state.Write) *queueHead {
 		if !found {
 			i, found = slices.BinarySearchFunc(old, w.Key, bytes.Compare)
 		}
-		if next.keys, old = append(next.keys, old[:i]...), old[i:]; found {
+		next.keys, old = append(next.keys, old[:i]...), old[i:]
+		if found {
 			old = old[1:]
 		}
 		if w.Op != state.Delete {
 			next.keys = append(next.keys, w.Key)
 		}
 	}
-	if next.keys = append(next.keys, old...); len(next.keys) > h.limit {
+	next.keys = append(next.keys, old...)
+	if len(next.keys) > h.limit {
 		next.to, next.keys = next.keys[h.limit], slices.Clone(next.keys[:h.limit])
 	}
 	return &next

@@ -33,7 +33,8 @@ func TestQueueHeadsFollowCommits(t *testing.T) {
 			writes[key] = []state.Write{set(key, ""), set(key, ""), del(key)}[i%3]
 		}
 		for key, w := range writes {
-			if delete(queued, key); w.Op == state.Set && key[0] == 'q' {
+			delete(queued, key)
+			if w.Op == state.Set && key[0] == 'q' {
 				queued[key] = true
 			}
 		}

@@ -246,7 +246,8 @@ func (m *merge) fetch(c *cursor) {
 func (m *merge) advance() error {
 	c := m.cursors[0]
 	last := c.rows[0].Key
-	if c.rows = c.rows[1:]; len(c.rows) == 0 && !c.ended {
+	c.rows = c.rows[1:]
+	if len(c.rows) == 0 && !c.ended {
 		if err := m.ctx.Err(); err != nil {
 			return err
 		}

@@ -87,7 +87,8 @@ const rangeDeletionKeys = streamTableKeys / maxRangeDeletions
 
 func (t *stagedTables) endTable() error {
 	w := t.w
-	if t.w, t.keys, t.bytes = nil, 0, 0; w == nil {
+	t.w, t.keys, t.bytes = nil, 0, 0
+	if w == nil {
 		return nil
 	}
 	return w.Close() // it syncs

@@ -90,7 +90,8 @@ func (s store) Admit(ctx context.Context, positions []batch.Position) error {
 			value, closer, err := pebbleOf(s.db).Get(key)
 			if err == nil {
 				was, err := decodePosition(key, value)
-				if cerr := closer.Close(); err == nil {
+				cerr := closer.Close()
+				if err == nil {
 					err = cerr
 				}
 				if err != nil {

@@ -128,7 +128,8 @@ func emitShard(s *state.WriteSet, shard int, prefix []byte, drops []state.Span, 
 			for err == nil && len(drops) > 0 && bytes.Compare(drops[0].From, w.Key) <= 0 {
 				err = drop()
 			}
-			if key = append(key[:len(prefix)], w.Key...); w.Op == state.Delete {
+			key = append(key[:len(prefix)], w.Key...)
+			if w.Op == state.Delete {
 				w.Value = nil
 			}
 			if err == nil {

@@ -75,7 +75,8 @@ func TestStreamedCommitsEqualOthers(t *testing.T) {
 		for i := range batch.Txid(3) {
 			a, b := anySet(r, "a"), anySet(r, "b")
 			want.apply(a)
-			if want.apply(b); i == 1 {
+			want.apply(b)
+			if i == 1 {
 				middle = []*state.WriteSet{a, b}
 			}
 			if r.IntN(2) == 0 {

@@ -190,7 +190,8 @@ func TestKeptImpureStep(t *testing.T) {
 	w.keep = true
 	var calls atomic.Int64
 	w.bend = func(s string) string {
-		if n := calls.Add(1); s == "Late" {
+		n := calls.Add(1)
+		if s == "Late" {
 			return fmt.Sprintf("%s-%t", s, n <= 2*fileCount*lineCount)
 		}
 		return s
@@ -220,7 +221,8 @@ func TestWhatADifferenceNames(t *testing.T) {
 			w.keep = keep
 			var calls atomic.Int64
 			w.bend = func(s string) string {
-				if n := calls.Add(1); s == "Late" {
+				n := calls.Add(1)
+				if s == "Late" {
 					return fmt.Sprintf("%s-%t", s, n <= 2*fileCount*lineCount)
 				}
 				return s
@@ -261,7 +263,8 @@ func TestBeforeFrom(t *testing.T) {
 			w.keep = keep
 			var calls atomic.Int64
 			w.bend = func(s string) string {
-				if n := calls.Add(1); s == "Early" {
+				n := calls.Add(1)
+				if s == "Early" {
 					return fmt.Sprintf("%s-%t", s, n <= 2*fileCount*lineCount)
 				}
 				return s

@@ -176,7 +176,8 @@ func TestImpureStep(t *testing.T) {
 	w := newWorld(t)
 	var calls atomic.Int64
 	w.bend = func(s string) string {
-		if n := calls.Add(1); s == "Late" {
+		n := calls.Add(1)
+		if s == "Late" {
 			return fmt.Sprintf("%s-%t", s, n <= 2*fileCount*lineCount)
 		}
 		return s

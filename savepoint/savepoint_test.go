@@ -170,7 +170,8 @@ func TestArchive(t *testing.T) {
 	for kind, more := range map[string][]byte{"itself again": whole, "text": []byte("hello"), "zeros": make([]byte, 1024)} {
 		p := savepoint.At(t.TempDir(), pipeline)
 		_, err = p.Import(t.Context(), io.MultiReader(bytes.NewReader(whole), bytes.NewReader(more)), "a.tar.zst", "")
-		if code(t, err, batch.CodeStoreDamaged, "a.tar.zst", "after"); t.Failed() {
+		code(t, err, batch.CodeStoreDamaged, "a.tar.zst", "after")
+		if t.Failed() {
 			t.Log(kind)
 		}
 	}

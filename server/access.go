@@ -84,7 +84,8 @@ type guard struct {
 
 // newGuard validates a, which may be nil, and the files that it names.
 func newGuard(a *Access, log hclog.Logger) (g *guard, err error) {
-	if g = new(guard); a != nil {
+	g = new(guard)
+	if a != nil {
 		g.Access = *a
 	}
 	if err := g.check(); err != nil {

@@ -364,7 +364,8 @@ func TestConnectionsBeyondTheLimitAreClosed(t *testing.T) {
 		{http.StateClosed, 1},
 		{http.StateNew, 1},
 	} {
-		if track(c, step.state); c.closed != step.closed {
+		track(c, step.state)
+		if c.closed != step.closed {
 			t.Fatalf("step %d: %d closed, want %d", i, c.closed, step.closed)
 		}
 	}

@@ -38,7 +38,8 @@ func (s *Server) streamEvents(until context.Context, w http.ResponseWriter, r *h
 	ctx, cancel := endingWith(r.Context(), until)
 	defer cancel()
 	out := &eventStream{s: s, w: w, r: r}
-	if err = f(ctx, out); out.begun {
+	err = f(ctx, out)
+	if out.begun {
 		_ = out.write(event("failure", ErrorStatusOf(err, time.Time{}))) // the client may have gone
 	} else {
 		s.fail(w, err)

@@ -45,7 +45,8 @@ func TestAReaderCannotCancelAnOperatorsVerification(t *testing.T) {
 	} {
 		r, w := httptest.NewRequest(step.method, "http://localhost/api/v1/verify", http.NoBody), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+step.token)
-		if s.Handler().ServeHTTP(w, r); w.Code != step.code || b.verification.State != step.state {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != step.code || b.verification.State != step.state {
 			t.Fatalf("step %d: %d %s, and the verification is %s", i, w.Code, w.Body, b.verification.State)
 		}
 	}

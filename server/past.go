@@ -68,7 +68,8 @@ func explain(ctx context.Context, h Historian, p *params) (any, error) {
 		Timeout: DefaultExplainTimeout,
 	}
 	if text := p.Get("timeout"); text != "" {
-		if q.Timeout, _ = time.ParseDuration(text); q.Timeout <= 0 || q.Timeout > MaxExplainTimeout {
+		q.Timeout, _ = time.ParseDuration(text)
+		if q.Timeout <= 0 || q.Timeout > MaxExplainTimeout {
 			p.reject("timeout", text, "a duration such as 30s, of at most 5m")
 		}
 	}
@@ -97,7 +98,8 @@ func (t *diffTable) Begin(txid batch.Txid, columns []state.Column) error {
 }
 
 func (t *diffTable) Row(values []value.Value) error {
-	if t.More = len(t.Rows) == t.limit || t.bytes > MaxResultBytes; t.More {
+	t.More = len(t.Rows) == t.limit || t.bytes > MaxResultBytes
+	if t.More {
 		return errTableFull
 	}
 	cells := CellsOf(values)

@@ -135,7 +135,8 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 	if err != nil {
 		return c, 0, wrongCall("the body can't be read: %v", err)
 	}
-	if c.Args = bytes.TrimSpace(c.Args); len(c.Args) == 0 {
+	c.Args = bytes.TrimSpace(c.Args)
+	if len(c.Args) == 0 {
 		c.Args = []byte("{}")
 	}
 	if !json.Valid(c.Args) {

@@ -105,7 +105,8 @@ func (s *socket) listen() (err error) {
 		if err != nil {
 			return err
 		}
-		if s.path = filepath.Join(short, SocketName); len(s.path) > maxSocketPath {
+		s.path = filepath.Join(short, SocketName)
+		if len(s.path) > maxSocketPath {
 			return fmt.Errorf("both %s and the temporary directory %s have names too long for a socket", s.dir, short)
 		}
 		if err := os.WriteFile(filepath.Join(s.dir, socketPathName), []byte(s.path+"\n"), 0o600); err != nil {

@@ -48,7 +48,8 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 	if q.AtLeast, q.Timeout, err = waitOf(r, p.Values); err != nil {
 		return q, err
 	}
-	if q.Text = p.Get("q"); r.Method == http.MethodPost {
+	q.Text = p.Get("q")
+	if r.Method == http.MethodPost {
 		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSQL))
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 			return q, &statusError{http.StatusRequestEntityTooLarge, invalid(fmt.Errorf("the query is longer than %d KiB", maxSQL>>10), "shorten it")}
@@ -106,7 +107,8 @@ func (p *sqlPage) Begin(txid batch.Txid, columns []state.Column) error {
 
 // Row implements RowWriter.
 func (p *sqlPage) Row(values []value.Value) error {
-	if p.More = len(p.Rows) == p.limit || p.bytes > MaxResultBytes; p.More {
+	p.More = len(p.Rows) == p.limit || p.bytes > MaxResultBytes
+	if p.More {
 		return errPageFull
 	}
 	cells := CellsOf(values)

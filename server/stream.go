@@ -41,7 +41,8 @@ func (s *Server) reading(w http.ResponseWriter, r *http.Request) (out *stream, d
 	out = &stream{s: s, w: w, r: r, ctx: ctx}
 	out.buf = bufio.NewWriterSize(progressWriter{out}, streamBuffer)
 	expire := func() {}
-	if c := s.costs.download; r.Context().Value(viaSocket{}) == nil {
+	if r.Context().Value(viaSocket{}) == nil {
+		c := s.costs.download
 		out.slots = c.slots
 		out.ctx, expire = context.WithTimeoutCause(ctx, c.limit, batch.NewError(batch.Transient, batch.CodeTimeout, "",
 			fmt.Errorf("the download took more than %s", c.limit), "request less, or read it in pages"))
@@ -89,7 +90,8 @@ func (s *stream) interrupt() {
 func (s *stream) setWriting(writing bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.writing = writing; writing {
+	s.writing = writing
+	if writing {
 		extendWriteDeadline(s.w, 0)
 	}
 }

@@ -36,7 +36,8 @@ func ReadTokens(path string) ([]string, error) {
 	content, err := readSecret(path)
 	var tokens []string
 	for i, line := range strings.Split(strings.TrimPrefix(string(content), "\uFEFF"), "\n") {
-		switch line = strings.TrimSpace(line); {
+		line = strings.TrimSpace(line)
+		switch {
 		case line == "" || line[0] == '#':
 		case len(line) < minTokenLength:
 			err = fmt.Errorf("%s:%d: the token is shorter than %d characters", path, i+1, minTokenLength)

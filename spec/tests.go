@@ -34,7 +34,8 @@ func LoadTests(path string, opts Options) (*Pipeline, []*Test, error) {
 			file = stem + sqlExtension
 		}
 		if of != "" {
-			if file = of; !filepath.IsAbs(of) {
+			file = of
+			if !filepath.IsAbs(of) {
 				file = filepath.Join(filepath.Dir(path), of)
 			}
 		}

@@ -148,7 +148,8 @@ func Start(nanos, size, offset int64) int64 {
 	if into < 0 {
 		into += size
 	}
-	if into -= offset; into < 0 {
+	into -= offset
+	if into < 0 {
 		into += size
 	}
 	if start := nanos - into; start <= nanos {

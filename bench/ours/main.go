@@ -86,7 +86,8 @@ func (f *flags) run(ctx context.Context) (err error) {
 			return err
 		}
 		defer func() {
-			if e := w.closeLog(); err == nil {
+			e := w.closeLog()
+			if err == nil {
 				err = e
 			}
 		}()

@@ -89,7 +89,8 @@ func (a *azure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusCreated)
 	case r.Header.Get("x-ms-copy-source") != "":
 		from, _ := url.Parse(r.Header.Get("x-ms-copy-source"))
-		if content, exists = a.blobs[strings.TrimPrefix(from.Path, root+"/")]; !exists {
+		content, exists = a.blobs[strings.TrimPrefix(from.Path, root+"/")]
+		if !exists {
 			fail(http.StatusNotFound, "CannotVerifyCopySource")
 			return
 		}

@@ -80,7 +80,8 @@ func keysOf(t *testing.T, b bucket.Bucket, prefix string) (keys []string) {
 	objects, err := b.Objects(t.Context(), prefix)
 	check(t, err)
 	for _, o := range objects {
-		if keys = append(keys, o.Key); o.Written.IsZero() || o.Size != int64(len(contentOf(t, b, o.Key))) {
+		keys = append(keys, o.Key)
+		if o.Written.IsZero() || o.Size != int64(len(contentOf(t, b, o.Key))) {
 			t.Errorf("listed as %+v", o)
 		}
 	}

@@ -51,7 +51,8 @@ func JSON[V any]() Format[V] { return newFormat[V]("json", debezium.ReadJSON) }
 // Avro decodes the events of an Avro converter that uses the given registry.
 func Avro[V any](registry *schema.Registry) Format[V] {
 	f := newFormat[V]("avro", debeziumavro.NewReader(registry))
-	if f.registry = registry; registry == nil {
+	f.registry = registry
+	if registry == nil {
 		f.err = errors.New("debezium.Avro: the registry is nil")
 	}
 	return f
@@ -121,7 +122,8 @@ func zeroValues[V any](names []string) ([][]byte, error) {
 		return nil, err
 	}
 	for i, f := range found {
-		if zeros[i] = f.Raw; f.Kind == jsonscan.String {
+		zeros[i] = f.Raw
+		if f.Kind == jsonscan.String {
 			zeros[i] = fmt.Appendf(nil, `"%s"`, f.Raw)
 		}
 	}
@@ -229,7 +231,8 @@ func (f Format[V]) New() codec.Decode[codec.ChangeEvent[V]] {
 	d := &decoder[V]{rows: codec.JSON[V]().New(), names: debezium.Names(f.columns), zeros: f.zeros}
 	d.events = debezium.NewDecoder(f.options, f.columns, f.newReader, &d.mem)
 	d.whole, d.whole.NewReader = f.whole, f.newReader
-	if d.inspector = debezium.InspectJSON(f.options.Flattened); f.registry != nil {
+	d.inspector = debezium.InspectJSON(f.options.Flattened)
+	if f.registry != nil {
 		d.inspector = debeziumavro.Inspect(f.registry, f.options.Flattened)
 	}
 	return d
@@ -295,7 +298,8 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 		return nil
 	}
 	// A null in the old row may also be a column that the database has not logged.
-	if err = d.image(old, func(i int) bool { return old[i].IsNull() }, &into.Before); e.Op == debezium.OpDelete {
+	err = d.image(old, func(i int) bool { return old[i].IsNull() }, &into.Before)
+	if e.Op == debezium.OpDelete {
 		return err
 	} else if err != nil {
 		into.Before = codec.RowImage[V]{}
@@ -318,7 +322,8 @@ func (d *decoder[V]) image(row []value.Value, missing func(column int) bool, int
 		if i > 0 {
 			doc = append(doc, ',')
 		}
-		if doc = append(value.AppendJSON(doc, value.StringOf(d.names[i])), ':'); missing(i) {
+		doc = append(value.AppendJSON(doc, value.StringOf(d.names[i])), ':')
+		if missing(i) {
 			doc, into.Missing = append(doc, d.zeros[i]...), append(into.Missing, d.names[i])
 		} else {
 			doc = value.AppendJSON(doc, v)

@@ -69,7 +69,8 @@ func New(brokers ...string) *Cluster {
 func FromEnv() *Cluster {
 	c := New()
 	for b := range strings.SplitSeq(os.Getenv("KAFKA_BROKERS"), ",") {
-		if b = strings.TrimSpace(b); b != "" {
+		b = strings.TrimSpace(b)
+		if b != "" {
 			c.cfg.Brokers = append(c.cfg.Brokers, b)
 		}
 	}

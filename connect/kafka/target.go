@@ -112,7 +112,8 @@ func (t Target[T]) Timestamp(f func(T) time.Time) Target[T] {
 
 // DeleteIf writes a tombstone, a record with a key and a null value, for each value that f selects.
 func (t Target[T]) DeleteIf(f func(T) bool) Target[T] {
-	if t.deleteIf = f; t.err == nil && t.cfg.Keyless {
+	t.deleteIf = f
+	if t.err == nil && t.cfg.Keyless {
 		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka",
 			fmt.Errorf("topic %s: DeleteIf needs a key, because a tombstone deletes by key", t.cfg.Topic), "pass a key function")
 	}

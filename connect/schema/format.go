@@ -162,7 +162,8 @@ func (d *decoder[T]) readerOf(tag []byte) reader[T] {
 	known, ok := d.tagged[string(tag)]
 	if !ok {
 		var lasts bool
-		if known, lasts = d.form.readerOf(d.registry, tag); lasts {
+		known, lasts = d.form.readerOf(d.registry, tag)
+		if lasts {
 			d.tagged[string(tag)] = known
 		}
 	}

@@ -116,7 +116,8 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 		}
 		ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 		defer cancel()
-		if e = r.fetch(ctx, id); errors.Is(e.err, ErrUnknown) {
+		e = r.fetch(ctx, id)
+		if errors.Is(e.err, ErrUnknown) {
 			if len(r.unknown) >= maxUnknown {
 				clear(r.unknown)
 			}

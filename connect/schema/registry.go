@@ -168,7 +168,8 @@ func (r *Registry) authorize(req *http.Request) error {
 		}
 		token = string(b)
 	}
-	if token = strings.TrimSpace(token); token != "" {
+	token = strings.TrimSpace(token)
+	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	return nil

@@ -64,7 +64,8 @@ func (k *Keeper) connConfig(s *settings, env emitter.Env) (zkconn.Config, error)
 		if err != nil {
 			return cfg, configError("auth.password_file", "name a readable file", "%w", err)
 		}
-		if cfg.Password = strings.TrimRight(string(b), "\r\n"); cfg.Password == "" {
+		cfg.Password = strings.TrimRight(string(b), "\r\n")
+		if cfg.Password == "" {
 			return cfg, configError("auth.password_file", "put the password into it", "%s is empty", f)
 		}
 	}

@@ -233,13 +233,15 @@ func (c *cutter) resume(ctx context.Context, next int64, fp fingerprint) error {
 	if c.csv {
 		h := c.newCutter(c.path, &c.form)
 		_, err := h.cut(ctx, final)
-		if err := errors.Join(err, h.detach()); h.header == nil {
+		err = errors.Join(err, h.detach())
+		if h.header == nil {
 			return err
 		}
 		c.header = h.header
 	}
 	endsLine := c.last == '\n' || c.last == '\r' && c.form.cr
-	if c.tail = c.form.byLine() && c.container == nil && !endsLine; c.tail {
+	c.tail = c.form.byLine() && c.container == nil && !endsLine
+	if c.tail {
 		if err := c.fill(ctx); err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
@@ -316,7 +318,8 @@ func (c *cutter) bufferSize() int {
 
 func (c *cutter) resize(size int) {
 	var buf []byte
-	if size = max(min(size, c.record+1), len(c.have)); size == c.block {
+	size = max(min(size, c.record+1), len(c.have))
+	if size == c.block {
 		c.memory = blockMemories.Get().(*blockMemory)
 		if len(c.memory.buf) != size {
 			c.memory.buf = make([]byte, size)
@@ -338,7 +341,8 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 		}
 		now := growing
 		if errors.Is(readErr, io.EOF) {
-			if now = end; c.complete {
+			now = end
+			if c.complete {
 				now = final
 			}
 			if now == final && c.s.text != nil && c.s.text.partial {

@@ -222,7 +222,8 @@ func parseTable(sample []byte, whole bool, scan csvscan.Cutter, above int) *tabl
 	for len(sample) > 0 && len(t.rows) < sampleRows {
 		text, size := scan.Cut(sample)
 		if size == 0 {
-			if text, size = csvscan.Line(sample, scan.CR); size == 0 {
+			text, size = csvscan.Line(sample, scan.CR)
+			if size == 0 {
 				if !whole && len(t.rows) > 0 {
 					break
 				}
@@ -232,7 +233,8 @@ func parseTable(sample []byte, whole bool, scan csvscan.Cutter, above int) *tabl
 		r := row{text: text, line: int(lines.lines), gap: gap}
 		lines.add(sample[:size], scan.CR)
 		sample = sample[size:]
-		if gap = scan.Blank(text); gap {
+		gap = scan.Blank(text)
+		if gap {
 			continue
 		}
 		if n := bytes.Count(text, []byte{scan.Sep()}); n < maxColumns {
@@ -280,7 +282,8 @@ func (t *table) padded() bool {
 		}
 		atEnd = atEnd && bytes.HasSuffix(r.text, []byte(" "))
 		spaced := bytes.Count(r.text, []byte{t.scan.Sep(), ' '})
-		if hasSpace = hasSpace || spaced > 0; i > 0 {
+		hasSpace = hasSpace || spaced > 0
+		if i > 0 {
 			spaced += bytes.Count(r.text, []byte{t.scan.Sep(), '"'})
 		}
 		afterSeparator = afterSeparator && spaced >= r.filled-1 && (spaced > 0 || r.filled <= 1)

@@ -117,7 +117,8 @@ func values(records []batch.Record) (texts []string) {
 func inUTF16(text string, bigEndian bool) string {
 	var b []byte
 	for _, u := range utf16.Encode([]rune(text)) {
-		if b = append(b, byte(u), byte(u>>8)); bigEndian {
+		b = append(b, byte(u), byte(u>>8))
+		if bigEndian {
 			slices.Reverse(b[len(b)-2:])
 		}
 	}
@@ -455,7 +456,8 @@ func TestContainerSuppliesTheRecords(t *testing.T) {
 		data, err := io.ReadAll(io.NewSectionReader(r, 0, size))
 		parts := bytes.Split(data, []byte("|"))
 		return []string{string(parts[0])}, func() ([]byte, error) {
-			if parts = parts[1:]; len(parts) == 0 {
+			parts = parts[1:]
+			if len(parts) == 0 {
 				return nil, io.EOF
 			}
 			return parts[0], nil
@@ -511,7 +513,8 @@ func TestFirstRowIsNotTakenForAHeaderSilently(t *testing.T) {
 		em.log = hclog.New(&hclog.LoggerOptions{Output: &log})
 		r := mustBegin(t, em, nil)
 		_, records := r.drain()
-		if r.close(); len(records) != rows || strings.Contains(log.String(), "taken for its header") != (rows == 1) {
+		r.close()
+		if len(records) != rows || strings.Contains(log.String(), "taken for its header") != (rows == 1) {
 			t.Errorf("%d records, want %d; the log says %q", len(records), rows, &log)
 		}
 	}

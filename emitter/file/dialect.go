@@ -99,7 +99,8 @@ func (d dialect) with(s Source) dialect {
 }
 
 func (d *dialect) setSeparator(sep byte) {
-	if d.csv.Separator = sep; sep == ',' {
+	d.csv.Separator = sep
+	if sep == ',' {
 		d.csv.Separator = 0
 	}
 }

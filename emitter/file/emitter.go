@@ -162,7 +162,8 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r ba
 		e.goBack(f, from)
 	}
 	due := f.prev == nil || f.prev.through
-	if f.planned = from; due {
+	f.planned = from
+	if due {
 		if r, ok = f.plan(from, limit); ok {
 			f.planned = r.End
 		}
@@ -347,7 +348,8 @@ func (e *Emitter) count(ctx context.Context, f *partition) (int64, error) {
 func (e *Emitter) countRecords(ctx context.Context, f *partition, unhashed bool) (n int64, err error) {
 	c := e.source.newCutter(f.path, f.form)
 	defer e.closeCutter(c)
-	if c.counts, c.unhashed = true, unhashed; unhashed && f.form != nil && f.resumed != nil && f.resumed.form.dialect == c.form.dialect {
+	c.counts, c.unhashed = true, unhashed
+	if unhashed && f.form != nil && f.resumed != nil && f.resumed.form.dialect == c.form.dialect {
 		c.moveTo(f.resumed)
 	}
 	for err == nil {

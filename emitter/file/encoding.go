@@ -16,7 +16,8 @@ import (
 // encodingNamed returns the encoding with a name, which is nil for UTF-8. A byte order mark is decoded like any other
 // character.
 func encodingNamed(name string) (enc encoding.Encoding, ok bool) {
-	switch name = canonicalEncoding(name, ""); name {
+	name = canonicalEncoding(name, "")
+	switch name {
 	case "":
 		return nil, true
 	case "utf-16le":
@@ -38,7 +39,8 @@ func encodingNamed(name string) (enc encoding.Encoding, ok bool) {
 // canonicalEncoding returns the name under which an encoding is recorded. detected supplies the byte order for a name
 // without one.
 func canonicalEncoding(name, detected string) string {
-	switch name = strings.ToLower(strings.TrimSpace(name)); name {
+	name = strings.ToLower(strings.TrimSpace(name))
+	switch name {
 	case "utf-8", "utf8":
 		return ""
 	case "latin-1":

@@ -5,7 +5,8 @@ import "bytes"
 // findFeeds stores the positions of the line feeds in data[:done] in the first n entries of feeds. It stops early if
 // feeds is nearly full. done is not 0 unless data is empty.
 func findFeeds(feeds []uint32, data []byte) (n, done int) {
-	if n, done = findFeedsInVectors(feeds, data); done > 0 {
+	n, done = findFeedsInVectors(feeds, data)
+	if done > 0 {
 		return n, done
 	}
 	for ; n < len(feeds); n++ {

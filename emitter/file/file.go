@@ -112,7 +112,8 @@ func (s Source) OrderByName() Source {
 // By default, a new file stops the pipeline if it repeats the records of a file that is gone, or of one with a related
 // name.
 func (s Source) Rotate(follow bool) Source {
-	if s.rotation = ignoreRotation; follow {
+	s.rotation = ignoreRotation
+	if follow {
 		s.rotation = followRotation
 	}
 	return s

@@ -46,7 +46,8 @@ func FuzzCutter(f *testing.F) {
 		}
 		read := func(size int, form *identity) (records []string, _ *identity, _ error) {
 			s, framing := Paths(path), emitter.CSV
-			if s.block = size; !csv {
+			s.block = size
+			if !csv {
 				s.content.JSON, framing = true, emitter.Lines
 			}
 			c := s.reading(framing).newCutter(path, form)

@@ -161,7 +161,8 @@ func (t *table) headerByShape(top []row) int {
 	counts, width, most := map[int]int{}, 0, 0
 	for _, r := range t.rows {
 		n := len(r.cells)
-		if counts[n]++; n > 1 && cmp.Or(counts[n]-counts[width], n-width) > 0 || width == 0 && n > 1 {
+		counts[n]++
+		if n > 1 && cmp.Or(counts[n]-counts[width], n-width) > 0 || width == 0 && n > 1 {
 			width = n
 		}
 	}

@@ -27,7 +27,8 @@ func indentation(data []byte, i int) int {
 // false if the byte at the result does not belong there.
 func skipArrayPunctuation(data []byte, i int, afterElement bool) (start int, open, ok bool) {
 	for open = afterElement; ; i++ {
-		if i = skipSpace(data, i); i == len(data) {
+		i = skipSpace(data, i)
+		if i == len(data) {
 			return i, open, true
 		}
 		switch b := data[i]; {
@@ -77,7 +78,8 @@ func valueSize(data []byte, indent int) int {
 		case '}', ']':
 			open = open[:len(open)-1]
 		}
-		if last = i; len(open) == 0 {
+		last = i
+		if len(open) == 0 {
 			return i + 1
 		}
 	}
@@ -93,7 +95,8 @@ func expectsValue(bracket, last byte) bool {
 func detectJSON(sample []byte, whole bool) dialect {
 	d := dialect{syntax: jsonLines}
 	d.cr = bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(csvscan.Rest(sample), '\r') >= 0
-	if sample = sample[skipSpace(sample, 0):]; len(sample) == 0 {
+	sample = sample[skipSpace(sample, 0):]
+	if len(sample) == 0 {
 		return d
 	}
 	if sample[0] == '[' && isArrayFile(sample, d.cr) {
@@ -123,7 +126,8 @@ func isArrayFile(sample []byte, cr bool) bool {
 func hasValueAcrossLines(sample []byte, whole, cr bool) bool {
 	const lines = 16
 	for range lines {
-		if sample = sample[skipSpace(sample, 0):]; len(sample) == 0 {
+		sample = sample[skipSpace(sample, 0):]
+		if len(sample) == 0 {
 			break
 		}
 		line, size := csvscan.Line(sample, cr)

@@ -119,7 +119,8 @@ func (e *Emitter) withRotated(files []found) []found {
 			}
 			kin, like := rotatedSibling, parseLogName(name).log
 			if log := like; !logs[log] {
-				if kin, like = similarName, rotationInfix.ReplaceAllString(log, "$1$2"); !logs[like] {
+				kin, like = similarName, rotationInfix.ReplaceAllString(log, "$1$2")
+				if !logs[like] {
 					like = strings.TrimSuffix(log, path.Ext(log))
 				}
 			}

@@ -69,7 +69,8 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		e.bind(files)
 		err = e.refuseRotated(ctx, e.fresh)
 	}
-	if e.replaying = len(saved) == 0 && !first; err != nil && e.replaying && batch.KindOf(err) == batch.Permanent {
+	e.replaying = len(saved) == 0 && !first
+	if err != nil && e.replaying && batch.KindOf(err) == batch.Permanent {
 		e.refused, e.fresh = err, nil
 		return nil
 	}
@@ -143,7 +144,8 @@ func (e *Emitter) restore(p batch.Position) error {
 // lines and open quotes from its position on.
 func (r *reading) upgrade(id identity) *identity {
 	if id.syntax == plain && r.detects() && id.at.bytes > 0 {
-		if id.syntax, id.upgraded = jsonLines, id.at.bytes; r.csv {
+		id.syntax, id.upgraded = jsonLines, id.at.bytes
+		if r.csv {
 			id.syntax = csvRows
 		}
 	}
@@ -214,7 +216,8 @@ func (r *reading) begin(ctx context.Context, path string) (form *identity, waits
 	c := r.newCutter(path, nil)
 	defer c.detach() //nolint:errcheck // nothing was written
 	b, err := c.cut(ctx, growing)
-	if waits = errors.Is(err, io.EOF) && c.waits != forNothing; waits {
+	waits = errors.Is(err, io.EOF) && c.waits != forNothing
+	if waits {
 		b, err = c.cut(ctx, final)
 	}
 	if err != nil {

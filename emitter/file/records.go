@@ -67,7 +67,8 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 		c.rest = append(c.rest[:0], rest...)
 		b.memory, c.memory, c.buf, c.have = c.memory, nil, nil, c.rest
 	}
-	if c.spans = b.records; b.memory != nil {
+	c.spans = b.records
+	if b.memory != nil {
 		b.memory.spans = append(b.memory.spans[:0], b.records...)
 		b.records = b.memory.spans
 	} else if !c.counts {
@@ -324,7 +325,8 @@ func (c *cutter) cutJSON(b *block, at int, end ending) (int, error) {
 		}
 		size := 0
 		if start < len(data) {
-			if size = valueSize(data[start:], indentation(data, start)); size == 0 && end == final && !open {
+			size = valueSize(data[start:], indentation(data, start))
+			if size == 0 && end == final && !open {
 				size = len(data) - start
 			}
 		}

@@ -44,7 +44,8 @@ func (e *Emitter) visit(ctx context.Context, r batch.Range, end int64, f func(*b
 	form := &id
 	e.mu.Lock()
 	if p := e.parts[r.Partition]; p != nil && (!p.gone || p.admitted) {
-		if at, blocks = p.location, p.held(r.Start, r.End); r.Identity == "" {
+		at, blocks = p.location, p.held(r.Start, r.End)
+		if r.Identity == "" {
 			form = p.form
 		}
 	}

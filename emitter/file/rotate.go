@@ -82,12 +82,14 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 		s.files = append(s.files, &logFile{found: file, logName: parseLogName(file.name)})
 	}
 	slices.SortStableFunc(s.files, func(a, b *logFile) int { return cmp.Or(cmp.Compare(a.log, b.log), a.compareAge(b.logName)) })
-	if s.assignByInode(); !e.unsettled && when == whileRunning && s.explainsAll(e.seen) {
+	s.assignByInode()
+	if !e.unsettled && when == whileRunning && s.explainsAll(e.seen) {
 		return true, e.apply(ctx, s)
 	}
 	s.holdBackGrowing(e.seen)
 	s.assignByContent(ctx)
-	if err = s.findBirths(ctx); ctx.Err() != nil || !s.stillTrue(e) {
+	err = s.findBirths(ctx)
+	if ctx.Err() != nil || !s.stillTrue(e) {
 		return false, context.Cause(ctx)
 	}
 	if err != nil {
@@ -218,7 +220,8 @@ func (s *search) findBirths(ctx context.Context) error {
 	known := map[string]bool{}       // the logs that have had one
 	for _, g := range s.all {
 		log := parseLogName(g.id.Topic).log
-		if known[log] = true; s.home[g] != nil {
+		known[log] = true
+		if s.home[g] != nil {
 			byLog[log] = append(byLog[log], s.home[g])
 		}
 	}

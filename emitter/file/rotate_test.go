@@ -253,7 +253,8 @@ func TestEachLineOfARotatedLogIsReadOnce(outer *testing.T) {
 					d.rename("app.log", "app.log.1")
 				}
 				log(true)
-				if rotated = append([]string{""}, rotated...); rapid.Bool().Draw(t, "compress") {
+				rotated = append([]string{""}, rotated...)
+				if rapid.Bool().Draw(t, "compress") {
 					d.gzip("app.log.1")
 					rotated[0] = ".gz"
 				}

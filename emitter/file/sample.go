@@ -71,7 +71,8 @@ func Detect(path string) (Sample, error) {
 func looksLikeJSON(head []byte) bool {
 	i := skipSpace(head, 0)
 	if i < len(head) && head[i] == '[' {
-		if i = skipSpace(head, i+1); i == len(head) || head[i] == ']' {
+		i = skipSpace(head, i+1)
+		if i == len(head) || head[i] == ']' {
 			return true
 		}
 	}
@@ -178,7 +179,8 @@ func (d dialect) format() Format {
 	if d.cr {
 		f.LineEnd = "cr"
 	}
-	if f.Separator = strings.Trim(string(d.csv.Separator), "\x00"); f.Separator == "\t" {
+	f.Separator = strings.Trim(string(d.csv.Separator), "\x00")
+	if f.Separator == "\t" {
 		f.Separator = "tab"
 	}
 	if d.skip > 0 {

@@ -91,7 +91,8 @@ func (r *reading) openRevision(path string, revision int) (_ *stream, err error)
 	}
 	s.head = make([]byte, headSize)
 	n, err := f.ReadAt(s.head, 0)
-	if s.head = s.head[:n]; err != nil && !errors.Is(err, io.EOF) {
+	s.head = s.head[:n]
+	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	return s, s.decompress(r.compressionOf(path, s.head))

@@ -62,7 +62,8 @@ func (e *Emitter) read() {
 func (e *Emitter) pick() *partition {
 	for len(e.queue) > 0 && len(e.opened) < e.source.files {
 		f := e.queue[0]
-		if f.queued, e.queue = false, e.queue[1:]; f.readable() && !f.open {
+		f.queued, e.queue = false, e.queue[1:]
+		if f.readable() && !f.open {
 			e.hold(f)
 		}
 	}

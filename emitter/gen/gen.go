@@ -276,7 +276,8 @@ func (e *Emitter) within(p batch.Partition, from, n, bytes int64) int64 {
 	var sum int64
 	for i := range n {
 		m.reset()
-		if sum += m.make(from + i); sum > bytes {
+		sum += m.make(from + i)
+		if sum > bytes {
 			return max(1, i)
 		}
 	}

@@ -16,7 +16,8 @@ var _ emitter.Reserving = (*Emitter)(nil)
 
 // Reserve implements emitter.Reserving. It has no effect if Config.MaxBuffer is set.
 func (e *Emitter) Reserve(bytes int64) {
-	if bytes = min(bytes, e.reserve.ceiling); e.reserve.bytes.Swap(bytes) < bytes {
+	bytes = min(bytes, e.reserve.ceiling)
+	if e.reserve.bytes.Swap(bytes) < bytes {
 		e.wakeAll()
 	}
 }

@@ -161,7 +161,8 @@ func (b *buffer) oldest() int64 {
 		c := s.before(b.planned)
 		r := reader{in: s.data, pos: c.pos}
 		for j := c.index; j < s.count; j++ {
-			if r.record(); r.bad {
+			r.record()
+			if r.bad {
 				break
 			}
 			if offset := s.base + r.offsetDelta; offset >= b.planned && offset >= s.start {

@@ -333,7 +333,8 @@ func TestCheckAddresses(t *testing.T) {
 	babble := listen(t, func(conn net.Conn) { io.WriteString(conn, "220 mail.example.org ready\r\n"); io.Copy(io.Discard, conn) })
 	zookeeper := listen(t, func(conn net.Conn) {
 		word := make([]byte, 4)
-		if io.ReadFull(conn, word); string(word) == "srvr" {
+		io.ReadFull(conn, word)
+		if string(word) == "srvr" {
 			io.WriteString(conn, "Zookeeper version: 3.9.5\n")
 		}
 	})

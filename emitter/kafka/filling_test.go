@@ -24,7 +24,8 @@ func TestFilling(t *testing.T) {
 		"no room for any": func(e *Emitter, _ *partition) { e.buffered.Store(DefaultMaxBuffer) },
 	} {
 		e, p := behind()
-		if change(e, p); e.Filling(limit) {
+		change(e, p)
+		if e.Filling(limit) {
 			t.Errorf("%s: the batch waits", name)
 		}
 	}

@@ -92,14 +92,17 @@ func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map
 			if last.Kind == batch.Permanent {
 				return nil, last
 			}
-			if failures++; failures > 2+len(e.cfg.Brokers) { // each has been tried
+			failures++
+			if failures > 2+len(e.cfg.Brokers) { // each has been tried
 				return nil, last
 			}
 		default:
-			if last = e.doubt(ctx, m, saved); last == nil {
+			last = e.doubt(ctx, m, saved)
+			if last == nil {
 				return m, nil
 			}
-			if doubts++; doubts > 2 {
+			doubts++
+			if doubts > 2 {
 				return nil, last
 			}
 		}

@@ -93,7 +93,8 @@ func (p *partition) planOutline(from int64, limit emitter.Limit) (end int64, epo
 			continue
 		}
 		if s.size > 0 {
-			if n = min(n, records, bytes/s.size); n <= 0 && records == bound(limit.Records) {
+			n = min(n, records, bytes/s.size)
+			if n <= 0 && records == bound(limit.Records) {
 				n = 1
 			}
 			records, bytes = records-n, bytes-n*s.size
@@ -183,7 +184,8 @@ func (f *fetcher) probed(w want, rp *kmsg.FetchResponseTopicPartition) (bool, er
 	if s.data != nil {
 		next.size, next.timestamp = int64(len(s.data))/int64(s.count), s.time(0)
 	}
-	if b.outline.size = next.size; next.size > 0 {
+	b.outline.size = next.size
+	if next.size > 0 {
 		next.end = min(next.end, s.end+strideBytes/next.size)
 	}
 	if next.size == 0 || next.end < s.end {

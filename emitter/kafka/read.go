@@ -473,7 +473,8 @@ func density(in []byte) int64 {
 		if size > int64(len(in)) {
 			break
 		}
-		if last = int64(binary.BigEndian.Uint64(in)); bytes == 0 {
+		last = int64(binary.BigEndian.Uint64(in))
+		if bytes == 0 {
 			first = last
 		}
 		if in[atMagic] == 2 {

@@ -403,7 +403,8 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 		rec.Key, rec.Value = r.key, r.value
 		rec.Headers = nil
 		if r.headers > 0 {
-			if nh = d.readHeaders(&r, nh, rec); r.bad {
+			nh = d.readHeaders(&r, nh, rec)
+			if r.bad {
 				return badBatch(p, offset, errors.New("the headers are corrupt"))
 			}
 		}

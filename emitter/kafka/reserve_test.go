@@ -19,10 +19,12 @@ func TestReserveKeepsToLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if e.Reserve(asked); e.maxBuffer() != c.reserved {
+		e.Reserve(asked)
+		if e.maxBuffer() != c.reserved {
 			t.Errorf("%+v: %d bytes are reserved", c, e.maxBuffer())
 		}
-		if e.Reserve(0); e.maxBuffer() != c.usual {
+		e.Reserve(0)
+		if e.maxBuffer() != c.usual {
 			t.Errorf("%+v: %d bytes remain", c, e.maxBuffer())
 		}
 	}

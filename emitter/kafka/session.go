@@ -45,7 +45,8 @@ func (s *session) reduce(req *kmsg.FetchRequest) (incremental bool) {
 			s.held[key] = entry
 			delete(before, key)
 		}
-		if t.Partitions = changed; len(changed) > 0 {
+		t.Partitions = changed
+		if len(changed) > 0 {
 			topics = append(topics, t)
 		}
 	}
@@ -66,7 +67,8 @@ func (s *session) reduce(req *kmsg.FetchRequest) (incremental bool) {
 // advance moves to the next request after a response with the given session ID. A broker that has no sessions, or no
 // room for another, answers with 0.
 func (s *session) advance(id int32) {
-	if s.id = id; id == 0 {
+	s.id = id
+	if id == 0 {
 		s.reset()
 		return
 	}

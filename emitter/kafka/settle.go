@@ -212,7 +212,8 @@ func (u *unsettled) apply() (batch.Position, bool) {
 	case startLatest:
 		next = u.end
 	case startTimestamp:
-		if next = u.atTime; next < 0 {
+		next = u.atTime
+		if next < 0 {
 			next = u.end
 		}
 	case startCommitted:

@@ -103,7 +103,8 @@ func TestSurveyEnds(t *testing.T) {
 	c.produce("t", 0, "a")
 	moved := 0
 	c.fake.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		if moved++; moved > 1 {
+		moved++
+		if moved > 1 {
 			return nil, nil, false
 		}
 		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)

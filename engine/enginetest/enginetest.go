@@ -158,7 +158,8 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	}
 	keep()
 	runErr := w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, scripted.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
-		if keep(); len(r.snaps) != int(e.Txid)+1 && snapErr == nil {
+		keep()
+		if len(r.snaps) != int(e.Txid)+1 && snapErr == nil {
 			panic(fmt.Sprintf("enginetest: txid %d committed as number %d", e.Txid, len(r.snaps)-1))
 		}
 	}})

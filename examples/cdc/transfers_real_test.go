@@ -79,7 +79,8 @@ func TestTransfersNeverChangeTheTotal(t *testing.T) {
 	}
 	for round := 1; round <= 6; round++ {
 		for n := range 200 {
-			if transfer(1 + rand.IntN(100)); n%70 == 69 {
+			transfer(1 + rand.IntN(100))
+			if n%70 == 69 {
 				pipeline.restart()
 			}
 			if n == 100 && round%2 == 0 { // it repeats the events since it last stored its offsets

@@ -58,7 +58,8 @@ func TestResultsFollowTheTables(t *testing.T) {
 				row := change.Row.Row // each query has one of the two keys
 				got = append(got, fmt.Sprintf("%s %d: %d", change.Op, change.Row.Rank, row.Key.Order+row.Order.Key))
 			}
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				t.Errorf("%s, txid %d: got %q, want %q", query, i+1, got, want)
 			}
 		}

@@ -248,7 +248,8 @@ func eachLine[T any](path string, b []byte, each func(l *T) error) error {
 		line, rest, _ := bytes.Cut(b, []byte("\n"))
 		b = rest
 		n++
-		if line = bytes.TrimSpace(line); len(line) == 0 {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 {
 			continue
 		}
 		var l T

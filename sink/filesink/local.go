@@ -78,7 +78,8 @@ func (l local) create(ctx context.Context, name, aside string, b []byte) error {
 			err = os.Link(l.path(aside), l.path(name))
 		}
 	}
-	if rerr := os.Remove(l.path(aside)); err == nil {
+	rerr := os.Remove(l.path(aside))
+	if err == nil {
 		err = rerr
 	}
 	if err != nil {

@@ -110,7 +110,8 @@ func (o *objects) publish(ctx context.Context, moves []move) ([]move, error) {
 	err := each(ctx, len(moves), func(ctx context.Context, i int) error {
 		m := moves[i]
 		err := o.bucket.Copy(ctx, o.prefix+m.to, o.prefix+m.from)
-		if missing[i] = errors.Is(err, fs.ErrNotExist); missing[i] {
+		missing[i] = errors.Is(err, fs.ErrNotExist)
+		if missing[i] {
 			return nil
 		}
 		if err != nil {

@@ -117,7 +117,8 @@ func (p *parquetRows) add(r *sink.Record) error {
 		}
 		row = appendColumn(row, v, &p.doc.columns[i], i)
 	}
-	switch p.rows, p.size = append(p.rows, row), p.size+len(r.Value); {
+	p.rows, p.size = append(p.rows, row), p.size+len(r.Value)
+	switch {
 	case p.size >= rowGroupBytes:
 		p.size = 0
 		return cmp.Or(p.flush(), p.w.Flush())

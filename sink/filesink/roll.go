@@ -161,7 +161,8 @@ func (s *Sink) addPieces(ctx context.Context, w *waiting, i int, rows feed) erro
 			text = "null"
 		}
 		values, w.Bytes = append(values, text), w.Bytes+int64(len(text))+1
-		if size += len(text) + perValue; size >= maxPieceBytes {
+		size += len(text) + perValue
+		if size >= maxPieceBytes {
 			return flush()
 		}
 		return nil

@@ -72,7 +72,8 @@ func (s *sender) Send(ctx context.Context, out *sink.Output) error {
 	}
 	n := 0
 	for p, r := range out.All() {
-		if n++; n <= s.confirmed {
+		n++
+		if n <= s.confirmed {
 			continue
 		}
 		header.Set(KeyHeader, key+"."+strconv.Itoa(n))

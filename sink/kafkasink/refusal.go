@@ -63,7 +63,8 @@ func (s *Sink) checkRecords(ctx context.Context, out *sink.Output, limit int) (f
 			continue
 		}
 		stops := s.cfg.Keyless && s.rulesOf(ctx, s.topicOf(r)).compacted
-		if found = append(found, refusal{index, err.At(p, r.Offset), stops}); len(found) >= limit {
+		found = append(found, refusal{index, err.At(p, r.Offset), stops})
+		if len(found) >= limit {
 			break
 		}
 	}
@@ -137,7 +138,8 @@ type piece int
 // add adds a record of the given Sink.size, unless that takes the piece beyond limit. The first record always fits.
 func (p *piece) add(size, limit int) bool {
 	if *p > 0 {
-		if size += int(*p) - batchHeaderBytes + deltaBytes; size > limit {
+		size += int(*p) - batchHeaderBytes + deltaBytes
+		if size > limit {
 			return false
 		}
 	}

@@ -52,7 +52,8 @@ func (p *topic) screens(s sink.Screener, out *sink.Output, want ...int) {
 		out.Parts[0].Records, out.Count = records, int64(len(records))
 	}
 	must(p.t, s.Commit(p.t.Context()))
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		p.t.Errorf("refused %v, want %v", got, want)
 	}
 	var values []string

@@ -50,7 +50,8 @@ func (s *Sink) search(ctx context.Context, out *sink.Output, limit int) (refusal
 		if err := t.judge(ctx, group, limit); err != nil {
 			return nil, err
 		}
-		if group, size = nil, 0; len(t.refused) >= limit {
+		group, size = nil, 0
+		if len(t.refused) >= limit {
 			break
 		}
 	}
@@ -82,7 +83,8 @@ func (t *trial) judge(ctx context.Context, rest []suspect, limit int) error {
 		default:
 			first := rest[0]
 			t.refuse(ctx, first, answer)
-			if rest, count = rest[1:], 1; len(t.refused) < limit {
+			rest, count = rest[1:], 1
+			if len(t.refused) < limit {
 				if rest, err = t.refuseAlike(ctx, first, answer, rest); err != nil {
 					return err
 				}

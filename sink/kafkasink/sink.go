@@ -243,7 +243,8 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 	// What takes longer the brokers have given up.
 	ctx, stop := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
 	defer stop()
-	if s.bare = out.Count == 0 && len(out.Parts) == 0 && out.Stream == nil; !s.bare {
+	s.bare = out.Count == 0 && len(out.Parts) == 0 && out.Stream == nil
+	if !s.bare {
 		if err := s.client.BeginTransaction(); err != nil {
 			return err
 		}

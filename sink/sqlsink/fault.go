@@ -80,7 +80,8 @@ func laggingSequence(ctx context.Context, s *search, r *row, e *sqldb.PostgresEr
 		return nil
 	}
 	drawn, err := s.callsNextval(ctx, e)
-	if drawn = drawn && e.Detail != ""; err != nil || !drawn && e.Where == "" {
+	drawn = drawn && e.Detail != ""
+	if err != nil || !drawn && e.Where == "" {
 		return err
 	}
 	query, cancel := s.limit(ctx)

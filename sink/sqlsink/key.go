@@ -94,7 +94,8 @@ func (sqlite) storedKeys(cfg *Config, columns []Column, table string) string {
 func storedKey(cfg *Config, columns []Column, table, exact, stored, own string) string {
 	alike := []string{"true"}
 	for _, c := range columns {
-		if name := sqldb.QuoteColumn(c.Name); c.Folds {
+		if c.Folds {
+			name := sqldb.QuoteColumn(c.Name)
 			alike = append(alike, "t."+name+exact+" = r."+name+exact)
 		}
 	}

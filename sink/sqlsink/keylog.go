@@ -61,7 +61,8 @@ func (s *Sink) newKeyLog() keyLog {
 
 // openKeyLog creates keysTable if the sink needs it. A sink without the permissions works without it.
 func (s *Sink) openKeyLog(ctx context.Context, t *shape) (l keyLog, err error) {
-	if l = s.newKeyLog(); len(t.styles) == 0 {
+	l = s.newKeyLog()
+	if len(t.styles) == 0 {
 		return l, nil
 	}
 	there, err := s.db.TableExists(ctx, s.db, l.name())
@@ -78,7 +79,8 @@ func (s *Sink) openKeyLog(ctx context.Context, t *shape) (l keyLog, err error) {
 	if waiting > 0 {
 		l.warnOfWaiting("rows", waiting)
 	}
-	if l.usable = err == nil; !l.usable && s.db.Failure("", err).Code == batch.CodeUnauthorized {
+	l.usable = err == nil
+	if !l.usable && s.db.Failure("", err).Code == batch.CodeUnauthorized {
 		if s.oftenMerges(t.columns) {
 			l.warn(untracked, "remedy", l.remedy())
 		}
@@ -142,7 +144,8 @@ func (l *keyLog) countWaiting(ctx context.Context) (n int64, err error) {
 }
 
 func (l *keyLog) clear(ctx context.Context, tx *transaction) error {
-	if l.idle = false; !l.usable {
+	l.idle = false
+	if !l.usable {
 		return nil
 	}
 	from, args := l.own()
@@ -154,7 +157,8 @@ func (l *keyLog) write(ctx context.Context, tx *transaction, changes ...keyEntry
 	var c chunk
 	for i, e := range changes {
 		e.Pipeline, e.Sink = l.sink.cfg.Pipeline, l.sink.cfg.Sink
-		if c.add([]byte(jsonText(e)), e.Deleted); len(c.array) < chunkBytes && i < len(changes)-1 {
+		c.add([]byte(jsonText(e)), e.Deleted)
+		if len(c.array) < chunkBytes && i < len(changes)-1 {
 			continue
 		}
 		if err := tx.apply(ctx, l.statements(), c.deletes, c.text(), c.rows); err != nil {
@@ -208,7 +212,8 @@ func (s *Sink) loadForms(ctx context.Context, tx *transaction, out *sink.Output)
 		if err != nil {
 			return err
 		}
-		if l.forms = (keyForms{}); json.Unmarshal([]byte(text), &l.forms) == nil && filled && l.forms.Key == key && len(l.forms.Of) == len(s.shape.key) {
+		l.forms = (keyForms{})
+		if json.Unmarshal([]byte(text), &l.forms) == nil && filled && l.forms.Key == key && len(l.forms.Of) == len(s.shape.key) {
 			l.idle = !l.hasEntries
 			return nil
 		}

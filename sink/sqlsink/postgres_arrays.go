@@ -109,7 +109,8 @@ func (a *arrays) pack(_ []byte, deletes bool) error {
 		a.literals[i] = append(literal, ',')
 		a.bytes += len(a.literals[i])
 	}
-	if last := len(a.literals) - 1; deletes {
+	last := len(a.literals) - 1
+	if deletes {
 		a.literals[last] = append(a.literals[last], "t,"...)
 	} else if len(a.cfg.Key) > 0 {
 		a.literals[last] = append(a.literals[last], "f,"...)

@@ -92,7 +92,8 @@ func TestMirrorWorksWithoutItsKeyLog(t *testing.T) {
 		t.Fatal("the second spelling is not refused with a remedy")
 	}
 	admin.exec(t, definition+"; GRANT SELECT, INSERT, UPDATE, DELETE ON tridentd_keys TO "+user)
-	if s = p.mirror(t); strings.Contains(checked(t, s.cfg), "tridentd_keys") {
+	s = p.mirror(t)
+	if strings.Contains(checked(t, s.cfg), "tridentd_keys") {
 		t.Error("doctor still asks for permissions")
 	}
 	expectRefusals(t, s, offer{`{"k":"A","v":2}`, ""})

@@ -40,11 +40,13 @@ func (s *Sink) protectRows(ctx context.Context, tx *transaction, out *sink.Outpu
 	}
 	index := -1
 	for _, r := range out.All() {
-		if index++; len(refused) == 0 || refused[0].Index != index {
+		index++
+		if len(refused) == 0 || refused[0].Index != index {
 			continue
 		}
 		cause := refused[0].Cause
-		if refused = refused[1:]; r.Value == nil {
+		refused = refused[1:]
+		if r.Value == nil {
 			continue
 		}
 		switch deleted, err := s.wouldDelete(ctx, tx, r.Key); {

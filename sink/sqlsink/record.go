@@ -13,7 +13,8 @@ import (
 // object returns the JSON object that the statements take for a record, and leaves its fields in s.found. The error says
 // why the record cannot become a row.
 func (s *Sink) object(r *sink.Record) (object []byte, err error) {
-	if object = r.Value; object == nil {
+	object = r.Value
+	if object == nil {
 		if object, err = s.deletion(r.Key); err != nil {
 			return nil, err
 		}
@@ -52,7 +53,8 @@ func (s *Sink) inOrder(out *sink.Output) iter.Seq2[int, *sink.Record] {
 		pass := func(selected func(*sink.Record) bool) bool {
 			index := -1
 			for _, r := range out.All() {
-				if index++; selected(r) && !yield(index, r) {
+				index++
+				if selected(r) && !yield(index, r) {
 					return false
 				}
 			}

@@ -124,7 +124,8 @@ const mostAside = 1024
 
 func (f *filler) add(ctx context.Context, r *sink.Record) error {
 	f.rows = append(f.rows, *r)
-	if f.bytes += len(r.Key) + len(r.Value); f.bytes > chunkBytes {
+	f.bytes += len(r.Key) + len(r.Value)
+	if f.bytes > chunkBytes {
 		return f.flush(ctx)
 	}
 	return nil
@@ -132,7 +133,8 @@ func (f *filler) add(ctx context.Context, r *sink.Record) error {
 
 func (f *filler) flush(ctx context.Context) error {
 	rows := f.rows
-	if f.rows, f.bytes = rows[:0], 0; len(rows) == 0 {
+	f.rows, f.bytes = rows[:0], 0
+	if len(rows) == 0 {
 		return nil
 	}
 	limit := math.MaxInt

@@ -124,7 +124,8 @@ func (s *search) encode(out *sink.Output) (rows []*row, _ error) {
 		if s.full() {
 			break
 		}
-		if size += searchCopies * int64(r.Size()); out.Stream != nil && out.Stream.Room > 0 && size > out.Stream.Room {
+		size += searchCopies * int64(r.Size())
+		if out.Stream != nil && out.Stream.Room > 0 && size > out.Stream.Room {
 			return nil, s.tooLarge(out)
 		}
 		next := &row{index: index, offset: r.Offset, deletes: r.Value == nil}
@@ -181,7 +182,8 @@ func (s *search) refuse(r *row, cause string) {
 // statement even if a later record replaces its row.
 func (s *search) parse(ctx context.Context, rows []*row) error {
 	return s.sift(ctx, rows, false, func(r *row) error {
-		if r.out = s.deletesNothing(r); r.out {
+		r.out = s.deletesNothing(r)
+		if r.out {
 			return nil
 		}
 		return s.refuseFailed(ctx, r)

@@ -44,7 +44,8 @@ func (s *Sink) isRegular() bool {
 func spellingOf(key string) string {
 	var fields any
 	d := json.NewDecoder(strings.NewReader(key))
-	if d.UseNumber(); d.Decode(&fields) != nil {
+	d.UseNumber()
+	if d.Decode(&fields) != nil {
 		return key
 	}
 	return jsonText(fields)
@@ -100,7 +101,8 @@ func (s *search) separateSpellings(ctx context.Context, all []*row) (rows []*row
 		return nil, nil, err
 	}
 	for _, k := range keys {
-		if s.settle(k); k.writer != nil && k.writer.resumed {
+		s.settle(k)
+		if k.writer != nil && k.writer.resumed {
 			all = append(all, k.writer)
 		}
 	}
@@ -180,7 +182,8 @@ func (s *search) settle(k *sharedKey) {
 	if k.writer == nil && (!k.held || holder != nil && holder.deletes) {
 		for _, spelling := range append(slices.Sorted(maps.Keys(k.listed)), arrived...) { // the earlier ones first
 			if record, live := k.entries[spelling]; live {
-				if k.writer = waiting[spelling]; k.writer == nil {
+				k.writer = waiting[spelling]
+				if k.writer == nil {
 					k.writer = s.resume(cmp.Or(holder, k.rows[0]), spelling, record)
 				}
 				break
@@ -188,7 +191,8 @@ func (s *search) settle(k *sharedKey) {
 		}
 	}
 	if w := k.writer; w != nil {
-		if k.entries[w.spelling] = ""; w.regular {
+		k.entries[w.spelling] = ""
+		if w.regular {
 			delete(k.entries, w.spelling)
 		}
 	}
@@ -210,7 +214,8 @@ const oneSpelling = "give each key one spelling in the pipeline, and times at mo
 
 // keepOut lets a row wait whose key another spelling holds, or refuses it.
 func (s *search) keepOut(k *sharedKey, r *row) {
-	if r.out = true; s.cfg.Upsert && s.keys.usable {
+	r.out = true
+	if s.cfg.Upsert && s.keys.usable {
 		k.waits = append(k.waits, r)
 		return
 	}

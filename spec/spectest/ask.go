@@ -122,7 +122,8 @@ func (d *difference) unmatched(rows [][]value.Value, want []*spec.Literal, partn
 func inOrder(rows [][]value.Value, cols []state.Column, want []*spec.Literal) []int {
 	partners := make([]int, len(want))
 	for i := range want {
-		if partners[i] = i; i >= len(rows) || !equalAll(rows[i], cols, want[i]) {
+		partners[i] = i
+		if i >= len(rows) || !equalAll(rows[i], cols, want[i]) {
 			partners[i] = -1
 		}
 	}

@@ -181,7 +181,8 @@ var simple = []struct {
 	{`- filter: n > 3`, func(r row) []row { return when(r.n != nil && number(r.n) > 3, r) }},
 	{`- filter: k != "x" || n == nil`, func(r row) []row { return when(r.k != "x" || r.n == nil, r) }},
 	{`- set: {n: n * 2 - 1, k: s}`, func(r row) []row {
-		if r.k = r.s; r.n != nil {
+		r.k = r.s
+		if r.n != nil {
 			r.n = number(r.n)*2 - 1
 		}
 		return []row{r}
@@ -200,7 +201,8 @@ var simple = []struct {
 	}},
 	{"- lookup: {state: names, key: k, as: found}\n      - set: {k: found.name, n: 'found.no ?? n'}", func(r row) []row {
 		found, ok := names[r.k]
-		if r.k = found.k; ok {
+		r.k = found.k
+		if ok {
 			r.n = found.n
 		}
 		return []row{r}
@@ -312,7 +314,8 @@ func (p *pipeline) step(t *rapid.T, s *stream) {
 		then("- lookup: {state: "+o.name+"_k, key: k, as: found}\n      - set: {n: found.c}", func(in, rows []row) []row {
 			for i, r := range rows {
 				same := filter(o.rows(in), func(x row) bool { return x.k == r.k && x.batch <= r.batch })
-				if rows[i].n = nil; len(same) > 0 {
+				rows[i].n = nil
+				if len(same) > 0 {
 					rows[i].n = int64(len(same))
 				}
 			}
@@ -356,10 +359,14 @@ func (p *pipeline) join(t *rapid.T, s, o *stream, then func(string, func(in, row
 					all = append(all, pair)
 				}
 			}
-			if x.at += within; len(partners) == 0 && kind == "anti" {
+			x.at += within
+			if len(partners) == 0 && kind == "anti" {
 				all = append(all, x)
-			} else if x.s += "-"; len(partners) == 0 && (kind == "left" || kind == "full") {
-				all = append(all, x)
+			} else {
+				x.s += "-"
+				if len(partners) == 0 && (kind == "left" || kind == "full") {
+					all = append(all, x)
+				}
 			}
 		}
 		if kind == "right" || kind == "full" {

@@ -71,7 +71,8 @@ func (r *run) newScript() (*scripted.Script, error) {
 		if p, err = scripted.ParsePartition(r.plan, text); err != nil {
 			return p, nil, r.test.ProblemAt(nil, "", "records: %v", err)
 		}
-		if w = writers[p.Source]; w == nil {
+		w = writers[p.Source]
+		if w == nil {
 			shape, _ := r.p.SourceShape(p.Source)
 			w = &writer{test: r.test, what: "source " + p.Source, shape: shape}
 			writers[p.Source] = w
@@ -151,11 +152,13 @@ func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 	var clocks []time.Time
 	defer func() {
 		for _, s := range snaps {
-			if cerr := s.Close(); err == nil {
+			cerr := s.Close()
+			if err == nil {
 				err = cerr
 			}
 		}
-		if cerr := db.Close(); err == nil {
+		cerr := db.Close()
+		if err == nil {
 			err = cerr
 		}
 	}()

@@ -128,7 +128,8 @@ func (s hashSink) lastOfEachKey(out *sink.Output) (_ *sink.Output, refused []sin
 			field, _, err := s.t.fieldOf(&sink.Record{Key: r.Key})
 			switch at, seen := places[field]; {
 			case err != nil:
-				if kept.Records = append(kept.Records, r); r.Value != nil {
+				kept.Records = append(kept.Records, r)
+				if r.Value != nil {
 					refused = append(refused, sink.Refusal{Index: index, Cause: err.Error()})
 				}
 			case seen:

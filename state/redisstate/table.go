@@ -265,7 +265,8 @@ func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 		if err != nil {
 			return 0, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value").At(from, r.Offset)
 		}
-		if fields, values = append(fields, field), append(values, value); len(fields) == chunk {
+		fields, values = append(fields, field), append(values, value)
+		if len(fields) == chunk {
 			if err := flush(); err != nil {
 				return 0, err
 			}
@@ -434,7 +435,8 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 	n := 0 // counted here: the server may lose some meanwhile
 	put := func(field, value string) error {
 		n++
-		if set = append(set, field, value); len(set) < 2*chunk {
+		set = append(set, field, value)
+		if len(set) < 2*chunk {
 			return nil
 		}
 		full := set
@@ -502,7 +504,8 @@ func (t *table) oldRows(ctx context.Context, before int64, yield func(field, val
 				}
 			}
 		}
-		if cursor = text(page[0]); cursor == "0" {
+		cursor = text(page[0])
+		if cursor == "0" {
 			return nil
 		}
 	}

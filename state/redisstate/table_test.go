@@ -55,7 +55,8 @@ func TestSettings(t *testing.T) {
 		"redis://:hidden@db:1/2": "", "rediss://db": "", "db:6379": "url: cannot be parsed", "redis://me:hidden@db/x": "url: cannot be parsed",
 	} {
 		_, err := redisdb.Open(url, "")
-		if got := ""; want != "" {
+		got := ""
+		if want != "" {
 			if e, ok := err.(*batch.Error); ok { //nolint:errorlint // it is returned as it is
 				got = e.Err.Error()
 			}

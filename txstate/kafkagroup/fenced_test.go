@@ -343,7 +343,8 @@ func TestSettlingTransactionIsNoFailure(t *testing.T) {
 	inWorld(t, func(w *world) {
 		unstable := 10
 		w.fake.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
-			if unstable--; unstable < 0 {
+			unstable--
+			if unstable < 0 {
 				return nil, nil, false
 			}
 			w.fake.KeepControl()

@@ -259,7 +259,8 @@ func TestListenerIgnoresTheRestOfAnEarlierMessage(t *testing.T) {
 		}
 	}
 	incomplete := len(parts)
-	if parts.expire(time.Now().Add(time.Hour)); got != "ABCDEFG" || incomplete == 0 || len(parts) > 0 {
+	parts.expire(time.Now().Add(time.Hour))
+	if got != "ABCDEFG" || incomplete == 0 || len(parts) > 0 {
 		t.Errorf("got %q, and %d incomplete messages remain", got, len(parts))
 	}
 }

@@ -227,7 +227,8 @@ func (l *listener) consume(resp *kmsg.FetchResponse) error {
 					l.deliver(message)
 				}
 			}
-			if l.next.Store(next); len(got.Records) > 0 {
+			l.next.Store(next)
+			if len(got.Records) > 0 {
 				l.topic.led.Store(true)
 			}
 			return got.Err
@@ -244,7 +245,8 @@ func (in *inboxes) relocate(l *listener, cause error) {
 		in.alarm.raise(t.failure("receiving", cause))
 	}
 	for {
-		if l.backoff = min(max(2*l.backoff, retryPause), maxBackoff); !pause(in.ctx, l.backoff) || l.stopped.Load() {
+		l.backoff = min(max(2*l.backoff, retryPause), maxBackoff)
+		if !pause(in.ctx, l.backoff) || l.stopped.Load() {
 			return
 		}
 		at, err := l.find(in.ctx)

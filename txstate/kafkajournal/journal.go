@@ -202,7 +202,8 @@ func (j *journal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq
 	}
 	last, err := l.write(ctx, nil, func(t *tip) error {
 		im.To = t.after
-		if t.Image = im; at.Offset > t.End.Offset {
+		t.Image = im
+		if at.Offset > t.End.Offset {
 			t.End = mark(at)
 		}
 		return current()

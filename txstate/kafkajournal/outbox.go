@@ -127,8 +127,11 @@ func (o *outbox) awaitFailure(ctx context.Context, s *sender) error {
 		for i := range stalls {
 			if s.acked[i].Swap(false) || s.waiting[i].Load() == 0 {
 				stalls[i] = 0
-			} else if stalls[i]++; stalls[i] > stallChecks {
-				return o.topic.unavailable("partition %d has accepted no message for %s", i, o.topic.timeout)
+			} else {
+				stalls[i]++
+				if stalls[i] > stallChecks {
+					return o.topic.unavailable("partition %d has accepted no message for %s", i, o.topic.timeout)
+				}
 			}
 		}
 	}

@@ -120,7 +120,8 @@ type denials struct {
 
 // persist adds a denial, and reports whether they are to be believed.
 func (d *denials) persist() bool {
-	if d.n++; d.n == 1 {
+	d.n++
+	if d.n == 1 {
 		d.since = time.Now()
 	}
 	return d.n >= minDenials && time.Since(d.since) >= denialTime
@@ -286,7 +287,8 @@ func (t *topic) fetch(ctx context.Context, from int64) (records []*kgo.Record, n
 		}
 		opts := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: kgo.ReadCommitted(), Topic: t.name}
 		got, end := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-		if records, next = got.Records, end; got.Err == nil && next <= from {
+		records, next = got.Records, end
+		if got.Err == nil && next <= from {
 			return kerr.OffsetNotAvailable
 		}
 		return got.Err

@@ -389,7 +389,8 @@ func testEntries(t *testing.T, s Store) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if n++; n == 3 {
+			n++
+			if n == 3 {
 				break
 			}
 		}
@@ -398,7 +399,8 @@ func testEntries(t *testing.T, s Store) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var got error
 	for e, err := range s.Entries(ctx, 1, 0) {
-		if got = err; e.Txid == 2 {
+		got = err
+		if e.Txid == 2 {
 			cancel()
 		}
 	}

@@ -64,7 +64,8 @@ func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 			if err != nil {
 				return nil, garbled(r.full(name), r.cfg.Pipeline, readable(node.data, err))
 			}
-			if pipeline = rec.Pipeline; pipeline != r.cfg.Pipeline {
+			pipeline = rec.Pipeline
+			if pipeline != r.cfg.Pipeline {
 				return nil, judge(ctx, r.full(name), r.cfg.Pipeline, &empty, rec, nil)
 			}
 			empty.Txid = rec.Committed.Txid

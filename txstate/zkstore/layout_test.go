@@ -133,7 +133,8 @@ func TestWide(t *testing.T) {
 	c := contentOf("p", "store", &at, nil, time.Time{})
 	total := 0
 	for _, p := range c.pages {
-		if total += len(p.data); len(p.data) > maxPage {
+		total += len(p.data)
+		if len(p.data) > maxPage {
 			t.Errorf("page %d has %d bytes", p.page, len(p.data))
 		}
 	}

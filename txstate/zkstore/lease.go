@@ -304,7 +304,8 @@ func (e *Lease) Claim(ctx context.Context, epoch batch.Epoch) error {
 		if version < 0 {
 			op = &zk.CreateRequest{Path: l.epoch, Data: text, Acl: l.cfg.ACL}
 		}
-		if last = l.conn.Multi(ctx, append(e.Guard(), op)...); last == nil {
+		last = l.conn.Multi(ctx, append(e.Guard(), op)...)
+		if last == nil {
 			e.mu.Lock()
 			e.epoch = epoch
 			e.mu.Unlock()

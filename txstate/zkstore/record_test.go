@@ -918,7 +918,8 @@ func TestCutInTheMiddle(t *testing.T) {
 			synctest.Wait()
 			n := 0
 			f.before = func([]any) error {
-				if n++; n > cut {
+				n++
+				if n > cut {
 					return errDown
 				}
 				return nil

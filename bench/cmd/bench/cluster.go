@@ -84,7 +84,8 @@ func (b *bench) contest(
 			}
 			b.figure(scenario, side.name+": "+of, median(all), "CPU s per million")
 		}
-		if figure("total", cost.total); len(costs[i][0].cpu) > 1 {
+		figure("total", cost.total)
+		if len(costs[i][0].cpu) > 1 {
 			figure("busiest", func(c cost) float64 { return slices.Max(c.cpu) })
 		}
 		figure("broker", func(c cost) float64 { return c.broker })
@@ -225,7 +226,8 @@ func (s *suite) drainJoin(ctx context.Context, q query, setup Setup, workers int
 	prefix, results := c.name+"-", filepath.Join(c.dir, "results")
 	var tables []string
 	for _, match := range fileSource.FindAllStringSubmatch(q.pipeline, -1) {
-		if tables = append(tables, match[1]); err == nil {
+		tables = append(tables, match[1])
+		if err == nil {
 			err = s.createTopic(ctx, prefix+match[1])
 		}
 	}

@@ -62,7 +62,8 @@ func (s *instances) await(ctx context.Context, command string, total int64) erro
 	var failed error
 	err := poll(ctx, 100*time.Millisecond, runLimit, func() error {
 		var answers []int64
-		if answers, failed = s.ask(ctx, command); failed != nil {
+		answers, failed = s.ask(ctx, command)
+		if failed != nil {
 			return nil
 		}
 		var sum int64

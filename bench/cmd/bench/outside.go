@@ -28,7 +28,8 @@ func outside(ctx context.Context, b *bench) error {
 	}
 	for _, p := range programs {
 		rows, failed := b.compare(ctx, "outside: "+p.name, b.atBaseline(p, bin), p)
-		if err = errors.Join(err, failed); failed == nil {
+		err = errors.Join(err, failed)
+		if failed == nil {
 			disturbed := rows[0].Disturbed+rows[1].Disturbed > 0
 			b.atLeast(p.name+": speed, of that at "+b.baseline, rows[1].Ratio, 1.5, "", disturbed)
 		}

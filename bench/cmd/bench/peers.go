@@ -51,7 +51,8 @@ func (b *bench) peer(ctx context.Context, name, dir string, s workload.Spec, env
 	}
 	return &program{name: name, spec: s, needs: needs, command: func(r *request) ([]string, []string) {
 		args := b.java("-XX:+UseG1GC")
-		if conf := filepath.Join(b.root, "bench", "peers", dir, "log4j2.properties"); dir == "storm" {
+		if dir == "storm" {
+			conf := filepath.Join(b.root, "bench", "peers", dir, "log4j2.properties")
 			args = append(args, "-Dlog4j2.configurationFile="+conf)
 		}
 		vars := append([]string{

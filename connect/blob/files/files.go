@@ -103,7 +103,8 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 		}
 		key := store.Unescape(name)
 		if e.IsDir() {
-			if key += "/"; strings.HasPrefix(key, q.Prefix) || strings.HasPrefix(q.Prefix, key) {
+			key += "/"
+			if strings.HasPrefix(key, q.Prefix) || strings.HasPrefix(q.Prefix, key) {
 				return ctx.Err()
 			}
 			return fs.SkipDir

@@ -57,7 +57,8 @@ func (d *driver) List(ctx context.Context, q store.Query) (objects []bucket.Obje
 		for _, p := range page.CommonPrefixes {
 			prefixes = append(prefixes, store.Unescape(aws.ToString(p.Prefix)))
 		}
-		if in.ContinuationToken = page.NextContinuationToken; q.Probe || aws.ToString(in.ContinuationToken) == "" {
+		in.ContinuationToken = page.NextContinuationToken
+		if q.Probe || aws.ToString(in.ContinuationToken) == "" {
 			return objects, prefixes, nil
 		}
 	}

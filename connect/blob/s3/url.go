@@ -91,7 +91,8 @@ func (p *params) set(name, value string) (known bool, err error) {
 			p.load.Credentials = aws.AnonymousCredentials{}
 		}
 	case "role":
-		if p.role = value; !strings.HasPrefix(value, "arn:") {
+		p.role = value
+		if !strings.HasPrefix(value, "arn:") {
 			err = fmt.Errorf("%q is not an ARN", value)
 		}
 	case "endpoint":
@@ -117,11 +118,13 @@ func (p *params) set(name, value string) (known bool, err error) {
 	case "rate_limiter_capacity":
 		p.retryTokens, err = strconv.ParseInt(value, 10, 32)
 	case "request_checksum_calculation":
-		if p.load.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenSupported; whenRequired() {
+		p.load.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenSupported
+		if whenRequired() {
 			p.load.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		}
 	case "response_checksum_validation":
-		if p.load.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenSupported; whenRequired() {
+		p.load.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenSupported
+		if whenRequired() {
 			p.load.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		}
 	case "ssetype":
@@ -132,7 +135,8 @@ func (p *params) set(name, value string) (known bool, err error) {
 		}
 		p.sse = all[i]
 	case "kmskeyid":
-		if p.kmsKey = &value; value == "" {
+		p.kmsKey = &value
+		if value == "" {
 			err = errors.New("it is empty")
 		}
 	case "awssdk": // selects the SDK's version in older URLs

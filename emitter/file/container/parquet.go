@@ -130,7 +130,8 @@ func (f *parquetFile) appendColumn(dst []byte, c *column, repetition int) ([]byt
 		if err := first.peek(); err != nil {
 			return nil, err
 		}
-		if repetition = c.repetition; first.repetition != repetition {
+		repetition = c.repetition
+		if first.repetition != repetition {
 			return append(dst, 0), nil
 		}
 	}

@@ -28,7 +28,8 @@ type codecs struct {
 func (c *codecs) decompress(codec format.CompressionCodec, dst, src []byte) (n int, err error) {
 	switch codec {
 	case format.Snappy:
-		if n, err = snappy.DecodedLen(src); n > len(dst) {
+		n, err = snappy.DecodedLen(src)
+		if n > len(dst) {
 			err = errPageTooLong
 		} else if err == nil {
 			_, err = snappy.Decode(dst, src)
@@ -51,7 +52,8 @@ func (c *codecs) decompress(codec format.CompressionCodec, dst, src []byte) (n i
 	case format.Lz4:
 		// Writers have used this deprecated codec both with and without Hadoop's framing.
 		var framed bool
-		if n, framed = decompressHadoopLZ4(dst, src); !framed {
+		n, framed = decompressHadoopLZ4(dst, src)
+		if !framed {
 			n, err = lz4.UncompressBlock(src, dst)
 		}
 	default:
@@ -111,7 +113,8 @@ func readInto(dst []byte, r io.Reader) (n int, err error) {
 func decompressHadoopLZ4(dst, src []byte) (n int, ok bool) {
 	for len(src) >= 4 {
 		size := binary.BigEndian.Uint32(src)
-		if src = src[4:]; uint64(size) > uint64(len(dst)-n) {
+		src = src[4:]
+		if uint64(size) > uint64(len(dst)-n) {
 			return 0, false
 		}
 		for end := n + int(size); n < end || size == 0 && len(src) > 0; {
@@ -120,7 +123,8 @@ func decompressHadoopLZ4(dst, src []byte) (n int, ok bool) {
 				return 0, false
 			}
 			written, err := lz4.UncompressBlock(block, dst[n:end])
-			if n += written; err != nil {
+			n += written
+			if err != nil {
 				return 0, false
 			}
 		}
@@ -134,7 +138,8 @@ func cutSized(data []byte, order binary.ByteOrder) (content, rest []byte, ok boo
 		return nil, nil, false
 	}
 	n := order.Uint32(data)
-	if data = data[4:]; uint64(n) > uint64(len(data)) {
+	data = data[4:]
+	if uint64(n) > uint64(len(data)) {
 		return nil, nil, false
 	}
 	return data[:n], data[n:], true

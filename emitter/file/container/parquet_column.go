@@ -84,7 +84,8 @@ func (r *columnReader) skipAbsent(repetition, definition int) error {
 	if err := r.peek(); err != nil {
 		return err
 	}
-	if r.peeked = false; r.repetition != repetition || r.definition >= definition {
+	r.peeked = false
+	if r.repetition != repetition || r.definition >= definition {
 		return r.locate(errLevels)
 	}
 	return nil
@@ -95,7 +96,8 @@ func (r *columnReader) value(repetition int) ([]byte, error) {
 	if err := r.peek(); err != nil {
 		return nil, err
 	}
-	if r.peeked = false; r.repetition != repetition || r.definition != r.column.definition {
+	r.peeked = false
+	if r.repetition != repetition || r.definition != r.column.definition {
 		return nil, r.locate(errLevels)
 	}
 	v, err := r.values.next()

@@ -164,7 +164,8 @@ func (w *thriftWalker) skipElements(n uint64, depth int, types ...thrift.Type) {
 	for ; n > 0 && w.err == nil; n-- {
 		for _, t := range types {
 			w.skip(t, depth+1)
-			if w.memory += scalarMemory; t == thrift.STRUCT {
+			w.memory += scalarMemory
+			if t == thrift.STRUCT {
 				w.memory += structMemory
 			}
 		}

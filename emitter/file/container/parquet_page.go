@@ -42,7 +42,8 @@ func (b *budget) share(bytes int64) error {
 }
 
 func (b *budget) reserve(bytes int64) error {
-	if b.used += bytes; b.used > b.limit {
+	b.used += bytes
+	if b.used > b.limit {
 		return unsupported(
 			fmt.Sprintf("the metadata of the Parquet file and one page of each column need more than %d MiB", b.limit>>20),
 			"write the file with smaller pages or row groups, or raise memory_limit")
@@ -102,7 +103,8 @@ func (s *pageSource) readHeader(offset int64, h *format.PageHeader) (content int
 		if errors.Is(err, errThriftCut) && window < most {
 			continue
 		}
-		if *h = (format.PageHeader{}); err == nil {
+		*h = (format.PageHeader{})
+		if err == nil {
 			err = decodeThrift(s.header[:size], h)
 		}
 		content = offset + int64(size)
@@ -123,7 +125,8 @@ func (s *pageSource) readContent(buf []byte, offset int64, h *format.PageHeader,
 			"write the file with smaller pages and values")
 	}
 	var levels int64 // the bytes at the start that are never compressed
-	if v2 := &h.DataPageHeaderV2.V; h.Type == format.DataPageV2 {
+	if h.Type == format.DataPageV2 {
+		v2 := &h.DataPageHeaderV2.V
 		levels = int64(v2.RepetitionLevelsByteLength) + int64(v2.DefinitionLevelsByteLength)
 		if min(v2.RepetitionLevelsByteLength, v2.DefinitionLevelsByteLength) < 0 || levels > int64(h.CompressedPageSize) {
 			return nil, errors.New("the levels of a page are longer than the page")

@@ -37,7 +37,8 @@ func (r *runReader) next() (uint32, bool) {
 			return 0, false
 		}
 	}
-	if r.left--; r.packed == nil {
+	r.left--
+	if r.packed == nil {
 		return r.repeated, true
 	}
 	var word [8]byte
@@ -47,7 +48,8 @@ func (r *runReader) next() (uint32, bool) {
 		copy(word[:], from)
 	}
 	shift := r.bit % 8
-	if r.bit += r.width; r.reversed {
+	r.bit += r.width
+	if r.reversed {
 		return uint32(binary.BigEndian.Uint64(word[:]) << shift >> (64 - r.width)), true
 	}
 	return uint32(binary.LittleEndian.Uint64(word[:]) >> shift & (1<<r.width - 1)), true

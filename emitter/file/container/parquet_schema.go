@@ -135,7 +135,8 @@ func (b *schemaBuilder) addLeaf(c *column, e *format.SchemaElement) error {
 		return unsupported(fmt.Sprintf("Parquet groups without fields are not supported, such as %.80q", c.path()),
 			"write the file without that column")
 	}
-	switch c.physical = e.Type.V; c.physical {
+	c.physical = e.Type.V
+	switch c.physical {
 	case format.Boolean, format.ByteArray:
 	case format.Int32, format.Float:
 		c.width = 4
@@ -144,7 +145,8 @@ func (b *schemaBuilder) addLeaf(c *column, e *format.SchemaElement) error {
 	case format.Int96:
 		c.width = 12
 	case format.FixedLenByteArray:
-		if c.width = int(e.TypeLength.V); c.width <= 0 {
+		c.width = int(e.TypeLength.V)
+		if c.width <= 0 {
 			return fmt.Errorf("the Parquet column %.80q has values of %d bytes", c.path(), c.width)
 		}
 	default:

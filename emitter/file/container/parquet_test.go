@@ -283,7 +283,8 @@ func FuzzParquetFile(f *testing.F) {
 			} else if err != nil {
 				return
 			}
-			if size += len(record); schemaErr != nil {
+			size += len(record)
+			if schemaErr != nil {
 				continue
 			}
 			if _, rest, err := schema.Cut(record); err == nil && len(rest) > 0 {

@@ -32,7 +32,8 @@ func noValue() ([]byte, error) { return nil, errPageShort }
 func (v *valueReader) begin(c *column, data []byte, encoding format.Encoding, most int64, memory *budget) (err error) {
 	isBytes := c.physical == format.ByteArray || c.physical == format.FixedLenByteArray
 	isDictionary := encoding == format.PlainDictionary || encoding == format.RLEDictionary
-	switch v.next = noValue; {
+	v.next = noValue
+	switch {
 	case len(data) == 0: // all entries are null
 	case encoding == format.Plain:
 		v.next = plainValues(c, data)
@@ -217,7 +218,8 @@ func measureDeltas(data []byte) (count int64, size int, ok bool) {
 	}
 	perMiniblock := int64(block / miniblocks)
 	for left := int64(total) - 1; left > 0; { // the header has the first value
-		if varint(); !ok || miniblocks > uint64(len(data)-size) { // the smallest delta, then the widths of the miniblocks
+		varint()
+		if !ok || miniblocks > uint64(len(data)-size) { // the smallest delta, then the widths of the miniblocks
 			return 0, 0, false
 		}
 		widths := data[size:][:miniblocks]
@@ -268,7 +270,8 @@ func (d *dictionary) index(c *column, h *format.DictionaryPageHeader, memory *bu
 	if h.Encoding != format.Plain && h.Encoding != format.PlainDictionary {
 		return unsupportedEncoding(c, h.Encoding)
 	}
-	if d.count = uint32(max(h.NumValues, 0)); c.physical != format.ByteArray {
+	d.count = uint32(max(h.NumValues, 0))
+	if c.physical != format.ByteArray {
 		return nil
 	}
 	if int(d.count) > len(d.data)/4 {

@@ -124,7 +124,8 @@ func (c Constant) Check(x float64, integer bool) (text, need string) {
 
 // Arity returns how many arguments a call may have, including the constant.
 func (f *Func) Arity() (least, most int) {
-	if most = len(f.Takes); f.Constant != "" {
+	most = len(f.Takes)
+	if f.Constant != "" {
 		most++
 	}
 	if f.Optional {

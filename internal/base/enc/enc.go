@@ -62,7 +62,8 @@ func AppendTime(dst []byte, t time.Time) []byte {
 // AppendKeyString appends s escaped: 0x00 becomes 0x00 0xff, and 0x00 0x01 ends it.
 func AppendKeyString(dst []byte, s string) []byte {
 	for i := range len(s) {
-		if dst = append(dst, s[i]); s[i] == 0 {
+		dst = append(dst, s[i])
+		if s[i] == 0 {
 			dst = append(dst, 0xff)
 		}
 	}
@@ -258,7 +259,8 @@ func (r *Reader) KeyString() string {
 		if i+1 == len(r.b) {
 			break
 		}
-		switch i++; r.b[i] {
+		i++
+		switch r.b[i] {
 		case 0xff:
 			s = append(s, 0)
 		case 1:

@@ -62,7 +62,8 @@ func (x *Index) Select(shard int, key []byte) {
 	moved := shard != x.shard
 	x.shard, x.key = shard, key
 	for _, r := range x.parts {
-		if r.prefix = r.prefix[:0]; moved && x.Newest != nil {
+		r.prefix = r.prefix[:0]
+		if moved && x.Newest != nil {
 			r.loadNewest()
 		}
 	}
@@ -237,7 +238,8 @@ func (r *Rows) Touched() iter.Seq[[]byte] {
 	return func(yield func(row []byte) bool) {
 		key := r.borrow(nil)
 		for w := r.pending.seek(key); w != nil && bytes.HasPrefix(w.Key, r.prefix); w = r.pending.seek(key) {
-			if key = append(append(key[:0], w.Key...), 0); !yield(w.Key[len(r.prefix):]) {
+			key = append(append(key[:0], w.Key...), 0)
+			if !yield(w.Key[len(r.prefix):]) {
 				break
 			}
 		}

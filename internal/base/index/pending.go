@@ -54,7 +54,8 @@ func (p *pending) seekHeld(key []byte) *state.Write {
 	if len(p.chunks) == 0 {
 		return nil
 	}
-	if p.find(key); p.at == len(p.chunks[p.chunk]) {
+	p.find(key)
+	if p.at == len(p.chunks[p.chunk]) {
 		return nil
 	}
 	return &p.chunks[p.chunk][p.at]
@@ -73,7 +74,8 @@ func (p *pending) seekHeldBefore(key []byte) *state.Write {
 	if len(p.chunks) == 0 {
 		return nil
 	}
-	switch p.find(key); {
+	p.find(key)
+	switch {
 	case p.at > 0:
 		return &p.chunks[p.chunk][p.at-1]
 	case p.chunk > 0:

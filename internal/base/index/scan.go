@@ -82,7 +82,8 @@ func (r *Rows) first(from []byte) (key, stored []byte) {
 	consider(r.pending.seek(from))
 	for i, o := range x.Overlays {
 		writes := o[x.shard]
-		if r.below[i] = search(writes, r.below[i], from); r.below[i] < len(writes) {
+		r.below[i] = search(writes, r.below[i], from)
+		if r.below[i] < len(writes) {
 			consider(&writes[r.below[i]])
 		}
 	}
@@ -107,7 +108,8 @@ func (r *Rows) last(to []byte) (key, stored []byte) {
 	consider(r.pending.seekBefore(to))
 	for i, o := range x.Overlays {
 		writes := o[x.shard]
-		if r.below[i] = search(writes, r.below[i], to); r.below[i] > 0 {
+		r.below[i] = search(writes, r.below[i], to)
+		if r.below[i] > 0 {
 			r.below[i]--
 			consider(&writes[r.below[i]])
 		}
@@ -157,7 +159,8 @@ func (r *Rows) resolve(key, stored []byte, top int) (value []byte, exists bool) 
 // is the hint or the position after it.
 func search(writes []state.Write, hint int, key []byte) int {
 	before := func(i int) bool { return bytes.Compare(writes[i].Key, key) < 0 }
-	if hint = min(hint, len(writes)); hint > 0 && !before(hint-1) {
+	hint = min(hint, len(writes))
+	if hint > 0 && !before(hint-1) {
 		return sort.Search(hint, func(i int) bool { return !before(i) })
 	}
 	low, step := hint, 1

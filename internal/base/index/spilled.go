@@ -25,7 +25,8 @@ func (x *Index) Ceiling() int64 { return x.account.Space().Ceiling() }
 
 // wrote is called after each write.
 func (x *Index) wrote() {
-	if x.size += 2 * spill.WriteBytes; x.account.Over(x.size) {
+	x.size += 2 * spill.WriteBytes
+	if x.account.Over(x.size) {
 		x.freeze()
 	}
 }
@@ -133,7 +134,8 @@ func followedBy(older, newer state.Write, buf *[]byte) state.Write {
 	}
 	if n := Weight(newer.Value); n > 0 {
 		*buf = AppendWeight((*buf)[:0], Weight(older.Value)+n)
-		if older.Value = *buf; older.Op == state.Delete {
+		older.Value = *buf
+		if older.Op == state.Delete {
 			older.Op = state.Set
 		}
 	}

@@ -66,7 +66,8 @@ func TestSpillingChangesNoReadAndNoWrite(t *testing.T) {
 		later := store.Index() // as a later stage of the batch reads it
 		later.Newest = disk
 		before := use(later, 0, false)
-		if store.Commit(want); !slices.Equal(before, use(store.Index(), 0, false)) {
+		store.Commit(want)
+		if !slices.Equal(before, use(store.Index(), 0, false)) {
 			t.Fatalf("budget %d: the writes read differently before their commit", budget)
 		}
 	}

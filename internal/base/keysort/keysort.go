@@ -41,7 +41,8 @@ func (s *keySorter) sort(words []uint64, skip, depth int) {
 		}
 		same = same && len(key) == len(common)
 	}
-	switch skip += len(common); {
+	skip += len(common)
+	switch {
 	case same:
 		s.number(words)
 		return

@@ -141,7 +141,8 @@ func (t *Table) prefetch(hashes []uint64) {
 	sum, mask := uint64(0), uint64(len(t.buckets)-1)
 	for _, h := range hashes {
 		n := max(uint32(t.buckets[h&mask]), 1) - 1
-		if sum += t.briefs[n].lo; t.briefs[n].hi == long {
+		sum += t.briefs[n].lo
+		if t.briefs[n].hi == long {
 			sum += uint64(t.keys[t.ends[n]-1])
 		}
 	}

@@ -16,7 +16,8 @@ func TestOrdersAreThoseOfPackageSlices(t *testing.T) {
 		t.Error("Sorted gives another order")
 	}
 	want := slices.SortedStableFunc(slices.Values(all), byFirst)
-	if Stable(all, byFirst); !slices.Equal(all, want) {
+	Stable(all, byFirst)
+	if !slices.Equal(all, want) {
 		t.Error("Stable gives another order")
 	}
 }

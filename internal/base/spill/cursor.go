@@ -75,7 +75,8 @@ func (c *Cursor) Next() bool {
 		}
 		c.sink(0)
 	}
-	if c.begun = true; len(c.heap) == 0 {
+	c.begun = true
+	if len(c.heap) == 0 {
 		return false
 	}
 	c.Entry = c.heap[0].Entry
@@ -130,7 +131,8 @@ func fanIn(runs []*Run, part int) int {
 		for _, b := range r.blocks[from:to] {
 			largest = max(largest, b.size)
 		}
-		if room -= int(largest); room < 0 && n >= minFanIn {
+		room -= int(largest)
+		if room < 0 && n >= minFanIn {
 			return n
 		}
 	}

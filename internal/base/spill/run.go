@@ -144,7 +144,8 @@ func (s *Space) NewIndexedWriter() *Writer {
 func (w *Writer) Add(part int, e Entry) {
 	follows := part == w.part && len(w.buf)-w.start >= w.blockSize
 	if part != w.part || follows {
-		if w.endBlock(); len(w.buf) >= maxBuffered {
+		w.endBlock()
+		if len(w.buf) >= maxBuffered {
 			w.writeBlocks()
 		}
 		w.part = part

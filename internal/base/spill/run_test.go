@@ -25,7 +25,8 @@ func TestTheIndexOfARunIsSmallAndFindsEveryKey(t *testing.T) {
 	for n := range 3000 {
 		prefix := fmt.Appendf(nil, "%04d", n)
 		long := append(slices.Clip(prefix), bytes.Repeat([]byte{'m'}, 1000)...)
-		if probes = append(probes, prefix[:3], prefix, long, append(slices.Clip(prefix), 'z')); n%3 == 0 {
+		probes = append(probes, prefix[:3], prefix, long, append(slices.Clip(prefix), 'z'))
+		if n%3 == 0 {
 			continue
 		}
 		if n%5 == 0 {

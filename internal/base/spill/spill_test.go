@@ -85,7 +85,8 @@ func TestBatchesShareTheBudget(t *testing.T) {
 	w := second.NewWriter()
 	w.Add(0, spill.Entry{})
 	w.Flush()
-	if pool.Close(); !file.Closed {
+	pool.Close()
+	if !file.Closed {
 		t.Error("the file outlives the pool")
 	}
 }

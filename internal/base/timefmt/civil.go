@@ -93,7 +93,8 @@ func (c *civil) setHalf(pm bool) bool {
 	if c.hour > 12 {
 		return false
 	}
-	if c.hour %= 12; pm {
+	c.hour %= 12
+	if pm {
 		c.hour += 12
 	}
 	return true

@@ -76,7 +76,8 @@ func (r *reader) date(c *civil) error {
 	default:
 		return errSpelling
 	}
-	switch c.day = first; {
+	c.day = first
+	switch {
 	case named, sep == '.', c.day > 12, c.day == c.month: // dates with dots have the day first in every locale
 	case c.month > 12:
 		c.day, c.month = c.month, c.day

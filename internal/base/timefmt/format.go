@@ -165,7 +165,8 @@ func isNumber(s string) bool {
 		return false
 	}
 	if r.accept('e') || r.accept('E') {
-		if r.sign(); r.skipDigits() == 0 {
+		r.sign()
+		if r.skipDigits() == 0 {
 			return false
 		}
 	}

@@ -39,7 +39,8 @@ func (r *Recent) Parse(text []byte) (nanos int64, ok bool) {
 	}
 	fraction := 0
 	for _, c := range text[20:last] {
-		if c -= '0'; c > 9 {
+		c -= '0'
+		if c > 9 {
 			return 0, false
 		}
 		fraction = fraction*10 + int(c)

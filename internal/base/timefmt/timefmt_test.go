@@ -13,7 +13,8 @@ func format(t testing.TB, layout, zone string) *Format {
 	t.Helper()
 	f := new(Format)
 	var err error
-	if f.Unit = Units[layout]; f.Unit == 0 && layout != "" {
+	f.Unit = Units[layout]
+	if f.Unit == 0 && layout != "" {
 		if f.Layout, err = NewParseLayout(layout); err != nil {
 			t.Fatal(err)
 		}

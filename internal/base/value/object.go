@@ -115,7 +115,8 @@ func Measure(v Value, limit int) (size, depth int) {
 		size = Size
 		for _, e := range v.ref.Slice() {
 			n, d := Measure(e, limit-size)
-			if size, depth = size+n, max(depth, d); size > limit {
+			size, depth = size+n, max(depth, d)
+			if size > limit {
 				break
 			}
 		}

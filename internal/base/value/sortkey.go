@@ -13,7 +13,8 @@ func AppendSortKey(dst []byte, v Value) []byte {
 	if v.number() {
 		return appendSortNumber(append(dst, 1+byte(Int)), v)
 	}
-	switch dst = append(dst, 1+byte(v.kind)); v.kind {
+	dst = append(dst, 1+byte(v.kind))
+	switch v.kind {
 	case String, Bytes:
 		return AppendKeyBytes(dst, v.ref.Text())
 	case List, Object:
@@ -38,14 +39,16 @@ func appendSortNumber(dst []byte, v Value) []byte {
 		f = v.Float()
 	case Int:
 		f = float64(v.Int())
-		if side = compareIntFloat(v.Int(), f); side != 0 {
+		side = compareIntFloat(v.Int(), f)
+		if side != 0 {
 			d = decimal.FromInt(v.Int())
 		}
 	default:
 		d = v.Decimal()
 		f, side = nearestFloat(d)
 	}
-	if dst = append(binary.BigEndian.AppendUint64(dst, sortableBits(f)), byte(1+side)); side != 0 {
+	dst = append(binary.BigEndian.AppendUint64(dst, sortableBits(f)), byte(1+side))
+	if side != 0 {
 		dst = AppendKeyDecimal(dst, d)
 	}
 	return dst

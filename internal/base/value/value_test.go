@@ -203,7 +203,8 @@ func TestKeysKeepTheOrder(t *testing.T) {
 		}
 		want := 0
 		for i := range a {
-			if want = value.Compare(a[i], b[i]); want != 0 {
+			want = value.Compare(a[i], b[i])
+			if want != 0 {
 				break
 			}
 		}

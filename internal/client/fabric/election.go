@@ -67,7 +67,8 @@ type Candidate struct {
 // waiting version.
 func (c *Candidate) Propose(o Offer) (matters bool) {
 	was := c.Offer
-	if c.Offer = o; o.Unfit != was.Unfit || o.Failing != was.Failing {
+	c.Offer = o
+	if o.Unfit != was.Unfit || o.Failing != was.Failing {
 		c.Yields = false // another master may have begun batches since
 		return true
 	}

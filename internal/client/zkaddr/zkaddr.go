@@ -22,7 +22,8 @@ func Parse(lists []string, setting string) (servers []string, chroot string, err
 		chroot = setting
 	}
 	for s := range strings.SplitSeq(strings.Join(lists, ","), ",") {
-		if s = strings.TrimSpace(s); s == "" {
+		s = strings.TrimSpace(s)
+		if s == "" {
 			continue
 		}
 		if strings.Contains(s, "://") {

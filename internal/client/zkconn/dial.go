@@ -65,7 +65,8 @@ func (h *hosts) Next() (string, bool) {
 		h.tries = 1
 		return server, h.quick > 1
 	}
-	if h.tries++; h.tries > len(h.servers) {
+	h.tries++
+	if h.tries > len(h.servers) {
 		h.tries = 1
 		return server, true
 	}

@@ -53,7 +53,8 @@ func TestPrivateServer(t *testing.T) {
 			if _, err := both.Create(ctx, node, nil, zk.FlagEphemeral, world); err != nil {
 				t.Fatal(err)
 			}
-			if unchecked, err := both.SameEnsemble(ctx, node); mixed {
+			unchecked, err := both.SameEnsemble(ctx, node)
+			if mixed {
 				named(t, err, batch.CodeZKMixedEnsembles, z.Addr, other)
 			} else if err != nil || len(unchecked) > 0 {
 				t.Error(unchecked, err)

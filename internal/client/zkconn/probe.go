@@ -43,8 +43,11 @@ func openProbe(ctx context.Context, cfg *Config, server string) (*probe, *failur
 	binary.BigEndian.PutUint32(hello, uint32(len(hello)-4))
 	if _, err := conn.Write(hello); err != nil {
 		f = p.explainHandshake(err, "the session request")
-	} else if _, p.session, f = p.greet(); f == nil {
-		f = p.authenticate()
+	} else {
+		_, p.session, f = p.greet()
+		if f == nil {
+			f = p.authenticate()
+		}
 	}
 	if f != nil {
 		p.close()

@@ -92,7 +92,8 @@ func (cs *Columns) Clone(n *Node) (*Node, Renaming) {
 func (cs *Columns) Compute(n *Node, name string, exprs ...*scalar.Expr) (*Node, []ID) {
 	p, ids := &Node{Op: Project, In: []*Node{n}}, make([]ID, len(exprs))
 	for i, e := range exprs {
-		if ids[i] = e.Column; e.Op != scalar.Column || !n.Has(e.Column) {
+		ids[i] = e.Column
+		if e.Op != scalar.Column || !n.Has(e.Column) {
 			c := cs.New(name, e.Type.Type)
 			p.Exprs, p.Into, ids[i] = append(p.Exprs, e), append(p.Into, c), c.ID
 		}
@@ -120,7 +121,8 @@ func List(elements []*scalar.Expr) *scalar.Expr {
 
 // Where returns the rows of n for which all conditions are true.
 func Where(n *Node, conditions ...*scalar.Expr) *Node {
-	if conditions = Conjuncts(conditions...); len(conditions) == 0 {
+	conditions = Conjuncts(conditions...)
+	if len(conditions) == 0 {
 		return n
 	}
 	if n.Op == Filter {

@@ -45,7 +45,8 @@ func (p *printer) name(n *Node) {
 }
 
 func (p *printer) unique(name, kind string) string {
-	if p.taken[kind+name]++; p.taken[kind+name] > 1 {
+	p.taken[kind+name]++
+	if p.taken[kind+name] > 1 {
 		return fmt.Sprintf("%s_%d", name, p.taken[kind+name])
 	}
 	return name
@@ -55,11 +56,13 @@ func (p *printer) node(n *Node, indent string) {
 	line, leaf := indent+strings.TrimSpace(p.text(n)), false
 	if p.note != nil {
 		var remark string
-		if remark, leaf = p.note(n); remark != "" {
+		remark, leaf = p.note(n)
+		if remark != "" {
 			line += "  [" + remark + "]"
 		}
 	}
-	if p.lines = append(p.lines, line); !leaf {
+	p.lines = append(p.lines, line)
+	if !leaf {
 		for _, in := range n.In {
 			p.node(in, indent+"  ")
 		}
@@ -97,7 +100,8 @@ func (p *printer) text(n *Node) string {
 		if n.Limit > 0 {
 			text = fmt.Sprintf("top %d by %s = %s()", n.Limit, into, n.Ranking)
 		}
-		if text += p.order(n); n.Closes != nil {
+		text += p.order(n)
+		if n.Closes != nil {
 			text += " when the window closes"
 		}
 		return text

@@ -200,11 +200,13 @@ func (n *Node) deriveFacts() *facts {
 			f.addEquality(n.Into[i].Ref(), e, n.Has)
 		}
 	case Unnest:
-		if f.keys = product(f.keys, [][]ID{{n.Into[len(n.Into)-1].ID}}); !n.Distinct && len(n.Into) == 1 {
+		f.keys = product(f.keys, [][]ID{{n.Into[len(n.Into)-1].ID}})
+		if !n.Distinct && len(n.Into) == 1 {
 			f.keys = nil
 		}
 	case Window:
-		if f.addEquality(n.Into[0].Ref(), n.Into[1].Ref(), n.Has); n.Windows.Slide != n.Windows.Size {
+		f.addEquality(n.Into[0].Ref(), n.Into[1].Ref(), n.Has)
+		if n.Windows.Slide != n.Windows.Size {
 			f.keys = product(f.keys, [][]ID{{n.Into[0].ID}})
 		}
 	case Join:

@@ -33,7 +33,8 @@ func (cs *Columns) Share(n *Node) *Node {
 		}
 	}
 	cs.shared = append(cs.shared, &Node{Op: View, Name: ref.Name, In: []*Node{own}, Keys: parameters, Columns: [][]ID{ref.From, nil}})
-	if cs.sharedSize += n.Size(); cs.references == nil {
+	cs.sharedSize += n.Size()
+	if cs.references == nil {
 		cs.references = map[*Node]*Node{}
 	}
 	cs.references[n] = ref

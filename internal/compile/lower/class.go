@@ -45,7 +45,8 @@ type labelled struct {
 
 func (ls *labels) intern(d digest, name string, t vec.Type) label {
 	if ls.byDigest[d] == 0 {
-		if ls.all = append(ls.all, labelled{d, name, t}); ls.byDigest == nil {
+		ls.all = append(ls.all, labelled{d, name, t})
+		if ls.byDigest == nil {
 			ls.byDigest = map[digest]label{}
 		}
 		ls.byDigest[d] = label(len(ls.all))
@@ -214,7 +215,8 @@ func (k *classifier) compute(c *class, n *algebra.Node) {
 		if n.Op == algebra.Table {
 			name = n.Into[i].Name
 		}
-		if k.labelled[n.Into[i].ID] = e.Column; e.Op != scalar.Column {
+		k.labelled[n.Into[i].ID] = e.Column
+		if e.Op != scalar.Column {
 			k.define(c, n.Into[i], name, definition{expr: e}, k.text(e))
 		}
 	}
@@ -223,7 +225,8 @@ func (k *classifier) compute(c *class, n *algebra.Node) {
 func (k *classifier) table(n *algebra.Node) *class {
 	var names []string
 	for _, id := range append(slices.Clip(n.Keys), n.Time) {
-		if names = append(names, ""); id != 0 {
+		names = append(names, "")
+		if id != 0 {
 			names[len(names)-1] = n.Column(id).Name
 		}
 	}
@@ -249,7 +252,8 @@ func (k *classifier) join(n *algebra.Node) *class {
 		if side == 1 && input.Reads(n.In[0]) {
 			k.depth++
 		}
-		if in = append(in, k.classify(input)); n.Columns != nil {
+		in = append(in, k.classify(input))
+		if n.Columns != nil {
 			keys = append(keys, k.labelled.All(n.Columns[side]))
 		}
 		for _, column := range input.Output() { // both sides can have the same labels
@@ -265,7 +269,8 @@ func (k *classifier) join(n *algebra.Node) *class {
 	own.Columns = keys
 	c := k.class(own, in, k.digests(slices.Concat(keys...)), k.text(own.Exprs...))
 	maps.Copy(c.defs, defs)
-	if c.need(algebra.ColumnsOf(own.Exprs...)...); n.Op == algebra.Lookup {
+	c.need(algebra.ColumnsOf(own.Exprs...)...)
+	if n.Op == algebra.Lookup {
 		c.node.Time = defs[k.labelled[n.In[0].EventTime()]].from[0]
 		in[0].need(c.node.Time)
 	}
@@ -282,7 +287,8 @@ func (k *classifier) reference(n *algebra.Node) *class {
 		c = k.class(n, []*class{c}, k.digests(k.labelled.All(n.Keys)))
 	}
 	for i, column := range n.Into {
-		if k.labelled[column.ID] = k.labelled[n.From[i]]; len(n.Keys) > 0 {
+		k.labelled[column.ID] = k.labelled[n.From[i]]
+		if len(n.Keys) > 0 {
 			k.define(c, column, "value", definition{}, k.of(k.labelled[n.From[i]]).digest)
 		}
 	}

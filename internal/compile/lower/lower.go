@@ -92,7 +92,8 @@ func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result
 		if shown[c] && n.Op != algebra.Table {
 			return "state " + op.Base().State.Name + ", as above", true
 		}
-		if shown[c] = true; l.deriver.Of(op).Bounded {
+		shown[c] = true
+		if l.deriver.Of(op).Bounded {
 			return "state " + op.Base().State.Name + ", bounded", false
 		}
 		return "state " + op.Base().State.Name, false

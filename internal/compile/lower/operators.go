@@ -71,7 +71,8 @@ func (o *building) exchange(kind string, key []label) rel.Exchange {
 // ownField returns the field of a column under a name that no other field of the operator has.
 func (o *building) ownField(column label) types.Field {
 	f := o.field(column)
-	if o.names[f.Name]++; o.names[f.Name] > 1 {
+	o.names[f.Name]++
+	if o.names[f.Name] > 1 {
 		f.Name += "#" + strconv.Itoa(o.names[f.Name])
 	}
 	return f
@@ -149,7 +150,8 @@ func (o *building) aggregate() rel.Operator {
 	}
 	called, w := o.called(o.c), o.n.Windows
 	a := &rel.Aggregate{Exchange: o.exchange("groups", o.n.Keys), Emit: plan.EmitUpdates, Total: o.n.Total || len(o.c.in) == 0}
-	if a.Values = o.values(called); len(called) == 0 { // a group lasts as long as it counts a row
+	a.Values = o.values(called)
+	if len(called) == 0 { // a group lasts as long as it counts a row
 		a.Values = []rel.Value{rel.NewValue(types.Field{Name: "#rows", Type: types.Int}, aggfunc.Count, "", "count()", nil)}
 	}
 	if w != (algebra.Windows{}) {
@@ -286,7 +288,8 @@ func (o *building) ordering(order []algebra.Sort) (described rel.Ordering) {
 	var texts []string
 	for _, s := range order {
 		described.Descending = append(described.Descending, s.Descending)
-		if texts = append(texts, o.of(s.Column).name); s.Descending {
+		texts = append(texts, o.of(s.Column).name)
+		if s.Descending {
 			texts[len(texts)-1] = fmt.Sprint(o.of(s.Column).name, " desc")
 		}
 	}

@@ -15,7 +15,8 @@ func (l *Lowerer) Store(r *Result) *rel.View {
 	keyLength := 0
 	// Values without a declared type can differ and yet have one key, as JSON's null and SQL's do.
 	for keyLength < len(columns) && !r.root.Unique(r.root.Columns[0][:keyLength]...) {
-		if keyLength++; untyped(columns[keyLength-1].Type.Type) {
+		keyLength++
+		if untyped(columns[keyLength-1].Type.Type) {
 			keyLength = len(columns)
 		}
 	}

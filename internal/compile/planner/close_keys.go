@@ -40,7 +40,8 @@ func closeJoin(n *node) {
 	if n.Between == nil || n.NullsMatch {
 		return
 	}
-	if n.NullsMatch = true; n.Kind == algebra.Full { // the null keys of an interval join always match
+	n.NullsMatch = true
+	if n.Kind == algebra.Full { // the null keys of an interval join always match
 		n.Exprs = slices.Concat(notNull, n.Exprs)
 	} else {
 		n.In[1] = algebra.Where(n.In[1], notNull...)

@@ -93,7 +93,8 @@ func estimateAttached(left part, join *node) estimate {
 	})
 	switch {
 	case !join.Kind.Pairs():
-		if factor = 0.5; hasKey {
+		factor = 0.5
+		if hasKey {
 			e.risk = onKey
 		}
 		if join.Kind == algebra.Semi {

@@ -69,7 +69,8 @@ func applyRules(root *node, columns *algebra.Columns) (*node, error) {
 		if columns.Limit.Reached() {
 			return nil, scalar.ErrLimit
 		}
-		if root = r.Apply(root, columns); root.Size() > MaxNodes || columns.SharedSize() > MaxWork {
+		root = r.Apply(root, columns)
+		if root.Size() > MaxNodes || columns.SharedSize() > MaxWork {
 			return nil, ErrTooLarge
 		}
 	}

@@ -93,7 +93,8 @@ func TestRepeatedSubtreesAreShared(t *testing.T) {
 				t.Errorf("%s, where %s: the stored plan is another one: %v", level, condition, err)
 			}
 		}
-		if slices.Sort(fingerprints); len(slices.Compact(fingerprints)) != 3 {
+		slices.Sort(fingerprints)
+		if len(slices.Compact(fingerprints)) != 3 {
 			t.Errorf("%s: different queries have one fingerprint", level)
 		}
 	}

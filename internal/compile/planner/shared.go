@@ -34,7 +34,8 @@ func withShared(root *node, columns *algebra.Columns) (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if trees, size = append(trees, planned), size+planned.Size(); size > MaxNodes {
+		trees, size = append(trees, planned), size+planned.Size()
+		if size > MaxNodes {
 			return nil, ErrTooLarge
 		}
 	}

@@ -56,7 +56,8 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 
 // guardsOf returns the conditions of a left join that keep a subquery away from rows for which it could fail.
 func guardsOf(kind algebra.Kind, left, right *node, on []*expr) []*expr {
-	if guards, _ := split(on, left.Computes); kind == algebra.Left && len(right.Free()) > 0 && right.Contains((*node).CanFail) {
+	if kind == algebra.Left && len(right.Free()) > 0 && right.Contains((*node).CanFail) {
+		guards, _ := split(on, left.Computes)
 		return guards
 	}
 	return nil
@@ -174,7 +175,8 @@ func (u unnester) partition(n *node, conditions []*expr, outer *node) bool {
 		var key []id
 		n.In[0], key = u.columns.Compute(in, "key", eq.l)
 		n.Keys = algebra.Distinct(slices.Concat(n.Keys, key)...)
-		if conditions[i] = sqlfunc.Compare("=", n.In[0].Ref(key[0]), eq.r); eq.nullsMatch {
+		conditions[i] = sqlfunc.Compare("=", n.In[0].Ref(key[0]), eq.r)
+		if eq.nullsMatch {
 			conditions[i] = sqlfunc.NotDistinct(n.In[0].Ref(key[0]), eq.r)
 		}
 	}

@@ -110,7 +110,8 @@ func ValueFields(values []Value) (all []types.Field) {
 func (a *Aggregate) ValueColumns() []state.Column {
 	all := types.StateColumns(ValueFields(a.Values))
 	for i, v := range a.Values {
-		if all[i].Agg = v.Fn; v.Param != "" {
+		all[i].Agg = v.Fn
+		if v.Param != "" {
 			all[i].Agg += "(" + v.Param + ")"
 		}
 	}
@@ -154,7 +155,8 @@ func (a *Aggregate) IgnoresRetractions() bool {
 
 func (a *Aggregate) link(f func(Node) Node) {
 	var late Node
-	if a.Exchange.link(f); a.Late != nil {
+	a.Exchange.link(f)
+	if a.Late != nil {
 		late = a.Late
 	}
 	a.Late, _ = f(late).(*LateRows)

@@ -161,7 +161,8 @@ func (l *StateLookup) link(f func(Node) Node) {
 
 func (l *StateLookup) derive(d *Deriver) Properties {
 	p := d.forwarded(l)
-	if p.Deterministic = false; l.AsOf() {
+	p.Deterministic = false
+	if l.AsOf() {
 		// The rows leave when the table's watermark lets them. They keep their event time only if they wait for it.
 		p.Sources, p.CanBeLate, p.Bounded = union(p.Sources, d.results(l.In.Base()).Sources), false, true
 		p.Timed = !slices.ContainsFunc(l.Inputs, func(in *Input) bool {

@@ -48,7 +48,8 @@ func (t *TopN) derive(d *Deriver) Properties {
 		return p
 	}
 	p.Producers = []Operator{t}
-	if p.Key, p.Unique = t.ownKey(); p.Unique && t.Ranking == RowNumber && !t.Spaced {
+	p.Key, p.Unique = t.ownKey()
+	if p.Unique && t.Ranking == RowNumber && !t.Spaced {
 		p.Key = append(p.Key, IDs(t.Results)...)
 	} else {
 		p.Key, p.Unique = d.carriedKey(&t.Shuffle, 0)
@@ -103,7 +104,8 @@ func (o *Over) Calls() []aggfunc.Call {
 
 func (o *Over) derive(d *Deriver) Properties {
 	p := d.results(&o.Exchange)
-	if p.Timed = o.ByEventTime(); !p.Timed {
+	p.Timed = o.ByEventTime()
+	if !p.Timed {
 		p.Producers = []Operator{o}
 	}
 	p.Key, p.Unique = d.carriedKey(&o.Shuffle, 0)

@@ -64,7 +64,8 @@ func (b *Builder) fold(e *Expr) *Expr {
 	var ctx Context
 	var out vec.Column
 	p.Eval(&ctx, &vec.Rows{N: 1}, nil, &out)
-	switch b.constants += p.budget.total; {
+	b.constants += p.budget.total
+	switch {
 	case b.constants > maxConstants, len(ctx.Errs) > 0 && errors.Is(ctx.Errs[0].Err, ErrTooLarge):
 		return b.ErrorAtOperator(e.Source, "", "the constants of the expression take more than %d MiB", maxConstants>>20)
 	case len(ctx.Errs) > 0:
@@ -75,7 +76,8 @@ func (b *Builder) fold(e *Expr) *Expr {
 
 // Not negates a condition. operator is its spelling.
 func (b *Builder) Not(s Source, operator string, x *Expr) *Expr {
-	if x = b.Coerce(x, tBool, operator, "a condition"); x.bad() {
+	x = b.Coerce(x, tBool, operator, "a condition")
+	if x.bad() {
 		return x
 	}
 	return b.fold(node(s, Not, tBool, x.Type.Nullable, x))
@@ -92,12 +94,14 @@ func (b *Builder) Logic(s Source, op Op, operator string, l, r *Expr) *Expr {
 
 // If returns yes in the rows where the condition is true, and no in the others.
 func (b *Builder) If(s Source, condition, yes, no *Expr) *Expr {
-	if condition = b.Coerce(condition, tBool, "? :", "a condition"); anyBad(condition, yes, no) {
+	condition = b.Coerce(condition, tBool, "? :", "a condition")
+	if anyBad(condition, yes, no) {
 		return &Expr{Source: s}
 	}
 	arms := []*Expr{yes, no}
 	t, ok := b.unify(arms)
-	if yes, no = arms[0], arms[1]; !ok {
+	yes, no = arms[0], arms[1]
+	if !ok {
 		return b.Errorf(s, "", "both results of ? : need one type, %s and %s", yes.Describe(), no.Describe())
 	}
 	return b.fold(node(s, If, t, yes.Type.Nullable || no.Type.Nullable, condition, yes, no))

@@ -35,7 +35,8 @@ func (b *Builder) Call(s Source, f *Function, args ...*Expr) *Expr {
 	}
 	passesNull := f.nulls == nullPasses && slices.ContainsFunc(args, func(a *Expr) bool { return a.Type.Nullable })
 	e := node(s, Apply, t, passesNull || f.nullable || t.Kind == vec.Any, args...)
-	if e.Func = f; f.impure {
+	e.Func = f
+	if f.impure {
 		e.N = b.site(s)
 	}
 	switch {
@@ -158,7 +159,8 @@ func (b *Builder) misapplied(s Source, f *Function, args []*Expr) *Expr {
 	}
 	descriptions := make([]string, len(args))
 	for i, a := range args {
-		if descriptions[i] = a.Describe(); !f.takesAt(i, len(args), a.Type.Type) {
+		descriptions[i] = a.Describe()
+		if !f.takesAt(i, len(args), a.Type.Type) {
 			return b.Errorf(a.Source, hint, "%s, %s", f.needs(i, len(args)), a.Describe())
 		}
 	}

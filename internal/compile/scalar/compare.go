@@ -322,7 +322,8 @@ func (k *compareKernel) compare(m *machine, a *vec.Column, sel []int32, out *vec
 		k.some = k.some[:0]
 		for _, r := range sel {
 			if x, y := a.IsNull(int(r)), b.IsNull(int(r)); x || y {
-				if o[r] = k.nulls(x, y); k.threeValued {
+				o[r] = k.nulls(x, y)
+				if k.threeValued {
 					out.SetNull(int(r))
 				}
 			} else {

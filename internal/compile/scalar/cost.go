@@ -59,7 +59,8 @@ func (c *Cost) of(e *Expr, size func(ColumnID) float64, elements []float64) floa
 		var body Cost
 		list := c.of(e.Args[0], size, elements)
 		result := body.of(e.Args[1], size, append(slices.Clip(elements), list))
-		if c.built(list, body.Memory+4*value.Size); e.Name != "map" {
+		c.built(list, body.Memory+4*value.Size)
+		if e.Name != "map" {
 			result = 1
 		}
 		return min(list*max(result, 1), MaxMemory)
@@ -67,7 +68,8 @@ func (c *Cost) of(e *Expr, size func(ColumnID) float64, elements []float64) floa
 	}
 	var first, last, sum float64
 	for i, a := range e.Args {
-		if last = c.of(a, size, elements); i == 0 {
+		last = c.of(a, size, elements)
+		if i == 0 {
 			first = last
 		}
 		sum += last

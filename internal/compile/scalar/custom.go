@@ -171,11 +171,13 @@ type goType struct {
 }
 
 func goTypeOf(t reflect.Type) (g goType, ok bool) {
-	if g.pointer = t.Kind() == reflect.Pointer; g.pointer {
+	g.pointer = t.Kind() == reflect.Pointer
+	if g.pointer {
 		t = t.Elem()
 	}
 	g.typ = t
-	if g.vec.Kind = scalarKind(t); g.vec.Kind != vec.Null {
+	g.vec.Kind = scalarKind(t)
+	if g.vec.Kind != vec.Null {
 		return g, true
 	}
 	if t.Kind() == reflect.Slice && t.Name() == "" {

@@ -180,7 +180,8 @@ func (e *Expr) Format(column func(ColumnID) string) string {
 	case And, Or, In:
 		return "(" + strings.Join(args, " "+name+" ") + ")"
 	case Compare:
-		if name = e.Name; e.N == ThreeValued {
+		name = e.Name
+		if e.N == ThreeValued {
 			name = strings.NewReplacer("==", "=", "!=", "<>").Replace(name)
 		}
 		return "(" + strings.Join(args, " "+name+" ") + ")"
@@ -189,7 +190,8 @@ func (e *Expr) Format(column func(ColumnID) string) string {
 	case Lambda:
 		name = e.Name
 	case Apply:
-		if name = e.Func.name; e.Func.operator && len(args) == 2 {
+		name = e.Func.name
+		if e.Func.operator && len(args) == 2 {
 			return "(" + strings.Join(args, " "+name+" ") + ")"
 		}
 		if e.Name != "" {

@@ -36,7 +36,8 @@ func parseJSON(c *callKernel, m *machine, args []*vec.Column, sel []int32, out *
 			continue
 		}
 		size, _ := value.Measure(v, MaxMemory)
-		if out.Any[r] = v; !m.charge(r, max(0, size-len(text)), out) || v.IsNull() {
+		out.Any[r] = v
+		if !m.charge(r, max(0, size-len(text)), out) || v.IsNull() {
 			out.SetNull(int(r))
 		}
 	}

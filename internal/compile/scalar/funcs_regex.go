@@ -85,7 +85,8 @@ func regexExtract(re *regexp.Regexp, _ *machine, args []*vec.Column, r int32, ou
 		return err
 	}
 	s, found := args[0].Str[r], false
-	if out.Str[r], found = submatch(s, re.FindSubmatchIndex(s), group); !found {
+	out.Str[r], found = submatch(s, re.FindSubmatchIndex(s), group)
+	if !found {
 		out.SetNull(int(r))
 	}
 	return nil
@@ -165,7 +166,8 @@ func nextReference(re *regexp.Regexp, template []byte) (literal []byte, group in
 	} else if len(name) == 0 {
 		return template[:len(literal)+1], -1, bytes.TrimPrefix(rest, []byte("$")), nil
 	}
-	if group = re.SubexpIndex(vec.Text(name)); group < 0 {
+	group = re.SubexpIndex(vec.Text(name))
+	if group < 0 {
 		if group, err = strconv.Atoi(vec.Text(name)); err != nil || group < 0 || group > re.NumSubexp() {
 			return nil, 0, nil, fmt.Errorf("the pattern has no group %.40s", name)
 		}

@@ -164,7 +164,8 @@ func (f *Function) plan(args []*Expr) (o *overload, run loop, result vec.Type) {
 	case len(candidates) == 1:
 		return candidates[0], nil, candidates[0].result
 	default:
-		if result = candidates[0].result; slices.ContainsFunc(candidates, func(o *overload) bool { return o.result != result }) {
+		result = candidates[0].result
+		if slices.ContainsFunc(candidates, func(o *overload) bool { return o.result != result }) {
 			result = tAny
 		}
 		return nil, (&dynamicCall{candidates: candidates}).run, result

@@ -72,7 +72,8 @@ func (k *inKernel) prepare(x vec.Kind, list value.Value) {
 	k.hasNull = hasNull
 	switch x {
 	case vec.String:
-		if k.strings = strings; len(strings) <= mostFew {
+		k.strings = strings
+		if len(strings) <= mostFew {
 			k.few = slices.Sorted(maps.Keys(strings))
 		}
 	case vec.Int, vec.Time:

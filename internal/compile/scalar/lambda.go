@@ -41,7 +41,8 @@ func newLambdaKernel(e *Expr, in *columns) kernel {
 		list: newKernel(e.Args[0], in), body: newKernel(e.Args[1], inner), t: e.Type.Type, rowSize: value.Size * e.N,
 		finish: (*lambdaKernel).quantify, all: e.Name == "all",
 	}
-	switch k.captured = inner.captured; e.Name {
+	k.captured = inner.captured
+	switch e.Name {
 	case "filter":
 		k.finish = (*lambdaKernel).keep
 	case "map":

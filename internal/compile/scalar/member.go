@@ -30,7 +30,8 @@ func (b *Builder) Member(s Source, base, index *Expr, optional bool) *Expr {
 		return b.Errorf(s, "", "%s and has no [ ]", base.Describe())
 	}
 	if base.Type.Kind != vec.Any || !byName && index.Type.Kind != vec.Any {
-		if index = b.Coerce(index, tInt, "[ ]", "an int"); index.bad() {
+		index = b.Coerce(index, tInt, "[ ]", "an int")
+		if index.bad() {
 			return index
 		}
 	}

@@ -95,7 +95,8 @@ func (f *Function) MarshalJSON() ([]byte, error) {
 func (f *Function) UnmarshalJSON(text []byte) error {
 	var r functionRef
 	err := json.Unmarshal(text, &r)
-	if *f = (Function{name: r.Name, operator: r.Operator, custom: r.Custom}); r.Defined {
+	*f = (Function{name: r.Name, operator: r.Operator, custom: r.Custom})
+	if r.Defined {
 		f.defined = &Definition{ID: r.Name}
 	}
 	return err
@@ -110,7 +111,8 @@ func (fs *Functions) Link(e *Expr) error {
 		ref := n.Func
 		switch {
 		case ref.custom:
-			if n.Func = nil; fs.Custom(ref.name) != nil {
+			n.Func = nil
+			if fs.Custom(ref.name) != nil {
 				n.Func = fs.Custom(ref.name).f
 			}
 		case ref.defined != nil:

@@ -270,7 +270,8 @@ func (a *aggregation) largestScale(v Value) *scalar.Expr {
 	}
 	each := scale(v.scaledText())
 	slices.Sort(possible)
-	if possible = slices.Compact(possible); len(possible) != 2 || possible[0] == Varying {
+	possible = slices.Compact(possible)
+	if len(possible) != 2 || possible[0] == Varying {
 		return a.part(aggfunc.Max, Int4, each).X
 	}
 	smaller, larger := integer(int(possible[0])).X, integer(int(possible[1])).X

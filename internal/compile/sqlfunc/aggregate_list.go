@@ -239,7 +239,8 @@ func checkShare(share float64) error {
 
 func (a *aggregation) buildStringAgg() (Value, error) {
 	text, delimiter := a.Args[0], a.Args[1]
-	if a.Filter = And(a.Filter, present(text.X)); isConstant(delimiter.X) {
+	a.Filter = And(a.Filter, present(text.X))
+	if isConstant(delimiter.X) {
 		return Call("array_to_string", a.sorted(text), FirstNotNull(delimiter, literal("")))
 	}
 	return Value{X: joinPairs.node(a.sorted(op("jsonb_build_array", delimiter, text)).X), Type: Text}, nil
@@ -252,7 +253,8 @@ func (a *aggregation) sumDistinct(v Value) Value {
 	sum := func(x *scalar.Expr, t Type) *scalar.Expr {
 		return sumOfList.typed(t.code(), t, values.sorted(Value{X: x, Type: t}).X)
 	}
-	if v.Type.Precision = 0; v.Type == Numeric {
+	v.Type.Precision = 0
+	if v.Type == Numeric {
 		text := sum(v.scaledText(), scaled)
 		return varying(withoutScale.node(text), text)
 	}

@@ -52,7 +52,8 @@ func Cast(v Value, to Type, how Coercion) (Value, error) {
 	if literal {
 		v.Type = Text
 	}
-	if v = convert(v, to.Plain()); to.Precision > 0 && v.Type != to {
+	v = convert(v, to.Plain())
+	if to.Precision > 0 && v.Type != to {
 		v = restrict(v, to, how == Explicit)
 	}
 	if err := Failure(v.X); literal && err != nil { // PostgreSQL reads a literal at once, wherever it stands
@@ -121,7 +122,8 @@ var (
 		return columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
 			a, o := args[0].Int, out.Int
 			for _, r := range sel {
-				if o[r] = a[r]; a[r]<<unused>>unused != a[r] {
+				o[r] = a[r]
+				if a[r]<<unused>>unused != a[r] {
 					c.Fail(r, outOfRange(t))
 				}
 			}
@@ -132,7 +134,8 @@ var (
 		return columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
 			a, o := args[0].Dec, out.Dec
 			for _, r := range sel {
-				if o[r] = a[r]; int(-a[r].Exponent()) > t.Scale || a[r].IntDigits() > t.Precision-t.Scale {
+				o[r] = a[r]
+				if int(-a[r].Exponent()) > t.Scale || a[r].IntDigits() > t.Precision-t.Scale {
 					var err error
 					if o[r], err = fitDecimal(a[r], t); err != nil {
 						c.Fail(r, err)

@@ -70,7 +70,8 @@ func In(x Value, constants []Value) *scalar.Expr {
 	var tests []*scalar.Expr
 	for _, c := range constants {
 		k := Key(c)
-		if tests = append(tests, Compare("=", key, k)); isNull(k) {
+		tests = append(tests, Compare("=", key, k))
+		if isNull(k) {
 			null = Null(Bool).X
 		} else {
 			list = append(list, k.Value.Value)

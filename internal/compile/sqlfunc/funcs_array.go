@@ -22,7 +22,8 @@ var (
 		return a[i-1], nil
 	}))
 	sliceOf = helper("slice(any[],int4,int4) any[]", fn3(func(a list, from, to int64) (list, error) {
-		if from, to = max(from, 1), min(to, int64(len(a))); from > to {
+		from, to = max(from, 1), min(to, int64(len(a)))
+		if from > to {
 			return nil, nil
 		}
 		return a[from-1 : to], nil
@@ -192,7 +193,8 @@ func stringToArray(s, separator, null value.Value) (all list, err error) {
 		parts = strings.SplitSeq(s.Str(), separator.Str())
 	}
 	for part := range parts {
-		if all = append(all, value.StringOf(part)); !null.IsNull() && part == null.Str() {
+		all = append(all, value.StringOf(part))
+		if !null.IsNull() && part == null.Str() {
 			all[len(all)-1] = value.NullValue()
 		}
 		if err := affordable(int64(len(all)) * value.Size); err != nil {

@@ -66,7 +66,8 @@ func (w width) add(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Co
 	a, b, o := args[0].Int, args[1].Int, out.Int
 	for _, r := range sel {
 		n := a[r] + b[r]
-		if o[r] = n; (n > a[r]) != (b[r] > 0) || w.wrap(n) != n {
+		o[r] = n
+		if (n > a[r]) != (b[r] > 0) || w.wrap(n) != n {
 			c.Fail(r, outOfRange(w.t))
 		}
 	}
@@ -76,7 +77,8 @@ func (w width) subtract(c scalar.Caller, args []*vec.Column, sel []int32, out *v
 	a, b, o := args[0].Int, args[1].Int, out.Int
 	for _, r := range sel {
 		n := a[r] - b[r]
-		if o[r] = n; (n < a[r]) != (b[r] > 0) || w.wrap(n) != n {
+		o[r] = n
+		if (n < a[r]) != (b[r] > 0) || w.wrap(n) != n {
 			c.Fail(r, outOfRange(w.t))
 		}
 	}
@@ -89,7 +91,8 @@ func (w width) multiply(c scalar.Caller, args []*vec.Column, sel []int32, out *v
 		high, low := bits.Mul64(uint64(x), uint64(y))
 		n := int64(low)
 		// The high word of the signed product is that of the unsigned one, less each operand where the other is negative.
-		if o[r] = n; int64(high)-x>>63&y-y>>63&x != n>>63 || w.wrap(n) != n {
+		o[r] = n
+		if int64(high)-x>>63&y-y>>63&x != n>>63 || w.wrap(n) != n {
 			c.Fail(r, outOfRange(w.t))
 		}
 	}

@@ -221,7 +221,8 @@ func followPath(c scalar.Caller, j jsonb, path list) (jsonb, error) {
 			next, err = elementOfJSON(j.Elements(), i)
 			ok = err == nil
 		}
-		if j = next; !ok {
+		j = next
+		if !ok {
 			return "", errNull
 		}
 	}

@@ -170,7 +170,8 @@ func smallQuotient(a, b decimal.Decimal, shift int, nearest bool) (_ int64, ok b
 		return 0, false
 	}
 	q, rest := bits.Div64(high, low, divisor)
-	if ok = q < math.MaxInt64; nearest && rest >= divisor-rest {
+	ok = q < math.MaxInt64
+	if nearest && rest >= divisor-rest {
 		q++
 	}
 	return int64(q), ok

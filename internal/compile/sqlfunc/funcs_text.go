@@ -156,7 +156,8 @@ func octets(s string) int64     { return int64(len(s)) }
 // offsetOf returns the length in bytes of the first n characters.
 func offsetOf(s string, n int64) int {
 	for i := range s {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			return i
 		}
 	}
@@ -216,7 +217,8 @@ func splitPart(s, separator string, n int64) (string, error) {
 		n += int64(strings.Count(s, separator)) + 2
 	}
 	for part := range strings.SplitSeq(s, separator) {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			return part, nil
 		}
 	}
@@ -233,7 +235,8 @@ func pad(s string, n int64, fill string, left bool) (string, error) {
 		return "", err
 	}
 	fill = strings.Repeat(fill, int(times))
-	if fill = fill[:offsetOf(fill, missing)]; left {
+	fill = fill[:offsetOf(fill, missing)]
+	if left {
 		return fill + s, nil
 	}
 	return s + fill, nil
@@ -303,7 +306,8 @@ func format(args []Value) (Value, error) {
 	parts := []Value{literal("")}
 	for rest := text.Str(); ; rest = rest[1:] {
 		before, after, found := strings.Cut(rest, "%")
-		switch parts, rest = append(parts, literal(before)), after; {
+		parts, rest = append(parts, literal(before)), after
+		switch {
 		case !found:
 			return concat("format", parts)
 		case strings.HasPrefix(rest, "%"):
@@ -333,7 +337,8 @@ func encode(s, encoding string) (string, error) {
 		const line = 57 // bytes, which are 76 characters
 		var out []byte
 		for part := range slices.Chunk(vec.Raw(s), line) {
-			if out = base64.StdEncoding.AppendEncode(out, part); len(part) == line {
+			out = base64.StdEncoding.AppendEncode(out, part)
+			if len(part) == line {
 				out = append(out, '\n')
 			}
 		}

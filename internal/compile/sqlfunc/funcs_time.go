@@ -267,7 +267,8 @@ func makeTimestamp(a []value.Value) (stamp, error) {
 
 // carry moves whole units from low to high, and leaves both with the same sign.
 func carry(high, low, unit int64) (_, _ int64) {
-	switch high, low = high+low/unit, low%unit; {
+	high, low = high+low/unit, low%unit
+	switch {
 	case high > 0 && low < 0:
 		return high - 1, low + unit
 	case high < 0 && low > 0:

@@ -261,7 +261,8 @@ func fnN[R any](f func(args []value.Value) (R, error)) kernel {
 		return rows(func(args []*vec.Column, r int32) (R, error) {
 			size := 0
 			for i, a := range args {
-				if values[i] = a.Value(int(r)); values[i].Kind() == value.String {
+				values[i] = a.Value(int(r))
+				if values[i].Kind() == value.String {
 					size += len(values[i].Str())
 				}
 			}

@@ -98,7 +98,8 @@ type piece struct {
 }
 
 func (t *translator) fail(reason string) {
-	if t.rest = ""; t.err == nil {
+	t.rest = ""
+	if t.err == nil {
 		t.err = errors.New(reason)
 	}
 }
@@ -110,7 +111,8 @@ func (t *translator) skip(prefix string) (ok bool) {
 
 func (t *translator) next() rune {
 	r, size := utf8.DecodeRuneInString(t.rest)
-	if t.rest = t.rest[size:]; size == 0 {
+	t.rest = t.rest[size:]
+	if size == 0 {
 		t.fail("ends too early")
 	}
 	return r
@@ -127,7 +129,8 @@ func (t *translator) alternatives() piece {
 	p := piece{varies: true}
 	var texts, literals []string
 	for _, b := range branches {
-		if texts, p.empty = append(texts, b.text), p.empty || b.empty; b.text != "^" && b.text != "$" {
+		texts, p.empty = append(texts, b.text), p.empty || b.empty
+		if b.text != "^" && b.text != "$" {
 			literals = append(literals, b.literal)
 		}
 	}
@@ -149,7 +152,8 @@ func (t *translator) sequence() piece {
 		p := t.quantified(t.atom())
 		// In (^|&)x, the x decides between the alternatives.
 		t.ambiguous = t.ambiguous || starts != "" && (p.literal == "" || strings.Contains(starts, p.literal[:1]))
-		if starts = p.starts; all.exact {
+		starts = p.starts
+		if all.exact {
 			all.literal += p.literal
 		}
 		all.text, all.exact, all.empty, all.varies = all.text+p.text, all.exact && p.exact, all.empty && p.empty, all.varies || p.varies
@@ -210,7 +214,8 @@ func (t *translator) atom() piece {
 			t.fail("has an invalid quantifier")
 		}
 	case '\\':
-		if r = t.next(); classes[r] != "" {
+		r = t.next()
+		if classes[r] != "" {
 			return piece{text: "[" + classes[r] + "]"}
 		}
 		if constraints[r] != "" {
@@ -232,11 +237,13 @@ func (t *translator) group() piece {
 	} else if t.skip("?") {
 		t.fail("has a lookahead, a lookbehind or an option, which are not supported")
 	}
-	if t.depth++; t.depth > 100 {
+	t.depth++
+	if t.depth > 100 {
 		t.fail("is nested too deeply")
 	}
 	p := t.alternatives()
-	if t.depth--; !t.skip(")") {
+	t.depth--
+	if !t.skip(")") {
 		t.fail("has unbalanced parentheses")
 	}
 	p.text, p.group, p.anchor = open+p.text+")", true, false
@@ -275,11 +282,13 @@ func (t *translator) bracket() string {
 		to := from
 		if !strings.HasPrefix(t.rest, "-]") && t.skip("-") {
 			var other string
-			if to, other = t.member(); class+other != "" || to < from || strings.HasPrefix(t.rest, "-") && !strings.HasPrefix(t.rest, "-]") {
+			to, other = t.member()
+			if class+other != "" || to < from || strings.HasPrefix(t.rest, "-") && !strings.HasPrefix(t.rest, "-]") {
 				t.fail("has an invalid range")
 			}
 		}
-		if text.WriteString(class); class == "" {
+		text.WriteString(class)
+		if class == "" {
 			text.WriteString(t.span(from, to))
 		}
 	}
@@ -290,8 +299,10 @@ var namedClass = regexp.MustCompile(`^\[:(alnum|alpha|ascii|blank|digit|graph|lo
 
 // member reads a character or a class within brackets.
 func (t *translator) member() (r rune, class string) {
-	if class = namedClass.FindString(t.rest); class != "" {
-		if t.skip(class); t.fold && (class == "[:lower:]" || class == "[:upper:]") {
+	class = namedClass.FindString(t.rest)
+	if class != "" {
+		t.skip(class)
+		if t.fold && (class == "[:lower:]" || class == "[:upper:]") {
 			class = "[:alpha:]"
 		}
 		return 0, class
@@ -299,10 +310,12 @@ func (t *translator) member() (r rune, class string) {
 	if t.skip("[:") || t.skip("[.") || t.skip("[=") {
 		t.fail("has a class that is not supported")
 	}
-	if r = t.next(); r != '\\' {
+	r = t.next()
+	if r != '\\' {
 		return r, ""
 	}
-	if r = t.next(); classes[r] != "" {
+	r = t.next()
+	if classes[r] != "" {
 		return 0, classes[r]
 	}
 	return t.escaped(r), ""

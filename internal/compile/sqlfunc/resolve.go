@@ -150,7 +150,8 @@ func unresolved(name string, overloads []*function, args []Type, ambiguous bool)
 	hint := "cast an argument"
 	var forms []string
 	for _, f := range overloads {
-		if form := describeCall(name, f.params); !isOperator(name) || len(args) > 0 && f.param(0).Is(args[0]) {
+		form := describeCall(name, f.params)
+		if !isOperator(name) || len(args) > 0 && f.param(0).Is(args[0]) {
 			forms = append(forms, form)
 		}
 	}

@@ -154,7 +154,8 @@ func timeSeries(from, to stamp, step interval) (all list, err error) {
 	}
 	for direction > 0 && from <= to || direction < 0 && from >= to {
 		v, err := stampValue(from)
-		if all = append(all, v); err == nil {
+		all = append(all, v)
+		if err == nil {
 			err = affordable(int64(len(all)) * value.Size)
 		}
 		if err == nil {

@@ -105,7 +105,8 @@ func (t Type) Is(u Type) bool { return t.Kind == u.Kind && t.Array == u.Array }
 
 // Plain returns the type without modifiers.
 func (t Type) Plain() Type {
-	if t.Precision, t.Scale = 0, 0; t.Kind == Numeric.Kind {
+	t.Precision, t.Scale = 0, 0
+	if t.Kind == Numeric.Kind {
 		t.Scale = Varying
 	}
 	return t

@@ -45,7 +45,8 @@ func Null(t Type) Value { return Constant(t, value.NullValue()) }
 func Constant(t Type, v value.Value) Value {
 	text := "NULL"
 	if !v.IsNull() {
-		if text = scalar.Cut(string(appendText(nil, v, t))); t.category() != "number" {
+		text = scalar.Cut(string(appendText(nil, v, t)))
+		if t.category() != "number" {
 			text = "'" + text + "'"
 		}
 	}
@@ -126,7 +127,8 @@ func Align(all ...Value) []Value {
 	}
 	all = slices.Clone(all)
 	for i, v := range all {
-		if all[i].Type = t; needsText {
+		all[i].Type = t
+		if needsText {
 			all[i].Text = v.scaledText()
 		}
 	}

@@ -224,7 +224,8 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 			s.Parallel = e.Parallel
 		}
 		if to := e.step.To; to != nil && !slices.Contains(to.Feeders, s) {
-			if to.Feeders = append(to.Feeders, s); to.Late != nil {
+			to.Feeders = append(to.Feeders, s)
+			if to.Late != nil {
 				to.Late.Feeders = to.Feeders
 			}
 		}
@@ -245,7 +246,8 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	if goesByEventTime(op) {
 		x.TimeSources = sources
 	}
-	if x.Retracted, x.NeedsCopy = c.Retracted(op), c.NeedsCopy(op); x.Retracted {
+	x.Retracted, x.NeedsCopy = c.Retracted(op), c.NeedsCopy(op)
+	if x.Retracted {
 		for _, p := range c.Producers(op) {
 			x.Producers = append(x.Producers, c.operators[p])
 		}
@@ -260,7 +262,8 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	case *rel.Aggregate:
 		x.Retracts = c.Retracts(op)
 		x.Relayed = x.Retracts && op.Windows.Fixed() != nil
-		if x.FiltersDistinct = !x.Retracts && op.CountsDistinct(); op.Late != nil {
+		x.FiltersDistinct = !x.Retracts && op.CountsDistinct()
+		if op.Late != nil {
 			x.Late = c.operator(op.Late, index, f)
 			c.stage(op.Late)
 		}
@@ -269,7 +272,8 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	case *rel.TopN:
 		x.ExpiresRows = x.State.TTL != nil && !op.Spaced
 	case *rel.StateLookup:
-		if x.In = c.operators[op.In]; op.AsOf() {
+		x.In = c.operators[op.In]
+		if op.AsOf() {
 			x.TimeSources, x.AllTimeSources = x.In.TimeSources, sources
 		}
 	default:
@@ -332,7 +336,8 @@ func (x *Operator) assignSlots(slot int) int {
 		slot++
 	}
 	if l, ok := x.Node.(*rel.Latest); ok && l.Captured {
-		if slot += plan.CaptureExchanges - 1; l.Mirrored() {
+		slot += plan.CaptureExchanges - 1
+		if l.Mirrored() {
 			slot++
 		}
 	}

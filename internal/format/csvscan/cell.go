@@ -138,7 +138,8 @@ func appendNumber(dst, cell []byte, mark byte) ([]byte, bool) {
 	if grouped {
 		for sep := cell[:size]; bytes.HasPrefix(cell, sep); {
 			cell = cell[size:]
-			if n = digits(cell); n != 2 && n != 3 {
+			n = digits(cell)
+			if n != 2 && n != 3 {
 				return dst, false
 			}
 			dst, cell = append(dst, cell[:n]...), cell[n:]

@@ -111,7 +111,8 @@ func (c Cutter) Cut(data []byte) (rec []byte, size int) {
 	case end < 0:
 		return nil, 0
 	default:
-		if rec = Rest(data[:end]); c.Recover && c.Swallows(rec) {
+		rec = Rest(data[:end])
+		if c.Recover && c.Swallows(rec) {
 			return line, lineSize
 		}
 		_, n := Line(data[end:], c.CR)
@@ -145,7 +146,8 @@ func (c Cutter) RowsFollow(data []byte) bool {
 		if size == 0 {
 			break
 		}
-		if data = data[size:]; c.Blank(line) {
+		data = data[size:]
+		if c.Blank(line) {
 			continue
 		}
 		if !c.isRow(line) {
@@ -199,13 +201,15 @@ func Rest(data []byte) []byte {
 func (c Cutter) recordEnd(data []byte, firstLine int) (end int, broken bool) {
 	sep := c.Sep()
 	for i := 0; ; i++ {
-		if i = c.skipSpaces(data, i); c.opensQuote(data, i) {
+		i = c.skipSpaces(data, i)
+		if c.opensQuote(data, i) {
 			for i++; ; i += 2 {
 				n := c.indexQuote(data[i:])
 				if n < 0 || i+n+1 == len(data) {
 					return -1, false // a quote at the very end may be the first of two
 				}
-				if i += n; data[i+1] != '"' {
+				i += n
+				if data[i+1] != '"' {
 					break
 				}
 			}
@@ -271,11 +275,13 @@ func (d Dialect) Split(raw []byte, dst [][]byte, scratch []byte) (fields [][]byt
 	sep := d.Sep()
 	for i := 0; ; i++ {
 		var field []byte
-		if i = d.skipSpaces(raw, i); d.opensQuote(raw, i) {
+		i = d.skipSpaces(raw, i)
+		if d.opensQuote(raw, i) {
 			if field, scratch, i, err = quoted(raw, i, scratch); err != nil {
 				return dst, scratch, err
 			}
-			if i = d.skipSpaces(raw, i); i < len(raw) && raw[i] != sep {
+			i = d.skipSpaces(raw, i)
+			if i < len(raw) && raw[i] != sep {
 				return dst, scratch, &Error{Offset: i, Msg: msgAfterQuote}
 			}
 		} else {

@@ -22,7 +22,8 @@ func (d Dialect) indexQuote(data []byte) int {
 func (d Dialect) splitEscaped(raw []byte, dst [][]byte, scratch []byte) (fields [][]byte, newScratch []byte, err error) {
 	for i := 0; ; i++ {
 		start := len(scratch)
-		if i = d.skipSpaces(raw, i); d.opensQuote(raw, i) {
+		i = d.skipSpaces(raw, i)
+		if d.opensQuote(raw, i) {
 			scratch, i, err = d.appendQuoted(scratch, raw, i)
 		} else {
 			scratch, i, err = d.appendUnquoted(scratch, raw, i)
@@ -54,7 +55,8 @@ func (d Dialect) appendQuoted(text, raw []byte, open int) (_ []byte, end int, er
 		case d.escapes(raw, i), raw[i] == '"' && i+1 < len(raw) && raw[i+1] == '"':
 			i++
 		case raw[i] == '"':
-			if end = d.skipSpaces(raw, i+1); end < len(raw) && raw[end] != d.Sep() {
+			end = d.skipSpaces(raw, i+1)
+			if end < len(raw) && raw[end] != d.Sep() {
 				return text, 0, &Error{Offset: end, Msg: msgAfterQuote}
 			}
 			return text, end, nil
@@ -79,7 +81,8 @@ func (d Dialect) appendUnquoted(text, raw []byte, i int) (_ []byte, end int, err
 		case raw[i] == '\n':
 			return text, 0, &Error{Offset: i, Msg: msgLineFeed}
 		}
-		if text = append(text, raw[i]); escaped || raw[i] != ' ' || !d.Trim {
+		text = append(text, raw[i])
+		if escaped || raw[i] != ' ' || !d.Trim {
 			kept = len(text)
 		}
 	}

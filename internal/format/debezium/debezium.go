@@ -237,7 +237,8 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 	case p.Op.Kind() != value.String:
 		return e, errNoOp
 	}
-	if e.Op = p.operation(); e.Op == 0 {
+	e.Op = p.operation()
+	if e.Op == 0 {
 		return e, fmt.Errorf("op %.20q is not a change of a table", p.Op.Str())
 	}
 	d.locate(r, &e)
@@ -257,7 +258,8 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 // locate sets what the source and the headers say about an event.
 func (d *Decoder) locate(r *batch.Record, e *Event) {
 	source := &d.parts.Source
-	if d.buf = source.appendTable(d.buf[:0]); d.table != string(d.buf) {
+	d.buf = source.appendTable(d.buf[:0])
+	if d.table != string(d.buf) {
 		d.table = string(d.buf)
 	}
 	e.Position, e.Table = source.position(e.Op), d.table
@@ -285,7 +287,8 @@ func (d *Decoder) newRow(r *batch.Record, e *Event) (err error) {
 
 // update sets what an update says about the old row.
 func (d *Decoder) update(r *batch.Record, e *Event) {
-	if e.Before = d.oldRow(); r.Key == nil || slices.ContainsFunc(e.Before, isSet) {
+	e.Before = d.oldRow()
+	if r.Key == nil || slices.ContainsFunc(e.Before, isSet) {
 		return
 	}
 	if d.unkeyed == nil {
@@ -301,7 +304,8 @@ func (d *Decoder) update(r *batch.Record, e *Event) {
 func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
 	sent, types, whole := d.parts.Before, d.parts.Types, d.parts.OldJSON
 	d.defaults = appendIndices(d.defaults[:0], len(sent), func(i int) bool { return types != nil && types[i].mayBeDefault(sent[i]) })
-	if e.Row = d.oldRow(); !slices.ContainsFunc(e.Row, isSet) {
+	e.Row = d.oldRow()
+	if !slices.ContainsFunc(e.Row, isSet) {
 		e.Row, _, err = d.key(r)
 		return err
 	}
@@ -330,8 +334,10 @@ func (d *Decoder) document(r *batch.Record, e *Event) (err error) {
 	if m.read(doc.Before, before) != nil {
 		clear(before) // the key still identifies the document
 	}
-	if e.Row = before; e.Op.Sets() {
-		if e.Row = after; doc.After.Kind() == value.String {
+	e.Row = before
+	if e.Op.Sets() {
+		e.Row = after
+		if doc.After.Kind() == value.String {
 			err = m.read(doc.After, after)
 		} else {
 			e.Unchanged, err = m.patch(doc.Update, after)

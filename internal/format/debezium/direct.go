@@ -68,7 +68,8 @@ func (d *Decoder) DecodeInto(r *batch.Record, e *Event, to Target) bool {
 		return false
 	}
 	p := &d.parts
-	if p.Types, p.Before, p.OldJSON = types, nil, nil; hasBefore {
+	p.Types, p.Before, p.OldJSON = types, nil, nil
+	if hasBefore {
 		p.OldJSON = found[atBefore].Field(doc).Raw
 	}
 	if hasBefore || !hasAfter {
@@ -134,7 +135,8 @@ func (j *direct) readBefore(doc []byte, p *Parts) bool {
 }
 
 func (j *direct) readOrigin(doc []byte, present bool, into *Source) bool {
-	if *into = (Source{}); !present {
+	*into = (Source{})
+	if !present {
 		return true
 	}
 	found := j.origin.Found()
@@ -177,7 +179,8 @@ func (d *Decoder) readAfter(doc []byte, e *Event, to Target) bool {
 				continue
 			}
 		case kind == vec.String && f.Kind == jsonscan.String && !f.Escaped && t.form == asIs:
-			if c.Str[i] = doc[f.Start:f.End:f.End]; e.Op == OpSnapshot || !d.placeholder.isSpelled(vec.Text(c.Str[i])) {
+			c.Str[i] = doc[f.Start:f.End:f.End]
+			if e.Op == OpSnapshot || !d.placeholder.isSpelled(vec.Text(c.Str[i])) {
 				continue
 			}
 		case kind == vec.Decimal && (f.Kind == jsonscan.Float || f.Kind == jsonscan.Number):

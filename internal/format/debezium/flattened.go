@@ -25,7 +25,8 @@ func newFlatReader(wanted []Column, newReader NewReader, mem *vec.Arena) *flatRe
 	f := &flatReader{Reader: newReader(wanted, mem), mem: mem, columns: slices.Clone(wanted)}
 	f.deleted, f.op, f.documentID = f.add("__deleted"), f.add("__op"), f.add("_id")
 	for i, name := range SourceFields {
-		if f.source[i] = []int{f.add("__source_" + name)}; i != srcTime { // __ts_ms is the connector's clock
+		f.source[i] = []int{f.add("__source_" + name)}
+		if i != srcTime { // __ts_ms is the connector's clock
 			f.source[i] = append(f.source[i], f.add("__"+name))
 		}
 	}

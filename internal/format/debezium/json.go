@@ -101,7 +101,8 @@ func (j *JSON) readDocument(before, after, update *jsonscan.Field, p *Parts) err
 	var d Document
 	var errs [3]error
 	d.Before, errs[0] = j.values.Field(before, j.mem)
-	if d.After, errs[1] = j.values.Field(after, j.mem); d.After.IsNull() {
+	d.After, errs[1] = j.values.Field(after, j.mem)
+	if d.After.IsNull() {
 		d.Update, errs[2] = j.values.Field(update, j.mem)
 	}
 	p.Document = &d
@@ -147,7 +148,8 @@ func (j *JSON) unwrap(doc []byte, known *knownSchema, p *Parts) ([]byte, error) 
 		payload.Kind != jsonscan.Object && payload.Kind != jsonscan.Null {
 		return doc, nil
 	}
-	if p.Null = payload.Kind == jsonscan.Null; p.Null || schema.Kind == jsonscan.Null {
+	p.Null = payload.Kind == jsonscan.Null
+	if p.Null || schema.Kind == jsonscan.Null {
 		return payload.Raw, nil
 	}
 	prefix := slices.Concat([]byte(`{"schema":`), schema.Raw, []byte(`,"payload":`))

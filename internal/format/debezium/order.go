@@ -103,7 +103,8 @@ func (g Progress) Advance(p Position) (Progress, Arrival) {
 	case p.Snapshot && back:
 		return g, Behind
 	case p.Snapshot:
-		if g.snapshot = max(g.snapshot, p.Time); !g.last.hasCommit() || g.last.Snapshot {
+		g.snapshot = max(g.snapshot, p.Time)
+		if !g.last.hasCommit() || g.last.Snapshot {
 			g.last = p
 		}
 		return g, Ahead

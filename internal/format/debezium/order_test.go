@@ -155,7 +155,8 @@ func TestProgress(t *testing.T) {
 		{committed(3, 106), Behind},
 	} {
 		var got Arrival
-		if g, got = ReadProgress(enc.NewReader(g.Append(nil))).Advance(step.at); got != step.want {
+		g, got = ReadProgress(enc.NewReader(g.Append(nil))).Advance(step.at)
+		if got != step.want {
 			t.Errorf("step %d: %d, want %d", i, got, step.want)
 		}
 	}

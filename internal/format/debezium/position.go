@@ -91,7 +91,8 @@ func (p Position) Append(dst []byte) []byte {
 
 // ReadPosition reads what Append has written.
 func ReadPosition(r *enc.Reader) (p Position) {
-	if p.LSN = r.Varint(); p.LSN == extended {
+	p.LSN = r.Varint()
+	if p.LSN == extended {
 		p.Commit = [2]int64{r.Varint(), r.Varint()}
 		p.Tx, p.Server, p.Step, p.Snapshot = r.Varint(), r.Varint(), r.Varint(), r.Bool()
 		p.LSN = r.Varint()

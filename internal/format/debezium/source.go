@@ -92,7 +92,8 @@ func (s *Source) position(op Op) Position {
 // readBinlog reads the position of MySQL or MariaDB.
 func (s *Source) readBinlog(p *Position) {
 	name := s.text(srcFile) // as in mysql-bin.000042
-	if p.File = number(name[strings.LastIndexByte(name, '.')+1:], 10); p.File == 0 {
+	p.File = number(name[strings.LastIndexByte(name, '.')+1:], 10)
+	if p.File == 0 {
 		return
 	}
 	p.Offset = s.int(srcPos)

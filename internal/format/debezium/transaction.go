@@ -81,7 +81,8 @@ func (t *TransactionReader) Event(r *batch.Record) (m Membership, _ error) {
 		source[i] = member(origin, SourceFields[i])
 	}
 	t.table = source.appendTable(t.table[:0])
-	if m.Table = vec.Text(t.table); block.Kind() != value.Object || operations[textOf(op)] == OpSnapshot {
+	m.Table = vec.Text(t.table)
+	if block.Kind() != value.Object || operations[textOf(op)] == OpSnapshot {
 		return m, nil
 	}
 	m.ID, m.Order = transactionID(textOf(member(block, "id"))), intOf(member(block, "total_order"))
@@ -94,7 +95,8 @@ func (t *TransactionReader) Commit(r *batch.Record) (c Commit, _ error) {
 	if err != nil || textOf(status) != "END" {
 		return c, err
 	}
-	if c.ID = strings.Clone(transactionID(textOf(id))); tables.Kind() != value.List {
+	c.ID = strings.Clone(transactionID(textOf(id)))
+	if tables.Kind() != value.List {
 		return c, nil
 	}
 	for _, table := range tables.List() {

@@ -152,7 +152,8 @@ func (s *Scanner) object(doc []byte, i int) (int, error) {
 			return i + 1, nil
 		}
 		end, closed, err := s.member(doc, i, n)
-		if i = end; closed || err != nil {
+		i = end
+		if closed || err != nil {
 			return i, err
 		}
 	}
@@ -166,7 +167,8 @@ func (s *Scanner) member(doc []byte, i, n int) (end int, closed bool, err error)
 		start, field = skipSpace(doc, i+len(s.shape[n].lead())), s.shape[n].field
 	} else {
 		var why reason
-		if start, closed, why = separator(doc, i, n == 0); closed {
+		start, closed, why = separator(doc, i, n == 0)
+		if closed {
 			return start, true, nil
 		}
 		if why == ok {
@@ -201,13 +203,15 @@ func (s *Scanner) member(doc []byte, i, n int) (end int, closed bool, err error)
 
 // separator reads up to a member's name, or behind the closing brace.
 func separator(doc []byte, i int, first bool) (next int, closed bool, why reason) {
-	switch i = skipSpace(doc, i); {
+	i = skipSpace(doc, i)
+	switch {
 	case i == len(doc):
 		return i, false, badEnd
 	case first && doc[i] != '{':
 		return i, false, badDocument
 	case first:
-		if i = skipSpace(doc, i+1); i == len(doc) || doc[i] != '}' {
+		i = skipSpace(doc, i+1)
+		if i == len(doc) || doc[i] != '}' {
 			return i, false, ok
 		}
 	case doc[i] == ',':
@@ -266,7 +270,8 @@ func trailing(doc []byte, i int) error {
 	if i == len(doc) {
 		return nil
 	}
-	if i = skipSpace(doc, i); i < len(doc) {
+	i = skipSpace(doc, i)
+	if i < len(doc) {
 		return fail(doc, i, badTrailing)
 	}
 	return nil
@@ -348,7 +353,8 @@ func number(doc []byte, i int) (int, Kind, reason) {
 	}
 	if doc[i] == '.' {
 		first := i + 1
-		if i = digits(doc, first); i == first {
+		i = digits(doc, first)
+		if i == first {
 			return numberFault(doc, i)
 		}
 	}
@@ -358,7 +364,8 @@ func number(doc []byte, i int) (int, Kind, reason) {
 			i++
 		}
 		first := i
-		if i = digits(doc, first); i == first {
+		i = digits(doc, first)
+		if i == first {
 			return numberFault(doc, i)
 		}
 	}
@@ -420,7 +427,8 @@ func object(doc []byte, i, depth int) (int, reason) {
 		if why != ok {
 			return end, why
 		}
-		if i, why = colon(doc, end); why != ok {
+		i, why = colon(doc, end)
+		if why != ok {
 			return i, why
 		}
 		end, _, _, why = value(doc, skipSpace(doc, i), depth)
@@ -506,7 +514,8 @@ func str(doc []byte, i int) (end int, escaped bool, why reason) {
 			return i + 1, escaped, ok
 		case c == '\\':
 			escaped = true
-			if i, why = escape(doc, i+1); why != ok {
+			i, why = escape(doc, i+1)
+			if why != ok {
 				return i, escaped, why
 			}
 		case c < ' ':

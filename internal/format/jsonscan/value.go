@@ -81,7 +81,8 @@ func Unescape(dst, raw []byte) ([]byte, error) {
 			return append(dst, raw[i:]...), nil
 		}
 		dst = append(dst, raw[i:i+n]...)
-		if i += n + 1; i == len(raw) {
+		i += n + 1
+		if i == len(raw) {
 			return dst, &Error{Offset: i, Msg: "the text ends within an escape"}
 		}
 		c := raw[i]
@@ -110,7 +111,8 @@ func Unescape(dst, raw []byte) ([]byte, error) {
 				if len(raw)-i >= 6 && raw[i] == '\\' && raw[i+1] == 'u' {
 					low = hex4(raw[i+2:])
 				}
-				if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
+				r = utf16.DecodeRune(r, low)
+				if r == utf8.RuneError {
 					return dst, fmt.Errorf("%w, at byte %d of a string", errSurrogate, i-5)
 				}
 				i += 6
@@ -151,7 +153,8 @@ func ParseInt(raw []byte) (n int64, ok bool) {
 	}
 	var u uint64 // 19 digits stay below 2^64
 	for _, c := range digits {
-		if c -= '0'; c > 9 {
+		c -= '0'
+		if c > 9 {
 			return 0, false
 		} else {
 			u = u*10 + uint64(c)
@@ -245,14 +248,17 @@ func walk(raw []byte, open, closing byte, one func(i int) int) {
 	if i == len(raw) || raw[i] != open {
 		panic(fmt.Sprintf("jsonscan: %q doesn't begin with %q", raw, open))
 	}
-	if i = skipSpace(raw, i+1); raw[i] == closing {
+	i = skipSpace(raw, i+1)
+	if raw[i] == closing {
 		return
 	}
 	for {
-		if i = one(i); i < 0 {
+		i = one(i)
+		if i < 0 {
 			return
 		}
-		if i = skipSpace(raw, i); raw[i] == closing {
+		i = skipSpace(raw, i)
+		if raw[i] == closing {
 			return
 		}
 		i = skipSpace(raw, i+1)

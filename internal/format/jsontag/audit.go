@@ -70,7 +70,8 @@ func walk(t reflect.Type, seen map[reflect.Type]bool, visit func(in reflect.Type
 			if sf.Tag.Get("trident") == "-" || !sf.IsExported() && !sf.Anonymous {
 				continue
 			}
-			if visit(t, sf); !Hidden(sf) {
+			visit(t, sf)
+			if !Hidden(sf) {
 				walk(sf.Type, seen, visit)
 			}
 		}

@@ -94,7 +94,8 @@ func (d *Decoder) nested(f *jsonscan.Field, mem *vec.Arena) (value.Value, error)
 		return err == nil
 	}
 	counted := func(f jsonscan.Field) bool {
-		if d.count++; d.count > MaxValues {
+		d.count++
+		if d.count > MaxValues {
 			err = ErrTooMany
 			return false
 		}

@@ -19,14 +19,16 @@ func ParseArray(s string) (elements []*string, err error) {
 		return nil, nil
 	}
 	for ok {
-		if t = strings.TrimLeft(t, Spaces); strings.HasPrefix(t, "{") {
+		t = strings.TrimLeft(t, Spaces)
+		if strings.HasPrefix(t, "{") {
 			return nil, ErrDimensions
 		}
 		var element *string
 		if element, t, ok = arrayElement(t); !ok {
 			break
 		}
-		if elements, t = append(elements, element), strings.TrimLeft(t, Spaces); t == "}" {
+		elements, t = append(elements, element), strings.TrimLeft(t, Spaces)
+		if t == "}" {
 			return elements, nil
 		}
 		t, ok = strings.CutPrefix(t, ",")
@@ -52,7 +54,8 @@ func arrayElement(s string) (element *string, rest string, ok bool) {
 			}
 			return new(string(text[:kept])), s[i:], kept > 0
 		default:
-			if text = append(text, c); strings.IndexByte(Spaces, c) < 0 {
+			text = append(text, c)
+			if strings.IndexByte(Spaces, c) < 0 {
 				kept = len(text)
 			}
 		}

@@ -77,7 +77,8 @@ func (v Interval) Append(dst []byte) []byte {
 	for i, n := range [...]int64{v.Months / 12, v.Months % 12, v.Days} {
 		if n != 0 {
 			separate(n)
-			if dst = append(strconv.AppendInt(dst, n, 10), [...]string{" year", " mon", " day"}[i]...); n != 1 {
+			dst = append(strconv.AppendInt(dst, n, 10), [...]string{" year", " mon", " day"}[i]...)
+			if n != 1 {
 				dst = append(dst, 's')
 			}
 		}
@@ -165,7 +166,8 @@ func (p *intervalParser) verbose(bare string) bool {
 			p.skipSpaces()
 			rest := strings.TrimLeft(p.rest, "abcdefghijklmnopqrstuvwxyz")
 			unit := Unit(p.rest[:len(p.rest)-len(rest)])
-			switch p.rest = rest; {
+			p.rest = rest
+			switch {
 			case unit == "" && rest == "":
 				unit = bare
 			case unit == "" && strings.HasPrefix(strings.TrimLeft(rest, "+-0123456789"), ":"):
@@ -201,7 +203,8 @@ func (p *intervalParser) iso() bool {
 }
 
 func (p *intervalParser) amount() (sign, whole int64, fraction float64, ok bool) {
-	if sign = 1; p.skip("-") {
+	sign = 1
+	if p.skip("-") {
 		sign = -1
 	} else {
 		p.skip("+")

@@ -193,7 +193,8 @@ type jsonParser struct {
 
 // next skips white space and returns the next byte, or 0.
 func (p *jsonParser) next() byte {
-	if p.rest = strings.TrimLeft(p.rest, " \t\n\r"); p.rest == "" {
+	p.rest = strings.TrimLeft(p.rest, " \t\n\r")
+	if p.rest == "" {
 		return 0
 	}
 	return p.rest[0]
@@ -284,7 +285,8 @@ func (p *jsonParser) text() (string, bool) {
 		case strings.HasPrefix(p.rest, `\u`):
 			r := p.codeUnit()
 			if utf16.IsSurrogate(r) {
-				if r = utf16.DecodeRune(r, p.codeUnit()); r == utf8.RuneError {
+				r = utf16.DecodeRune(r, p.codeUnit())
+				if r == utf8.RuneError {
 					return "", false
 				}
 			}
@@ -310,7 +312,8 @@ func (p *jsonParser) codeUnit() rune {
 		return -1
 	}
 	n, err := strconv.ParseUint(p.rest[:4], 16, 16)
-	if p.rest = p.rest[4:]; err != nil {
+	p.rest = p.rest[4:]
+	if err != nil {
 		return -1
 	}
 	return rune(n)

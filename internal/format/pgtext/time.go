@@ -80,7 +80,8 @@ func ParseTimestamp(s string) (t Timestamp, err error) {
 		r.rest = strings.TrimLeft(r.rest, " ")
 		t.Zone, ok = r.zone()
 	}
-	if t.Wall = t.Date + Stamp(clock); !ok || r.rest != "" {
+	t.Wall = t.Date + Stamp(clock)
+	if !ok || r.rest != "" {
 		return t, fmt.Errorf("%.60q is not a date or a timestamp of the form 2024-12-31 23:59:59+01, in the years 1 to 9999", s)
 	}
 	return t, nil
@@ -97,7 +98,8 @@ func (r *cursor) skip(prefix string) (ok bool) {
 // number reads from least to most digits. It returns -1 if there are fewer.
 func (r *cursor) number(least, most int) int {
 	digits, _ := leadingDigits(r.rest)
-	if digits = digits[:min(most, len(digits))]; len(digits) < least {
+	digits = digits[:min(most, len(digits))]
+	if len(digits) < least {
 		return -1
 	}
 	r.rest = r.rest[len(digits):]

@@ -81,7 +81,8 @@ func (s *avroStep) plan(r *avroType, want *node) bool {
 	if s.want != nil {
 		return false
 	}
-	if s.want = want; want.col != nil {
+	s.want = want
+	if want.col != nil {
 		return sameValues(s.typ, r, map[[2]*avroType]bool{})
 	}
 	for _, w := range s.typ.branches() {
@@ -90,13 +91,15 @@ func (s *avroStep) plan(r *avroType, want *node) bool {
 		case as == nil:
 			return false
 		case w.kind == avroRecord:
-			if inner = planAvroRecord(w, as, want); inner == nil {
+			inner = planAvroRecord(w, as, want)
+			if inner == nil {
 				return false
 			}
 		case w.kind == avroMap:
 			inner = &avroPlan{steps: make([]avroStep, len(want.members))}
 			for i, m := range want.members {
-				if inner.steps[i] = (avroStep{name: m.name, typ: w.of}); !inner.steps[i].plan(as.of, m) {
+				inner.steps[i] = (avroStep{name: m.name, typ: w.of})
+				if !inner.steps[i].plan(as.of, m) {
 					return false
 				}
 			}
@@ -116,7 +119,8 @@ func sameValues(w, r *avroType, seen map[[2]*avroType]bool) bool {
 	if w.kind == avroUnion {
 		return !slices.ContainsFunc(w.options, func(o *avroType) bool { return !sameValues(o, r, seen) })
 	}
-	switch r = r.branchFor(w); {
+	r = r.branchFor(w)
+	switch {
 	case r == nil || !sameLogical(w, r):
 		return false
 	case w.kind != r.kind:
@@ -144,7 +148,8 @@ func (r *avroFast) record(p *avroPlan, i, depth int) error {
 	for k := range p.steps {
 		s := &p.steps[k]
 		if s.want == nil {
-			if at = endOf(s.typ, b, at, depth+1); at < 0 {
+			at = endOf(s.typ, b, at, depth+1)
+			if at < 0 {
 				return fmt.Errorf("field %s: %w", s.name, skipErrors[-at])
 			}
 			continue

@@ -97,7 +97,8 @@ func (g *avroGen) evolve(t any) any {
 	case "map":
 		n["values"] = g.evolve(n["values"])
 	case "enum":
-		if n["symbols"] = []any{"C", "X", "A", "B"}; change {
+		n["symbols"] = []any{"C", "X", "A", "B"}
+		if change {
 			n["symbols"], n["default"] = []any{"X", "A"}, "X"
 		}
 	case "int", "float", "string":
@@ -271,7 +272,8 @@ func TestAvroFastPathAgreesWithTheLibrary(t *testing.T) {
 			t.Fatalf("seed %d: %v\n%s\n%s", seed, err, writer, reader)
 		}
 		library := *r
-		if library.fast = nil; r.fast != nil {
+		library.fast = nil
+		if r.fast != nil {
 			fast++
 		}
 		for range 8 {

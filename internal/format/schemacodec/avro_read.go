@@ -79,7 +79,8 @@ func (t *avroType) untag(x any) (*avroType, any) {
 
 // fill sets the columns at and below w from x, a decoded value of type t. It converts only the wanted parts.
 func (r *AvroReader) fill(w *node, t *avroType, x any, i int) error {
-	if t, x = t.untag(x); w.col != nil || !t.hasMembers() {
+	t, x = t.untag(x)
+	if w.col != nil || !t.hasMembers() {
 		v, err := r.value(t, x, 0)
 		if err != nil {
 			return err
@@ -110,7 +111,8 @@ func (r *AvroReader) value(t *avroType, x any, depth int) (v value.Value, err er
 	if depth > maxDepth {
 		return v, errDeep
 	}
-	switch t, x = t.untag(x); x := x.(type) {
+	t, x = t.untag(x)
+	switch x := x.(type) {
 	case nil:
 		return v, nil
 	case bool:

@@ -123,7 +123,8 @@ func (a *avroAdapter) match(w, r *avroType) bool {
 	if w.kind == avroUnion {
 		return a.keep(w, len(w.options), func(i int) bool { return a.visit(w.options[i], r) })
 	}
-	if r = r.branchFor(w); r == nil {
+	r = r.branchFor(w)
+	if r == nil {
 		return false
 	}
 	switch w.kind {
@@ -304,7 +305,8 @@ func (a *avroAdapter) renumber(dst []byte, in *avroInput, t *avroType, use *avro
 		}
 		return a.appendFiller(dst, t, depth)
 	}
-	switch dst = binary.AppendVarint(dst, int64(i-below)); {
+	dst = binary.AppendVarint(dst, int64(i-below))
+	switch {
 	case removed && t.kind == avroEnum:
 		return nil, fmt.Errorf("the pipeline's schema has no symbol %s in %s, and no default", t.symbols[i], t)
 	case removed:
@@ -363,7 +365,8 @@ func (a *avroAdapter) keptOptions(t *avroType) []*avroType {
 func (a *avroAdapter) rewriteBlocks(dst []byte, in *avroInput, t *avroType, use *avroUse, depth int) ([]byte, error) {
 	for {
 		n, _, err := in.block(t)
-		if dst = binary.AppendVarint(dst, n); err != nil || n == 0 {
+		dst = binary.AppendVarint(dst, n)
+		if err != nil || n == 0 {
 			return dst, err
 		}
 		for range n {

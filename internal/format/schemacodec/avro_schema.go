@@ -164,7 +164,8 @@ func (b *avroBuilder) build(n *avro.SchemaNode) (*avroType, error) {
 	}
 	t := &avroType{kind: avroKind(kind), name: n.Type, size: n.Size, symbols: n.Symbols, hasDef: n.HasEnumDefault}
 	if t.named() {
-		if t.name, t.aliases = n.Name, n.Aliases; n.Namespace != "" && !strings.Contains(n.Name, ".") {
+		t.name, t.aliases = n.Name, n.Aliases
+		if n.Namespace != "" && !strings.Contains(n.Name, ".") {
 			t.name = n.Namespace + "." + n.Name
 		}
 		b.named[t.name] = t
@@ -271,7 +272,8 @@ func (t *avroType) optional() *avroType {
 // column returns the type of a column that takes every value of t.
 func (t *avroType) column() vec.Type {
 	kind := vec.Any
-	switch t = t.optional(); {
+	t = t.optional()
+	switch {
 	case t.logical == logicalDecimal:
 		kind = vec.Decimal
 	case t.isTime():
@@ -327,7 +329,8 @@ func (s *AvroSchema) Has(path string) bool {
 		return true
 	}
 	for name := range strings.SplitSeq(path, ".") {
-		switch t = t.optional(); t.kind {
+		t = t.optional()
+		switch t.kind {
 		case avroMap:
 			t = t.of
 		case avroUnion:

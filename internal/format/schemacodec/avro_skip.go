@@ -27,7 +27,8 @@ func longAt(b []byte, p int) (n int64, end int) {
 			return 0, skipLong
 		}
 		u |= uint64(c&0x7f) << (shift & 63)
-		if p++; c < 0x80 {
+		p++
+		if c < 0x80 {
 			return int64(u>>1) ^ -int64(u&1), p
 		}
 	}
@@ -51,7 +52,8 @@ func advance(b []byte, p int, n int64) int {
 func endOf(t *avroType, b []byte, p, depth int) int {
 	var n int64
 	if t.kind == avroUnion {
-		if n, p = longAt(b, p); p < 0 {
+		n, p = longAt(b, p)
+		if p < 0 {
 			return p
 		}
 		if uint64(n) >= uint64(len(t.options)) {
@@ -96,7 +98,8 @@ func endOfBlocks(t *avroType, b []byte, p, depth int) int {
 	}
 	for p >= 0 {
 		var n, size int64
-		switch n, p = longAt(b, p); {
+		n, p = longAt(b, p)
+		switch {
 		case n == 0:
 			return p
 		case n < 0:
@@ -106,7 +109,8 @@ func endOfBlocks(t *avroType, b []byte, p, depth int) int {
 			for ; n > 0 && p >= 0; n-- {
 				if t.kind == avroMap {
 					size, p = longAt(b, p)
-					if p = advance(b, p, size); p < 0 {
+					p = advance(b, p, size)
+					if p < 0 {
 						break
 					}
 				}

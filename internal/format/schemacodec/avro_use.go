@@ -71,7 +71,8 @@ func (g goUses) of(t reflect.Type) *avroUse {
 		return u
 	}
 	u := new(avroUse)
-	switch g[t] = u; t.Kind() {
+	g[t] = u
+	switch t.Kind() {
 	case reflect.Struct:
 		u.members = map[string]*avroUse{}
 		g.addFields(u, []reflect.Type{t})

@@ -120,7 +120,8 @@ func planAvroValue(m *misfits, t *avroType, o *origin, path string) avroOut {
 			}
 			continue
 		}
-		if out.inner, out.isMap = inner, opt.kind == avroMap; t.kind == avroUnion {
+		out.inner, out.isMap = inner, opt.kind == avroMap
+		if t.kind == avroUnion {
 			out.option = k
 		}
 		return out
@@ -366,7 +367,8 @@ func appendAvroOption(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 			if err == nil {
 				return b, nil
 			}
-			if dst = b[:n]; first == nil {
+			dst = b[:n]
+			if first == nil {
 				first = err
 			}
 		}

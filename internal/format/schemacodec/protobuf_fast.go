@@ -99,7 +99,8 @@ func planProtoField(d protoreflect.FieldDescriptor, w *node) *protoField {
 			f.keys = append(f.keys, entry)
 		}
 	default:
-		if f.inner = planProto(d.Message(), w); f.inner == nil {
+		f.inner = planProto(d.Message(), w)
+		if f.inner == nil {
 			return nil
 		}
 	}
@@ -109,7 +110,8 @@ func planProtoField(d protoreflect.FieldDescriptor, w *node) *protoField {
 func newProtoField(d protoreflect.FieldDescriptor) *protoField {
 	f := &protoField{desc: d, num: d.Number(), kind: d.Kind(), list: d.IsList()}
 	if m := d.Message(); m != nil {
-		if f.known = wellKnown(m); f.known.scalar() {
+		f.known = wellKnown(m)
+		if f.known.scalar() {
 			f.first = newProtoField(m.Fields().ByNumber(1))
 		}
 	} else if !f.list && (!d.HasPresence() || d.HasDefault()) {
@@ -126,10 +128,14 @@ func consumeField(b []byte) (num protowire.Number, typ protowire.Type, content, 
 	if n < 0 {
 		return 0, 0, nil, nil, fmt.Errorf("a field's number and type: %w", ProtoError(protowire.ParseError(n)))
 	}
-	if b = b[n:]; typ == protowire.BytesType {
+	b = b[n:]
+	if typ == protowire.BytesType {
 		content, n = protowire.ConsumeBytes(b)
-	} else if n = protowire.ConsumeFieldValue(num, typ, b); n >= 0 {
-		content = b[:n]
+	} else {
+		n = protowire.ConsumeFieldValue(num, typ, b)
+		if n >= 0 {
+			content = b[:n]
+		}
 	}
 	if n < 0 {
 		return 0, 0, nil, nil, fmt.Errorf("field number %d: %w", num, ProtoError(protowire.ParseError(n)))
@@ -206,7 +212,8 @@ func (r *protoFast) field(f *protoField, typ protowire.Type, b []byte, i int) er
 	case f.seen:
 		return errUnusual
 	}
-	if f.seen = true; f.inner != nil {
+	f.seen = true
+	if f.inner != nil {
 		return r.message(f.inner, b, i)
 	}
 	v, err := f.value(b)
@@ -225,7 +232,8 @@ func (r *protoFast) elements(f *protoField, typ protowire.Type, b []byte) error 
 	for typ == own || len(b) > 0 {
 		n := len(b)
 		if typ != own {
-			if n = protowire.ConsumeFieldValue(f.num, own, b); n < 0 {
+			n = protowire.ConsumeFieldValue(f.num, own, b)
+			if n < 0 {
 				return fmt.Errorf("element %d: %w", len(f.values), ProtoError(protowire.ParseError(n)))
 			}
 		}
@@ -233,7 +241,8 @@ func (r *protoFast) elements(f *protoField, typ protowire.Type, b []byte) error 
 		if err != nil {
 			return fmt.Errorf("element %d: %w", len(f.values), err)
 		}
-		if f.values, b = appendValue(r.mem, f.values, v), b[n:]; typ == own {
+		f.values, b = appendValue(r.mem, f.values, v), b[n:]
+		if typ == own {
 			break
 		}
 	}

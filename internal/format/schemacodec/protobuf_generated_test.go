@@ -95,7 +95,8 @@ func (g protoGen) value(f protoreflect.FieldDescriptor, depth int) protoreflect.
 	case protoreflect.MessageKind:
 		v = g.message(f.Message(), depth+1)
 	case protoreflect.EnumKind:
-		if v = protoreflect.EnumNumber(g.IntN(3) - 1); !f.Enum().IsClosed() && g.IntN(4) == 0 {
+		v = protoreflect.EnumNumber(g.IntN(3) - 1)
+		if !f.Enum().IsClosed() && g.IntN(4) == 0 {
 			v = protoreflect.EnumNumber(7)
 		}
 	case protoreflect.BoolKind:
@@ -136,7 +137,8 @@ func (g protoGen) paths(f protoreflect.FieldDescriptor, path string) (all []stri
 
 func (g protoGen) fieldPaths(m protoreflect.MessageDescriptor, prefix string) (all []string) {
 	for i := range m.Fields().Len() {
-		if f := m.Fields().Get(i); g.IntN(3) > 0 {
+		f := m.Fields().Get(i)
+		if g.IntN(3) > 0 {
 			all = append(all, g.paths(f, prefix+string(f.Name()))...)
 		}
 	}

@@ -58,7 +58,8 @@ func (f *ProtoFile) Message(name string) (*ProtoMessage, error) {
 	short := strings.TrimPrefix(name, string(f.file.Package())+".")
 	var found protoreflect.MessageDescriptor
 	for part := range strings.SplitSeq(short, ".") {
-		if found = at.ByName(protoreflect.Name(part)); found == nil {
+		found = at.ByName(protoreflect.Name(part))
+		if found == nil {
 			return nil, fmt.Errorf("the file has no message %s; it has %s", name, strings.Join(f.Messages(), ", "))
 		}
 		at = found.Messages()
@@ -76,7 +77,8 @@ func (f *ProtoFile) At(index []int) (*ProtoMessage, error) {
 		among := f.file.Messages()
 		for _, i := range index {
 			all := declared(among, hidden)
-			if found = nil; i < 0 || i >= len(all) {
+			found = nil
+			if i < 0 || i >= len(all) {
 				break
 			}
 			found, among = all[i], all[i].Messages()
@@ -258,7 +260,8 @@ func (m *ProtoMessage) Has(path string) bool {
 		case wellKnown(at).dynamic():
 			return true
 		}
-		if f = at.Fields().ByName(protoreflect.Name(name)); f == nil {
+		f = at.Fields().ByName(protoreflect.Name(name))
+		if f == nil {
 			return false
 		}
 		at = f.Message()

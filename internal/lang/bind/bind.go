@@ -142,7 +142,8 @@ func (s *shuffle) column(side int, name string) (rel.Column, bool) {
 	if !found {
 		return rel.Column{}, false
 	}
-	if field.Type.Nullable = field.Type.Nullable || missing; side == 1 {
+	field.Type.Nullable = field.Type.Nullable || missing
+	if side == 1 {
 		field.Name = s.alias + "." + name
 	}
 	c := s.b.NewColumn(field)

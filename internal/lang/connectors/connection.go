@@ -31,7 +31,8 @@ func firstSet(own, shared connector.Value) connector.Value {
 func databaseURL(c connector.Config) (url, passwordFile string, err error) {
 	from := c.Value // a connector with its own URL must not receive the shared password
 	if !c.Get("url").Set {
-		if from = c.Connections.Get(c.Key); !from.Set {
+		from = c.Connections.Get(c.Key)
+		if !from.Set {
 			return "", "", &NoConnectionError{c.Key, "url", "${" + strings.ToUpper(c.Key) + "_URL}"}
 		}
 	}

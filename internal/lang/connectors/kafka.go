@@ -223,14 +223,17 @@ func kafkaTarget(more ...connector.Setting) []connector.Setting {
 // brokers.
 func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, err error) {
 	// A connector with its own brokers is at another cluster, which must not receive the shared credentials.
-	if from = c.Value; !c.Get("brokers").Set {
-		if from = c.Connections.Get("kafka"); !from.Set {
+	from = c.Value
+	if !c.Get("brokers").Set {
+		from = c.Connections.Get("kafka")
+		if !from.Set {
 			return cfg, from, &NoConnectionError{"kafka", "brokers", `["${KAFKA_BROKERS}"]`}
 		}
 	}
 	for _, list := range from.Get("brokers").Texts() {
 		for b := range strings.SplitSeq(list, ",") {
-			if b = strings.TrimSpace(b); b != "" {
+			b = strings.TrimSpace(b)
+			if b != "" {
 				cfg.Brokers = append(cfg.Brokers, b)
 			}
 		}

@@ -63,7 +63,8 @@ func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelli
 			words = wordsOf(src)
 		}
 		if renamed := spellAs(*in.header, words); !slices.Equal(renamed, *in.header) {
-			if spelling.Differs = true; spelling.AsPipeline {
+			spelling.Differs = true
+			if spelling.AsPipeline {
 				*in.header = renamed
 			}
 		}
@@ -208,7 +209,8 @@ func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
 		d.Notes = append(d.Notes, fmt.Sprintf("%s: column %d has no name; to read it, declare it under types as %s",
 			in.what, i+1, csvscan.Name("", i)))
 	}
-	if partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" }); len(partial) > 0 {
+	partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" })
+	if len(partial) > 0 {
 		d.Notes = append(d.Notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
 			in.what, csvscan.List(partial)))
 	}

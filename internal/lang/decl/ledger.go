@@ -109,12 +109,14 @@ func ledgerOf(n *setting.Node) plan.Ledger {
 	l := plan.Ledger{Changes: n.Get("changes").Str() == "keep"}
 	r := n.Get("retention")
 	if v := r.Get("age"); v != nil {
-		if l.MaxAge = v.Duration; l.MaxAge == 0 {
+		l.MaxAge = v.Duration
+		if l.MaxAge == 0 {
 			l.MaxAge = -1
 		}
 	}
 	if v := r.Get("size"); v != nil {
-		if l.MaxBytes = v.Int; l.MaxBytes == 0 {
+		l.MaxBytes = v.Int
+		if l.MaxBytes == 0 {
 			l.MaxBytes = -1
 		}
 	}

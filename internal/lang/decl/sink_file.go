@@ -36,12 +36,14 @@ func (b *reader) fileRows(s *Sink, entry *setting.Node) {
 		b.Add(c.At, "compression: zstd", "only Parquet has snappy")
 	}
 	if e := n.Get("escape_formulas"); e != nil {
-		if d.format.EscapeFormulas = e.Bool; e.Bool && d.format.Form != filesink.FormCSV {
+		d.format.EscapeFormulas = e.Bool
+		if e.Bool && d.format.Form != filesink.FormCSV {
 			b.Add(e.KeyAt, "encode: csv", "escape_formulas applies only to CSV")
 		}
 	}
 	if u := n.Get("time_unit"); u != nil {
-		if d.micros = u.Text == "us"; d.format.Form != filesink.FormParquet {
+		d.micros = u.Text == "us"
+		if d.format.Form != filesink.FormParquet {
 			b.Add(u.KeyAt, "encode: parquet", "time_unit applies only to Parquet")
 		}
 	}

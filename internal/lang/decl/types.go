@@ -61,7 +61,8 @@ func (t *Type) text() string { return t.Kind.String() + t.settings }
 func (b *reader) declaredType(name string, n *setting.Node) Type {
 	typ := n.Text
 	if typ == "" {
-		if typ = n.Get("type").Str(); typ == "" {
+		typ = n.Get("type").Str()
+		if typ == "" {
 			typ = "timestamp"
 		}
 	}

@@ -165,7 +165,8 @@ func (r *Reporter) Problem(at Pos, hint, msg string) Problem {
 
 // Add records a problem. The same message at the same position, as of a step that two streams share, counts once.
 func (r *Reporter) Add(at Pos, hint, format string, args ...any) {
-	if r.added++; len(r.problems) >= maxProblems || len(r.problems) > 0 && r.added > 10*maxProblems {
+	r.added++
+	if len(r.problems) >= maxProblems || len(r.problems) > 0 && r.added > 10*maxProblems {
 		return
 	}
 	if p := r.Problem(at, hint, fmt.Sprintf(format, args...)); !slices.Contains(r.problems, p) {

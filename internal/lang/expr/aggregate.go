@@ -62,7 +62,8 @@ func parseCall(src string, forms map[string]*aggfunc.Func) (*Aggregate, error) {
 			continue
 		}
 		var need string
-		if a.Param, need = fn.Constant.Check(literalNumber(n)); need != "" {
+		a.Param, need = fn.Constant.Check(literalNumber(n))
+		if need != "" {
 			errs.Add(&scalar.Error{Offset: e.at(leftmost(n)), Msg: fmt.Sprintf("%s() needs %s here, written as a number", name, need)})
 			return nil, errs
 		}
@@ -112,7 +113,8 @@ func (a *Aggregate) Bind(s *Scope) (args []*scalar.Expr, result types.Type, all 
 	}
 	for i := range args {
 		if a.Fn.Takes[i] == aggfunc.Condition {
-			if args[i], all = a.Args[i].BindAs(s, a.Fn.Name+"()", types.Bool.Type); len(all) > 0 {
+			args[i], all = a.Args[i].BindAs(s, a.Fn.Name+"()", types.Bool.Type)
+			if len(all) > 0 {
 				return nil, result, all
 			}
 		}

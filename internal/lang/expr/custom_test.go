@@ -163,7 +163,8 @@ func TestCustom(t *testing.T) {
 		p.Eval(&ctx, in, nil, &out)
 		got := literalText(out.Value(0))
 		if len(ctx.Errs) > 0 {
-			if got = ctx.Errs[0].Msg; strings.HasPrefix(src, "reject") && !errors.Is(ctx.Errs[0].Err, errOdd) {
+			got = ctx.Errs[0].Msg
+			if strings.HasPrefix(src, "reject") && !errors.Is(ctx.Errs[0].Err, errOdd) {
 				t.Errorf("%s: the cause is lost: %v", src, ctx.Errs[0].Err)
 			}
 		}

@@ -93,7 +93,8 @@ func TestUsersFunctionsMayHaveTheNamesOfExtraFunctions(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out vec.Column
-		if p.Eval(&scalar.Context{}, &vec.Rows{N: 1}, nil, &out); out.Value(0).String() != "ba" {
+		p.Eval(&scalar.Context{}, &vec.Rows{N: 1}, nil, &out)
+		if out.Value(0).String() != "ba" {
 			t.Errorf("%s gives %s", name, out.Value(0))
 		}
 	}

@@ -42,7 +42,8 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 	if s.Remove != nil {
 		w.Remove = b.Condition(*s.Remove, "delete_if", e)
 	}
-	if b.record(&s.Record, w, e); s.Deletes != nil {
+	b.record(&s.Record, w, e)
+	if s.Deletes != nil {
 		if x, errs := s.Deletes.BindAs(e.Scope, "filter", types.Bool.Type); len(errs) == 0 { // otherwise delete_if has been reported
 			w.Remove, w.Tombstone = x, !s.Table
 		}

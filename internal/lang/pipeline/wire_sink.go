@@ -37,7 +37,8 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 	var all []*catalog.Sink
 	for _, s := range p.Decl.Sinks {
 		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s.Target), NewValidator: s.NewValidator}
-		if out.Connector.KeepsEmpty = s.Encode.Plain(); s.Encode.Schema != nil {
+		out.Connector.KeepsEmpty = s.Encode.Plain()
+		if s.Encode.Schema != nil {
 			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
 				return s.Encode.Writer(codecFields(fields), columns)
 			}

@@ -84,7 +84,8 @@ func (n *Node) Place(offset int) diag.Pos {
 		if i >= offset {
 			break
 		}
-		if at.Column++; r == '\n' {
+		at.Column++
+		if r == '\n' {
 			at.Line, at.Column = at.Line+1, n.Indent+1
 		}
 	}

@@ -160,7 +160,8 @@ func ParseDuration(s string) (time.Duration, error) {
 	if err != nil {
 		return 0, form
 	}
-	if d += days; d < 0 {
+	d += days
+	if d < 0 {
 		return 0, errors.New("a duration can't be negative here")
 	}
 	return d, nil

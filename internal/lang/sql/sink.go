@@ -40,7 +40,8 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	if op := entry.find("changes", "op"); op != nil && op.values != nil {
 		columns = slices.Insert(columns, 0, op.values[0].Text)
 	}
-	if w.isTable = connectors.TraitsOf(c.Name).Rows == connectors.AsColumns; w.isTable {
+	w.isTable = connectors.TraitsOf(c.Name).Rows == connectors.AsColumns
+	if w.isTable {
 		target.below(q.At, "columns").imply(columns...)
 	} else if format.Text != "string" && format.Text != "bytes" {
 		entry.below(q.At, "fields").imply(columns...)

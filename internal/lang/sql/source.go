@@ -36,7 +36,8 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 	case t.Time != "":
 		entry.below(v.At, "time", "field").imply(t.Time)
 	case entry.find("time") != nil:
-		if o := entry.find("time").children[0]; !timed {
+		o := entry.find("time").children[0]
+		if !timed {
 			s.Add(s.pos(o.at), "add event_time = 'column'", "%s needs an event time", o.key)
 		}
 		entry.children = slices.DeleteFunc(entry.children, func(c *option) bool { return c.key == "time" })
@@ -92,7 +93,8 @@ func (s *script) describeChanges(entry *option, t *sqlfile.Table, at int) {
 	var dates []string
 	events := t.Key == nil && !t.Broken
 	for _, c := range t.Columns {
-		if events = events && c.Name != catalog.OpField; c.Type.Is(sqlfunc.Date) {
+		events = events && c.Name != catalog.OpField
+		if c.Type.Is(sqlfunc.Date) {
 			dates = append(dates, c.Name)
 		}
 	}

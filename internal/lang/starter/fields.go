@@ -62,7 +62,8 @@ func FromCSV(columns []string, rows [][]string, plain Numbers) (fields []*Field,
 		count[strings.TrimSpace(name)]++
 	}
 	for i, name := range columns {
-		if name = strings.TrimSpace(name); name == "" || count[name] > 1 {
+		name = strings.TrimSpace(name)
+		if name == "" || count[name] > 1 {
 			continue // a pipeline cannot name it
 		}
 		f := &Field{Name: name}
@@ -76,7 +77,8 @@ func FromCSV(columns []string, rows [][]string, plain Numbers) (fields []*Field,
 				f.values = append(f.values, sampled{text, cell})
 			}
 		}
-		if f.infer(plain); f.Type == "" && len(f.nulls) > 0 {
+		f.infer(plain)
+		if f.Type == "" && len(f.nulls) > 0 {
 			f.Type, f.Example, f.Note = "string", f.nulls[0], note{}
 		}
 		fields = append(fields, f)

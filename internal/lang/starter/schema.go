@@ -36,7 +36,8 @@ func FromSchema(columns []Column) (fields []*Field) {
 		}
 	}
 	for _, f := range fields {
-		if f.summarize(); len(f.values) == 0 && f.Note == (note{}) {
+		f.summarize()
+		if len(f.values) == 0 && f.Note == (note{}) {
 			f.Note = plainNote(noValue)
 		}
 	}

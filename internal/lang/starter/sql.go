@@ -118,7 +118,8 @@ func (p *Pipeline) table(t *text) {
 	for i, f := range p.Fields {
 		typ, own := f.column(p.Decode.Name)
 		line := quoted(f.reference()) + " " + typ
-		if options = append(options, own...); i < len(p.Fields)-1 {
+		options = append(options, own...)
+		if i < len(p.Fields)-1 {
 			line += ","
 		}
 		if comment := f.comment(f.Note.sql); comment != "" {

@@ -38,14 +38,16 @@ func (f *Field) summarize() {
 	for _, v := range f.values {
 		seen[v.text] = true
 	}
-	if f.distinct = len(seen); f.distinct > 0 {
+	f.distinct = len(seen)
+	if f.distinct > 0 {
 		f.Example = f.values[0].text
 	}
 }
 
 // infer sets the narrowest type that holds all sampled values.
 func (f *Field) infer(plain Numbers) {
-	if f.summarize(); len(f.values) == 0 {
+	f.summarize()
+	if len(f.values) == 0 {
 		f.Note = plainNote(noValue)
 		return
 	}

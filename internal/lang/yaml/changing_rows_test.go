@@ -53,7 +53,8 @@ func TestOperatorsFollowAKeyWithManyRows(t *testing.T) {
 			if old, exists := table[r.key]; exists && rng.IntN(3) == 0 {
 				r.at = old.at
 			}
-			if table[r.key] = r; rng.IntN(3) == 0 {
+			table[r.key] = r
+			if rng.IntN(3) == 0 {
 				r.n = -1
 				delete(table, r.key)
 			}

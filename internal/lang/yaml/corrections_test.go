@@ -18,7 +18,8 @@ import (
 // A store in which a state has its old meaning keeps it. A new store gets the correction.
 func TestOutdatedStatesKeepTheirMeaning(t *testing.T) {
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -80,7 +80,8 @@ func (d *database) change(snapshot bool) {
 	write := func(op string, id int64, newBody bool, header string) {
 		row.ID, row.Owner = id, fmt.Sprint("o", d.IntN(3))
 		sent := row
-		if sent.Body = unavailable; newBody {
+		sent.Body = unavailable
+		if newBody {
 			row.Body = fmt.Sprint("body ", lsn)
 			sent = row
 		}
@@ -127,7 +128,8 @@ func (d *database) batches(snapshot int) (in []enginetest.Input, want map[int]ma
 			for _, l := range p[:n] {
 				b[name], newest = append(b[name], l.record), max(newest, l.change)
 			}
-			if partitions[i] = p[n:]; d.partitions == 1 && n > 0 && n < len(p) && p[n].change != p[n-1].change {
+			partitions[i] = p[n:]
+			if d.partitions == 1 && n > 0 && n < len(p) && p[n].change != p[n-1].change {
 				want[len(in)+1] = d.versions[newest]
 			}
 		}
@@ -242,7 +244,8 @@ func TestTableOfChangeEventsRunsOnSlots(t *testing.T) {
 		c := scripted.Circumstances{Procs: 2, Pending: 3}
 		check(script.Input().Run(t.Context(), pl, db, c))
 		diff, err := script.Input().OnSlots(t.Context(), pl, db, 3, c)
-		if check(errors.Join(err, db.Close())); diff != "" {
+		check(errors.Join(err, db.Close()))
+		if diff != "" {
 			t.Error(diff)
 		}
 	}

@@ -92,7 +92,8 @@ func wantCities(t *testing.T, b *bench, want string, rejected ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got = strings.TrimSpace(got); got != want {
+	got = strings.TrimSpace(got)
+	if got != want {
 		t.Errorf("cities:\n%s\nwant\n%s", got, want)
 	}
 	if len(b.rejected) != len(rejected) {

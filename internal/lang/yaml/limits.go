@@ -58,7 +58,8 @@ func withinLimits(r *diag.Reporter, tokens token.Tokens) bool {
 		case token.CollectEntryType:
 			values, chain = values+1, 0
 		case token.SequenceEntryType, token.MappingKeyType:
-			if values++; brackets == 0 {
+			values++
+			if brackets == 0 {
 				chain = 0
 				enter(column, true)
 			} else {

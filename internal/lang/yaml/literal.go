@@ -120,7 +120,8 @@ func (p *treeParser) literal(y ast.Node, keyAt diag.Pos) *Literal {
 	case *ast.IntegerNode, *ast.FloatNode:
 		l.scalar(y.GetToken().Value)
 	case *ast.StringNode:
-		if l.Kind, l.Text = LiteralText, t.Value; t.Token.Type == token.StringType { // without quotes
+		l.Kind, l.Text = LiteralText, t.Value
+		if t.Token.Type == token.StringType { // without quotes
 			l.scalar(t.Value) // 1e3 is a string to the YAML library
 		}
 	case *ast.LiteralNode:

@@ -183,7 +183,8 @@ func fieldAt(f *setting.Field, path string) *setting.Field {
 		if name == "" {
 			continue
 		}
-		if f = inner(f).Child(name); f == nil {
+		f = inner(f).Child(name)
+		if f == nil {
 			panic("yaml: the grammar has no " + path)
 		}
 	}

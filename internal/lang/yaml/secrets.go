@@ -101,7 +101,8 @@ func leadingMapping(s string) string {
 		case '{':
 			depth++
 		case '}':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return s[:m[1]]
 			}
 		}

@@ -74,7 +74,8 @@ func mustPlan(t *testing.T, text string) *plan.Plan {
 func storedRows(t *testing.T, text string, steps ...scripted.Step) map[string]int {
 	t.Helper()
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -181,7 +182,8 @@ streams:
 		var records []string
 		for range 400 {
 			k, n := []string{"a", "b"}[rng.IntN(2)], rng.IntN(6000)-1000
-			if records, all[n] = append(records, plainRecord(k, n)), true; k == "a" {
+			records, all[n] = append(records, plainRecord(k, n)), true
+			if k == "a" {
 				ofA[n] = true
 			}
 		}

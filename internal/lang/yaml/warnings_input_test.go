@@ -55,7 +55,8 @@ func stepsOf(t *testing.T, pl *plan.Plan, in []enginetest.Input) []scripted.Step
 func warningsOf(t *testing.T, p *engine.Pipeline, in ...enginetest.Input) string {
 	t.Helper()
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -80,7 +80,8 @@ type held struct{ bytes, ceiling int64 }
 // add counts a value whose own memory has the given size. It fails if there are too many.
 func (h *held) add(c aggfunc.Call, size int) error {
 	const perValue = 64
-	if h.bytes += int64(perValue + size); h.ceiling == 0 || h.bytes <= h.ceiling {
+	h.bytes += int64(perValue + size)
+	if h.ceiling == 0 || h.bytes <= h.ceiling {
 		return nil
 	}
 	content := spill.Content{

@@ -30,7 +30,8 @@ func newQuantile(c aggfunc.Call) Retracting {
 
 func (a *quantile) Load(x *index.Index, id int, b []byte) error {
 	r := enc.NewReader(b)
-	if a.n, a.pivot, a.below = 0, nil, 0; len(b) > 0 {
+	a.n, a.pivot, a.below = 0, nil, 0
+	if len(b) > 0 {
 		a.n, a.pivot, a.below = r.Varint(), r.Bytes(), r.Varint()
 	}
 	a.numbers.Open(x, id, r.Rest())
@@ -48,7 +49,8 @@ func (a *quantile) Add(x, _ value.Value, retract bool) error {
 	default:
 	}
 	weight := weightOf(retract)
-	if a.buf = value.AppendBinary(a.buf[:0], x); len(a.pivot) > 0 && a.numbers.Order.Compare(a.buf, a.pivot) < 0 {
+	a.buf = value.AppendBinary(a.buf[:0], x)
+	if len(a.pivot) > 0 && a.numbers.Order.Compare(a.buf, a.pivot) < 0 {
 		a.below += weight
 	}
 	a.n += weight
@@ -73,7 +75,8 @@ func (a *quantile) Result(dst []byte) ([]byte, error) {
 func (a *quantile) seek(rank int64) {
 	if rank <= a.below {
 		for e := range a.numbers.Before(a.pivot) {
-			if a.pivot, a.below = e.Key, a.below-e.Count; a.below < rank {
+			a.pivot, a.below = e.Key, a.below-e.Count
+			if a.below < rank {
 				return
 			}
 		}
@@ -83,7 +86,8 @@ func (a *quantile) seek(rank int64) {
 		from = a.pivot
 	}
 	for e := range a.numbers.From(from) {
-		if a.pivot = e.Key; a.below+e.Count >= rank {
+		a.pivot = e.Key
+		if a.below+e.Count >= rank {
 			return
 		}
 		a.below += e.Count

@@ -143,7 +143,8 @@ func weightOf(retract bool) int64 {
 }
 
 func (a *ordered) Load(x *index.Index, id int, b []byte) error {
-	if a.inexact = len(b) > 0 && b[0] == inexactMark; a.inexact {
+	a.inexact = len(b) > 0 && b[0] == inexactMark
+	if a.inexact {
 		b = b[1:]
 	}
 	a.values.Open(x, id, b)
@@ -151,7 +152,8 @@ func (a *ordered) Load(x *index.Index, id int, b []byte) error {
 }
 
 func (a *ordered) Add(x, by value.Value, retract bool) error {
-	switch a.buf = a.buf[:0]; {
+	a.buf = a.buf[:0]
+	switch {
 	case a.Args == 2 && by.IsNull(), x.IsNull() && (a.Args == 1 || a.Func == aggfunc.Top):
 		return nil
 	case a.Args == 2:
@@ -196,7 +198,8 @@ func (a *ordered) best() (rows [][2]value.Value, err error) {
 			}
 		}
 		if !slices.ContainsFunc(rows, func(r [2]value.Value) bool { return value.Compare(r[0], row[0]) == 0 }) {
-			if rows = append(rows, row); len(rows) == want {
+			rows = append(rows, row)
+			if len(rows) == want {
 				break
 			}
 		}
@@ -205,7 +208,8 @@ func (a *ordered) best() (rows [][2]value.Value, err error) {
 }
 
 func (a *ordered) Save() []byte {
-	if a.buf = a.buf[:0]; a.inexact {
+	a.buf = a.buf[:0]
+	if a.inexact {
 		a.buf = append(a.buf, inexactMark)
 	}
 	a.buf = a.values.Save(a.buf)
@@ -226,7 +230,8 @@ type distinct struct {
 
 func (a *distinct) Load(x *index.Index, id int, b []byte) error {
 	r := enc.NewReader(b)
-	if a.n = 0; len(b) > 0 {
+	a.n = 0
+	if len(b) > 0 {
 		a.n = r.Varint()
 	}
 	a.values.Open(x, id, r.Rest())
@@ -297,7 +302,8 @@ func (a *fold) Add(x, _ value.Value, retract bool) error {
 	if retract || x.IsNull() {
 		return nil
 	}
-	if a.inserts = append(a.inserts, [2]value.Value{x.Clone()}); a.inPieces && len(a.inserts) == foldPiece {
+	a.inserts = append(a.inserts, [2]value.Value{x.Clone()})
+	if a.inPieces && len(a.inserts) == foldPiece {
 		return a.merge()
 	}
 	a.buf = value.AppendBinary(a.buf[:0], x)

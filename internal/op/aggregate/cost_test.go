@@ -33,7 +33,8 @@ func TestALaterLifeCostsTheSameHoweverLongItIs(t *testing.T) {
 	if costs[39] > costs[9]*3/2 {
 		t.Errorf("the batches moved %v bytes", costs)
 	}
-	if k.Run(1e6, nil); k.Indexed.Len() > 0 {
+	k.Run(1e6, nil)
+	if k.Indexed.Len() > 0 {
 		t.Errorf("%d rows of the index outlive the key", k.Indexed.Len())
 	}
 }

@@ -54,7 +54,8 @@ func (o *countWindows) setPlace(row []byte, p place) {
 // Key implements plan.Operator.
 func (o *countWindows) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
 	r := enc.NewReader(old)
-	if o.c, o.key, o.had, o.next = c, key, 0, 0; old != nil {
+	o.c, o.key, o.had, o.next = c, key, 0, 0
+	if old != nil {
 		o.had = r.Varint()
 	}
 	o.rows.Open(c.Index, 0, r.Rest())
@@ -81,7 +82,8 @@ func (o *countWindows) apply() error {
 		if b, ok := o.rows.Get(change.Row); ok {
 			p = placeOf(b)
 		}
-		switch p.copies += change.Count(); {
+		p.copies += change.Count()
+		switch {
 		case p.copies < 0:
 			return index.ErrNotInserted
 		case p.copies == 0:
@@ -185,7 +187,8 @@ func (o *countWindows) slide(start, end int64) (err error) {
 	if err == nil {
 		err = o.addRange(&f.entering, f.end, end, 1)
 	}
-	if f.start, f.end = start, end; err != nil {
+	f.start, f.end = start, end
+	if err != nil {
 		return err
 	}
 	return o.group.evaluate(o.key)
@@ -202,7 +205,8 @@ func (o *countWindows) addRange(at *position, from, to, sign int64) error {
 		if n := min(after, to) - max(number, from); err == nil && n > 0 {
 			err = o.group.addRows(o.c, plan.Change{Row: arguments, Weight: sign * n})
 		}
-		if number = after; err != nil || number >= to {
+		number = after
+		if err != nil || number >= to {
 			return err
 		}
 	}

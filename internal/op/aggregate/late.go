@@ -70,7 +70,8 @@ func (l *lateChanges) note(c *plan.KeyContext, key []byte, h rowHead, change pla
 	}
 	switch {
 	case !change.Retracts():
-		if l.inserts += change.Count(); h.Lateness&ReportsInserts != 0 {
+		l.inserts += change.Count()
+		if h.Lateness&ReportsInserts != 0 {
 			l.reject(c, key, "added or changed", change.Row, change.Count())
 		}
 	case h.Lateness&ReportsRemovals != 0 && !l.upstream.Excuses(c, l.step, at):

@@ -76,8 +76,10 @@ func (o *periodAggregate) load(c *plan.KeyContext, old []byte) error {
 	}
 	var base, later []byte
 	r := enc.NewReader(rest)
-	if o.hasBase, o.baseAt = false, 0; old != nil {
-		if o.hasBase, o.baseAt, base = r.Bool(), r.Varint(), r.Bytes(); !o.baseIsLast() {
+	o.hasBase, o.baseAt = false, 0
+	if old != nil {
+		o.hasBase, o.baseAt, base = r.Bool(), r.Varint(), r.Bytes()
+		if !o.baseIsLast() {
 			later = r.Rest()
 		}
 	}

@@ -172,14 +172,16 @@ func (o *aggregate) finish(c *plan.KeyContext, key []byte, hadRows bool) (_ []by
 		return nil, false, index.ErrNotInserted
 	}
 	if !hasRows {
-		if o.clear(); !total {
+		o.clear()
+		if !total {
 			return nil, false, o.publish(c, key, hadRows, nil)
 		}
 	}
 	if err := o.evaluate(key); err != nil {
 		return nil, false, err
 	}
-	if o.save(); total && (!hadRows || !hasRows) {
+	o.save()
+	if total && (!hadRows || !hasRows) {
 		return o.val, hasRows, o.publishVacancy(c, key, hadRows || hasRows)
 	}
 	return o.val, true, o.publish(c, key, hadRows, o.cells)
@@ -205,7 +207,8 @@ func (o *aggregate) publishVacancy(c *plan.KeyContext, key []byte, changes bool)
 	if err := c.RetractRow(key); err != nil {
 		return err
 	}
-	switch c.Output.Put(key, o.cells); {
+	c.Output.Put(key, o.cells)
+	switch {
 	case o.Emit&plan.EmitUpdates == 0:
 		return nil
 	case o.group.rows == 0:
@@ -283,7 +286,8 @@ func (o *aggregate) addRow(c *plan.KeyContext, row []byte, retract bool) (err er
 	if o.stamped {
 		r := enc.NewReader(row)
 		inserted, at := readInstant(r), r.Varint()
-		if row = r.Rest(); r.Err() != nil {
+		row = r.Rest()
+		if r.Err() != nil {
 			return r.Err()
 		}
 		if o.TTL > 0 && retract && (inserted.before(g.since) || g.rows == 0) {

@@ -95,7 +95,8 @@ func InstallSeen(e *plan.Exchange, values state.Schema, op Seen, windows *plan.W
 // Key implements plan.Operator.
 func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	bucket := old
-	if o.val, keep = o.val[:0], true; o.Window != nil {
+	o.val, keep = o.val[:0], true
+	if o.Window != nil {
 		var end int64
 		if end, bucket, err = o.windowEnd(key, old); err != nil {
 			return nil, false, err
@@ -192,7 +193,8 @@ func (o *Seen) add(c *plan.KeyContext, entries []byte, deltas [][]byte) (rest []
 	o.fresh = append(o.fresh[:0], make([]byte, len(counted))...)
 	for _, d := range deltas {
 		for i, bits := range d[OffsetBytes:] {
-			if bits &^= counted[i]; bits != 0 {
+			bits &^= counted[i]
+			if bits != 0 {
 				counted[i], o.fresh[i], changed = counted[i]|bits, o.fresh[i]|bits, true
 			}
 		}

@@ -129,7 +129,8 @@ func (o *sessions) apply() error {
 		for change := range o.c.Changes.All() {
 			r := enc.NewReader(change.Row)
 			head, at, fields := readHead(r), opstate.ReadTime(r), r.Bytes()
-			if change.Row = r.Rest(); r.Err() != nil {
+			change.Row = r.Rest()
+			if r.Err() != nil {
 				return r.Err()
 			}
 			var err error
@@ -243,7 +244,8 @@ func (o *sessions) retract(head rowHead, change plan.Change, at int64) error {
 		return err
 	}
 	o.rows.Add(o.rowKey(at, change.Row), change.Weight)
-	if s.rows += change.Weight; s.rows == 0 {
+	s.rows += change.Weight
+	if s.rows == 0 {
 		return o.drop(s.number)
 	}
 	if err := o.current.addRows(o.c, change); err != nil {
@@ -388,7 +390,8 @@ func (o *sessions) close() error {
 func (o *sessions) expire() {
 	for e, ok := o.closed.Front(); ok; e, ok = o.closed.Front() {
 		end := opstate.TimeOf(e.Key)
-		if o.head.wake = opstate.Plus(end, o.retention); o.head.wake > o.c.Now {
+		o.head.wake = opstate.Plus(end, o.retention)
+		if o.head.wake > o.c.Now {
 			return
 		}
 		o.c.Output.Expire(o.RowKey(opstate.TimeOf(e.Key[opstate.TimeSize:]), end, o.key))

@@ -14,7 +14,8 @@ import (
 
 // AppendWindow appends the columns that the keys of a tumbling or sliding window begin with.
 func AppendWindow(dst []byte, w *state.Window, start int64) []byte {
-	if dst = value.AppendKeyTime(dst, start); w.Slide != 0 {
+	dst = value.AppendKeyTime(dst, start)
+	if w.Slide != 0 {
 		dst = value.AppendKeyTime(dst, w.End(start))
 	}
 	return dst
@@ -60,7 +61,8 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	if err != nil {
 		return nil, false, err
 	}
-	if r := enc.NewReader(old); old != nil {
+	if old != nil {
+		r := enc.NewReader(old)
 		r.Varint()
 		old = r.Rest()
 	}
@@ -72,11 +74,13 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	for change := range c.Changes.All() {
 		r := enc.NewReader(change.Row)
 		head := readHead(r)
-		if change.Row = r.Rest(); head.Lateness != Applied && end <= c.Now {
+		change.Row = r.Rest()
+		if head.Lateness != Applied && end <= c.Now {
 			o.late.note(c, key, head, change, start.Nanos())
 			continue
 		}
-		if changed, err = true, g.addRows(c, change); err != nil {
+		changed, err = true, g.addRows(c, change)
+		if err != nil {
 			return nil, false, accum.Failure(key, "aggregate", err)
 		}
 	}

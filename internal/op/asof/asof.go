@@ -61,7 +61,8 @@ func InstallHistory(e *plan.Exchange, keep time.Duration) *plan.State {
 // open opens the versions in the value of a History, and returns the clock of the batch that last wrote it.
 func open(versions *opstate.Map, x *index.Index, val []byte) (clock int64) {
 	r := enc.NewReader(val)
-	if clock = txstate.NoTime; val != nil {
+	clock = txstate.NoTime
+	if val != nil {
 		clock = r.Varint()
 	}
 	x.Fail(r.Err())
@@ -78,7 +79,8 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	var last []byte
 	for _, d := range deltas {
 		at, n := binary.Varint(d)
-		if last = d[n:]; len(last) == 0 { // a tombstone removes the newest version, whatever its timestamp
+		last = d[n:]
+		if len(last) == 0 { // a tombstone removes the newest version, whatever its timestamp
 			last = []byte{plan.TableRemoves}
 			if newest, ok := o.versions.Front(); ok {
 				at = max(at, opstate.Plus(^opstate.TimeOf(newest.Key), 1))
@@ -159,7 +161,8 @@ func (o *Wait) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, kee
 	latest := int64(math.MinInt64)
 	r := enc.NewReader(old)
 	if old != nil {
-		if _, count, latest, lastRow = r.Varint(), r.Uvarint(), r.Varint(), r.Uvarint(); r.Err() != nil {
+		_, count, latest, lastRow = r.Varint(), r.Uvarint(), r.Varint(), r.Uvarint()
+		if r.Err() != nil {
 			return nil, false, r.Err()
 		}
 	}
@@ -175,7 +178,8 @@ func (o *Wait) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, kee
 	}
 	var wake int64
 	for e, ok := o.rows.Front(); ok; e, ok = o.rows.Front() {
-		if wake = opstate.Plus(opstate.TimeOf(e.Key), 1); wake > c.Now {
+		wake = opstate.Plus(opstate.TimeOf(e.Key), 1)
+		if wake > c.Now {
 			break
 		}
 		if err := c.Emit(e.Value); err != nil {

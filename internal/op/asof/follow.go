@@ -52,7 +52,8 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 	latest, released := int64(math.MinInt64), int64(math.MinInt64)
 	r := enc.NewReader(old)
 	if old != nil {
-		if _, waiting, latest, released = r.Varint(), int64(r.Uvarint()), r.Varint(), int64(r.Uvarint()); r.Err() != nil {
+		_, waiting, latest, released = r.Varint(), int64(r.Uvarint()), r.Varint(), int64(r.Uvarint())
+		if r.Err() != nil {
 			return nil, false, r.Err()
 		}
 	}
@@ -67,7 +68,8 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 			o.horizon.Reject(c, key, change, at)
 			continue
 		}
-		if o.key = append(opstate.AppendTime(o.key[:0], at), change.Row...); n < 0 && o.horizon.Retention > 0 {
+		o.key = append(opstate.AppendTime(o.key[:0], at), change.Row...)
+		if n < 0 && o.horizon.Retention > 0 {
 			n = max(n, -o.rows.Count(o.key)) // it may have been forgotten before a new source lowered the watermark
 		}
 		if at < released {
@@ -76,7 +78,8 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 		} else {
 			waiting, latest = waiting+n, max(latest, at)
 		}
-		if o.rows.Add(o.key, n); err != nil {
+		o.rows.Add(o.key, n)
+		if err != nil {
 			return nil, false, err
 		}
 	}
@@ -86,7 +89,8 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 			wake = opstate.Plus(at, 1)
 			break
 		}
-		if waiting, err = waiting-e.Count, o.emit(c, Released{Row: e.Key[opstate.TimeSize:]}, 0, e.Count); err != nil {
+		waiting, err = waiting-e.Count, o.emit(c, Released{Row: e.Key[opstate.TimeSize:]}, 0, e.Count)
+		if err != nil {
 			return nil, false, err
 		}
 	}

@@ -98,7 +98,8 @@ func (s *ColumnSender) sendRow(tc *plan.TaskContext, d *decode.Changes, i int32,
 			return err
 		}
 	}
-	if e.Key = s.key; e.Op.Sets() {
+	e.Key = s.key
+	if e.Op.Sets() {
 		s.row = vec.AppendRow(s.row[:0], s.Values, int(i))
 		e.Row, e.Unchanged = s.row, s.storedColumns(d, from.Unchanged)
 	}

@@ -35,7 +35,8 @@ func Convert(
 	r.Varint() // the timer
 	c := converter{States: Schemas(table), put: put, frees: map[string][]int64{}, wake: plan.NoWake}
 	c.mover.truncated = readTruncates(r)
-	if r.Uvarint(); r.Err() != nil { // the highest node number
+	r.Uvarint()
+	if r.Err() != nil { // the highest node number
 		return r.Err()
 	}
 	for key, val := range entries(r.Rest()) {

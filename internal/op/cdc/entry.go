@@ -108,7 +108,8 @@ func (k *keyState) read(b []byte) error {
 	if flags&flagUntil != 0 {
 		k.until = r.Varint()
 	}
-	if k.position, k.table = debezium.ReadPosition(r), mem.Text(r.Bytes()); k.overlaps {
+	k.position, k.table = debezium.ReadPosition(r), mem.Text(r.Bytes())
+	if k.overlaps {
 		for range r.Count(1) {
 			k.versions = append(k.versions, version{debezium.ReadPosition(r), r.Bytes(), r.Bool()})
 		}

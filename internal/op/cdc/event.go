@@ -124,7 +124,8 @@ func readEvent(b []byte) (Event, error) {
 	if len(r.Rest()) > 0 {
 		e.Origin = plan.Origin{Partition: readPartition(r), Offset: r.Varint()}
 	}
-	if e.detailed = len(r.Rest()) > 0; e.detailed {
+	e.detailed = len(r.Rest()) > 0
+	if e.detailed {
 		e.Before, e.Unlogged, e.Flattened = r.Nullable(), r.Bool(), r.Bool()
 		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
 	}

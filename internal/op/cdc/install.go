@@ -60,7 +60,8 @@ func (o Options) Schemas(table state.Schema) []state.Schema {
 }
 
 func (o Options) states(table state.Schema) (s States, mirror state.Schema) {
-	if s = Schemas(table); o.Mirrored { // positions are valid only with the rows that they describe
+	s = Schemas(table)
+	if o.Mirrored { // positions are valid only with the rows that they describe
 		s.Positions.Values = []state.Column{{Name: "of the mirror"}}
 	}
 	return s, state.Schema{Name: table.Name + plan.MirrorSuffix, Kind: "opaque", Key: table.Key, Values: table.Values}

@@ -60,7 +60,8 @@ func (v *logValue) append(b []byte) []byte {
 }
 
 func (v *logValue) read(b []byte) error {
-	if *v = (logValue{wake: plan.NoWake, lanes: map[laneID]*lane{}}); b == nil {
+	*v = (logValue{wake: plan.NoWake, lanes: map[laneID]*lane{}})
+	if b == nil {
 		return nil
 	}
 	r := enc.NewReader(b)
@@ -81,7 +82,8 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	var e Event
 	for _, d := range deltas {
 		r := enc.NewReader(d)
-		if e.readDelta(r, c.Batch, nil); r.Done() != nil {
+		e.readDelta(r, c.Batch, nil)
+		if r.Done() != nil {
 			return nil, false, r.Done()
 		}
 		e.Key, e.Row = e.Row, nil
@@ -113,7 +115,8 @@ func (o *logReader) receive(e *Event) error {
 	if e.Flattened {
 		l := o.laneOf(laneID{from: e.Origin.Partition})
 		afterDelete := l.afterDelete
-		if l.afterDelete = e.Op == debezium.OpDelete; e.Op == debezium.OpTombstone && len(e.Key) == 0 && !afterDelete {
+		l.afterDelete = e.Op == debezium.OpDelete
+		if e.Op == debezium.OpTombstone && len(e.Key) == 0 && !afterDelete {
 			return reject(o.c, o.name, e, "the tombstone lacks the table's key, and follows no row with __deleted",
 				"key the table by the primary key, or set delete.tombstone.handling.mode=rewrite on the transform")
 		}
@@ -151,7 +154,8 @@ func (o *logReader) broadcast(n *notice) error { return o.c.Emit(n.append(o.to(n
 
 func (o *logReader) laneOf(id laneID) *lane {
 	if o.progress == nil || id != o.lane {
-		if o.lane, o.progress = id, o.lanes[id]; o.progress == nil {
+		o.lane, o.progress = id, o.lanes[id]
+		if o.progress == nil {
 			o.progress = new(lane)
 			o.lanes[id] = o.progress
 		}
@@ -166,7 +170,8 @@ func (o *logReader) arrive(e *Event) error {
 	}
 	l := o.laneOf(laneID{e.Origin.Partition, e.Table})
 	before := l.Progress
-	if l.Progress, e.arrival = before.Advance(e.Position); e.arrival != debezium.NewLog {
+	l.Progress, e.arrival = before.Advance(e.Position)
+	if e.arrival != debezium.NewLog {
 		return nil
 	}
 	o.logStart = before.LogStart(e.Position, o.logStart)
@@ -199,7 +204,8 @@ func (o *logReader) moverRow(key []byte) ([]byte, bool, error) {
 func (o *logReader) follow(lsns ...int64) error {
 	for len(lsns) > 0 {
 		lsn := lsns[0]
-		if lsns = lsns[1:]; o.followed[lsn] {
+		lsns = lsns[1:]
+		if o.followed[lsn] {
 			continue
 		}
 		o.followed[lsn] = true

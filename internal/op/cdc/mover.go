@@ -253,7 +253,8 @@ func (o *mover) save(v *moverValue) {
 			o.c.PutNode(id.key(), nil)
 			continue
 		}
-		if o.c.PutNode(id.key(), h.append(nil)); h.expires == added.at {
+		o.c.PutNode(id.key(), h.append(nil))
+		if h.expires == added.at {
 			added.lsns = append(added.lsns, id.n)
 		}
 	}

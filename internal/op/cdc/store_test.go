@@ -64,7 +64,8 @@ func (x *store) check(err error) {
 func (x *store) apply(detailed bool, events ...Event) {
 	x.t.Helper()
 	tc := &plan.TaskContext{Batch: &batch.Batch{Time: time.Unix(0, x.now)}, Stage: 1, State: func(name string) state.Reader { return x.states[name] }}
-	if x.task, x.writes = tc, nil; !detailed {
+	x.task, x.writes = tc, nil
+	if !detailed {
 		tc.Legacy = plan.LegacyOf(txstate.SemanticsStableDigests)
 	}
 	for range x.exchanges {
@@ -95,7 +96,8 @@ func (x *store) runShard(e *plan.Exchange, inputs []*plan.Deltas) {
 	deltas := map[string][][]byte{}
 	for _, in := range inputs {
 		for _, d := range in.InOrder() {
-			if key := string(in.Key(&d)); d.Shard() == x.task.Shard {
+			key := string(in.Key(&d))
+			if d.Shard() == x.task.Shard {
 				deltas[key] = append(deltas[key], in.Value(&d))
 			}
 		}
@@ -118,7 +120,8 @@ func (x *store) runShard(e *plan.Exchange, inputs []*plan.Deltas) {
 func (x *store) write(name string, key, val []byte) {
 	k, v := string(key), bytes.Clone(val)
 	x.writes = append(x.writes, func() {
-		if x.states[name][k] = v; v == nil {
+		x.states[name][k] = v
+		if v == nil {
 			delete(x.states[name], k)
 		}
 	})
@@ -173,10 +176,12 @@ func (x *store) operate(e *plan.Exchange, next plan.StageTask, deltas map[string
 		val, keep, err := op.Key(c, []byte(key), x.states[name][key], deltas[key])
 		x.check(err)
 		delete(deltas, key)
-		if delete(x.timers[name], key); !keep {
+		delete(x.timers[name], key)
+		if !keep {
 			val = nil
 		} else if wake := op.Wake(val); wake != plan.NoWake {
-			if x.timers[name][key] = wake; wake <= x.now {
+			x.timers[name][key] = wake
+			if wake <= x.now {
 				x.t.Fatalf("%s sets a timer that is due", name)
 			}
 		}

@@ -64,13 +64,15 @@ func (o *table) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []b
 		o.lapse(x)
 		err = o.apply(x, key, deltas)
 	}
-	if x.expire(c.Now); err == nil && len(x.steps) > 0 {
+	x.expire(c.Now)
+	if err == nil && len(x.steps) > 0 {
 		err = o.publish(key, stored, x)
 	}
 	if err != nil || x.isEmpty() {
 		return nil, false, err
 	}
-	if o.val = x.keyState.append(o.val[:0]); o.common == nil && x.isCommon() {
+	o.val = x.keyState.append(o.val[:0])
+	if o.common == nil && x.isCommon() {
 		o.common, o.dirty = bytes.Clone(o.val), true
 	}
 	return o.val, !bytes.Equal(o.val, o.common), nil
@@ -86,7 +88,8 @@ func (o *table) notify(deltas [][]byte) error {
 		}
 		truncates = truncates || truncate
 	}
-	if o.dirty = true; truncates {
+	o.dirty = true
+	if truncates {
 		return o.c.Output.(plan.SweepOutput).Sweep()
 	}
 	return nil
@@ -102,7 +105,8 @@ func (o *table) apply(x *entry, key []byte, deltas [][]byte) error {
 	o.horizon = &o.start
 	for _, d := range deltas[:n] {
 		r := enc.NewReader(d)
-		if e.readDelta(r, o.c.Batch, key); r.Done() != nil {
+		e.readDelta(r, o.c.Batch, key)
+		if r.Done() != nil {
 			return r.Done()
 		}
 		if len(arrivals) > 0 {
@@ -156,7 +160,8 @@ func (o *table) relay(steps []step) error {
 		steps = steps[len(steps)-1:]
 	}
 	for _, s := range steps {
-		if o.val = o.val[:0]; o.History {
+		o.val = o.val[:0]
+		if o.History {
 			o.val = ttl.AppendTimed(o.val, s.time)
 		}
 		if s.row != nil && o.Hides != nil {
@@ -195,7 +200,8 @@ func (o *table) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed && o.
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *table) DescribeRetention() (waiting, output string) {
-	if output = "until the row is deleted"; o.TTL != nil {
+	output = "until the row is deleted"
+	if o.TTL != nil {
 		_, expires := (&ttl.Operator{TTL: int64(o.TTL.After), Timed: o.TTL.ByEventTime()}).DescribeRetention()
 		output += ", at most " + expires
 	}

@@ -35,7 +35,8 @@ func TestTableOfSemanticsVersion2Continues(t *testing.T) {
 		change(debezium.OpInsert, 13, 20, "b", "1"), change(debezium.OpDelete, 21, 40, "b", ""),
 	}
 	x := newStore(t)
-	if x.apply(false, events...); len(x.states["t.log"]) == 0 {
+	x.apply(false, events...)
+	if len(x.states["t.log"]) == 0 {
 		t.Error("the truncate has not passed through the log")
 	}
 	expectContinuation(t, x, events)
@@ -68,7 +69,8 @@ func (x *store) convert(old []byte, entries [][2][]byte) {
 		}
 	}
 	x.check(Convert(testSchema, testShards, old, all, func(name string, key, val []byte, wake int64) error {
-		if x.states[name][string(key)] = val; wake != plan.NoWake {
+		x.states[name][string(key)] = val
+		if wake != plan.NoWake {
 			x.timers[name][string(key)] = wake
 		}
 		return nil
@@ -148,7 +150,8 @@ func TestDeferrableKeyInTwoPartitionsIsRightOrCausesAWarning(t *testing.T) {
 
 	for _, events := range [][]Event{{hold, take, free}, {hold, local, free, hold, local, free}} { // the second repeats
 		x := newStore(t)
-		if x.apply(true, events...); x.rows()[key] != "taker" || len(x.warnings) > 0 {
+		x.apply(true, events...)
+		if x.rows()[key] != "taker" || len(x.warnings) > 0 {
 			t.Errorf("got %v with the warnings %v", x.rows(), x.warnings)
 		}
 	}
@@ -228,7 +231,8 @@ func TestKeyChangesOfRelease7c4376b5Continue(t *testing.T) {
 
 	x = converted()
 	x.now = at
-	if x.apply(true); len(x.rejected) != 2 {
+	x.apply(true)
+	if len(x.rejected) != 2 {
 		t.Errorf("the waiters have expired, and these events are rejected: %v", x.rejected)
 	}
 }
@@ -241,12 +245,14 @@ func TestRowsOfASnapshotShareTheirPosition(t *testing.T) {
 		e.Position.Snapshot = true
 		snapshot = append(snapshot, e)
 	}
-	if x.apply(true, snapshot...); len(x.states["t.positions"]) != testShards {
+	x.apply(true, snapshot...)
+	if len(x.states["t.positions"]) != testShards {
 		t.Errorf("%d positions are stored, want only the headers", len(x.states["t.positions"]))
 	}
 	earlier := change(debezium.OpTruncate, 10, 11, "", "")
 	earlier.Origin.Partition.Number = 1
-	if x.apply(true, earlier); len(x.rows()) != 100 {
+	x.apply(true, earlier)
+	if len(x.rows()) != 100 {
 		t.Errorf("a truncate before the snapshot has left %d rows", len(x.rows()))
 	}
 	x.apply(true, change(debezium.OpTruncate, 60, 61, "", ""))
@@ -264,15 +270,18 @@ func randomEvents(r *rand.Rand, base int64) (events []Event) {
 		if r.IntN(8) == 0 {
 			e.Position = e.Position.Basic()
 		}
-		if e.KeyChange = r.IntN(3) == 0; e.Op.Sets() {
-			if e.Row = rowOf("a", fmt.Sprint(r.IntN(4))); r.IntN(3) == 0 {
+		e.KeyChange = r.IntN(3) == 0
+		if e.Op.Sets() {
+			e.Row = rowOf("a", fmt.Sprint(r.IntN(4)))
+			if r.IntN(3) == 0 {
 				e.Unchanged = []int{1}
 			}
 		}
 		if r.IntN(2) == 0 {
 			e.Before, e.Unlogged = rowOf("a", fmt.Sprint(r.IntN(4))), r.IntN(6) == 0
 		}
-		switch e.Flattened = r.IntN(4) == 0; {
+		e.Flattened = r.IntN(4) == 0
+		switch {
 		case r.IntN(25) == 0:
 			e.Op, e.Key = debezium.OpTruncate, nil
 		case e.Op == debezium.OpTombstone && e.Flattened && r.IntN(2) == 0:

@@ -138,7 +138,8 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	if flags&wireBefore != 0 {
 		e.Before = r.Bytes()
 	}
-	if e.Time, e.Hidden, e.Unverified = 0, false, false; flags&wireOptions != 0 {
+	e.Time, e.Hidden, e.Unverified = 0, false, false
+	if flags&wireOptions != 0 {
 		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
 	}
 	switch {

@@ -64,7 +64,8 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []
 	for _, d := range deltas {
 		r := enc.NewReader(d)
 		at := r.Varint()
-		if row = r.Rest(); r.Err() != nil {
+		row = r.Rest()
+		if r.Err() != nil {
 			return nil, false, r.Err()
 		}
 		if o.Clock == plan.ClockBatch || !known && at < c.Now { // a key that a late row creates counts as of the clock
@@ -113,7 +114,8 @@ func (o firstInTime) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ 
 			return nil, false, err
 		}
 	}
-	if o.val = enc.AppendVarint(o.val[:0], forgotten); expires < forgotten {
+	o.val = enc.AppendVarint(o.val[:0], forgotten)
+	if expires < forgotten {
 		o.val = enc.AppendVarint(o.val, expires)
 	}
 	return o.val, forgotten > c.Now, nil

@@ -114,7 +114,8 @@ func (e *Encoder) fill(r *sink.Record, out *Arena, i int, remove bool) (err erro
 	default:
 		out.bytes, err = e.writer.Write(out.bytes, i)
 	}
-	if r.Value = out.since(start); err == nil && e.validate != nil {
+	r.Value = out.since(start)
+	if err == nil && e.validate != nil {
 		err = e.validate(r.Value)
 	}
 	return err

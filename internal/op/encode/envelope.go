@@ -110,7 +110,8 @@ var errNotUTF8 = errors.New("the value is not UTF-8: use encode: bytes")
 // appendPlain appends a field as a record's whole value.
 func appendPlain(dst []byte, v value.Value, text bool) ([]byte, error) {
 	start := len(dst)
-	if dst = appendKeyText(dst, v); text && !utf8.Valid(dst[start:]) {
+	dst = appendKeyText(dst, v)
+	if text && !utf8.Valid(dst[start:]) {
 		return dst, errNotUTF8
 	}
 	return dst, nil

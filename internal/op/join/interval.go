@@ -116,7 +116,8 @@ func sortRows(rows []joinRow) {
 		for ; at > 0 && rows[at-1].compare(&r) > 0; at-- {
 			rows[at] = rows[at-1]
 		}
-		if rows[at], moves = r, moves-(i-at); moves < 0 {
+		rows[at], moves = r, moves-(i-at)
+		if moves < 0 {
 			slices.SortFunc(rows, func(a, b joinRow) int { return cmp.Or(a.compare(&b), bytes.Compare(a.stored, b.stored)) })
 			return
 		}
@@ -217,7 +218,8 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 			waiting = append(waiting, *r)
 			continue
 		}
-		if drop(r); o.unmatched(r) {
+		drop(r)
+		if o.unmatched(r) {
 			j := Match{Time: deadline}
 			j.Has[r.side], j.Rows[r.side] = true, r.wire
 			if err := o.send(c, &j); err != nil {
@@ -273,7 +275,8 @@ func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 		}
 		r.met = o.Alone[r.side]
 	}
-	if s.met = s.met || o.Alone[s.side]; !o.Pairs {
+	s.met = s.met || o.Alone[s.side]
+	if !o.Pairs {
 		return nil
 	}
 	return o.send(c, &j)
@@ -317,10 +320,12 @@ func (o *Interval) Wake(val []byte) int64 {
 	end := int64(math.MaxInt64)
 	for len(r.Rest()) > 0 {
 		side, t := int(r.Byte()&1), r.Varint()
-		if r.Bytes(); t >= end {
+		r.Bytes()
+		if t >= end {
 			break
 		}
-		if end = min(end, opstate.Plus(o.deadline(side, t), 1)); o.Between == nil {
+		end = min(end, opstate.Plus(o.deadline(side, t), 1))
+		if o.Between == nil {
 			break // both sides wait equally long
 		}
 	}
@@ -380,7 +385,8 @@ func (o *Interval) WaitsWith() string {
 
 // Waits implements plan.Waiting.
 func (o *Interval) Waits(val []byte) (count, until int64, err error) {
-	switch until = math.MinInt64; {
+	until = math.MinInt64
+	switch {
 	case opstate.IsNode(val):
 		return 0, until, nil
 	case inMaps(val):

@@ -85,7 +85,8 @@ func (o *Interval) useSegments(c *plan.KeyContext, key []byte) (err error) {
 	size := 0
 	for i := range o.fresh {
 		r := &o.fresh[i]
-		if last[r.side] = r; first[r.side] == nil {
+		last[r.side] = r
+		if first[r.side] == nil {
 			first[r.side] = r
 		}
 		size += segmentRowBytes + len(r.wire)

@@ -52,7 +52,8 @@ func (h *mapsHead) append(dst []byte) []byte {
 // size of the input and of the output.
 func (o *Interval) keyInMaps(c *plan.KeyContext, key, old []byte) (_ []byte, keep bool, err error) {
 	var h mapsHead
-	if o.kept = o.kept[:0]; inMaps(old) {
+	o.kept = o.kept[:0]
+	if inMaps(old) {
 		h, err = readMapsHead(old)
 	} else {
 		err = o.load(old)

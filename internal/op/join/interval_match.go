@@ -17,7 +17,8 @@ func (o *Interval) reach(side int, t int64) (from, to int64) {
 	case o.Window != nil:
 		if w := &o.latest; !o.hasLatest || t < w.start || t > w.end {
 			w.start, o.hasLatest = o.Window.Start(t), true
-			if w.end = o.Window.End(w.start); w.end < math.MaxInt64 {
+			w.end = o.Window.End(w.start)
+			if w.end < math.MaxInt64 {
 				w.end--
 			}
 		}

@@ -41,7 +41,8 @@ func (w *joinWorld) run(now int64, deltas ...[]byte) {
 	if err != nil {
 		w.t.Fatalf("%v", err)
 	}
-	if w.kept = nil; !keep {
+	w.kept = nil
+	if !keep {
 		return
 	}
 	w.kept = slices.Clone(val)

@@ -125,7 +125,8 @@ func (s *segments) end(c *plan.KeyContext, expired func(*segment) bool) {
 		return
 	}
 	clear(s.stored[len(kept):])
-	if s.stored = append(kept, s.written...); len(s.stored) == 0 {
+	s.stored = append(kept, s.written...)
+	if len(s.stored) == 0 {
 		c.PutNode(s.directory, nil)
 		return
 	}
@@ -165,7 +166,8 @@ func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, ro
 			b = binary.LittleEndian.AppendUint64(enc.AppendNullable(b, r.wire), uint64(r.time))
 		}
 	}
-	if w.entries = append(b, 0); len(w.entries) >= segmentBytes {
+	w.entries = append(b, 0)
+	if len(w.entries) >= segmentBytes {
 		s.close(c, w)
 	}
 	return nil
@@ -229,7 +231,8 @@ func homeOf(index []byte, hash uint32) int {
 }
 
 func nextBucket(index []byte, at int) int {
-	if at += bucketBytes; at == len(index) {
+	at += bucketBytes
+	if at == len(index) {
 		return 0
 	}
 	return at
@@ -280,14 +283,16 @@ func (s *segments) findIn(
 		if bucket == 0 {
 			break
 		}
-		if at = nextBucket(g.index, at); uint32(bucket>>32) != hash {
+		at = nextBucket(g.index, at)
+		if uint32(bucket>>32) != hash {
 			continue
 		}
 		if err := s.loadEntries(c, g); err != nil {
 			return dst, err
 		}
 		r := enc.NewReader(g.entries[min(uint64(uint32(bucket)), uint64(len(g.entries))):])
-		if found := r.Bytes(); len(r.Rest()) == 0 {
+		found := r.Bytes()
+		if len(r.Rest()) == 0 {
 			return dst, corruptSegment(enc.ErrMalformed)
 		} else if !bytes.Equal(found, key) {
 			continue

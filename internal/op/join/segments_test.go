@@ -49,7 +49,8 @@ func (s *joinShard) run(now, horizon int64, deltas map[string][][]byte) (out []s
 			keys = append(keys, key)
 		}
 	}
-	if slices.Sort(keys); len(keys) == 0 && (s.wake == plan.NoWake || s.wake > now) {
+	slices.Sort(keys)
+	if len(keys) == 0 && (s.wake == plan.NoWake || s.wake > now) {
 		return nil, nil
 	}
 	c := &plan.KeyContext{
@@ -69,11 +70,13 @@ func (s *joinShard) run(now, horizon int64, deltas map[string][][]byte) (out []s
 		if err = cmp.Or(c.Index.Err(), err); err != nil {
 			return nil, err
 		}
-		if delete(s.values, key); keep {
+		delete(s.values, key)
+		if keep {
 			s.values[key] = bytes.Clone(val)
 		}
 	}
-	if s.wake = s.op.EndShard(c); s.wake != plan.NoWake && s.wake <= now {
+	s.wake = s.op.EndShard(c)
+	if s.wake != plan.NoWake && s.wake <= now {
 		return nil, fmt.Errorf("a timer at %d, with the clock at %d", s.wake, now)
 	}
 	s.indexed.Commit(c.Index.Writes())
@@ -121,7 +124,8 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 			if slices.ContainsFunc(keys, func(key string) bool { return state.ShardOf([]byte(key), 4) != 3 }) {
 				t.Fatalf("mode %d, batch %d: a segment is in another shard", m, n)
 			}
-			if most, pairs = max(most, len(keys)/2), pairs+len(want); n < 30 || n > 160 { // in between, the directory fills up
+			most, pairs = max(most, len(keys)/2), pairs+len(want)
+			if n < 30 || n > 160 { // in between, the directory fills up
 				now += rng.Int64N(40)
 			}
 		}
@@ -153,7 +157,8 @@ func TestSmallBatchesShareSegments(t *testing.T) {
 		if got, err := packed.run(now, now+32, deltas); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("batch %d: %d pairs differ from the %d of single values: %v", now, len(got), len(want), err)
 		}
-		if most = max(most, len(packed.nodes)/2); len(packed.values) > 0 {
+		most = max(most, len(packed.nodes)/2)
+		if len(packed.values) > 0 {
 			t.Fatalf("batch %d: %d keys have rows of their own", now, len(packed.values))
 		}
 	}

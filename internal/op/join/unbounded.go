@@ -62,7 +62,8 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		if op.Times != nil {
 			o.Times = new(*op.Times) // it has a cache
 		}
-		if o.numbered = followed(); o.NewCondition != nil {
+		o.numbered = followed()
+		if o.NewCondition != nil {
 			o.condition = o.NewCondition()
 		}
 		return o
@@ -84,7 +85,8 @@ func IndexSchema(rows state.Schema, appendOnly bool) state.Schema {
 
 // Key implements plan.Operator.
 func (o *Unbounded) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
-	if o.c, o.expiry = c, math.MaxInt64; old != nil {
+	o.c, o.expiry = c, math.MaxInt64
+	if old != nil {
 		o.expiry = enc.NewReader(old).Varint()
 	}
 	o.matchless = o.NullsDistinct && hasNull(key)
@@ -222,7 +224,8 @@ func (o *Unbounded) insertAll(s int) error {
 			if o.numbered {
 				row.first += uint64(own.count(row.fields))
 			}
-			if own.add(row.fields, row.n); o.TTL > 0 {
+			own.add(row.fields, row.n)
+			if o.TTL > 0 {
 				o.expiry = min(o.expiry, opstate.Plus(opstate.TimeOf(row.fields), o.TTL))
 			} else if o.Horizon.Retention > 0 {
 				o.expiry = min(o.expiry, o.forgetsAt(s, row.fields))

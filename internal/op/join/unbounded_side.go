@@ -96,10 +96,12 @@ func (s *side) append(b *batch.Batch, fields []byte, numbered bool) (number uint
 		s.chunkID = opstate.AppendTime(append(s.chunkID[:0], chunkOfRows), b.Time.UnixNano())
 		s.chunkID = binary.BigEndian.AppendUint32(enc.AppendUint64(s.chunkID, uint64(b.Txid)), s.chunks)
 	}
-	if number = 1; numbered {
+	number = 1
+	if numbered {
 		number = firstNumber(s.chunkID) + uint64(s.inChunk)
 	}
-	if s.chunk, s.inChunk = enc.AppendBytes(s.chunk, fields), s.inChunk+1; len(s.chunk) >= chunkBytes {
+	s.chunk, s.inChunk = enc.AppendBytes(s.chunk, fields), s.inChunk+1
+	if len(s.chunk) >= chunkBytes {
 		s.endChunk()
 	}
 	return number
@@ -153,7 +155,8 @@ func (s *side) load() (_ []copies, all bool) {
 		size := 0
 		s.list, s.loaded, s.all = s.list[:0], true, true
 		for row := range s.scan() {
-			if size += len(row.fields); len(s.list) == maxListRows || size > maxListSize {
+			size += len(row.fields)
+			if len(s.list) == maxListRows || size > maxListSize {
 				s.all = false
 				break
 			}

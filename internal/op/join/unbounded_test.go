@@ -28,7 +28,8 @@ func nestedLoops(op *Unbounded, rows [2][]string, nullKey bool) map[[2]string]in
 			if nullKey && op.NullsDistinct || op.NewCondition != nil && !lessThan([]byte(left), []byte(right)) {
 				continue
 			}
-			if matched[0][i], matched[1][k] = true, true; op.Pairs {
+			matched[0][i], matched[1][k] = true, true
+			if op.Pairs {
 				results[[2]string{left, right}]++
 			}
 		}
@@ -61,7 +62,8 @@ func (r *joinRun) apply(deltas [][]byte, before, after map[[2]string]int) {
 	r.txid++
 	count := func(left, right []byte, weight int, exists map[[2]string]int) error {
 		result := [2]string{string(left), string(right)}
-		if r.weighted[result] += weight; r.weighted[result] == 0 {
+		r.weighted[result] += weight
+		if r.weighted[result] == 0 {
 			delete(r.weighted, result)
 		}
 		if exists[result] == 0 {
@@ -76,7 +78,8 @@ func (r *joinRun) apply(deltas [][]byte, before, after map[[2]string]int) {
 		Emit: func(b []byte) error {
 			j, err := ReadResult(b)
 			identity := string(j.AppendIdentity(nil))
-			if delete(r.identified, identity); j.Deleted || err != nil {
+			delete(r.identified, identity)
+			if j.Deleted || err != nil {
 				return err
 			}
 			inserted[identity] = [2]string{string(j.Rows[0]), string(j.Rows[1])}
@@ -106,7 +109,8 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 	}
 	for seed := range uint64(60 * len(kinds)) {
 		rng, op := rand.New(rand.NewPCG(seed, 3)), kinds[int(seed)%len(kinds)]
-		if op.NullsDistinct = rng.IntN(2) == 0; rng.IntN(2) == 0 {
+		op.NullsDistinct = rng.IntN(2) == 0
+		if rng.IntN(2) == 0 {
 			op.NewCondition = func() Condition {
 				return func(_ *plan.KeyContext, left, right []byte, _ bool) (bool, error) { return lessThan(left, right), nil }
 			}
@@ -137,7 +141,8 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 					return gone
 				})
 				for range min(max(0, rng.IntN(6)-2), 19-n) {
-					if row := fmt.Sprint(10*(1+rng.IntN(4)) + rng.IntN(2)); appends && rng.IntN(8) == 0 {
+					row := fmt.Sprint(10*(1+rng.IntN(4)) + rng.IntN(2))
+					if appends && rng.IntN(8) == 0 {
 						appended[s] = append(appended[s], row)
 						send(s, row, 0)
 					} else {

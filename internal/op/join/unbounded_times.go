@@ -58,7 +58,8 @@ func (o *Unbounded) forget() error {
 			if err := o.emitFinal(s, row); err != nil {
 				return err
 			}
-			if own.lower(row.fields, 0); o.countsPairs(s) {
+			own.lower(row.fields, 0)
+			if o.countsPairs(s) {
 				own.pairs.Delete(row.fields)
 			}
 		}
@@ -70,7 +71,8 @@ func (o *Unbounded) forget() error {
 func (o *Unbounded) emitFinal(s int, row copies) error {
 	for i := uint64(0); o.numbered && i < uint64(row.n); i++ {
 		j := Result{Final: true}
-		if j.Numbers[s], j.Rows[s] = row.first+i, row.fields; o.standsAlone(s) {
+		j.Numbers[s], j.Rows[s] = row.first+i, row.fields
+		if o.standsAlone(s) {
 			if err := o.emit(&j); err != nil {
 				return err
 			}

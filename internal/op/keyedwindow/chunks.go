@@ -25,7 +25,8 @@ type content struct {
 // add adds a later delta.
 func (v *content) add(delta []byte) {
 	if v.parts == nil {
-		if v.parts = make([][]byte, 0, 4); v.cells != nil {
+		v.parts = make([][]byte, 0, 4)
+		if v.cells != nil {
 			v.parts = append(v.parts, v.cells)
 		}
 	}
@@ -84,7 +85,8 @@ func (k *chunker) cut(v *content, least int) error {
 	}
 	k.lastID++
 	key, chunk := longlist.Key(k.key, k.lastID), append([]byte(longlist.NodeMark), lists...)
-	if k.c.PutNode(key, chunk); k.written == nil {
+	k.c.PutNode(key, chunk)
+	if k.written == nil {
 		k.written = map[string][]byte{}
 	}
 	k.written[string(key)] = chunk

@@ -61,7 +61,8 @@ func TestTheRowOfACountWindowBecomesWholeWhenItsSizeChanges(t *testing.T) {
 		deltas = append(deltas, largeCells(rng))
 	}
 	k := optest.NewKey(t, &Count{Aggregate: collecting, N: 100, Every: 100}, txstate.CurrentSemantics)
-	if k.Run(0, deltas); len(k.Nodes) == 0 {
+	k.Run(0, deltas)
+	if len(k.Nodes) == 0 {
 		t.Fatal("there is no chunk")
 	}
 	k.Op = &Count{Aggregate: collecting, N: 21, Every: 21}

@@ -59,7 +59,8 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 		o.seen++
 		for i := range o.open {
 			w := &o.open[i]
-			if w.changed = true; o.Lists {
+			w.changed = true
+			if o.Lists {
 				w.add(d)
 				continue
 			}

@@ -59,7 +59,8 @@ func (w *world) run(now int64, deltas ...[]byte) {
 	if err != nil {
 		w.t.Fatalf("%v", err)
 	}
-	if w.kept = nil; keep {
+	w.kept = nil
+	if keep {
 		if wake := op.Wake(val); wake != plan.NoWake && wake <= now {
 			w.t.Fatalf("at %d it wants to be woken at %d", now, wake)
 		}

@@ -208,7 +208,8 @@ func (o *Session) put(c *plan.KeyContext, key []byte, s *session) (err error) {
 	if err := o.chunks.arrange(&o.Aggregate, &s.content, s.end <= c.Now); err != nil {
 		return err
 	}
-	if o.key = sessionKey(o.key[:0], s.start, s.end, key); len(s.chunks) > 0 {
+	o.key = sessionKey(o.key[:0], s.start, s.end, key)
+	if len(s.chunks) > 0 {
 		o.cells, err = o.chunks.put(o.key, &s.content)
 	} else if err = o.total(s); err == nil {
 		c.Output.Put(o.key, o.cells)
@@ -300,7 +301,8 @@ func (o *Session) WaitsWith() string { return "session" }
 
 // Waits implements plan.Waiting.
 func (o *Session) Waits(val []byte) (count, until int64, err error) {
-	if until = math.MinInt64; opstate.IsNode(val) {
+	until = math.MinInt64
+	if opstate.IsNode(val) {
 		return 0, until, nil
 	}
 	err = o.load(val)

@@ -19,7 +19,8 @@ func (o *Session) expire(c *plan.KeyContext, key []byte) error {
 	slices.SortFunc(o.closed, func(a, b span) int {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start))
 	})
-	if o.closed = slices.Compact(o.closed); o.root != nil || len(o.closed) > maxClosedSessions && opstate.MayUseNodes(c) {
+	o.closed = slices.Compact(o.closed)
+	if o.root != nil || len(o.closed) > maxClosedSessions && opstate.MayUseNodes(c) {
 		return o.expireInMap(c, key)
 	}
 	for len(o.closed) > 0 && o.expires(c, key, o.closed[0]) {
@@ -56,7 +57,8 @@ func (o *Session) expireInMap(c *plan.KeyContext, key []byte) error {
 		if r.Err() != nil {
 			return opstate.Corrupt(r.Err())
 		}
-		if gone = append(gone, e.Key); !o.expires(c, key, s) {
+		gone = append(gone, e.Key)
+		if !o.expires(c, key, s) {
 			o.closed = append(o.closed, s)
 			break
 		}
@@ -72,7 +74,8 @@ func (o *Session) expireInMap(c *plan.KeyContext, key []byte) error {
 // rows to the index, and serves the conversion of a store.
 func (o *Session) Restore(x *index.Index, lists []byte, further opstate.Entries) []byte {
 	o.further.Restore(x, 0, further)
-	if o.val = append(o.val[:0], lists...); !o.further.Empty() {
+	o.val = append(o.val[:0], lists...)
+	if !o.further.Empty() {
 		o.val = o.further.AppendSaved(o.val)
 	}
 	return o.val

@@ -33,8 +33,11 @@ func TestCombinedRowsMakeTheSameSessions(t *testing.T) {
 			single[key] = append(single[key], timeSpan{at, at})
 			if row := int(p.Add([]byte{byte(key)}, at, int32(len(keys)))); row == len(keys) {
 				keys = append(keys, key)
-			} else if combined++; keys[row] != key {
-				t.Fatal("rows of two keys are combined")
+			} else {
+				combined++
+				if keys[row] != key {
+					t.Fatal("rows of two keys are combined")
+				}
 			}
 		}
 		for row, key := range keys {

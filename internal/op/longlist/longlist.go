@@ -44,7 +44,8 @@ func (r *Ref) Append(dst []byte) []byte {
 func Parse(b []byte) (Ref, error) {
 	r := enc.NewReader(b[1:])
 	ref := Ref{Owner: r.Bytes(), Chunks: enc.ReadList(r, (*enc.Reader).Uvarint)}
-	if ref.Cells = r.Rest(); r.Err() != nil {
+	ref.Cells = r.Rest()
+	if r.Err() != nil {
 		return Ref{}, corrupt(r.Err())
 	}
 	return ref, nil

@@ -42,7 +42,8 @@ func (w *Watch) Begin(ceiling int64, txid batch.Txid, shard int) {
 
 // Due counts bytes that are added to a row, and reports whether the caller must Check that row.
 func (w *Watch) Due(added int) bool {
-	if w.left -= int64(added); w.left >= 0 {
+	w.left -= int64(added)
+	if w.left >= 0 {
 		return false
 	}
 	w.left = w.step - 1 - (-w.left-1)%w.step

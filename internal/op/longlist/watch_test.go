@@ -15,8 +15,10 @@ func TestWatchRefusesARowSoonAfterTheLimit(t *testing.T) {
 		for txid := batch.Txid(1); size < 2*limit; txid++ {
 			w.Begin(Copies*limit, txid, shard)
 			w.Due(shard * 1000)
-			if size += added; w.Due(added) {
-				if checks++; w.Check(size, "row") != nil {
+			size += added
+			if w.Due(added) {
+				checks++
+				if w.Check(size, "row") != nil {
 					break
 				}
 			}

@@ -66,7 +66,8 @@ func (c *Cursor) Entry() Entry { return c.ahead[c.at] }
 
 // Next advances a valid cursor.
 func (c *Cursor) Next() {
-	if c.at++; c.at == len(c.ahead) && c.rest != nil {
+	c.at++
+	if c.at == len(c.ahead) && c.rest != nil {
 		c.read(c.rest, min(2*len(c.ahead), maxAhead))
 	}
 }

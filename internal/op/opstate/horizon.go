@@ -57,7 +57,8 @@ func (h Horizon) Cause(at, watermark int64) string {
 func (h Horizon) Reject(c *plan.KeyContext, key []byte, change plan.Change, at int64) {
 	what := "added"
 	if change.Retracts() {
-		if what = "retracted"; h.Upstream.Excuses(c, h.Step, at) {
+		what = "retracted"
+		if h.Upstream.Excuses(c, h.Step, at) {
 			return
 		}
 	}

@@ -53,7 +53,8 @@ const savedMark = 2
 // Open starts from what Save has returned, to which it refers. id tells the maps of one key apart.
 func (m *Map) Open(x *index.Index, id int, saved []byte) {
 	m.tail, m.id = x.Part(0), binary.AppendUvarint(m.id[:0], uint64(id))
-	if m.head, m.bound, m.page, m.added = m.head[:0], nil, m.page[:0], 0; len(saved) == 0 {
+	m.head, m.bound, m.page, m.added = m.head[:0], nil, m.page[:0], 0
+	if len(saved) == 0 {
 		return
 	}
 	m.pin(len(saved))
@@ -81,13 +82,15 @@ func (m *Map) Save(dst []byte) []byte {
 		return dst
 	}
 	for n, size := keep, 0; n < len(m.head); n++ {
-		if size += len(m.head[n].Key) + len(m.head[n].Value); size > spareBytes || n == keep+spareEntries {
+		size += len(m.head[n].Key) + len(m.head[n].Value)
+		if size > spareBytes || n == keep+spareEntries {
 			m.demote(n)
 		}
 	}
 	dst = enc.AppendNullable(append(dst, savedMark), m.bound)
 	for i := range m.head {
-		if e := &m.head[i]; m.Counted {
+		e := &m.head[i]
+		if m.Counted {
 			dst = enc.AppendVarint(enc.AppendBytes(dst, e.Key), e.Count)
 		} else {
 			dst = enc.AppendBytes(enc.AppendBytes(dst, e.Key), e.Value)
@@ -138,7 +141,8 @@ const measureBytes = 256 << 10
 
 // grew is called with each entry that the head takes. The head cannot spill, so it reports false once the batch is refused.
 func (m *Map) grew(e Entry) bool {
-	if m.added += len(e.Key) + len(e.Value); m.added < measureBytes {
+	m.added += len(e.Key) + len(e.Value)
+	if m.added < measureBytes {
 		return true
 	}
 	size := 0
@@ -172,7 +176,8 @@ func (m *Map) copy(b []byte) []byte {
 
 // startOf returns bytes that come after the rows of all lesser keys, and not after that of the key.
 func (m *Map) startOf(key []byte) []byte {
-	if m.row = append(m.row[:0], m.id...); m.Order != nil {
+	m.row = append(m.row[:0], m.id...)
+	if m.Order != nil {
 		m.row = m.Order.AppendSortKey(m.row, key)
 	}
 	m.row = append(m.row, key...)
@@ -181,7 +186,8 @@ func (m *Map) startOf(key []byte) []byte {
 
 // rowOf returns the row of a key in the tail, which is valid until the next call.
 func (m *Map) rowOf(key []byte) []byte {
-	if m.startOf(key); m.Order != nil {
+	m.startOf(key)
+	if m.Order != nil {
 		m.row = binary.BigEndian.AppendUint32(m.row, uint32(len(m.row)-len(key)))
 	}
 	return m.row
@@ -228,7 +234,8 @@ func (m *Map) insert(at int, e Entry) {
 		return
 	}
 	e.Key = m.copy(e.Key)
-	switch m.head = slices.Insert(m.head, at, e); {
+	m.head = slices.Insert(m.head, at, e)
+	switch {
 	case m.Truncated:
 		m.head = m.head[:min(len(m.head), m.Keep)]
 	case len(m.head) > m.Keep+4*spareEntries:
@@ -322,7 +329,8 @@ func (m *Map) Clear() { m.DropFrom(nil) }
 // DropFrom removes the entries whose keys are not less than start. A nil start is less than any key.
 func (m *Map) DropFrom(start []byte) {
 	n, from := m.locate(start)
-	if m.head = m.head[:n]; from == nil {
+	m.head = m.head[:n]
+	if from == nil {
 		return
 	}
 	for e := range m.scan(from) {

@@ -58,7 +58,8 @@ func (m model) change(rng *rand.Rand, to *opstate.Map, key []byte, grow bool) {
 	if grow == (rng.IntN(4) == 0) {
 		n = -m[string(key)]
 	}
-	switch m[string(key)] += n; {
+	m[string(key)] += n
+	switch {
 	case to.Counted && n != 0:
 		to.Add(key, n)
 	case to.Counted:
@@ -76,7 +77,8 @@ func (m model) check(t *testing.T, of *opstate.Map, compare func(a, b []byte) in
 	t.Helper()
 	var before, from []string
 	for _, key := range slices.SortedFunc(maps.Keys(m), func(a, b string) int { return compare([]byte(a), []byte(b)) }) {
-		if entry := fmt.Sprintf("%x=%d", key, m[key]); compare([]byte(key), probe) < 0 {
+		entry := fmt.Sprintf("%x=%d", key, m[key])
+		if compare([]byte(key), probe) < 0 {
 			before = append(before, entry)
 		} else {
 			from = append(from, entry)
@@ -136,7 +138,8 @@ func TestMapsEqualTheirModels(t *testing.T) {
 					maps.DeleteFunc(want, func(key string, _ int64) bool { return compare([]byte(key), start) >= 0 })
 				}
 				want.check(t, &m, compare, row(rng, 150))
-				if saved[i] = m.Save(nil); m.Empty() != (len(want) == 0) || (len(saved[i]) == 0) != (len(want) == 0) {
+				saved[i] = m.Save(nil)
+				if m.Empty() != (len(want) == 0) || (len(saved[i]) == 0) != (len(want) == 0) {
 					t.Fatalf("a map of %d entries is saved in %d bytes", len(want), len(saved[i]))
 				}
 			}
@@ -160,7 +163,8 @@ func TestInsertsIntoTheTailReadNothing(t *testing.T) {
 		for i := range uint64(1000) {
 			m.Add(enc.AppendUint64(nil, i*5+n), 1)
 		}
-		if saved = m.Save(nil); len(saved) > 1000 {
+		saved = m.Save(nil)
+		if len(saved) > 1000 {
 			t.Fatalf("the head has %d bytes", len(saved))
 		}
 		b.end(t, x, 0)

@@ -74,7 +74,8 @@ func (o ByValues) AppendSortKey(dst, row []byte) []byte {
 			return append(dst, endOfValues)
 		}
 		start := len(dst)
-		if dst, row = value.AppendSortKey(dst, v), rest; o.descends(i) {
+		dst, row = value.AppendSortKey(dst, v), rest
+		if o.descends(i) {
 			Invert(dst[start:])
 		}
 	}

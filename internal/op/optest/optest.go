@@ -59,13 +59,15 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 	}
 	for _, w := range written {
 		k.moved += len(w[1])
-		if k.Nodes[string(w[0])] = w[1]; w[1] == nil {
+		k.Nodes[string(w[0])] = w[1]
+		if w[1] == nil {
 			delete(k.Nodes, string(w[0]))
 		}
 	}
 	k.Indexed.Commit(c.Index.Writes())
 	k.moved += len(k.val) + len(val) + k.Indexed.Moved - read
-	if k.val = nil; keep {
+	k.val = nil
+	if keep {
 		k.val = bytes.Clone(val)
 	}
 	return out
@@ -84,7 +86,8 @@ func (k *Key) waiting() (count, until int64) {
 	count, until, err := op.Waits(k.val)
 	for _, node := range k.Nodes { // order: a sum
 		n, _, nodeErr := op.Waits(node)
-		if count += n; nodeErr != nil {
+		count += n
+		if nodeErr != nil {
 			err = nodeErr
 		}
 	}
@@ -118,7 +121,8 @@ func CompareLayouts(t *testing.T, op func() plan.Operator, rng *rand.Rand, next 
 		hadNodes = hadNodes || len(indexed.Nodes)+indexed.Indexed.Len() > 0
 		now += rng.Int64N(200)
 	}
-	if indexed.Run(now+1e6, nil); indexed.val != nil || len(indexed.Nodes)+indexed.Indexed.Len() > 0 {
+	indexed.Run(now+1e6, nil)
+	if indexed.val != nil || len(indexed.Nodes)+indexed.Indexed.Len() > 0 {
 		t.Fatalf("a value of %d bytes and %d nodes are left", len(indexed.val), len(indexed.Nodes)+indexed.Indexed.Len())
 	}
 	return hadNodes

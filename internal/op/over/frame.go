@@ -72,7 +72,8 @@ func newFrameValues(f Frame) frameValues {
 	}
 	v := frameValues{Frame: f, accumulators: make([]accum.Retracting, len(f.Functions)), lags: make([]int64, len(f.Functions))}
 	for i, fn := range f.Functions {
-		if v.args += fn.Args; !fn.LooksBack {
+		v.args += fn.Args
+		if !fn.LooksBack {
 			v.accumulators[i], v.positional = accum.NewRetracting(fn), v.positional || fn.NeedsPosition()
 			continue
 		}
@@ -146,7 +147,8 @@ func (v *frameValues) appendCells(dst []byte, earlier func(n int64) []byte) (_ [
 					x, _, err = value.ViewBinary(args)
 				}
 			}
-			if dst = agg.AppendFirst(dst, x); err != nil {
+			dst = agg.AppendFirst(dst, x)
+			if err != nil {
 				return dst, err
 			}
 		}

@@ -98,10 +98,12 @@ func (o *Ordered) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 }
 
 func (o *Ordered) save() []byte {
-	if o.val = o.val[:0]; o.horizon.Retention > 0 {
+	o.val = o.val[:0]
+	if o.horizon.Retention > 0 {
 		o.val = enc.AppendVarint(o.val, o.wake)
 	}
-	if o.val = o.rows.AppendSaved(o.val); o.values.Cumulative() {
+	o.val = o.rows.AppendSaved(o.val)
+	if o.values.Cumulative() {
 		o.val = o.values.save(o.val)
 	}
 	return o.val
@@ -121,7 +123,8 @@ func (o *Ordered) Results(c *plan.KeyContext, _, val []byte) error {
 }
 
 func (o *Ordered) load(c *plan.KeyContext, old []byte) error {
-	if o.wake = plan.NoWake; old == nil {
+	o.wake = plan.NoWake
+	if old == nil {
 		o.rows.Open(c.Index, 0, nil)
 		return o.values.load(c.Index, nil)
 	}
@@ -129,7 +132,8 @@ func (o *Ordered) load(c *plan.KeyContext, old []byte) error {
 	if o.horizon.Retention > 0 {
 		o.wake = r.Varint()
 	}
-	if o.rows.Open(c.Index, 0, r.Bytes()); o.values.Cumulative() {
+	o.rows.Open(c.Index, 0, r.Bytes())
+	if o.values.Cumulative() {
 		return cmp.Or(o.values.load(c.Index, r), r.Done())
 	}
 	return r.Done()
@@ -165,7 +169,8 @@ func (o *Ordered) apply(c *plan.KeyContext, key []byte) error {
 
 // change adds or removes one copy of a row.
 func (o *Ordered) change(c *plan.KeyContext, key []byte, removes bool) error {
-	if o.changed.Mark(key); removes {
+	o.changed.Mark(key)
+	if removes {
 		cells, _ := o.rows.Get(key)
 		o.rows.Delete(key)
 		if err := o.emit(c, key, cells, nil); err != nil {
@@ -253,7 +258,8 @@ func (o *Ordered) forget(c *plan.KeyContext) error {
 		if err != nil {
 			return err
 		}
-		if needed--; needed < 0 && !o.inRange(&r, &first) {
+		needed--
+		if needed < 0 && !o.inRange(&r, &first) {
 			break
 		}
 		kept = e.Key
@@ -279,7 +285,8 @@ func (o *Ordered) isWithinHorizon(row []byte, now int64) bool {
 // emit replaces the results of a row. was is empty for a new row, and cells is nil for a deleted one.
 func (o *Ordered) emit(c *plan.KeyContext, key, was, cells []byte) error {
 	f := Framed{Cells: was}
-	if f.Row, f.Number = splitNumbered(key); len(was) > 0 && c.Retract != nil {
+	f.Row, f.Number = splitNumbered(key)
+	if len(was) > 0 && c.Retract != nil {
 		o.out = f.append(o.out[:0])
 		if err := c.Retract(o.out); err != nil {
 			return err

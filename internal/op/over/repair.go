@@ -32,7 +32,8 @@ func (o *Ordered) repair(c *plan.KeyContext, mark []byte) error {
 	for f := &o.frame; f.row.Valid(); f.row.Next() {
 		r, err := o.decode(f.row.Entry().Key, f.row.Entry().Value)
 		for distance++; err == nil && o.marks.Valid() && o.order.Compare(o.marks.Entry().Key, r.key) <= 0; o.marks.Next() {
-			if mark, distance = nil, 1; bytes.Equal(o.marks.Entry().Key, r.key) {
+			mark, distance = nil, 1
+			if bytes.Equal(o.marks.Entry().Key, r.key) {
 				distance = 0
 			}
 			last, err = o.decode(o.marks.Entry().Key, nil)
@@ -75,7 +76,8 @@ func (o *Ordered) rewind(c *plan.KeyContext, change *overRow) (skipped int64, _ 
 	}
 	f := &o.frame
 	f.left, f.at, f.entered, f.earlier = 0, 0, 0, f.earlier[:0]
-	if f.row.Seek(&o.rows, start); !o.values.Cumulative() {
+	f.row.Seek(&o.rows, start)
+	if !o.values.Cumulative() {
 		f.oldest.Seek(&o.rows, start)
 		f.next.Seek(&o.rows, start)
 		o.scratch.Restart(c.Index)
@@ -114,7 +116,8 @@ func (o *Ordered) slide(current *overRow) error {
 		if err == nil && f.entered > f.at && !o.peers(current, &r) {
 			break
 		}
-		if f.entered++; err == nil {
+		f.entered++
+		if err == nil {
 			err = o.add(&r, false)
 		}
 		if err != nil {
@@ -126,7 +129,8 @@ func (o *Ordered) slide(current *overRow) error {
 		if err == nil && (f.at-f.left < v.Rows || o.inRange(&r, current)) {
 			break
 		}
-		if f.left++; err == nil {
+		f.left++
+		if err == nil {
 			err = o.add(&r, true)
 		}
 		if err != nil {

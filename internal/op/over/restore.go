@@ -29,7 +29,8 @@ func (o *Timed) Restore(x *index.Index, h RestoredHeader, waiting, past opstate.
 // Restore returns the value of a key, and writes its other rows to the index. It calls fill only if the frame is
 // cumulative.
 func (o *Ordered) Restore(x *index.Index, rows opstate.Entries, fill accum.Fill) ([]byte, error) {
-	if o.rows.Restore(x, 0, rows); o.values.Cumulative() {
+	o.rows.Restore(x, 0, rows)
+	if o.values.Cumulative() {
 		if err := o.values.restore(fill); err != nil {
 			return nil, err
 		}

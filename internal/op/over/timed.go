@@ -62,7 +62,8 @@ func (o *Timed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, 
 	h := &o.head
 	if err == nil && o.waiting.Empty() && o.forgets() {
 		// No row that is not late can have the last one in its frame after this time.
-		if h.wake = opstate.Plus(opstate.Plus(h.latest, o.values.Range), 1); h.wake <= c.Now {
+		h.wake = opstate.Plus(opstate.Plus(h.latest, o.values.Range), 1)
+		if h.wake <= c.Now {
 			return nil, false, accum.Failure(key, "over", o.evict(math.MaxInt64))
 		}
 	}
@@ -111,7 +112,8 @@ func (o *Timed) release(c *plan.KeyContext) error {
 	entered := o.head.emitted // the number of the next row to enter the frame
 	for e, ok := o.waiting.Front(); ok; e, ok = o.waiting.Front() {
 		at := opstate.TimeOf(e.Key)
-		if o.head.wake = opstate.Plus(at, 1); o.head.wake > c.Now {
+		o.head.wake = opstate.Plus(at, 1)
+		if o.head.wake > c.Now {
 			return nil
 		}
 		if entered == o.head.emitted {
@@ -122,7 +124,8 @@ func (o *Timed) release(c *plan.KeyContext) error {
 				if err := o.enter(at, peer.Value, entered); err != nil {
 					return err
 				}
-				if entered++; o.values.Range == 0 {
+				entered++
+				if o.values.Range == 0 {
 					break
 				}
 			}

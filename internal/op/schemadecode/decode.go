@@ -110,7 +110,8 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 	known, ok := d.readers[string(tag)]
 	if !ok {
 		var lasts bool
-		if known, lasts = d.readerOf(tag); lasts {
+		known, lasts = d.readerOf(tag)
+		if lasts {
 			d.readers[string(tag)] = known
 		}
 	}

@@ -96,7 +96,8 @@ func hasSplitKeys(store plan.Stored, name string, op *stages.Operator) (bool, er
 			if err != nil {
 				return false, err
 			}
-			if untyped = value.AppendUntypedKey(untyped[:0], v); !bytes.Equal(key[:len(key)-len(rest)], untyped) && slices.Contains(columns, i) {
+			untyped = value.AppendUntypedKey(untyped[:0], v)
+			if !bytes.Equal(key[:len(key)-len(rest)], untyped) && slices.Contains(columns, i) {
 				return true, nil
 			}
 			key = rest

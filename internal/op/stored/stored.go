@@ -69,7 +69,8 @@ func Of(x *stages.Operator) (s States) {
 		s = aggregateStates(x, op)
 		received = s.Auxiliary.Values
 	case *rel.Latest:
-		if s = latestStates(op); x.Relayed {
+		s = latestStates(op)
+		if x.Relayed {
 			s.Auxiliary, s.Index = upsert.TableSchemas(s.Rows)
 			received = s.Auxiliary.Values
 		}
@@ -247,7 +248,8 @@ func Retracting(x *stages.Operator, a *rel.Aggregate) aggregate.Retracting {
 	d := aggregate.Retracting{Functions: rel.Calls(a.Values), Emit: WithDeletes(x, a.Emit), Total: a.Total, AppendOnly: !x.Retracted}
 	for i := 0; i < len(d.Functions) && x.Retracted && !a.KeepsReplaced; i++ {
 		f := &d.Functions[i]
-		if *f = f.Retracting(); f.NeedsPosition() {
+		*f = f.Retracting()
+		if f.NeedsPosition() {
 			f.Args++
 		}
 	}

@@ -49,7 +49,8 @@ func (o *closing) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 	}
 	if old != nil {
 		r := enc.NewReader(old)
-		if r.Varint(); r.Err() != nil {
+		r.Varint()
+		if r.Err() != nil {
 			return nil, false, opstate.Corrupt(r.Err())
 		}
 		old = r.Rest()
@@ -57,7 +58,8 @@ func (o *closing) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 	emit := c.Emit
 	c.Emit = discard
 	rows, keep, err := o.ranking.Key(c, key, old, nil)
-	if c.Emit = emit; err != nil || !keep {
+	c.Emit = emit
+	if err != nil || !keep {
 		return nil, false, err
 	}
 	if at := ClosingTime(bound.Nanos(), o.after); at > c.Now {

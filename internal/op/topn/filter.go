@@ -43,7 +43,8 @@ func (f *Filter) Admits(key, values []byte) bool {
 		f.values = append(f.values, values...)
 		r.worst = f.values[len(f.values)-len(values):]
 	}
-	if r.rows++; r.rows == f.N {
+	r.rows++
+	if r.rows == f.N {
 		*r = round{bound: r.worst}
 	}
 	return true

@@ -80,7 +80,8 @@ func (o *spaced) repair(c *plan.KeyContext, previous []byte) error {
 			return nil
 		}
 		o.passed.Set(is, nil)
-		if previous, err = is, o.emit(c, is, false); err != nil {
+		previous, err = is, o.emit(c, is, false)
+		if err != nil {
 			return err
 		}
 	}

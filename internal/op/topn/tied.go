@@ -45,7 +45,8 @@ func (o *tied) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, kee
 		o.peers.Add(sortKey, change.Count())
 	}
 	var beyond []byte
-	if o.is, beyond = o.places(o.is[:0]); !o.AppendOnly {
+	o.is, beyond = o.places(o.is[:0])
+	if !o.AppendOnly {
 		beyond = nil
 	}
 	if err := o.replace(c, beyond); err != nil {
@@ -93,7 +94,8 @@ func (o *tied) places(dst []place) (_ []place, beyond []byte) {
 		if rank > int64(o.Offset) {
 			dst = append(dst, place{e.Key, rank})
 		}
-		if rank++; o.Ties == Share {
+		rank++
+		if o.Ties == Share {
 			rank += e.Count - 1
 		}
 	}

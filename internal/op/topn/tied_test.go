@@ -43,8 +43,10 @@ func (b *board) run(changes ...plan.Change) {
 	count := func(n int) func([]byte) error {
 		return func(encoded []byte) error {
 			r, err := ReadRanked(encoded)
-			if key := (result{r.Rank, string(r.Row)}); !r.Deleted {
-				if b.results[key] += n; b.results[key] == 0 {
+			key := (result{r.Rank, string(r.Row)})
+			if !r.Deleted {
+				b.results[key] += n
+				if b.results[key] == 0 {
 					delete(b.results, key)
 				}
 				b.emitted++
@@ -63,7 +65,8 @@ func (b *board) run(changes ...plan.Change) {
 	if err := errors.Join(errLoad, err, c.Index.Err()); err != nil {
 		b.t.Fatal(err)
 	}
-	if b.val = nil; keep {
+	b.val = nil
+	if keep {
 		b.val = slices.Clone(val)
 	}
 	b.store.Commit(c.Index.Writes())
@@ -116,7 +119,8 @@ func TestManyPeersCostNothingWhileTheyStay(t *testing.T) {
 	b.run(peers...)
 	for _, change := range []plan.Change{{Row: rowOf(5, -1), Weight: 1}, {Row: rowOf(9, 0), Weight: 1}, {Row: rowOf(5, 777), Weight: -1}} {
 		emitted, moved := b.emitted, b.store.Moved
-		if b.run(change); b.emitted != emitted+1 || b.store.Moved-moved+len(b.val) > 5000 {
+		b.run(change)
+		if b.emitted != emitted+1 || b.store.Moved-moved+len(b.val) > 5000 {
 			t.Errorf("%v: %d results, and %d bytes moved", change, b.emitted-emitted, b.store.Moved-moved+len(b.val))
 		}
 	}

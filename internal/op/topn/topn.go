@@ -129,7 +129,8 @@ func (o *Operator) Results(c *plan.KeyContext, _, val []byte) error {
 func (o *Operator) appendRanked(dst [][]byte) [][]byte {
 	for e := range o.rows.All() {
 		for range e.Count {
-			if dst = append(dst, e.Key); len(dst) == o.Offset+o.N {
+			dst = append(dst, e.Key)
+			if len(dst) == o.Offset+o.N {
 				return dst
 			}
 		}

@@ -51,7 +51,8 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 	if len(deltas) == 0 && (old == nil || o.periods.held > c.Now) {
 		return old, old != nil, nil
 	}
-	if o.c, o.key, o.from, o.row, o.deltas = c, key, storedRow, nil, o.deltas[:0]; o.periods.Expire(c.Now) {
+	o.c, o.key, o.from, o.row, o.deltas = c, key, storedRow, nil, o.deltas[:0]
+	if o.periods.Expire(c.Now) {
 		o.from = ownRow
 	}
 	if !o.periods.Several() {
@@ -86,7 +87,8 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 func (o *periodAggregate) add(delta []byte) error {
 	r, l := enc.NewReader(delta), &o.periods
 	span := Span{Last: r.Varint(), First: r.Varint()}
-	if delta = r.Rest(); r.Err() != nil {
+	delta = r.Rest()
+	if r.Err() != nil {
 		return r.Err()
 	}
 	last, hadSeveral := l.Last(), l.Several()
@@ -106,7 +108,8 @@ func (o *periodAggregate) add(delta []byte) error {
 	case Follows:
 		o.from, o.row, o.deltas = ownRow, nil, append(o.deltas[:0], delta)
 	case Joins:
-		if o.from = loggedValues; !l.Several() {
+		o.from = loggedValues
+		if !l.Several() {
 			defer l.DropLogged()
 			return o.compute()
 		}

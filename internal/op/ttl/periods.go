@@ -55,7 +55,8 @@ func (l *Periods) keyOf(at int64) []byte {
 func (l *Periods) Open(x *index.Index, saved []byte) (rest []byte, _ error) {
 	var earlier, log []byte
 	r := enc.NewReader(saved)
-	if l.held, l.last, l.added = math.MinInt64, noPeriod, 0; saved != nil {
+	l.held, l.last, l.added = math.MinInt64, noPeriod, 0
+	if saved != nil {
 		l.held, l.last, l.added, earlier, log = r.Varint(), Period{r.Varint(), r.Varint()}, r.Uvarint(), r.Bytes(), r.Bytes()
 	}
 	l.earlier.Open(x, 0, earlier)
@@ -118,7 +119,8 @@ const (
 // last period count for the first period.
 func (l *Periods) Add(watermark int64, values Span) Effect {
 	own := Period{values.First, opstate.Plus(values.Last, l.TTL)}
-	switch l.added, l.at = l.added+1, own.Start; {
+	l.added, l.at = l.added+1, own.Start
+	switch {
 	case l.Empty():
 		l.held, l.last = opstate.Plus(watermark, l.TTL), own
 		return Extends

@@ -73,7 +73,8 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	until := int64(math.MaxInt64)
 	if old != nil {
 		r := enc.NewReader(old)
-		if until = r.Varint(); r.Done() != nil {
+		until = r.Varint()
+		if r.Done() != nil {
 			return nil, false, opstate.Corrupt(r.Err())
 		}
 	}
@@ -126,7 +127,8 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 
 // update returns a row after a delta. It is valid until the second call after this one.
 func (o *Operator) update(row, delta []byte) (_ []byte, keep bool, err error) {
-	if row, keep, err = o.Update(o.next[:0], row, delta); keep {
+	row, keep, err = o.Update(o.next[:0], row, delta)
+	if keep {
 		o.next, o.cur = o.cur, row
 	}
 	return row, keep, err
@@ -143,7 +145,8 @@ func (o *Operator) split(c *plan.KeyContext, delta []byte) (at int64, cells []by
 		return c.Now, delta, nil
 	}
 	r := enc.NewReader(delta)
-	if at = r.Varint(); o.Merge != nil {
+	at = r.Varint()
+	if o.Merge != nil {
 		r.Varint()
 	}
 	return at, r.Rest(), r.Err()
@@ -180,7 +183,8 @@ func (o *Operator) emit(c *plan.KeyContext, row []byte) error {
 }
 
 func (o *Operator) delete(c *plan.KeyContext, key []byte) error {
-	if c.Output.Delete(key); o.Emit&plan.EmitDeletes != 0 {
+	c.Output.Delete(key)
+	if o.Emit&plan.EmitDeletes != 0 {
 		return c.Emit(nil)
 	}
 	return nil

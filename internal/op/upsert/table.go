@@ -51,7 +51,8 @@ func RowAt(tc *plan.TaskContext, rows, indexState string, key []byte, at int64) 
 		return nil, x.Err()
 	}
 	r = enc.NewReader(e.Key)
-	if r.Bytes(); r.Byte() != plan.TableSets {
+	r.Bytes()
+	if r.Byte() != plan.TableSets {
 		return nil, r.Err()
 	}
 	return r.Rest(), x.Err()

@@ -96,8 +96,10 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte,
 
 func (o *Operator) open(x *index.Index, val []byte) error {
 	r := enc.NewReader(val)
-	if o.appended = o.appended[:0]; len(val) > 0 {
-		if o.appended = append(o.appended, r.Bytes()...); r.Err() != nil {
+	o.appended = o.appended[:0]
+	if len(val) > 0 {
+		o.appended = append(o.appended, r.Bytes()...)
+		if r.Err() != nil {
 			return r.Err()
 		}
 	}

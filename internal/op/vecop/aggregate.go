@@ -161,10 +161,12 @@ func (s *combineStep) group(sel []int32) {
 			keys = s.appendWindow(keys, s.starts[n])
 		}
 		start := len(keys)
-		if keys = s.appendGroupKey(keys, int(i)); s.c.expires {
+		keys = s.appendGroupKey(keys, int(i))
+		if s.c.expires {
 			keys = s.c.runs.AppendRun(keys, start, s.times.Int[s.f.records[i]])
 		}
-		if ends = append(ends, len(keys)); len(keys) >= keysAtOnce || n == len(sel)-1 {
+		ends = append(ends, len(keys))
+		if len(keys) >= keysAtOnce || n == len(sel)-1 {
 			s.groups = s.c.groups.NumberAll(s.groups, keys, ends)
 			keys, ends = keys[:0], ends[:0]
 		}
@@ -173,7 +175,8 @@ func (s *combineStep) group(sel []int32) {
 }
 
 func (s *combineStep) appendWindow(dst []byte, start int64) []byte {
-	if dst = value.AppendKeyTime(dst, start); s.fixed.Slide != 0 {
+	dst = value.AppendKeyTime(dst, start)
+	if s.fixed.Slide != 0 {
 		dst = value.AppendKeyTime(dst, s.layout.End(start))
 	}
 	return dst
@@ -233,7 +236,8 @@ func (s *combineStep) list(sel []int32) {
 				s.wire = vec.AppendRow(s.wire[:0], s.lateColumns, int(i))
 				d.Wire = s.wire
 			}
-			if next := int32(len(l.rows)); d.Origin != nil || s.c.spans.Gap == 0 {
+			next := int32(len(l.rows))
+			if d.Origin != nil || s.c.spans.Gap == 0 {
 				l.data = keyedwindow.AppendDelta(l.data, &d)
 			} else if row := s.c.spans.Add(l.keys[keyStart:], d.Time, next); row != next {
 				s.groups, l.keys = append(s.groups, row), l.keys[:keyStart]

@@ -39,7 +39,8 @@ func newArguments(at site, in *rel.Input, values []rel.Value) arguments {
 			} else {
 				both[n] = argument{at.f.compile(x), new(vec.Column)}
 			}
-			if s.all = append(s.all, both[n].column); !v.Call().Hashes {
+			s.all = append(s.all, both[n].column)
+			if !v.Call().Hashes {
 				s.stored = append(s.stored, both[n].column)
 			}
 		}

@@ -71,7 +71,8 @@ func (s *asOfStage) Row(key, b []byte) error {
 		if err != nil {
 			return s.malformed(key, err)
 		}
-		if s.key, b = r.AppendIdentity(append(s.key[:0], key...)), r.Row; r.Final {
+		s.key, b = r.AppendIdentity(append(s.key[:0], key...)), r.Row
+		if r.Final {
 			return s.final(s.key)
 		}
 		if s.rowIdentity, err = s.changed(s.key); err != nil || r.Deleted {

@@ -39,13 +39,15 @@ func (in *recordInput) decodeChanges(d *decode.Changes, records []batch.Record) 
 	tables, timed := 0, false
 	for _, c := range t.collectors {
 		if s, ok := c.(*captureStep); ok {
-			if tables, timed = tables+1, timed || s.timed; !s.timed {
+			tables, timed = tables+1, timed || s.timed
+			if !s.timed {
 				s.take(d, d.Taken, nil)
 			}
 		}
 	}
 	others := tables < len(t.branches)
-	if t.sel = t.sel[:0]; !others && !timed {
+	t.sel = t.sel[:0]
+	if !others && !timed {
 		return nil, nil
 	}
 	for _, i := range d.Taken {

@@ -56,7 +56,8 @@ func newCombiner(t *task, x *stages.Operator, a *rel.Aggregate) *combiner {
 
 // allocate gives the combiner new, empty accumulators.
 func (c *combiner) allocate() {
-	if c.accums = nil; c.to.Windows.Keyed() {
+	c.accums = nil
+	if c.to.Windows.Keyed() {
 		c.list = new(rowList)
 	}
 	for _, v := range c.to.Values {
@@ -112,7 +113,8 @@ func (c *combiner) endBlock() {
 		c.interleave()
 	}
 	for _, p := range c.paths {
-		if p.sel = nil; len(p.panes.groups) > maxPaneGroups {
+		p.sel = nil
+		if len(p.panes.groups) > maxPaneGroups {
 			p.panes.reset()
 		}
 	}
@@ -236,7 +238,8 @@ func (c *combiner) send() error {
 		for _, a := range c.accums {
 			cells = a.Append(cells, n)
 		}
-		if c.cells = cells; c.x.Retracts {
+		c.cells = cells
+		if c.x.Retracts {
 			c.delta = plan.Change{Row: cells, Weight: c.t.weight(true)}.Append(c.delta[:0])
 			cells = c.delta
 		}

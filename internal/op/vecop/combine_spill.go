@@ -68,7 +68,8 @@ const sampleBlocks = 32
 // size estimates the memory of the groups.
 func (c *combiner) size() int {
 	m, n := &c.memory, c.len()
-	if m.blocks++; n > m.sampledAt+m.sampledAt/4 || m.blocks > sampleBlocks && n > 0 {
+	m.blocks++
+	if n > m.sampledAt+m.sampledAt/4 || m.blocks > sampleBlocks && n > 0 {
 		m.groupBytes, m.sampledAt, m.blocks = c.sample(), n, 0
 	}
 	size := n * m.groupBytes
@@ -123,7 +124,8 @@ func (c *combiner) relieve() error {
 	if !m.account.Over(groups + distinct) {
 		return nil
 	}
-	if m.account.Release(); m.deferred == nil && c.list == nil {
+	m.account.Release()
+	if m.deferred == nil && c.list == nil {
 		m.deferred, m.kept = c.t.tc.Space.NewSorter(), c.groups.Len()
 	}
 	err := c.sendDistinct() // their order does not matter
@@ -160,7 +162,8 @@ func (c *combiner) deferNew(p *combineStep, sel, groups []int32) (_, _ []int32) 
 			m.sel, m.groups = append(m.sel, i), append(m.groups, groups[k])
 			continue
 		}
-		if m.entry = binary.AppendUvarint(m.entry[:0], uint64(path)); c.expires {
+		m.entry = binary.AppendUvarint(m.entry[:0], uint64(path))
+		if c.expires {
 			m.entry = binary.AppendVarint(m.entry, p.times.Int[p.f.records[i]])
 		}
 		m.entry = vec.AppendRow(m.entry, p.all, int(i))
@@ -205,7 +208,8 @@ func (c *combiner) addDeferred() error {
 func (c *combiner) addRow(b []byte, columns *[2]vec.Column) (err error) {
 	path, n := binary.Uvarint(b)
 	p, group := c.paths[path], c.groups.Len()-1
-	if b = b[n:]; c.expires {
+	b = b[n:]
+	if c.expires {
 		at, n := binary.Varint(b)
 		c.latest.Note(group, at)
 		b = b[n:]

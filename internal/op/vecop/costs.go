@@ -61,7 +61,8 @@ func (c blockCosts) Block(records []batch.Record) int {
 	}
 	memory := 0
 	for i := range n {
-		if memory += c.Of(len(records[i].Key) + len(records[i].Value)); memory >= maxBlockMemory {
+		memory += c.Of(len(records[i].Key) + len(records[i].Value))
+		if memory >= maxBlockMemory {
 			return i + 1
 		}
 	}

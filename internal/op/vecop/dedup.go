@@ -71,10 +71,12 @@ func (s *reorderStage) Begin(tc *plan.TaskContext) error {
 // Row implements plan.StageTask.
 func (s *reorderStage) Row(key, b []byte) error {
 	position, shard := key, s.shard // for an expired key, which has no row; no key begins like a position
-	if s.delta = enc.AppendBytes(s.delta[:0], key); b != nil {
+	s.delta = enc.AppendBytes(s.delta[:0], key)
+	if b != nil {
 		position, s.delta = b[:positionSize], append(s.delta, b[positionSize:]...)
 		stage, task := binary.BigEndian.Uint32(position), int(binary.BigEndian.Uint32(position[4:]))
-		if shard = task % s.out.Shards(); stage == 0 {
+		shard = task % s.out.Shards()
+		if stage == 0 {
 			shard = min(task, s.out.Shards()-1)
 		}
 	}

@@ -67,7 +67,8 @@ func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, gro
 	}
 	for k, i := range sel {
 		if !c.IsNull(int(i)) {
-			if keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k])); arg == vec.Int && d.bucketed {
+			keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k]))
+			if arg == vec.Int && d.bucketed {
 				bucket, offset := aggregate.SplitInt(c.Int[i])
 				keys = value.AppendKeyInt(binary.BigEndian.AppendUint16(keys, offset), bucket)
 			} else {
@@ -110,7 +111,8 @@ func (c *combiner) sendDistinct() error {
 		seen := d.seen.Key(n)
 		group, offset, bucket := binary.BigEndian.Uint32(seen), seen[4:][:aggregate.OffsetBytes], seen[4+aggregate.OffsetBytes:]
 		d.keys = append(append(d.keys[:0], c.groups.Key(int(group))...), bucket...)
-		if d.entry = d.entry[:0]; d.bucketed {
+		d.entry = d.entry[:0]
+		if d.bucketed {
 			d.entry = append(d.entry, offset...)
 		}
 		d.entry = append(d.entry, d.set(n)...)

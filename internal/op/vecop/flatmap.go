@@ -112,7 +112,8 @@ func (s *flatMapStep) expandAny(n int) {
 	s.into.Reset(s.typ, n)
 	s.entries.Reset()
 	add := func(row int32, element value.Value) {
-		if s.into.Any[len(s.rows)] = element; element.IsNull() {
+		s.into.Any[len(s.rows)] = element
+		if element.IsNull() {
 			s.into.SetNull(len(s.rows))
 		}
 		s.rows = append(s.rows, row)

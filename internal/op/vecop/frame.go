@@ -34,7 +34,8 @@ func (f *frame) define(id rel.ColumnID) *vec.Column {
 // slot returns the index of a column in rows.Cols.
 func (f *frame) slot(id rel.ColumnID) int {
 	if _, ok := f.slots[id]; !ok {
-		if c := f.define(id); f.parent != nil {
+		c := f.define(id)
+		if f.parent != nil {
 			f.inherited = append(f.inherited, [2]*vec.Column{f.parent.column(id), c})
 		}
 	}

@@ -148,7 +148,8 @@ func newUpsert(at site, d *stages.Step, to *rel.Latest) *upsertStep {
 	t := at.t
 	out := collectorOf(t, to, func() *latestRows { return &latestRows{t: t, to: d.To, expires: to.State.TTL.ByEventTime()} })
 	s := &upsertStep{site: at, table: to, out: out, path: out.paths, keys: make([]vec.Column, len(to.Key))}
-	if out.paths++; d.To.Relayed {
+	out.paths++
+	if d.To.Relayed {
 		s.changes, s.path = t.newPath(d.To)
 		s.updates, s.order = d.Rows.Updating(), newRowOrder(at, d)
 	}
@@ -237,8 +238,10 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		l.add(offset, s.path)
 		return
 	}
-	if l := &out.versions; s.table.History > 0 {
-		if rec := &s.t.records[s.f.records[i]]; at == txstate.NoTime { // a tombstone
+	if s.table.History > 0 {
+		l := &out.versions
+		if at == txstate.NoTime { // a tombstone
+			rec := &s.t.records[s.f.records[i]]
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
 		}
 		l.keys, l.data = append(l.keys, s.key...), append(ttl.AppendTimed(l.data, at), s.delta...)

@@ -69,7 +69,8 @@ func (s *overStep) run(sel []int32) []int32 {
 			}
 		}
 		s.late.flush()
-		if sel = s.kept; len(sel) == 0 {
+		sel = s.kept
+		if len(sel) == 0 {
 			return nil
 		}
 	}
@@ -91,7 +92,8 @@ func (s *overStage) Row(key, b []byte) error {
 		return s.malformed(key, err)
 	}
 	if len(s.exchange.Followers) > 0 {
-		if s.key = f.AppendIdentity(append(s.key[:0], key...)); f.Final {
+		s.key = f.AppendIdentity(append(s.key[:0], key...))
+		if f.Final {
 			return s.final(s.key)
 		}
 		if s.rowIdentity, err = s.changed(s.key); err != nil {

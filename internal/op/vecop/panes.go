@@ -95,7 +95,8 @@ func (s *combineStep) groupByPane(sel []int32) []int32 {
 		keys = binary.LittleEndian.AppendUint64(keys, uint64(p.all[0]))
 		keys = binary.LittleEndian.AppendUint32(keys, uint32(len(p.all)))
 		keys = s.appendGroupKey(keys, int(i))
-		if ends = append(ends, len(keys)); len(keys) >= keysAtOnce || n == len(sel)-1 {
+		ends = append(ends, len(keys))
+		if len(keys) >= keysAtOnce || n == len(sel)-1 {
 			ps.numbers = ps.keys.NumberAll(ps.numbers, keys, ends)
 			keys, ends = keys[:0], ends[:0]
 		}

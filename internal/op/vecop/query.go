@@ -21,7 +21,8 @@ func (c compiler) query(q *rel.Query, g *stages.Graph) *plan.Query {
 	var states, tables []string
 	all := slices.Clone(g.Sources)
 	for _, x := range g.Operators {
-		if all = append(all, x.Next); x.In != nil {
+		all = append(all, x.Next)
+		if x.In != nil {
 			states = append(states, x.In.State.Name)
 		}
 	}
@@ -94,7 +95,8 @@ func (s *answerStep) begin(*plan.TaskContext) { s.rows = nil }
 
 func (s *answerStep) run(sel []int32) []int32 {
 	for _, i := range sel {
-		if row := vec.AppendRow(nil, s.columns, int(i)); s.t.catalog.Answer == nil {
+		row := vec.AppendRow(nil, s.columns, int(i))
+		if s.t.catalog.Answer == nil {
 			s.rows = append(s.rows, row)
 		} else {
 			s.t.fail(s.t.catalog.Answer(row))

@@ -43,7 +43,8 @@ func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 		arguments: newArguments(at, d.Input, a.Values), updates: d.Rows.Updating(), stamped: op.Stamped(),
 		expires: a.State.TTL.ByEventTime(), order: newRowOrder(at, d),
 	}
-	if s.windows, s.window = a.Windows, a.Windows.Fixed(); s.windows != nil {
+	s.windows, s.window = a.Windows, a.Windows.Fixed()
+	if s.windows != nil {
 		s.lateness, s.identity = stored.Lateness(d, a), at.f.columns(d.Input.Identity)
 		s.late.branches = at.t.newBranches(d.Next, at.f)
 	}
@@ -56,7 +57,8 @@ func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 	s.out, s.path = at.t.newPath(d.To)
 	start, end := 0, 0
 	for i, f := range op.Functions {
-		if end += len(d.Input.Args[i]); f.Args > len(d.Input.Args[i]) {
+		end += len(d.Input.Args[i])
+		if f.Args > len(d.Input.Args[i]) {
 			s.runs, start = append(s.runs, s.all[start:end]), end
 		}
 	}
@@ -77,7 +79,8 @@ func (s *retractingStep) run(sel []int32) []int32 {
 			continue
 		}
 		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
-		switch s.out.start(s.updates, s.f.records[i]); {
+		s.out.start(s.updates, s.f.records[i])
+		switch {
 		case s.windows == nil:
 		case s.windows.Shape.Kind() == window.OfCount:
 			l.data = value.AppendBinary(l.data, value.BytesOf(s.order.of(i)))
@@ -115,7 +118,8 @@ func (s *retractingStep) sendToWindows(i int32) {
 	record, l, at := s.f.records[i], &s.out.rows, s.timeOf(i)
 	s.starts = s.layout.Starts(s.starts[:0], at)
 	if last := s.starts[len(s.starts)-1]; s.lateness != aggregate.Applied && s.mark.Closed(s.layout.End(last)) {
-		if taken := s.late.take(i); !s.updates {
+		taken := s.late.take(i)
+		if !s.updates {
 			if !taken {
 				s.t.reject(record, plan.RejectLate, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.ClosedCause(last, at))
 			}
@@ -162,7 +166,8 @@ func newRowOrder(at site, d *stages.Step) rowOrder {
 
 // of returns bytes that sort as row i does. They are valid until the next call.
 func (o *rowOrder) of(i int32) []byte {
-	if o.position = o.position[:0]; o.timed {
+	o.position = o.position[:0]
+	if o.timed {
 		o.position = value.AppendSortKey(o.position, value.TimeOf(o.at.t.times.Int[o.at.f.records[i]]))
 	}
 	for _, c := range o.columns {

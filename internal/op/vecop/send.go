@@ -156,7 +156,8 @@ func newSend(at site, d *stages.Step) *sendStep {
 	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
 	s := &sendStep{site: at, out: out, side: in.Side, path: out.paths, updating: d.Rows.Updating(), key: matchedKey(d.To.Node)}
 	out.paths++
-	if s.keys, s.order, s.fields = f.columns(in.Key), f.columns(in.Order), f.carried(d.To, in); d.To.Next.Timed {
+	s.keys, s.order, s.fields = f.columns(in.Key), f.columns(in.Order), f.carried(d.To, in)
+	if d.To.Next.Timed {
 		s.times = t.times
 	}
 	s.late.branches = t.newBranches(d.Next, f)
@@ -171,7 +172,8 @@ func (s *sendStep) run(sel []int32) []int32 {
 		record := s.f.records[i]
 		var at int64
 		if s.times != nil {
-			if at = s.times.Int[record]; out.mark.Passed(at) {
+			at = s.times.Int[record]
+			if out.mark.Passed(at) {
 				if !s.late.take(i) {
 					s.t.reject(record, plan.RejectLate, s.label, out.mark.PassedCause(at))
 				}

@@ -177,7 +177,8 @@ func (s *writeStep) run(sel []int32) []int32 {
 			row.Timestamp = s.times.Int[record] / int64(time.Millisecond)
 		}
 		n, err := s.encoder.Encode(row, &out.arena, int(i), remove)
-		if size += n; err != nil {
+		size += n
+		if err != nil {
 			out.truncate(len(out.sources) - 1)
 			s.reject(i, err.Error())
 		}

@@ -102,7 +102,8 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	if err != nil {
 		return s.malformed(key, err)
 	}
-	if s.key = j.AppendIdentity(append(s.key[:0], key...)); j.Final {
+	s.key = j.AppendIdentity(append(s.key[:0], key...))
+	if j.Final {
 		return s.final(s.key)
 	}
 	if s.rowIdentity, err = s.changed(s.key); err != nil || j.Deleted {

@@ -118,7 +118,8 @@ func (s *pairStage) runBlock() error {
 	s.fillTimes(n)
 	s.refs, s.identities = vec.Extend(s.refs, n), vec.Extend(s.identities, n)
 	t.sel = vec.Iota(t.sel, n)
-	if t.run(t.sel); len(t.rejected) > 0 {
+	t.run(t.sel)
+	if len(t.rejected) > 0 {
 		s.fillValues()
 	}
 	if err := t.flushRejected(); err != nil {

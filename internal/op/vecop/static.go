@@ -120,7 +120,8 @@ func (t *staticTable) indexWholeNumbers(d *rel.Table) {
 
 // Find returns the row with an encoded key.
 func (t *staticTable) Find(key []byte) (row int32, found bool) {
-	if row, found = t.index.Find(key); !found {
+	row, found = t.index.Find(key)
+	if !found {
 		row, found = t.whole[string(key)]
 	}
 	return row, found

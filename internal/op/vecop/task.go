@@ -71,7 +71,8 @@ func (c compiler) newTask(s *stages.Stage) *task {
 		t.times = new(vec.Column)
 	}
 	t.branches = t.newBranches(s.Steps, t.root)
-	if t.fork = (forkStep{t: t, branches: t.branches}); s.Scan != nil {
+	t.fork = (forkStep{t: t, branches: t.branches})
+	if s.Scan != nil {
 		t.input = newRecordInput(t)
 	}
 	return t

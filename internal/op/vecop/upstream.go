@@ -17,7 +17,8 @@ func linkExchanges(g *stages.Graph, all []*plan.Exchange, lasts []int) {
 				continue
 			}
 			from := lasts[s.After.Index]
-			if inputs.Exchanges = append(inputs.Exchanges, from); s.KeepsKey(x) {
+			inputs.Exchanges = append(inputs.Exchanges, from)
+			if s.KeepsKey(x) {
 				inputs.SameKey = append(inputs.SameKey, from)
 			}
 		}

@@ -66,7 +66,8 @@ const maxProbes = 8
 
 // checkMiss warns if a key that finds no row would find one as a string in place of a number, or the other way round.
 func (s *lookupStage) checkMiss(key []byte) {
-	if s.probes++; s.probes > maxProbes {
+	s.probes++
+	if s.probes > maxProbes {
 		return
 	}
 	v, rest, err := value.DecodeKey(key)

@@ -61,7 +61,8 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		return nil, false, err
 	}
 	for n := min(had, has) + 1; n <= max(had, has); n++ {
-		if o.buf = append(o.buf[:0], key...); n > 1 {
+		o.buf = append(o.buf[:0], key...)
+		if n > 1 {
 			o.buf = value.AppendKeyInt(o.buf, n)
 		}
 		if has > had {

@@ -158,7 +158,8 @@ func hintFor(m *parse.Error, relations []*sqlquery.Relation) string {
 		if r.Unreadable != "" || strings.ContainsRune(r.Name, '.') {
 			continue
 		}
-		if names = append(names, r.Name); r.Name != strings.ToLower(r.Name) || strings.ContainsRune(r.Name, '-') {
+		names = append(names, r.Name)
+		if r.Name != strings.ToLower(r.Name) || strings.ContainsRune(r.Name, '-') {
 			names[len(names)-1] = `"` + r.Name + `"`
 		}
 	}

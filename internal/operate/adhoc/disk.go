@@ -64,7 +64,8 @@ func (f *tempFile) Write(b []byte) (n int, err error) {
 		if f.file, err = scratch.CreateFile(f.disk.dir, "query-"); err != nil {
 			return 0, diskError(err)
 		}
-		if f.allowed = f.disk.allowed(); os.Remove(f.file.Name()) != nil {
+		f.allowed = f.disk.allowed()
+		if os.Remove(f.file.Name()) != nil {
 			f.name = f.file.Name()
 		}
 		if _, err := f.extend(f.head); err != nil {
@@ -76,7 +77,8 @@ func (f *tempFile) Write(b []byte) (n int, err error) {
 }
 
 func (f *tempFile) extend(b []byte) (int, error) {
-	if f.size += int64(len(b)); f.disk.used.Add(int64(len(b))) > f.allowed {
+	f.size += int64(len(b))
+	if f.disk.used.Add(int64(len(b))) > f.allowed {
 		return 0, invalid(fmt.Errorf("the query does not fit in the %d MiB of disk space that queries may use", f.allowed>>20),
 			"select fewer rows or columns, or retry when other queries have ended")
 	}
@@ -110,7 +112,8 @@ func (f *tempFile) Close() (err error) {
 		return nil
 	}
 	f.disk.used.Add(-f.size)
-	if err = f.file.Close(); f.name != "" {
+	err = f.file.Close()
+	if f.name != "" {
 		err = errors.Join(err, os.Remove(f.name))
 	}
 	return err

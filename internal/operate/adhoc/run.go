@@ -112,7 +112,8 @@ func (s *scan) read(ctx context.Context, yield func(*batch.Chunk) error) error {
 				return err
 			}
 			chunk.Records = append(chunk.Records, batch.Record{Offset: offset, Key: row.Key, Value: row.Value})
-			if offset, size = offset+1, size+len(row.Key)+len(row.Value); len(chunk.Records) < vecop.BlockRows && size < chunkBytes {
+			offset, size = offset+1, size+len(row.Key)+len(row.Value)
+			if len(chunk.Records) < vecop.BlockRows && size < chunkBytes {
 				continue
 			}
 			if err := yield(&chunk); err != nil {

@@ -68,7 +68,8 @@ func TestPagesOfASelection(t *testing.T) {
 			for _, row := range page.Rows {
 				got = append(got, text(row.Cells))
 			}
-			if cursor = page.Next; cursor == nil {
+			cursor = page.Next
+			if cursor == nil {
 				break
 			}
 			w.equal("rows of a page that has a next", len(page.Rows), 4)
@@ -210,7 +211,8 @@ func TestChangesKeepAReplicaEqual(t *testing.T) {
 			continue
 		}
 		w.equal(fmt.Sprint("the replica at txid ", c.Txid), replica, read())
-		if rounds++; rounds > 2 && drops > 0 {
+		rounds++
+		if rounds > 2 && drops > 0 {
 			return
 		}
 		w.equal("the txid during a pause", w.h.Status().Txid, at)
@@ -229,7 +231,8 @@ func TestStreamsResetBeyondTheirLimitAndEndWithTheRun(t *testing.T) {
 		if name == "changes" && !strings.Contains(string(data), `"reset":true,"dropped":[],"deleted":[],"rows":[]`) {
 			t.Errorf("more rows than the limit changed: %s", data)
 		}
-		if got = append(got, name); len(got) == 2 {
+		got = append(got, name)
+		if len(got) == 2 {
 			w.h.Drain()
 		}
 	}
@@ -341,7 +344,8 @@ func TestVerifyReportsItsOutcome(t *testing.T) {
 	v, last := verify(), w.h.Status().Txid
 	w.equal("verification", []any{v.State, v.Records, v.Batches, v.Total, v.To}, []any{"passed", 60, last, last, last})
 	w.bias.Store(1)
-	if v = verify(); v.State != "different" || !strings.Contains(v.Difference, "txid 1") {
+	v = verify()
+	if v.State != "different" || !strings.Contains(v.Difference, "txid 1") {
 		t.Errorf("with a changed function: %+v", v)
 	}
 }

@@ -92,7 +92,8 @@ func TestOperatorsOfGoAreReadByName(t *testing.T) {
 			w.check(json.Unmarshal(row.Cells[2], &r.Second))
 			paged = append(paged, r)
 		}
-		if cursor = page.Next; cursor == nil {
+		cursor = page.Next
+		if cursor == nil {
 			break
 		}
 	}
@@ -169,7 +170,8 @@ func TestAnAdHocQuerySeesOneTxid(t *testing.T) {
 			Txid int
 			Rows [][]bool
 		}](w, "sql/rows?q=%s", q)
-		if seen[result.Txid] = true; !result.Rows[0][0] {
+		seen[result.Txid] = true
+		if !result.Rows[0][0] {
 			t.Fatalf("the sums differ at txid %d", result.Txid)
 		}
 		return len(seen) == 10

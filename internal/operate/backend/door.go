@@ -63,10 +63,12 @@ func (d *Door) BeginReads() {
 func (d *Door) EndReads() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.open = false; d.srv == nil {
+	d.open = false
+	if d.srv == nil {
 		return
 	}
-	if d.srv.EndReads(); d.late { // otherwise the socket reports the status until the server closes
+	d.srv.EndReads()
+	if d.late { // otherwise the socket reports the status until the server closes
 		d.closeSocket()
 	}
 }
@@ -76,7 +78,8 @@ func (d *Door) admit() {
 	if d.srv == nil || !d.open {
 		return
 	}
-	if d.srv.BeginReads(); d.held || d.socket && answers(d.dir) {
+	d.srv.BeginReads()
+	if d.held || d.socket && answers(d.dir) {
 		return
 	}
 	d.closeSocket() // it is in a directory that a migration has replaced

@@ -54,7 +54,8 @@ func (w *world) checkTimeouts(keep bool, id server.RowID, last batch.Txid) {
 	defer cancel()
 	var found []batch.Txid
 	traced, err := replay.Trace(ctx, w.p, replay.Options{Store: db, From: 2}, "totals", id, func(s replay.RowStep) {
-		if found = append(found, s.Txid); s.Txid == 3 {
+		found = append(found, s.Txid)
+		if s.Txid == 3 {
 			cancel()
 		}
 	})

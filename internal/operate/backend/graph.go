@@ -34,7 +34,8 @@ func (b *Backend) ownGraph(ctx context.Context) server.Graph {
 	for i := range g.Nodes {
 		n := &g.Nodes[i]
 		if size, ok := sizes[n.Name]; ok && n.Kind == "state" {
-			if n.Bytes = &size.Bytes; size.Keys >= 0 {
+			n.Bytes = &size.Bytes
+			if size.Keys >= 0 {
 				n.Keys = &size.Keys
 			}
 		}

@@ -72,7 +72,8 @@ func TestOperatorsCountRowsBeforeTheyAreCombined(t *testing.T) {
 		e.Ranges = slices.DeleteFunc(e.Ranges, func(r server.LedgerRange) bool { return r.Source != "more" })
 		changed := map[string]bool{}
 		for s := range sales(e) {
-			if good++; s.User != "rare" {
+			good++
+			if s.User != "rare" {
 				common++
 				changed[s.User], seen[s.User] = true, true
 			}

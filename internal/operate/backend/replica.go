@@ -77,7 +77,8 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 		if err != nil {
 			return nil
 		}
-		if f.last = &e; counts {
+		f.last = &e
+		if counts {
 			addEntry(&f.totals, &e)
 		}
 	}

@@ -87,7 +87,8 @@ func (s *sampler) add(now reading, st *engine.Status, master *summary) {
 	sample := sampleOf(s.readings[len(s.readings)-1], now, st)
 	sample.Memory, sample.Heap = resident, heap
 	if master != nil { // the ledger has neither the sources' ends nor the time of commits
-		if sample.Lag = master.Lag; sample.BatchSeconds != nil {
+		sample.Lag = master.Lag
+		if sample.BatchSeconds != nil {
 			sample.BatchSeconds.Commit = cmp.Or(master.BatchSeconds, &master.Status.BatchSeconds).Commit
 		}
 	}

@@ -110,7 +110,8 @@ func (v view) page(ctx context.Context, limit int, take func(key []byte, row []v
 			return nil, err
 		}
 		selected := v.Has(r.Key)
-		if examined++; examined > maxExamined || selected && (rows == limit || bytes > server.MaxResultBytes) {
+		examined++
+		if examined > maxExamined || selected && (rows == limit || bytes > server.MaxResultBytes) {
 			return r.Key, nil
 		}
 		if !selected {
@@ -224,7 +225,8 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 		}
 		cells := server.CellsOf(row)
 		c.Rows = append(c.Rows, server.Row{ID: key, Cells: cells})
-		if bytes += cells.Size(); bytes > server.MaxResultBytes {
+		bytes += cells.Size()
+		if bytes > server.MaxResultBytes {
 			return reset, nil
 		}
 	}

@@ -185,7 +185,8 @@ func (w *world) events(path string) iter.Seq2[string, []byte] {
 			if rest, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
 				name = rest
 			} else if data, ok := bytes.CutPrefix(lines.Bytes(), []byte("data: ")); ok {
-				if w.check(contract().checkEvent(resp.Request, name, data)); !yield(name, data) {
+				w.check(contract().checkEvent(resp.Request, name, data))
+				if !yield(name, data) {
 					return
 				}
 			}

@@ -48,7 +48,8 @@ func orRefusal(cmd *cobra.Command, name string) *cobra.Command {
 // Execute runs one command and returns its exit code.
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	// Messages quote keys and file names. Results stay exact unless a terminal shows them.
-	if stderr = safetext.NewWriter(stderr); isTerminal(stdout) {
+	stderr = safetext.NewWriter(stderr)
+	if isTerminal(stdout) {
 		stdout = safetext.NewWriter(stdout)
 	}
 	a := p.newApp(console{out: stdout, err: stderr})

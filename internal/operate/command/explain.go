@@ -67,7 +67,8 @@ func (c *catalog) explain(
 	if len(args) == 0 {
 		return x, usage.Errorf("name a state and the key of a row")
 	}
-	if q.State, q.Keys = args[0], args[1:]; t == nil {
+	q.State, q.Keys = args[0], args[1:]
+	if t == nil {
 		return c.client.Explain(ctx, q)
 	}
 	limitMemory(t)

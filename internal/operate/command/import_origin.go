@@ -99,7 +99,8 @@ func (o *originFlags) root() string {
 	if path == "" && o.from == fromTridentZK {
 		path = "/transactional" // Storm's default
 	}
-	if path = strings.Trim(path, "/"); path != "" {
+	path = strings.Trim(path, "/")
+	if path != "" {
 		path = "/" + path
 	}
 	return o.chroot + path

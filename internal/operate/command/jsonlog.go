@@ -38,7 +38,8 @@ type jsonLines struct{ log hclog.Logger }
 
 func (j jsonLines) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			j.log.Info(line)
 		}
 	}

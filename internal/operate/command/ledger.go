@@ -111,7 +111,8 @@ type ledgerSource struct {
 }
 
 func (c *catalog) ledgerSource(args []string, data string) (s ledgerSource, err error) {
-	if s.client = c.client; s.client == nil {
+	s.client = c.client
+	if s.client == nil {
 		if s.dir, args, err = c.dataDir(args, data); err != nil {
 			return s, err
 		}

@@ -18,7 +18,8 @@ func boundHeap(limit int64) {
 
 // limitMemory applies the pipeline's memory limit to the replays of t and to the process.
 func limitMemory(t *datadir.Target) {
-	if t.MemoryLimit = t.Plan.Memory; t.MemoryLimit <= 0 {
+	t.MemoryLimit = t.Plan.Memory
+	if t.MemoryLimit <= 0 {
 		t.MemoryLimit = exec.DefaultMemoryLimit()
 	}
 	boundHeap(t.MemoryLimit)

@@ -157,7 +157,8 @@ func (p *tablePrinter) Begin(_ batch.Txid, columns []state.Column) error {
 func (p *tablePrinter) Row(values []value.Value) error {
 	row := make([]string, len(values))
 	for i, v := range values {
-		if row[i] = printable(text(v)); v.IsNull() {
+		row[i] = printable(text(v))
+		if v.IsNull() {
 			row[i] = p.null
 		}
 	}

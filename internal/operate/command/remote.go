@@ -71,7 +71,8 @@ func (f *remoteFlags) connect() (*server.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--server-ca: %w", err)
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("--server-ca: %s holds no certificate", f.ca)
 		}
 	}

@@ -123,7 +123,8 @@ func (f *replayFlags) replay(ctx context.Context, c console, t *datadir.Target) 
 	if err != nil {
 		return err
 	}
-	if fmt.Fprintln(c.out, replayLine(rep)); rep.Batches < f.least {
+	fmt.Fprintln(c.out, replayLine(rep))
+	if rep.Batches < f.least {
 		return fmt.Errorf("--min-batches is %d, but the replay has compared %d: verify again once the pipeline has committed more", f.least, rep.Batches)
 	}
 	if f.follow && rep.Behind != nil {

@@ -31,7 +31,8 @@ func printSummary(w io.Writer, figures string, st *engine.Status) {
 	var total int64
 	var causes []string
 	for i, r := range st.Rejected {
-		if total += r.Count; i < causesInLine {
+		total += r.Count
+		if i < causesInLine {
 			causes = append(causes, rejectionsText(server.RejectedStatus(r)))
 		}
 	}

@@ -27,7 +27,8 @@ func Abandon(ctx context.Context, t *Target, approve func(Uncommitted) error) (u
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	snap, err := db.Store().Load(ctx)
-	if u = (Uncommitted{After: snap.Txid, Batches: len(snap.Recorded)}); err != nil || u.Batches == 0 {
+	u = (Uncommitted{After: snap.Txid, Batches: len(snap.Recorded)})
+	if err != nil || u.Batches == 0 {
 		return u, err
 	}
 	for _, s := range t.Plan.Sinks {

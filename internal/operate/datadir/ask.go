@@ -74,7 +74,8 @@ func askOrRead(ctx context.Context, dir string, ask question, read func(*pebbles
 		case err == nil:
 			defer client.Close()
 			var began bool
-			if began, refusal = ask(client); began || !holdsNoStore(refusal) {
+			began, refusal = ask(client)
+			if began || !holdsNoStore(refusal) {
 				return refusal
 			}
 		case !errors.Is(err, server.ErrNotRunning):

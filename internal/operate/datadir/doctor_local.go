@@ -89,7 +89,8 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	for _, p := range snap.Positions {
 		s.positions = append(s.positions, p.Position)
 	}
-	if s.empty = s.standing.Empty; s.empty { // as a refused start leaves it
+	s.empty = s.standing.Empty
+	if s.empty { // as a refused start leaves it
 		s.positions = nil
 	}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, not in use, committed txid %d", snap.Txid)}

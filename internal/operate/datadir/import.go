@@ -251,7 +251,8 @@ func refuseCarried(ctx context.Context, pl *plan.Plan, sources []*plan.Source) e
 			return err
 		})
 		name := m.Name()
-		if cerr := closeMirror(ctx, m); err == nil {
+		cerr := closeMirror(ctx, m)
+		if err == nil {
 			err = cerr
 		}
 		if err != nil {

@@ -201,7 +201,8 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 		switch e, ok := errors.AsType[*batch.Error](s.Err); {
 		case s.Err == nil:
 		case ok && s.Refused() && !r.o.AnySinks && s.State == "": // run --refill repairs an external state
-			if e.Pipeline = r.Plan.Name; !errors.Is(e, deliver.ErrUndelivered) {
+			e.Pipeline = r.Plan.Name
+			if !errors.Is(e, deliver.ErrUndelivered) {
 				e.Remedy = restoreRemedy(e, s.Progress.Txid, r.Dir, old)
 			}
 			refused = append(refused, e)
@@ -286,7 +287,8 @@ func ensureBase(ctx context.Context, db *pebblestate.DB) error {
 		if err != nil {
 			return err
 		}
-		if need = need || len(e.Migrated) > 0 || plan != 0 && e.Plan != plan; need {
+		need = need || len(e.Migrated) > 0 || plan != 0 && e.Plan != plan
+		if need {
 			break
 		}
 		if !e.Reset {

@@ -88,7 +88,8 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
 		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill}},
 	}
-	if cfg.Overrides.Sources = c.Open; c.Open == nil {
+	cfg.Overrides.Sources = c.Open
+	if c.Open == nil {
 		cfg.Overrides.Sources = func(id string) (emitter.Emitter, error) {
 			s := in.Sources[id]
 			if s == nil {
@@ -217,7 +218,8 @@ func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, c Circumstanc
 		return nil, err
 	}
 	defer func() {
-		if cerr := db.Close(); err == nil {
+		cerr := db.Close()
+		if err == nil {
 			err = cerr
 		}
 	}()

@@ -169,7 +169,8 @@ func (r *localRun) Call(ctx context.Context, kind protocol.Kind, requests [][]by
 		}
 		replies = append(replies, protocol.Reply{Slot: slot, Body: body, Failed: err != nil})
 		for to, frame := range frames {
-			if in := &r.inboxes[to]; frame != nil {
+			if frame != nil {
+				in := &r.inboxes[to]
 				in.Frames, in.Call.Needs = append(in.Frames, frame), append(in.Call.Needs, protocol.FrameID{From: slot})
 			}
 		}

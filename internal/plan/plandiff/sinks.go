@@ -93,7 +93,8 @@ func (r *resolver) reword(s *plan.QuerySink) {
 		return
 	}
 	d := r.out.Differences[i]
-	if d.Sink, d.Was, d.Is, d.Means = s.Name, "", "", "its destination must get the rows of its query"; sinkNamed(&r.was, s.Name) != nil && d.Aspect != "added" {
+	d.Sink, d.Was, d.Is, d.Means = s.Name, "", "", "its destination must get the rows of its query"
+	if sinkNamed(&r.was, s.Name) != nil && d.Aspect != "added" {
 		d.Aspect = "its query, its key or its destination has changed"
 	}
 	r.out.Differences = slices.Insert(slices.DeleteFunc(r.out.Differences, needsRefill), i, d)

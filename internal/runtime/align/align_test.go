@@ -149,7 +149,8 @@ func (w *world) choose(limit int64, drop bool) (taken []entry, moved bool, _ err
 		}
 		for offset := r.Start + r.Start%2; offset < r.End; offset += 2 {
 			e := w.logs[r.Partition][offset/2]
-			if taken = append(taken, e); e.tx != 0 && e.order == 0 {
+			taken = append(taken, e)
+			if e.tx != 0 && e.order == 0 {
 				at := plan.Origin{Partition: e.to, Offset: offset}
 				w.stored = append(w.stored, cdc.AppliedCommit{Origin: at, ID: cdc.HashID(fmt.Sprint(e.tx))})
 			}
@@ -194,7 +195,8 @@ func emitted(r *rand.Rand, parts []batch.Partition) (logs map[batch.Partition][]
 		var touched []batch.Partition
 		for range r.IntN(6) {
 			p := append(parts, topicOf("unread", 0))[r.IntN(len(parts)+1)]
-			if touched = append(touched, p); p.Source != "unread" {
+			touched = append(touched, p)
+			if p.Source != "unread" {
 				events[tx]++
 			}
 		}
@@ -242,7 +244,8 @@ func TestBatchesHaveWholeTransactionsInOrder(t *testing.T) {
 				w.restart()
 			}
 			taken, moved, err := w.choose(1+r.Int64N(8), r.IntN(10) == 0)
-			if busy = busy || moved; err != nil {
+			busy = busy || moved
+			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 			for _, e := range taken {
@@ -258,7 +261,8 @@ func TestBatchesHaveWholeTransactionsInOrder(t *testing.T) {
 			}
 		}
 		for _, p := range append(parts, commits) {
-			if reason, _ := w.group.Waits(); w.cursors[p] != w.end(p) {
+			reason, _ := w.group.Waits()
+			if w.cursors[p] != w.end(p) {
 				t.Fatalf("seed %d: %s stops at %d of %d: %s", seed, p, w.cursors[p], w.end(p), reason)
 			}
 		}
@@ -310,7 +314,8 @@ func TestTransactionThatCannotBeComplete(t *testing.T) {
 
 		w = newWorld(t, debezium.Transactions{Timeout: time.Minute}, a, b) // the remedy
 		w.write(entries...)
-		if w.expect(10, "<nil>"); w.cursors[a] != w.end(a) || w.cursors[b] != w.end(b) {
+		w.expect(10, "<nil>")
+		if w.cursors[a] != w.end(a) || w.cursors[b] != w.end(b) {
 			t.Errorf("%s: a timeout leaves the cursors at %v", cause, w.cursors)
 		}
 	}

@@ -139,7 +139,8 @@ func (g *Group) Choose(ctx context.Context, limit emitter.Limit, now time.Time) 
 		}
 		g.advance(limit)
 		var planned bool
-		if ranges, planned = g.cut(); len(ranges) > 0 || !planned {
+		ranges, planned = g.cut()
+		if len(ranges) > 0 || !planned {
 			g.publish(nil)
 			return ranges, nil
 		}
@@ -167,7 +168,8 @@ func (g *Group) advance(limit emitter.Limit) {
 	}
 	for _, s := range g.sources {
 		for _, p := range s.partitions {
-			if p.takeFree(limit); s.sequence && len(p.queue) > 0 {
+			p.takeFree(limit)
+			if s.sequence && len(p.queue) > 0 {
 				break // a tombstone in the next file must not overtake its delete
 			}
 		}
@@ -280,7 +282,8 @@ func (g *Group) stall() (gaveUp bool, _ error) {
 			t.parts = nil
 		}
 		g.finish(t)
-		if gaveUp, g.warned = true, true; len(t.arrived) > 0 {
+		gaveUp, g.warned = true, true
+		if len(t.arrived) > 0 {
 			break // there may be more to read ahead
 		}
 		for _, p := range g.commits() {

@@ -19,7 +19,8 @@ func (g *Group) scan(ctx context.Context, limit emitter.Limit) (grown bool, _ er
 	limit.Records = max(limit.Records, minWindow)
 	for p := range g.all() {
 		p.full = int64(len(p.queue)) >= limit.Records || limit.Bytes > 0 && p.queued >= limit.Bytes
-		if p.full = p.full && !g.needsMore(p); p.full {
+		p.full = p.full && !g.needsMore(p)
+		if p.full {
 			continue
 		}
 		r, ok := p.source.Plan(p.id, p.scanned, limit)

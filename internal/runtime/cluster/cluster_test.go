@@ -139,7 +139,8 @@ func (s *site) start(p *engine.Pipeline, o engine.Options) *engine.Handle {
 
 func (s *site) stop(h *engine.Handle) {
 	s.t.Helper()
-	if h.Drain(); h.Wait() != nil {
+	h.Drain()
+	if h.Wait() != nil {
 		s.t.Fatal(h.Wait())
 	}
 }
@@ -181,7 +182,8 @@ func (s *site) expect(what string, m *sinktest.Memory, want []string) {
 		got = append(got, string(r.Value))
 	}
 	slices.Sort(got)
-	if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+	slices.Sort(want)
+	if err != nil || !slices.Equal(got, want) {
 		s.t.Errorf("%s: got %q, want %q; error %v", what, got, want, err)
 	}
 }
@@ -219,7 +221,8 @@ func TestWorkersTakeOverAndDeliverEachRowOnce(t *testing.T) {
 	var copies, letters, windows []string
 	counts := map[[2]int]int{}
 	for n := range all {
-		if counts[[2]int{n / perWindow, n % groups}]++; refused(n) {
+		counts[[2]int{n / perWindow, n % groups}]++
+		if refused(n) {
 			letters = append(letters, fmt.Sprintf(`{"n":%d}`, n))
 		} else {
 			copies = append(copies, strconv.Itoa(n))

@@ -36,7 +36,8 @@ func (*parts) Describe() string { return "memory" }
 
 // Encode gives all numbers of a group the same key.
 func (p *parts) Encode(v number, r *sink.Record) error {
-	if r.Value = []byte(strconv.Itoa(v.N)); p.keyed {
+	r.Value = []byte(strconv.Itoa(v.N))
+	if p.keyed {
 		r.Key = []byte{byte(v.N % groups)}
 	}
 	return nil
@@ -94,7 +95,8 @@ func (p *parts) check(t *testing.T, count int, bySlots func(n int) bool) {
 			want = append(want, n)
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("the destination holds %v, want %v", got, want)
 	}
 }
@@ -288,7 +290,8 @@ func TestASinkThatLacksASlotsOutputIsNotSettled(t *testing.T) {
 	h := s.start(s.copying(120, bySlotsOnCluster, out), engine.Options{})
 	s.await("the output", func() bool { return out.of("a.slot-1").Held().Txid == 1 })
 	out.forget("a.slot-1")
-	if h.Drain(); !errors.Is(h.Wait(), deliver.ErrMissing) {
+	h.Drain()
+	if !errors.Is(h.Wait(), deliver.ErrMissing) {
 		t.Fatalf("the run ends with %v", h.Wait())
 	}
 }
@@ -318,7 +321,8 @@ func (s *site) share(p *engine.Pipeline, master *engine.Handle) *engine.Handle {
 		return func() bool {
 			owners := map[string]bool{}
 			for _, slot := range master.Cluster().Slots {
-				if owners[slot.Worker] = true; slot.Phase != "ready" {
+				owners[slot.Worker] = true
+				if slot.Phase != "ready" {
 					return false
 				}
 			}
@@ -345,7 +349,8 @@ func TestAWorkerWithAnotherDestinationStopsAndWritesNothing(t *testing.T) {
 	})
 	right.op.Store("")
 	s.await("the batch", func() bool { return master.Status().Txid == 1 })
-	if other.Drain(); !errors.Is(other.Wait(), deliver.ErrMissing) {
+	other.Drain()
+	if !errors.Is(other.Wait(), deliver.ErrMissing) {
 		t.Fatalf("the other worker ends with %v", other.Wait())
 	}
 	s.stop(master)
@@ -375,7 +380,8 @@ func TestSlotsStayWhileTheirSinkIsDown(t *testing.T) {
 	s.awaitUndelivered(h)
 	before := out.claims()
 	out.op.Store("")
-	if s.stop(h); out.claims() != before {
+	s.stop(h)
+	if out.claims() != before {
 		t.Errorf("the slots' epochs have changed from %v to %v", before, out.claims())
 	}
 	out.check(t, count, func(int) bool { return true })

@@ -82,13 +82,15 @@ func (w *Worker) Attempted(task string, err error) {
 	_, faulty := f.faults[task]
 	if err == nil {
 		delete(f.streaks, task)
-		if delete(f.faults, task); faulty {
+		delete(f.faults, task)
+		if faulty {
 			signal(f.changed)
 		}
 		return
 	}
 	s := f.streaks[task]
-	if s.failures, s.last = s.failures+1, time.Now(); s.failures == 1 {
+	s.failures, s.last = s.failures+1, time.Now()
+	if s.failures == 1 {
 		s.since = s.last
 	}
 	f.streaks[task] = s
@@ -170,7 +172,8 @@ func (w *Worker) watch(operation string, limit time.Duration) (extend, done func
 		timer.Stop()
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if ended = true; fault != nil {
+		ended = true
+		if fault != nil {
 			f.hung = slices.DeleteFunc(f.hung, func(other *Fault) bool { return other == fault })
 			signal(f.changed)
 		}
@@ -250,14 +253,16 @@ func (w *Worker) keepOffering(ctx context.Context) {
 			w.log.Info("the worker offers to run slots again")
 			recovered = time.Now()
 		}
-		if reported = fault; fault.Err != nil && retry == nil {
+		reported = fault
+		if fault.Err != nil && retry == nil {
 			retry = time.After(backoff)
 		}
 		select {
 		case <-w.fitness.changed:
 		case <-retry:
 			w.forgive()
-			if retry = nil; w.Fault().Err == nil {
+			retry = nil
+			if w.Fault().Err == nil {
 				backoff = min(2*backoff, offerRetryMax)
 			}
 		case <-ctx.Done():

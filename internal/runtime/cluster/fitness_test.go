@@ -62,7 +62,8 @@ func TestWorkerGivesUpAgainAtTheFirstFailureOfARetry(t *testing.T) {
 		w := healthyWorker()
 		attempt := func(err error, unfit bool) {
 			t.Helper()
-			if w.Attempted("reading", err); (w.Fault().Err != nil) != unfit {
+			w.Attempted("reading", err)
+			if (w.Fault().Err != nil) != unfit {
 				t.Fatalf("after %v the fault is %v", err, w.Fault().Err)
 			}
 		}
@@ -84,7 +85,8 @@ func TestMasterWhoseStoreBlocksHangs(t *testing.T) {
 		w := healthyWorker()
 		done := w.WatchLedger()
 		time.Sleep(hangLimit + time.Second)
-		if expectOffer(t, w, "during the write", fabric.Offer{Unfit: true}); w.Hanging() == nil {
+		expectOffer(t, w, "during the write", fabric.Offer{Unfit: true})
+		if w.Hanging() == nil {
 			t.Error("the worker passes its liveness probe")
 		}
 		done()

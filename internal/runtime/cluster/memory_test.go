@@ -41,7 +41,8 @@ func (s *site) ledgerOf(h *engine.Handle, count int) (entries []txstate.Entry) {
 		got, txid, err := engine.ReadState[int, total](s.t.Context(), h, "totals")
 		if err == nil && maps.Equal(got, totalsOf(count)) {
 			for e, err := range h.Entries(s.t.Context(), 1, txid) {
-				if entries = append(entries, e); err != nil {
+				entries = append(entries, e)
+				if err != nil {
 					s.t.Fatal(err)
 				}
 			}

@@ -133,7 +133,8 @@ func (m *Master) announce(ctx context.Context, db placed, p pebblestate.Placemen
 func (m *Master) await(ctx context.Context, condition func(*protocol.Master) bool) error {
 	for {
 		met := false
-		if m.step(func(machine *protocol.Master) { met = condition(machine) }); met {
+		m.step(func(machine *protocol.Master) { met = condition(machine) })
+		if met {
 			return nil
 		}
 		select {

@@ -195,7 +195,8 @@ func (w *Worker) followAssignment(ctx context.Context, member fabric.Member) {
 		assigned, _ := member.Assigned() // Unready reports the error
 		w.assign(ctx, member, assigned)
 		if was := waiting; w.waits() != was {
-			if waiting = !was; waiting {
+			waiting = !was
+			if waiting {
 				w.log.Info(waitingNote)
 			} else {
 				w.log.Info("the cluster runs this worker's version of the pipeline", "version", w.version)

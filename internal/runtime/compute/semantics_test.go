@@ -17,7 +17,8 @@ func TestInitialSemanticsNullLeadingEmptyValues(t *testing.T) {
 		{Key: empty, Value: empty, Headers: []batch.Header{{Key: "h", Value: empty}}}, {Key: empty, Value: x}, {Key: empty},
 	}
 	want := []sink.Record{{Headers: []batch.Header{{Key: "h"}}}, {Value: x}, {Key: empty}}
-	if nullLeadingEmpties(got); !reflect.DeepEqual(got, want) {
+	nullLeadingEmpties(got)
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %#v, want %#v", got, want)
 	}
 }

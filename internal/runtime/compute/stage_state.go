@@ -37,7 +37,8 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 	out.spans = make([]Span, len(s.plan.Exchanges)+len(s.plan.Persists))
 	stage, began := 0, s.cfg.Now()
 	advance := func(sp *Span, tasks []Task, err error) error {
-		if stage, err = stage+1, cmp.Or(j.Space.Err(), err); err == nil {
+		stage, err = stage+1, cmp.Or(j.Space.Err(), err)
+		if err == nil {
 			err = s.transfer(ctx, j, stage, tasks)
 		}
 		now := s.cfg.Now()

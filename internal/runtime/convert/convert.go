@@ -101,7 +101,8 @@ func (c *Conversion) Run(ctx context.Context, log hclog.Logger) error {
 	var writes []state.Schema
 	var drops, retimed []string
 	for _, t := range c.tasks {
-		if writes, drops = append(writes, t.writes...), append(drops, t.drops...); t.retimes {
+		writes, drops = append(writes, t.writes...), append(drops, t.drops...)
+		if t.retimes {
 			retimed = append(retimed, t.from)
 		}
 	}
@@ -234,7 +235,8 @@ func (p *progress) begin(name string) {
 
 // count notes a written row.
 func (p *progress) count() {
-	if p.rows++; p.rows%1024 == 0 && time.Since(p.logged) >= progressEvery { // clock: for the log
+	p.rows++
+	if p.rows%1024 == 0 && time.Since(p.logged) >= progressEvery { // clock: for the log
 		p.report()
 	}
 }

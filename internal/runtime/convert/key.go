@@ -90,7 +90,8 @@ func (k *keyWriter) tree(root []byte) iter.Seq2[[]byte, []byte] {
 			if !yield(key, val) {
 				return
 			}
-			if k.size += len(key) + len(val) + rowBytes; k.size >= stepBytes && k.flush() != nil {
+			k.size += len(key) + len(val) + rowBytes
+			if k.size >= stepBytes && k.flush() != nil {
 				return
 			}
 		}
@@ -99,7 +100,8 @@ func (k *keyWriter) tree(root []byte) iter.Seq2[[]byte, []byte] {
 
 // feed gives the operator a row as if it were new, and discards the results. fed returns the value that this leaves.
 func (k *keyWriter) feed(c plan.Change) {
-	if k.changes = c.Append(k.changes); len(k.changes) >= stepBytes/4 {
+	k.changes = c.Append(k.changes)
+	if len(k.changes) >= stepBytes/4 {
 		k.fed()
 	}
 }
@@ -117,7 +119,8 @@ func (k *keyWriter) fed() []byte {
 	if err := cmp.Or(err, k.flush()); err != nil {
 		k.fail(err)
 	}
-	if k.changes, k.stored = k.changes[:0], nil; keep {
+	k.changes, k.stored = k.changes[:0], nil
+	if keep {
 		k.stored = append([]byte{}, val...)
 	}
 	return k.stored

@@ -44,7 +44,8 @@ func taskOf(e *plan.Exchange) (_ task, replaced bool) {
 	operator := e.NewOperator()
 	switch op := operator.(type) {
 	case *join.Unbounded:
-		if convert = func(k *keyWriter) ([]byte, error) { return unbounded(k, op) }; op.AppendOnly {
+		convert = func(k *keyWriter) ([]byte, error) { return unbounded(k, op) }
+		if op.AppendOnly {
 			convert = appendOnly
 		}
 	case intervalJoin:
@@ -85,7 +86,8 @@ func unbounded(k *keyWriter, op *join.Unbounded) ([]byte, error) {
 		for key := range k.entries(k.value.Bytes()) {
 			r := enc.NewReader(key)
 			fields := r.Bytes()
-			if r.Uint64(); r.Done() != nil {
+			r.Uint64()
+			if r.Done() != nil {
 				return nil, r.Err()
 			}
 			k.feed(plan.Change{Row: append([]byte{side}, fields...), Weight: 1})
@@ -130,7 +132,8 @@ func appendOnly(k *keyWriter) ([]byte, error) {
 func nesting(convert func(*keyWriter) ([]byte, error)) func(*keyWriter) ([]byte, error) {
 	return func(k *keyWriter) ([]byte, error) {
 		further := afterColumns(k.key, len(k.e.OwnState().Schema.Key))
-		if k.mark = longlist.NodeMark; len(further) == 0 {
+		k.mark = longlist.NodeMark
+		if len(further) == 0 {
 			return convert(k)
 		}
 		if n, _, err := value.ViewKey(further); err != nil || n.Kind() == value.Int && n.Int() > 0 {

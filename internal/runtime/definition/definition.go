@@ -169,7 +169,8 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 		return nil, err
 	}
 	txid := a.Txid
-	if c.Is.Migrations = c.Was.Migrations; txid == 0 || !known { // see Pending
+	c.Is.Migrations = c.Was.Migrations
+	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()
 	}
 	now := PlanFor(a.Sum, c.Is)

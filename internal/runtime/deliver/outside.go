@@ -357,7 +357,8 @@ func (c *Targets) dropped(ctx context.Context, s state.Schema, starts [][]byte, 
 			if err == nil {
 				err = w.add(n, row.Key, nil)
 			}
-			if n++; err != nil || n%pieceRecords == 0 && !yield(w.take()) {
+			n++
+			if err != nil || n%pieceRecords == 0 && !yield(w.take()) {
 				return err
 			}
 		}

@@ -69,7 +69,8 @@ func (c *Targets) prepare(ctx context.Context, d delivery, j *compute.Job) error
 	if err = cmp.Or(d.out.Err(), err); err != nil {
 		return sinkError(d.name, err)
 	}
-	if d.claimed = true; len(found) == 0 {
+	d.claimed = true
+	if len(found) == 0 {
 		return nil
 	}
 	rows := d.identify(found, compute.ByOutlet(j.Refusals()))

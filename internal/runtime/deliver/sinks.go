@@ -269,7 +269,8 @@ func sinkError(name string, err error) error {
 		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
 	}
 	c := *e
-	if c.Op = name; !strings.HasPrefix(name, compute.OutsideName("")) {
+	c.Op = name
+	if !strings.HasPrefix(name, compute.OutsideName("")) {
 		c.Op = "sink " + name
 	}
 	return &c

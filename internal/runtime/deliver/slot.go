@@ -167,7 +167,8 @@ func (s *Slot) Offer(ctx context.Context, b *batch.Batch, pieces [][]Piece) (kep
 		if err != nil {
 			return nil, nil, s.failure(ctx, name, err)
 		}
-		if refused = append(refused, rows...); t.prepared != nil {
+		refused = append(refused, rows...)
+		if t.prepared != nil {
 			kept = appendKept(kept, name, b.Time, pieces[i])
 		}
 	}
@@ -202,7 +203,8 @@ func (s *Slot) screen(ctx context.Context, t *slotTarget, b *batch.Batch, pieces
 			return nil, refusedAt(out, found[0])
 		}
 		rows := removeRefused(pieces, found, t.name)
-		if refused = append(refused, rows...); len(rows) != len(found) {
+		refused = append(refused, rows...)
+		if len(rows) != len(found) {
 			return nil, errBadRefusals
 		}
 	}
@@ -223,7 +225,8 @@ func (s *Slot) prepare(ctx context.Context, t *slotTarget, out *sink.Output, lim
 	} else {
 		err = t.Prepare(ctx, out)
 	}
-	if t.claimed = err == nil; t.claimed && len(found) == 0 {
+	t.claimed = err == nil
+	if t.claimed && len(found) == 0 {
 		t.prepared = out
 	}
 	return found, err

@@ -38,7 +38,8 @@ func appendKept(b []byte, name string, at time.Time, pieces []Piece) []byte {
 	b = enc.AppendUint64(enc.AppendString(slices.Grow(b, size), name), 0)
 	start := len(b)
 	b = enc.AppendList(enc.AppendTime(b, at), pieces, func(b []byte, p Piece) []byte {
-		if b = exchange.AppendPartition(b, p.Partition); p.Encoded == nil {
+		b = exchange.AppendPartition(b, p.Partition)
+		if p.Encoded == nil {
 			return enc.AppendList(b, p.Records, plan.AppendRecord)
 		}
 		return append(enc.AppendUvarint(b, uint64(len(p.Records))), p.Encoded...)
@@ -57,7 +58,8 @@ func splitKept(b []byte) (all []keptOutput, _ error) {
 	for len(b) > 0 {
 		in := enc.NewReader(b)
 		name, size := in.String(), in.Uint64()
-		if b = in.Rest(); in.Err() != nil || size > uint64(len(b)) {
+		b = in.Rest()
+		if in.Err() != nil || size > uint64(len(b)) {
 			return nil, unreadableKept(enc.ErrMalformed)
 		}
 		all, b = append(all, keptOutput{name, b[:size]}), b[size:]

@@ -175,7 +175,8 @@ func checkDivided(t *testing.T, to target, keyed bool, read func() []row) {
 		want = want[1:]
 	}
 	got := read()
-	if slices.SortStableFunc(got, func(a, b row) int { return a.ID - b.ID }); !slices.Equal(got, want) {
+	slices.SortStableFunc(got, func(a, b row) int { return a.ID - b.ID })
+	if !slices.Equal(got, want) {
 		t.Errorf("readers see %v, want %v", got, want)
 	}
 }

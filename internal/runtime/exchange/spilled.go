@@ -74,7 +74,8 @@ func (g *Shard) Rest() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for s := g.spilled; g.Continues(len(g.order)); {
 			delta := s.cursor.Value
-			if s.ahead = s.cursor.Next(); !yield(delta) {
+			s.ahead = s.cursor.Next()
+			if !yield(delta) {
 				return
 			}
 		}
@@ -97,7 +98,8 @@ func (g *Shard) Count(each func(key []byte)) (deltas, keys int, _ error) {
 		if deltas > 0 && bytes.Equal(last, c.Key) {
 			continue
 		}
-		if last, keys = c.Key, keys+1; each != nil {
+		last, keys = c.Key, keys+1
+		if each != nil {
 			each(last)
 		}
 	}
@@ -148,7 +150,8 @@ type Queue struct {
 // Pop moves to the next key.
 func (q *Queue) Pop() {
 	for {
-		switch q.Ok = true; {
+		q.Ok = true
+		switch {
 		case len(q.rest) > 0:
 			q.Head, q.rest = q.rest[0], q.rest[1:]
 		case q.cursor != nil && q.cursor.Next():

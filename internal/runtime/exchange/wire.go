@@ -131,7 +131,8 @@ func appendRejected(b []byte, row plan.Rejected) []byte {
 	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
 	b = enc.AppendList(b, row.Headers, plan.AppendHeader)
 	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), row.Cause), row.Remedy)
-	if b = enc.AppendBool(b, row.From != nil); row.From != nil {
+	b = enc.AppendBool(b, row.From != nil)
+	if row.From != nil {
 		b = enc.AppendVarint(AppendPartition(b, row.From.Partition), row.From.Offset)
 	}
 	return b

@@ -88,7 +88,8 @@ func (p *planner) observe(res *compute.Result, deltaBytes int64) {
 		for _, writes := range set.Shards {
 			n += len(writes)
 		}
-		if written = max(written, int64(n)); p.remote != nil { // the slots have the rows
+		written = max(written, int64(n))
+		if p.remote != nil { // the slots have the rows
 			written = max(written, set.Writes)
 		}
 	}

@@ -22,7 +22,8 @@ func TestRowsThatSlotsStoreMakeBatchesLarge(t *testing.T) {
 		res.Job.Batch = &batch.Batch{Txid: 1, Ranges: make([]batch.Range, 1)}
 		res.Tasks[0].Input.Bytes, res.Counts.Read = 400*records, records
 		res.Sets = []*state.WriteSet{{State: "table", Writes: written}}
-		if p.observe(res, 50*records); p.backlog.large.Load() != want {
+		p.observe(res, 50*records)
+		if p.backlog.large.Load() != want {
 			t.Errorf("with %d rows written, large batches: %t", written, !want)
 		}
 	}

@@ -184,7 +184,8 @@ func TestCheckChangedInput(t *testing.T) {
 	reads := 0
 	w.lines.read = func(_ context.Context, r batch.Range) error {
 		if r.Start <= 7 && r.End > 7 {
-			if reads++; reads == 2 {
+			reads++
+			if reads == 2 {
 				w.lines.set(0, 7, "other")
 			}
 		}

@@ -121,7 +121,8 @@ func (c *committer) positionsOf(e *txstate.Entry, t *watermark.Times, joined map
 	all := make([]txstate.SavedPosition, 0, len(e.Joined)+len(e.Ranges))
 	add := func(p batch.Position) {
 		at := txstate.SavedPosition{Position: p, EventTime: t.PartTime(p.Partition), MovedAt: e.Time, Txid: e.Txid}
-		if at.Joined = joined[p.Partition]; at.Joined == 0 {
+		at.Joined = joined[p.Partition]
+		if at.Joined == 0 {
 			was, _ := c.line.position(p.Partition)
 			at.Joined = was.Joined
 		}

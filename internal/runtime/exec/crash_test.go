@@ -68,7 +68,8 @@ func TestCrashAtEverySync(t *testing.T) {
 		processed, full := 0, make(chan struct{})
 		w.event = func(ev coordinator.Event) {
 			if _, ok := ev.(coordinator.Processed); ok {
-				if processed++; processed == w.batch.MaxPending {
+				processed++
+				if processed == w.batch.MaxPending {
 					close(full)
 				}
 			}

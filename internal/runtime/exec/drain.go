@@ -86,7 +86,8 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	for i, s := range states {
 		o := &all[i]
 		*o = OpenWindows{State: s.Name, Kind: s.Kind, Count: s.Count, Until: time.Unix(0, s.Until).UTC()}
-		if o.ByBatch = s.Clock == plan.ClockBatch; o.ByBatch {
+		o.ByBatch = s.Clock == plan.ClockBatch
+		if o.ByBatch {
 			continue
 		}
 		mark := head.Times.Least(s.TimeSources)

@@ -288,7 +288,8 @@ func TestDriveTakesEntriesAsItGoes(t *testing.T) {
 	}, func(ctx context.Context, x *exec.Executor) error {
 		_, err := x.DriveWith(ctx, func(yield func(txstate.Entry, error) bool) {
 			for _, e := range entries {
-				if taken++; taken-committed > pending+1 {
+				taken++
+				if taken-committed > pending+1 {
 					t.Errorf("entry %d is taken when %d have committed", taken, committed)
 				}
 				if !yield(e, nil) {

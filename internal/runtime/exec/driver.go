@@ -153,7 +153,8 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 		if r.err = x.Process(ctx, b); r.err != nil {
 			return
 		}
-		if r.res = f.result; d.o.Kept != nil {
+		r.res = f.result
+		if d.o.Kept != nil {
 			r.kept, r.err = verify.Kept(ctx, x.plan, r.res, d.o.Kept)
 			r.err = x.located(r.err, e.Txid)
 		}
@@ -176,7 +177,8 @@ func (d *driver) redo(ctx context.Context, e *txstate.Entry, was uint64) error {
 // compare waits for the oldest batch in flight, and compares it with its entry.
 func (d *driver) compare(ctx context.Context) error {
 	x, r := d.x, d.flying[0]
-	if <-r.done; r.err != nil {
+	<-r.done
+	if r.err != nil {
 		return r.err
 	}
 	diff := verify.Entry(x.ledgerEntry(r.res), r.e, d.chain(r.was))
@@ -215,7 +217,8 @@ func (d *driver) commit(ctx context.Context) error {
 	if len(d.equal) == 0 || d.failed != nil {
 		return d.failed
 	}
-	if d.failed = d.x.Commit(ctx, d.equal); d.failed != nil {
+	d.failed = d.x.Commit(ctx, d.equal)
+	if d.failed != nil {
 		return d.failed
 	}
 	for _, b := range d.equal {

@@ -135,7 +135,8 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	if len(p.plan.Sinks) > 0 && !p.drained.Load() && slices.ContainsFunc(p.program.Operators, wakesAtOnce) {
 		return false
 	}
-	if ends = p.aligner().reachable(ends); p.cfg.OnDrained != nil {
+	ends = p.aligner().reachable(ends)
+	if p.cfg.OnDrained != nil {
 		p.startDraining(ends)
 		return p.drained.Load()
 	}

@@ -115,7 +115,8 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 		at := all[n].from
 		for ; n < len(all) && all[n].from.Equal(at); n++ {
 			i := all[n].source
-			if held[i] = held[i][1:]; len(held[i]) > 0 && held[i][0] != txstate.NoTime && held[i][0] != math.MaxInt64 {
+			held[i] = held[i][1:]
+			if len(held[i]) > 0 && held[i][0] != txstate.NoTime && held[i][0] != math.MaxInt64 {
 				times.Marks[i] = max(times.Marks[i], held[i][0]-int64(p.plan.Sources[i].Time.Lateness))
 			}
 			idle[i] = silent[i] && len(held[i]) == 1
@@ -169,7 +170,8 @@ func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int6
 		steps := []int64{least}
 		if !ok { // all of the source's are quiet
 			least = math.MaxInt64
-			if steps[0], silent[i] = t.Most(parts[0].Source); !silent[i] {
+			steps[0], silent[i] = t.Most(parts[0].Source)
+			if !silent[i] {
 				steps[0] = math.MaxInt64
 			}
 		}

@@ -83,7 +83,8 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.asked = b.Time
 	tables := p.tables.clone()
 	p.mu.Unlock()
-	if p.sizing = (remote.Sizing{}); !recorded {
+	p.sizing = (remote.Sizing{})
+	if !recorded {
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
 			return false, err
 		}
@@ -201,7 +202,8 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var lost *flight
-	if lost, spaces = p.line.reset(snap, c, records); lost != nil {
+	lost, spaces = p.line.reset(snap, c, records)
+	if lost != nil {
 		p.tables = lost.undo
 	}
 	clear(p.cursors)
@@ -246,7 +248,8 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		b.Ranges, limit = nil, lower
 		p.chooseRanges(b, limit, records)
 	}
-	if p.sizing = (remote.Sizing{RangeBytes: limit.Bytes, Batches: p.maxPending()}); large {
+	p.sizing = (remote.Sizing{RangeBytes: limit.Bytes, Batches: p.maxPending()})
+	if large {
 		p.sizing.Batches = largeBatches
 	}
 	if err := p.aligner().chooseAligned(ctx, b, p.remote.Bound(batch.Partition{}, 0, limit)); err != nil {
@@ -257,7 +260,8 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		return false, nil
 	}
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
-	if p.noteBacklog(b); len(b.Ranges) == 0 {
+	p.noteBacklog(b)
+	if len(b.Ranges) == 0 {
 		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {
 			return false, err
 		}

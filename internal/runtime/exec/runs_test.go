@@ -91,7 +91,8 @@ func TestRunsChangeNoResult(t *testing.T) {
 			e := event{User: fmt.Sprint("u", rng.IntN(150)), N: int64(len(events)), At: clock0.Add(at)}
 			if phase.hot {
 				e.User = strings.Repeat("hot", 100)
-				if e.N *= 2; len(events)%50 == 0 {
+				e.N *= 2
+				if len(events)%50 == 0 {
 					e.N++
 				}
 			}

@@ -55,7 +55,8 @@ type flight struct {
 // finish publishes the batch's result to its successors.
 func (f *flight) finish(res *compute.Result) {
 	f.result, f.carry, f.overlays = res, res.Carry, res.Overlays
-	if f.spilled = res.Spilled(); invariant.Enabled {
+	f.spilled = res.Spilled()
+	if invariant.Enabled {
 		f.sealed = f.carry.String()
 	}
 	close(f.done)

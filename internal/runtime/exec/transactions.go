@@ -113,7 +113,8 @@ func (p Aligner) chooseAligned(ctx context.Context, b *batch.Batch, limit emitte
 		for _, r := range ranges {
 			p.active[r.Source]++
 		}
-		if b.Ranges = append(b.Ranges, ranges...); len(ranges) == 0 && p.cfg.Hooks.OnHeld != nil {
+		b.Ranges = append(b.Ranges, ranges...)
+		if len(ranges) == 0 && p.cfg.Hooks.OnHeld != nil {
 			p.cfg.Hooks.OnHeld()
 		}
 	}

@@ -355,7 +355,8 @@ func (p *process) finish() error {
 		err = fmt.Errorf("%d batches are left in flight", n)
 	}
 	err = errors.Join(err, p.Close(ctx))
-	if cerr := p.db.Close(); err == nil && p.db.Err() == nil {
+	cerr := p.db.Close()
+	if err == nil && p.db.Err() == nil {
 		err = cerr
 	}
 	return err

@@ -58,7 +58,8 @@ func mayHaveCells(ctx context.Context, snap *pebblestate.Snapshot, name string, 
 			return true
 		}
 		have := agg.Kinds(row.Value)
-		if slices.Sort(have); have == nil || bytes.Equal(have, want) {
+		slices.Sort(have)
+		if have == nil || bytes.Equal(have, want) {
 			return true
 		}
 		empty = false

@@ -130,7 +130,8 @@ func (p *copyPlanner) disturbs(c plan.Copy) bool {
 	}
 	before := map[string]bool{} // its producers, by their old names
 	for _, name := range c.Producers {
-		if before[p.oldName(name)] = true; !p.stays(name) {
+		before[p.oldName(name)] = true
+		if !p.stays(name) {
 			return true
 		}
 	}

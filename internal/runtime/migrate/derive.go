@@ -110,7 +110,8 @@ func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot, s *plan.
 	size := 0
 	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{}, func(key, row []byte) error {
 		part.Records = append(part.Records, batch.Record{Offset: offset, Key: append([]byte{}, key...), Value: append([]byte{}, row...)})
-		if offset, size = offset+1, size+len(key)+len(row); len(part.Records) < deriveRows && size < deriveBytes {
+		offset, size = offset+1, size+len(key)+len(row)
+		if len(part.Records) < deriveRows && size < deriveBytes {
 			return nil
 		}
 		size = 0

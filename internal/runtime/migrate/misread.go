@@ -37,7 +37,8 @@ func (m *migration) reread(
 			return nil, err
 		}
 	}
-	if dir := filepath.Join(tmp, "store"); way.Derivation != nil {
+	dir := filepath.Join(tmp, "store")
+	if way.Derivation != nil {
 		from, err = m.derive(ctx, withPoliciesOf(m.Plan, way.Derivation), copied, dir)
 	} else {
 		from, err = m.openScratch(ctx, dir, copied.Shards())

@@ -128,7 +128,8 @@ func (w *watch) readSchema(header []string, records int) bool {
 func (w *watch) readJSON(c *batch.Chunk) {
 	for i := 0; i < len(c.Records) && len(w.unseen) > 0 && w.records < maxWatched; i++ {
 		if doc := objectIn(w.record(c, i).Value); doc != nil {
-			if w.records++; w.first == nil {
+			w.records++
+			if w.first == nil {
 				w.first = bytes.Clone(doc)
 			}
 			if w.anyCase {
@@ -173,7 +174,8 @@ func (w *watch) finish() {
 }
 
 func (w *watch) report() {
-	if w.done.Store(true); w.timer != nil {
+	w.done.Store(true)
+	if w.timer != nil {
 		w.timer.Stop()
 	}
 	for _, path := range w.unseen {
@@ -198,7 +200,8 @@ func (w *watch) report() {
 // objectIn returns the JSON object that a value seems to be, after any schema registry prefix; otherwise nil.
 func objectIn(value []byte) []byte {
 	value, _ = schemaid.Trim(value)
-	if value = bytes.TrimLeft(value, " \t\r\n"); len(value) == 0 || value[0] != '{' {
+	value = bytes.TrimLeft(value, " \t\r\n")
+	if len(value) == 0 || value[0] != '{' {
 		return nil
 	}
 	return value

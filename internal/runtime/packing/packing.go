@@ -126,7 +126,8 @@ func (d *Directory) Load(ctx context.Context, get Getter, key []byte) error {
 	for len(r.Rest()) > 0 && r.Err() == nil {
 		d.runs = append(d.runs, run{id: r.Uvarint(), age: r.Uvarint(), wake: r.Varint(), hashes: r.Bytes()})
 	}
-	if d.wake = d.firstWake(); r.Err() != nil {
+	d.wake = d.firstWake()
+	if r.Err() != nil {
 		return corruptRun(key, r.Err())
 	}
 	return nil
@@ -176,7 +177,8 @@ func (d *Directory) decode(r *run, row []byte, f func(i int, p Key) error) error
 // Note remembers the keys that have deltas, and returns their number.
 func (d *Directory) Note(deltas *exchange.Shard) (keys int, err error) {
 	var each func(key []byte)
-	if d.hashes = d.hashes[:0]; len(d.runs) > 0 {
+	d.hashes = d.hashes[:0]
+	if len(d.runs) > 0 {
 		each = func(key []byte) { d.hashes = append(d.hashes, runHash(key)) }
 	}
 	_, keys, err = deltas.Count(each)
@@ -199,7 +201,8 @@ func (d *Directory) Take(ctx context.Context, get Getter, now int64) error {
 			for len(wanted) > 0 && wanted[0] < p.hash {
 				wanted = wanted[1:]
 			}
-			if p.Aged = aged; aged || p.Wake <= now || len(wanted) > 0 && wanted[0] == p.hash {
+			p.Aged = aged
+			if aged || p.Wake <= now || len(wanted) > 0 && wanted[0] == p.hash {
 				d.Taken = append(d.Taken, p)
 				r.hashes[4*i] &^= liveRunEntry
 			} else if r.wake == plan.NoWake || p.Wake < r.wake {
@@ -244,7 +247,8 @@ func (d *Directory) Add(k Key, account *spill.Account) error {
 func (d *Directory) Save(put func(key, value []byte)) (was, now int64) {
 	next := run{wake: never}
 	d.runs = slices.DeleteFunc(d.runs, func(r run) bool {
-		if next.id = r.id + 1; r.wake == plan.NoWake {
+		next.id = r.id + 1
+		if r.wake == plan.NoWake {
 			put(d.runKey(&r), nil)
 		}
 		return r.wake == plan.NoWake

@@ -57,7 +57,8 @@ func TestOnlyTheLiveEntriesOfARunAreRewritten(t *testing.T) {
 	if err := packing.Each(t.Context(), get, directories, func(val []byte) { got = append(got, string(val)) }); err != nil {
 		t.Fatal(err)
 	}
-	if slices.Sort(got); converted != 3 || !slices.Equal(got, []string{"new a", "new b", "new c"}) {
+	slices.Sort(got)
+	if converted != 3 || !slices.Equal(got, []string{"new a", "new b", "new c"}) {
 		t.Errorf("%d values were converted, and the runs hold %q", converted, got)
 	}
 }

@@ -103,7 +103,8 @@ func parseAs(typ, text string) (value.Value, error) {
 func shownAs(text string) []value.Value {
 	raw := json.RawMessage(text)
 	if json.Valid(raw) {
-		if raw = bytes.TrimSpace(raw); raw[0] == '"' {
+		raw = bytes.TrimSpace(raw)
+		if raw[0] == '"' {
 			if v, err := FromJSON("string", raw); err == nil {
 				return []value.Value{v}
 			}

@@ -107,7 +107,8 @@ func (s *Selection) Range(prefix, from, to string) error {
 			start = start[:len(start)-terminator]
 			sp.Narrow(start, enc.PrefixEnd(start))
 		}
-		if sp.Narrow(slices.Concat(sp.prefix, bounds[0]), nil); bounds[1] != nil {
+		sp.Narrow(slices.Concat(sp.prefix, bounds[0]), nil)
+		if bounds[1] != nil {
 			sp.Narrow(nil, slices.Concat(sp.prefix, bounds[1]))
 		}
 	}

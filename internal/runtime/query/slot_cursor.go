@@ -32,7 +32,8 @@ const (
 func (c *slotCursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	i := sort.Search(len(c.rows), func(i int) bool { return bytes.Compare(c.rows[i].Key, from) >= 0 })
 	if c.from == nil || bytes.Compare(from, c.from) < 0 || i == len(c.rows) && !c.complete {
-		if i, err = 0, c.load(from); err != nil {
+		i, err = 0, c.load(from)
+		if err != nil {
 			return nil, nil, err
 		}
 	}
@@ -49,7 +50,8 @@ func (c *slotCursor) load(from []byte) error {
 		if err != nil {
 			return err
 		}
-		if c.rows, size = append(c.rows, row), size+len(row.Key)+len(row.Value); len(c.rows) == aheadRows || size >= aheadBytes {
+		c.rows, size = append(c.rows, row), size+len(row.Key)+len(row.Value)
+		if len(c.rows) == aheadRows || size >= aheadBytes {
 			c.complete = false
 			break
 		}

@@ -101,11 +101,13 @@ func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(
 			c.key, keys = value.AppendKeyInt(nil, int64(i)), ResultKeys{}
 		}
 		c.lead, keys.Pace = len(c.key), t.Pace
-		if rest, here := bytes.CutPrefix(start, c.key); start != nil {
+		rest, here := bytes.CutPrefix(start, c.key)
+		if start != nil {
 			if !here {
 				continue
 			}
-			if keys.Start, here = leadingColumns(rest, len(p.Exchange.Rows().Schema.Key)); !here {
+			keys.Start, here = leadingColumns(rest, len(p.Exchange.Rows().Schema.Key))
+			if !here {
 				return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
 					fmt.Errorf("%x is not the id of a row of %s", start, t.Schema.Name), "pass the next of a page as the cursor")
 			}

@@ -156,7 +156,8 @@ func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[peb
 	if t.Stream != nil {
 		return t.scanStream(ctx, span, start)
 	}
-	if span.Narrow(start, nil); !t.isOneRow(span) {
+	span.Narrow(start, nil)
+	if !t.isOneRow(span) {
 		return t.snap.Scan(ctx, t.Schema.Name, span.From, span.To)
 	}
 	return func(yield func(pebblestate.Row, error) bool) { // a scan would seek in every shard

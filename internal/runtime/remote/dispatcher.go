@@ -144,7 +144,8 @@ func (r *jobRun) call(ctx context.Context, kind protocol.Kind, requests [][]byte
 	bodies := make([][]byte, len(requests))
 	var failures []*batch.Error
 	for _, reply := range replies {
-		if bodies[reply.Slot] = reply.Body; reply.Failed {
+		bodies[reply.Slot] = reply.Body
+		if reply.Failed {
 			failures = append(failures, DecodeError(reply.Body))
 		}
 	}

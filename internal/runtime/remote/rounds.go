@@ -44,7 +44,8 @@ func (p *progress) involves(slot int) bool {
 func (r *jobRun) RunExchange(ctx context.Context, step *compute.Step) ([]compute.Task, error) {
 	x := &r.exchanges[step.Number]
 	for !x.finished {
-		if r.schedule(step); x.finished {
+		r.schedule(step)
+		if x.finished {
 			break
 		}
 		if err := r.round(ctx); err != nil {
@@ -64,7 +65,7 @@ func (r *jobRun) schedule(current *compute.Step) {
 	slots := pl.Cluster.Slots
 	for i, e := range pl.Exchanges {
 		x := &r.exchanges[i]
-		if x.finished || x.op != 0 {
+		if x.finished || x.op != opNone {
 			continue
 		}
 		running, ready := r.waitsFor(i)
@@ -82,7 +83,8 @@ func (r *jobRun) schedule(current *compute.Step) {
 				x.add(slot, slots)
 			}
 		}
-		if x.finished = x.slots == nil; x.finished {
+		x.finished = x.slots == nil
+		if x.finished {
 			continue
 		}
 		x.op, x.out.Wake = opExchange, compute.Never
@@ -130,7 +132,8 @@ func (r *jobRun) round(ctx context.Context) error {
 	r.turn = turn{r.turn.round + 1, r.busyWorkers()}
 	for i := range r.exchanges {
 		x := &r.exchanges[i]
-		if last = last && (x.finished || x.op == opExchange); x.op == 0 {
+		last = last && (x.finished || x.op == opExchange)
+		if x.op == opNone {
 			continue
 		}
 		x.request.turn = r.turn
@@ -161,8 +164,8 @@ func (r *jobRun) round(ctx context.Context) error {
 			x.op = opExchange
 		case x.op == opExchange && x.out.closed > 0:
 			x.op = opEmit
-		case x.op != 0:
-			x.op, x.finished = 0, true
+		case x.op != opNone:
+			x.op, x.finished = opNone, true
 		}
 	}
 	return err
@@ -193,7 +196,7 @@ func (r *jobRun) takeReplies(slot int, in *enc.Reader) error {
 			return malformed(err)
 		}
 		for _, to := range reply.fed {
-			if p := &r.exchanges[to.exchange]; p.finished || p.op != 0 && (to.exchange <= i || to.slot != slot || !p.involves(slot)) {
+			if p := &r.exchanges[to.exchange]; p.finished || p.op != opNone && (to.exchange <= i || to.slot != slot || !p.involves(slot)) {
 				all := r.master.plan.Exchanges
 				return malformed(fmt.Errorf("exchange %s has not waited for the deltas of %s", all[to.exchange].Name, all[i].Name))
 			}

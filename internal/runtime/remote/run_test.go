@@ -46,7 +46,8 @@ func TestOnlyBatchesOutsideABacklogAreSmall(t *testing.T) {
 		if got := e.IsSmall(b); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
-		if e = nil; e.IsSmall(b) {
+		e = nil
+		if e.IsSmall(b) {
 			t.Errorf("%s: the batch of a single process is small", name)
 		}
 	}

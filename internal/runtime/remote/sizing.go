@@ -120,7 +120,8 @@ func (s *sizer) noteOverflow(b *batch.Batch, planned Sizing, refusal *batch.Erro
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if planned.Batches == 0 {
-		if s.retries++; s.retries > patience || len(slices.Compact(slices.Sorted(slices.Values(owners)))) == len(owners) {
+		s.retries++
+		if s.retries > patience || len(slices.Compact(slices.Sorted(slices.Values(owners)))) == len(owners) {
 			return refusal
 		}
 		waiting := *refusal
@@ -132,7 +133,8 @@ func (s *sizer) noteOverflow(b *batch.Batch, planned Sizing, refusal *batch.Erro
 		for _, r := range b.Ranges {
 			longest = max(longest, r.End-r.Start)
 		}
-		if longest = min(longest, cmp.Or(s.records, longest)); longest <= 1 {
+		longest = min(longest, cmp.Or(s.records, longest))
+		if longest <= 1 {
 			return refusal
 		}
 		s.records = max(longest/shrinkFactor, 1)
@@ -145,7 +147,8 @@ func (s *sizer) noteOverflow(b *batch.Batch, planned Sizing, refusal *batch.Erro
 func (s *sizer) noteCommit(b *batch.Batch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.calm, s.retries = s.calm+1, 0; s.calm < calmBatches {
+	s.calm, s.retries = s.calm+1, 0
+	if s.calm < calmBatches {
 		return
 	}
 	s.calm, s.alone = 0, s.records > 0

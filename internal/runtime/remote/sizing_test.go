@@ -105,7 +105,8 @@ func TestRunWithAllMemoryWaitsForEarlierOnes(t *testing.T) {
 	if waits(6, 4) || waits(4, 1) || !waits(6, 1) {
 		t.Error("only a later run with all memory should wait")
 	}
-	if earlier.Close(); waits(6, 1) {
+	earlier.Close()
+	if waits(6, 1) {
 		t.Error("a run waits for a slot that has been closed")
 	}
 }

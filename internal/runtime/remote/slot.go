@@ -151,7 +151,8 @@ func (s *Slot) Sets(run protocol.Run) []*state.WriteSet { return s.runs[run].set
 
 // Applied notes that the store holds a run's write sets. run is zero if they came from the journal.
 func (s *Slot) Applied(run protocol.Run) {
-	if s.wakes = nil; run != (protocol.Run{}) {
+	s.wakes = nil
+	if run != (protocol.Run{}) {
 		s.wakes = s.runs[run].leaves
 	}
 }

@@ -126,7 +126,8 @@ func overflowOf(ceiling int64) *batch.Error {
 // reserve waits until the run may use its memory.
 func (r *slotRun) reserve(ctx context.Context, id protocol.Run, a allotment) error {
 	var earlier []*runMemory
-	if r.memory, earlier = r.worker.reserve(id, r.job.Txid, a); r.memory != nil {
+	r.memory, earlier = r.worker.reserve(id, r.job.Txid, a)
+	if r.memory != nil {
 		r.job.Space = r.memory.space
 	}
 	r.transit, r.rows = r.job.Space.Account(), r.job.Space.Account()
@@ -159,7 +160,8 @@ func (w *Worker) release(id protocol.Run, m *runMemory) {
 	}
 	w.memory.mu.Lock()
 	defer w.memory.mu.Unlock()
-	if m.slots--; m.slots == 0 {
+	m.slots--
+	if m.slots == 0 {
 		delete(w.memory.runs, id)
 		close(m.released)
 	}
@@ -175,7 +177,8 @@ func (r *slotRun) holdMessages(bytes int) error {
 
 // holdRow counts a row until the run is released.
 func (r *slotRun) holdRow(key, val []byte) error {
-	if r.rowBytes += sentCopies * (spill.WriteBytes + len(key) + len(val)); r.rows.Over(r.rowBytes) {
+	r.rowBytes += sentCopies * (spill.WriteBytes + len(key) + len(val))
+	if r.rows.Over(r.rowBytes) {
 		return r.memory.overflow
 	}
 	return nil
@@ -191,7 +194,8 @@ type turn struct {
 // source stage. decoded is what the reply will take on the master beyond its own bytes.
 func (r *slotRun) holdOutput(reply []byte, decoded, senders int) error {
 	m, t := r.memory, r.turn
-	if r.turn = (turn{}); m == nil {
+	r.turn = (turn{})
+	if m == nil {
 		return nil
 	}
 	m.mu.Lock()
@@ -206,7 +210,8 @@ func (r *slotRun) holdOutput(reply []byte, decoded, senders int) error {
 	}
 	fits, size := send(&m.replies, len(reply)+decoded), len(reply)
 	for slot, frame := range r.frames {
-		if size += len(frame); m.workers[slot] != m.workers[r.number] {
+		size += len(frame)
+		if m.workers[slot] != m.workers[r.number] {
 			fits = fits && send(&m.frames[m.workers[slot]], len(frame))
 		}
 	}

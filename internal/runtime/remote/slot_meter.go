@@ -61,7 +61,8 @@ func (m *meter) read(ctx context.Context, source int, r batch.Range, yield func(
 		before := beyondBytes
 		for i := range chunk.Records {
 			size := recordBytes(&chunk.Records[i])
-			if bytes += size; bytes <= m.limit || c.fitting == 0 {
+			bytes += size
+			if bytes <= m.limit || c.fitting == 0 {
 				c.fitting++
 				continue
 			}

@@ -158,7 +158,8 @@ func (r *slotRun) holdSlotOutput(bytes int) error {
 	if o.heldBytes == 0 {
 		o.held = r.job.Space.Account()
 	}
-	if o.heldBytes += bytes; !o.held.Keep(o.heldBytes) {
+	o.heldBytes += bytes
+	if !o.held.Keep(o.heldBytes) {
 		return r.memory.overflow
 	}
 	return nil

@@ -107,7 +107,8 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (body []byte,
 		if err != nil {
 			return nil, nil, err
 		}
-		if body, decoded = reply.append(body), decoded+reply.decodedBytes(); len(in.Rest()) == 0 {
+		body, decoded = reply.append(body), decoded+reply.decodedBytes()
+		if len(in.Rest()) == 0 {
 			break
 		}
 	}
@@ -199,7 +200,8 @@ func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader) (reply s
 	if err := in.Err(); err != nil {
 		return reply, malformed(err)
 	}
-	switch r.turn = req.turn; op {
+	r.turn = req.turn
+	switch op {
 	case opServe:
 		return reply, r.serve(ctx, req.Number)
 	case opEmit:
@@ -349,7 +351,8 @@ func (r *slotRun) ask(exchange int, d *plan.Deltas) {
 }
 
 func (r *slotRun) sendClosed(req *exchangeRequest, rows []state.Write) {
-	if inbox := &r.inputs[req.Number]; req.emitter == r.number {
+	inbox := &r.inputs[req.Number]
+	if req.emitter == r.number {
 		inbox.closed = append(inbox.closed, rows...)
 		return
 	}

@@ -77,7 +77,8 @@ func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, erro
 			return nil, malformed(err)
 		}
 		page.Records = append(part.Records, page.Records...)
-		if part = page; last {
+		part = page
+		if last {
 			c.Table.Parts, part = append(c.Table.Parts, part), pebblestate.StaticPart{}
 		}
 	}

@@ -28,13 +28,14 @@ const WireVersion = 4
 
 // The first byte of a step. A call has one step, or one for each exchange of a round; its reply has a stepReply for each.
 const (
-	opJob        = iota + 1 // the choices, the job and its allotment, followed by a run's first call to the slot
-	opRead                  // the number of workers that read, Sizing.RangeBytes, and the indices of the slot's ranges
-	opServe                 // an exchangeRequest: answer the keys of a lookup
-	opExchange              // an exchangeRequest: run the slot's shards
-	opEmit                  // an exchangeRequest: emit the rows of closing windows
-	opPrepare               // the windows to drop
-	opSendOutput            // nothing: send other slots the records that they deliver
+	opNone       = iota // never sent: no step is scheduled
+	opJob               // the choices, the job and its allotment, followed by a run's first call to the slot
+	opRead              // the number of workers that read, Sizing.RangeBytes, and the indices of the slot's ranges
+	opServe             // an exchangeRequest: answer the keys of a lookup
+	opExchange          // an exchangeRequest: run the slot's shards
+	opEmit              // an exchangeRequest: emit the rows of closing windows
+	opPrepare           // the windows to drop
+	opSendOutput        // nothing: send other slots the records that they deliver
 )
 
 func malformed(err error) error {

@@ -30,7 +30,8 @@ func Schemas(was, now *pebblestate.Snapshot, name string) (before, after state.S
 		return before, after, err
 	}
 	before, ok := older[name]
-	if after = newer[name]; !ok {
+	after = newer[name]
+	if !ok {
 		_, err = query.Schema(now, name)
 	} else if !slices.Equal(before.Key, after.Key) {
 		err = batch.NewError(batch.Permanent, batch.CodePlanChanged, "diff",

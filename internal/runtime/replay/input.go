@@ -112,7 +112,8 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 		}
 	}
 	for _, p := range r.stands.Positions {
-		if p.Source = cmp.Or(sources[p.Source], p.Source); p.Joined != 0 {
+		p.Source = cmp.Or(sources[p.Source], p.Source)
+		if p.Joined != 0 {
 			note(p.Partition, beginning{next: p.Next})
 		}
 	}

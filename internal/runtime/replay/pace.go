@@ -48,7 +48,8 @@ func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch
 			p.lower(left)
 			break
 		}
-		if behindBatch = !reset; behindBatch && txid == 1 {
+		behindBatch = !reset
+		if behindBatch && txid == 1 {
 			p.lower(nil)
 		}
 	}
@@ -83,7 +84,8 @@ func (p *pace) behind(entries iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate
 	return func(yield func(txstate.Entry, error) bool) {
 		var next txstate.Entry
 		for e, err := range entries {
-			if next.Txid, next.Attempt = e.Txid, e.Attempt; !e.Reset {
+			next.Txid, next.Attempt = e.Txid, e.Attempt
+			if !e.Reset {
 				next.Time, next.Seed, next.Idle = e.Time, e.Seed, e.Idle
 			}
 			if !yield(e, err) {
@@ -91,7 +93,8 @@ func (p *pace) behind(entries iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate
 			}
 		}
 		for range paceBatches {
-			if next.Txid++; !yield(next, nil) {
+			next.Txid++
+			if !yield(next, nil) {
 				return
 			}
 		}

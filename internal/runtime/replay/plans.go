@@ -236,7 +236,8 @@ func (r *run) bases(upTo batch.Txid) ([]pebblestate.Base, error) {
 // beginAt makes a base what the replay begins at.
 func (r *run) beginAt(ctx context.Context, b pebblestate.Base) error {
 	_, err := r.o.Store.RestoreBase(ctx, b.Txid, r.o.Dir)
-	if r.o.Base = err == nil; r.o.Base {
+	r.o.Base = err == nil
+	if r.o.Base {
 		r.begun = b.Txid
 	}
 	return err

@@ -40,7 +40,8 @@ func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) (err er
 	}
 	r.plan.Ledger.Changes, r.allCopies = false, true
 	r.first, _ = o.Store.Ledger()
-	if r.first = max(r.first, 1); r.first > 1 && !how.FromInput {
+	r.first = max(r.first, 1)
+	if r.first > 1 && !how.FromInput {
 		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
 			fmt.Errorf("the ledger begins at txid %d: txids 1 to %d have been trimmed, so their input isn't known any more", r.first, r.first-1),
 			"let the state begin empty, or keep a longer ledger")

@@ -73,7 +73,8 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 			}
 			k := p.text(schemas[name])
 			raw = append(raw, rawKey{name, p.key})
-			if keys = append(keys, k); len(keys) == shownKeys {
+			keys = append(keys, k)
+			if len(keys) == shownKeys {
 				return keys, skipped, r.lastWriters(ctx, keys, raw)
 			}
 		}

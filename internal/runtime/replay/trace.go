@@ -110,7 +110,8 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 	t.wrote = func(txid batch.Txid, sets []*state.WriteSet) {
 		if failed == nil && txid > t.To { // the kept changes may have covered the first batches
 			var w rowWrite
-			if w, failed = t.find(txid, sets); failed == nil {
+			w, failed = t.find(txid, sets)
+			if failed == nil {
 				failed = t.apply(w)
 			}
 		}

@@ -76,7 +76,8 @@ func checkWritable(dir string) error {
 // opened notes an attempt to open the master's store. A nil membership stands for a single process.
 func (m *membership) opened(err error) {
 	if m != nil && batch.KindOf(err) != batch.Permanent {
-		if m.Attempted("opening the store", err); err != nil && m.Fault().Err != nil {
+		m.Attempted("opening the store", err)
+		if err != nil && m.Fault().Err != nil {
 			m.Yield() // no term will; it counts only if no worker of this version can take the lock over
 		}
 	}

@@ -131,7 +131,8 @@ func (s *Supervisor) followOnce(ctx context.Context, c *comparison) (err error) 
 		s.readers.begin()
 	}
 	if errors.Is(err, pebblestate.ErrCannotFollow) {
-		if s.unfollow(); db == nil { // the journal is empty
+		s.unfollow()
+		if db == nil { // the journal is empty
 			c.passed()
 		} else { // the copy is loaded again, and cannot answer meanwhile
 			c.fits = nil

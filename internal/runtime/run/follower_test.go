@@ -116,7 +116,8 @@ func TestReopenWaitsForTheDirectory(t *testing.T) {
 	t.Parallel()
 	busy := 1
 	s := newStandby(t, func() error {
-		if busy--; busy >= 0 {
+		busy--
+		if busy >= 0 {
 			return errInUse()
 		}
 		return nil

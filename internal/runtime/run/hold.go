@@ -116,10 +116,14 @@ func (h *heldRun) follow(ctx context.Context, journaled pebblestate.Options) err
 		changed := false
 		if h.copy.db == nil {
 			err = h.open(ctx, pebblestate.OpenFollower, journaled)
-		} else if changed, err = h.copy.db.Follow(ctx); changed {
-			err = errors.Join(err, h.publish(ctx))
+		} else {
+			changed, err = h.copy.db.Follow(ctx)
+			if changed {
+				err = errors.Join(err, h.publish(ctx))
+			}
 		}
-		switch pause = followPoll; {
+		pause = followPoll
+		switch {
 		case err == nil:
 		case errors.Is(err, pebblestate.ErrCannotFollow):
 			h.withdraw()

@@ -56,7 +56,8 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 			s.unfollow()
 			return err
 		}
-		if ok, err = s.takeStore(ctx, lease); ok {
+		ok, err = s.takeStore(ctx, lease)
+		if ok {
 			err = s.runTerm(ctx, lease)
 		}
 		s.unfollow() // if takeStore has failed

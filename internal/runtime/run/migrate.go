@@ -55,7 +55,8 @@ func (t *term) prepare(ctx context.Context) (ok bool, err error) {
 		if err != nil {
 			return err
 		}
-		if lead(); migrates {
+		lead()
+		if migrates {
 			return t.migrate(ctx, db)
 		}
 		return nil

@@ -156,7 +156,8 @@ func (c *stateSizes) refresh(ctx context.Context, store *Store, p *plan.Plan) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	close(c.pending)
-	if c.byState, c.pending = sizes, nil; sizes != nil {
+	c.byState, c.pending = sizes, nil
+	if sizes != nil {
 		c.until = time.Now().Add(sizesFor)
 	}
 }

@@ -63,7 +63,8 @@ type ledgerView struct {
 // pass makes a base if one is due, and trims what is out of bounds.
 func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 	v := &ledgerView{ctx: ctx, db: db, now: r.now()}
-	if v.first, v.last = db.Ledger(); v.last == 0 {
+	v.first, v.last = db.Ledger()
+	if v.last == 0 {
 		return nil
 	}
 	bases, err := db.Bases()
@@ -154,7 +155,8 @@ func (r *retention) hold(v *ledgerView, bound batch.Txid) (keep batch.Txid, held
 		return v.first, r.seen.HeldFor, err
 	}
 	kept := slices.IndexFunc(all, func(h holder) bool { return h.txid+1 >= limit })
-	if keep = bound; kept < 0 {
+	keep = bound
+	if kept < 0 {
 		kept = len(all)
 	} else {
 		h := &all[kept]
@@ -213,7 +215,8 @@ func (v *ledgerView) overdue(l plan.Ledger) (batch.Txid, error) {
 func (v *ledgerView) within(l plan.Ledger, num, den int64) (batch.Txid, error) {
 	first := v.first
 	if n := l.MaxBatches; n > 0 {
-		if n = max(1, n*num/den); int64(v.last-first) >= n {
+		n = max(1, n*num/den)
+		if int64(v.last-first) >= n {
 			first = v.last - batch.Txid(n) + 1
 		}
 	}

@@ -107,7 +107,8 @@ func (w *ledgerWorld) pass() {
 	if err == nil && len(bases) > 0 && seen.First > 1 {
 		seen.Base = bases[0].Txid
 	}
-	if seen.Bytes = w.r.seen.Bytes; err != nil || w.r.seen != seen || seen.Bytes < 0 {
+	seen.Bytes = w.r.seen.Bytes
+	if err != nil || w.r.seen != seen || seen.Bytes < 0 {
 		w.t.Errorf("the status is %+v, %v; the store's %+v", w.r.seen, err, seen)
 	}
 }

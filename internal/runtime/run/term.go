@@ -177,7 +177,8 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Delivery: s.cfg.Delivery,
 	}
 	cfg.Delivery.Deliver = true
-	if cfg.Notices = s.notices; s.cfg.Drain {
+	cfg.Notices = s.notices
+	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
 	}
 	s.cfg.Memory.Bound(&cfg)
@@ -325,7 +326,8 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 			}
 		}()
 	}
-	if err = r.Run(ctx); caughtUp() && !isClosed(s.shutdown.requested.c) {
+	err = r.Run(ctx)
+	if caughtUp() && !isClosed(s.shutdown.requested.c) {
 		x.Aligner.WarnOfHeld()
 		var open []exec.OpenWindows
 		open, err = x.StillOpen(ctx)
@@ -406,7 +408,8 @@ func (t *term) observer(g *gates, ms mirrors) func(time.Time, coordinator.Event,
 func (t *term) abandon(err error) {
 	first := false
 	st := t.update(func(st *termState) {
-		if first = !st.decided; first {
+		first = !st.decided
+		if first {
 			st.decided = true
 			st.fatal.set(err)
 			close(t.abandoned)

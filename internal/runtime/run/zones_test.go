@@ -36,7 +36,8 @@ func TestChangedZoneRulesAreReportedOnce(t *testing.T) {
 	must(w.check(t.Context()))
 	rules, err := db.ZoneRules(t.Context())
 	must(err)
-	if start(); rules[zone] == nil || log.Len() > 0 {
+	start()
+	if rules[zone] == nil || log.Len() > 0 {
 		t.Fatalf("the store has the rules %v, and the log says: %s", rules[zone], &log)
 	}
 

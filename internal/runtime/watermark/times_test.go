@@ -87,7 +87,8 @@ func TestIdleSourcesFollow(t *testing.T) {
 		{"all idle: the largest", []bool{true, true, true, true}, [4]int64{90, 90, 90, 5}},
 	} {
 		ts := &Times{Marks: []int64{90, txstate.NoTime, 20, 5}}
-		if ts.Follow(p, c.idle); [4]int64(ts.Marks) != c.want {
+		ts.Follow(p, c.idle)
+		if [4]int64(ts.Marks) != c.want {
 			t.Errorf("%s: %v, want %v", c.name, ts.Marks, c.want)
 		}
 	}

@@ -17,7 +17,8 @@ import (
 func (w *workspace) store() string {
 	w.t.Helper()
 	found, err := filepath.Glob(w.path(dataDir, "*", "FORMAT"))
-	if check(w.t, err); len(found) == 0 {
+	check(w.t, err)
+	if len(found) == 0 {
 		w.t.Fatal("there is no store")
 	}
 	return filepath.Dir(found[0]) // those that a migration has replaced sort after it
@@ -67,7 +68,8 @@ func TestOnlyARunConvertsAStoreAndItSavesItFirst(t *testing.T) {
 
 	_, log := w.exits(0, runLine)
 	saved, err := filepath.Glob(w.path(dataDir, "*", "board", "migration-*", "store"))
-	if check(t, err); len(saved) != 1 || !strings.Contains(log, filepath.Base(filepath.Dir(saved[0]))) {
+	check(t, err)
+	if len(saved) != 1 || !strings.Contains(log, filepath.Base(filepath.Dir(saved[0]))) {
 		t.Fatalf("savepoints %v, want one that the log names:\n%s", saved, log)
 	}
 	if now, was := formatOf(t, w.store()), formatOf(t, saved[0]); now != 2 || was != 1 {

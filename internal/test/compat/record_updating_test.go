@@ -101,7 +101,8 @@ func (r *recorder) require(layout, part, suffix string, has func(pebblestate.Row
 				continue
 			}
 			for row, err := range snapshot.Scan(r.t.Context(), s.Name, nil, nil) {
-				if check(r.t, err); has(row) {
+				check(r.t, err)
+				if has(row) {
 					r.t.Logf("%s has %s", s.Name, layout)
 					return
 				}
@@ -131,7 +132,8 @@ func (r *recorder) halfDelivered() {
 	}
 	r.inspect(func(db *pebblestate.DB, _ *pebblestate.Snapshot, _ []state.Schema) {
 		stored, err := db.Store().Load(r.t.Context())
-		if check(r.t, err); len(stored.Recorded) != 1 {
+		check(r.t, err)
+		if len(stored.Recorded) != 1 {
 			r.t.Fatalf("%d batches are recorded, want 1", len(stored.Recorded))
 		}
 	})

@@ -95,7 +95,8 @@ func newChangeCase(t *testing.T, seed uint64) *changeCase {
 	}
 	for range 2 + c.r.IntN(3) {
 		yaml, query := pick(c.r, changeSteps...)(c.r, in, pick(c.r, tables...))
-		if name := c.add(in, yaml, query); c.r.IntN(3) > 0 {
+		name := c.add(in, yaml, query)
+		if c.r.IntN(3) > 0 {
 			in = name
 		}
 	}
@@ -200,7 +201,8 @@ func (c *changeCase) delivered(name string) (rows []string) {
 				}
 			}
 			key := text(row)
-			if counts[key] += map[string]int{"insert": 1, "delete": -1}[e.Op]; counts[key] < 0 {
+			counts[key] += map[string]int{"insert": 1, "delete": -1}[e.Op]
+			if counts[key] < 0 {
 				c.t.Fatalf("%s deletes a row that it does not have: %s", name, line)
 			}
 		}
@@ -273,7 +275,8 @@ func TestSinksOfChangeStreamsEqualSQL(t *testing.T) {
 	if rows == 0 {
 		t.Error("no sink has had rows")
 	}
-	if t.Log("batches that have spilled:", bytes.Count(log.Bytes(), []byte("\n"))); log.Len() == 0 && n >= 8 {
+	t.Log("batches that have spilled:", bytes.Count(log.Bytes(), []byte("\n")))
+	if log.Len() == 0 && n >= 8 {
 		t.Error("no batch has spilled")
 	}
 }

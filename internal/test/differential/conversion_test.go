@@ -63,7 +63,8 @@ func TestKilledConversionsKeepTheResultsOfSQL(t *testing.T) {
 			c.round(200, 0.2)
 		})
 	}
-	if t.Log("conversions that were interrupted:", interrupted); interrupted == 0 && n >= 8 {
+	t.Log("conversions that were interrupted:", interrupted)
+	if interrupted == 0 && n >= 8 {
 		t.Error("no kill has interrupted a conversion")
 	}
 }

@@ -68,7 +68,8 @@ type accumulators struct {
 
 var allFunctions = agg.Fields(func(a *accumulators, r row) {
 	a.N.Inc()
-	if a.Large.If(isLarge(r)); r.V != nil {
+	a.Large.If(isLarge(r))
+	if r.V != nil {
 		a.Sum.Add(*r.V)
 		a.Min.Add(*r.V)
 		a.Max.Add(*r.V)

@@ -90,7 +90,8 @@ func (p *pipeline) input(t *testing.T) *input {
 				if p.punctual {
 					r.At = max(r.At, marks[part.Source])
 				}
-				if horizon := max(marks["a"], marks["b"]) - settlesAfter; p.settled {
+				horizon := max(marks["a"], marks["b"]) - settlesAfter
+				if p.settled {
 					for at, ok := times[part.Source][r.ID]; ok && at < horizon; at, ok = times[part.Source][r.ID] {
 						r.ID++
 					}

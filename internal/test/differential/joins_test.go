@@ -56,7 +56,8 @@ func (j joining) pairs() bool { return j.kind != "semi" && j.kind != "anti" }
 
 // query returns a SELECT of the results. columns precede id, g and v, and may refer to the rows l and r.
 func (j joining) query(columns, left, right, on string) string {
-	if on = fmt.Sprintf("l.%s IS r.%[1]s AND %s", j.key.name, on); j.nullsDistinct {
+	on = fmt.Sprintf("l.%s IS r.%[1]s AND %s", j.key.name, on)
+	if j.nullsDistinct {
 		on += " AND l." + j.key.name + " NOT NULL"
 	}
 	if j.where {
@@ -117,7 +118,8 @@ func (p *pipeline) join(in relation) {
 	if j.appendOnly && p.r.IntN(2) == 0 {
 		n := 1 + p.r.IntN(4)
 		stamp, now := "batch * 1000", func(batch string) string { return batch + " * 1000" }
-		if settings += fmt.Sprintf(", ttl: %ds", n); j.clock != 0 && p.r.IntN(2) == 0 {
+		settings += fmt.Sprintf(", ttl: %ds", n)
+		if j.clock != 0 && p.r.IntN(2) == 0 {
 			stamp, now, ttl = "max(t, "+j.clock.at("batch")+")", j.clock.at, append(ttl, engine.TTL(seconds(n)))
 		} else {
 			settings, ttl = settings+", ttl_by: batch", append(ttl, engine.TTLByBatch(seconds(n)))
@@ -170,7 +172,8 @@ func (j joining) matching(name string, ttl []engine.Expiry) engine.Updating[row]
 }
 
 func (j joining) joinMatching(m engine.Matching[*int64, row, row], name string) engine.Updating[row] {
-	if m = m.NullsEqual(); j.nullsDistinct {
+	m = m.NullsEqual()
+	if j.nullsDistinct {
 		m = m.NullsDistinct()
 	}
 	switch j.kind {
@@ -199,7 +202,8 @@ func (p *pipeline) batchJoin(in relation) {
 	}
 	var s engine.Stream[row]
 	b := j.right.stream()
-	if j.nullsDistinct = j.kind != "right" && j.kind != "full" && p.r.IntN(2) == 0; j.nullsDistinct {
+	j.nullsDistinct = j.kind != "right" && j.kind != "full" && p.r.IntN(2) == 0
+	if j.nullsDistinct {
 		b = b.Filter(func(r row) bool { return j.key.of(r) != nil })
 	}
 	switch a, key := j.left.stream(), j.key.of; j.kind {
@@ -284,7 +288,8 @@ func idOf(r row) int64 { return r.ID }
 
 // withFound replaces g by the v of the row that a lookup has found.
 func withFound(r row, found *row) row {
-	if r.G = nil; found != nil {
+	r.G = nil
+	if found != nil {
 		r.G = found.V
 	}
 	return r

@@ -70,20 +70,23 @@ func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 	m.run(pl, before)
 
 	var o migrate.Options
-	if o.Accept = seed%3 == 0; o.Accept {
+	o.Accept = seed%3 == 0
+	if o.Accept {
 		const step = "      - keep: [id, g, v, at]\n"
 		pl = m.compile(strings.ReplaceAll(text, step, "      - filter: id == id\n"+step))
 	}
 	target := must(datadir.NewTarget(engine.Wrap(released.Of(pl)), m.root))
 	if !o.Accept {
-		if o.Rebuild = m.derivable(target); o.Rebuild == nil {
+		o.Rebuild = m.derivable(target)
+		if o.Rebuild == nil {
 			return
 		}
 	}
 	if seed%3 == 2 { // it starts again without those states
 		m.root, m.absent, o.Rebuild = t.TempDir(), o.Rebuild, nil
 		m.run(m.compile(m.withoutAbsent(text)), before)
-		if o.Backfill, m.absent = m.absent, nil; len(o.Backfill) == 0 {
+		o.Backfill, m.absent = m.absent, nil
+		if len(o.Backfill) == 0 {
 			return
 		}
 		target = must(datadir.NewTarget(engine.Wrap(released.Of(pl)), m.root))

@@ -236,7 +236,8 @@ func (p *pipeline) topN(in relation) {
 	if p.r.IntN(3) > 0 {
 		ranks.Ties, ranks.Offset = pick(p.r, engine.BreakTies, engine.KeepTies, engine.DenseTies), p.r.IntN(3)
 		settings = fmt.Sprintf(", offset: %d, ties: %s", ranks.Offset, []string{"break", "keep", "dense"}[ranks.Ties])
-		if function = []string{"row_number", "rank", "dense_rank"}[ranks.Ties]; ranks.Ties != engine.BreakTies {
+		function = []string{"row_number", "rank", "dense_rank"}[ranks.Ties]
+		if ranks.Ties != engine.BreakTies {
 			text, order = "v desc", engine.Descending(byV.of)
 		}
 	}

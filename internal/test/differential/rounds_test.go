@@ -111,7 +111,8 @@ func goTables(keyed bool) *plan.Plan {
 		in := engine.From(p, name, source, codec.JSON[roundRow]())
 		rows := engine.Aggregate(engine.GroupBy(in, func(r roundRow) int { return r.ID }, "id"), name+"_rows", agg.Count[roundRow]("n"))
 		type counted = engine.Result[int, struct{ N int64 }]
-		if updates := engine.Updates[struct{ N int64 }](rows); keyed {
+		updates := engine.Updates[struct{ N int64 }](rows)
+		if keyed {
 			engine.Aggregate(engine.GroupBy(updates, func(r counted) int { return r.Key % 7 }, "g"), name+"_sums", agg.Count[counted]("n"))
 		} else {
 			engine.AggregateAll(updates, name+"_sums", agg.Count[counted]("n"))
@@ -145,7 +146,8 @@ func TestSlotsAddUpGlobalAggregatesThatAreExact(t *testing.T) {
 		"retracting max":  {total("", "v: max(v)"), false},
 	} {
 		calls := callsOfSecondBatch(t, test.Plan, 400)
-		if slices.Reverse(calls); test.adds != (calls[0].frameBytes < fewBytes) {
+		slices.Reverse(calls)
+		if test.adds != (calls[0].frameBytes < fewBytes) {
 			t.Errorf("%s: the last call has %d bytes of frames", name, calls[0].frameBytes)
 		}
 	}

@@ -41,7 +41,8 @@ func (p *pipeline) aggregateWindows(in relation, key field, w windows) {
 		rows = engine.MapRows(engine.FromState[accumulators](state), result)
 	} else {
 		query = "SELECT * FROM (" + query + ") WHERE batch NOT NULL"
-		if rows = engine.Inserts(engine.Map(engine.Closed[accumulators](state), result)); !timed {
+		rows = engine.Inserts(engine.Map(engine.Closed[accumulators](state), result))
+		if !timed {
 			out = out.untimed()
 		}
 	}

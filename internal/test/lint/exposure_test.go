@@ -75,7 +75,8 @@ func (e *exposures) checkSpecs(internal map[string]string, d *ast.GenDecl) {
 	for _, spec := range d.Specs {
 		switch s := spec.(type) {
 		case *ast.TypeSpec:
-			if _, isFunc := s.Type.(*ast.FuncType); s.Name.IsExported() {
+			_, isFunc := s.Type.(*ast.FuncType)
+			if s.Name.IsExported() {
 				e.check(internal, s.Name, d.Doc.Text()+s.Doc.Text(), s.Type, s.Assign.IsValid() || isFunc)
 			}
 		case *ast.ValueSpec:
@@ -223,7 +224,8 @@ func TestWhichDeclarationsExposeInternalTypes(t *testing.T) {
 			"p/p.go":          {Data: []byte("package p\nimport \"" + module + "/internal/q\"\n" + decl)},
 			"internal/q/q.go": {Data: []byte("package q\ntype T struct{ A, b int }\nfunc (*T) M() {}")},
 		}}
-		if e.checkPackage("p"); (len(e.findings) > 0) != exposes {
+		e.checkPackage("p")
+		if (len(e.findings) > 0) != exposes {
 			t.Errorf("%s: %q", decl, e.findings)
 		}
 	}

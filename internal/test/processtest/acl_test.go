@@ -73,7 +73,8 @@ func TestDocumentedACLsAreSufficient(t *testing.T) {
 	c.stop(first...)
 
 	deleted, err := admin.DeleteACLs(t.Context(), create)
-	if c.must(err); len(deleted) != 1 || len(deleted[0].Deleted) != 1 {
+	c.must(err)
+	if len(deleted) != 1 || len(deleted[0].Deleted) != 1 {
 		t.Fatalf("deleted the ACLs %+v, want one", deleted)
 	}
 	c.must(doctor())

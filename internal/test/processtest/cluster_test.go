@@ -189,7 +189,8 @@ func (c *cluster) remove(w *worker) {
 
 // kill ends a worker with SIGKILL, and keeps its directory.
 func (c *cluster) kill(w *worker) {
-	if c.remove(w); errors.Is(w.cmd.Process.Kill(), os.ErrProcessDone) && !c.t.Failed() {
+	c.remove(w)
+	if errors.Is(w.cmd.Process.Kill(), os.ErrProcessDone) && !c.t.Failed() {
 		c.t.Errorf("%s has exited: %v\n%s", w.name, w.cmd.ProcessState, w.tail())
 	}
 	<-w.exited
@@ -272,7 +273,8 @@ func (c *cluster) settled() (master *worker, committed batch.Txid, err error) {
 		if err != nil || !st.Ready || st.Cluster == nil {
 			return nil, 0, fmt.Errorf("%s is not ready: %q, %v", w.name, st.Reasons, err)
 		}
-		if names = append(names, st.Cluster.Worker); st.Role == "leader" {
+		names = append(names, st.Cluster.Worker)
+		if st.Role == "leader" {
 			master, view = w, st
 		}
 	}

@@ -116,7 +116,8 @@ func (tr *trial) verify() {
 	n := tr.finish()
 	for _, w := range tr.workers {
 		last := tr.query(w, n)
-		if tr.answers = append(tr.answers, last); last.events != n {
+		tr.answers = append(tr.answers, last)
+		if last.events != n {
 			tr.t.Fatalf("the totals include %d events, want %d", last.events, n)
 		}
 	}

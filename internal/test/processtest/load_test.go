@@ -224,11 +224,13 @@ func (c *cluster) awaitRows(topic string, missing map[sinkRow]bool) (rest func()
 			c.t.Fatalf("%s lacks %d rows", topic, len(missing))
 		}
 		for r := range fetches.RecordsAll() {
-			if ended = r.Value == nil; ended {
+			ended = r.Value == nil
+			if ended {
 				return
 			}
 			var row sinkRow
-			if c.must(json.Unmarshal(r.Value, &row)); !missing[row] {
+			c.must(json.Unmarshal(r.Value, &row))
+			if !missing[row] {
 				c.t.Fatalf("%s has a wrong or repeated row at offset %d: %s", topic, r.Offset, r.Value)
 			}
 			delete(missing, row)

@@ -48,7 +48,8 @@ func TestRollout(t *testing.T) {
 	d := &deployment{cluster: newCluster(t, k, 0, sharedLease, shop)}
 	k.TopicNamed(t, d.topic("closed"), 1, nil)
 	k.TopicNamed(t, d.topic("matched"), 1, nil)
-	if d.program = *release; d.program == "" && testenv.Full() {
+	d.program = *release
+	if d.program == "" && testenv.Full() {
 		d.program = testenv.BuildRelease(t)
 	}
 	finishLoad := d.startLoad()
@@ -146,7 +147,8 @@ func (p *pod) ready() error {
 	if err != nil {
 		return err
 	}
-	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
 		return errors.New(resp.Status)
 	}
 	return nil
@@ -161,7 +163,8 @@ func (d *deployment) rollOut() {
 	}
 	pods := d.startPods()
 	for i, p := range pods {
-		if d.await("the readiness of "+p.name, p.ready); i < len(old) {
+		d.await("the readiness of "+p.name, p.ready)
+		if i < len(old) {
 			d.terminate(old[i])
 		}
 	}

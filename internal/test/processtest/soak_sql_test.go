@@ -193,7 +193,8 @@ func (b *bank) owners() map[int64]sum {
 			}
 			offsets[record] = r.Offset
 			b.must(json.Unmarshal(r.Key, &key))
-			if delete(all, key); r.Value != nil {
+			delete(all, key)
+			if r.Value != nil {
 				b.must(json.Unmarshal(r.Value, &row))
 				all[key] = sum{row.N, row.Total}
 			}

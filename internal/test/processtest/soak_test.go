@@ -81,7 +81,8 @@ func (tr *trial) soak(round int, before func(survivor *worker)) {
 					victim = tr.other(survivor)
 				}
 				tr.replace(victim)
-				if victim = survivor; n > 0 {
+				victim = survivor
+				if n > 0 {
 					time.Sleep(time.Duration(tr.rng.IntN(2000)) * time.Millisecond)
 				}
 			}

@@ -56,7 +56,8 @@ func (c *cluster) abandon() {
 // edit changes the pipeline's file.
 func (c *cluster) edit(from, to string) {
 	text, err := os.ReadFile(c.file)
-	if c.must(err); !strings.Contains(string(text), from) {
+	c.must(err)
+	if !strings.Contains(string(text), from) {
 		c.t.Fatalf("no %q in the pipeline", from)
 	}
 	c.must(os.WriteFile(c.file, []byte(strings.Replace(string(text), from, to, 1)), 0o644))

@@ -348,7 +348,8 @@ func TestAJoinWithoutResultsCanBeInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	table.Pace = func() {
-		if steps++; steps == 100 {
+		steps++
+		if steps == 100 {
 			cancel()
 		}
 	}

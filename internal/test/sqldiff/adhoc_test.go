@@ -51,7 +51,8 @@ var orderedQueries = []string{
 func TestAdHoc(t *testing.T) {
 	n := *seeds
 	if n == 0 {
-		if n = 4; testenv.Full() {
+		n = 4
+		if testenv.Full() {
 			n = 200
 		}
 	}
@@ -63,7 +64,8 @@ func TestAdHoc(t *testing.T) {
 			for range 20 {
 				v := newViews(r, 1)[0]
 				got, want := answer(v.query, v.oracle)
-				if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+				slices.Sort(got)
+				if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 					t.Errorf("%s\n got %s\nwant %s", v.query, got, want)
 				}
 			}

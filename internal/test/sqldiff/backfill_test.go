@@ -128,7 +128,8 @@ func compareStore(t *testing.T, pg *pgx.Conn, dir string, views []view, content 
 		if !maps.Equal(got, want) {
 			t.Errorf("%s\n%s", v.query, difference(got, want))
 		}
-		if got = written(t, filepath.Join(dir, "of_"+v.name), columns); !maps.Equal(got, want) {
+		got = written(t, filepath.Join(dir, "of_"+v.name), columns)
+		if !maps.Equal(got, want) {
 			t.Errorf("the sink of %s\n%s", v.query, difference(got, want))
 		}
 	}

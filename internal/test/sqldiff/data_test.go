@@ -60,7 +60,8 @@ var untimed = tables[:4]
 func (t table) definition() string {
 	var parts, key []string
 	for i, c := range t.columns {
-		if parts = append(parts, c.name+" "+c.declared); i < t.keys {
+		parts = append(parts, c.name+" "+c.declared)
+		if i < t.keys {
 			key = append(key, c.name)
 		}
 	}

@@ -72,7 +72,8 @@ func logicRecords(text string) (all []logicRecord) {
 			case "halt":
 				return all
 			case "statement":
-				if applies = false; words[1] == "ok" {
+				applies = false
+				if words[1] == "ok" {
 					all = append(all, logicRecord{sql: rest})
 				}
 			case "query":
@@ -162,7 +163,8 @@ func (l *logicRun) readTables(t *testing.T) {
 		result, _ = l.pg.Query(t.Context(), "SELECT to_json(r.*)::text FROM "+tables[i].Name+" r", pgx.QueryExecModeSimpleProtocol)
 		tables[i].rows, err = pgx.CollectRows(result, pgx.RowTo[string])
 	}
-	if l.tables = tables; err != nil {
+	l.tables = tables
+	if err != nil {
 		t.Fatal(err)
 	}
 }

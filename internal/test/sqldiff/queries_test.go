@@ -162,7 +162,8 @@ func (g *generator) from(depth int, outer []column) (text string, own []column) 
 			own, more, next, text = g.withKey(own, more, next, text)
 			on, subqueries = own[0].ref+" = "+more[0].ref, 0
 		}
-		if own = slices.Concat(own, more); g.chance(3) {
+		own = slices.Concat(own, more)
+		if g.chance(3) {
 			on += " AND " + g.expr(kBool, 1, subqueries, slices.Concat(own, outer))
 		}
 		text += how + next + " ON " + on
@@ -260,7 +261,8 @@ func (g *generator) ofSorted(depth int, outer []column, kinds []kind) string {
 		return "SELECT " + selectList(refs) + from + " LIMIT 3"
 	}
 	for i, k := range kinds {
-		if refs[i] = "lag(" + refs[i] + ") OVER ()"; k == kInt {
+		refs[i] = "lag(" + refs[i] + ") OVER ()"
+		if k == kInt {
 			refs[i] = oneOf(g, refs[i], "row_number() OVER ()")
 		}
 	}

@@ -33,7 +33,8 @@ import (
 func TestGenerated(t *testing.T) {
 	n := *seeds
 	if n == 0 {
-		if n = 20; testenv.Full() {
+		n = 20
+		if testenv.Full() {
 			n = 500
 		}
 	}
@@ -56,7 +57,8 @@ type tally struct{ views, filled, changed int }
 // add counts the views of a case, given the rows of each after each batch.
 func (c *tally) add(views [][]map[string]int) {
 	for _, rows := range views {
-		if c.views++; slices.ContainsFunc(rows, func(r map[string]int) bool { return len(r) > 0 }) {
+		c.views++
+		if slices.ContainsFunc(rows, func(r map[string]int) bool { return len(r) > 0 }) {
 			c.filled++
 		}
 		if slices.ContainsFunc(rows, func(r map[string]int) bool { return !maps.Equal(r, rows[0]) }) {
@@ -184,7 +186,8 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 		for _, s := range o.snapshots {
 			failed = errors.Join(failed, s.Close())
 		}
-		if failed = errors.Join(failed, db.Close()); failed != nil {
+		failed = errors.Join(failed, db.Close())
+		if failed != nil {
 			t.Error(failed)
 		}
 	})
@@ -259,7 +262,8 @@ func compare(t *testing.T, pg *pgx.Conn, r *rand.Rand, views []view, crashes boo
 		}
 		for n, v := range views {
 			columns, got := stored(t, o.snapshots[i], v.name)
-			if had[n] = append(had[n], got); n == 0 {
+			had[n] = append(had[n], got)
+			if n == 0 {
 				o.fold(t, sunk, i, columns)
 			}
 			if wrong[v.name] || v.waits && i < len(h.content)-1 {
@@ -272,7 +276,8 @@ func compare(t *testing.T, pg *pgx.Conn, r *rand.Rand, views []view, crashes boo
 			if n == 0 && maps.Equal(got, want) {
 				got = sunk
 			}
-			if wrong[v.name] = !maps.Equal(got, want); wrong[v.name] {
+			wrong[v.name] = !maps.Equal(got, want)
+			if wrong[v.name] {
 				t.Errorf("%s after batch %d: %s\n%s\n%s", v.name, i+1, v.query, difference(got, want), marshal(content))
 			}
 		}
@@ -320,7 +325,8 @@ func (o *outcome) fold(t *testing.T, rows map[string]int, step int, columns []st
 // applyChange applies a record of a sink with the option changes.op.
 func applyChange(t *testing.T, rows map[string]int, columns []state.Column, record []byte) {
 	text := canonical(t, columns, record)
-	if rows[text]++; bytes.HasPrefix(record, []byte(`{"op":"delete"`)) {
+	rows[text]++
+	if bytes.HasPrefix(record, []byte(`{"op":"delete"`)) {
 		rows[text] -= 2
 	}
 	if rows[text] < 0 {
@@ -351,7 +357,8 @@ var zone = regexp.MustCompile(`(T\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z|\+00:00)`)
 func canonical(t *testing.T, columns []state.Column, text []byte) string {
 	var r map[string]any
 	d := json.NewDecoder(bytes.NewReader(zone.ReplaceAll(text, []byte("$1"))))
-	if d.UseNumber(); d.Decode(&r) != nil {
+	d.UseNumber()
+	if d.Decode(&r) != nil {
 		t.Fatalf("not a row: %s", text)
 	}
 	var values []any

@@ -70,7 +70,8 @@ func TestUpsertsIntoPostgreSQL(t *testing.T) {
 				FROM ((TABLE got EXCEPT ALL TABLE want) UNION ALL (TABLE want EXCEPT ALL TABLE got)) d`, i, query)).Scan(&n, &different); err != nil {
 				t.Fatal(err)
 			}
-			if rows += n; different != nil {
+			rows += n
+			if different != nil {
 				t.Errorf("after batch %d, the sink of %s differs in %s", step+1, query, *different)
 			}
 		}

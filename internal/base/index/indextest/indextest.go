@@ -37,7 +37,8 @@ func (s *Store) Commit(writes []state.Write) {
 		if w.Op == state.Merge {
 			w.Value = index.AppendWeight(nil, index.Weight(s.rows[i].Value)+index.Weight(w.Value))
 		}
-		if s.rows[i] = w; w.Op == state.Delete {
+		s.rows[i] = w
+		if w.Op == state.Delete {
 			s.rows = slices.Delete(s.rows, i, i+1)
 		}
 	}

@@ -180,7 +180,8 @@ func (s suite) rollout() {
 	s.must(err)
 	b := Join(s.T, first)
 	stands(first, b, fabric.Uncounted)
-	if first.Offer(fabric.Offer{Checked: true}); first.Standing() == fabric.Waiting {
+	first.Offer(fabric.Offer{Checked: true})
+	if first.Standing() == fabric.Waiting {
 		s.Error("the worker is said to wait, although it completes its version")
 	}
 	stands(first, b, fabric.Next)

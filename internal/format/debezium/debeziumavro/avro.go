@@ -133,7 +133,8 @@ func (r *reader) read(rec *batch.Record, l *layout, p *debezium.Parts) (*layout,
 
 func (r *reader) compile(s *schemacodec.AvroSchema, l *layout) (w writerSchema) {
 	row := nonNull(s.Parsed().Root())
-	if w.into = l; l == &r.events && field(row, "after").Type == "string" {
+	w.into = l
+	if l == &r.events && field(row, "after").Type == "string" {
 		w.into = &r.documents
 	}
 	if w.rows, w.err = schemacodec.NewAvroReader(s, nil, w.into.targets, r.mem, (*vec.Column).SetValue); w.err != nil {

@@ -103,7 +103,8 @@ func (p *parser) identifier() lexer.Token {
 
 // node counts n and gives it its location.
 func (p *parser) node(n Node, at file.Location) Node {
-	if p.nodes++; p.nodes > maxNodes {
+	p.nodes++
+	if p.nodes > maxNodes {
 		p.fail(p.tok, "compilation failed: expression exceeds maximum allowed nodes")
 	}
 	n.setLocation(at)
@@ -114,7 +115,8 @@ func (p *parser) node(n Node, at file.Location) Node {
 func (p *parser) list(closing string, item func() Node) (items []Node) {
 	for !p.is(closing) {
 		if len(items) > 0 {
-			if p.expect(","); p.is(closing) {
+			p.expect(",")
+			if p.is(closing) {
 				break
 			}
 			if p.is(",") {
@@ -208,7 +210,8 @@ func (p *parser) comparisons(left Node, tok lexer.Token, precedence int) (chain 
 		if chain != nil {
 			link = p.node(&BinaryNode{Operator: "&&", Left: chain, Right: link}, tok.Location)
 		}
-		if chain = link; !p.tok.Is(lexer.Operator) || !operator.IsComparison(p.tok.Value) {
+		chain = link
+		if !p.tok.Is(lexer.Operator) || !operator.IsComparison(p.tok.Value) {
 			return chain
 		}
 		left, tok = right, p.next()
@@ -230,7 +233,8 @@ func (p *parser) unary() Node {
 	case tok.Is(lexer.Identifier, "nil"):
 		return p.node(&NilNode{}, p.next().Location)
 	case tok.Is(lexer.Identifier):
-		if p.next(); p.is("(") {
+		p.next()
+		if p.is("(") {
 			return p.postfix(p.call(tok))
 		}
 		n = &IdentifierNode{Value: tok.Value}
@@ -315,7 +319,8 @@ func (p *parser) call(name lexer.Token, piped ...Node) Node {
 	p.expect("(")
 	n := len(piped)
 	arguments := p.list(")", func() Node {
-		if n++; n == 2 && TakesLambda(name.Value) {
+		n++
+		if n == 2 && TakesLambda(name.Value) {
 			return p.lambda()
 		}
 		return p.expression()
@@ -397,8 +402,11 @@ func (p *parser) index(n Node, optional bool) Node {
 			p.expression()
 		}
 		n = p.node(&SliceNode{}, at)
-	} else if n = p.node(&MemberNode{Node: n, Property: from}, at); optional {
-		n = p.node(&ChainNode{Node: n}, at)
+	} else {
+		n = p.node(&MemberNode{Node: n, Property: from}, at)
+		if optional {
+			n = p.node(&ChainNode{Node: n}, at)
+		}
 	}
 	p.expect("]")
 	return n

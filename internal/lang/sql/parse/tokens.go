@@ -93,7 +93,8 @@ func (s statement) closing(open int) int {
 		case "(":
 			depth++
 		case ")":
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i
 			}
 		}
@@ -118,7 +119,8 @@ func (s statement) checkLimits(budget *int) *Error {
 		top := len(readings) - 1
 		switch {
 		case t.word == "(" || t.word == "[" || t.word == "case":
-			if readings = append(readings, readings[top]); top == maxNesting {
+			readings = append(readings, readings[top])
+			if top == maxNesting {
 				return &Error{Offset: t.start, Msg: fmt.Sprintf("the statement is nested more than %d levels deep", maxNesting), Hint: hint}
 			}
 		case (t.word == ")" || t.word == "]" || t.word == "end") && top > 0:
@@ -128,10 +130,12 @@ func (s statement) checkLimits(budget *int) *Error {
 				readings[top-run+i] *= i + 1
 			}
 		}
-		if run++; t.word != "(" {
+		run++
+		if t.word != "(" {
 			run = 0
 		}
-		if work += readings[len(readings)-1]; work > *budget {
+		work += readings[len(readings)-1]
+		if work > *budget {
 			return &Error{Offset: t.start, Msg: "the subqueries are nested too deeply", Hint: hint}
 		}
 	}

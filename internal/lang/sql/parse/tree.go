@@ -33,7 +33,8 @@ func Location(n *ast.Node) int {
 func Names(list []*ast.Node) []string {
 	all := make([]string, len(list))
 	for i, n := range list {
-		if all[i] = n.GetString_().GetSval(); n.GetAStar() != nil {
+		all[i] = n.GetString_().GetSval()
+		if n.GetAStar() != nil {
 			all[i] = "*"
 		}
 	}

@@ -152,7 +152,8 @@ func (b *Binder) checked(v sqlfunc.Value, at int) sqlfunc.Value {
 	if v.Bad() || b.exhausted() {
 		return sqlfunc.Value{}
 	}
-	if b.allNodes += b.size(v.X, at); !b.affordable(v, at) {
+	b.allNodes += b.size(v.X, at)
+	if !b.affordable(v, at) {
 		return sqlfunc.Value{}
 	}
 	failed := false
@@ -323,7 +324,8 @@ func (b *Binder) Unify(what string, at int, all ...sqlfunc.Value) []sqlfunc.Valu
 		return converted
 	}
 	for i, v := range all {
-		if converted[i] = v; !v.Type.Is(t) {
+		converted[i] = v
+		if !v.Type.Is(t) {
 			converted[i] = b.Cast(v, t, sqlfunc.Implicit, at)
 		}
 	}

@@ -93,7 +93,8 @@ func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []sqlfu
 			return a
 		}
 		x := *a.X
-		if x.Start = parse.Location(nodes[i]); a.Type == sqlfunc.Unknown && x.Value.IsNull() {
+		x.Start = parse.Location(nodes[i])
+		if a.Type == sqlfunc.Unknown && x.Value.IsNull() {
 			x.Type.Type = vec.Type{Kind: vec.Null}
 		}
 		xs[i] = &x

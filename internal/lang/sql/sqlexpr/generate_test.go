@@ -175,7 +175,8 @@ func (g generator) rows(n int) [][]*string {
 	for _, c := range columns {
 		for i, row := range g.Perm(n) {
 			var text *string
-			if k := i % (len(c.values) + 1); c.values == nil {
+			k := i % (len(c.values) + 1)
+			if c.values == nil {
 				text = new(strconv.Itoa(row))
 			} else if k < len(c.values) {
 				text = &c.values[k]

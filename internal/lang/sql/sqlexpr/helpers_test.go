@@ -136,7 +136,8 @@ func bind(text string) bound { return bindWith(new(sqlexpr.Binder), text) }
 func bindWith(binder *sqlexpr.Binder, text string) bound {
 	b := bound{table: &table{Binder: binder}}
 	binder.File, b.errs = parse.Parse("test.sql", []byte("SELECT "+text))
-	if b.node = result(binder.File); b.node != nil {
+	b.node = result(binder.File)
+	if b.node != nil {
 		b.Value = binder.Value(b.node, b.table)
 		b.errs = append(b.errs, binder.Errors()...)
 	}

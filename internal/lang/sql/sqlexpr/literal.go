@@ -87,7 +87,8 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 		b.Errorf(at, Suggest(name, typeNames), "there is no type %s", name)
 		return t, false
 	}
-	if t.Array = len(n.ArrayBounds) > 0; len(n.ArrayBounds) > 1 {
+	t.Array = len(n.ArrayBounds) > 0
+	if len(n.ArrayBounds) > 1 {
 		return t, !b.report(at, pgtext.ErrDimensions)
 	}
 	if len(n.Typmods) == 0 {
@@ -96,7 +97,8 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	m := modifiers(n)
 	switch {
 	case name == "numeric" && len(m) <= 2:
-		if t.Precision, t.Scale = m[0], append(m, 0)[1]; t.Precision >= 1 && t.Precision <= decimal.MaxDigits && t.Scale >= 0 && t.Scale <= t.Precision {
+		t.Precision, t.Scale = m[0], append(m, 0)[1]
+		if t.Precision >= 1 && t.Precision <= decimal.MaxDigits && t.Scale >= 0 && t.Scale <= t.Precision {
 			return t, true
 		}
 		b.Errorf(at, "", "numeric needs a precision from 1 to %d, and a scale from 0 to the precision", decimal.MaxDigits)
@@ -196,7 +198,8 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value
 			if bound == nil {
 				continue
 			}
-			if bounds[i] = b.bind(bound, s); bounds[i].Bad() {
+			bounds[i] = b.bind(bound, s)
+			if bounds[i].Bad() {
 				v = sqlfunc.Value{}
 			}
 		}

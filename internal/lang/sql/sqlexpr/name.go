@@ -27,12 +27,14 @@ func columnName(n *ast.Node) (name string, strong bool) {
 	case *ast.Node_CollateClause:
 		return columnName(x.CollateClause.Arg)
 	case *ast.Node_TypeCast:
-		if name, strong = columnName(x.TypeCast.Arg); !strong {
+		name, strong = columnName(x.TypeCast.Arg)
+		if !strong {
 			name, _ = lastName(x.TypeCast.TypeName.Names)
 		}
 		return name, strong
 	case *ast.Node_CaseExpr:
-		if name, strong = columnName(x.CaseExpr.Defresult); !strong {
+		name, strong = columnName(x.CaseExpr.Defresult)
+		if !strong {
 			name = "case"
 		}
 		return name, strong

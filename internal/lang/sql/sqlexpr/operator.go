@@ -142,7 +142,8 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	var constants, tests []sqlfunc.Value
 	for _, n := range e.Rexpr.GetList().GetItems() {
 		item := b.operand(n, s)
-		if items = append(items, item); len(item) == 1 && !item[0].Bad() && item[0].X.Op == scalar.Constant {
+		items = append(items, item)
+		if len(item) == 1 && !item[0].Bad() && item[0].X.Op == scalar.Constant {
 			constants = append(constants, item[0])
 		} else {
 			others = append(others, item)
@@ -264,7 +265,8 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 
 // oneOf binds a construct that returns one of its operands, in their common type.
 func (b *Binder) oneOf(what string, at int, all []sqlfunc.Value, pick func(...sqlfunc.Value) sqlfunc.Value) sqlfunc.Value {
-	if all = b.Unify(what, at, all...); anyBad(all...) {
+	all = b.Unify(what, at, all...)
+	if anyBad(all...) {
 		return sqlfunc.Value{}
 	}
 	return pick(all...)

@@ -223,7 +223,8 @@ func (j *judge) checkType(t *testing.T, text string, b bound) {
 
 func (j *judge) describeRow(e *scalar.Expr, row int) (text string) {
 	for i, c := range columns {
-		if s := j.texts[row][i]; slices.Contains(e.Columns(), scalar.ColumnID(i+1)) {
+		s := j.texts[row][i]
+		if slices.Contains(e.Columns(), scalar.ColumnID(i+1)) {
 			if s == nil {
 				s = new(null)
 			}
@@ -297,7 +298,8 @@ func TestAgainstPostgreSQL(t *testing.T) {
 		accepted := 0
 		for range random / 5 {
 			text := g.fill(regexForms[g.IntN(len(regexForms))], "", 0)
-			if text = strings.Replace(text, "PATTERN", g.pattern(2), 1); len(bind(text).errs) == 0 { // many are refused on purpose
+			text = strings.Replace(text, "PATTERN", g.pattern(2), 1)
+			if len(bind(text).errs) == 0 { // many are refused on purpose
 				j.check(t, text, agree)
 				accepted++
 			}
@@ -421,7 +423,8 @@ func (j *judge) accumulate(t *testing.T, p sqlfunc.Part) *vec.Column {
 	var args []*vec.Column
 	for _, x := range p.Args {
 		column, failures := eval(stored(t, x), j.rows)
-		if args = append(args, column); len(failures) > 0 {
+		args = append(args, column)
+		if len(failures) > 0 {
 			t.Fatalf("%s: %v", x.Text, failures)
 		}
 	}
@@ -502,8 +505,11 @@ func (j *judge) checkSet(t *testing.T, text string) {
 			got := ""
 			if failures[row] != "" {
 				got = failed + failures[row]
-			} else if span := lists.List[row]; !lists.IsNull(row) {
-				got = strings.Join(texts[span.Start:span.Start+span.Len], "|")
+			} else {
+				span := lists.List[row]
+				if !lists.IsNull(row) {
+					got = strings.Join(texts[span.Start:span.Start+span.Len], "|")
+				}
 			}
 			if !agree(got, want[row]) {
 				t.Errorf("%s\n\tis %q, but %q in PostgreSQL, for%s", text, got, want[row], j.describeRow(set.List, row))

@@ -121,7 +121,8 @@ func (r *reader) name(v *ast.RangeVar) *sqlquery.Relation {
 
 func (r *reader) relation(name *ast.RangeVar, query *ast.Node, aliases []*ast.Node) *sqlquery.Relation {
 	rel := r.name(name)
-	if rel.Select, rel.Aliases = query.GetSelectStmt(), parse.Names(aliases); rel.Select == nil {
+	rel.Select, rel.Aliases = query.GetSelectStmt(), parse.Names(aliases)
+	if rel.Select == nil {
 		r.errorf(rel.At, "", "%s must be defined by a SELECT", rel.Name)
 		rel.Broken = true
 	}
@@ -224,7 +225,8 @@ func (r *reader) insert(s *ast.InsertStmt) {
 		rel.Columns = r.listed(t.Relation, s.Cols)
 	}
 	q := &Query{Name: name, At: t.At, Options: t.Options, Key: t.Key}
-	if r.Sinks = append(r.Sinks, q); !t.Broken && rel.Columns != nil {
+	r.Sinks = append(r.Sinks, q)
+	if !t.Broken && rel.Columns != nil {
 		q.Bound = r.bind(rel)
 		r.bindForKeys(q, rel)
 	}

@@ -63,7 +63,8 @@ func (o *outermost) takesLimit(order []sortKey, ranking algebra.Ranking, offset,
 	if ranking != algebra.RowNumber || limited && len(order) > 0 && max(offset, count) <= maxRanked {
 		return false
 	}
-	if o.Offset = offset; limited {
+	o.Offset = offset
+	if limited {
 		o.Limit = count
 	}
 	return true

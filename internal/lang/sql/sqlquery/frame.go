@@ -165,7 +165,8 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 	unique, tied := n.Unique(slices.Concat(p.keys, algebra.Sorted(p.sorted))...), !n.Unique(peers...)
 	passes := 0 // of the operator over the rows in their exact order
 	for _, f := range p.frames {
-		switch f.frame = f.simplified(unique, len(p.order) > 0); {
+		f.frame = f.simplified(unique, len(p.order) > 0)
+		switch {
 		case f.mode == byGroups:
 			p.rank(algebra.Dense)
 		case f.mode != byRows:
@@ -179,8 +180,10 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 	}
 	for _, r := range slices.Backward(p.ranks) {
 		n = &algebra.Node{Op: algebra.Rank, In: []*algebra.Node{n}, Keys: p.keys, Order: p.sorted, Into: []algebra.Column{r.into}}
-		if n.Ranking = r.Ranking; r.Ranking == algebra.RowNumber {
-			if n.Order, n.Ties = p.exact, p.ties; tied {
+		n.Ranking = r.Ranking
+		if r.Ranking == algebra.RowNumber {
+			n.Order, n.Ties = p.exact, p.ties
+			if tied {
 				p.exact, p.ties, tied = []algebra.Sort{{Column: r.into.ID}}, nil, false
 			}
 		}
@@ -246,7 +249,8 @@ func (p *partitions) add(f *framed) {
 	case reach.end.side != current && reach.lags() == 0:
 		p.joinFrames(f)
 	case reach.mode == byRows:
-		if over.Order, over.Ties = exact, p.ties; !reach.start.unbounded {
+		over.Order, over.Ties = exact, p.ties
+		if !reach.start.unbounded {
 			over.Rows = reach.width()
 		}
 		p.node = p.lagged(over, reach.lags())

@@ -26,7 +26,8 @@ func (k *block) from() source {
 	all := source{node: single()}
 	for i, n := range k.stmt.FromClause {
 		next := k.fromItem(n, all.names)
-		if all.names = k.both(all.names, next.names); i == 0 {
+		all.names = k.both(all.names, next.names)
+		if i == 0 {
 			all.node = next.node
 		} else {
 			all.node = algebra.NewJoin(algebra.Inner, all.node, next.node)
@@ -78,7 +79,8 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	at := int(v.Location)
 	var known []string
 	for c := k.with; c != nil && v.Schemaname == ""; c = c.previous {
-		if known = append(known, c.name); c.name == v.Relname {
+		known = append(known, c.name)
+		if c.name == v.Relname {
 			return k.item(k.copyOf(c.relation), v.Relname, v.Alias, at)
 		}
 	}
@@ -157,7 +159,8 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 	default:
 		k.Errorf(k.offset(j.Quals), "compute it in a subquery in FROM", "the condition of a full join cannot have a subquery")
 	}
-	if result = k.merge(result, j, pairs, at); j.Alias == nil {
+	result = k.merge(result, j, pairs, at)
+	if j.Alias == nil {
 		return result
 	}
 	r := relation{node: result.node, unknown: result.unknown}
@@ -254,7 +257,8 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	case call != nil && sqlfunc.IsSetReturning(name):
 		var position algebra.Column
 		r.columns, position = s.unnest(call)
-		if r.order = byPosition(position); f.Ordinality && r.columns != nil {
+		r.order = byPosition(position)
+		if f.Ordinality && r.columns != nil {
 			r.columns = append(r.columns, column{r.order[0].Value, "ordinality", at})
 		}
 	case f.Ordinality:
@@ -298,7 +302,8 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 		return nil
 	}
 	t, w := s.instant(call.Args[0], name), algebra.Windows{Slide: s.length(call.Args[1], name)}
-	if w.Size = w.Slide; name == "hop" {
+	w.Size = w.Slide
+	if name == "hop" {
 		w.Size = s.length(call.Args[2], name)
 	}
 	if t.Bad() || w.Size == 0 || w.Slide == 0 {

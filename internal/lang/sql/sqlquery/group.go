@@ -82,7 +82,8 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 	g := &grouping{binder: k.binder, input: input, rows: k.scope(from, "GROUP BY"), ungrouped: map[algebra.ID]column{}}
 	sets := [][]*ast.Node{nil}
 	for _, n := range k.stmt.GroupClause {
-		if sets = crossSets(sets, groupingSets(n)); len(sets) > maxGroupingSets {
+		sets = crossSets(sets, groupingSets(n))
+		if len(sets) > maxGroupingSets {
 			k.Errorf(k.offset(n), "list the sets that you need in GROUPING SETS", "GROUP BY has more than %d grouping sets", maxGroupingSets)
 			sets = sets[:1]
 		}
@@ -248,7 +249,8 @@ func (g *grouping) find(v sqlfunc.Value) *groupKey {
 
 func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 	k := &groupKey{value: v, result: v}
-	if g.keys = append(g.keys, k); g.failed() {
+	g.keys = append(g.keys, k)
+	if g.failed() {
 		if !v.Bad() {
 			k.result = sqlfunc.Column(g.ids.New(name, v.Type.Column()).ID, name, v.Type, true)
 		}
@@ -263,7 +265,8 @@ func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 	}
 	var id []algebra.ID
 	g.input, id = g.ids.Compute(g.input, name, equal)
-	if k.input, k.column = id[0], g.input.Column(id[0]); g.set.ID != 0 {
+	k.input, k.column = id[0], g.input.Column(id[0])
+	if g.set.ID != 0 {
 		k.column = g.ids.New(name, k.column.Type)
 	}
 	if !isOwnKey(v) {

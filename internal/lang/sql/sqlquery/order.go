@@ -91,7 +91,8 @@ func (k *block) limit(r relation, order []sortKey) relation {
 	offset, _ := k.rowCount(k.stmt.LimitOffset, "OFFSET")
 	ranking := algebra.RowNumber
 	if k.stmt.LimitOption == ast.LimitOption_LIMIT_OPTION_WITH_TIES {
-		if ranking = algebra.WithGaps; offset > 0 {
+		ranking = algebra.WithGaps
+		if offset > 0 {
 			k.Errorf(k.offset(k.stmt.LimitOffset), "filter on rank() OVER (ORDER BY ...) in a subquery", "OFFSET is not supported with WITH TIES")
 		}
 	}
@@ -104,7 +105,8 @@ func (k *block) limit(r relation, order []sortKey) relation {
 		if !limited || count > math.MaxInt64-offset {
 			count = -offset // no limit
 		}
-		if r.node = k.top(r, nil, order, ranking, offset+count); offset > 0 {
+		r.node = k.top(r, nil, order, ranking, offset+count)
+		if offset > 0 {
 			r.node = algebra.Where(r.node, sqlfunc.Compare(">", r.node.Into[0].Ref(), algebra.Int(offset)))
 		}
 	}

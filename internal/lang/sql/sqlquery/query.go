@@ -211,7 +211,8 @@ func (b *binder) computed(r relation) relation {
 	r.columns = slices.Clone(r.columns)
 	project, taken := &algebra.Node{Op: algebra.Project, In: []*algebra.Node{r.node}}, map[algebra.ID]bool{}
 	for i, c := range r.columns {
-		if c.Value = b.typed(c.Value, c.at); !b.failed() {
+		c.Value = b.typed(c.Value, c.at)
+		if !b.failed() {
 			c.Value = mapped(c.Value, func(e *scalar.Expr) *scalar.Expr {
 				if e.Op == scalar.Column && r.node.Has(e.Column) && !taken[e.Column] {
 					taken[e.Column] = true
@@ -243,7 +244,8 @@ func mapped(v sqlfunc.Value, f func(*scalar.Expr) *scalar.Expr) sqlfunc.Value {
 	if v.Bad() {
 		return v
 	}
-	if v.X = f(v.X); v.Text != nil {
+	v.X = f(v.X)
+	if v.Text != nil {
 		v.Text = f(v.Text)
 	}
 	return v
@@ -273,7 +275,8 @@ func (b *binder) share(n *algebra.Node) *algebra.Node {
 
 // copyTree copies a tree, within a limit on all copies.
 func (b *binder) copyTree(n *algebra.Node) (*algebra.Node, algebra.Renaming) {
-	if b.copied += n.Size(); b.copied+b.ids.SharedSize() > planner.MaxWork || n.Size() > planner.MaxNodes {
+	b.copied += n.Size()
+	if b.copied+b.ids.SharedSize() > planner.MaxWork || n.Size() > planner.MaxNodes {
 		if !b.failed() {
 			b.Errorf(b.at, "split it into smaller views, or refer to each view and WITH query less often", "%v", planner.ErrTooLarge)
 		}

@@ -135,7 +135,8 @@ func (s *scope) find(path []string) (found []*entry, final *item) {
 		}
 		return called(it.columns, path[1]), it
 	}
-	if found = called(s.names.columns, path[0]); len(found) == 0 && it != nil && it.scalar {
+	found = called(s.names.columns, path[0])
+	if len(found) == 0 && it != nil && it.scalar {
 		return it.columns, nil
 	}
 	return found, nil
@@ -238,7 +239,8 @@ func (s *scope) Other(n *ast.Node) (sqlfunc.Value, bool) {
 		return s.Errorf(int(call.Location), "move them to FROM", "a SELECT list can have only one set-returning function"), true
 	}
 	results, position := s.unnest(call)
-	if *s.sets = byPosition(position); len(results) > 1 {
+	*s.sets = byPosition(position)
+	if len(results) > 1 {
 		return s.Errorf(int(call.Location), "move it to FROM", "%s() has several columns", sqlexpr.FuncName(call)), true
 	}
 	return append(results, column{})[0].Value, true

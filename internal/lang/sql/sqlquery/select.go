@@ -114,7 +114,8 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 		}
 		entries, open := from.columns, from.unknown
 		var owner *scope
-		if name := parse.Names(fields)[0]; len(fields) == 2 {
+		if len(fields) == 2 {
+			name := parse.Names(fields)[0]
 			it := from.item(name)
 			for outer := k.outer; it == nil && outer != nil; outer = outer.parent {
 				it, owner = outer.names.item(name), outer
@@ -203,7 +204,8 @@ func (s *scope) condition(n *ast.Node) (all []*expr) {
 	if s.groups != nil {
 		s.groups.check(c.Columns())
 	}
-	if all = []*expr{c}; !s.failed() {
+	all = []*expr{c}
+	if !s.failed() {
 		s.steps.add(&algebra.Node{Op: algebra.Filter, Exprs: all})
 	}
 	return all
@@ -285,7 +287,8 @@ func (k *block) distinct(r relation, order []sortKey) relation {
 	}
 	for _, o := range order {
 		i := slices.IndexFunc(r.columns, func(c column) bool { return same(c.Value, o.Value) })
-		if positions = append(positions, i); i < 0 && !k.failed() {
+		positions = append(positions, i)
+		if i < 0 && !k.failed() {
 			k.Errorf(o.at, "add it to the list, or use GROUP BY", "with SELECT DISTINCT, ORDER BY takes only what the SELECT list has")
 		}
 	}

@@ -33,7 +33,8 @@ func (k *block) valuesList() relation {
 	}
 	for i, values := range columns {
 		c := column{name: fmt.Sprint("column", i+1), at: k.offset(first[i])}
-		if values = k.Unify("VALUES", c.at, values...); !k.failed() {
+		values = k.Unify("VALUES", c.at, values...)
+		if !k.failed() {
 			c.Value = pick(index.Ref(), 0, values)
 		}
 		r.columns = append(r.columns, c)
@@ -91,15 +92,18 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	for i, c := range sides[0].columns {
 		other := sides[1].columns[i]
 		both := k.Unify(op, other.at, c.Value, other.Value)
-		if c.Value = (sqlfunc.Value{Type: both[0].Type}); !both[0].Bad() && !both[1].Bad() {
-			if c.X = add(c.name, both[0].X, both[1].X); both[0].Text != nil && both[1].Text != nil {
+		c.Value = (sqlfunc.Value{Type: both[0].Type})
+		if !both[0].Bad() && !both[1].Bad() {
+			c.X = add(c.name, both[0].X, both[1].X)
+			if both[0].Text != nil && both[1].Text != nil {
 				c.Text = add(c.name+"_text", both[0].Text, both[1].Text)
 			}
 		}
 		r.columns = append(r.columns, c)
 	}
 	isLeft = add("is_left", sqlfunc.True(), sqlfunc.False())
-	if r.node = single(); k.failed() {
+	r.node = single()
+	if k.failed() {
 		return r, isLeft
 	}
 	for i, side := range sides {

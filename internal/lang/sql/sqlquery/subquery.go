@@ -148,14 +148,16 @@ func (s *scope) quantified(link *ast.SubLink) (q quantifier, ok bool) {
 		if !term.Bad() && term.Type != sqlfunc.Bool {
 			s.Errorf(at, "", "ANY and ALL need a comparison, and %s gives %s", op, term.Type)
 		}
-		if terms = append(terms, term.X); len(operands) == 1 && opposites[op] != "" {
+		terms = append(terms, term.X)
+		if len(operands) == 1 && opposites[op] != "" {
 			q.left, q.right = left.X, r.columns[i].X
 		}
 	}
 	if s.failed() {
 		return q, false
 	}
-	if q.matches = sqlfunc.And(terms...); inverted {
+	q.matches = sqlfunc.And(terms...)
+	if inverted {
 		q.matches = sqlfunc.Not(q.matches)
 	}
 	return q, true
@@ -164,7 +166,8 @@ func (s *scope) quantified(link *ast.SubLink) (q quantifier, ok bool) {
 // copyQuantifier returns a quantifier over a new copy of its rows.
 func (s *scope) copyQuantifier(q quantifier) quantifier {
 	rows, renamed := s.clone(q.rows)
-	if q.rows, q.matches = rows, renamed.Expr(q.matches); q.right != nil {
+	q.rows, q.matches = rows, renamed.Expr(q.matches)
+	if q.right != nil {
 		q.right = renamed.Expr(q.right)
 	}
 	return q

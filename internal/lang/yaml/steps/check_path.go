@@ -68,7 +68,8 @@ func (c *typeChecker) branch(s *streamDecl, from int, e *bind.Env, visiting map[
 		if st.name != "drop" {
 			p.DefineMembers(st.label, st.fields)
 		}
-		if st.op.check(c, p); p.ended {
+		st.op.check(c, p)
+		if p.ended {
 			return
 		}
 	}

@@ -139,7 +139,8 @@ func (b *modeler) steps(s *streamDecl, list []*setting.Node) {
 			b.Add(st.onBad.KeyAt, "it is an option of "+strings.Join(fallibleSteps(), ", "),
 				"%s cannot fail, so it takes no on_bad_record", name)
 		}
-		if st.op = kind.parse(b, st, v); st.op != nil {
+		st.op = kind.parse(b, st, v)
+		if st.op != nil {
 			s.steps = append(s.steps, st)
 		}
 	}

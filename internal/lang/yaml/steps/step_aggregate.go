@@ -253,7 +253,8 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		}
 	}
 	if p.Rows().Updating() {
-		if s.checkRetraction(c); a.Windows.ByEventTime() {
+		s.checkRetraction(c)
+		if a.Windows.ByEventTime() {
 			in.Identity = p.upstreamKey()
 		}
 	}
@@ -264,7 +265,8 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 func (st *stepDecl) checkValues(c *typeChecker, p *path, values []rel.Value, first bool) (_ []rel.Value, all [][]*scalar.Expr) {
 	for i, d := range st.aggs {
 		args, t, errs := d.call.Bind(p.Scope)
-		if all = append(all, args); len(errs) > 0 {
+		all = append(all, args)
+		if len(errs) > 0 {
 			c.ExprError(d.n, errs)
 			continue
 		}

@@ -118,7 +118,8 @@ func parseJoin(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 	s.unbounded = n.Get("unbounded").Str() == "true"
 	s.parseInterval(b)
 	where := n.Get("where")
-	if s.nulls = n.Get("nulls").Str(); where != nil {
+	s.nulls = n.Get("nulls").Str()
+	if where != nil {
 		st.exprs = b.AppendExpr(nil, "", where)
 	}
 	switch {
@@ -195,7 +196,8 @@ func (b *modeler) bounds(n *setting.Node) *[2]time.Duration {
 			b.Add(item.At, example, "%s is not a duration", item.Text)
 			return nil
 		}
-		if bounds[i] = d; negative {
+		bounds[i] = d
+		if negative {
 			bounds[i] = -bounds[i]
 		}
 	}
@@ -299,7 +301,8 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	if s.interval != nil {
 		c.needsTime("a join within a duration", s.stepDecl, p)
 	}
-	if ttl := c.checkTTL(s.ttl, s.stepDecl, p); s.unbounded {
+	ttl := c.checkTTL(s.ttl, s.stepDecl, p)
+	if s.unbounded {
 		j.State.TTL = ttl
 	}
 	switch {
@@ -339,7 +342,8 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 		}
 	}
 	if separator.ID != 0 {
-		if in.Key = append(in.Key, separator.ID); first {
+		in.Key = append(in.Key, separator.ID)
+		if first {
 			j.Key = append(j.Key, types.Field{Name: "nulls", Type: separator.Type})
 		}
 	}
@@ -366,7 +370,8 @@ func (s *joinStep) separateNulls(p *path, side int) rel.Column {
 
 func (s *joinStep) checkResults(c *typeChecker) {
 	var e *bind.Env
-	if s.warnOfKeys(c); s.operator.Interval() && c.Builder.Retracted(s.operator) {
+	s.warnOfKeys(c)
+	if s.operator.Interval() && c.Builder.Retracted(s.operator) {
 		e = s.retractIntervalJoin(c)
 	} else {
 		e = c.Builder.AfterShuffle(s.operator, s.alias, c.m.namedAfter(s.stepDecl))

@@ -59,14 +59,16 @@ func (s *latestStep) check(c *typeChecker, p *path) {
 	c.takeRetractions(s.stepDecl, p)
 	l.State.TTL = c.checkTTL(s.table.TTL, s.stepDecl, p)
 	if h := s.table.History; h != nil {
-		if l.History = h.Duration; l.State.TTL != nil {
+		l.History = h.Duration
+		if l.State.TTL != nil {
 			c.Add(h.KeyAt, "remove one of them", "a table has either a history or a ttl")
 		}
 		c.needsTime("history", s.stepDecl, p)
 	}
 	first := len(l.Inputs) == 0
 	in := c.AddTableInput(l, s.table, p.Env, p.end(s.stepDecl), func() []string { return s.defaultFields(c, p) })
-	if name := s.storedTime(p, in); first {
+	name := s.storedTime(p, in)
+	if first {
 		s.timeField = name
 	} else if name != s.timeField {
 		s.timeField = ""

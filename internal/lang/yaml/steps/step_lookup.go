@@ -192,7 +192,8 @@ func (s *lookupStep) checkState(c *typeChecker, p *path) {
 	set := &rel.Project{Step: p.Step(s.label)}
 	for _, x := range s.exprs {
 		bound, t := c.Typed(x, p.Env)
-		if have = append(have, t); bound.Op == scalar.Column {
+		have = append(have, t)
+		if bound.Op == scalar.Column {
 			keys = append(keys, bound.Column)
 			continue
 		}
@@ -246,7 +247,8 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 		l.Key = in.Key
 	}
 	if table, ok := l.In.(*rel.Latest); ok && l.AsOf() && c.Builder.Retracted(l) {
-		if l.Retention = c.retention(s.stepDecl, l); l.Retention > 0 && !s.n.Has("retention") {
+		l.Retention = c.retention(s.stepDecl, l)
+		if l.Retention > 0 && !s.n.Has("retention") {
 			l.Retention = max(l.Retention, table.History)
 		}
 	}

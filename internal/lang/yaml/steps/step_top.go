@@ -52,12 +52,14 @@ func topKind() stepKind {
 		parse: func(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 			s := &topStep{forwardStep: newForwardStep(st, st.n.Get("per")), order: orderOf(st, st.n.Get("by"))}
 			if n := st.n.Get("rows"); n != nil {
-				if s.rows = n.Int; s.rows > maxTopRows {
+				s.rows = n.Int
+				if s.rows > maxTopRows {
 					b.Add(n.At, "", "rows is at most %d", maxTopRows)
 				}
 			}
 			if n := st.n.Get("offset"); n != nil {
-				if s.offset = n.Int; s.offset < 0 || s.offset > max(maxTopRows-s.rows, 0) {
+				s.offset = n.Int
+				if s.offset < 0 || s.offset > max(maxTopRows-s.rows, 0) {
 					b.Add(n.At, "", "offset must not be negative, and offset plus rows is at most %d", maxTopRows)
 				}
 			}

@@ -192,7 +192,8 @@ func (s *windowStep) applyOptions(r *diag.Reporter, shape window.Windows) (_ win
 		shape = shape.ByBatchTime()
 	}
 	if offset != nil {
-		if shape = shape.Offset(offset.Duration); shape.Validate() != nil {
+		shape = shape.Offset(offset.Duration)
+		if shape.Validate() != nil {
 			limit := "the window, " + s.n.Get("tumbling").Str()
 			if shape.Slide() != 0 {
 				limit = "every, " + s.n.Get("every").Text

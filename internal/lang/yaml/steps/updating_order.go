@@ -162,7 +162,8 @@ func (c *typeChecker) retractDedup(st *stepDecl, d *rel.Dedup) {
 			in.Order = append(in.Order, columns[i].ID)
 		}
 	}
-	if top.Order.Descending = slices.Repeat([]bool{d.Last}, len(top.Inputs[0].Order)); d.Last {
+	top.Order.Descending = slices.Repeat([]bool{d.Last}, len(top.Inputs[0].Order))
+	if d.Last {
 		top.Order.Text += " desc"
 	}
 	c.flow.Operators[slices.Index(c.flow.Operators, c.operators[st])], c.operators[st] = top, top

@@ -252,7 +252,8 @@ func (m *Master) report(r Report) {
 	if cmp.Or(cmp.Compare(r.Epoch, was.Epoch), cmp.Compare(r.Seq, was.Seq)) <= 0 {
 		return // the next probe tells an earlier owner that it is fenced
 	}
-	if m.reports[r.Slot] = r; r.Generation == m.placement.Generation && r.Applied > m.furthest[r.Slot].Applied {
+	m.reports[r.Slot] = r
+	if r.Generation == m.placement.Generation && r.Applied > m.furthest[r.Slot].Applied {
 		m.furthest[r.Slot] = r
 	}
 	if r.Epoch > was.Epoch {
@@ -297,7 +298,8 @@ func (m *Master) fail(cause error) {
 		if r.owners == nil || r.prepared || r.err != nil {
 			continue
 		}
-		if r.err = cause; len(r.awaited) > 0 {
+		r.err = cause
+		if len(r.awaited) > 0 {
 			r.awaited = nil
 			m.out.Done = append(m.out.Done, Completion{Run: r.id, Err: cause})
 		}

@@ -59,7 +59,8 @@ func (j job) fold(in []item, get func(key uint64) uint64, writes rows) (out []it
 			v = get(it.key)
 		}
 		v = mix(v, it.value)
-		if writes[it.key] = v; it.key < j.keys {
+		writes[it.key] = v
+		if it.key < j.keys {
 			out = append(out, item{it.offset, j.keys + v%j.keys, v})
 		}
 	}

@@ -91,7 +91,8 @@ func (j *journal) replace(image store) {
 
 // restore returns a store and the write sets after it. It starts from the local store if the journal continues that.
 func (j *journal) restore(local *store) (s store, pending protocol.Pending[rows]) {
-	if s = j.image; local != nil && local.generation == s.generation && local.txid >= s.txid {
+	s = j.image
+	if local != nil && local.generation == s.generation && local.txid >= s.txid {
 		s = *local
 	}
 	for _, r := range j.records {

@@ -41,7 +41,8 @@ type flight struct {
 func newLeader(t term) *leader {
 	l := &leader{term: t}
 	l.claim(l.in, &l.ledger.fence, func(epoch batch.Epoch) {
-		if l.epoch = epoch; l.ledger.epoch != epoch {
+		l.epoch = epoch
+		if l.ledger.epoch != epoch {
 			l.resign()
 			return
 		}
@@ -169,7 +170,8 @@ func (l *leader) step(e coordinator.Event) {
 		case coordinator.Reopen:
 			l.reopen(a)
 		case coordinator.SetTimer:
-			if l.timer = a.At; !a.At.IsZero() {
+			l.timer = a.At
+			if !a.At.IsZero() {
 				l.after(a.At.Sub(origin)-l.now, l.in, func() {
 					if l.timer.Equal(a.At) {
 						l.step(coordinator.Tick{})
@@ -228,9 +230,13 @@ func (l *leader) completed(f *flight, done protocol.Completion) {
 	kind := protocol.Compute
 	if f.current != f.run {
 		f.last = f.steps == 3
-	} else if f.last = f.steps == 4 || f.steps == 3 && l.chance(0.5); f.last {
-		if kind = protocol.Prepare; l.hasOutput(f.entry) {
-			kind = protocol.Offer
+	} else {
+		f.last = f.steps == 4 || f.steps == 3 && l.chance(0.5)
+		if f.last {
+			kind = protocol.Prepare
+			if l.hasOutput(f.entry) {
+				kind = protocol.Offer
+			}
 		}
 	}
 	l.protocol.Call(f.current, kind, bodies)

@@ -82,7 +82,8 @@ func (o *owner) restore() {
 func (o *owner) idle() bool {
 	n := 0
 	for _, c := range o.runs {
-		if n++; !c.appended {
+		n++
+		if !c.appended {
 			return false
 		}
 	}
@@ -167,14 +168,16 @@ func (o *owner) execute(x protocol.Execute) {
 			out = append(out, o.job.read(w[0], w[1]))
 		}
 		executed := func(err error) {
-			if c.busy = false; err != nil || c.cancelled || o.chance(o.faults.fail) {
+			c.busy = false
+			if err != nil || c.cancelled || o.chance(o.faults.fail) {
 				o.slot.Executed(call.Run, nil, nil, true)
 			} else {
 				o.slot.Executed(call.Run, appendWords(nil, c.writes.digest()), o.job.frames(out), false)
 			}
 			o.act()
 		}
-		if c.output = call.Kind == protocol.Offer; c.output {
+		c.output = call.Kind == protocol.Offer
+		if c.output {
 			o.offer(call, c.writes, executed)
 		} else {
 			executed(nil)
@@ -228,7 +231,8 @@ func (o *owner) apply(a protocol.Apply) {
 	o.soon(o.in, func() {
 		o.applying = false
 		o.keep(o.store.next(writes))
-		if image := o.store; o.chance(0.2) {
+		image := o.store
+		if o.chance(0.2) {
 			o.persist(func() {
 				if image.generation == o.journal.image.generation && image.txid > o.journal.image.txid {
 					o.note("image")
@@ -245,7 +249,8 @@ func (o *owner) apply(a protocol.Apply) {
 func (o *owner) keep(s store) {
 	o.checkStore(o.role, s)
 	o.checkKept(o.role, s)
-	if o.store = s; o.chance(0.7) {
+	o.store = s
+	if o.chance(0.7) {
 		o.disks[o.role] = &s
 	}
 }
@@ -253,7 +258,8 @@ func (o *owner) keep(s store) {
 // seed gets the rows from any process that believes to be the master of the generation.
 func (o *owner) seed(a protocol.Seed) {
 	require(!o.appending && !o.applying && !o.seeding && !o.offered, "slot %d seeds while it is busy", o.role)
-	if o.seeding = true; o.store.generation != 0 {
+	o.seeding = true
+	if o.store.generation != 0 {
 		o.note("second seed")
 	}
 	o.finished, o.claimed = false, false

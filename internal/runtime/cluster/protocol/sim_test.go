@@ -39,7 +39,8 @@ func simulate(t *testing.T, n uint64, scenario func(*world)) map[string]int {
 
 func attempt(f func()) (failure any, stack []byte) {
 	defer func() {
-		if failure = recover(); failure != nil {
+		failure = recover()
+		if failure != nil {
 			stack = debug.Stack()
 		}
 	}()

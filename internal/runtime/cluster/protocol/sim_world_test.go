@@ -110,7 +110,8 @@ func (w *world) run(until func() bool) {
 			w.after(0, in, e.do)
 		}
 		if w.now >= next {
-			if next = w.now + sessionTimeout; until() {
+			next = w.now + sessionTimeout
+			if until() {
 				return
 			}
 			require(w.now < limit, "no progress although the faults have stopped")

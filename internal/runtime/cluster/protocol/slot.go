@@ -99,7 +99,8 @@ func (s *Slot) Receive(e Envelope) {
 	}
 	switch msg := e.Message.(type) {
 	case Decision:
-		if s.decide(msg); msg.Probe {
+		s.decide(msg)
+		if msg.Probe {
 			s.report()
 		}
 	case Call:
@@ -178,7 +179,8 @@ func (s *Slot) cancelDead() {
 		if w.dead || s.live(w.run) {
 			continue
 		}
-		if w.dead = true; w.busy {
+		w.dead = true
+		if w.busy {
 			s.out = append(s.out, Cancel{w.run})
 		}
 	}
@@ -235,7 +237,8 @@ func (s *Slot) seal(w *work, previous Ref) {
 	}
 	s.sealed = w.run
 	s.pending.Add(w.ref, w)
-	if s.appends = append(s.appends, w); len(s.appends) == 1 {
+	s.appends = append(s.appends, w)
+	if len(s.appends) == 1 {
 		s.out = append(s.out, Append{w.run, w.ref, s.applicable()})
 	}
 }
@@ -244,7 +247,8 @@ func (s *Slot) seal(w *work, previous Ref) {
 func (s *Slot) Appended() {
 	w := s.appends[0]
 	s.send(ToMaster, w.run.Master, w.reply)
-	if s.appends = slices.Delete(s.appends, 0, 1); len(s.appends) > 0 && !s.over {
+	s.appends = slices.Delete(s.appends, 0, 1)
+	if len(s.appends) > 0 && !s.over {
 		s.out = append(s.out, Append{s.appends[0].run, s.appends[0].ref, s.applicable()})
 	}
 	s.advance()
@@ -254,7 +258,8 @@ func (s *Slot) Appended() {
 func (s *Slot) Applied() {
 	s.applying = false
 	s.self.Applied++
-	if s.pending.Take(s.self.Applied); s.self.Applied == s.delivery.done {
+	s.pending.Take(s.self.Applied)
+	if s.self.Applied == s.delivery.done {
 		s.report() // a master that is stopping waits for it
 	}
 	s.advance()

@@ -256,7 +256,8 @@ func (c *cluster) draw(n, size int) attempt {
 		}
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
 			w := state.Write{Op: state.Delete, Key: []byte(key)}
-			if delete(m, key); c.rand.IntN(4) > 0 {
+			delete(m, key)
+			if c.rand.IntN(4) > 0 {
 				w.Op, w.Value = state.Set, bytes.Repeat([]byte{byte(c.rand.Uint32())}, c.rand.IntN(2*size))
 				m[key] = string(w.Value)
 			}
@@ -322,7 +323,8 @@ func (c *cluster) check(snap *pebblestate.Snapshot, want rows) {
 			var got []string
 			for row, err := range all {
 				c.must(err)
-				if got = append(got, string(row.Key)); string(row.Value) != m[string(row.Key)] {
+				got = append(got, string(row.Key))
+				if string(row.Value) != m[string(row.Key)] {
 					c.t.Fatalf("%s of %s: key %s has a wrong value", what, name, row.Key)
 				}
 			}

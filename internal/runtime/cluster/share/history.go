@@ -34,13 +34,15 @@ type snapshot struct {
 }
 
 func (s *snapshot) keep(now time.Time, d time.Duration) {
-	if s.used = now; now.Add(d).After(s.until) {
+	s.used = now
+	if now.Add(d).After(s.until) {
 		s.until = now.Add(d)
 	}
 }
 
 func (s *snapshot) unref() {
-	if s.refs--; s.refs == 0 {
+	s.refs--
+	if s.refs == 0 {
 		_ = s.Close() // it only reads
 	}
 }

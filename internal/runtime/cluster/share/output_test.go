@@ -17,11 +17,13 @@ func TestAnImageKeepsUndeliveredOutput(t *testing.T) {
 	c.must(s.Append(t.Context(), undelivered, 1, nil, []byte("rows"), ""))
 	c.must(s.Append(t.Context(), next, 1, nil, nil, ""))
 	before := c.journals[0].content.head.Image
-	if c.must(s.Compact(t.Context())); c.journals[0].content.head.Image == before {
+	c.must(s.Compact(t.Context()))
+	if c.journals[0].content.head.Image == before {
 		t.Fatal("no image was written")
 	}
 	c.restart(0, vfs.NewCrashableMem())
-	if s = c.shares[0]; string(s.Output(undelivered)) != "rows" || s.Output(next) != nil {
+	s = c.shares[0]
+	if string(s.Output(undelivered)) != "rows" || s.Output(next) != nil {
 		t.Errorf("a new owner finds the outputs %q and %q", s.Output(undelivered), s.Output(next))
 	}
 }

@@ -112,7 +112,8 @@ func (r *remote) Size(ctx context.Context, at pebblestate.Point, name string) (s
 	}
 	for i := range pages {
 		size := pages[i].size
-		if sum.Bytes += size.Bytes; size.Keys < 0 || sum.Keys < 0 {
+		sum.Bytes += size.Bytes
+		if size.Keys < 0 || sum.Keys < 0 {
 			sum.Keys = -1
 		} else {
 			sum.Keys += size.Keys
@@ -213,7 +214,8 @@ func (r *remote) merge(ctx context.Context, q request, yield func(pebblestate.Ro
 			if least == nil || !yield(least.rows[0]) {
 				return nil
 			}
-			if least.rows = least.rows[1:]; len(least.rows) == 0 && least.more {
+			least.rows = least.rows[1:]
+			if len(least.rows) == 0 && least.more {
 				break
 			}
 		}

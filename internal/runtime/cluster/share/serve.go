@@ -122,7 +122,8 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 					return p, nil
 				}
 				n := len(row.Key) + len(row.Value)
-				if work += n; wanted == nil || wanted(row.Key) {
+				work += n
+				if wanted == nil || wanted(row.Key) {
 					p.rows, size = append(p.rows, row), size+n
 				}
 			}

@@ -161,12 +161,14 @@ func TestOpenRebuildsOnlyWhenItMust(t *testing.T) {
 	stale := c.crashed(0)
 	c.run(c.draw(20, 4))
 	c.run(c.draw(20, 4))
-	if c.restart(0, stale); c.journals[0].imageReads != 0 {
+	c.restart(0, stale)
+	if c.journals[0].imageReads != 0 {
 		t.Error("a directory that the journal continues was rebuilt")
 	}
 	damaged := c.crashed(0)
 	c.must(damaged.RemoveAll("/slot/db"))
-	if c.restart(0, damaged); c.journals[0].imageReads != 1 {
+	c.restart(0, damaged)
+	if c.journals[0].imageReads != 1 {
 		t.Error("a damaged directory was not rebuilt")
 	}
 	c.check(c.snapshot(c.master), c.want)
@@ -192,14 +194,17 @@ func TestSmallSlotGetsAnImageAfterAPause(t *testing.T) {
 		c.must(s.Apply(t.Context(), ref))
 	}
 	write(minCompactBytes / 2)
-	if s.imaged = time.Now().Add(-imagePause); imaged() {
+	s.imaged = time.Now().Add(-imagePause)
+	if imaged() {
 		t.Error("an image has replaced few writes")
 	}
 	write(minCompactBytes / 2)
-	if s.imaged = time.Now().Add(time.Hour); imaged() {
+	s.imaged = time.Now().Add(time.Hour)
+	if imaged() {
 		t.Error("an image was written during the pause")
 	}
-	if s.imaged = time.Now().Add(-imagePause); !imaged() {
+	s.imaged = time.Now().Add(-imagePause)
+	if !imaged() {
 		t.Error("no image was written after the pause")
 	}
 }
