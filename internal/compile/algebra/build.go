@@ -149,12 +149,12 @@ func Conjuncts(conditions ...*scalar.Expr) (all []*scalar.Expr) {
 	for _, e := range conditions {
 		for _, c := range sqlfunc.Conjuncts(e) {
 			isTrue := c.Op == scalar.Constant && !c.Value.IsNull() && c.Value.Bool()
-			if !isTrue && !slices.ContainsFunc(all, c.Equal) {
+			if !isTrue {
 				all = append(all, c)
 			}
 		}
 	}
-	return all
+	return scalar.Distinct(all)
 }
 
 // Distinct returns the columns without repetitions, in their order.

@@ -20,6 +20,9 @@ type pusher struct{ limit *scalar.Limit }
 
 // push returns the rows of n that satisfy the conditions. Joins further up drop the rows that do not satisfy later.
 func (p pusher) push(n *node, conditions, later []*expr) *node {
+	if p.limit.Reached() {
+		return algebra.Where(n, conditions...)
+	}
 	conditions, above := split(factorAll(conditions), n.Computes)
 	var below []*expr
 	pass := func(passes func(*expr) bool) {

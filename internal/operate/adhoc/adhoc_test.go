@@ -302,8 +302,9 @@ func costly(w *world) {
 		"SELECT sum(ln(n + 1e-990)) FROM generate_series(2, 100000) n",
 		"SELECT count(*) FROM t a LEFT JOIN t b ON a.id = b.id AND (" + long + " || a.g || b.g) ~ (" + pattern + ")",
 		// The binder computes each of these terms, and the planner those of the next query.
-		"SELECT true" + strings.Repeat(" AND repeat('a', 2000) !~ ("+pattern+")", 500),
-		"SELECT * FROM (SELECT repeat('a', 2000) AS s, count(*) FROM t) c WHERE true" + strings.Repeat(" AND s !~ '.{255}.{255}.{255}b'", 900),
+		"SELECT " + conjunction(2000, "repeat('a', 4000) !~ '.{255}.{255}.{255}b%d'"),
+		"SELECT * FROM (SELECT repeat('a', 4000) AS s, count(*) FROM t) c WHERE " + conjunction(900, "s !~ '.{255}.{255}.{255}b%d'"),
+		"SELECT count(*) FROM t a JOIN t b ON " + conjunction(10000, "a.id + b.id <> -%d"),
 	} {
 		// A query that ignored its timeout would return the same error, but much later.
 		began := time.Now()
@@ -312,6 +313,15 @@ func costly(w *world) {
 			w.Errorf("%.100s: the timeout took effect after %s", text, took)
 		}
 	}
+}
+
+// conjunction returns n terms, each of which is the format with another number.
+func conjunction(n int, format string) string {
+	terms := make([]string, n)
+	for i := range terms {
+		terms[i] = fmt.Sprintf(format, i)
+	}
+	return strings.Join(terms, " AND ")
 }
 
 // longTexts checks that the searches which check their limit find what Go's own do.
