@@ -56,9 +56,7 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 		}
 		newTask := s.NewTask
 		s.NewTask = func() plan.Task {
-			t := &sightingTask{ChangeTask: newTask().(ChangeTask), slot: slot, reported: map[batch.Partition]map[string]*report{}}
-			t.ChangeDecoder().OnNewRow(t.see)
-			return t
+			return &sightingTask{ChangeTask: newTask().(ChangeTask), slot: slot, reported: map[batch.Partition]map[string]*report{}}
 		}
 	}
 	seen := &plan.State{Clock: plan.ClockBatch, Schema: state.Schema{
@@ -150,7 +148,11 @@ func (t *sightingTask) Begin(tc *plan.TaskContext) error {
 		t.tables = map[string]*report{}
 		t.reported[tc.Partition] = t.tables
 	}
-	return t.ChangeTask.Begin(tc)
+	if err := t.ChangeTask.Begin(tc); err != nil {
+		return err
+	}
+	t.ChangeDecoder().OnNewRow(t.see) // Begin replaces the decoder if the batch has another semantics version
+	return nil
 }
 
 // Process implements plan.Task.
