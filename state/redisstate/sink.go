@@ -22,6 +22,9 @@ type Hash struct {
 	Store   Store    // its Key names the hash
 	Columns []string // those that are not in Key form an entry's value
 	Key     []string // the columns that form an entry's field
+	// Untyped lists the columns that can hold any value of JSON. If the key is one such column, a string that is valid
+	// JSON keeps its quotes in the field, so that 1 and "1" are two entries.
+	Untyped []string
 }
 
 func configError(remedy, format string, args ...any) error {
@@ -52,7 +55,11 @@ func (h Hash) Describe() string {
 func (h Hash) schema(name string) state.Schema {
 	s := state.Schema{Name: name}
 	for _, k := range h.Key {
-		s.Key = append(s.Key, state.Column{Name: k})
+		column := state.Column{Name: k}
+		if slices.Contains(h.Untyped, k) {
+			column.Type = "any"
+		}
+		s.Key = append(s.Key, column)
 	}
 	for _, c := range h.Columns {
 		if !slices.Contains(h.Key, c) {

@@ -88,5 +88,10 @@ func newRedisSink(c connector.Config) (connector.Sink, error) {
 		Store:   redisstate.Redis(url).PasswordFile(passwordFile).Key(c.Get("hash").Text),
 		Columns: c.Get("columns").Texts(), Key: c.Get("key").Texts(),
 	}
-	return h, h.Validate()
+	return &redisSink{h}, h.Validate()
 }
+
+// redisSink writes rows to a hash.
+type redisSink struct{ redisstate.Hash }
+
+func (r *redisSink) SetOutput(o Output) { r.Untyped = o.JSONB }

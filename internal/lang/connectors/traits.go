@@ -44,6 +44,7 @@ type Output struct {
 	Deletes   bool               // the setting delete_if selects rows that delete their key
 	Upsert    bool               // the sink has changes: upsert
 	Documents []sqlsink.Document // the columns of a table that store jsonb
+	JSONB     []string           // the columns of that type in SQL
 	Subject   *schema.Subject    // has the schema ID that records begin with; nil for none
 	Format    *filesink.Format   // of files; its columns are known only when the whole pipeline has been checked
 }

@@ -171,7 +171,9 @@ func (s *Sink) Output() connectors.Output {
 		Routed:  s.Record.Topic != nil, Deletes: s.Remove != nil, Upsert: s.Deletes != nil, Subject: s.Encode.Subject,
 	}
 	if s.Table {
-		o.Documents = s.documents(setting.TextsOf(s.Fields))
+		columns := setting.TextsOf(s.Fields)
+		o.Documents = s.documents(columns)
+		o.JSONB = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return s.SQLTypes[name] != sqlfunc.JSONB })
 	}
 	if s.File != nil {
 		o.Format = &s.File.format

@@ -84,6 +84,11 @@ func (q *query) keyText() string {
 		all = append(all, i)
 	}
 	key, ok := lower.KeyAmong(q.root, all)
+	if !ok {
+		if root := q.planForKeys(); root != nil {
+			key, ok = lower.KeyAmong(root, all)
+		}
+	}
 	switch {
 	case q.root.Unique():
 		return "a single row"

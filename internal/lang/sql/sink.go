@@ -106,8 +106,8 @@ func (w sqlSink) upsert() {
 		}
 	}
 	key, mistake := q.upsertKey(q.root, q.Bound.Columns, written)
-	if mistake != nil && q.ForKeys != nil {
-		if root, err := planner.Plan(q.ForKeys.Root, q.ForKeys.IDs); err == nil {
+	if mistake != nil {
+		if root := q.planForKeys(); root != nil {
 			key, mistake = q.upsertKey(root, q.ForKeys.Columns, written)
 		}
 	}
@@ -119,6 +119,19 @@ func (w sqlSink) upsert() {
 	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
 		w.setKey(names[:1])
 	}
+}
+
+// planForKeys returns a plan that shows the keys with an interval, a jsonb or an array; nil if there is none. See
+// sqlquery.BindForKeys.
+func (q *query) planForKeys() *algebra.Node {
+	if q.ForKeys == nil {
+		return nil
+	}
+	root, err := planner.Plan(q.ForKeys.Root, q.ForKeys.IDs)
+	if err != nil {
+		return nil
+	}
+	return root
 }
 
 // upsertKey checks the key that the user has written for a sink or, if that is nil, derives and returns one. root is a

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -192,4 +193,21 @@ func TestPipelineTestsSeeDocuments(t *testing.T) {
 	if status := daemon.Execute(t.Context(), []string{"test", p.path("p.sql")}, &out, &out); status != 0 {
 		t.Errorf("test exits with %d:\n%s", status, &out)
 	}
+}
+
+func TestDocumentsAsKeysInRedis(t *testing.T) {
+	t.Parallel()
+	p, addr, hash := newProject(t), testenv.Redis(t).Addr, testenv.Unique("documents")
+	p.write("in.jsonl", `{"d":1}`+"\n"+`{"d":"1"}`+"\n"+`{"d":"1"}`+"\n"+`{"d":"x"}`+"\n")
+	p.run(0, fromJSON("src (d jsonb NOT NULL)")+fmt.Sprintf(`CREATE TABLE s WITH (connector = 'redis', url = 'redis://%s', hash = '%s')
+		AS SELECT d, count(*) AS n FROM src GROUP BY d`, addr, hash))
+	client := redis.NewClient(&redis.Options{Addr: addr})
+	defer client.Close()
+	stored, err := client.HGetAll(t.Context(), hash).Result()
+	if got, want := fmt.Sprint(stored), `map["1":2 1:1 x:1]`; err != nil || got != want {
+		t.Errorf("the hash is %s, error %v; want %s", got, err, want)
+	}
+	var out strings.Builder
+	daemon.Execute(t.Context(), []string{"validate", p.path("p.sql")}, &out, &out)
+	expectText(t, out.String(), "updating, keyed by (d)")
 }
