@@ -165,8 +165,8 @@ func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 
 // nullSettings returns the settings that say which cells of CSV files are null. nulls are the texts that stand for it.
 //
-// Files with both empty cells and "" mean them as PostgreSQL's COPY does: null, and the empty text. That reading takes no
-// cell in quotes for null, so it does not suit files that quote one of the texts.
+// Files with both empty cells and "" mean them as PostgreSQL's COPY does: null, and the empty text. That reading takes
+// no cell in quotes for null, so it does not suit files that quote one of the texts.
 func nullSettings(samples []file.Sample, nulls []string) (settings []starter.Setting) {
 	spellings := func(text string) (unquoted, quoted bool) {
 		for _, s := range samples {

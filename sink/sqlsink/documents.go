@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
 )
 
-// Document names a column whose field holds a JSON document, as a string with its text. Unlike the document itself, such
-// a string keeps JSON's null apart from SQL's. An object may also be given as it is, and so may an array that is
+// Document names a column whose field holds a JSON document, as a string with its text. Unlike the document itself,
+// such a string keeps JSON's null apart from SQL's. An object may also be given as it is, and so may an array that is
 // not an element of another.
 //
 // A column of json, jsonb or a type of text gets the document. A column of another type takes it as it takes any field.

@@ -12,10 +12,10 @@ import (
 // A sink's rows hold what Output returns, which suits JSON. This file converts them for the other formats. That happens
 // when a row is encoded, so the plan of a query does not depend on its sink's format.
 
-// DocumentText converts the Output of a jsonb, or of each element of an array of them, for a format that stores the text
-// of a document. The result is a string with that text. JSON's null then differs from SQL's, the string "1" from the
-// number, and an array in an array from a second dimension. An object stays as it is, and so does an array that is not
-// an element, because neither can be mistaken.
+// DocumentText converts the Output of a jsonb, or of each element of an array of them, for a format that stores the
+// text of a document. The result is a string with that text. JSON's null then differs from SQL's, the string "1" from
+// the number, and an array in an array from a second dimension. An object stays as it is, and so does an array that is
+// not an element, because neither can be mistaken.
 func DocumentText(output *scalar.Expr) *scalar.Expr {
 	return documentText.call("", output.Type.Type, []*scalar.Expr{output})
 }

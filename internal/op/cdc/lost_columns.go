@@ -20,8 +20,8 @@ import (
 // restart, a replay and a cluster all come to the same decision.
 //
 // The state has a row for each database table of a source. Events that lack a table's name or a position can be ordered
-// only within their topic or partition, so they have a row for each of these. A row lists a name and a sighting for each
-// column.
+// only within their topic or partition, so they have a row for each of these. A row lists a name and a sighting for
+// each column.
 const columnsState = "_columns"
 
 // ChangeSource describes a source of change events for WatchColumns.
@@ -111,7 +111,8 @@ const (
 // may be the earliest with one of its columns.
 //
 // Most batches report nothing, and so have no work for the slot that holds columnsState. That relies on what the task
-// remembers from earlier batches. No result depends on that memory, because a report that it saves would change nothing.
+// remembers from earlier batches. No result depends on that memory, because a report that it saves would change
+// nothing.
 type sightingTask struct {
 	ChangeTask
 	slot     int

@@ -40,7 +40,8 @@ type Query struct {
 	// Options and Key are those of a sink. Key is its PRIMARY KEY, if it declares one.
 	Options []Option
 	Key     []string
-	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it is nil.
+	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it
+	// is nil.
 	ForKeys *sqlquery.Query
 }
 
