@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/lower"
@@ -12,7 +13,7 @@ import (
 func (s *script) historyOf(q *query) plan.QueryHistory {
 	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
 	if q.Bound.Uncorrected != nil {
-		if old := lower.Fingerprint(q.Bound.Uncorrected); old != h.Query {
+		if old := lower.Fingerprint(q.Bound.Uncorrected.Root); old != h.Query {
 			h.Uncorrected, h.Corrections = old, q.Bound.Corrections
 		}
 	}
@@ -23,6 +24,14 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 		h.Mistake = batch.NewError(batch.Permanent, batch.CodeConfiguration, q.label(), cause, m.Hint)
 	}
 	return h
+}
+
+// readsOutdatedView reports whether q reads a view that keeps its stored plan without the corrections. q must then do
+// without them too. Otherwise it would compute that view a second time, from input that may be gone, and with other rows.
+func (s *script) readsOutdatedView(q *query) bool {
+	return slices.ContainsFunc(s.queries, func(view *query) bool {
+		return view.history.IsOutdated(view.chosen) && slices.Contains(q.Bound.Views, view.Name)
+	})
 }
 
 // Correct implements pipeline.Computation.

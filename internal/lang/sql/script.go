@@ -107,7 +107,11 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		}
 		return
 	}
-	if q.root, err = planner.Plan(q.Bound.Root, q.Bound.IDs); err == nil {
+	bound := q.Bound
+	if q.history.Uncorrected != "" && s.readsOutdatedView(q) {
+		bound, q.chosen.Query = q.Bound.Uncorrected, q.history.Uncorrected
+	}
+	if q.root, err = planner.Plan(bound.Root, bound.IDs); err == nil {
 		q.chosen.Plan, err = algebra.Marshal(q.root)
 	}
 	if err != nil {

@@ -57,7 +57,9 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	c.Plan = p // the remedy is a migration, which leads to p itself
+	if c.Plan, err = c.migrationTarget(p); err != nil { // the remedy is a migration
+		return err
+	}
 	_, err = c.resolveAlone(continuing)
 	return err
 }
@@ -200,13 +202,7 @@ func (c *Change) refuse(cause error, given plandiff.Decisions) error {
 	}
 	m := c.migrationOf(d)
 
-	text := "undo the change, or stop the pipeline and run `tridentd migrate FILE" + flagsOf(&m) + "`"
-	switch {
-	case d.FromInput:
-		text += ", which counts only the records that the sources still hold"
-	case rereads:
-		text += ", which reads all recorded input again"
-	}
+	text := "undo the change, or stop the pipeline and run `tridentd migrate FILE" + flagsOf(&m) + "`" + inputNeeded(d, rereads)
 	if spell := c.Plan.SpellMigration; spell != nil {
 		text += "; to have the next start do that, declare `" + spell(&m) + "`"
 		if old := c.Plan.Migration; old != nil && old.Name != m.Name {
@@ -224,6 +220,17 @@ func (c *Change) refuse(cause error, given plandiff.Decisions) error {
 	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, text)
 	e.Pipeline = c.Plan.Name
 	return e
+}
+
+// inputNeeded returns the clause that tells which input a suggested migration reads, or "" if it reads none.
+func inputNeeded(d plandiff.Decisions, rereads bool) string {
+	switch {
+	case d.FromInput:
+		return ", which counts only the records that the sources still hold"
+	case rereads:
+		return ", which reads all recorded input again"
+	}
+	return ""
 }
 
 // migrationOf returns the declaration of the decisions, under a name that the store has not applied.

@@ -53,6 +53,23 @@ func KeepingOutdatedQueries(ctx context.Context, db Reader, p *plan.Plan, rebuil
 	return c.keepingQueries(func(name string) bool { return !slices.Contains(rebuilt, name) })
 }
 
+// migrationTarget returns the plan that the remedy for a change leads to. That is p, with the stored plans of the outdated
+// queries that the change itself does not make it rebuild.
+func (c *Change) migrationTarget(p *plan.Plan) (*plan.Plan, error) {
+	corrected, kept := *c, *c
+	corrected.Plan = p
+	var err error
+	if kept.Plan, err = corrected.keepingQueries(func(string) bool { return true }); err != nil || kept.Plan == p {
+		return p, err
+	}
+	d, _, _ := kept.suggest(plandiff.Decisions{})
+	if d.RebuildAll {
+		return p, nil
+	}
+	rebuilt := plandiff.ShortNames(&c.Is, d.Rebuild)
+	return corrected.keepingQueries(func(name string) bool { return !slices.Contains(rebuilt, name) })
+}
+
 func (c *Change) warnOfOutdatedQueries(log hclog.Logger) {
 	var corrections, queries []string
 	for _, q := range c.Was.Queries {
@@ -64,10 +81,11 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) {
 		return
 	}
 	slices.Sort(corrections)
-	d, _, _ := c.suggest(plandiff.Decisions{})
+	d, rereads, _ := c.suggest(plandiff.Decisions{})
+	remedy := "stop the pipeline and run tridentd migrate with" + flagsOf(new(c.migrationOf(d))) + inputNeeded(d, rereads)
 	log.Warn("this release corrects the results of stored queries; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(slices.Compact(corrections), ", "), "queries", strings.Join(queries, ", "),
-		"remedy", "stop the pipeline and run tridentd migrate with"+flagsOf(new(c.migrationOf(d))))
+		"remedy", remedy)
 }
 
 // CheckQueries returns the first plan.QueryHistory.Mistake of a query that is new to the store, or has changed.

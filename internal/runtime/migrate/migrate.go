@@ -167,25 +167,43 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	if err := definition.CheckQueries(ctx, db, pl); err != nil {
 		return nil, err
 	}
+	declared, err := definition.Pending(ctx, db, pl)
+	if err != nil {
+		return nil, err
+	}
+	asked := o
+	if declared {
+		asked = o.With(pl.Migration)
+	}
+	// The decisions may name states that only the corrected queries have, or only the outdated ones. That is an error
+	// for the other plan.
+	full, fullErr := o.resolveKeepingMisread(ctx, pl, db)
+	if asked.RebuildAll || fullErr == nil && len(full.Open) == 0 {
+		return full, fullErr
+	}
+	kept, err := definition.KeepingOutdatedQueries(ctx, db, pl, asked.Rebuild)
+	if err != nil {
+		return nil, err
+	}
+	if kept != pl {
+		if partial, err := o.resolveKeepingMisread(ctx, kept, db); err == nil {
+			return partial, nil
+		}
+	}
+	return full, fullErr
+}
+
+// resolveKeepingMisread is resolveFor, with the misread sources that the decisions do not correct left as they are.
+func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	r, err := o.resolveFor(ctx, pl, db)
 	if err != nil {
 		return nil, err
 	}
-	if pl, err = r.change.KeepingMisread(r.Resolution); err == nil && pl != r.change.Plan {
-		r, err = o.resolveFor(ctx, pl, db)
-	}
-	if err != nil || len(r.Open) == 0 || r.options.RebuildAll {
-		return r, err
-	}
-	kept, err := definition.KeepingOutdatedQueries(ctx, db, pl, r.options.Rebuild)
+	kept, err := r.change.KeepingMisread(r.Resolution)
 	if err != nil || kept == pl {
 		return r, err
 	}
-	partial, err := o.resolveFor(ctx, kept, db)
-	if err != nil { // the decisions name states that only a corrected query has
-		return r, nil //nolint:nilerr // r says which decisions are missing for that
-	}
-	return partial, nil
+	return o.resolveFor(ctx, kept, db)
 }
 
 // resolveFor is resolve for the plan as it is.

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var queryWarning = regexp.MustCompile(`corrections="?([\w, -]+?)"? queries=.*run tridentd migrate with ([^"]+)"`)
+var queryWarning = regexp.MustCompile(`corrections="?([\w, -]+?)"? queries=.*run tridentd migrate with ([^",]+)`)
 
 // expectOutdatedQueries runs the pipeline, and checks the corrections and the flags of migrate that its warning names.
 func (w *workspace) expectOutdatedQueries(corrections, flags string) {
@@ -71,6 +71,28 @@ func TestFloatSumsAreCorrectedOneByOne(t *testing.T) {
 	if _, log := w.exits(4, runLine); !strings.Contains(log, "value out of range: overflow") {
 		t.Errorf("the corrected view does not fail with an overflow:\n%s", log)
 	}
+}
+
+// The input of an outdated view may be gone. A change beside it, or a query that reads it, must not need that input.
+func TestOutdatedViewIsReadFromItsStoredRows(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "5435f998/fault-float-sum")
+	w.edit("p.sql", "CREATE MATERIALIZED VIEW of_latest", `
+		CREATE MATERIALIZED VIEW least AS SELECT k FROM of_events ORDER BY total LIMIT 1;
+		CREATE TABLE report WITH (connector = 'file', dir = 'report', format = 'json', changes.op = 'op') AS
+		  SELECT min(total) AS total FROM of_events;
+		CREATE MATERIALIZED VIEW of_latest`)
+	log, err := w.command(strings.Fields(runLine)...).CombinedOutput()
+	remedy := regexp.MustCompile("run `tridentd migrate \\S+ ([^`]+)`;").FindSubmatch(log)
+	if err == nil || remedy == nil || strings.Contains(string(remedy[1]), "--rebuild") {
+		t.Fatalf("want a remedy that reads no input and rebuilds nothing: %v\n%s", err, log)
+	}
+	// Computing of_events from the input would fail, because it overflows.
+	w.do("migrate PIPELINE " + string(remedy[1]))
+	_, warning := w.exits(0, runLine)
+	w.expectTexts(warning, `queries="least, of_events, of_latest, report"`, "which reads all recorded input again")
+	w.expectView("least", `[{"k":"small"}]`)
+	w.expectRows("files report", `{"op":"insert","total":1.5}`)
 }
 
 func TestRecordedBatchOfOutdatedQueriesIsFinished(t *testing.T) {

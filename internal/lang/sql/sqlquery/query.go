@@ -59,8 +59,11 @@ type Query struct {
 	IDs     *algebra.Columns
 	Columns []Column
 
-	// Uncorrected is the tree that the query had before the named Corrections. It is nil if none applies.
-	Uncorrected *algebra.Node
+	// Views names the views that it reads, also through other views. They are sorted.
+	Views []string
+
+	// Uncorrected is the query as it was before the named Corrections. It is nil if none applies.
+	Uncorrected *Query
 	Corrections []string
 	// Tolerated are mistakes that an earlier release accepted. The query may run only in a store that has it already.
 	Tolerated []*parse.Error
@@ -74,7 +77,7 @@ func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
 		return q
 	}
 	if old := bind(&binder{Binder: exprs.WithoutCorrections(), catalog: catalog}, r); old != nil {
-		q.Uncorrected, q.Corrections = old.Root, exprs.Corrections()
+		q.Uncorrected, q.Corrections = old, exprs.Corrections()
 	}
 	return q
 }
@@ -93,6 +96,10 @@ func bind(b *binder, r *Relation) *Query {
 		return nil
 	}
 	q := &Query{Root: result.node.On(slices.Concat(result.node.In, b.ids.Shared())...), IDs: b.ids, Tolerated: b.tolerated}
+	for view := range b.views { // order: sorted below
+		q.Views = append(q.Views, view.Name)
+	}
+	slices.Sort(q.Views)
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
 		q.Columns = append(q.Columns, Column{Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at})
