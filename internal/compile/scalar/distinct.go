@@ -1,8 +1,10 @@
 package scalar
 
 import (
-	"hash/maphash"
+	"encoding/binary"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 )
@@ -19,27 +21,22 @@ func Distinct(all []*Expr) []*Expr {
 		}
 		return kept
 	}
-	var h maphash.Hash // its random seed does not affect the result
 	byHash := map[uint64][]*Expr{}
 	for _, e := range all {
-		h.Reset()
-		e.hash(&h)
-		if sum := h.Sum64(); !slices.ContainsFunc(byHash[sum], e.Equal) {
+		if sum := e.hash(); !slices.ContainsFunc(byHash[sum], e.Equal) {
 			kept, byHash[sum] = append(kept, e), append(byHash[sum], e)
 		}
 	}
 	return kept
 }
 
-// hash adds an expression to h. Expressions that are Equal add the same.
-func (e *Expr) hash(h *maphash.Hash) {
-	var constant []byte
+// hash returns a number that is the same for expressions that are Equal.
+func (e *Expr) hash() (sum uint64) {
+	var b []byte
 	for n := range e.Nodes() {
-		maphash.WriteComparable(h, n.Op)
-		maphash.WriteComparable(h, n.Column)
-		if n.Op == Constant {
-			constant = value.AppendBinary(constant[:0], n.Value.Value)
-			_, _ = h.Write(constant) // it never fails
-		}
+		b = binary.LittleEndian.AppendUint64(b[:0], sum)
+		b = binary.AppendVarint(append(b, n.Op...), int64(n.Column))
+		sum = xxhash.Sum64(value.AppendBinary(b, n.Value.Value))
 	}
+	return sum
 }

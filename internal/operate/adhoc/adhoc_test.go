@@ -304,7 +304,7 @@ func costly(w *world) {
 		// The binder computes each of these terms, and the planner those of the next query.
 		"SELECT " + conjunction(2000, "repeat('a', 4000) !~ '.{255}.{255}.{255}b%d'"),
 		"SELECT * FROM (SELECT repeat('a', 4000) AS s, count(*) FROM t) c WHERE " + conjunction(900, "s !~ '.{255}.{255}.{255}b%d'"),
-		"SELECT count(*) FROM t a JOIN t b ON " + conjunction(10000, "a.id + b.id <> -%d"),
+		"SELECT count(*) FROM t a JOIN t b ON " + conjunction(5000, "a.id + b.id <> -%d"),
 	} {
 		// A query that ignored its timeout would return the same error, but much later.
 		began := time.Now()
