@@ -19,7 +19,7 @@ type Document struct {
 	Array  bool // the field is an array of such documents
 }
 
-// The types of PostgreSQL's columns that take the text of a document.
+// The types of columns that take the text of a document, as PostgreSQL names them.
 var (
 	jsonTypes = []string{"json", "jsonb"}
 	textTypes = []string{"text", "character varying", "character", "bpchar", "citext"}
@@ -46,13 +46,22 @@ func (c *Config) parsesDocument(column Column) bool {
 	return ok && d.fits(column, jsonTypes)
 }
 
-// inlinedDocuments returns shape.inlined. Other databases than PostgreSQL store the text.
-func (c *Config) inlinedDocuments(columns []Column) (indices []int) {
-	if c.URL == "" {
-		return nil
+// takesText reports whether a column stores the text of a document. One of a Dialect of the user's always does.
+func (c *Config) takesText(column Column, d Document) bool {
+	switch {
+	case c.URL != "":
+		return d.fits(column, jsonTypes) || d.fits(column, textTypes)
+	case c.Path != "":
+		kind := affinityOf(column.Type)
+		return kind == text || kind == none || slices.Contains(jsonTypes, strings.ToLower(column.Type))
 	}
+	return true
+}
+
+// inlinedDocuments returns shape.inlined.
+func (c *Config) inlinedDocuments(columns []Column) (indices []int) {
 	for i, column := range columns {
-		if d, ok := c.document(column.Name); ok && !d.fits(column, jsonTypes) && !d.fits(column, textTypes) {
+		if d, ok := c.document(column.Name); ok && !c.takesText(column, d) {
 			indices = append(indices, i)
 		}
 	}

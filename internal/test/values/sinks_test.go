@@ -110,6 +110,26 @@ func openSQLite(p project, statements string) *sql.DB {
 	return db
 }
 
+func TestDocumentsInSQLiteColumnsOfEachType(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	lite := openSQLite(p, "CREATE TABLE copied (id INTEGER PRIMARY KEY, i INTEGER, b BOOLEAN, d DATE, j JSON, t TEXT)")
+	p.write("in.jsonl", `{"id":1,"t":"null"}
+{"id":2,"t":"true"}
+{"id":3,"t":"\"2024-02-29\""}
+`)
+	p.run(0, fromJSON("src (id int, t text)")+`CREATE TABLE s WITH (connector = 'sqlite', path = 'out.db', table = 'copied')
+		AS SELECT id, x AS i, x AS b, x AS d, x AS j, x AS t FROM (SELECT id, t::jsonb AS x FROM src) q`)
+	contents, texts := `NULL,1,'2024-02-29'`, `'null','true','"2024-02-29"'`
+	for column, want := range map[string]string{"i": contents, "b": contents, "d": contents, "j": texts, "t": texts} {
+		var got string
+		check(t, lite.QueryRowContext(t.Context(), "SELECT group_concat(quote("+column+") ORDER BY id) FROM copied").Scan(&got))
+		if got != want {
+			t.Errorf("column %s has %s, want %s", column, got, want)
+		}
+	}
+}
+
 func TestQuotedNamesOfTables(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, testenv.Postgres(t), `CREATE SCHEMA "Sales"; CREATE SCHEMA "v1.2";
