@@ -32,7 +32,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 		entry.below(format.At, "encode").values = append(entry.below(format.At, "encode").values, format)
 	}
 	entry.below(q.At, "from").imply(q.Name)
-	w := sqlSink{script: s, q: q, entry: entry, target: target, key: c.Child("key")}
+	w := sqlSink{script: s, q: q, entry: entry, target: target, kind: c.Name, key: c.Child("key")}
 	columns := []string{"unknown"} // after a mistake in the query, the sink is checked without its rows
 	if q.root != nil {
 		columns = q.columnNames()
@@ -69,6 +69,7 @@ type sqlSink struct {
 	*script
 	q             *query
 	entry, target *option
+	kind          string         // the name of the connector
 	key           *setting.Field // the connector's setting of that name; nil if it has none
 	isTable       bool           // its key is a list of columns, and not an expression
 }
@@ -79,7 +80,7 @@ func (w sqlSink) setKey(columns []string) {
 	switch {
 	case w.isTable:
 		key.imply(columns...)
-	case len(columns) == 1:
+	case w.isPlainKey(columns):
 		key.imply(fieldExpression(columns[0]))
 	default:
 		var members []string
@@ -88,6 +89,29 @@ func (w sqlSink) setKey(columns []string) {
 		}
 		key.imply("{" + strings.Join(members, ", ") + "}")
 	}
+}
+
+// isPlainKey reports whether the key of a record is the value of its only column, and not an object. That cannot be an
+// array.
+func (w sqlSink) isPlainKey(columns []string) bool {
+	return len(columns) == 1 && !w.sinkTypes(w.q.Name)[columns[0]].Array
+}
+
+// checkNullsOfKey refuses a key that is written as JSON if it may hold both SQL's null and JSON's. Two rows would then
+// replace each other.
+func (w sqlSink) checkNullsOfKey(key []string, columns []sqlquery.Column) *sqlfunc.Mistake {
+	allowsNulls := len(key) > 1 && w.kind != "sqlite"
+	for _, c := range columns {
+		hasBothNulls := c.Type.Elem() == sqlfunc.JSONB && (c.Type.Array || allowsNulls && !c.NotNull)
+		if hasBothNulls && w.kind != "postgres" && slices.Contains(key, c.Name) {
+			return &sqlfunc.Mistake{
+				Msg: fmt.Sprintf("column %s is in the key of sink %s, and the connector %s writes SQL's null and "+
+					"JSON's null in it alike", c.Name, w.q.Name, w.kind),
+				Hint: "cast it to text, also in GROUP BY",
+			}
+		}
+	}
+	return nil
 }
 
 // upsert makes the sink replace and delete rows by a key that identifies them and cannot be null.
@@ -100,7 +124,8 @@ func (w sqlSink) upsert() {
 		for _, v := range key.values {
 			written = append(written, splitNames(v.Text)...)
 		}
-		if !w.isTable && len(written) > 1 && !slices.ContainsFunc(written, func(name string) bool { return !slices.Contains(names, name) }) {
+		isExpression := slices.ContainsFunc(written, func(name string) bool { return !slices.Contains(names, name) })
+		if !w.isTable && !isExpression && len(written) > 0 && !w.isPlainKey(written) {
 			key.values = nil
 			w.setKey(written)
 		}
@@ -109,6 +134,9 @@ func (w sqlSink) upsert() {
 	if mistake != nil {
 		if root := q.planForKeys(); root != nil {
 			key, mistake = q.upsertKey(root, q.ForKeys.Columns, written)
+		}
+		if mistake == nil {
+			mistake = w.checkNullsOfKey(slices.Concat(key, written), q.ForKeys.Columns) // one of the two is nil
 		}
 	}
 	if mistake != nil {

@@ -101,6 +101,60 @@ func TestKeysOfArraysDocumentsAndIntervals(t *testing.T) {
 	}
 }
 
+// groupsOfDocuments returns a project, and a pipeline that counts its documents by a key and writes that to a sink.
+func groupsOfDocuments(t *testing.T, key, sink string) (project, string) {
+	p := newProject(t)
+	p.write("in.jsonl", `{"id":1,"t":"5"}
+{"id":2,"t":"\"5\""}
+{"id":3,"t":"null"}
+`)
+	return p, fromJSON("src (id int PRIMARY KEY, t text NOT NULL)") +
+		fmt.Sprintf("CREATE TABLE s WITH (%s) AS SELECT %s AS k, count(*) AS n FROM src GROUP BY 1", sink, key)
+}
+
+func TestArraysAndDocumentsAsKeysInKafka(t *testing.T) {
+	arrays := []string{`{"k":["5"]}`, `{"k":["\"5\""]}`, `{"k":["null"]}`}
+	for name, c := range map[string]struct {
+		key, options string
+		want         []string
+	}{
+		"jsonb":         {"t::jsonb", "", []string{`"5"`, `5`, `null`}},
+		"array":         {"ARRAY[t]", "", arrays},
+		"a named array": {"ARRAY[t]", ", key = 'k'", arrays},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBroker(t)
+			p, pipeline := groupsOfDocuments(t, c.key, "connector = 'kafka', topic = 'rows', brokers = '"+b.addr+"'"+c.options)
+			p.run(0, pipeline)
+			var got []string
+			for _, r := range b.readRecords() {
+				got = append(got, string(r.Key))
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, c.want) {
+				t.Errorf("the keys are %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestKeysWithBothNullsAreRefused(t *testing.T) {
+	t.Parallel()
+	const kafka = "connector = 'kafka', topic = 'rows', brokers = '127.0.0.1:1'"
+	for _, c := range []struct{ key, sink string }{
+		{"ARRAY[t::jsonb -> 'a']", "connector = 'sqlite', path = 'out.db', table = 's'"},
+		{"ARRAY[t::jsonb -> 'a']", kafka},
+		{"t::jsonb -> 'a'", kafka + ", key = 'k, n'"},
+	} {
+		p, pipeline := groupsOfDocuments(t, c.key, c.sink)
+		p.write("p.sql", pipeline)
+		var out strings.Builder
+		daemon.Execute(t.Context(), []string{"validate", p.path("p.sql")}, &out, &out)
+		expectText(t, out.String(), "column k is in the key of sink s", "cast it to text")
+	}
+}
+
 func openSQLite(p project, statements string) *sql.DB {
 	db, err := sql.Open("sqlite", p.path("out.db"))
 	check(p.t, err)
@@ -153,11 +207,11 @@ func TestQuotedNamesOfTables(t *testing.T) {
 	}
 }
 
-// readRecord returns the value of the first record in the topic.
-func (b broker) readRecord() []byte {
-	fetches := b.client(kgo.ConsumeTopics("rows"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollRecords(b.t.Context(), 1)
+// readRecords returns the first records in the topic, which include all those of the first batch.
+func (b broker) readRecords() []*kgo.Record {
+	fetches := b.client(kgo.ConsumeTopics("rows"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollFetches(b.t.Context())
 	check(b.t, fetches.Err())
-	return fetches.Records()[0].Value
+	return fetches.Records()
 }
 
 // Our own reader could undo a mistake of the writer, so these records are compared with their bytes.
@@ -190,7 +244,7 @@ func TestBytesOfRecords(t *testing.T) {
 			p.write("schema.proto", c.schema)
 			p.run(0, fromJSON("src (id int)")+fmt.Sprintf(`CREATE TABLE s WITH (connector = 'kafka', brokers = '%s', topic = 'rows', %s)
 				AS SELECT %s AS value FROM src WHERE id = 1`, b.addr, c.options, c.value))
-			if got := string(b.readRecord()); got != c.want {
+			if got := string(b.readRecords()[0].Value); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
