@@ -21,8 +21,8 @@ type RowColumns struct {
 	HasSchema bool
 }
 
-// OnNewRow makes the decoder call f for each new row of a table that it has decoded. It does not call f for MongoDB's
-// documents, whose fields may come and go.
+// OnNewRow makes the decoder call f for each new row of a table that it has decoded, and for each delete whose schema
+// describes such a row. It does not call f for MongoDB's documents, whose fields may come and go.
 func (d *Decoder) OnNewRow(f func(RowColumns)) { d.onNewRow = f }
 
 // Renamed returns Options.Renamed.
@@ -43,6 +43,14 @@ func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 	d.onNewRow(RowColumns{
 		Offset: r.Offset, Table: e.Table, Position: e.Position, Wanted: d.columns, Lacking: d.lacking, HasSchema: p.Types != nil,
 	})
+}
+
+// reportColumnsOfDelete is reportColumns for a delete, which would miss its row if the key has been renamed. The old row
+// may be only the key, so the columns are known only from the schema of an envelope.
+func (d *Decoder) reportColumnsOfDelete(r *batch.Record, e *Event) {
+	if d.parts.Types != nil && !d.flattened {
+		d.reportColumns(r, e)
+	}
 }
 
 // lacks reports whether the schema, or else the row that was read last, has no such column.

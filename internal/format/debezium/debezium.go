@@ -302,6 +302,7 @@ func (d *Decoder) update(r *batch.Record, e *Event) {
 
 // deletedRow completes a delete.
 func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
+	d.reportColumnsOfDelete(r, e)
 	sent, types, whole := d.parts.Before, d.parts.Types, d.parts.OldJSON
 	d.defaults = appendIndices(d.defaults[:0], len(sent), func(i int) bool { return types != nil && types[i].mayBeDefault(sent[i]) })
 	e.Row = d.oldRow()

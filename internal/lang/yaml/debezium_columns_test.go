@@ -61,6 +61,7 @@ func TestWhichEventsHaveLostAColumn(t *testing.T) {
 	type inputs = []enginetest.Input
 	has := func(lsn int) string { return updateWith("t", lsn, "body") }
 	lacks := func(lsn int) string { return updateWith("t", lsn) }
+	deletes := strings.NewReplacer(`"op":"u","after"`, `"op":"d","before"`).Replace
 	for name, c := range map[string]struct {
 		in        inputs
 		flattened bool
@@ -70,6 +71,8 @@ func TestWhichEventsHaveLostAColumn(t *testing.T) {
 		"in another partition":    {in: inputs{{"events/0": {has(1)}}, {"events/1": {lacks(2)}}}, lost: true},
 		"in an earlier partition": {in: inputs{{"events/0": {lacks(2)}, "events/1": {has(1)}}}, lost: true},
 		"after it was added":      {in: oneByOne("events", lacks(1), has(2), lacks(3)), lost: true},
+		"in a delete":             {in: oneByOne("events", has(1), deletes(lacks(2))), lost: true},
+		"not in a delete":         {in: oneByOne("events", has(1), deletes(has(2)))},
 		"before it was added":     {in: oneByOne("events", lacks(1), has(2))},
 		"repeated":                {in: oneByOne("events", lacks(1), has(2), lacks(1), has(2))},
 		"in a lagging partition":  {in: inputs{{"events/0": {has(2)}}, {"events/1": {lacks(1)}}}},

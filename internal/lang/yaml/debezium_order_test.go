@@ -185,7 +185,8 @@ func byID[V any](convert func(V) document) func(*enginetest.Result) map[int64]do
 
 func TestDeleteThatLacksTheTablesKey(t *testing.T) {
 	const refused, deleted = "has not logged", "map[2:b 3:c]"
-	const withDefault = `{"schema":{"fields":[{"field":"after","fields":[{"field":"owner","type":"string","default":"bob"}]}]},` +
+	const withDefault = `{"schema":{"fields":[{"field":"after","fields":[{"field":"id","type":"int64"},` +
+		`{"field":"owner","type":"string","default":"bob"},{"field":"body","type":"string"}]}]},` +
 		`"payload":{"op":"d","before":{"id":%d,"owner":%q},"source":{"lsn":9,"ts_ms":9}}}`
 	remove := func(id int64, owner, body any) string {
 		return changeEvent("d", 9, id, map[string]any{"id": id, "owner": owner, "body": body}, nil, "")
