@@ -94,4 +94,10 @@ func newRedisSink(c connector.Config) (connector.Sink, error) {
 // redisSink writes rows to a hash.
 type redisSink struct{ redisstate.Hash }
 
-func (r *redisSink) SetOutput(o Output) { r.Untyped = o.JSONB }
+// SetOutput keeps the keys of an upsert apart. A sink that only appends keeps the fields that its readers know from
+// earlier releases, where the document "1" is the field 1.
+func (r *redisSink) SetOutput(o Output) {
+	if o.Upsert {
+		r.Untyped = o.JSONB
+	}
+}
