@@ -72,3 +72,29 @@ func TestWhichResultsCannotBeNull(t *testing.T) {
 		}
 	}
 }
+
+// PostgreSQL takes k and +k for two keys. The binder does not, so it must refuse the queries in which that matters.
+func TestKeysThatDifferOnlyInSpelling(t *testing.T) {
+	db := openTables(t)
+	for query, refused := range map[string]bool{
+		"SELECT count(*) FROM customers GROUP BY name, ROLLUP (name::varchar)":             true,
+		"SELECT id, +id FROM customers GROUP BY id, ROLLUP (+id)":                          true,
+		"SELECT id AS a, +id AS b FROM customers GROUP BY ROLLUP (b), a":                   true,
+		"SELECT id, (SELECT id) AS b FROM customers GROUP BY 1, ROLLUP (2)":                true,
+		"SELECT count(*) FROM customers GROUP BY CUBE (lower(name), lower(name::varchar))": true,
+		"SELECT id, +id FROM customers GROUP BY id, +id":                                   false,
+		"SELECT id, +id FROM customers GROUP BY ROLLUP ((id, +id))":                        false,
+		"SELECT id FROM customers c GROUP BY c.id, ROLLUP (id)":                            false,
+		"SELECT * FROM customers GROUP BY 1, 2, ROLLUP (id, 3)":                            false,
+		"SELECT id + 1 AS a FROM customers c GROUP BY a, ROLLUP (c.id + 1, name)":          false,
+		"SELECT id AS a, id AS b FROM customers GROUP BY a, ROLLUP (b)":                    false,
+	} {
+		q, err := db.Bind(query)
+		if err != nil {
+			t.Fatalf("%s: %v", query, err)
+		}
+		if got := len(q.Tolerated) > 0; got != refused {
+			t.Errorf("%s: refused is %v, want %v", query, got, refused)
+		}
+	}
+}

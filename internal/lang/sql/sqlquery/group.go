@@ -92,19 +92,24 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 		g.set = k.ids.New("grouping_set", types.Int.Type)
 		g.twins = g.findTwins(targets)
 	}
-	bound := map[*ast.Node]*groupKey{}
+	mentions := map[*ast.Node]mention{}
 	for _, set := range sets {
 		var keys []*groupKey
 		for _, n := range set {
-			if bound[n] == nil {
-				key, at := g.bindKey(n, targets), k.offset(n)
-				bound[n], key.at = key, min(cmp.Or(key.at, at), at)
+			if _, isBound := mentions[n]; !isBound {
+				key, expression := g.bindKey(n, targets)
+				at := k.offset(n)
+				key.at = min(cmp.Or(key.at, at), at)
+				mentions[n] = mention{key, spellingOf(expression), at}
 			}
-			keys = append(keys, bound[n])
+			keys = append(keys, mentions[n].key)
 		}
 		if !k.stmt.GroupDistinct || !slices.ContainsFunc(g.sets, func(o []*groupKey) bool { return within(o, keys) && within(keys, o) }) {
 			g.sets = append(g.sets, keys)
 		}
+	}
+	if len(sets) > 1 {
+		g.checkSpellings(sets, mentions)
 	}
 	hideLaterTwins(targets)
 	for _, key := range g.keys {
@@ -166,8 +171,9 @@ func crossSets(a, b [][]*ast.Node) (all [][]*ast.Node) {
 	return all
 }
 
-// bindKey binds an expression of GROUP BY. A name means a column of the input before it means a result.
-func (g *grouping) bindKey(n *ast.Node, targets []*target) *groupKey {
+// bindKey binds an expression of GROUP BY. A name means a column of the input before it means a result. It also
+// returns the expression that n stands for, which is that of a result if n is its name or number.
+func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, expression *ast.Node) {
 	var results []column
 	for _, t := range targets {
 		results = append(results, t.column)
@@ -177,13 +183,16 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) *groupKey {
 		i, ok = g.rows.position(n, results, g.rows.names.unknown, "GROUP BY")
 	}
 	if !ok {
-		return g.key(sqlfunc.Value{}, "")
+		return g.key(sqlfunc.Value{}, ""), n
 	}
-	if i < 0 {
+	if i >= 0 {
+		expression = targets[i].node
+	} else {
+		expression = n
 		v := g.rows.value(n)
 		i = slices.IndexFunc(targets, func(t *target) bool { return same(g.twins[t], v) })
 		if i < 0 || !g.Corrects(sqlexpr.GroupingAliases) {
-			return g.key(v, sqlexpr.ColumnName(n))
+			return g.key(v, sqlexpr.ColumnName(n)), n
 		}
 	}
 	t := targets[i]
@@ -194,7 +203,7 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) *groupKey {
 	default:
 		t.key = g.key(g.typed(t.bind(g.rows), t.at), t.name)
 	}
-	return t.key
+	return t.key, expression
 }
 
 // findTwins returns grouping.twins. As in PostgreSQL, each of them can be a key of its own, so that a grouping set has
