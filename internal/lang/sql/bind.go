@@ -81,7 +81,7 @@ func (s *script) addQuery(l *lower.Lowerer, q *query) {
 	if len(sources) == 0 {
 		sources = []string{plan.ConstantRows}
 	}
-	q.ways = waysFrom(sources, "query "+q.chosen.Query)
+	q.paths = waysFrom(sources, "query "+q.chosen.Query)
 }
 
 // newChangesStream returns the stream that turns the results of a sink's query into events.

@@ -19,7 +19,7 @@ func (s *script) Define(d *plan.Definition) {
 			Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name), Joins: s.statesOf(before[:len(before)-1]),
 		}
 		if i := slices.IndexFunc(s.queries, func(q *query) bool { return op == q.view }); i >= 0 {
-			def.Paths = s.queries[i].ways
+			def.Paths = s.queries[i].paths
 		}
 		for _, def.Schema = range stored.Of(s.binder.Stage(op)).All() {
 			d.States = append(d.States, def)
@@ -27,7 +27,7 @@ func (s *script) Define(d *plan.Definition) {
 	}
 	for _, q := range s.queries {
 		d.Queries = append(d.Queries, q.chosen)
-		d.Flows = append(d.Flows, plan.Flow{Name: "query " + q.Name, Text: q.text(), Sources: plan.SourcesOf(q.ways)})
+		d.Flows = append(d.Flows, plan.Flow{Name: "query " + q.Name, Text: q.text(), Sources: plan.SourcesOf(q.paths)})
 		if q.sink {
 			d.Sinks = append(d.Sinks, s.defineSink(q))
 		}
@@ -48,7 +48,7 @@ func (s *script) defineStreams(d *plan.Definition) {
 	for _, stream := range s.streams {
 		before := []plan.Path{{Source: stream.from}}
 		if stream.query != nil {
-			before = stream.query.ways
+			before = stream.query.paths
 		}
 		var def plan.StateDefinition
 		for _, w := range before {
@@ -65,7 +65,7 @@ func (s *script) defineStreams(d *plan.Definition) {
 }
 
 func (s *script) defineSink(q *query) plan.QuerySink {
-	def := plan.QuerySink{Name: q.Name, Query: q.chosen.Query, Sources: plan.SourcesOf(q.ways)}
+	def := plan.QuerySink{Name: q.Name, Query: q.chosen.Query, Sources: plan.SourcesOf(q.paths)}
 	def.Destination = q.target.Connector
 	for _, name := range []string{"table", "topic", "topic_by", "hash"} { // another server or directory lacks the sink's progress
 		if n := q.target.Settings.Get(name); n != nil {

@@ -47,6 +47,7 @@ func (s *script) reportQueries() {
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
 		s.warnOfLostZeros(q)
 		s.warnOfTolerated(q)
+		s.warnOfMergedKeys(q)
 		for _, op := range operators {
 			if q.sink {
 				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)
@@ -58,6 +59,19 @@ func (s *script) reportQueries() {
 				})
 			}
 		}
+	}
+}
+
+// warnOfMergedKeys warns of a Redis sink that appends by a jsonb. Its fields have the content of the document, which the
+// readers of existing hashes rely on.
+func (s *script) warnOfMergedKeys(q *query) {
+	if !q.sink || q.target.Connector != "redis" || q.target.Output().Upsert {
+		return
+	}
+	key := q.target.Settings.Get("key").Texts()
+	if len(key) == 1 && q.target.SQLTypes[key[0]] == sqlfunc.JSONB {
+		s.binder.Warn(`%s has one entry for the keys 1 and "1", because %s is a jsonb; cast it to text to keep them apart`,
+			q.label(), key[0])
 	}
 }
 

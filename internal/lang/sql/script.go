@@ -67,7 +67,7 @@ type query struct {
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
 	view    *rel.View // nil for a sink
-	ways    []plan.Path
+	paths   []plan.Path
 	target  *decl.Sink // nil for a view
 	changes *stream    // nil unless it is a sink that takes changes
 }
