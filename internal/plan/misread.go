@@ -24,6 +24,9 @@ type Misread struct {
 	Unseen bool
 	// Removes is set if the table has a condition for removing rows, which has seen the wrong values.
 	Removes bool
+	// IsNotText reports whether a stored value shows that the source sends a jsonb column as values, and not as their text.
+	// The Rereader's corrections of that column are then Doubtful: "12" may well be a string.
+	IsNotText func(column string, stored value.Value) bool
 	// NewRereader returns a Rereader for one goroutine.
 	NewRereader func() Rereader
 }

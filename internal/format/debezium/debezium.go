@@ -430,7 +430,7 @@ func unlessBadRecord(err error) error {
 func (d *Decoder) convert(column int, v value.Value) (value.Value, error) {
 	c := &d.columns[column]
 	v, err := d.types()[column].convert(v, c)
-	if c.Holds == Documents {
+	if c.Holds == Documents && d.parts.Source.text(srcConnector) != "mongodb" { // which sends values, also when flattened
 		v = jsonvalue.MarkText(v, c.Array)
 	}
 	return v, err

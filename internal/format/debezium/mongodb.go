@@ -1,6 +1,7 @@
 package debezium
 
 import (
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -61,10 +62,25 @@ func (m *documents) set(row []value.Value, column int, v value.Value) (err error
 	if v, err = fromExtended(v); err == nil {
 		row[column], err = declared(v, c)
 	}
+	if err == nil && c.Holds == Documents {
+		row[column], err = bytesAsBase64(row[column])
+	}
 	if err != nil {
 		return fmt.Errorf("field %s: %w", c.Name, err)
 	}
 	return nil
+}
+
+// bytesAsBase64 writes binary data, alone or in a list, as JSON does. It is then not taken for the text of a document.
+func bytesAsBase64(v value.Value) (value.Value, error) {
+	switch v.Kind() {
+	case value.Bytes:
+		return value.StringOf(base64.StdEncoding.EncodeToString(v.Bytes())), nil
+	case value.List:
+		return mapList(v, bytesAsBase64)
+	default:
+		return v, nil
+	}
 }
 
 // readID sets the column _id from a record's key, whose member id is Extended JSON unless a transform has flattened it.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -31,6 +32,9 @@ func (s SQLSource) Misread() *plan.Misread {
 	f := s.Format
 	m := &plan.Misread{Source: s.Name, Table: s.Key != nil, Unseen: s.Key == nil, Removes: s.Removes}
 	m.NewRereader = func() plan.Rereader { return (&rereader{format: f, readers: map[string]*sqlReader{}}).reread }
+	m.IsNotText = func(name string, stored value.Value) bool {
+		return f.SQL[name] != nil && isNotText(stored, f.SQL[name].Type)
+	}
 	for _, name := range slices.Sorted(maps.Keys(f.SQL)) {
 		t, inKey := f.SQL[name].Type, slices.Contains(s.Key, name)
 		hasSpellings := t.Elem() == sqlfunc.UUID || t.Kind == sqlfunc.Numeric.Kind && t.Precision > 0
@@ -75,6 +79,31 @@ func lostDigits(f *catalog.Format, t sqlfunc.Type) bool {
 	return t.Array && t.Kind == sqlfunc.Numeric.Kind && (f.Encoding == catalog.JSON || f.Changes != nil)
 }
 
+// isNotText implements plan.Misread.IsNotText.
+func isNotText(v value.Value, t sqlfunc.Type) bool {
+	switch kind := v.Kind(); {
+	case t.Kind != sqlfunc.JSONB.Kind:
+		return false
+	case t.Array && kind == value.List:
+		return slices.ContainsFunc(v.List(), func(e value.Value) bool { return isNotText(e, t.Elem()) })
+	default:
+		return kind != value.Null && kind != value.String && kind != value.Bytes
+	}
+}
+
+// maySendValues reports whether the declaration of a source suggests that a string in a jsonb column is just a string. So it
+// is in MongoDB, whose documents have an _id, and in a field whose schema allows several kinds of values.
+func maySendValues(f *catalog.Format, c *catalog.SQLColumn) bool {
+	switch {
+	case c.Type.Kind != sqlfunc.JSONB.Kind:
+		return false
+	case f.Changes != nil:
+		return f.SQL["_id"] != nil
+	}
+	i := types.Index(f.Schema.Fields, c.Name)
+	return i >= 0 && !c.Type.Array && f.Schema.Fields[i].Type.Kind == vec.Any
+}
+
 // rereader implements plan.Rereader.
 type rereader struct {
 	format    *catalog.Format
@@ -108,8 +137,11 @@ func (r *rereader) reread(name string, stored value.Value) (value.Value, plan.Ve
 		seen = stored // which the table shows, and compares as a key
 	}
 	r.old, r.next = value.AppendBinary(r.old[:0], seen), value.AppendBinary(r.next[:0], right)
-	if bytes.Equal(r.old, r.next) {
+	switch {
+	case bytes.Equal(r.old, r.next):
 		return stored, plan.Right
+	case maySendValues(r.format, c):
+		return stored, plan.Doubtful
 	}
 	return right, plan.Corrected
 }

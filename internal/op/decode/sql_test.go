@@ -249,6 +249,25 @@ func TestSQLFromDebezium(t *testing.T) {
 	}
 }
 
+// MongoDB sends values, so neither a string nor binary data is the text of a document.
+func TestJSONBFromMongoDB(t *testing.T) {
+	t.Parallel()
+	const (
+		options = kafka + "format = 'debezium'"
+		twelve  = `{"$binary":"MTI=","$type":"00"}`
+	)
+	for _, c := range []valueCase{
+		{typ: "jsonb", sent: `"12"`, want: `"12"`},
+		{typ: "jsonb", sent: twelve, want: `"MTI="`},
+		{typ: "jsonb[]", sent: "[" + twelve + "]", want: `{"\"MTI=\""}`},
+	} {
+		event := fmt.Sprintf(`{"op":"c","source":{"connector":"mongodb"},"after":%q}`, `{"id":1,"c":`+c.sent+`}`)
+		texts(options, event).expect(t, c.typ, c.want)
+	}
+	flat := `{"_id":"a","id":1,"c":"12","__op":"c","__source_connector":"mongodb"}`
+	texts(options+", flattened = 'true'", flat).expect(t, "jsonb", `"12"`)
+}
+
 // withSchemaFile returns one record of a format whose schema is in a file.
 func withSchemaFile(t *testing.T, format, schema string, record []byte) input {
 	path := filepath.Join(t.TempDir(), "schema."+format)

@@ -56,6 +56,9 @@ func rereadTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misrea
 		}
 		keyed = append(keyed, s)
 	}
+	if err := r.findNotText(m); err != nil {
+		return doubts{}, fmt.Errorf("table %s: %w", m.Source, err)
+	}
 	if err := r.run(keyed); err != nil {
 		return doubts{}, fmt.Errorf("table %s: %w", m.Source, err)
 	}
@@ -136,7 +139,26 @@ type rereading struct {
 	table     state.Schema
 	reread    plan.Rereader
 	positions *cdc.StoredKeys // nil unless the table follows change events
+	notText   map[string]bool // by column; see plan.Misread.IsNotText
 	doubts    doubts
+}
+
+// findNotText fills r.notText from the table's rows.
+func (r *rereading) findNotText(m *plan.Misread) error {
+	r.notText = map[string]bool{}
+	return eachRow(r.old.Scan(r.ctx, r.table.Name, nil, nil), func(_, row []byte) error {
+		for _, c := range r.table.Values {
+			v, rest, err := value.ViewBinary(row)
+			if err != nil {
+				return fmt.Errorf("column %s: %w", c.Name, err)
+			}
+			if m.IsNotText(c.Name, v) {
+				r.notText[c.Name] = true
+			}
+			row = rest
+		}
+		return nil
+	})
 }
 
 // run corrects the states that have the table's key.
@@ -255,11 +277,14 @@ func (r *rereading) correct(
 	columns []state.Column, b []byte, decode func([]byte) (value.Value, []byte, error), encode func([]byte, value.Value) []byte,
 ) (out []byte, err error) {
 	for _, c := range columns {
-		var v value.Value
-		if v, b, err = decode(b); err != nil {
+		var stored value.Value
+		if stored, b, err = decode(b); err != nil {
 			return nil, fmt.Errorf("column %s: %w", c.Name, err)
 		}
-		v, verdict := r.reread(c.Name, v)
+		v, verdict := r.reread(c.Name, stored)
+		if verdict == plan.Corrected && r.notText[c.Name] {
+			v, verdict = stored, plan.Doubtful
+		}
 		if verdict == plan.Doubtful && !slices.Contains(r.doubts.columns, c.Name) {
 			r.doubts.columns = append(r.doubts.columns, c.Name)
 		}

@@ -99,6 +99,24 @@ func TestJSONStringsAreCorrectedWithoutInput(t *testing.T) {
 	w.expectCorrected()
 }
 
+func TestStringsThatWereSentAsValuesStayStrings(t *testing.T) {
+	t.Parallel()
+	for _, hasInput := range []bool{true, false} {
+		w := unpack(t, "5435f998/fault-strings")
+		_, command := w.misreadRemedy()
+		if hasInput {
+			w.do(command)
+		} else {
+			w.expectTexts(w.withoutInput(command), "table places keeps values that may be wrong in the columns zip",
+				"table options keeps values that may be wrong in the columns chosen")
+		}
+		w.resume()
+		w.expectRows("state zips", `{"id":1,"kind":"string"}`, `{"id":2,"kind":"string"}`)
+		w.expectRows("state kinds", `{"name":"answer","kind":"string"}`, `{"name":"size","kind":"number"}`)
+		w.expectCorrected()
+	}
+}
+
 func TestMisreadTablesAreCorrectedOnlyByARebuild(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "5435f998/fault-jsonb")
