@@ -103,6 +103,8 @@ type Setting struct {
 	Value string `json:"value"`
 	// Policy marks a setting that decides which records are rejected, but does not affect the results of the others.
 	Policy bool `json:"policy,omitempty"`
+	// Optional marks a setting that is compared only if both definitions have it.
+	Optional bool `json:"optional,omitempty"`
 	// Items lists the topics or files if Value is such a list, joined by ", ". Items may be added and removed between
 	// runs.
 	Items []string `json:"items,omitempty"`

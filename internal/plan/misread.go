@@ -9,10 +9,6 @@ const ColumnTypes = "column-types"
 // MisreadSetting is in the definition of a source that is outdated by ColumnTypes. The plan's text does not show it.
 var MisreadSetting = Setting{Name: "values", Value: "read without their SQL types, as by release 5435f998"}
 
-// KeyTypesSetting names the setting of a source that lists the SQL types of its primary key, which decide which keys are
-// equal. The definitions of release 5435f998 lack it.
-const KeyTypesSetting = "types of the primary key"
-
 // Misread describes a source in SQL whose values release 5435f998 may have read wrongly.
 type Misread struct {
 	Source string

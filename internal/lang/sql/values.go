@@ -1,10 +1,11 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -16,9 +17,7 @@ func (s *script) describeValues(pl *plan.Plan) {
 	for _, t := range s.content.Tables {
 		format := s.binder.Catalog.Sources[t.Name].Format
 		part := &pl.Definition.Sources[slices.IndexFunc(pl.Definition.Sources, func(p plan.Part) bool { return p.Name == t.Name })]
-		if types := keyTypes(t); types != "" {
-			part.Settings = append(part.Settings, plan.Setting{Name: plan.KeyTypesSetting, Value: types})
-		}
+		part.Settings = append(part.Settings, storedTypes(t)...)
 		if slices.Contains(s.binder.Kept.Outdated, plan.OutdatedSource(t.Name)) {
 			part.Settings = append(part.Settings, plan.MisreadSetting)
 			continue
@@ -36,14 +35,35 @@ func (s *script) describeValues(pl *plan.Plan) {
 	}
 }
 
-// keyTypes returns the value of plan.KeyTypesSetting. It leaves out the integers, which are the same keys in any width.
-func keyTypes(t *sqlfile.Table) string {
-	var all []string
-	for _, c := range t.Columns {
-		if slices.Contains(t.Key, c.Name) && c.Type.Column().Kind != vec.Int {
-			all = append(all, c.Name+" "+c.Type.String())
-		}
+// storedTypes returns the settings that say to which types a table converts its values before it stores them. They are
+// optional, because the definitions of release 5435f998 lack them, and a new column is a difference of its own.
+func storedTypes(t *sqlfile.Table) (all []plan.Setting) {
+	if t.Key == nil {
+		return nil
 	}
-	slices.Sort(all)
-	return strings.Join(all, ", ")
+	for _, c := range t.Columns {
+		name := withoutLimits(c.Type)
+		if slices.Contains(t.Key, c.Name) && c.Type.Is(sqlfunc.Text) { // a varchar cuts trailing spaces, which can merge keys
+			name = c.Type.String()
+		}
+		all = append(all, plan.Setting{Name: "type of column " + c.Name, Value: name, Optional: true})
+	}
+	return all
+}
+
+// withoutLimits names a type without what leaves its stored values as they are, such as the length of a varchar.
+func withoutLimits(t sqlfunc.Type) string {
+	switch {
+	case t.Array:
+		return withoutLimits(t.Elem()) + "[]"
+	case t.Column().Kind == vec.Int:
+		return "integer"
+	case t.Is(sqlfunc.Text):
+		return "text"
+	case t.Is(sqlfunc.Numeric) && t.Precision > 0:
+		return fmt.Sprintf("numeric(*,%d)", t.Scale)
+	case t.Is(sqlfunc.Timestamptz):
+		t.Kind = sqlfunc.Timestamp.Kind
+	}
+	return t.String()
 }

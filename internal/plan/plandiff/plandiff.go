@@ -131,7 +131,7 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 	feeds := c.fed(kind, was.Name)
 	for _, name := range namesOf(was.Settings, is.Settings, func(s plan.Setting) string { return s.Name }) {
 		w, i := setting(was, name), setting(is, name)
-		if w.Value == i.Value {
+		if w.Value == i.Value || w.Optional != i.Optional {
 			continue
 		}
 		d := Difference{Kind: kind, Name: was.Name, Aspect: name, Was: w.Value, Is: i.Value}
@@ -222,11 +222,16 @@ func (c *comparison) retraction(name string) {
 // removedSource finds a source that is gone and is declared just as p is.
 func removedSource(was, is []plan.Part, p *plan.Part) string {
 	for i := range was {
-		if part(is, was[i].Name) == nil && len(p.Settings) > 0 && slices.EqualFunc(was[i].Settings, p.Settings, sameSetting) {
+		if part(is, was[i].Name) == nil && len(p.Settings) > 0 && slices.EqualFunc(required(&was[i]), required(p), sameSetting) {
 			return was[i].Name
 		}
 	}
 	return ""
+}
+
+// required returns the settings of a part that are not optional.
+func required(p *plan.Part) []plan.Setting {
+	return slices.DeleteFunc(slices.Clone(p.Settings), func(s plan.Setting) bool { return s.Optional })
 }
 
 func sameSetting(a, b plan.Setting) bool { return a.Name == b.Name && a.Value == b.Value }

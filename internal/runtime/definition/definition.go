@@ -53,22 +53,28 @@ func cellsOf(p *plan.Plan, s *state.Schema) []byte {
 	return nil
 }
 
-// Defines reports whether a stored definition is that of p. Older builds did not store the kinds of cells.
-func Defines(stored []byte, p *plan.Plan) bool {
-	was, err := Decode(stored)
+// Defines reports whether a stored definition is that of p. Older builds did not store the kinds of cells, or the
+// optional settings.
+func Defines(encoded []byte, p *plan.Plan) bool {
+	was, err := Decode(encoded)
 	if err != nil {
 		return false
 	}
 	d := Of(p)
 	d.Logical, d.Producers, d.Migrations = was.Logical, was.Producers, was.Migrations
-	stored = PlanFor(0, was).Definition
-	if bytes.Equal(stored, PlanFor(0, d).Definition) {
+	for i, source := range d.Sources {
+		old, _ := stored{definition: was}.Source(source.Name)
+		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
+		d.Sources[i].Settings = slices.DeleteFunc(slices.Clone(source.Settings), isNew)
+	}
+	encoded = PlanFor(0, was).Definition
+	if bytes.Equal(encoded, PlanFor(0, d).Definition) {
 		return true
 	}
 	for i := range d.States {
 		d.States[i].Cells = nil
 	}
-	return bytes.Equal(stored, PlanFor(0, d).Definition)
+	return bytes.Equal(encoded, PlanFor(0, d).Definition)
 }
 
 // Decode reads a stored definition. Its states are those that a conversion leaves.

@@ -121,7 +121,7 @@ func warnOfLostValues(log hclog.Logger, m *plan.Misread) {
 		"table", m.Source, "columns", strings.Join(m.Lost, ", "), "remedy", remedy)
 }
 
-// complete adds to c.Was what release 5435f998 did not store about the sources in SQL.
+// complete marks the misread sources in c.Was, which release 5435f998 has not done.
 func (c *Change) complete(ctx context.Context, db Reader) (err error) {
 	if c.Misread, err = misreadIn(ctx, db, c.Plan, &c.Was); err != nil {
 		return err
@@ -129,15 +129,9 @@ func (c *Change) complete(ctx context.Context, db Reader) (err error) {
 	c.Was.Sources = slices.Clone(c.Was.Sources)
 	for i := range c.Was.Sources {
 		was := &c.Was.Sources[i]
-		add := func(s plan.Setting) {
-			if s.Value != "" && was.Setting(s.Name) == "" {
-				was.Settings = append(slices.Clip(was.Settings), s)
-			}
-		}
-		is, _ := stored{definition: c.Is}.Source(was.Name)
-		add(plan.Setting{Name: plan.KeyTypesSetting, Value: is.Setting(plan.KeyTypesSetting)})
-		if slices.ContainsFunc(c.Misread, func(m *plan.Misread) bool { return m.Source == was.Name }) {
-			add(plan.MisreadSetting)
+		misread := slices.ContainsFunc(c.Misread, func(m *plan.Misread) bool { return m.Source == was.Name })
+		if misread && was.Setting(plan.MisreadSetting.Name) == "" {
+			was.Settings = append(slices.Clip(was.Settings), plan.MisreadSetting)
 		}
 	}
 	return nil

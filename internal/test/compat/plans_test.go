@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"iter"
 	"testing"
 
@@ -67,7 +68,13 @@ func continuedPlans(t *testing.T, r *release) func(name string, p pipeline) (*pl
 			return nil, err
 		}
 		store := definedStore{DB: empty, definition: definitions[name], semantics: r.semantics}
-		return definition.PlanOn(t.Context(), store, pl, hclog.NewNullLogger())
+		if pl, err = definition.PlanOn(t.Context(), store, pl, hclog.NewNullLogger()); err != nil {
+			return nil, err
+		}
+		if len(pl.Choices.Outdated) == 0 && !definition.Defines(definitions[name], pl) {
+			return nil, errors.New("the release's definition is not recognized as that of the plan")
+		}
+		return pl, nil
 	}
 }
 

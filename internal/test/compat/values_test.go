@@ -250,5 +250,27 @@ func TestTablesWithRightValuesNeedNoMigration(t *testing.T) {
 	}
 	w.edit(w.Pipeline, "cells (name text,", "cells (name varchar(9),")
 	_, refusal := w.exits(4, runLine)
-	w.expectTexts(refusal, "types of the primary key")
+	w.expectTexts(refusal, "type of column name")
+}
+
+// A table stores rounded values, so a view cannot get the digits of a finer type from them.
+func TestFinerTypeRebuildsTheTable(t *testing.T) {
+	t.Parallel()
+	w := &workspace{t: t, root: t.TempDir(), manifest: manifest{Program: "tridentd", Pipeline: "p.sql"}}
+	const declarations = `CREATE TABLE prices (id int PRIMARY KEY, price numeric(5,1))
+		WITH (connector = 'file', paths = 'in/prices', format = 'json');
+		CREATE MATERIALIZED VIEW listed AS SELECT id, price::text FROM prices;`
+	writeFile(t, w.path(w.Pipeline), []byte(declarations))
+	writeFile(t, w.path("in/prices"), []byte(`{"id":1,"price":1.26}`+"\n"))
+	w.do(runLine)
+
+	w.edit(w.Pipeline, "numeric(5,1)", "numeric(9,1)")
+	w.withoutInput("migrate PIPELINE --rebuild listed")
+	w.expectRows("state listed", `{"id":1,"price":"1.3"}`)
+
+	w.edit(w.Pipeline, "numeric(9,1)", "numeric(9,2)")
+	_, refusal := w.exits(2, "migrate PIPELINE --rebuild listed")
+	w.expectTexts(refusal, "type of column price", "--rebuild all")
+	w.do("migrate PIPELINE --rebuild all")
+	w.expectRows("state listed", `{"id":1,"price":"1.26"}`)
 }
