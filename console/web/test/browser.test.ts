@@ -201,7 +201,7 @@ describe("the console in Chromium", () => {
     assert.match(problems.splice(0).join(), /^Failed to load resource.* 400 [^,]*$/);
   });
 
-  test("a materialized view has each copy of a row, and its declared types", async (t) => {
+  test("a materialized view has each copy of a row and its declared types, and a removed one a warning", async (t) => {
     const views = await startViews();
     const main = page;
     t.after(async () => {
@@ -227,6 +227,14 @@ describe("the console in Chromium", () => {
       () => cells("Result", "next", "sum"),
       () => [["2024-05-02", "1.00"]],
     );
+
+    const warning = page.getByText("removed is no longer in the pipeline");
+    for (const route of ["states/removed", `sql?q=${encodeURIComponent("TABLE removed")}`]) {
+      await open(route);
+      await warning.waitFor();
+      await open("states/halves");
+      await warning.waitFor({ state: "detached" });
+    }
   });
 
   test("rows equal the API's, with markup as text and every digit", async () => {

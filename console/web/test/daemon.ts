@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFile, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -96,13 +96,25 @@ const TOKENS = { "operator.token": OPERATOR_TOKEN, "reader.token": READER_TOKEN 
 
 export const startDaemon = () => start("run shop.yaml --on-stop hold", files());
 
-export const startViews = () => start("run views.sql", { ...files(), "views.sql": views });
+/** An earlier version of the file has left the view `removed` in the store. */
+export function startViews() {
+  const earlier = `${views}CREATE MATERIALIZED VIEW removed AS SELECT count(*) AS n FROM orders;`;
+  return start("run views.sql", { ...files(), "views.sql": earlier }, async (binary, dir) => {
+    execFileSync(binary, ["run", "views.sql", "--until", "caught-up", "--listen", "off"], { cwd: dir, stdio: "pipe" });
+    await writeFile(join(dir, "views.sql"), views);
+  });
+}
 
 /** Runs a command of the binary that TRIDENTD names on a free port, with its files in a new directory. */
-export async function start(command: string, content: Record<string, string>) {
+export async function start(
+  command: string,
+  content: Record<string, string>,
+  prepare?: (binary: string, dir: string) => Promise<void>,
+) {
   assert(process.env.TRIDENTD, "TRIDENTD is not set: run console/test");
   const dir = await mkdtemp(join(tmpdir(), "tridentd-console-"));
   for (const [name, text] of Object.entries({ ...TOKENS, ...content })) await writeFile(join(dir, name), text);
+  await prepare?.(process.env.TRIDENTD, dir);
   const child = spawn(process.env.TRIDENTD, `${command} ${FLAGS}`.split(" "), {
     cwd: dir,
     env: {},

@@ -43,6 +43,19 @@ export function Failure({ error, retry }: { error?: ApiError; retry?: () => void
   return <Notice tone="error" title={sentence(error.message)} remedy={error.remedy} action={action} />;
 }
 
+/** What the daemon says about the rows that follow, such as that their view has been removed. */
+export function RowWarnings({ texts }: { texts?: string[] }) {
+  return (
+    <>
+      {texts?.map((text) => (
+        <Notice key={text} tone="warn" title="About these rows">
+          {text}
+        </Notice>
+      ))}
+    </>
+  );
+}
+
 export function Empty(props: { title: string; icon?: IconName; children?: ComponentChildren }) {
   return (
     <div class="empty">

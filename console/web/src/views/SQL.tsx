@@ -5,7 +5,7 @@ import { plural } from "../lib/format";
 import { navigate } from "../lib/route";
 import { Button, Form, Pager } from "../ui/controls";
 import { Cell, heading, TxidLink } from "../ui/data";
-import { Empty, Failure, Loaded } from "../ui/feedback";
+import { Empty, Failure, Loaded, RowWarnings } from "../ui/feedback";
 import { Card, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/Table";
 import type { ViewProps } from "./props";
@@ -58,6 +58,7 @@ function Answer({ text }: { text: string }) {
       <Loaded from={useQuery(api.sql(text, MAX_ROWS))}>
         {(result) => (
           <>
+            <RowWarnings texts={result.warnings} />
             <ResultTable result={result} />
             <Pager>
               {result.more && "The first "}

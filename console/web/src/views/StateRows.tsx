@@ -8,7 +8,7 @@ import { href, navigate } from "../lib/route";
 import { isLowerBound, selectionOf } from "../lib/selection";
 import { Button, Field, Form, Pager, Select } from "../ui/controls";
 import { Cell, heading, TxidLink } from "../ui/data";
-import { Empty, Failure, Loaded } from "../ui/feedback";
+import { Empty, Failure, Loaded, RowWarnings } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import { useCursor, useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
@@ -94,6 +94,7 @@ export function StateRows({ state, computed, params }: StateProps) {
       <Loaded from={rows}>
         {(data) => (
           <>
+            <RowWarnings texts={data.warnings} />
             {data.rows.length > 0 ? (
               <Rows state={state} computed={computed} page={data} following={following} />
             ) : (

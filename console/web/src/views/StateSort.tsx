@@ -7,7 +7,7 @@ import { href, navigate } from "../lib/route";
 import { identifier, selectRows } from "../lib/sql";
 import { Button, Field, Form, Pager } from "../ui/controls";
 import { TxidLink } from "../ui/data";
-import { Loaded } from "../ui/feedback";
+import { Loaded, RowWarnings } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import { useKept } from "../ui/paging";
 import type { StateProps } from "./props";
@@ -52,6 +52,7 @@ export function StateSort({ state, params }: StateProps) {
       <Loaded from={rows}>
         {(result) => (
           <>
+            <RowWarnings texts={result.warnings} />
             <ResultTable result={result} sort={sort} />
             <Pager
               previous={page > 0 ? () => setPage(page - 1) : undefined}
