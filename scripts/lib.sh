@@ -2,7 +2,8 @@
 
 # A checkout that another user owns (a container's volume) has no version that Go could stamp. With -trimpath, all
 # checkouts share compiled packages.
-export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false -trimpath"
+# Test binaries are linked without debug information, and compiling without it saves a seventh of the time.
+export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false -trimpath -gcflags=all=-dwarf=false"
 
 # The compiler, the linter and most tests allocate heavily on small heaps. Collecting less often saves CPU time.
 export GOGC=${GOGC:-400}
