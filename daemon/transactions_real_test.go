@@ -124,7 +124,7 @@ func TestTransactions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if end, _ := ends.Lookup("out", 0); stable["out"][0].Offset != end.Offset {
+	if end, ok := ends.Lookup("out", 0); !ok || stable["out"][0].Offset != end.Offset {
 		t.Errorf("readers come to %d of %d", stable["out"][0].Offset, end.Offset)
 	}
 	if code, _, errs := j.command("transactions", "--settle", "--yes"); code != 0 || errs != "nothing to settle: none is open\n" {

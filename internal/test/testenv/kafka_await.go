@@ -116,7 +116,9 @@ func awaitMetadata(
 				return fmt.Errorf("broker %d: %w", b.NodeID, err)
 			}
 		}
-		return nil
+		// The client caches the first answer for seconds, and that may be from before the change. Replace it.
+		_, err = req.RequestWith(ctx, cl)
+		return err
 	})
 }
 
