@@ -1,9 +1,8 @@
 package plan
 
 import (
-	"slices"
-
 	"bytes"
+	"slices"
 )
 
 // Total describes the only row of an aggregate without groups. As in SQL, that row exists also while the aggregate has

@@ -26,12 +26,13 @@ func IntervalOf(n int64, unit time.Duration) (Interval, error) {
 	case 24 * time.Hour:
 		v := Interval{Days: n}
 		return v, v.Check()
+	default:
+		micros := unit.Microseconds()
+		if n*micros/micros != n {
+			return Interval{}, ErrIntervalRange
+		}
+		return Interval{Micros: n * micros}, nil
 	}
-	micros := unit.Microseconds()
-	if n*micros/micros != n {
-		return Interval{}, ErrIntervalRange
-	}
-	return Interval{Micros: n * micros}, nil
 }
 
 func (v Interval) String() string { return string(v.Append(nil)) }

@@ -63,18 +63,18 @@ func (b *reader) migration(n *setting.Node) *plan.Migration {
 	return m
 }
 
-// migrationSetting is one setting of `migration`, with its values as text.
-type migrationSetting struct {
+// MigrationSetting is one setting of `migration`, with its values as text.
+type MigrationSetting struct {
 	Key    string
 	Values []string
 }
 
 // MigrationSettings returns the settings that declare a migration, so that a language can spell them in a remedy.
 // rename spells one item of that list.
-func MigrationSettings(m *plan.Migration, rename func(plan.Rename) string) (all []migrationSetting) {
+func MigrationSettings(m *plan.Migration, rename func(plan.Rename) string) (all []MigrationSetting) {
 	add := func(key string, values ...string) {
 		if len(values) > 0 {
-			all = append(all, migrationSetting{Key: key, Values: values})
+			all = append(all, MigrationSetting{Key: key, Values: values})
 		}
 	}
 	var renames []string

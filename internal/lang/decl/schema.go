@@ -263,11 +263,11 @@ func (b *reader) registry(n *setting.Node) *schema.Registry {
 	return r
 }
 
-// sourceCheck is the doctor check of a source.
-type sourceCheck = func(ctx context.Context, env doctor.Env) []doctor.Finding
+// SourceCheck is the doctor check of a source.
+type SourceCheck = func(ctx context.Context, env doctor.Env) []doctor.Finding
 
 // CheckRegistries adds the checks of a source's registries to its own.
-func (d *Decode) CheckRegistries(check sourceCheck) sourceCheck {
+func (d *Decode) CheckRegistries(check SourceCheck) SourceCheck {
 	var last string
 	for ; d != nil; d = d.key {
 		if s := d.Schema; s != nil && s.Registry != nil && s.Registry.Describe() != last {
