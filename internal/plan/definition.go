@@ -26,6 +26,11 @@ type Definition struct {
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.
 	Sinks []QuerySink `json:"sinks,omitempty"`
 
+	// TimeZone and UnicodeCase are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
+	// depend on them has them in its plan, so a change to these two fields is not a change of the pipeline.
+	TimeZone    string `json:"timezone,omitempty"`
+	UnicodeCase bool   `json:"unicode_case,omitempty"`
+
 	// Logical is Plan.Logical. With Producers, it lets a migration write a Copy that an operator has not kept. A change
 	// to these two fields is not a change of the pipeline.
 	Logical json.RawMessage `json:"logical,omitempty"`

@@ -112,10 +112,16 @@ func IsAggregate(name string) bool { return aggregates[name] != nil }
 func AggregateNames() []string { return slices.Sorted(maps.Keys(aggregates)) }
 
 // NewAggregate binds a call of a function for which IsAggregate is true.
-func NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
+func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
+	for _, arg := range call.Args {
+		if l.Zone != "" && call.Distinct && arg.Type.Kind == Timestamptz.Kind { // its text has another order
+			call.Order = append(slices.Clip(call.Order), SortKey{Value: arg})
+		}
+	}
+	call.Args = l.spelled(call.Name, call.Args)
 	f := aggregates[call.Name]
 	if f.overloads != nil {
-		if _, call.Args, _, err = resolve(call.Name, f.overloads, call.Args); err != nil {
+		if _, call.Args, _, err = l.resolve(call.Name, f.overloads, call.Args); err != nil {
 			return nil, err
 		}
 	}

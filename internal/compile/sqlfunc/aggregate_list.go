@@ -51,6 +51,13 @@ var (
 		})
 	}))
 
+	unpackNth = helper("nth(bytea[],int8) any?", fn2(func(entries list, n int64) (value.Value, error) {
+		if n > int64(len(entries)) {
+			return value.Value{}, errNull
+		}
+		return entryValue(entries[n-1].Bytes())
+	}))
+
 	sumOfList = helper("sum(any[]) any!", generically(func(t Type) kernel {
 		return fn1(func(all list) (total value.Value, err error) {
 			total = all[0]
@@ -212,6 +219,20 @@ func (a *aggregation) sorted(v Value) Value {
 	}
 	t := v.Type.ArrayOf()
 	return Value{X: unpackAll.typed(distinct, t, a.part(aggfunc.CollectBy, Bytea.ArrayOf(), packEntry(keys, v.X), True()).X), Type: t}
+}
+
+// Nth returns an aggregate that picks the value of row n, counted from 1, among the rows that pass a filter.
+func Nth(v Value, n int64, order Value, filter *scalar.Expr) *Aggregate {
+	a := &aggregation{AggregateCall: AggregateCall{Name: "nth_value", Filter: filter}}
+	pick := func(x *scalar.Expr, t Type) *scalar.Expr {
+		entries := a.part(aggfunc.CollectBy, Bytea.ArrayOf(), packEntry([]SortKey{{Value: order}}, x), True())
+		return unpackNth.typed("", t, entries.X, Constant(Int8, value.IntOf(n)).X)
+	}
+	result := Value{X: pick(v.X, v.Type), Type: v.Type}
+	if v.Text != nil {
+		result.Text = pick(v.Text, Text)
+	}
+	return &Aggregate{Type: v.Type, Parts: a.parts, result: result}
 }
 
 // pick applies a function to the sorted values of WITHIN GROUP that are not null, and to the call's arguments.

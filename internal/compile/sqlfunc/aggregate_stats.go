@@ -65,6 +65,16 @@ func init() {
 		xx := m.spread(m.x, m.x)
 		return ratio(op("-", op("*", m.total(m.y), xx), op("*", m.total(m.x), m.spread(m.x, m.y))), op("*", m.n, xx))
 	})
+	regression("regr_avgx", func(m moments) Value { return ratio(m.total(m.x), m.n) })
+	regression("regr_avgy", func(m moments) Value { return ratio(m.total(m.y), m.n) })
+	regression("regr_sxx", func(m moments) Value { return ratio(m.spread(m.x, m.x), m.n) })
+	regression("regr_syy", func(m moments) Value { return ratio(m.spread(m.y, m.y), m.n) })
+	regression("regr_sxy", func(m moments) Value { return ratio(m.spread(m.x, m.y), m.n) })
+	regression("regr_r2", func(m moments) Value {
+		xx, yy, xy := m.spread(m.x, m.x), m.spread(m.y, m.y), m.spread(m.x, m.y)
+		horizontal := And(op("<>", xx, integer(0)).X, op("=", yy, integer(0)).X) // a line fits such points exactly
+		return Case([]*scalar.Expr{horizontal}, []Value{Constant(Float8, value.FloatOf(1)), ratio(op("*", xy, xy), op("*", xx, yy))})
+	})
 	regression("corr", func(m moments) Value {
 		return ratio(m.spread(m.x, m.y), op("sqrt", op("*", m.spread(m.x, m.x), op("+", m.spread(m.y, m.y), manyZeros))))
 	})

@@ -40,7 +40,7 @@ func needs(from, to Type) Coercion {
 	return never
 }
 
-// Cast converts a value. A numeric keeps its scale unless the new type has a Precision.
+// Cast is Locale.Cast in the zero Locale.
 func Cast(v Value, to Type, how Coercion) (Value, error) {
 	switch need := needs(v.Type, to); {
 	case need == never:

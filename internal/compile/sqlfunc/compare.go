@@ -39,6 +39,21 @@ func compareNode(name string, meaning int, l, r *scalar.Expr) *scalar.Expr {
 }
 
 // Comparable converts the operands of a comparison as PostgreSQL does. Their Keys then have the same column type.
+func (l Locale) Comparable(op string, a, b Value) (_, _ Value, err error) {
+	t, conflict := CommonType(a.Type, b.Type)
+	mixesArrays := a.Type.Array && b.Type.Array
+	if l.Zone != "" && conflict < 0 && t.Kind == Timestamptz.Kind && !mixesArrays {
+		if a, err = l.Cast(a, t, Implicit); err != nil {
+			return a, b, err
+		}
+		if b, err = l.Cast(b, t, Implicit); err != nil {
+			return a, b, err
+		}
+	}
+	return Comparable(op, a, b)
+}
+
+// Comparable is Locale.Comparable in the zero Locale.
 func Comparable(op string, l, r Value) (_, _ Value, err error) {
 	a, b := l.Type, r.Type
 	t, conflict := CommonType(a, b)
@@ -88,10 +103,10 @@ func In(x Value, constants []Value) *scalar.Expr {
 }
 
 // Quantified is x op ANY (array), or x op ALL (array).
-func Quantified(op string, all bool, x, array Value) (Value, error) {
+func (l Locale) Quantified(op string, all bool, x, array Value) (Value, error) {
 	element := Value{X: &scalar.Expr{Op: scalar.Element}, Type: array.Type.Elem()}
 	element.X.Type, element.X.Text = types.Type{Type: element.Type.Column(), Nullable: true}, "element"
-	test, err := Call(op, x, element)
+	test, err := l.Call(op, x, element)
 	if err != nil {
 		return Value{}, err
 	}

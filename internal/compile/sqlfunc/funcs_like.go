@@ -19,8 +19,8 @@ func init() {
 			return !p.unfinished && p.matches(c, s), nil
 		})
 	})).bind = bindLike
-	rewrite("~~*(text,text) bool", func(args []Value) (Value, error) {
-		return Call("~~", must(Call("lower", args[0])), must(Call("lower", args[1])))
+	localRewrite("~~*(text,text) bool", func(l Locale, args []Value) (Value, error) {
+		return Call("~~", must(l.Call("lower", args[0])), must(l.Call("lower", args[1])))
 	})
 	negated("~~")
 	negated("~~*")
@@ -29,8 +29,8 @@ func init() {
 
 // negated defines the operator with "!" before the given one.
 func negated(name string) {
-	rewrite("!"+name+"(text,text) bool", func(args []Value) (Value, error) {
-		v, err := Call(name, args...)
+	localRewrite("!"+name+"(text,text) bool", func(l Locale, args []Value) (Value, error) {
+		v, err := l.Call(name, args...)
 		if err == nil {
 			v.X = Not(v.X)
 		}

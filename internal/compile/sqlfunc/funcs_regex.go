@@ -20,8 +20,9 @@ func init() {
 	alias("similar_to_escape(text) text", "similar_to_escape", literal(`\`))
 
 	regexFunction("regexp_match(text,text,text) text[]?!", withGroups, firstMatch)
-	rewrite("substring(text,text) text", func(args []Value) (Value, error) {
-		groups, err := Call("regexp_match", args...)
+	allMatches.size = unbounded
+	localRewrite("substring(text,text) text", func(l Locale, args []Value) (Value, error) {
+		groups, err := l.Call("regexp_match", args...)
 		if err != nil {
 			return groups, err
 		}
@@ -33,30 +34,55 @@ func init() {
 	}, splitAtMatches)
 }
 
-// regexFunction defines a function whose second argument is a pattern, and whose last holds the flags and is optional.
-// valid refuses the patterns that the function cannot run.
-func regexFunction(signature string, valid func(*regex, []value.Value) error, run func(search, []value.Value) (value.Value, error)) *function {
-	prepare := func(compile func(string) (*regex, error), args []value.Value) (*regex, error) {
-		flags := args[len(args)-1].Str()
-		if strings.Contains(flags, " ") {
-			return nil, errors.New("a space is not a flag")
-		}
-		re, err := compile(flags + " " + args[1].Str())
-		if err != nil {
-			return nil, err
-		}
-		return re, valid(re, args)
+// allMatches returns the text of the array of groups for each match, because a list cannot hold lists.
+var allMatches = regexHelper("regexp_matches(text,text,text) text[]!", func(re *regex, _ []value.Value) error {
+	return errors.Join(noEmptyMatches(re), re.extracts(true))
+}, func(re search, args []value.Value) (value.Value, error) {
+	s, limit := args[0].Str(), 1
+	if re.global {
+		limit = scalar.MaxMemory/value.Size + 1
 	}
-	f := define(signature, perCall(func(call *scalar.Expr) kernel {
+	var all list
+	size := 0
+	for _, at := range re.all(s, limit) {
+		text := textOf(groupsAt(s, at), Text.ArrayOf())
+		all, size = append(all, value.StringOf(text)), size+len(text)
+		if err := affordable(int64(size)); err != nil {
+			return value.Value{}, err
+		}
+	}
+	return value.ListOf(all), nil
+})
+
+type (
+	// regexCheck refuses the patterns that a function cannot run.
+	regexCheck func(*regex, []value.Value) error
+	regexRun   func(search, []value.Value) (value.Value, error)
+)
+
+// regexFunction is regexHelper for a function that users can call, with or without the flags.
+func regexFunction(signature string, valid regexCheck, run regexRun) *function {
+	f := regexHelper(signature, valid, run)
+	byName[f.name] = append(byName[f.name], f)
+	alias(strings.Replace(signature, ",text)", ")", 1), f.name, literal(""))
+	return f
+}
+
+// unicodeRegex is the parameter of a call under Locale.Unicode.
+const unicodeRegex = "unicode"
+
+// regexHelper defines a function whose second argument is a pattern, and whose last holds the flags.
+func regexHelper(signature string, valid regexCheck, run regexRun) *function {
+	f := helper(signature, perCall(func(call *scalar.Expr) kernel {
 		fixed := isConstant(call.Args[1]) && isConstant(call.Args[len(call.Args)-1])
 		var re *regex
-		return compiled(compileRegex, func(compile func(string) (*regex, error)) kernel {
+		return compiled(regexCompiler(call.Name == unicodeRegex), func(compile func(string) (*regex, error)) kernel {
 			return costly(func(c *scalar.Caller) kernel {
 				return fnN(func(args []value.Value) (_ value.Value, err error) {
 					if fixed && re != nil {
 						err = valid(re, args)
 					} else {
-						re, err = prepare(compile, args)
+						re, err = prepareRegex(compile, valid, args)
 					}
 					if err != nil {
 						return value.Value{}, err
@@ -66,27 +92,46 @@ func regexFunction(signature string, valid func(*regex, []value.Value) error, ru
 			})
 		})
 	}))
-	f.check = func(args []Value) error {
-		values := make([]value.Value, len(args))
-		for i, a := range args {
-			var ok bool
-			if values[i], ok = a.known(); !ok {
-				values[i] = value.StringOf("")
-			}
+	f.local = func(l Locale, args []Value) (Value, error) {
+		if err := checkRegex(regexCompiler(l.Unicode), valid, args); err != nil || !l.Unicode {
+			return Value{}, err
 		}
-		if _, ok := args[1].known(); !ok {
-			return nil
-		}
-		_, err := prepare(compileRegex, values)
-		return err
+		return Value{X: f.typed(unicodeRegex, f.result, exprs(args)...), Type: f.result}, nil
 	}
-	alias(strings.Replace(signature, ",text)", ")", 1), f.name, literal(""))
 	return f
+}
+
+func prepareRegex(compile func(string) (*regex, error), valid regexCheck, args []value.Value) (*regex, error) {
+	flags := args[len(args)-1].Str()
+	if strings.Contains(flags, " ") {
+		return nil, errors.New("a space is not a flag")
+	}
+	re, err := compile(flags + " " + args[1].Str())
+	if err != nil {
+		return nil, err
+	}
+	return re, valid(re, args)
+}
+
+// checkRegex finds the mistakes of a pattern that is a constant.
+func checkRegex(compile func(string) (*regex, error), valid regexCheck, args []Value) error {
+	if _, ok := args[1].known(); !ok {
+		return nil
+	}
+	values := make([]value.Value, len(args))
+	for i, a := range args {
+		var ok bool
+		if values[i], ok = a.known(); !ok {
+			values[i] = value.StringOf("")
+		}
+	}
+	_, err := prepareRegex(compile, valid, values)
+	return err
 }
 
 func noGlobal(re *regex, _ []value.Value) error {
 	if re.global {
-		return errors.New("only regexp_replace takes the flag g")
+		return errors.New("only regexp_replace and regexp_matches take the flag g")
 	}
 	return nil
 }
@@ -98,17 +143,28 @@ func withGroups(re *regex, args []value.Value) error {
 	return re.extracts(true)
 }
 
-func replaces(re *regex, args []value.Value) error {
+func noEmptyMatches(re *regex) error {
 	if re.global && re.empty { // Go skips an empty match right after another match, and PostgreSQL does not
 		return errors.New("the flag g is not supported for a pattern that can match an empty text; write + in place of *")
+	}
+	return nil
+}
+
+func replaces(re *regex, args []value.Value) error {
+	if err := noEmptyMatches(re); err != nil {
+		return err
 	}
 	return re.extracts(strings.Contains(args[2].Str(), `\`))
 }
 
-// firstMatch returns the groups of the first match, or the whole match if there are none.
 func firstMatch(re search, args []value.Value) (value.Value, error) {
 	s := args[0].Str()
 	at := re.first(s)
+	return groupsAt(s, at), nullUnless(at != nil)
+}
+
+// groupsAt returns the groups of a match, or the whole match if there are none.
+func groupsAt(s string, at []int) value.Value {
 	if len(at) > 2 {
 		at = at[2:]
 	}
@@ -118,7 +174,7 @@ func firstMatch(re search, args []value.Value) (value.Value, error) {
 			groups[i] = value.StringOf(s[at[2*i]:at[2*i+1]])
 		}
 	}
-	return value.ListOf(groups), nullUnless(at != nil)
+	return value.ListOf(groups)
 }
 
 func replaceMatches(re search, args []value.Value) (value.Value, error) {

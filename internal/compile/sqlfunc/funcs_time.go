@@ -190,12 +190,15 @@ func daysIn(year int, month time.Month) int {
 	return time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
 }
 
-// age subtracts field by field. It borrows days from the month of the earlier time.
 func age(a, b stamp) (interval, error) {
 	if a < b {
-		v, _ := age(b, a)
-		return v.Neg()
+		return calendarDifference(b, a).Neg()
 	}
+	return calendarDifference(a, b), nil
+}
+
+// calendarDifference subtracts field by field. It borrows days from the month of b.
+func calendarDifference(a, b stamp) interval {
 	yearA, monthA, dayA := a.Time().Date()
 	yearB, monthB, dayB := b.Time().Date()
 	v := interval{
@@ -208,7 +211,7 @@ func age(a, b stamp) (interval, error) {
 	if v.Days < 0 {
 		v.Months, v.Days = v.Months-1, v.Days+int64(daysIn(yearB, monthB))
 	}
-	return v, nil
+	return v
 }
 
 func dateBin(stride interval, s, origin stamp) (stamp, error) {

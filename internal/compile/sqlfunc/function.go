@@ -14,6 +14,7 @@ import (
 // function is the entry of a function or an operator, for one list of parameter types.
 type function struct {
 	name   string
+	id     string // the name with the parameters
 	params []Type
 	result Type
 
@@ -22,6 +23,8 @@ type function struct {
 	scalar *scalar.Function
 	// bind, if set, builds a call from the converted arguments, and there is no kernel.
 	bind func(args []Value) (Value, error)
+	// local, if set, is tried first. It builds the calls that depend on the Locale.
+	local localFunc
 	// check, if set, finds mistakes in the arguments that are constants.
 	check func(args []Value) error
 	// size, if set, replaces the usual estimate of the result's size.
@@ -47,7 +50,7 @@ func parseSignature(signature string) (f *function, id string) {
 	id, result, _ := strings.Cut(signature, " ")
 	name, params, _ := strings.Cut(strings.TrimSuffix(id, ")"), "(")
 	f = &function{
-		name: name, result: decodeType(strings.TrimRight(result, "?!")),
+		name: name, id: id, result: decodeType(strings.TrimRight(result, "?!")),
 		fails: strings.Contains(result, "!"), givesNull: strings.Contains(result, "?"),
 	}
 	for p := range strings.FieldsFuncSeq(params, func(r rune) bool { return r == ',' }) {
@@ -64,7 +67,7 @@ func helper(signature string, k kernel) *function {
 	f.takesNulls = k.takesNulls
 	f.scalar = scalar.Define(scalar.Definition{
 		ID: id, Name: f.name, Operator: isOperator(f.name), TakesNulls: k.takesNulls, Loop: k.loop, Size: f.estimate,
-		Zoned: f.name == "timezone",
+		Zoned: f.name == "timezone" || strings.HasPrefix(f.name, "local_"),
 	})
 	byFunc[f.scalar] = f
 	return f
@@ -92,14 +95,14 @@ func rewrite(signature string, bind func(args []Value) (Value, error)) {
 //
 //go:noinline
 func alias(signature, name string, more ...Value) {
-	rewrite(signature, func(args []Value) (Value, error) { return Call(name, slices.Concat(args, more)...) })
+	localRewrite(signature, func(l Locale, args []Value) (Value, error) { return l.Call(name, slices.Concat(args, more)...) })
 }
 
 // commuted defines an operator as the same one with its operands exchanged.
 //
 //go:noinline
 func commuted(signature, name string) {
-	rewrite(signature, func(args []Value) (Value, error) { return Call(name, args[1], args[0]) })
+	localRewrite(signature, func(l Locale, args []Value) (Value, error) { return l.Call(name, args[1], args[0]) })
 }
 
 // checks validates a text argument when the call is bound, if it is a constant.
@@ -145,6 +148,8 @@ func (f *function) call(parameter string, result vec.Type, args []*scalar.Expr) 
 	switch {
 	case isOperator(f.name) && len(args) >= 2:
 		text = texts[0] + " " + f.name + " " + texts[1]
+	case strings.HasPrefix(f.name, "local_"): // the user wrote neither it nor its first argument, the zone
+		text = texts[1]
 	case !slices.Contains(byName[f.name], f) && len(args) > 0 && !isOperator(f.name): // the user did not write it
 		text = texts[0]
 	default:

@@ -29,8 +29,16 @@ type regex struct {
 
 const maxPattern = 10_000
 
+// maxUnicodeClasses limits the size of a translation, in which such a class has hundreds of ranges.
+const maxUnicodeClasses = 100
+
+// regexCompiler returns compileRegex for the given Locale.Unicode.
+func regexCompiler(unicode bool) func(string) (*regex, error) {
+	return func(text string) (*regex, error) { return compileRegex(text, unicode) }
+}
+
 // compileRegex takes the flags, a space, and the pattern.
-func compileRegex(text string) (*regex, error) {
+func compileRegex(text string, unicode bool) (*regex, error) {
 	flags, pattern, _ := strings.Cut(text, " ")
 	if strings.Trim(flags, "gic") != "" {
 		return nil, fmt.Errorf("the flags %.20q are not supported; use i, c or g", flags)
@@ -38,7 +46,7 @@ func compileRegex(text string) (*regex, error) {
 	if len(pattern) > maxPattern {
 		return nil, fmt.Errorf("the regular expression is longer than %d bytes", maxPattern)
 	}
-	t := translator{rest: pattern, fold: strings.LastIndexByte(flags, 'i') > strings.LastIndexByte(flags, 'c')}
+	t := translator{rest: pattern, unicode: unicode, fold: strings.LastIndexByte(flags, 'i') > strings.LastIndexByte(flags, 'c')}
 	if rest, ok := strings.CutPrefix(pattern, "(?i)"); ok {
 		t.rest, t.fold = rest, true
 	}
@@ -77,7 +85,8 @@ func (re *regex) extracts(groups bool) error {
 
 type translator struct {
 	rest          string
-	fold          bool
+	fold, unicode bool
+	classes       int // that Locale.Unicode has extended
 	depth         int
 	choices, lazy int // the quantifiers and bars, and the lazy quantifiers
 	ambiguous     bool
@@ -187,7 +196,7 @@ func (t *translator) quantified(p piece) piece {
 	return q
 }
 
-// classes are the escapes for sets of characters, and constraints those for positions. Both know only ASCII.
+// classes are the escapes for sets of characters, and constraints those for positions. In Go, both know only ASCII.
 var (
 	classes = map[rune]string{
 		'd': "[:digit:]", 's': "[:space:]", 'w': "[:word:]", 'D': "[:^digit:]", 'S': "[:^space:]", 'W': "[:^word:]",
@@ -216,7 +225,10 @@ func (t *translator) atom() piece {
 	case '\\':
 		r = t.next()
 		if classes[r] != "" {
-			return piece{text: "[" + classes[r] + "]"}
+			return piece{text: "[" + t.class(classes[r]) + "]"}
+		}
+		if t.unicode && (r == 'y' || r == 'Y') {
+			t.fail(`has a word boundary, which is not supported with lc_ctype = 'C.UTF-8'; write (?:^|\W) or (?:\W|$)`)
 		}
 		if constraints[r] != "" {
 			return piece{text: constraints[r], empty: true, anchor: true}
@@ -224,10 +236,28 @@ func (t *translator) atom() piece {
 		r = t.escaped(r)
 	}
 	p := piece{text: "[" + t.span(r, r) + "]", literal: string(r), exact: true}
-	if t.fold {
+	if t.fold && t.unicode {
+		p.literal = strings.ToLower(strings.ToUpper(p.literal))
+	} else if t.fold {
 		p.literal = lower(p.literal)
 	}
 	return p
+}
+
+// class returns a class such as [:alpha:] in the form for a bracket expression.
+func (t *translator) class(class string) string {
+	if !t.unicode {
+		return class
+	}
+	ranges, ok := rangesOf(class)
+	t.classes++
+	switch {
+	case !ok:
+		t.fail("has the class " + class + ", which is not supported with lc_ctype = 'C.UTF-8'; list the characters")
+	case t.classes > maxUnicodeClasses:
+		t.fail("has too many classes")
+	}
+	return ranges
 }
 
 func (t *translator) group() piece {
@@ -264,6 +294,9 @@ func (t *translator) escaped(r rune) rune {
 // span writes a range for a bracket expression, with the other case of its letters if case is ignored.
 func (t *translator) span(from, to rune) string {
 	text := fmt.Appendf(nil, `\x{%x}-\x{%x}`, from, to)
+	if t.fold && t.unicode {
+		return string(append(text, otherCases(from, to)...))
+	}
 	for r := max(from, 'A'); t.fold && r <= min(to, 'z'); r++ {
 		if isLetter(byte(r)) {
 			text = append(text, byte(r)^0x20)
@@ -305,7 +338,7 @@ func (t *translator) member() (r rune, class string) {
 		if t.fold && (class == "[:lower:]" || class == "[:upper:]") {
 			class = "[:alpha:]"
 		}
-		return 0, class
+		return 0, t.class(class)
 	}
 	if t.skip("[:") || t.skip("[.") || t.skip("[=") {
 		t.fail("has a class that is not supported")
@@ -316,7 +349,7 @@ func (t *translator) member() (r rune, class string) {
 	}
 	r = t.next()
 	if classes[r] != "" {
-		return 0, classes[r]
+		return 0, t.class(classes[r])
 	}
 	return t.escaped(r), ""
 }

@@ -5,39 +5,43 @@ import (
 	"strings"
 )
 
+// Call is Locale.Call in the zero Locale.
+func Call(name string, args ...Value) (Value, error) { return Locale{}.Call(name, args...) }
+
 // Call applies a function or an operator. It chooses the overload and converts the arguments by the rules in the chapter
 // "Type Conversion" of PostgreSQL's manual.
-func Call(name string, args ...Value) (Value, error) {
+func (l Locale) Call(name string, args ...Value) (Value, error) {
+	args = l.spelled(name, args)
 	switch {
 	case IsComparison(name) && len(args) == 2:
-		l, r, err := Comparable(name, args[0], args[1])
+		a, b, err := l.Comparable(name, args[0], args[1])
 		if err != nil {
 			return Value{}, err
 		}
-		return Value{X: Compare(name, Key(l), Key(r)), Type: Bool}, nil
+		return Value{X: Compare(name, Key(a), Key(b)), Type: Bool}, nil
 	case variadics[name] != nil:
 		return variadics[name](args)
 	case name == "||" && len(args) == 2:
-		args = concatenands(args[0], args[1])
+		args = l.concatenands(args[0], args[1])
 	}
-	f, args, element, err := resolve(name, byName[name], args)
+	f, args, element, err := l.resolve(name, byName[name], args)
 	if err != nil {
 		return Value{}, err
 	}
-	return f.apply(args, element)
+	return l.apply(f, args, element)
 }
 
 // concatenands converts a scalar of any type to text if the other operand of || is text.
-func concatenands(l, r Value) []Value {
+func (l Locale) concatenands(x, y Value) []Value {
 	joinsText := func(a, b Type) bool { return !b.Array && (a.Is(Text) || a == Unknown && b != JSONB && b != Bytea) }
-	if joinsText(l.Type, r.Type) || joinsText(r.Type, l.Type) {
-		return []Value{must(Cast(l, Text, Explicit)), must(Cast(r, Text, Explicit))}
+	if joinsText(x.Type, y.Type) || joinsText(y.Type, x.Type) {
+		return []Value{must(l.Cast(x, Text, Explicit)), must(l.Cast(y, Text, Explicit))}
 	}
-	return []Value{l, r}
+	return []Value{x, y}
 }
 
 // resolve returns the overload for the arguments, the converted arguments, and the type that "any" stands for.
-func resolve(name string, overloads []*function, args []Value) (_ *function, _ []Value, element Type, err error) {
+func (l Locale) resolve(name string, overloads []*function, args []Value) (_ *function, _ []Value, element Type, err error) {
 	have := Types(args)
 	candidates := narrow(name, accepting(overloads, have), have)
 	if len(candidates) != 1 {
@@ -48,7 +52,7 @@ func resolve(name string, overloads []*function, args []Value) (_ *function, _ [
 	args = slices.Clone(args)
 	var scales []Value
 	for i, p := range f.params {
-		if args[i], err = Cast(args[i], instantiate(p, element), Implicit); err != nil {
+		if args[i], err = l.Cast(args[i], instantiate(p, element), Implicit); err != nil {
 			return nil, nil, element, err
 		}
 		if p.Kind == generic.Kind {

@@ -39,17 +39,21 @@ func addSet(f *function) *setFunction {
 }
 
 // setOf defines a set-returning function in terms of one that returns an array.
-func setOf(signature string, bind func(args []Value) (Value, error)) *setFunction {
+func setOf(signature string, bind localFunc) *setFunction {
 	f, _ := parseSignature(signature)
-	f.bind = bind
+	f.local = bind
 	return addSet(f)
 }
 
 func init() {
-	setOf("unnest(any[]) any[]", itself)
+	setOf("unnest(any[]) any[]", func(_ Locale, args []Value) (Value, error) { return args[0], nil })
 	for _, params := range []string{"(text,text) text[]", "(text,text,text) text[]"} {
-		setOf("string_to_table"+params, func(args []Value) (Value, error) { return Call("string_to_array", args...) })
-		setOf("regexp_split_to_table"+params, func(args []Value) (Value, error) { return Call("regexp_split_to_array", args...) })
+		setOf("string_to_table"+params, func(l Locale, args []Value) (Value, error) { return l.Call("string_to_array", args...) })
+		setOf("regexp_split_to_table"+params, func(l Locale, args []Value) (Value, error) { return l.Call("regexp_split_to_array", args...) })
+		matches := setOf("regexp_matches"+params, func(l Locale, args []Value) (Value, error) {
+			return l.apply(allMatches, append(args, literal(""))[:3], Type{})
+		})
+		matches.columns = func(text Value) []Value { return []Value{convert(text, Text.ArrayOf())} }
 	}
 
 	series := func(signature string, k kernel) {
@@ -101,16 +105,16 @@ func IsSetReturning(name string) bool { return setFunctions[name] != nil }
 func SetNames() []string { return slices.Sorted(maps.Keys(setFunctions)) }
 
 // NewSet returns a call of a function for which IsSetReturning is true.
-func NewSet(name string, args ...Value) (*Set, error) {
+func (l Locale) NewSet(name string, args ...Value) (*Set, error) {
 	s := setFunctions[name]
 	if name == "unnest" && len(args) == 1 && args[0].Type == Unknown {
 		return nil, mistake("add a cast, as in '{1,2}'::int[]", "the type of the array is unknown")
 	}
-	f, args, element, err := resolve(name, s.overloads, args)
+	f, args, element, err := l.resolve(name, s.overloads, args)
 	if err != nil {
 		return nil, err
 	}
-	array, err := f.apply(args, element)
+	array, err := l.apply(f, args, element)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +125,7 @@ func NewSet(name string, args ...Value) (*Set, error) {
 
 // Series returns the list of the integers from one to another, both included.
 func Series(from, to *scalar.Expr) *scalar.Expr {
-	set, _ := NewSet("generate_series", Value{X: from, Type: Int8}, Value{X: to, Type: Int8}) // which has that overload
+	set, _ := Locale{}.NewSet("generate_series", Value{X: from, Type: Int8}, Value{X: to, Type: Int8}) // which has that overload
 	return set.List
 }
 
@@ -147,7 +151,11 @@ func intSeries(from, to, step int64) (all list, err error) {
 	return all, nil
 }
 
-func timeSeries(from, to stamp, step interval) (all list, err error) {
+func timeSeries(from, to stamp, step interval) (list, error) {
+	return seriesBy(addInterval, from, to, step)
+}
+
+func seriesBy(add func(stamp, interval) (stamp, error), from, to stamp, step interval) (all list, err error) {
 	direction := compare(value.StringOf(encodeInterval(step)), value.StringOf(encodeInterval(interval{})), Interval)
 	if direction == 0 {
 		return nil, errStep
@@ -159,7 +167,7 @@ func timeSeries(from, to stamp, step interval) (all list, err error) {
 			err = affordable(int64(len(all)) * value.Size)
 		}
 		if err == nil {
-			from, err = addInterval(from, step)
+			from, err = add(from, step)
 		}
 		if err != nil {
 			return nil, err

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -178,33 +177,4 @@ func (r *cursor) zone() (*time.Location, bool) {
 	}
 	ok := min(hours, minutes, seconds) >= 0 && hours < 16 && minutes < 60 && seconds < 60
 	return time.FixedZone("", sign*(hours*3600+minutes*60+seconds)), ok
-}
-
-// LoadZone returns UTC or a zone with a name such as Europe/Paris. It refuses abbreviations and offsets, to which
-// PostgreSQL gives meanings that few expect: +05 is five hours west of Greenwich.
-func LoadZone(name string) (*time.Location, error) {
-	if strings.EqualFold(name, "utc") || strings.EqualFold(name, "gmt") || strings.EqualFold(name, "z") {
-		return time.UTC, nil
-	}
-	if zone, err := timefmt.LoadZone(name); err == nil && strings.Contains(name, "/") {
-		return zone, nil
-	}
-	return nil, fmt.Errorf("unknown time zone %.40q; use UTC or a name such as Europe/Paris", name)
-}
-
-// AtWall returns the time at which the clocks of a zone show wall. If they show it twice, that is the later time. If
-// they skip it, the offset from before the change applies.
-func AtWall(wall Stamp, zone *time.Location) Stamp {
-	if after := offsetAt(wall+Day, zone); offsetAt(wall-after, zone) == after {
-		return wall - after
-	}
-	return wall - offsetAt(wall-Day, zone)
-}
-
-// WallAt returns what the clocks of a zone show at a time.
-func WallAt(s Stamp, zone *time.Location) Stamp { return s + offsetAt(s, zone) }
-
-func offsetAt(s Stamp, zone *time.Location) Stamp {
-	_, seconds := s.Time().In(zone).Zone()
-	return Stamp(seconds) * Second
 }

@@ -12,6 +12,7 @@ import (
 
 // Define implements pipeline.Computation.
 func (s *script) Define(d *plan.Definition) {
+	d.TimeZone, d.UnicodeCase = s.content.Locale.Zone, s.content.Locale.Unicode
 	s.defineStreams(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)

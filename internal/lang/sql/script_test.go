@@ -189,3 +189,15 @@ func TestWarningOfDocumentsAsKeysInRedis(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeZoneChangesOnlyTheViewsThatDependOnIt(t *testing.T) {
+	const views = `CREATE MATERIALIZED VIEW plain AS SELECT customer, sum(amount) FROM orders GROUP BY 1;
+CREATE MATERIALIZED VIEW zoned AS SELECT to_timestamp(amount)::date, count(*) FROM orders GROUP BY 1;`
+	before, after := compileSQL(t, views).Definition, compileSQL(t, views+"SET timezone = 'Asia/Tokyo';").Definition
+	if !before.Queries[0].Equal(after.Queries[0]) || before.Queries[1].Query == after.Queries[1].Query {
+		t.Errorf("the queries were %s, and are %s", before.Queries, after.Queries)
+	}
+	if after.TimeZone != "Asia/Tokyo" {
+		t.Errorf("ad hoc queries get the zone %q", after.TimeZone)
+	}
+}

@@ -15,13 +15,12 @@ import (
 
 // This file turns the statements SET and CREATE TABLE into settings.
 
-// declaredBySQL has the sections of the grammar, and the setting of PostgreSQL, that a file in SQL has other means for.
+// declaredBySQL has the sections of the grammar that a file in SQL has other means for.
 var declaredBySQL = map[string]string{
 	"sources": "use CREATE TABLE ... WITH (...)", "states": "use CREATE TABLE with a PRIMARY KEY",
 	"streams": "use CREATE VIEW",
 	"sinks":   "use CREATE TABLE ... WITH (...) AS SELECT", "queries": "query a materialized view",
-	"tests":    "write them in NAME_test.yaml, next to this file",
-	"timezone": "it is always UTC; use AT TIME ZONE in a query",
+	"tests": "write them in NAME_test.yaml, next to this file",
 }
 
 // settings returns the file's checked settings.

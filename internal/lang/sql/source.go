@@ -46,6 +46,9 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 		s.describeChanges(entry, t, format.At)
 	}
 	if format.Text != "string" && format.Text != "bytes" {
+		if format.Text != "debezium" && c.Name != "postgres" { // a database always sends the offset
+			declareZones(entry, t, s.content.Locale.Zone)
+		}
 		declareTypes(entry, t)
 	}
 	if hasFormat && entry.find("decode") == nil {
@@ -77,6 +80,19 @@ func fieldExpression(name string) string {
 		}
 	}
 	return bind.FieldText(name)
+}
+
+// declareZones makes the file's time zone that of each timestamptz that is written without an offset. A column for
+// which the options give a unit holds numbers, which need no zone.
+func declareZones(entry *option, t *sqlfile.Table, zone string) {
+	for _, c := range t.Columns {
+		if zone == "" || !c.Type.Is(sqlfunc.Timestamptz) || catalog.IsProperty(c.Name) {
+			continue
+		}
+		if declared := entry.below(c.At, "types", c.Name); declared.values == nil {
+			declared.below(c.At, "zone").imply(zone)
+		}
+	}
 }
 
 // declareTypes sets the types that the columns are decoded as, unless the options say more about one.

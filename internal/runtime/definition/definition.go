@@ -62,6 +62,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	}
 	d := Of(p)
 	d.Logical, d.Producers, d.Migrations = was.Logical, was.Producers, was.Migrations
+	d.TimeZone, d.UnicodeCase = was.TimeZone, was.UnicodeCase
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }

@@ -184,7 +184,7 @@ func (g *generator) subquery(k kind, depth int, columns []column) string {
 		outer = nil
 	}
 	if k != kBool || g.chance(6) {
-		switch name := g.alias(); g.IntN(6) {
+		switch name := g.alias(); g.IntN(7) {
 		case 0:
 			return "(SELECT c1 FROM (" + g.query(depth, outer, []kind{k}).text + ") " + name + " ORDER BY " + g.orderOf([]string{"1"}) + " LIMIT 1)"
 		case 1:
@@ -196,6 +196,10 @@ func (g *generator) subquery(k kind, depth int, columns []column) string {
 			g.budget--
 			return fmt.Sprintf(ofKind[k].fromInt, fmt.Sprintf("(SELECT sum(4 / %s.x)::bigint FROM b %[1]s WHERE %[1]s.x = nullif(%s, 0))",
 				name, g.operand(kInt, columns)))
+		case 3:
+			if k != kList { // an array has one dimension
+				return "(ARRAY(SELECT c1 FROM (" + g.query(depth, outer, []kind{k}).text + ") " + name + " ORDER BY " + g.orderOf([]string{"1"}) + "))[2]"
+			}
 		}
 		rows, own := g.rows(depth, outer)
 		return "(SELECT " + g.aggregate(k, own, "") + rows + ")"

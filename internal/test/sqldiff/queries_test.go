@@ -450,7 +450,8 @@ func (g *generator) window(k kind, own []column, partition, total string) string
 		return " BETWEEN " + oneOf(g, "UNBOUNDED PRECEDING AND CURRENT ROW", far+" PRECEDING AND CURRENT ROW", "CURRENT ROW AND "+far+" FOLLOWING",
 			"CURRENT ROW AND UNBOUNDED FOLLOWING", near+" PRECEDING AND "+far+" FOLLOWING", far+" PRECEDING AND "+near+" PRECEDING",
 			"UNBOUNDED PRECEDING AND "+near+" FOLLOWING", "CURRENT ROW AND CURRENT ROW", near+" FOLLOWING AND UNBOUNDED FOLLOWING",
-			"UNBOUNDED PRECEDING AND "+near+" PRECEDING", near+" FOLLOWING AND "+far+" FOLLOWING", near+" PRECEDING AND "+far+" PRECEDING")
+			"UNBOUNDED PRECEDING AND "+near+" PRECEDING", near+" FOLLOWING AND "+far+" FOLLOWING", near+" PRECEDING AND "+far+" PRECEDING") +
+			oneOf(g, "", "", "", "", "", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES")
 	}
 	rows, value := total+" ROWS"+between("1", "2"), g.expr(k, 0, 0, own)
 	switch n := g.IntN(10); {
@@ -461,7 +462,7 @@ func (g *generator) window(k kind, own []column, partition, total string) string
 	case n < 5:
 		return oneOf(g, "lag(", "lead(") + value + oneOf(g, "", ", 2", ", 1, "+g.expr(k, 0, 0, own)) + ") OVER (" + total + ")"
 	case n == 5:
-		return oneOf(g, "first_value(", "last_value(") + value + ") OVER (" + oneOf(g, total, rows) + ")"
+		return oneOf(g, "first_value("+value, "last_value("+value, "nth_value("+value+", 2") + ") OVER (" + oneOf(g, total, rows) + ")"
 	}
 	frames := []string{partition, tied, rows, rows, tied + " GROUPS" + between("1", "2")}
 	if by.kind == kInt || by.kind == kNumber || by.kind == kFloat {

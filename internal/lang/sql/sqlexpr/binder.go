@@ -35,6 +35,7 @@ type Binder struct {
 	File      *parse.File
 	Functions *scalar.Functions // the program's own
 	Now       *time.Time        // for now(); nil where the time of a query is not defined
+	Locale    sqlfunc.Locale    // the time zone and the case rules
 	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
 
 	errs   scalar.Errors
@@ -309,7 +310,7 @@ func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at
 	if v.Bad() {
 		return v
 	}
-	return b.at(at)(sqlfunc.Cast(v, to, how))
+	return b.at(at)(b.Locale.Cast(v, to, how))
 }
 
 // Unify converts values to their common type. what names the construct that needs it, such as "UNION".

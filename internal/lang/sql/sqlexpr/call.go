@@ -73,7 +73,7 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	case anyBad(args...):
 		return sqlfunc.Value{}
 	}
-	return b.at(at)(sqlfunc.Call(name, args...))
+	return b.at(at)(b.Locale.Call(name, args...))
 }
 
 // goFunction calls one of the program's functions. It gets intervals and jsonb as text.
@@ -168,7 +168,7 @@ var alternatives = [][2]string{
 	{"if iif", "write CASE WHEN condition THEN a ELSE b END"},
 	{"year month day hour minute second dayofweek", "write extract(year FROM x), and so on"},
 	{"strftime date_format format_date", "write to_char(x, 'YYYY-MM-DD')"},
-	{"to_date strptime parse_date", "cast ISO 8601 text, as in x::date, or use make_date"},
+	{"strptime parse_date", "write to_date(x, 'YYYY-MM-DD')"},
 	{"datediff date_diff dateadd date_add date_sub timestampdiff", "subtract the times, or add an interval"},
 	{"from_unixtime", "write to_timestamp(seconds)"},
 	{"unix_timestamp", "write extract(epoch FROM x)"},
@@ -177,7 +177,7 @@ var alternatives = [][2]string{
 	{"instr locate charindex", "write strpos(text, part)"},
 	{"printf", "write format('%s', x)"},
 	{"to_number", "cast the text, as in x::numeric"},
-	{"regexp_extract regexp_substr regexp_matches", "write substring(x FROM 'pattern'), or regexp_match"},
+	{"regexp_extract regexp_substr", "write substring(x FROM 'pattern'), or regexp_match"},
 	{"to_json row_to_json array_to_json", "write to_jsonb, or jsonb_build_object"},
 	{"json_extract get_json_object jsonb_path_query jsonb_path_query_first jsonb_path_exists @? @@", "use the operators ->, ->>, #> and @>"},
 	{"jsonb_insert #-", "use jsonb_set, || and -"},
@@ -226,7 +226,7 @@ func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 	if !b.isPlain(call) || anyBad(args...) {
 		return nil
 	}
-	set, err := sqlfunc.NewSet(name, args...)
+	set, err := b.Locale.NewSet(name, args...)
 	if b.report(at, err) || b.checked(sqlfunc.Value{X: set.List}, at).Bad() {
 		return nil
 	}
@@ -261,7 +261,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 		c.Order = append(c.Order, order...)
 	}
 	c.ChecksOverflow = func() bool { return b.Corrects(FloatOverflow) }
-	a, err := sqlfunc.NewAggregate(c)
+	a, err := b.Locale.NewAggregate(c)
 	b.report(at, err)
 	return a
 }

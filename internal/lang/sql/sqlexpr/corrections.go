@@ -26,5 +26,5 @@ func (b *Binder) Corrections() []string { return slices.Sorted(slices.Values(b.c
 
 // WithoutCorrections returns a new Binder for the same file that applies no correction.
 func (b *Binder) WithoutCorrections() *Binder {
-	return &Binder{File: b.File, Functions: b.Functions, uncorrected: true}
+	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, uncorrected: true}
 }

@@ -57,13 +57,14 @@ var forms = map[string][]string{
 		"to_hex(«l¦<int4>»)", "concat(<any>, <any>)", "format('%s%% of %s', <any>, <any>)", "concat_ws(<text>, <any>, <any>)", "encode(<bytes>, «'hex'¦'base64'»)",
 		"convert_from(<bytes>, 'UTF8')", "substring(<text> FROM <regex>)", `regexp_replace(<text>, <regex>, «'X'¦'<\&>'¦'\2\1\\\x'»«¦, 'i'»)`,
 		`regexp_replace(<text>, «'[a-c]'¦'\s+'¦'^.'¦'(a)(b)?'¦'\y\w'», «''¦'[\1]'», «'g'¦'gi'»)`,
-		"to_char(<time>, <template>)", "<json> ->> «<text>¦<small>»", "<json> #>> <texts>", "jsonb_typeof(<json>)",
+		"to_char(<time>, <template>)", "to_char(<number>, <digits>)", "<json> ->> «<text>¦<small>»", "<json> #>> <texts>", "jsonb_typeof(<json>)",
 		"jsonb_extract_path_text(<json>, 'c', <text>)", "array_to_string(<array>, <text>«¦, <text>»)", "(<texts>)[<small>]", `<text> COLLATE "C"`,
 	},
 	"bytes": {"<bytes> || <bytes>", "<text>::bytea", "sha256(<bytes>)", "convert_to(<text>, 'UTF8')", "decode(encode(<bytes>, 'base64'), 'base64')"},
 	"uuid":  {"md5(<text>)::uuid"},
 	"date": {
 		"<date> «+¦-» <small>", "<small> + <date>", "<time>::date", "date(<ts>)", "make_date(2024, <small>, <small>)", "<date>::text::date",
+		"to_date(to_char(<time>, 'DD Mon YYYY'), 'DD/Mon/YYYY')",
 	},
 	"ts": {
 		"<ts> «+¦-» <iv>", "<date> «+¦-» <iv>", "<iv> + <ts>", "<time>::«timestamp¦timestamp(0)¦timestamp(3)»", "date_trunc('<unit>', <ts>)",
@@ -72,7 +73,9 @@ var forms = map[string][]string{
 	},
 	"tz": {
 		"<tz> «+¦-» <iv>", "<time>::timestamptz", "date_trunc('<unit>', «<tz>¦<date>»)", "<ts> AT TIME ZONE <zone>", "to_timestamp(«m¦i¦j»)",
-		"<time>::text::timestamptz",
+		"<time>::text::timestamptz", "date_trunc('<unit>', <tz>, <zone>)", "<ts>::text::timestamptz", "(ARRAY[<time>]::text::timestamptz[])[1]",
+		"make_timestamptz(2024, «3, 31¦10, 27», <small>, 30, 0«¦, <zone>»)", "to_timestamp(<ts>::text, 'YYYY-MM-DD HH24:MI:SS.US')",
+		"(ARRAY[<tz>]::«date¦timestamp¦text»[]::timestamptz[])[1]",
 	},
 	"iv": {
 		"<iv> «+¦-» <iv>", "- <iv>", "<iv> «*¦/» «<small>¦0.3¦2.5¦-1.75¦7»", "1.5 * <iv>", "<ts> - <time>", "age(<time>, <time>)",
@@ -111,10 +114,11 @@ var leaves = map[string]string{
 	"json": `js¦js2¦js¦js2¦'{"a":1}'::jsonb¦'[1e2, "a"]'::jsonb`, "ints": "ai¦ai¦ARRAY[1, 2]¦ARRAY[]::integer[]", "texts": "at¦at¦ARRAY['a', 'c']",
 
 	"small": "j¦j¦j¦0¦1¦2¦3¦(-1)¦(-2)", "cmp": "=¦<>¦<¦<=¦>¦>=",
-	"field": "year¦month¦day¦hour¦minute¦second¦milliseconds¦microseconds¦epoch¦dow¦isodow¦doy¦week¦isoyear¦quarter¦decade¦century¦millennium",
-	"unit":  "second¦minute¦hour¦day¦week¦month¦quarter¦year¦decade¦century¦millennium¦milliseconds",
-	"zone":  "'UTC'¦'Europe/Paris'¦'America/New_York'¦'Asia/Kolkata'",
-	"like":  `'a%'¦'%c'¦'%b%'¦'a_c'¦'_'¦'%'¦''¦'a\%c'¦'%_%_'¦'%é_à%'¦'hello%'¦'a%a%a'¦'%o_,%d'¦'a!%c'¦'%__語'`,
+	"field":  "year¦month¦day¦hour¦minute¦second¦milliseconds¦microseconds¦epoch¦dow¦isodow¦doy¦week¦isoyear¦quarter¦decade¦century¦millennium",
+	"unit":   "second¦minute¦hour¦day¦week¦month¦quarter¦year¦decade¦century¦millennium¦milliseconds",
+	"zone":   "'UTC'¦'Europe/Paris'¦'America/New_York'¦'Asia/Kolkata'¦'america/sao_paulo'",
+	"digits": "'999'¦'FM999G990D00'¦'S0999.9'¦'9,999.99MI'¦'FM9.99'",
+	"like":   `'a%'¦'%c'¦'%b%'¦'a_c'¦'_'¦'%'¦''¦'a\%c'¦'%_%_'¦'%é_à%'¦'hello%'¦'a%a%a'¦'%o_,%d'¦'a!%c'¦'%__語'`,
 	"regex": `'a'¦'^a.c$'¦'[a-c]+'¦'(\w+)\W+(\w+)'¦'\d{2}'¦'a|ab'¦'(?:^|&)id=([^&]*)'¦'\s*'¦'[[:upper:]]'¦'(a)(x)?'¦'l.*?o'¦'É'¦` +
 		`'[^\d,]'¦'(foo|ba)(.*)'¦'\ybar'¦''¦'(a*)(a*)'¦'[]%-]'¦'(?i)hello'¦'(a)+'`,
 	"template": `'YYYY-MM-DD'¦'HH24:MI:SS.US'¦'FMDay, FMDD Mon YY'¦'IYYY-"W"IW-ID'¦'Month DDD Q D'¦'hh12:mi am MS'¦'DY MONTH dy FMHH'¦''`,

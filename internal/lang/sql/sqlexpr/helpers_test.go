@@ -58,7 +58,7 @@ var columns = []column{
 	{"u", "uuid", words("00000000-0000-0000-0000-000000000000|A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11")},
 	{"d", "date", words("2024-02-29|2023-01-31|1970-01-01|1969-12-31|2000-01-01|2021-01-03|1600-03-01|2500-12-31")},
 	{"ts", "timestamp", timestamps},
-	{"tz", "timestamptz", append(words("2024-06-01T12:00:00+05:30"), timestamps...)},
+	{"tz", "timestamptz", append(words("2024-06-01T12:00:00+05:30|2024-03-30 01:30|2024-10-27 00:30|2024-10-27 01:10|2023-12-31 23:30"), timestamps...)},
 	{"iv", "interval", intervals},
 	{"iv2", "interval", intervals},
 	{"js", "jsonb", documents},

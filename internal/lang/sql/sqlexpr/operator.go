@@ -101,7 +101,7 @@ func (b *Binder) notDistinct(l, r operand, at int) sqlfunc.Value {
 	}
 	var all []*scalar.Expr
 	for i := range l {
-		x, y, err := sqlfunc.Comparable("IS DISTINCT FROM", l[i], r[i])
+		x, y, err := b.Locale.Comparable("IS DISTINCT FROM", l[i], r[i])
 		if b.report(at, err) {
 			return sqlfunc.Value{}
 		}
@@ -115,7 +115,7 @@ func (b *Binder) nullIf(l, r sqlfunc.Value, at int) sqlfunc.Value {
 	if anyBad(l, r) {
 		return sqlfunc.Value{}
 	}
-	l, r, err := sqlfunc.Comparable("NULLIF", l, r)
+	l, r, err := b.Locale.Comparable("NULLIF", l, r)
 	if b.report(at, err) {
 		return sqlfunc.Value{}
 	}
@@ -179,7 +179,7 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 	if !array.Type.Array {
 		return b.Errorf(at, "write x IN (a, b), or ANY (ARRAY[a, b])", "ANY and ALL need an array or a subquery, not %s", array.Type)
 	}
-	return b.at(at)(sqlfunc.Quantified(op, all, x, array))
+	return b.at(at)(b.Locale.Quantified(op, all, x, array))
 }
 
 func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {

@@ -32,9 +32,10 @@ const (
 
 // judge is PostgreSQL with the same rows as ours.
 type judge struct {
-	conn  *pgx.Conn
-	texts [][]*string
-	rows  *vec.Rows
+	conn   *pgx.Conn
+	locale sqlfunc.Locale
+	texts  [][]*string
+	rows   *vec.Rows
 }
 
 // each returns the text or the error of a query for each row. The query is planned once, over a table, so that
@@ -53,13 +54,17 @@ BEGIN
 	DEALLOCATE q;
 END $$`
 
-func newJudge(t *testing.T, g generator) *judge {
-	config, err := pgx.ParseConfig(testenv.Postgres(t).Database(t, testenv.CollationC))
+func newJudge(t *testing.T, g generator, locale sqlfunc.Locale) *judge {
+	options := testenv.CollationC
+	if locale.Unicode {
+		options = "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'"
+	}
+	config, err := pgx.ParseConfig(testenv.Postgres(t).Database(t, options))
 	if err != nil {
 		t.Fatal(err)
 	}
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
-	j := &judge{texts: g.rows(30)}
+	j := &judge{texts: g.rows(30), locale: locale}
 	if j.conn, err = pgx.ConnectConfig(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
@@ -81,12 +86,15 @@ func newJudge(t *testing.T, g generator) *judge {
 		}
 		script += ");"
 	}
+	script += "SET timezone = " + quote(locale.Location().String())
 	if err := j.conn.PgConn().Exec(t.Context(), script).Close(); err != nil {
 		t.Fatal(err)
 	}
 	j.rows = rowsOf(t, j.texts)
 	return j
 }
+
+func (j *judge) bind(text string) bound { return bindWith(&sqlexpr.Binder{Locale: j.locale}, text) }
 
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
@@ -96,8 +104,8 @@ func (j *judge) answers(t *testing.T, query string, n int) ([]string, error) {
 }
 
 // asText evaluates the text of a value, from a stored plan.
-func asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []string) {
-	text, _ := sqlfunc.Cast(v, sqlfunc.Text, sqlfunc.Explicit)
+func (j *judge) asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []string) {
+	text, _ := j.locale.Cast(v, sqlfunc.Text, sqlfunc.Explicit)
 	out, failures := eval(stored(t, text.X), rows)
 	for i := range rows.N {
 		switch {
@@ -113,7 +121,7 @@ func asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []string) {
 }
 
 // limits matches the errors for values that PostgreSQL has and we lack, which the reference lists.
-var limits = regexp.MustCompile(`years 1 to 9999|cannot be NaN|more than 1000 digits|one dimension`)
+var limits = regexp.MustCompile(`years 1 to 9999|cannot be NaN|has a word boundary|more than 1000 digits|one dimension`)
 
 func agree(got, want string) bool {
 	return got == want || isFailure(got) && (isFailure(want) || limits.MatchString(got))
@@ -132,7 +140,7 @@ func roughly(tolerance float64) func(got, want string) bool {
 func (j *judge) check(t *testing.T, text string, same func(got, want string) bool) {
 	t.Helper()
 	want, err := j.answers(t, "SELECT ("+text+")::text FROM sample WHERE id = $1", j.rows.N)
-	b := bind(text)
+	b := j.bind(text)
 	switch {
 	case len(b.errs) > 0:
 		valid := err == nil && !slices.ContainsFunc(want, isFailure)
@@ -151,9 +159,9 @@ func (j *judge) check(t *testing.T, text string, same func(got, want string) boo
 	if !slices.ContainsFunc(want, func(s string) bool { return !isFailure(s) }) && j.hasFailingConstant(t, text) {
 		return
 	}
-	got := asText(t, b.Value, j.rows)
+	got := j.asText(t, b.Value, j.rows)
 	for i := range got {
-		if !same(got[i], want[i]) && (isFailure(got[i]) == isFailure(want[i]) || !skipsOperands(text, b)) {
+		if !same(got[i], want[i]) && (isFailure(got[i]) == isFailure(want[i]) || !j.skipsOperands(text, b)) {
 			t.Errorf("%s\n\tis %q, but %q in PostgreSQL, for%s", text, got[i], want[i], j.describeRow(b.X, i))
 			return
 		}
@@ -166,7 +174,7 @@ func (j *judge) check(t *testing.T, text string, same func(got, want string) boo
 // it needless, as in 1/0 + NULL. They do not always choose the same.
 func (j *judge) hasFailingConstant(t *testing.T, text string) bool {
 	return slices.ContainsFunc(parenthesized(text), func(part string) bool {
-		if len(bind(part).errs) == 0 {
+		if len(j.bind(part).errs) == 0 {
 			return false
 		}
 		want, err := j.answers(t, "SELECT "+part+"::text WHERE $1 = 0", 1)
@@ -177,10 +185,10 @@ func (j *judge) hasFailingConstant(t *testing.T, text string) bool {
 // skipsOperands reports whether a constant makes an operand needless, so that it need not fail: either the whole
 // expression is a constant although it reads columns, or a part of it is always null. PostgreSQL computes fewer constants
 // in advance than we do, and more for some functions.
-func skipsOperands(text string, b bound) bool {
-	reads := func(part string) bool { b := bind(part); return !b.Bad() && len(b.X.Columns()) > 0 }
+func (j *judge) skipsOperands(text string, b bound) bool {
+	reads := func(part string) bool { b := j.bind(part); return !b.Bad() && len(b.X.Columns()) > 0 }
 	return slices.ContainsFunc(parenthesized(text), func(part string) bool {
-		p := bind(part)
+		p := j.bind(part)
 		return !p.Bad() && p.X.Op == scalar.Constant && p.X.Value.IsNull() || b.X.Op == scalar.Constant && reads(part)
 	})
 }
@@ -265,13 +273,19 @@ func sameNumber(v value.Value, text string) bool {
 	return v.String() == text
 }
 
-func TestAgainstPostgreSQL(t *testing.T) {
+func TestAgainstPostgreSQL(t *testing.T) { compareForms(t, sqlfunc.Locale{}) }
+
+func TestAgainstPostgreSQLInALocale(t *testing.T) {
+	compareForms(t, sqlfunc.Locale{Zone: "Europe/Paris", Unicode: true})
+}
+
+func compareForms(t *testing.T, locale sqlfunc.Locale) {
 	rounds, random := 1, 300
 	if testenv.Full() {
 		rounds, random = 10, 20_000
 	}
 	g := generator{rand.New(rand.NewPCG(1, uint64(random)))}
-	j := newJudge(t, g)
+	j := newJudge(t, g, locale)
 
 	t.Run("each form", func(t *testing.T) {
 		for _, class := range slices.Sorted(maps.Keys(forms)) {
@@ -299,7 +313,7 @@ func TestAgainstPostgreSQL(t *testing.T) {
 		for range random / 5 {
 			text := g.fill(regexForms[g.IntN(len(regexForms))], "", 0)
 			text = strings.Replace(text, "PATTERN", g.pattern(2), 1)
-			if len(bind(text).errs) == 0 { // many are refused on purpose
+			if len(j.bind(text).errs) == 0 { // many are refused on purpose
 				j.check(t, text, agree)
 				accepted++
 			}
@@ -385,11 +399,13 @@ var aggregateForms = []string{
 	"jsonb_object_agg(coalesce(<text>, ''), <any> ORDER BY id)", "mode() WITHIN GROUP (ORDER BY «<int>¦<text>¦m / 3¦ai» «¦DESC»)",
 	"percentile_disc(«0¦0.5¦0.9¦1¦NULL::float8») WITHIN GROUP (ORDER BY «<exact>¦<text>¦d» «¦DESC»)",
 	"percentile_cont(«0¦0.5¦0.9¦1») WITHIN GROUP (ORDER BY <exact> «¦DESC»)", "regr_count(j, m)",
+	"«bit_and¦bit_or¦bit_xor»(«s¦i¦j¦l»)", "jsonb_agg(DISTINCT tz)",
 }
 
 var floatAggregateForms = []string{
 	"«sum¦avg»(«¦DISTINCT» «j::real¦m::float8»)", "«min¦max»(abs(<float>))", "«variance¦var_pop¦stddev¦stddev_pop»(«j::real¦m::float8»)",
 	"«corr¦covar_pop¦covar_samp¦regr_slope¦regr_intercept»(id * id + 0.5, j + sqrt(id))",
+	"regr_«avgx¦avgy¦sxx¦syy¦sxy¦r2»(«id * id + 0.5¦1», «j + sqrt(id)¦2»)",
 }
 
 // groupOf assigns the rows to groups of different sizes. The group 0 is empty.
@@ -400,7 +416,7 @@ const groups = 7
 func (j *judge) checkAggregate(t *testing.T, text string, same func(got, want string) bool) {
 	t.Helper()
 	want, err := j.answers(t, "SELECT ("+text+")::text FROM sample WHERE floor(sqrt(id)) + 1 = $1", groups)
-	b := bind(text)
+	b := j.bind(text)
 	if err != nil || len(b.errs) > 0 {
 		t.Errorf("%s: %v; PostgreSQL: %v", text, b.errs, err)
 		return
@@ -410,7 +426,7 @@ func (j *judge) checkAggregate(t *testing.T, text string, same func(got, want st
 	for _, p := range b.parts {
 		results.Cols = append(results.Cols, j.accumulate(t, p))
 	}
-	for i, got := range asText(t, b.Value, results) {
+	for i, got := range j.asText(t, b.Value, results) {
 		if !same(got, want[i]) {
 			t.Errorf("%s\n\tis %q, but %q in PostgreSQL, for group %d", text, got, want[i], i)
 			return
@@ -480,13 +496,14 @@ func reduce(t *testing.T, p sqlfunc.Part, all []value.Value) value.Value {
 var setForms = []string{
 	"unnest(«<array>¦am»)", "generate_series(j, «5¦s % 9¦l % 9»«¦, j¦, -2»)", "generate_series(«d¦ts», d + 70, «'1 mon'¦'30 days 1 hour'¦'-1 day'»)",
 	"jsonb_array_elements«¦_text»(js)", "jsonb_each«¦_text»(js)", "jsonb_object_keys(js)", "string_to_table(t, ','«¦, 'a'»)",
-	"regexp_split_to_table(t, <regex>)",
+	"regexp_split_to_table(t, <regex>)", "regexp_matches(t, <regex>)", `regexp_matches(t, «'(\w)(b)?'¦'[A,]'», «'g'¦'gi'»)`,
+	"generate_series(tz - interval '2 days', tz + interval '2 days', «'1 day'¦'24 hours'¦'1 day 7 hours'»)",
 }
 
 func (j *judge) checkSet(t *testing.T, text string) {
 	t.Helper()
-	b := bind(text)
-	b.Binder = new(sqlexpr.Binder)
+	b := j.bind(text)
+	b.Binder = &sqlexpr.Binder{Locale: j.locale}
 	set := b.SetReturning(b.node.GetFuncCall(), b.table)
 	if set == nil {
 		t.Fatalf("%s: %v", text, b.Errors())
@@ -500,7 +517,7 @@ func (j *judge) checkSet(t *testing.T, text string) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		texts := asText(t, column, &vec.Rows{N: lists.Elems.Len(), Cols: []*vec.Column{lists.Elems}})
+		texts := j.asText(t, column, &vec.Rows{N: lists.Elems.Len(), Cols: []*vec.Column{lists.Elems}})
 		for row := range j.rows.N {
 			got := ""
 			if failures[row] != "" {

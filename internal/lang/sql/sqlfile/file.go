@@ -9,6 +9,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -18,6 +19,7 @@ import (
 type File struct {
 	*parse.File
 	Settings []Option
+	Locale   sqlfunc.Locale
 	Tables   []*Table
 	Views    []*Query // the materialized ones
 	Sinks    []*Query
@@ -51,6 +53,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	parsed, errs := parse.Parse(name, []byte(text))
 	r := &reader{File: &File{File: parsed, Errors: errs}, functions: functions, keepsBytes: keepsBytes, targets: map[string]*target{}}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
+	r.readLocale()
 	for _, s := range parsed.Statements {
 		if insert := s.Stmt.GetInsertStmt(); insert != nil {
 			r.targets[insert.Relation.Relname] = nil
@@ -80,7 +83,7 @@ type target struct {
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
-	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions}
+	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale}
 }
 
 func (r *reader) errorf(at int, hint, format string, args ...any) {

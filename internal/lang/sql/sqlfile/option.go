@@ -35,6 +35,9 @@ func (r *reader) skipBlank(at int) int {
 }
 
 func (r *reader) set(s *ast.VariableSetStmt, at int) {
+	if localeSetters[strings.ToLower(s.Name)] != nil { // readLocale has read it
+		return
+	}
 	if s.Kind != ast.VariableSetKind_VAR_SET_VALUE {
 		r.errorf(at, "as in SET batch.max_records = 50000", "SET needs a name and a value")
 		return

@@ -24,7 +24,17 @@ const (
 	frameUnboundedFollowing = 0x80
 	framePreceding          = 0x800
 	frameFollowing          = 0x2000
-	frameExcludes           = 0x38000
+	frameExclusions         = 0x38000
+)
+
+// exclusion says which rows EXCLUDE takes out of a frame. Its values are bits of ast.WindowDef.FrameOptions.
+type exclusion int32
+
+const (
+	excludeNothing exclusion = 0
+	excludeRow     exclusion = 0x8000  // the current row
+	excludeGroup   exclusion = 0x10000 // the current row and those that tie with it
+	excludeTies    exclusion = 0x20000 // only those that tie with it
 )
 
 // frameMode says what the bounds of a frame count.
@@ -48,6 +58,7 @@ const (
 type frame struct {
 	mode       frameMode
 	start, end bound
+	exclude    exclusion
 }
 
 type bound struct {
@@ -67,7 +78,7 @@ func (f frame) equal(o frame) bool {
 	equal := func(a, b bound) bool {
 		return a.side == b.side && a.unbounded == b.unbounded && (!a.hasOffset() || same(a.offset, b.offset))
 	}
-	return f.mode == o.mode && equal(f.start, o.start) && equal(f.end, o.end)
+	return f.mode == o.mode && f.exclude == o.exclude && equal(f.start, o.start) && equal(f.end, o.end)
 }
 
 // reversed returns the frame that has the same rows in the opposite order.
@@ -83,17 +94,14 @@ func (w *windows) frame(def *ast.WindowDef, order []sortKey) frame {
 	if options&frameExplicit == 0 {
 		return defaultFrame
 	}
-	var f frame
+	f := frame{exclude: exclusion(options & frameExclusions)}
 	if options&frameRows != 0 {
 		f.mode = byRows
 	} else if options&frameGroups != 0 {
 		f.mode = byGroups
 	}
 	f.start, f.end = w.bound(f.mode, options, def.StartOffset, order), w.bound(f.mode, options>>1, def.EndOffset, order)
-	switch {
-	case options&frameExcludes != 0:
-		w.Errorf(at, "subtract the row's own value, or use a subquery", "EXCLUDE is not supported in a frame")
-	case f.mode == byGroups && len(order) == 0:
+	if f.mode == byGroups && len(order) == 0 {
 		w.Errorf(at, "", "GROUPS needs an ORDER BY")
 	}
 	return f
@@ -167,6 +175,11 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 	for _, f := range p.frames {
 		f.frame = f.simplified(unique, len(p.order) > 0)
 		switch {
+		case f.exclude != excludeNothing:
+			p.rank(algebra.RowNumber)
+			if f.exclude != excludeRow || f.mode == byGroups {
+				p.rank(algebra.Dense)
+			}
 		case f.mode == byGroups:
 			p.rank(algebra.Dense)
 		case f.mode != byRows:
@@ -224,6 +237,10 @@ func (f frame) width() int64 { return f.end.distance() - f.start.distance() + 1 
 func (f frame) simplified(unique, ordered bool) frame {
 	offsets := f.start.hasOffset() || f.end.hasOffset()
 	switch {
+	case f.exclude != excludeNothing: // joinFrames needs a position for the bounds
+		if f.mode == byRange && !offsets {
+			f.mode = byGroups
+		}
 	case f.start.unbounded && f.end.unbounded, f.mode != byRows && !ordered:
 		return wholePartition
 	case unique && (f.mode == byGroups || !offsets):
@@ -246,7 +263,7 @@ func (p *partitions) add(f *framed) {
 	case f.equal(wholePartition):
 		over.Op = algebra.Aggregate
 		p.joinBack(over, p.keys)
-	case reach.end.side != current && reach.lags() == 0:
+	case f.exclude != excludeNothing, reach.end.side != current && reach.lags() == 0:
 		p.joinFrames(f)
 	case reach.mode == byRows:
 		over.Order, over.Ties = exact, p.ties
@@ -259,7 +276,8 @@ func (p *partitions) add(f *framed) {
 	default:
 		// The operator's range reaches back from an ascending timestamp.
 		last := order[len(order)-1]
-		if f.mode == byRange && f.start.hasOffset() && f.end.side == current && !last.Descending && p.base.Column(last.Column).Type == types.Time.Type {
+		reachesBack := f.mode == byRange && f.start.hasOffset() && f.end.side == current && !last.Descending
+		if reachesBack && p.base.Column(last.Column).Type == types.Time.Type && !p.countsLocalDays(f.start) {
 			over.Range, _ = sqlfunc.Duration(f.start.offset)
 		}
 		if over.Range <= 0 {
@@ -269,6 +287,11 @@ func (p *partitions) add(f *framed) {
 		over.Order = []algebra.Sort{last}
 		p.node = over
 	}
+}
+
+// countsLocalDays reports whether a bound of a RANGE is a number of days whose length the time zone can change.
+func (p *partitions) countsLocalDays(b bound) bool {
+	return p.Locale.Zone != "" && p.order[0].Type.Is(sqlfunc.Timestamptz) && sqlfunc.HasCalendarPart(b.offset)
 }
 
 // lagged gives each row the results that an Over has for the row n before it.
@@ -334,7 +357,9 @@ func (p *partitions) spreadRows(f *framed) {
 	groups, renamed := p.onCopy(&algebra.Node{Op: algebra.Aggregate, Keys: p.keys, Calls: f.list, Into: f.into}, position.Column)
 	var distances []*expr
 	for d := range f.width() {
-		distances = append(distances, algebra.Int(f.start.distance()+d))
+		if distance := f.start.distance() + d; distance != 0 || f.exclude == excludeNothing {
+			distances = append(distances, algebra.Int(distance))
+		}
 	}
 	distance := p.ids.New("distance", types.Int.Type)
 	rows, owner := p.ids.Compute(constants(groups.In[0], distances, distance), "position",
@@ -347,12 +372,13 @@ func (p *partitions) spreadRows(f *framed) {
 
 // joinFrames computes any frame. Unless it is a narrow one, it becomes a correlated subquery over the rows of the partition.
 func (p *partitions) joinFrames(f *framed) {
-	if f.mode != byRange && !f.start.unbounded && !f.end.unbounded && f.width() > 0 && f.width() <= maxSpread {
+	if f.canSpread() {
 		p.spreadRows(f)
 		return
 	}
+	compared := p.excludedBy(f.exclude)
 	total, renamed := p.onCopy(&algebra.Node{Op: algebra.Aggregate, Calls: f.list, Into: f.into, Settings: algebra.Settings{Total: true}},
-		reads(p.position(f.mode).Value)...)
+		reads(append(compared, p.position(f.mode).Value)...)...)
 	rows := total.In[0]
 	inFrame := algebra.Matching(p.node, p.keys, rows, renamed.All(p.keys))
 	if f.mode == byRange && !f.start.hasOffset() && !f.end.hasOffset() { // the rows that tie
@@ -363,7 +389,42 @@ func (p *partitions) joinFrames(f *framed) {
 		other := mapped(position.Value, renamed.Expr)
 		inFrame = append(inFrame, p.reaches(position, other, f.start, after), p.reaches(position, other, f.end, before))
 	}
+	if f.exclude != excludeNothing {
+		inFrame = append(inFrame, notExcluded(compared, renamed))
+	}
 	p.node = algebra.NewJoin(algebra.Inner, p.node, total.On(algebra.Where(rows, inFrame...)))
+}
+
+// canSpread reports whether a frame is narrow, and excludes at most its own position.
+func (f frame) canSpread() bool {
+	if f.mode == byRange || f.start.unbounded || f.end.unbounded || f.width() > maxSpread {
+		return false
+	}
+	excludesPosition := f.mode == byRows && f.exclude == excludeRow || f.mode == byGroups && f.exclude == excludeGroup
+	return f.exclude == excludeNothing && f.width() > 0 || excludesPosition && f.width() > 1
+}
+
+// excludedBy returns the rank that the excluded rows share with the current one. For EXCLUDE TIES, the row number follows.
+func (p *partitions) excludedBy(e exclusion) []sqlfunc.Value {
+	switch e {
+	case excludeRow:
+		return []sqlfunc.Value{p.rank(algebra.RowNumber)}
+	case excludeGroup:
+		return []sqlfunc.Value{p.rank(algebra.Dense)}
+	case excludeTies:
+		return []sqlfunc.Value{p.rank(algebra.Dense), p.rank(algebra.RowNumber)}
+	default:
+		return nil
+	}
+}
+
+// notExcluded returns the condition that another row stays in the current row's frame, given the result of excludedBy.
+func notExcluded(ranks []sqlfunc.Value, other algebra.Renaming) *expr {
+	stays := sqlfunc.Compare("<>", other.Expr(ranks[0].X), ranks[0].X)
+	if len(ranks) > 1 {
+		return sqlfunc.Or(stays, sqlfunc.Compare("=", other.Expr(ranks[1].X), ranks[1].X))
+	}
+	return stays
 }
 
 // position returns what the offsets of a frame are added to.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -19,7 +20,7 @@ func (s *scope) Subquery(link *ast.SubLink) sqlfunc.Value {
 	case link.SubLinkType == ast.SubLinkType_EXPR_SUBLINK:
 		return s.scalarSubquery(link)
 	case !isQuantified(link):
-		return s.Errorf(int(link.Location), "write (SELECT array_agg(x ORDER BY y) FROM ...)", "ARRAY(SELECT ...) is not supported")
+		return s.arraySubquery(link)
 	}
 	q, ok := s.quantified(link)
 	if !ok {
@@ -77,6 +78,31 @@ func (s *scope) scalarSubquery(link *ast.SubLink) sqlfunc.Value {
 	total.Total = true
 	s.attach(algebra.Inner, total)
 	return v
+}
+
+// arraySubquery binds ARRAY(SELECT ...) as array_agg in the order of the subquery. Without rows, it is the empty array.
+func (s *scope) arraySubquery(link *ast.SubLink) sqlfunc.Value {
+	r, at := s.subquery(link), int(link.Location)
+	switch {
+	case r.unknown:
+		return sqlfunc.Value{}
+	case len(r.columns) != 1:
+		return s.Errorf(at, "combine them with jsonb_build_array", "the subquery of ARRAY must have one column, and this has %d", len(r.columns))
+	}
+	element := s.typed(r.columns[0].Value, r.columns[0].at)
+	if s.failed() {
+		return sqlfunc.Value{}
+	}
+	list, err := s.Locale.NewAggregate(sqlfunc.AggregateCall{Name: "array_agg", Args: []sqlfunc.Value{element}, Order: sortKeysOf(r.order)})
+	if err != nil {
+		return s.Errorf(at, "", "%v", err)
+	}
+	g := &grouping{binder: s.binder, input: r.node}
+	v := finish(list, g.call)
+	total := g.groups()
+	total.Total = true
+	s.attach(algebra.Inner, total)
+	return sqlfunc.FirstNotNull(v, sqlfunc.Constant(v.Type, value.ListOf(nil)))
 }
 
 // attach joins a subquery that has at most one row. If it can fail, it is joined only to the rows for which the

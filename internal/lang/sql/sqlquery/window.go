@@ -1,6 +1,7 @@
 package sqlquery
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
@@ -51,11 +52,12 @@ type session struct {
 // windowFunctions has the least and the most arguments of each function that is no aggregate.
 var windowFunctions = map[string][2]int{
 	"row_number": {0, 0}, "rank": {0, 0}, "dense_rank": {0, 0}, "percent_rank": {0, 0}, "cume_dist": {0, 0}, "ntile": {1, 1},
-	"lag": {1, 3}, "lead": {1, 3}, "first_value": {1, 1}, "last_value": {1, 1}, "session_start": {2, 2},
+	"lag": {1, 3}, "lead": {1, 3}, "first_value": {1, 1}, "last_value": {1, 1}, "nth_value": {2, 2},
+	"session_start": {2, 2},
 }
 
 const windowFunctionNames = "row_number, rank, dense_rank, percent_rank, cume_dist, ntile, lag, lead, first_value, last_value, " +
-	"session_start"
+	"nth_value, session_start"
 
 func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 	name, at := sqlexpr.FuncName(call), int(call.Location)
@@ -81,6 +83,8 @@ func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 		return mapped(w.value(call.Args[0]), func(x *expr) *expr {
 			return o.over(f, algebra.Call{Fn: fn.Name, Args: []*expr{x, o.rank(algebra.RowNumber).X}}, x.Type)
 		})
+	case "nth_value":
+		return w.nth(call, o, f)
 	case "session_start":
 		return w.session(call, def, o)
 	case "percent_rank", "cume_dist", "ntile":
@@ -220,6 +224,21 @@ func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.V
 		return mapped(values[0], lag)
 	}
 	return sqlexpr.IfValue(sqlfunc.NotNull(lag(sqlfunc.True())), mapped(values[0], lag), values[1])
+}
+
+// nth binds nth_value, which lists the rows of the frame. If that starts with the partition, it lists only the row of
+// that number.
+func (w *windows) nth(call *ast.FuncCall, o *ordering, f frame) sqlfunc.Value {
+	v := w.value(call.Args[0])
+	n, ok := w.constant(call.Args[1], "the number of the row", 1, math.MaxInt32)
+	if v.Bad() || !ok {
+		return sqlfunc.Value{}
+	}
+	number, filter := o.rank(algebra.RowNumber), sqlfunc.True()
+	if f.start.unbounded && f.exclude == excludeNothing {
+		filter, n = sqlfunc.Compare("=", number.X, algebra.Int(n)), 1
+	}
+	return finish(sqlfunc.Nth(v, n, number, filter), func(c algebra.Call, t types.Type) *expr { return o.over(f, c, t) })
 }
 
 // share binds the functions that relate a row's rank to the size of its partition.

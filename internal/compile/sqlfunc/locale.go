@@ -1,0 +1,88 @@
+package sqlfunc
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/format/pgtext"
+)
+
+// Locale holds the settings that the meaning of an expression depends on. The zero Locale is UTC with the case rules of
+// C, and the package's functions Call and Cast use that.
+//
+// An expression that depends on a setting has its value as a constant. So a change of the Locale changes exactly the
+// plans whose results it can affect.
+type Locale struct {
+	// Zone is the name of the time zone. It is empty for UTC.
+	Zone string
+	// Unicode gives all letters a case and a class, as the lc_ctype C.UTF-8 does. Otherwise only A to Z have them.
+	Unicode bool
+}
+
+// namesOfUTC are the zones that have always been at UTC, without the region Etc.
+var namesOfUTC = []string{"UTC", "UCT", "Universal", "Zulu", "GMT", "GMT0", "GMT+0", "GMT-0", "Greenwich"}
+
+// WithZone returns the Locale after SET timezone.
+func (l Locale) WithZone(name string) (Locale, error) {
+	zone, err := pgtext.LoadZone(name)
+	if err != nil {
+		return l, err
+	}
+	l.Zone = zone.String()
+	if slices.Contains(namesOfUTC, strings.TrimPrefix(l.Zone, "Etc/")) {
+		l.Zone = ""
+	}
+	return l, nil
+}
+
+// WithCtype returns the Locale after SET lc_ctype.
+func (l Locale) WithCtype(name string) (Locale, error) {
+	switch lower(name) {
+	case "c", "posix":
+		l.Unicode = false
+	case "c.utf-8", "c.utf8":
+		l.Unicode = true
+	default:
+		return l, mistake("write 'C.UTF-8', which gives all letters a case, or 'C'", "the locale %.40q is not supported", name)
+	}
+	return l, nil
+}
+
+// Location returns the time zone.
+func (l Locale) Location() *time.Location {
+	zone, err := pgtext.LoadZone(l.Zone)
+	if err != nil { // the name is empty, because WithZone has checked any other
+		return time.UTC
+	}
+	return zone
+}
+
+// localFunc builds a call from the converted arguments. It returns the zero Value where the Locale makes no difference.
+type localFunc func(l Locale, args []Value) (Value, error)
+
+// localRewrite defines a function in terms of others, whose meaning may depend on the Locale.
+//
+//go:noinline
+func localRewrite(signature string, bind localFunc) {
+	f, _ := parseSignature(signature)
+	f.local = bind
+	byName[f.name] = append(byName[f.name], f)
+}
+
+// localized has the local form of functions that are defined for the zero Locale, by their names and parameters.
+var localized = map[string]localFunc{}
+
+// apply is function.apply in this Locale.
+func (l Locale) apply(f *function, args []Value, element Type) (Value, error) {
+	local := f.local
+	if local == nil {
+		local = localized[f.id]
+	}
+	if local != nil {
+		if v, err := local(l, args); err != nil || !v.Bad() {
+			return v, err
+		}
+	}
+	return f.apply(args, element)
+}

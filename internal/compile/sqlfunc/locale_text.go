@@ -1,0 +1,105 @@
+package sqlfunc
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"unicode"
+)
+
+// This file has what Locale.Unicode changes: the case of letters, and the classes of regular expressions. Like the C
+// library that PostgreSQL asks, it maps one character to one, so ß has no upper case.
+
+var (
+	unicodeLower   = helper("unicode_lower(text) text", pure1(strings.ToLower))
+	unicodeUpper   = helper("unicode_upper(text) text", pure1(strings.ToUpper))
+	unicodeInitcap = helper("unicode_initcap(text) text", pure1(func(s string) string {
+		inWord := false
+		return strings.Map(func(r rune) rune {
+			convert := unicode.ToUpper
+			if inWord {
+				convert = unicode.ToLower
+			}
+			inWord = isUnicodeAlphanumeric(r)
+			return convert(r)
+		}, s)
+	}))
+)
+
+func init() {
+	localized["lower(text)"] = inUnicode(unicodeLower)
+	localized["upper(text)"] = inUnicode(unicodeUpper)
+	localized["initcap(text)"] = inUnicode(unicodeInitcap)
+}
+
+// inUnicode is the localFunc of a function that a helper replaces under Locale.Unicode.
+func inUnicode(f *function) localFunc {
+	return func(l Locale, args []Value) (Value, error) {
+		if !l.Unicode {
+			return Value{}, nil
+		}
+		return f.apply(args, Type{})
+	}
+}
+
+func isUnicodeAlphanumeric(r rune) bool {
+	return unicode.In(r, unicode.Letter, unicode.Nd, unicode.Nl, unicode.Other_Alphabetic, unicode.Other_Lowercase, unicode.Other_Uppercase)
+}
+
+// unicodeClasses has the members of each class that Locale.Unicode extends. It is nil for one that is not supported.
+var unicodeClasses = map[string]func(rune) bool{
+	"alnum": isUnicodeAlphanumeric,
+	"alpha": func(r rune) bool { return isUnicodeAlphanumeric(r) && (r < '0' || r > '9') },
+	"word":  func(r rune) bool { return isUnicodeAlphanumeric(r) || r == '_' },
+	"lower": func(r rune) bool {
+		return unicode.In(r, unicode.Lower, unicode.Other_Lowercase) || unicode.ToUpper(r) != r
+	},
+	"upper": func(r rune) bool {
+		return unicode.In(r, unicode.Upper, unicode.Other_Uppercase) || unicode.ToLower(r) != r
+	},
+	"space": func(r rune) bool { return unicode.IsSpace(r) && !strings.ContainsRune("\u0085\u00a0\u2007\u202f", r) },
+	"graph": nil, "print": nil, "punct": nil,
+}
+
+// unicodeRanges caches the results of rangesOf, by class.
+var unicodeRanges sync.Map
+
+// rangesOf writes the members of a class such as [:alpha:] or [:^word:] as ranges for a bracket expression. A class that
+// Locale.Unicode does not extend stays as it is. ok is false if the class is not supported.
+func rangesOf(class string) (ranges string, ok bool) {
+	name, negated := strings.CutPrefix(strings.Trim(class, "[:]"), "^")
+	member, extended := unicodeClasses[name]
+	if member == nil {
+		return class, !extended
+	}
+	if known, ok := unicodeRanges.Load(class); ok {
+		return known.(string), true
+	}
+	var text []byte
+	for r := rune(0); r <= unicode.MaxRune; r++ {
+		if member(r) == negated {
+			continue
+		}
+		first := r
+		for r < unicode.MaxRune && member(r+1) != negated {
+			r++
+		}
+		text = fmt.Appendf(text, `\x{%x}-\x{%x}`, first, r)
+	}
+	unicodeRanges.Store(class, string(text))
+	return string(text), true
+}
+
+// otherCases writes the other case of each letter of a range, unless the range has that too.
+func otherCases(from, to rune) (text []byte) {
+	for _, letters := range unicode.CaseRanges {
+		for r := max(from, rune(letters.Lo)); r <= min(to, rune(letters.Hi)); r++ {
+			for _, other := range []rune{unicode.ToLower(r), unicode.ToUpper(r)} {
+				if other < from || other > to {
+					text = append(text, string(other)...)
+				}
+			}
+		}
+	}
+	return text
+}

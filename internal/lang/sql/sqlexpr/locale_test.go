@@ -1,0 +1,93 @@
+//go:build realsql
+
+package sqlexpr_test
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+func TestEveryZoneOfPostgreSQLInLowerCase(t *testing.T) {
+	j := newJudge(t, generator{rand.New(rand.NewPCG(1, 1))}, sqlfunc.Locale{})
+	var names []string
+	const query = `SELECT array_agg(name) FROM pg_timezone_names WHERE name ~ '^[A-Z].*/'`
+	if err := j.conn.QueryRow(t.Context(), query).Scan(&names); err != nil || len(names) < 400 {
+		t.Fatalf("%d zones: %v", len(names), err)
+	}
+	for _, name := range names {
+		locale, err := sqlfunc.Locale{}.WithZone(strings.ToLower(name))
+		isUTC := locale.Zone == "" && strings.HasPrefix(name, "Etc/")
+		if err != nil || locale.Zone != name && !isUTC {
+			t.Errorf("%s in lower case is %q: %v", name, locale.Zone, err)
+		}
+	}
+}
+
+// The scripts of these ranges are the same in all recent versions of Unicode.
+func TestCasesAndClassesOfCharacters(t *testing.T) {
+	j := newJudge(t, generator{rand.New(rand.NewPCG(1, 1))}, sqlfunc.Locale{Unicode: true})
+	var all []rune
+	for _, span := range [][2]rune{{1, 0x2ff}, {0x370, 0x6ff}, {0x900, 0x97f}, {0x1e00, 0x209c}, {0x2100, 0x218b}, {0x3000, 0x30ff}} {
+		for r := span[0]; r <= span[1]; r++ {
+			if !unicode.Is(unicode.Cn, r) {
+				all = append(all, r)
+			}
+		}
+	}
+	text := quote(string(all))
+	for _, name := range words("lower|upper|initcap") {
+		j.check(t, name+"("+text+")", agree)
+	}
+	for _, class := range words(`\w|\W|\s|[\S]|\d|[[:alpha:]]|[^[:alnum:]]|[[:lower:]]|[[:upper:]]|[[:blank:]]|(?i)[À-Ö]|(?i)[^а-я]|(?i)É`) {
+		j.check(t, "regexp_replace("+text+", "+quote(class)+", '', 'g')", agree)
+	}
+}
+
+func formatRounds() int {
+	if testenv.Full() {
+		return 3000
+	}
+	return 150
+}
+
+func TestFormatsOfNumbers(t *testing.T) {
+	g := generator{rand.New(rand.NewPCG(1, 1))}
+	j := newJudge(t, g, sqlfunc.Locale{})
+	const digits = "«9¦0¦99¦990¦099¦909¦9,999¦9G999G990¦999999999999999999»«¦¦.9¦.0¦D99¦.00¦.09¦.90¦.999999999»"
+	forms := []string{"«¦$¦L¦\"n \"»«¦¦S¦MI¦SG¦s»" + digits, digits + "«S¦MI¦SG¦PR¦mi»"}
+	for range formatRounds() {
+		format := g.fill("«¦FM¦fm»"+forms[g.IntN(2)]+"«¦¦%¦ \"kg\"»", "", 0)
+		j.check(t, "to_char("+g.oneOf("s¦i¦l¦m¦m¦m2¦n¦r¦f¦m::float8")+", "+quote(format)+")", agree)
+	}
+}
+
+func TestReadingTimesByAFormat(t *testing.T) {
+	g := generator{rand.New(rand.NewPCG(1, 1))}
+	j := newJudge(t, g, sqlfunc.Locale{Zone: "America/New_York"})
+	const (
+		dates = `YYYY-MM-DD¦YYYYMMDD¦DD/MM/YY¦FMDD FMMonth YYYY¦Dy, DD MON YYYY¦YYYY DDD¦IYYY-"W"IW-ID¦MM.YYY¦Day Month DD YYYY¦YYMMDD`
+		times = `¦¦ HH24:MI¦"T"HH24:MI:SS.MS¦ HH12:MI:SS am¦ HH24MISS¦ HH:MI¦ HH24:MI:SS.US`
+	)
+	punctuation := regexp.MustCompile(`[-/:. ]`)
+	for range formatRounds() {
+		format := g.oneOf(dates) + g.oneOf(times)
+		written := format
+		if g.IntN(3) == 0 { // another separator, or none
+			written = punctuation.ReplaceAllStringFunc(format, func(s string) string { return g.oneOf(s + "¦" + s + "¦/¦ ¦  ¦") })
+		}
+		if len(j.bind("to_char(ts, "+quote(written)+")").errs) > 0 { // two keywords have become another one
+			written = format
+		}
+		text := "to_char(ts + j * interval '17 hours', " + quote(written) + ")"
+		if g.IntN(4) == 0 {
+			text, format = text+" || "+g.oneOf("' +05:30'¦' -03'¦'-03:15'¦' 02:00'¦' +16'"), format+" TZH:TZM"
+		}
+		j.check(t, g.oneOf("to_date¦to_timestamp¦to_timestamp")+"("+text+", "+quote(format)+")", agree)
+	}
+}

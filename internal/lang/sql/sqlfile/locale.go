@@ -1,0 +1,45 @@
+package sqlfile
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// localeSetters has the settings of PostgreSQL that a file can change.
+var localeSetters = map[string]func(sqlfunc.Locale, string) (sqlfunc.Locale, error){
+	"timezone": sqlfunc.Locale.WithZone,
+	"lc_ctype": sqlfunc.Locale.WithCtype,
+}
+
+// readLocale reads SET timezone and SET lc_ctype. They hold for the whole file, wherever they stand.
+func (r *reader) readLocale() {
+	first := map[string]int{}
+	for _, statement := range r.Statements {
+		s := statement.Stmt.GetVariableSetStmt()
+		name, at := strings.ToLower(s.GetName()), r.skipBlank(int(statement.StmtLocation))
+		set := localeSetters[name]
+		if set == nil {
+			continue
+		}
+		if earlier, repeated := first[name]; repeated {
+			line, _ := r.Position(earlier)
+			r.errorf(at, "remove one of them; it holds for the whole file", "%s is given twice; the first is in line %d", name, line)
+			continue
+		}
+		first[name] = at
+		if len(s.Args) != 1 || s.Args[0].GetAConst().GetSval() == nil {
+			r.errorf(at, "as in SET timezone = 'Europe/Paris' or SET lc_ctype = 'C.UTF-8'", "%s needs one name", name)
+			continue
+		}
+		written := s.Args[0].GetAConst()
+		var err error
+		r.Locale, err = set(r.Locale, written.GetSval().Sval)
+		if m, ok := errors.AsType[*sqlfunc.Mistake](err); ok {
+			r.errorf(int(written.Location), m.Hint, "%s", m.Msg)
+		} else if err != nil {
+			r.errorf(int(written.Location), "", "%v", err)
+		}
+	}
+}
