@@ -19,6 +19,8 @@ type Report struct {
 	BatchDependent []Remark
 	// Warnings describe what is valid but probably not intended, and what to do about it.
 	Warnings []string
+	// Skipped counts the statements of a file in SQL that have no meaning for a pipeline, by kind.
+	Skipped []Remark
 	// SinkStates lists, by sink, the states that its rows depend on.
 	SinkStates map[string][]string
 }

@@ -3,7 +3,10 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
 // EveryState stands for all states in a list of states to rebuild.
@@ -41,21 +44,34 @@ type Rename struct {
 
 // ParseRename is the inverse of Rename.String.
 func ParseRename(text string) (Rename, error) {
-	kind, pair, qualified := strings.Cut(text, ":")
-	if !qualified {
-		kind, pair = "", text
-	}
-	old, to, _ := strings.Cut(pair, "=")
-	if old == "" || to == "" || qualified && kind != "state" && kind != "source" {
+	m := renaming.FindStringSubmatch(text)
+	if m == nil {
 		return Rename{}, fmt.Errorf("%q: expected OLD=NEW, state:OLD=NEW or source:OLD=NEW", text)
 	}
-	return Rename{Kind: kind, Old: old, New: to}, nil
+	return Rename{Kind: m[1], Old: unquoted(m[2]), New: unquoted(m[3])}, nil
+}
+
+// renaming matches a Rename. A name of SQL that has an equals sign or a colon needs its double quotes.
+var renaming = regexp.MustCompile(`^(?:(state|source):)?((?:"[^"]*"|[^"=:])+)=((?:"[^"]*"|[^":])+)$`)
+
+func unquoted(name string) string {
+	if strings.Contains(name, `"`) {
+		return relname.Canonical(name)
+	}
+	return name
+}
+
+func quoted(name string) string {
+	if n, ok := relname.Parse(name); ok && strings.ContainsAny(name, "=:") {
+		return n.SQL()
+	}
+	return name
 }
 
 // String returns the form that the flag --rename takes.
 func (r Rename) String() string {
 	if r.Kind == "" {
-		return r.Old + "=" + r.New
+		return quoted(r.Old) + "=" + quoted(r.New)
 	}
-	return r.Kind + ":" + r.Old + "=" + r.New
+	return r.Kind + ":" + quoted(r.Old) + "=" + quoted(r.New)
 }

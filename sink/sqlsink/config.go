@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/state"
 )
@@ -81,7 +82,7 @@ func (c *Config) Validate() error {
 	} else if c.Path != "" && c.PasswordFile != "" {
 		return configError("leave it out", "password_file: a SQLite database has no password")
 	}
-	parts := sqldb.SplitName(c.Table)
+	parts := relname.Split(c.Table)
 	if len(parts) > 2 || slices.Contains(parts, "") || c.Path != "" && len(parts) > 1 {
 		return configError("name the table to write to", "table: %q is not a valid table name", c.Table)
 	}
@@ -151,7 +152,7 @@ func (c *Config) inSchema(table string) string {
 
 // schema returns the schema that c.Table names, if any.
 func (c *Config) schema() (name string, ok bool) {
-	if parts := sqldb.SplitName(c.Table); len(parts) > 1 {
+	if parts := relname.Split(c.Table); len(parts) > 1 {
 		return parts[0], true
 	}
 	return "", false

@@ -156,7 +156,7 @@ func (s *Sink) requireExactKeys(ctx context.Context, q Queryer, t *shape) error 
 // It fails if rows wait there, because they would never be written.
 func (l *keyLog) takeOver(ctx context.Context) error {
 	s := l.sink
-	if _, ok := s.dialect.(postgres); !ok || !l.usable || strings.Contains(s.cfg.Sink, ".") {
+	if _, ok := s.dialect.(postgres); !ok || !l.usable || strings.Contains(s.cfg.Sink, ".slot-") {
 		return nil
 	}
 	other := " FROM " + l.name() + " WHERE pipeline = $1 AND starts_with(sink, $2 || '.slot-')"

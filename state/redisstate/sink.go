@@ -78,8 +78,8 @@ func (h Hash) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, slot, ok := strings.Cut(name, "."); ok && env.Divided {
-		t.beside += slot + ":"
+	if _, slot, ok := strings.Cut(name, ".slot-"); ok && env.Divided {
+		t.beside += "slot-" + slot + ":"
 	}
 	t.ours = true // entries that are there before the first batch stay, like the rows of a table
 	return hashSink{t, t}, nil

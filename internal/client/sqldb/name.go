@@ -1,31 +1,14 @@
 package sqldb
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
-// quotedPart matches an identifier in double quotes that is the first part of a name.
-var quotedPart = regexp.MustCompile(`^"((?:[^"]|"")*)"(\.|$)`)
-
-// SplitName returns the parts of a name such as schema.table. A part may be in double quotes, as in SQL, and can then
-// contain dots. Any other part is taken as it is written, and keeps its case.
-func SplitName(name string) (parts []string) {
-	for more := true; more; {
-		var part string
-		if m := quotedPart.FindStringSubmatch(name); m != nil {
-			part, name, more = strings.ReplaceAll(m[1], `""`, `"`), name[len(m[0]):], m[2] == "."
-		} else {
-			part, name, more = strings.Cut(name, ".")
-		}
-		parts = append(parts, part)
-	}
-	return parts
-}
-
-// Quote writes each part of a name in double quotes, as both dialects take it. See SplitName.
+// Quote writes each part of a name in double quotes, as both dialects take it. See relname.Split.
 func Quote(name string) string {
-	parts := SplitName(name)
+	parts := relname.Split(name)
 	for i, p := range parts {
 		parts[i] = QuoteColumn(p)
 	}
@@ -34,6 +17,6 @@ func Quote(name string) string {
 
 // BareName returns the last part of a name, without quotes.
 func BareName(name string) string {
-	parts := SplitName(name)
+	parts := relname.Split(name)
 	return parts[len(parts)-1]
 }

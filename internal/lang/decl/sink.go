@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
@@ -154,7 +155,7 @@ func (s *Sink) Label() string {
 
 // connectSink constructs the connector of a sink from a table.
 func connectSink[T connector.Sink](c *connecting, t *connector.Table[T], s *Sink) {
-	target, ok := constructEntry(c, t, connectorUse{s.Name, s.Label(), s.At, s.Settings})
+	target, ok := constructEntry(c, t, connectorUse{relname.Escape(s.Name), s.Label(), s.At, s.Settings})
 	if !ok {
 		return
 	}

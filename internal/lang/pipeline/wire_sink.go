@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -62,7 +63,7 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 func (p *Pipeline) planSink(name, describe string, target connector.Sink) plan.Sink {
 	out := plan.Sink{Name: name, Describe: describe, Check: p.checkOf(target)}
 	open := func(name string, env plan.Env) (sink.Sink, error) {
-		return target.Open(p.Decl.Name, name, p.inDir(env))
+		return target.Open(p.Decl.Name, relname.Escape(name), p.inDir(env))
 	}
 	out.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
 	if name != plan.DeadLettersSink {
@@ -74,7 +75,7 @@ func (p *Pipeline) planSink(name, describe string, target connector.Sink) plan.S
 	if t, ok := target.(interface {
 		Transactions(pipeline, name string) (sink.Transactions, error)
 	}); ok {
-		out.Transactions = func() (sink.Transactions, error) { return t.Transactions(p.Decl.Name, name) }
+		out.Transactions = func() (sink.Transactions, error) { return t.Transactions(p.Decl.Name, relname.Escape(name)) }
 	}
 	return out
 }

@@ -1,11 +1,16 @@
 package sql
 
 import (
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -14,6 +19,42 @@ func (s *script) Finish() {
 	s.binder.Optimize()
 	s.reportStreams()
 	s.reportQueries()
+	s.reportStatements()
+	s.checkStateNames()
+}
+
+// reportStatements adds what reading the statements has found to what validate reports.
+func (s *script) reportStatements() {
+	report := &s.binder.Report
+	for _, kind := range slices.Sorted(maps.Keys(s.content.Skipped)) {
+		report.Skipped = append(report.Skipped, plan.Remark{What: kind, Says: strconv.Itoa(s.content.Skipped[kind])})
+	}
+	for _, text := range s.content.Warnings {
+		s.binder.Warn("%s", text)
+	}
+}
+
+// checkStateNames refuses a table or a view that has the name of an operator's state. The states of a table audit, for
+// example, include audit.log, which is also the name of a table log in a schema audit.
+func (s *script) checkStateNames() {
+	owners := map[string]int{}
+	for _, x := range s.binder.Stages.Operators {
+		for _, schema := range stored.Of(x).All() {
+			owners[schema.Name]++
+		}
+	}
+	check := func(name string, at, own int) {
+		if n, _ := relname.Parse(name); owners[name] > own {
+			s.Add(s.pos(at), "declare one of them under another name",
+				"%s is also the name of a state that %s needs", name, n.Schema)
+		}
+	}
+	for _, t := range s.content.Tables {
+		check(t.Name, t.At, min(len(t.Key), 1))
+	}
+	for _, v := range s.content.Views {
+		check(v.Name, v.At, 1)
+	}
 }
 
 // reportStreams adds the tables and the changes of sinks to what validate reports.

@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// The suffixes of the streams that a file in SQL implies. No name that a user can write has a dot.
+// The suffixes of the streams that a file in SQL implies.
 const (
 	tableStream = ".table" // keeps the rows of a table with a primary key
 	queryStream = ".query" // the results of a sink's query

@@ -48,6 +48,9 @@ func TestSQLFiles(t *testing.T) {
 			for _, r := range pl.Report.BatchDependent {
 				lines = append(lines, r.What+": "+r.Says)
 			}
+			for _, r := range pl.Report.Skipped {
+				lines = append(lines, "skipped "+r.What+": "+r.Says)
+			}
 			return strings.Join(append(lines, pl.Report.Warnings...), "\n") + "\n"
 		})
 	})

@@ -27,6 +27,7 @@ var declaredBySQL = map[string]string{
 func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
+	allowAnyName(g)
 	root := new(option)
 	for _, o := range s.content.Settings {
 		if instead, ok := declaredBySQL[o.Path[0]]; ok {
@@ -49,8 +50,6 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	for _, q := range s.queries {
 		if q.sink {
 			s.sink(root, g, q)
-		} else if err := setting.CheckName(q.Name); err != nil {
-			s.Add(s.pos(q.At), "", "%s: %v", strconv.Quote(q.Name), err)
 		}
 	}
 	s.checkPurpose()
@@ -58,6 +57,15 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	n := s.reading(&setting.Reader{Reporter: s.Reporter, Env: env}, root)(g, "the file", diag.Pos{})
 	nameInputs(n)
 	return n
+}
+
+// allowAnyName lifts the grammar's limits on the names of sources, tables and sinks, which follow SQL's rules here.
+func allowAnyName(g *setting.Field) {
+	sources, states, sinks := g.Child("sources"), g.Child("states"), g.Child("sinks")
+	sources.Keys, states.Keys, sinks.Keys = setting.String, setting.String, setting.String
+	sources.Item.Child("decode").Member("debezium").Child("transactions").Kind = setting.String
+	states.Item.Child("latest").Child("from").Kind = setting.String
+	sinks.Item.Child("from").Item.Kind = setting.String
 }
 
 // checkPurpose checks that the pipeline reads and does something.
@@ -74,7 +82,7 @@ func (s *script) checkPurpose() {
 	}
 }
 
-// nameInputs makes each sink read the stream of its query, whose name the grammar would reject.
+// nameInputs makes each sink read the stream of its query.
 func nameInputs(root *setting.Node) {
 	for _, s := range root.Get("sinks").All() {
 		if from := s.Get("from"); from != nil {
@@ -134,8 +142,6 @@ func (s *script) single(options []sqlfile.Option, name string) (v sqlfile.Litera
 func (s *script) connector(options []sqlfile.Option, of *setting.Field, name string, at int) *setting.Field {
 	v, ok := s.single(options, "connector")
 	switch c, known := of.Child(v.Text), of.Operators(); {
-	case setting.CheckName(name) != nil:
-		s.Add(s.pos(at), "", "%s: %v", strconv.Quote(name), setting.CheckName(name))
 	case !ok:
 		s.Add(s.pos(at), "add WITH (connector = '...'), with one of "+strings.Join(known, ", "),
 			"table %s needs a connector", name)

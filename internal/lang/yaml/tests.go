@@ -111,13 +111,13 @@ func testsField() *setting.Field {
 								Name: "expect", Kind: setting.Object,
 								Doc: "The expected results after the batch commits.", Fields: []*setting.Field{
 									{
-										Name: "states", Kind: setting.Map, Keys: setting.Name,
+										Name: "states", Kind: setting.Map, Keys: setting.FieldRef,
 										Doc: "All rows of each state to check. Only listed fields are compared; key " +
 											"fields are required.",
 										Item: rows("rows of", "The state's rows.", ""),
 									},
 									{
-										Name: "sinks", Kind: setting.Map, Keys: setting.Name,
+										Name: "sinks", Kind: setting.Map, Keys: setting.FieldRef,
 										Doc: "All of the batch's records for each sink to check, in order. Only " +
 											"listed fields are compared; `_key` is the key. No destination is " +
 											"contacted.",

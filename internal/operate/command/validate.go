@@ -58,6 +58,7 @@ func sections(pl *plan.Plan) []section {
 		{"unbounded", "state that can grow without bound", x.Unbounded},
 		{"batch_dependent", "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
 		{"guarantee", "what is guaranteed outside", x.Guarantees},
+		{"skipped", "statements that are skipped", pl.Report.Skipped},
 	}
 }
 

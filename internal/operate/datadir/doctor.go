@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 )
@@ -66,7 +67,7 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 	}
 	for _, out := range pl.Sinks {
 		env := env
-		env.Sink = out.Name
+		env.Sink = relname.Escape(out.Name)
 		checks = append(checks, begin(ctx, "sink "+out.Name, func(ctx context.Context) []doctor.Finding { return checkSink(ctx, out, env) }))
 	}
 	for _, o := range pl.ExternalStates {

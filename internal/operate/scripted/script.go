@@ -47,9 +47,18 @@ type Step struct {
 	Records map[batch.Partition][]batch.Record
 }
 
+// cutNumber splits a text such as lines/2 at its last slash, because the name of a table in SQL can have one too.
+func cutNumber(text string) (source, number string, found bool) {
+	i := strings.LastIndexByte(text, '/')
+	if i < 0 {
+		return text, "", false
+	}
+	return text[:i], text[i+1:], true
+}
+
 // ParsePartition reads what tests write: "lines" is partition 0 of source lines, "lines/2" its partition 2.
 func ParsePartition(pl *plan.Plan, text string) (batch.Partition, error) {
-	id, n, numbered := strings.Cut(text, "/")
+	id, n, numbered := cutNumber(text)
 	p := batch.Partition{Source: id, Topic: id}
 	if numbered {
 		v, err := strconv.ParseInt(n, 10, 32)
@@ -144,7 +153,7 @@ func (s *Script) add(step *Step) error {
 
 // idlePartitions lists what a name of Step.Idle stands for.
 func (s *Script) idlePartitions(name string, step *Step) (parts []batch.Partition, _ error) {
-	id, number, numbered := strings.Cut(name, "/")
+	id, number, numbered := cutNumber(name)
 	if _, timed := s.timed[id]; !timed {
 		return nil, fmt.Errorf("%s can't be idle: the pipeline has no source %q with event time", name, id)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
@@ -29,7 +30,9 @@ func Warn(w RowWriter, warnings ...string) {
 func (t *Table) Warnings() ([]string, error) {
 	name := t.Schema.Name
 	// The states of the engine and of operators differ between the plans of one pipeline.
-	if t.Stream != nil || strings.HasPrefix(name, "_") || strings.Contains(name, ".") {
+	_, hasSchema := relname.Parse(name)
+	ofOperator := strings.Contains(name, ".") && (!hasSchema || t.Schema.Kind != "rows")
+	if t.Stream != nil || strings.HasPrefix(name, "_") || ofOperator {
 		return nil, nil
 	}
 	declared, err := t.answers.declared()

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -71,6 +72,9 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	all, err := a.Tables(snap)
 	if err != nil {
 		return nil, err
+	}
+	if canonical := relname.Canonical(name); a.plan.SQLColumns[canonical] != nil { // as for public.orders
+		name = canonical
 	}
 	var have []string
 	for _, t := range all {

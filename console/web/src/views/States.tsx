@@ -14,7 +14,10 @@ import { isPlottable, StatePlot } from "./StatePlot";
 import { StateRows } from "./StateRows";
 import { StateSort } from "./StateSort";
 
-export const isInternal = ({ name }: StateSchema): boolean => name.startsWith("_") || name.includes(".");
+// A table or a view in a schema has a dot in its name, as the states of operators do. Those of them that hold plain rows
+// end in a step's number or in a digest.
+export const isInternal = ({ name, kind }: StateSchema): boolean =>
+  name.startsWith("_") || (name.includes(".") && (kind !== "rows" || /\.\d+$|^versions\.[0-9a-f]+$/.test(name)));
 
 export const columnNames = (columns: Columns): string => (columns ?? []).map((c) => c.name).join(", ");
 

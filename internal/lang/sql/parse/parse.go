@@ -29,10 +29,16 @@ type File struct {
 	// Text has no byte order mark, and its lines end in LF. The locations in Statements are byte offsets into it.
 	Text       string
 	Statements []*ast.RawStmt
+	Commands   int // how many commands of psql Script has skipped
 }
 
 // Parse returns the statements of a text that are valid, and one error for each of the others. The File is never nil.
-func Parse(name string, text []byte) (*File, []*Error) {
+func Parse(name string, text []byte) (*File, []*Error) { return parse(name, text, false) }
+
+// Script is Parse for a text that may come from pg_dump. It skips the commands of psql, and the rows after a COPY.
+func Script(name string, text []byte) (*File, []*Error) { return parse(name, text, true) }
+
+func parse(name string, text []byte, forPsql bool) (*File, []*Error) {
 	if len(text) > MaxSize {
 		return &File{Name: name}, []*Error{{Msg: fmt.Sprintf("the SQL text is longer than %d KiB", MaxSize>>10), Hint: "shorten it"}}
 	}
@@ -41,7 +47,11 @@ func Parse(name string, text []byte) (*File, []*Error) {
 	if err := checkEncoding(f.Text); err != nil {
 		return f, []*Error{err}
 	}
-	statements, unfinished := split(f.Text)
+	sql := f.Text
+	if forPsql {
+		sql, f.Commands = withoutPsql(sql)
+	}
+	statements, unfinished := split(sql)
 	var errs []*Error
 	budget := maxWork
 	for _, s := range statements {

@@ -2,7 +2,6 @@ package parse
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -48,7 +47,7 @@ func split(text string) (all []statement, invalid *Error) {
 		tokens, err = scan(text)
 	}
 	for len(tokens) > 0 {
-		n := slices.IndexFunc(tokens, func(t token) bool { return t.word == ";" })
+		n := statementEnd(tokens)
 		if n < 0 && invalid != nil {
 			break
 		}

@@ -38,6 +38,9 @@ type Binder struct {
 	Locale    sqlfunc.Locale    // the time zone and the case rules
 	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
 
+	// SearchPath lists the schemas in which a name without one is looked up. Nil means public.
+	SearchPath []string
+
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
 	nodes  map[*scalar.Expr]nodeInfo

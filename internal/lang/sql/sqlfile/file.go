@@ -4,6 +4,7 @@ package sqlfile
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -25,12 +26,9 @@ type File struct {
 	Sinks    []*Query
 	// Errors are the mistakes of all statements. The rest of the file is incomplete if there are any.
 	Errors []*parse.Error
-}
-
-// Table is a source.
-type Table struct {
-	*sqlquery.Relation
-	Options []Option
+	// Skipped counts the statements that have no meaning for a pipeline, by kind.
+	Skipped  map[string]int
+	Warnings []string
 }
 
 // Query is a materialized view or a sink.
@@ -50,16 +48,26 @@ type Query struct {
 // Read reads a file. functions are the Go functions that its queries may call. keepsBytes reports whether the sink of a
 // connector takes a bytea as it is, and not as text.
 func Read(name, text string, functions *scalar.Functions, keepsBytes func(connector string) bool) *File {
-	parsed, errs := parse.Parse(name, []byte(text))
-	r := &reader{File: &File{File: parsed, Errors: errs}, functions: functions, keepsBytes: keepsBytes, targets: map[string]*target{}}
+	parsed, errs := parse.Script(name, []byte(text))
+	r := &reader{
+		File: &File{File: parsed, Errors: errs, Skipped: map[string]int{}}, functions: functions, keepsBytes: keepsBytes,
+		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
+	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.readLocale()
+	if parsed.Commands > 0 {
+		r.Skipped["psql commands"] = parsed.Commands
+	}
+	r.isDump = slices.ContainsFunc(parsed.Statements, func(s *ast.RawStmt) bool { return isSessionSetting(s.Stmt) })
+	// A dump adds the keys of its tables after the views that read them. So a first pass completes the tables.
+	var rest []*ast.RawStmt
 	for _, s := range parsed.Statements {
-		if insert := s.Stmt.GetInsertStmt(); insert != nil {
-			r.targets[insert.Relation.Relname] = nil
+		if !r.definition(s.Stmt) {
+			rest = append(rest, s)
 		}
 	}
-	for _, s := range parsed.Statements {
+	r.catalog, r.binder.SearchPath = nil, nil
+	for _, s := range rest {
 		r.statement(s.Stmt, r.skipBlank(int(s.StmtLocation)))
 	}
 	r.Errors = append(r.Errors, r.binder.Errors()...)
@@ -70,61 +78,119 @@ type reader struct {
 	*File
 	functions  *scalar.Functions
 	keepsBytes func(connector string) bool
-	binder     *sqlexpr.Binder // of all but queries
-	catalog    []*sqlquery.Relation
-	targets    map[string]*target // the tables that an INSERT writes; nil until they are declared
-	incomplete bool               // a statement did not parse
-}
-
-// target is a table that is declared as a sink.
-type target struct {
-	*Table
-	written bool
+	binder     *sqlexpr.Binder      // of all but queries
+	catalog    []*sqlquery.Relation // what the current pass has declared so far
+	tableOf    map[*sqlquery.Relation]*Table
+	created    map[*ast.CreateStmt]*Table
+	incomplete bool // a statement did not parse
+	isDump     bool // the file sets parameters of PostgreSQL, as those of pg_dump do
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
 	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale}
 }
 
+func (r *reader) warnf(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
 func (r *reader) errorf(at int, hint, format string, args ...any) {
 	r.binder.Errorf(at, hint, format, args...)
 }
 
+// definition takes a statement in the first pass. It returns true if the second pass does not need it.
+func (r *reader) definition(n *ast.Node) (done bool) {
+	switch s := n.Node.(type) {
+	case *ast.Node_VariableSetStmt:
+		if s.VariableSetStmt.Name == searchPath {
+			r.setSearchPath(s.VariableSetStmt)
+		}
+	case *ast.Node_CreateStmt:
+		r.createTable(s.CreateStmt)
+	case *ast.Node_AlterTableStmt:
+		return r.alterTable(s.AlterTableStmt)
+	case *ast.Node_RenameStmt:
+		return r.rename(s.RenameStmt)
+	case *ast.Node_AlterObjectSchemaStmt:
+		return r.moveTable(s.AlterObjectSchemaStmt)
+	case *ast.Node_DropStmt:
+		return r.drop(s.DropStmt)
+	case *ast.Node_IndexStmt:
+		r.noteIndex(s.IndexStmt)
+	case *ast.Node_InsertStmt:
+		if t := r.findTable(s.InsertStmt.Relation); t != nil && !r.isData(s.InsertStmt) {
+			t.sink = true
+		}
+	}
+	return false
+}
+
+// statement takes a statement in the second pass.
 func (r *reader) statement(n *ast.Node, at int) {
 	switch s := n.Node.(type) {
 	case *ast.Node_VariableSetStmt:
-		r.set(s.VariableSetStmt, at)
-	case *ast.Node_CreateStmt:
-		r.table(s.CreateStmt)
-	case *ast.Node_ViewStmt:
-		v := s.ViewStmt
-		if len(v.Options) > 0 {
-			r.errorf(at, "remove them", "a view takes no options")
+		switch {
+		case s.VariableSetStmt.Name == searchPath:
+			r.setSearchPath(s.VariableSetStmt)
+		case isSessionSetting(n):
+			r.Skipped[skippedSettings]++
+		default:
+			r.set(s.VariableSetStmt, at)
 		}
-		r.declare(r.relation(v.View, v.Query, v.Aliases))
+	case *ast.Node_CreateStmt:
+		if t := r.created[s.CreateStmt]; t != nil && r.tableOf[t.Relation] != nil { // it has not been dropped
+			r.declareTable(t)
+		}
+	case *ast.Node_ViewStmt:
+		r.view(s.ViewStmt, at)
 	case *ast.Node_CreateTableAsStmt:
 		r.createAs(s.CreateTableAsStmt)
 	case *ast.Node_InsertStmt:
 		r.insert(s.InsertStmt)
-	case *ast.Node_SelectStmt:
-		r.errorf(at, "write CREATE MATERIALIZED VIEW name AS in front of it", "a query in a pipeline file needs a name")
 	default:
-		r.errorf(at, "a pipeline file has SET, CREATE TABLE, CREATE VIEW, CREATE MATERIALIZED VIEW and INSERT INTO",
-			"this kind of statement is not supported")
+		r.other(n, at)
 	}
 }
 
-// name checks the name of a new relation.
-func (r *reader) name(v *ast.RangeVar) *sqlquery.Relation {
-	at := int(v.Location)
-	if v.Schemaname != "" && v.Schemaname != "public" {
-		r.errorf(at, "write "+v.Relname, "a pipeline has no schemas")
+// view reads CREATE VIEW.
+func (r *reader) view(v *ast.ViewStmt, at int) {
+	if len(r.options(v.Options)) > 0 {
+		r.errorf(at, "remove them", "a view takes no options")
 	}
-	return &sqlquery.Relation{Name: v.Relname, At: at}
+	rel := r.relation(v.View, v.Query, v.Aliases)
+	if old := r.declared(rel.Name); v.Replace && old != nil && old.Select != nil && !old.Materialized && old.Unreadable == "" {
+		r.replace(old, rel)
+	} else {
+		r.declare(rel)
+	}
+}
+
+// replace gives a view another query. pg_dump does that for a view that needs a primary key, which it adds late.
+func (r *reader) replace(old, rel *sqlquery.Relation) {
+	reads := func(q *sqlquery.Query) bool { return q != nil && slices.Contains(q.Views, old.Name) }
+	for _, q := range slices.Concat(r.Views, r.Sinks) {
+		if reads(q.Bound) {
+			r.errorf(rel.At, "move "+q.Name+" after this statement", "%s is replaced after %s has read it", rel.Name, q.Name)
+		}
+	}
+	q := r.bind(rel)
+	if reads(q) {
+		r.errorf(rel.At, "", "%s reads itself", rel.Name)
+	}
+	rel.Broken = q == nil || reads(q)
+	*old = *rel
+}
+
+// declared returns the relation with a state name, or nil.
+func (r *reader) declared(name string) *sqlquery.Relation {
+	if i := slices.IndexFunc(r.catalog, func(o *sqlquery.Relation) bool { return o.Name == name }); i >= 0 {
+		return r.catalog[i]
+	}
+	return nil
 }
 
 func (r *reader) relation(name *ast.RangeVar, query *ast.Node, aliases []*ast.Node) *sqlquery.Relation {
-	rel := r.name(name)
+	rel := r.newRelation(name)
 	rel.Select, rel.Aliases = query.GetSelectStmt(), parse.Names(aliases)
 	if rel.Select == nil {
 		r.errorf(rel.At, "", "%s must be defined by a SELECT", rel.Name)
@@ -140,8 +206,8 @@ func (r *reader) declare(rel *sqlquery.Relation) (q *sqlquery.Query, ok bool) {
 		q = r.bind(rel)
 		rel.Broken = q == nil
 	}
-	if i := slices.IndexFunc(r.catalog, func(o *sqlquery.Relation) bool { return o.Name == rel.Name }); i >= 0 {
-		line, _ := r.Position(r.catalog[i].At)
+	if other := r.declared(rel.Name); other != nil {
+		line, _ := r.Position(other.At)
 		r.errorf(rel.At, "rename one of them", "%s is already declared in line %d", rel.Name, line)
 		return nil, false
 	}
@@ -182,7 +248,7 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options)}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
 	switch {
-	case s.Into.SkipData:
+	case s.Into.SkipData && !rel.Materialized: // a dump fills its materialized views later
 		r.errorf(rel.At, "remove it", "WITH NO DATA is not supported")
 	case rel.Materialized && len(q.Options) > 0:
 		r.errorf(q.Options[0].At, "to write its rows elsewhere: CREATE TABLE copy WITH (...) AS SELECT * FROM "+rel.Name,
@@ -200,12 +266,15 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 }
 
 func (r *reader) insert(s *ast.InsertStmt) {
-	name, at := s.Relation.Relname, int(s.Relation.Location)
-	t := r.targets[name]
+	name, at := sqlquery.Written(s.Relation), int(s.Relation.Location)
+	t := r.findTable(s.Relation)
 	switch {
+	case r.isData(s):
+		r.Skipped[skippedData]++
+		return
 	case t == nil && r.incomplete:
 		return
-	case t == nil:
+	case t == nil || !t.sink:
 		r.errorf(at, "declare it before this statement: CREATE TABLE "+name+" (columns) WITH (connector = ...)", "there is no table %s to write to", name)
 		return
 	case t.written:
@@ -216,7 +285,10 @@ func (r *reader) insert(s *ast.InsertStmt) {
 		return
 	}
 	t.written = true
-	rel := &sqlquery.Relation{Name: name, At: at, Select: s.SelectStmt.GetSelectStmt(), Columns: t.Columns, Key: t.Key}
+	rel := &sqlquery.Relation{
+		Name: t.Name, At: at, Select: s.SelectStmt.GetSelectStmt(), SearchPath: r.binder.SearchPath,
+		Columns: t.Columns, Key: t.Key,
+	}
 	rel.KeepsBytes = r.writesBytes(t.Options)
 	if s.WithClause != nil {
 		rel.Select = &ast.SelectStmt{
@@ -228,7 +300,7 @@ func (r *reader) insert(s *ast.InsertStmt) {
 	if len(s.Cols) > 0 {
 		rel.Columns = r.listed(t.Relation, s.Cols)
 	}
-	q := &Query{Name: name, At: t.At, Options: t.Options, Key: t.Key}
+	q := &Query{Name: t.Name, At: t.At, Options: t.Options, Key: t.Key}
 	r.Sinks = append(r.Sinks, q)
 	if !t.Broken && rel.Columns != nil {
 		q.Bound = r.bind(rel)

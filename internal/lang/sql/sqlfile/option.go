@@ -59,10 +59,13 @@ func (r *reader) set(s *ast.VariableSetStmt, at int) {
 	r.Settings = append(r.Settings, o)
 }
 
-// options reads WITH (...). An option that is repeated has several values.
+// options reads WITH (...). An option that is repeated has several values. It leaves out PostgreSQL's own.
 func (r *reader) options(list []*ast.Node) (all []Option) {
 	index := map[string]int{}
 	for _, n := range list {
+		if isStorageParameter(n) {
+			continue
+		}
 		def := n.GetDefElem()
 		o := Option{Path: strings.Split(strings.TrimPrefix(def.Defnamespace+"."+def.Defname, "."), "."), At: int(def.Location)}
 		v := Literal{Text: "true", At: o.At}

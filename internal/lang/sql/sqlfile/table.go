@@ -1,10 +1,13 @@
 package sqlfile
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -13,89 +16,213 @@ import (
 // EventTime is the option that names the column of a table's event time.
 const EventTime = "event_time"
 
-// table reads CREATE TABLE, which declares a source or, if an INSERT writes it, a sink.
-func (r *reader) table(s *ast.CreateStmt) {
-	t := &Table{Relation: r.name(s.Relation), Options: r.options(s.Options)}
-	if len(s.InhRelations) > 0 || s.Partspec != nil || s.OfTypename != nil {
-		r.errorf(t.At, "list its columns", "INHERITS, PARTITION and OF are not supported")
+// Table is a source.
+type Table struct {
+	*sqlquery.Relation
+	Options []Option
+
+	with      []*ast.Node // the items of WITH (...)
+	keyName   string      // of the constraint
+	keyAt     int
+	indexes   map[string][]string // the columns of its unique indexes, by name
+	children  []*Table            // its partitions, and the tables that inherit from it
+	partition bool
+	sink      bool // an INSERT writes it
+	written   bool // the second pass has reached that INSERT
+}
+
+// createTable reads CREATE TABLE in the first pass.
+func (r *reader) createTable(s *ast.CreateStmt) {
+	t := &Table{Relation: r.newRelation(s.Relation), with: s.Options, indexes: map[string][]string{}}
+	if s.IfNotExists && r.declared(t.Name) != nil {
+		return
 	}
+	if s.OfTypename != nil {
+		r.errorf(t.At, "list its columns", "a table OF a type is not supported")
+		t.Broken = true
+	}
+	t.partition = s.Partbound != nil
+	for _, n := range s.InhRelations {
+		if parent := r.copyColumns(t, n.GetRangeVar(), t.partition); parent != nil {
+			parent.children = append(parent.children, t)
+		}
+	}
+	inherited := len(t.Columns)
 	for _, n := range s.TableElts {
-		if def := n.GetColumnDef(); def != nil {
-			r.columnDef(t.Relation, def)
-		} else if n.GetConstraint() == nil {
-			r.errorf(t.At, "list its columns", "LIKE is not supported")
-			t.Broken = true
+		if def := n.GetColumnDef(); def != nil && slices.ContainsFunc(t.Columns[:inherited], isColumn(def.Colname)) {
+			r.columnConstraints(t, def)
+		} else if def != nil {
+			r.addColumn(t, def)
+		} else if like := n.GetTableLikeClause(); like != nil {
+			const includingIndexes = 1 << 6
+			r.copyColumns(t, like.Relation, like.Options&includingIndexes != 0)
 		}
 	}
 	for _, n := range s.TableElts {
 		if c := n.GetConstraint(); c != nil {
-			r.constraint(t.Relation, c, parse.Names(c.Keys))
+			r.constraint(t, c, parse.Names(c.Keys))
 		}
 	}
-	if len(s.TableElts) == 0 {
+	r.catalog, r.tableOf[t.Relation], r.created[s] = append(r.catalog, t.Relation), t, t
+}
+
+// copyColumns gives a table the columns of another one, and returns that. It returns nil after a mistake.
+func (r *reader) copyColumns(t *Table, v *ast.RangeVar, withKey bool) *Table {
+	from := r.findTable(v)
+	if from == nil {
+		r.errorf(int(v.Location), "create it before this table", "there is no table %s", sqlquery.Written(v))
+		t.Broken = true
+		return nil
+	}
+	for _, c := range from.Columns {
+		if !slices.ContainsFunc(t.Columns, isColumn(c.Name)) {
+			t.Columns = append(t.Columns, c)
+		}
+	}
+	if withKey && from.Key != nil {
+		t.Key, t.keyName, t.keyAt = slices.Clone(from.Key), defaultKeyName(t), from.keyAt
+	}
+	t.Broken = t.Broken || from.Broken
+	return from
+}
+
+func isColumn(name string) func(sqlquery.Column) bool {
+	return func(c sqlquery.Column) bool { return c.Name == name }
+}
+
+// serials has the integer type of each serial type.
+var serials = map[string]string{
+	"smallserial": "int2", "serial2": "int2", "serial": "int4", "serial4": "int4", "bigserial": "int8", "serial8": "int8",
+}
+
+func (r *reader) addColumn(t *Table, def *ast.ColumnDef) {
+	c, typeName := sqlquery.Column{Name: def.Colname, At: int(def.Location)}, def.TypeName
+	if typeName == nil { // a partition can only add constraints to the columns of its parent
+		r.column(t.Relation, c.Name, c.At)
+		return
+	}
+	if integer := serials[strings.Join(parse.Names(typeName.Names), ".")]; integer != "" && typeName.ArrayBounds == nil {
+		name := &ast.Node{Node: &ast.Node_String_{String_: &ast.String{Sval: integer}}}
+		typeName, c.NotNull = &ast.TypeName{Names: []*ast.Node{name}, Location: typeName.Location}, true
+	}
+	var ok bool
+	switch c.Type, ok = r.binder.Type(typeName); {
+	case !ok:
+		t.Broken = true
+		return
+	case slices.ContainsFunc(t.Columns, isColumn(c.Name)):
+		r.errorf(c.At, "", "%s has two columns named %s", t.Name, c.Name)
+		return
+	}
+	t.Columns = append(t.Columns, c)
+	r.checkCollation(t, c.Name, def.CollClause)
+	r.columnConstraints(t, def)
+}
+
+// byCodePoint are the collations that order texts as the engine does. The default of a database may or may not.
+var byCodePoint = []string{"C", "POSIX", "default", "ucs_basic", "C.UTF-8", "C.utf8", "pg_c_utf8"}
+
+func (r *reader) checkCollation(t *Table, column string, clause *ast.CollateClause) {
+	if clause == nil {
+		return
+	}
+	names := parse.Names(clause.Collname)
+	if name := names[len(names)-1]; !slices.Contains(byCodePoint, name) {
+		r.warnf(`column %s of %s is compared by its bytes, as with COLLATE "C", and not by the collation %s`,
+			column, t.Name, name)
+	}
+}
+
+func (r *reader) columnConstraints(t *Table, def *ast.ColumnDef) {
+	for _, n := range def.Constraints {
+		r.constraint(t, n.GetConstraint(), []string{def.Colname})
+	}
+}
+
+// constraint applies a constraint on the given columns. It reports whether that is one on which queries rely.
+func (r *reader) constraint(t *Table, c *ast.Constraint, columns []string) (relied bool) {
+	switch at := int(c.Location); {
+	case c.Contype == ast.ConstrType_CONSTR_PRIMARY:
+		r.primaryKey(t, c, columns)
+	case c.Contype == ast.ConstrType_CONSTR_NOTNULL && !c.SkipValidation, c.Contype == ast.ConstrType_CONSTR_IDENTITY:
+		for _, name := range columns {
+			r.setNotNull(t, name, at, true)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (r *reader) primaryKey(t *Table, c *ast.Constraint, columns []string) {
+	at := int(c.Location)
+	if c.Indexname != "" {
+		columns = t.indexes[c.Indexname]
+	}
+	switch {
+	case t.Key != nil:
+		r.errorf(at, "write PRIMARY KEY (a, b) after the columns", "%s has two primary keys", t.Name)
+		return
+	case len(columns) == 0:
+		r.errorf(at, "write PRIMARY KEY (columns)", "%s has no unique index %s", t.Name, c.Indexname)
+		return
+	}
+	t.keyName, t.keyAt = cmp.Or(c.Conname, c.Indexname, defaultKeyName(t)), at
+	for _, name := range columns {
+		if slices.Contains(t.Key, name) {
+			r.errorf(at, "", "a primary key has each column once")
+		} else if r.setNotNull(t, name, at, true) {
+			t.Key = append(t.Key, name)
+		}
+	}
+}
+
+// defaultKeyName returns the name that PostgreSQL gives to a primary key.
+func defaultKeyName(t *Table) string {
+	n, _ := relname.Parse(t.Name)
+	return n.Name + "_pkey"
+}
+
+// setNotNull sets whether a column is NOT NULL. It returns false if the table has no such column.
+func (r *reader) setNotNull(t *Table, name string, at int, notNull bool) bool {
+	i := r.column(t.Relation, name, at)
+	if i >= 0 {
+		t.Columns[i].NotNull = notNull || slices.Contains(t.Key, name)
+	}
+	return i >= 0
+}
+
+// declareTable makes a table visible to queries, in the second pass. It is a source or, if an INSERT writes it, a sink.
+func (r *reader) declareTable(t *Table) {
+	t.Options = r.options(t.with)
+	if t.partition && len(t.Options) == 0 { // its rows are read through its parent
+		r.Skipped[skippedPartitions]++
+		return
+	}
+	if len(t.Columns) == 0 && !t.Broken {
 		r.errorf(t.At, "as in (id bigint PRIMARY KEY, name text)", "table %s has no columns", t.Name)
 	}
-	_, written := r.targets[t.Name]
-	if written {
+	if t.sink {
 		t.Unreadable = isSink
 	} else {
+		r.checkKeyTypes(t)
 		r.eventTime(t)
 	}
-	if _, ok := r.declare(t.Relation); ok && written {
-		r.targets[t.Name] = &target{Table: t}
-	} else if ok {
+	if _, ok := r.declare(t.Relation); ok && !t.sink {
 		r.Tables = append(r.Tables, t)
 	}
 }
 
-func (r *reader) columnDef(t *sqlquery.Relation, def *ast.ColumnDef) {
-	c := sqlquery.Column{Name: def.Colname, At: int(def.Location)}
-	var ok bool
-	switch c.Type, ok = r.binder.Type(def.TypeName); {
-	case !ok:
-		t.Broken = true
-		return
-	case slices.ContainsFunc(t.Columns, func(o sqlquery.Column) bool { return o.Name == c.Name }):
-		r.errorf(c.At, "", "%s has two columns named %s", t.Name, c.Name)
-		return
-	case def.CollClause != nil && !slices.Equal(parse.Names(def.CollClause.Collname), []string{"C"}):
-		r.errorf(int(def.CollClause.Location), "remove it", `texts are compared by their bytes, as with COLLATE "C"`)
-	}
-	t.Columns = append(t.Columns, c)
-	for _, n := range def.Constraints {
-		r.constraint(t, n.GetConstraint(), []string{c.Name})
-	}
-}
-
-// constraint applies a constraint on the given columns.
-func (r *reader) constraint(t *sqlquery.Relation, c *ast.Constraint, columns []string) {
-	switch at := int(c.Location); c.Contype {
-	case ast.ConstrType_CONSTR_NULL:
-	case ast.ConstrType_CONSTR_PRIMARY, ast.ConstrType_CONSTR_NOTNULL:
-		primary := c.Contype == ast.ConstrType_CONSTR_PRIMARY
-		if primary && t.Key != nil {
-			r.errorf(at, "write PRIMARY KEY (a, b) after the columns", "%s has two primary keys", t.Name)
-			return
+// checkKeyTypes checks the primary key of a source, and removes the columns that cannot be in one.
+func (r *reader) checkKeyTypes(t *Table) {
+	for _, c := range t.Columns {
+		if i := slices.Index(t.Key, c.Name); i >= 0 && !c.Type.IsKey() {
+			r.errorf(t.keyAt, "", "the primary key of a table that is read cannot have an interval, a jsonb or an array")
+			t.Key, t.Broken = slices.Delete(t.Key, i, i+1), true
 		}
-		_, written := r.targets[t.Name]
-		for _, name := range columns {
-			i := r.column(t, name, at)
-			switch {
-			case i < 0:
-				continue
-			case primary && slices.Contains(t.Key, name):
-				r.errorf(at, "", "a primary key has each column once")
-			case primary && !written && !t.Columns[i].Type.IsKey():
-				r.errorf(at, "", "the primary key of a table that is read cannot have an interval, a jsonb or an array")
-			case primary:
-				t.Key = append(t.Key, name)
-			}
-			t.Columns[i].NotNull = true
-		}
-	case ast.ConstrType_CONSTR_DEFAULT, ast.ConstrType_CONSTR_GENERATED, ast.ConstrType_CONSTR_IDENTITY:
-		r.errorf(at, "compute the value in a view, for example with coalesce()", "defaults and generated columns are not supported")
-	default:
-		r.errorf(at, "remove it; the source has to ensure it", "only the constraints PRIMARY KEY and NOT NULL are supported")
+	}
+	if len(t.Key) == 0 {
+		t.Key = nil
 	}
 }
 

@@ -39,7 +39,7 @@ func (k *block) from() source {
 // both returns the names of two parts of a FROM clause.
 func (k *block) both(left, right names) names {
 	for _, it := range right.items {
-		if it.name != "" && left.item(it.name) != nil {
+		if it.name != "" && slices.ContainsFunc(left.items, it.conflicts) {
 			k.Errorf(it.at, "give one of them an alias", "FROM has two tables named %s", it.name)
 		}
 	}
@@ -84,29 +84,25 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 			return k.item(k.copyOf(c.relation), v.Relname, v.Alias, at)
 		}
 	}
-	r := unknownRelation()
-	switch i := slices.IndexFunc(k.catalog, func(r *Relation) bool { return r.Name == v.Relname }); {
-	case v.Schemaname != "" && v.Schemaname != "public":
-		k.Errorf(at, "write "+v.Relname, "a pipeline has no schema %s", v.Schemaname)
-	case i < 0:
-		for _, r := range k.catalog {
-			known = append(known, r.Name)
-		}
-		k.ErrorOf(ErrNoRelation, at, cmp.Or(sqlexpr.Suggest(v.Relname, known), "create it before the statements that read it"),
-			"there is no table or view %s", v.Relname)
-	case k.catalog[i].Unreadable != "":
-		cause := UnreadableError{k.catalog[i]}
+	r, found := unknownRelation(), k.lookUp(v)
+	var key []algebra.ID
+	switch {
+	case found == nil:
+		k.noRelation(v, known)
+	case found.Unreadable != "":
+		cause := UnreadableError{found}
 		k.ErrorOf(cause, at, "put the query in a view, and read that", "%v", cause)
-	case k.catalog[i].Broken:
+	case found.Broken:
 		k.broken = true
-	case k.catalog[i].Select != nil:
-		r = k.copyOf(k.view(k.catalog[i]))
+	case found.Select != nil:
+		r = k.copyOf(k.view(found))
 	default:
-		s := k.item(k.table(k.catalog[i], v.Alias.GetAliasname()), v.Relname, v.Alias, at)
-		s.items[0].key = s.node.Keys
-		return s
+		r = k.table(found, v.Alias.GetAliasname())
+		key = r.node.Keys
 	}
-	return k.item(r, v.Relname, v.Alias, at)
+	s := k.item(r, v.Relname, v.Alias, at)
+	s.items[0].key, s.items[0].schema = key, schemaOf(found, v)
+	return s
 }
 
 func (b *binder) view(v *Relation) relation {

@@ -34,7 +34,7 @@ type Column struct {
 
 // Relation is a table or a named query.
 type Relation struct {
-	Name string
+	Name string // with its schema: see relname.Name.String
 	At   int
 	// Columns are those of a table. For a query they are optional, and its results are converted to their types.
 	Columns []Column
@@ -43,6 +43,7 @@ type Relation struct {
 
 	Select       *ast.SelectStmt // nil for a table
 	Aliases      []string        // rename the first results
+	SearchPath   []string        // for the names in Select: see sqlexpr.Binder
 	Materialized bool
 	// KeepsBytes is for a sink whose columns hold bytes. Otherwise a bytea is written as text.
 	KeepsBytes bool
@@ -117,6 +118,7 @@ type binder struct {
 	copied  int                    // nodes, so far
 	read    []*algebra.Node        // of the views and WITH queries that have been referred to
 
+	defining      *Relation // whose query is being bound; nil for an ad hoc query
 	tolerated     []*parse.Error
 	outermost     outermost
 	groupsByValue bool // see BindForKeys
@@ -161,7 +163,10 @@ func (r relation) values() (all []sqlfunc.Value) {
 
 // named binds the query of a view or a sink.
 func (b *binder) named(r *Relation) relation {
+	reader, path := b.defining, b.SearchPath
+	b.defining, b.SearchPath = r, r.SearchPath
 	result := b.renamed(b.query(r.Select, nil, nil), r.Aliases, r.Name, r.At)
+	b.defining, b.SearchPath = reader, path
 	if r.Columns != nil && !result.unknown && len(result.columns) != len(r.Columns) {
 		b.Errorf(r.At, "list the columns after the table's name", "the query has %d columns, and %d are to be written",
 			len(result.columns), len(r.Columns))

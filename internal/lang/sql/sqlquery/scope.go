@@ -23,6 +23,7 @@ type names struct {
 // item is a table, a subquery or a function in FROM.
 type item struct {
 	name    string
+	schema  string // of a table or a view that has no alias; otherwise empty
 	at      int
 	columns []*entry
 	key     []algebra.ID // the primary key of a table
@@ -51,6 +52,18 @@ func (n names) item(name string) *item {
 		return n.items[i]
 	}
 	return nil
+}
+
+// conflicts reports whether a FROM clause cannot have both items. It can have the tables of two schemas with one name.
+func (it *item) conflicts(other *item) bool {
+	return it.name == other.name && (it.schema == other.schema || it.schema == "" || other.schema == "")
+}
+
+// qualified returns the items that a table's name, with or without a schema before it, can mean.
+func (n names) qualified(qualifier []string) []*item {
+	return slices.DeleteFunc(slices.Clone(n.items), func(it *item) bool {
+		return it.name != qualifier[len(qualifier)-1] || len(qualifier) > 1 && it.schema != qualifier[0]
+	})
 }
 
 func called(all []*entry, name string) []*entry {
@@ -100,14 +113,16 @@ func (k *block) scope(n names, clause string) *scope {
 	return &scope{block: k, names: n, parent: k.outer, clause: clause, steps: new(steps)}
 }
 
+const partsHint = "write table.column; -> and ->> read the members of jsonb"
+
 // Column implements sqlexpr.Scope.
 func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	path, at := parse.Names(ref.Fields), int(ref.Location)
 	switch {
 	case ref.Fields[len(path)-1].GetAStar() != nil:
 		return s.Errorf(at, "list the columns", "%s is allowed only as a whole item of the SELECT list", strings.Join(path, "."))
-	case len(path) > 2:
-		return s.Errorf(at, "write table.column; -> and ->> read the members of jsonb", "%s has too many parts", strings.Join(path, "."))
+	case len(path) > 3:
+		return s.Errorf(at, partsHint, "%s has too many parts", strings.Join(path, "."))
 	}
 	for owner := s; owner != nil; owner = owner.parent {
 		found, final := owner.find(path)
@@ -117,8 +132,8 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 		case len(found) == 1:
 			return s.readFrom(owner, found[0], at)
 		case final != nil && !final.unknown:
-			known := namesOf(final.columns)
-			return s.Errorf(at, cmp.Or(sqlexpr.Suggest(path[1], known), "it has "+strings.Join(known, ", ")), "%s has no column %s", path[0], path[1])
+			known, name := namesOf(final.columns), path[len(path)-1]
+			return s.Errorf(at, cmp.Or(sqlexpr.Suggest(name, known), "it has "+strings.Join(known, ", ")), "%s has no column %s", final.name, name)
 		case final != nil, len(path) == 1 && owner.names.unknown:
 			return sqlfunc.Value{}
 		}
@@ -128,13 +143,13 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 
 // find returns the columns of the scope that a name can mean. final is the item that a qualifier names, if there is one.
 func (s *scope) find(path []string) (found []*entry, final *item) {
-	it := s.names.item(path[0])
-	if len(path) == 2 {
-		if it == nil {
-			return nil, nil
+	if last := len(path) - 1; last > 0 {
+		for _, it := range s.names.qualified(path[:last]) {
+			found, final = append(found, called(it.columns, path[last])...), it
 		}
-		return called(it.columns, path[1]), it
+		return found, final
 	}
+	it := s.names.item(path[0])
 	found = called(s.names.columns, path[0])
 	if len(found) == 0 && it != nil && it.scalar {
 		return it.columns, nil
@@ -168,6 +183,10 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 		}
 	}
 	switch {
+	case len(path) == 3 && slices.Contains(tables, path[0]):
+		return s.Errorf(at, partsHint, "%s has too many parts", strings.Join(path, "."))
+	case len(path) == 3:
+		return s.Errorf(at, "a table that has an alias is known only by that", "there is no table %s.%s here", path[0], path[1])
 	case len(path) == 2 && slices.Contains(columns, path[0]):
 		return s.Errorf(at, "write "+path[0]+"->'"+path[1]+"' for a member of jsonb", "%s is a column, not a table", path[0])
 	case len(path) == 2:
@@ -196,8 +215,15 @@ func namesOf(all []*entry) (list []string) {
 func qualifiers(all []*entry) string {
 	var choices []string
 	for _, e := range all {
-		if e.of != nil && e.of.name != "" && !slices.Contains(choices, e.of.name+"."+e.name) {
-			choices = append(choices, e.of.name+"."+e.name)
+		if e.of == nil || e.of.name == "" {
+			continue
+		}
+		choice := e.of.name + "." + e.name
+		if slices.ContainsFunc(all, func(o *entry) bool { return o.of != nil && o.of.name == e.of.name && !o.of.conflicts(e.of) }) {
+			choice = e.of.schema + "." + choice
+		}
+		if !slices.Contains(choices, choice) {
+			choices = append(choices, choice)
 		}
 	}
 	if len(choices) < 2 {

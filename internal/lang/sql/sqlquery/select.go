@@ -103,27 +103,38 @@ func reads(values ...sqlfunc.Value) (all []algebra.ID) {
 	return all
 }
 
+// starred returns the item that a name such as t.* refers to. owner is its scope if it belongs to an enclosing query.
+func (k *block) starred(from names, path []string, at int) (_ *item, owner *scope) {
+	qualifier := path[:len(path)-1]
+	found := from.qualified(qualifier)
+	for outer := k.outer; len(found) == 0 && outer != nil; outer = outer.parent {
+		found, owner = outer.names.qualified(qualifier), outer
+	}
+	switch len(found) {
+	case 1:
+		return found[0], owner
+	case 0:
+		k.scope(from, "").noColumn(path, at)
+	default:
+		k.Errorf(at, "write its schema before it", "FROM has two tables named %s", path[0])
+	}
+	return &item{unknown: true}, owner
+}
+
 // targets expands the SELECT list. unknown is true if * may stand for further columns.
 func (k *block) targets(from names) (all []*target, unknown bool) {
 	for _, n := range k.stmt.TargetList {
 		t := n.GetResTarget()
 		fields, at := t.Val.GetColumnRef().GetFields(), int(t.Location)
-		if len(fields) == 0 || len(fields) > 2 || fields[len(fields)-1].GetAStar() == nil {
+		if len(fields) == 0 || len(fields) > 3 || fields[len(fields)-1].GetAStar() == nil {
 			all = append(all, &target{column: column{name: cmp.Or(t.Name, sqlexpr.ColumnName(t.Val)), at: at}, node: t.Val})
 			continue
 		}
 		entries, open := from.columns, from.unknown
 		var owner *scope
-		if len(fields) == 2 {
-			name := parse.Names(fields)[0]
-			it := from.item(name)
-			for outer := k.outer; it == nil && outer != nil; outer = outer.parent {
-				it, owner = outer.names.item(name), outer
-			}
-			if it == nil {
-				k.scope(from, "").noColumn([]string{name, "*"}, at)
-				it = &item{unknown: true}
-			}
+		if len(fields) > 1 {
+			var it *item
+			it, owner = k.starred(from, parse.Names(fields), at)
 			entries, open = it.columns, it.unknown
 		} else if len(k.stmt.FromClause) == 0 {
 			k.Errorf(at, "", "SELECT * needs a FROM clause")

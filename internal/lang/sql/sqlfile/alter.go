@@ -1,0 +1,202 @@
+package sqlfile
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+)
+
+// This file applies the statements that change a table after its CREATE TABLE. They belong to the first pass, and each
+// function reports whether its statement has had an effect.
+
+func (r *reader) alterTable(s *ast.AlterTableStmt) (applied bool) {
+	if s.Objtype != ast.ObjectType_OBJECT_TABLE {
+		return false
+	}
+	t, at := r.findTable(s.Relation), int(s.Relation.Location)
+	for _, n := range s.Cmds {
+		cmd := n.GetAlterTableCmd()
+		if t != nil {
+			applied = r.alter(t, cmd, at, s.Relation.Inh) || applied
+		} else if cmd.Def.GetConstraint().GetContype() == ast.ConstrType_CONSTR_PRIMARY && !s.MissingOk {
+			line, _ := r.Position(at)
+			r.warnf("the primary key in line %d is skipped, because no table %s is declared before it",
+				line, sqlquery.Written(s.Relation))
+		}
+	}
+	return applied
+}
+
+// alter applies one command of ALTER TABLE. recurse is false for ALTER TABLE ONLY.
+func (r *reader) alter(t *Table, cmd *ast.AlterTableCmd, at int, recurse bool) (applied bool) {
+	switch cmd.Subtype {
+	case ast.AlterTableType_AT_AddConstraint:
+		return r.addConstraint(t, cmd.Def.GetConstraint(), recurse)
+	case ast.AlterTableType_AT_DropConstraint:
+		applied = t.Key != nil && cmd.Name == t.keyName
+		if applied {
+			t.Key = nil
+		}
+		return applied
+	case ast.AlterTableType_AT_SetRelOptions:
+		items := cmd.Def.GetList().GetItems()
+		t.with = slices.Concat(t.with, items)
+		return slices.ContainsFunc(items, func(n *ast.Node) bool { return !isStorageParameter(n) })
+	case ast.AlterTableType_AT_AttachPartition, ast.AlterTableType_AT_DetachPartition:
+		if child := r.findTable(cmd.Def.GetPartitionCmd().GetName()); child != nil {
+			t.setPartition(child, cmd.Subtype == ast.AlterTableType_AT_AttachPartition)
+		}
+		return false
+	default:
+		for i, member := range t.family(recurse) {
+			applied = r.alterColumn(member, cmd, at, i > 0 || cmd.MissingOk)
+		}
+		return applied
+	}
+}
+
+// family returns a table and, if recurse is set, all that have its columns.
+func (t *Table) family(recurse bool) []*Table {
+	all := []*Table{t}
+	for i := 0; recurse && i < len(all); i++ {
+		for _, child := range all[i].children {
+			if !slices.Contains(all, child) {
+				all = append(all, child)
+			}
+		}
+	}
+	return all
+}
+
+func (t *Table) setPartition(child *Table, attached bool) {
+	child.partition = attached
+	t.children = slices.DeleteFunc(t.children, func(c *Table) bool { return c == child })
+	if attached {
+		t.children = append(t.children, child)
+	}
+}
+
+func (r *reader) addConstraint(t *Table, c *ast.Constraint, recurse bool) (applied bool) {
+	for _, member := range t.family(recurse) {
+		if member == t || member.partition && member.Key == nil {
+			applied = r.constraint(member, c, parse.Names(c.Keys))
+		}
+	}
+	return applied
+}
+
+// alterColumn applies a command about a column. If lenient is set, a column may be added or dropped twice.
+func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient bool) (applied bool) {
+	switch def := cmd.Def.GetColumnDef(); cmd.Subtype {
+	case ast.AlterTableType_AT_AddColumn:
+		if !lenient || !slices.ContainsFunc(t.Columns, isColumn(def.Colname)) {
+			r.addColumn(t, def)
+		}
+	case ast.AlterTableType_AT_DropColumn:
+		if !lenient {
+			r.column(t.Relation, cmd.Name, at)
+		}
+		t.Columns = slices.DeleteFunc(t.Columns, isColumn(cmd.Name))
+		if slices.Contains(t.Key, cmd.Name) {
+			t.Key = nil
+		}
+	case ast.AlterTableType_AT_AlterColumnType:
+		typ, ok := r.binder.Type(def.TypeName)
+		if i := r.column(t.Relation, cmd.Name, at); i >= 0 && ok {
+			t.Columns[i].Type = typ
+			r.checkCollation(t, cmd.Name, def.CollClause)
+		}
+	case ast.AlterTableType_AT_SetNotNull, ast.AlterTableType_AT_DropNotNull:
+		r.setNotNull(t, cmd.Name, at, cmd.Subtype == ast.AlterTableType_AT_SetNotNull)
+	default:
+		return false
+	}
+	return true
+}
+
+// noteIndex remembers a unique index, which a later statement may turn into the primary key.
+func (r *reader) noteIndex(s *ast.IndexStmt) {
+	t := r.findTable(s.Relation)
+	if t == nil || !s.Unique {
+		return
+	}
+	var columns []string
+	for _, n := range s.IndexParams {
+		columns = append(columns, n.GetIndexElem().GetName())
+	}
+	t.indexes[s.Idxname] = columns
+}
+
+func (r *reader) rename(s *ast.RenameStmt) (applied bool) {
+	if s.Relation == nil || r.findTable(s.Relation) == nil {
+		return false
+	}
+	switch t := r.findTable(s.Relation); {
+	case s.RenameType == ast.ObjectType_OBJECT_TABLE:
+		old, _ := relname.Parse(t.Name)
+		t.Name = relname.Name{Schema: old.Schema, Name: s.Newname}.String()
+	case s.RenameType == ast.ObjectType_OBJECT_COLUMN:
+		for _, member := range t.family(true) {
+			r.renameColumn(member, s.Subname, s.Newname, int(s.Relation.Location))
+		}
+	case s.RenameType == ast.ObjectType_OBJECT_TABCONSTRAINT && s.Subname == t.keyName:
+		t.keyName = s.Newname
+	default:
+		return false
+	}
+	return true
+}
+
+func (r *reader) renameColumn(t *Table, old, name string, at int) {
+	if slices.ContainsFunc(t.Columns, isColumn(name)) {
+		r.errorf(at, "", "%s has two columns named %s", t.Name, name)
+		return
+	}
+	if i := r.column(t.Relation, old, at); i >= 0 {
+		t.Columns[i].Name = name
+	}
+	if i := slices.Index(t.Key, old); i >= 0 {
+		t.Key[i] = name
+	}
+}
+
+func (r *reader) moveTable(s *ast.AlterObjectSchemaStmt) (applied bool) {
+	if s.ObjectType != ast.ObjectType_OBJECT_TABLE {
+		return false
+	}
+	t := r.findTable(s.Relation)
+	if t != nil {
+		t.Name = relname.Name{Schema: s.Newschema, Name: s.Relation.Relname}.String()
+	}
+	return t != nil
+}
+
+// drop removes the tables that a DROP TABLE or a DROP SCHEMA names, and their partitions.
+func (r *reader) drop(s *ast.DropStmt) (applied bool) {
+	var dropped []*Table
+	for _, n := range s.Objects {
+		if s.RemoveType == ast.ObjectType_OBJECT_SCHEMA {
+			dropped = append(dropped, r.tablesIn(n.GetString_().GetSval())...)
+		} else if s.RemoveType == ast.ObjectType_OBJECT_TABLE && r.findTable(droppedName(n)) != nil {
+			dropped = append(dropped, r.findTable(droppedName(n)).family(true)...)
+		}
+	}
+	for _, t := range dropped {
+		r.catalog = slices.DeleteFunc(r.catalog, func(rel *sqlquery.Relation) bool { return rel == t.Relation })
+		delete(r.tableOf, t.Relation)
+	}
+	return dropped != nil
+}
+
+func (r *reader) tablesIn(schema string) (all []*Table) {
+	for _, rel := range r.catalog {
+		if n, _ := relname.Parse(rel.Name); n.Schema == schema {
+			all = append(all, r.tableOf[rel])
+		}
+	}
+	return all
+}

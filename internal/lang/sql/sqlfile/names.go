@@ -1,0 +1,65 @@
+package sqlfile
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+)
+
+const searchPath = "search_path"
+
+// setSearchPath applies SET search_path. The schema public always stays in the path.
+func (r *reader) setSearchPath(s *ast.VariableSetStmt) {
+	var path []string
+	for _, n := range s.Args {
+		schema := n.GetAConst().GetSval().GetSval()
+		if !slices.Contains([]string{"", "$user", "pg_catalog", "pg_temp"}, schema) {
+			path = append(path, schema)
+		}
+	}
+	if path != nil && !slices.Contains(path, relname.Public) {
+		path = append(path, relname.Public)
+	}
+	r.binder.SearchPath = path
+}
+
+// newName returns the name of something that a statement creates. schema may be empty.
+func (r *reader) newName(schema, name string) relname.Name {
+	switch {
+	case schema != "":
+	case r.binder.SearchPath != nil:
+		schema = r.binder.SearchPath[0]
+	default:
+		schema = relname.Public
+	}
+	return relname.Name{Schema: schema, Name: name}
+}
+
+// newRelation returns a relation that has only its name.
+func (r *reader) newRelation(v *ast.RangeVar) *sqlquery.Relation {
+	rel := &sqlquery.Relation{
+		Name: r.newName(v.Schemaname, v.Relname).String(), At: int(v.Location), SearchPath: r.binder.SearchPath,
+	}
+	if v.Schemaname == "pg_catalog" || v.Schemaname == "information_schema" {
+		r.errorf(rel.At, "use another schema", "the schema %s is reserved", v.Schemaname)
+	}
+	return rel
+}
+
+// find returns the relation that a name refers to among those that are declared so far, or nil.
+func (r *reader) find(v *ast.RangeVar) *sqlquery.Relation {
+	return sqlquery.Find(r.catalog, r.binder.SearchPath, v)
+}
+
+// findTable is find for tables.
+func (r *reader) findTable(v *ast.RangeVar) *Table { return r.tableOf[r.find(v)] }
+
+// droppedName returns one of the names in a DROP of relations.
+func droppedName(n *ast.Node) *ast.RangeVar {
+	parts := append([]string{"", ""}, parse.Names(n.GetList().GetItems())...)
+	return &ast.RangeVar{Schemaname: parts[len(parts)-2], Relname: parts[len(parts)-1]}
+}

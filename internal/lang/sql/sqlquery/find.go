@@ -1,0 +1,81 @@
+package sqlquery
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+)
+
+// Find returns the relation that a name refers to, or nil. A name without a schema is looked up in the schemas of
+// searchPath, in order. A nil searchPath is just public.
+func Find(catalog []*Relation, searchPath []string, v *ast.RangeVar) *Relation {
+	if v.Schemaname != "" || searchPath == nil {
+		searchPath = []string{v.Schemaname}
+	}
+	for _, schema := range searchPath {
+		if r := withName(catalog, relname.Name{Schema: schema, Name: v.Relname}.String()); r != nil {
+			return r
+		}
+	}
+	return nil
+}
+
+func withName(catalog []*Relation, name string) *Relation {
+	if i := slices.IndexFunc(catalog, func(r *Relation) bool { return r.Name == name }); i >= 0 {
+		return catalog[i]
+	}
+	return nil
+}
+
+// Written returns a name as a statement has it, for messages.
+func Written(v *ast.RangeVar) string {
+	if v.Schemaname == "" {
+		return v.Relname
+	}
+	return v.Schemaname + "." + v.Relname
+}
+
+// lookUp returns the relation that a name in FROM refers to, or nil.
+func (b *binder) lookUp(v *ast.RangeVar) *Relation {
+	if len(b.SearchPath) > 1 && b.defining != nil {
+		// A view is bound again for each reader. A relation that is declared after it must not take the place of the
+		// one that it has found.
+		earlier := slices.DeleteFunc(slices.Clone(b.catalog), func(r *Relation) bool { return r.At >= b.defining.At })
+		if r := Find(earlier, b.SearchPath, v); r != nil {
+			return r
+		}
+	}
+	r := Find(b.catalog, b.SearchPath, v)
+	if r == nil && b.outermost.AdHoc != nil && cmp.Or(v.Schemaname, relname.Public) == relname.Public {
+		return withName(b.catalog, v.Relname) // a state of the engine or of an operator, such as _rejected
+	}
+	return r
+}
+
+// noRelation reports a name that refers to nothing. known are the names of the visible WITH queries.
+func (b *binder) noRelation(v *ast.RangeVar, known []string) {
+	var hint string
+	for _, r := range b.catalog {
+		known = append(known, r.Name)
+		if n, _ := relname.Parse(r.Name); n.Name == v.Relname && hint == "" {
+			hint = "it is in the schema " + n.Schema
+		}
+	}
+	hint = cmp.Or(hint, sqlexpr.Suggest(Written(v), known), "create it before the statements that read it")
+	b.ErrorOf(ErrNoRelation, int(v.Location), hint, "there is no table or view %s", Written(v))
+}
+
+// schemaOf returns the schema with which a query may qualify a relation in FROM. It is empty for one with an alias.
+func schemaOf(r *Relation, v *ast.RangeVar) string {
+	if r == nil || v.Alias != nil {
+		return ""
+	}
+	if n, _ := relname.Parse(r.Name); n.Name == v.Relname {
+		return n.Schema
+	}
+	return relname.Public
+}
