@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -125,6 +126,9 @@ func readAll[K comparable, V any](
 	decodeKey, err := keyDecoder[K](schema)
 	if err != nil {
 		return nil, readError(name, err)
+	}
+	if err := query.Readable(ctx, snap, name); err != nil {
+		return nil, err
 	}
 	rows := map[K]V{}
 	for row, err := range snap.Scan(ctx, name, nil, nil) {

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -181,14 +182,18 @@ func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Sna
 		return r.err
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case r.snap != nil:
-		return f(r.snap)
 	}
-	snap, err := r.h.Snapshot()
-	if err != nil {
+	snap := r.snap
+	if snap == nil {
+		var err error
+		if snap, err = r.h.Snapshot(); err != nil {
+			return err
+		}
+		defer snap.Close() //nolint:errcheck // it only reads
+	}
+	if err := query.Readable(ctx, snap, r.schema.Name); err != nil {
 		return err
 	}
-	defer snap.Close() //nolint:errcheck // it only reads
 	return f(snap)
 }
 

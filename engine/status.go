@@ -30,10 +30,19 @@ import (
 //	Rejected     []Rejections       the rows that this run has rejected, the most frequent cause first
 //	Warnings     []string           signs that the pipeline misreads rows that it accepts
 //	Open         []OpenWindows      what is still open, once a run with UntilCaughtUp has caught up
+//	FailedViews  []FailedView       the views that cannot be read, as of a moment after the last commit
 //	Failure      error              the last failure of this run; nil if there was none
 //	FailureSince time.Time
 //	Failing      bool               the failure persists: its batch has not committed since
 type Status = run.Status
+
+// FailedView is a view in SQL that cannot be read, because its query fails on a row under on_bad_record = 'fail_view'.
+//
+//	Name  string
+//	Rows  int64   how many rows fail, at least
+//	Row   string  identifies the first of them
+//	Cause string  why it fails
+type FailedView = run.FailedView
 
 // Rejections counts the rows that a run has rejected for one cause.
 //

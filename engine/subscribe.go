@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -31,7 +32,8 @@ type Delta[K comparable, V any] struct {
 // while it is busy, the changes of several batches are merged into one Delta. Use a sink to receive every value.
 //
 // The iteration ends with an error when ctx is done, the run ends or the process loses its lock. The last batches
-// before that may not be reported. Limit and At do not apply to a subscription, and are errors.
+// before that may not be reported. It also ends when a view fails (batch.CodeViewFailed); subscribe again to resume.
+// Limit and At do not apply to a subscription, and are errors.
 func (r *Reader[K, V]) Subscribe(ctx context.Context) iter.Seq2[Delta[K, V], error] {
 	return func(yield func(Delta[K, V], error) bool) {
 		if err := r.subscribe(ctx, func(d Delta[K, V]) bool { return yield(d, nil) }); err != nil {
@@ -48,13 +50,15 @@ func (r *Reader[K, V]) subscribe(ctx context.Context, yield func(Delta[K, V]) bo
 		return readError(r.schema.Name, errors.New("a subscription cannot have a limit or a snapshot"))
 	}
 	stored := r.stored()
-	w, err := r.h.run.Watch(run.WatchOptions{State: r.schema.Name, From: stored.from, To: stored.to})
+	w, err := r.h.run.Watch(run.WatchOptions{
+		State: r.schema.Name, From: stored.from, To: stored.to, EveryCommit: query.MayFail(run.PlanOf(r.h.run), r.schema.Name),
+	})
 	if err != nil {
 		return err
 	}
 	defer w.Close()
 	for {
-		u, err := w.Next(ctx)
+		u, err := w.NextReadable(ctx)
 		if err != nil {
 			return err
 		}

@@ -167,7 +167,7 @@ func canBeNull[K comparable](keys *value.Codec[K]) bool {
 
 // pairCondition returns the join.Condition of Matching.Where.
 func pairCondition[A, B any](name string, where func(A, B) bool, wireA *value.Wire[A], wireB *value.Wire[B]) join.Condition {
-	return func(c *plan.KeyContext, left, right []byte, retracted bool) (_ bool, err error) {
+	return func(c *plan.KeyContext, left, right []byte, pairs int64) (_ bool, err error) {
 		a, errA := decodeWire(wireA, left)
 		b, errB := decodeWire(wireB, right)
 		if err := cmp.Or(errA, errB); err != nil {
@@ -175,7 +175,7 @@ func pairCondition[A, B any](name string, where func(A, B) bool, wireA *value.Wi
 		}
 		defer func() {
 			switch cause := recover(); {
-			case cause == nil || retracted:
+			case cause == nil || pairs <= 0:
 			case c.OnBad == plan.Stop:
 				err = batch.NewError(batch.Permanent, batch.CodeBadRecord, name, fmt.Errorf("panic: %v", cause),
 					"fix the rows or the join's condition, or set OnBadRecord to Skip or DeadLetter")

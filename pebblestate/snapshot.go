@@ -58,6 +58,15 @@ func (s *Snapshot) Schemas() ([]state.Schema, error) {
 	return schemas, nil
 }
 
+// Schema returns the schema of one state. ok is false if the snapshot has no such state.
+func (s *Snapshot) Schema(name string) (_ state.Schema, ok bool) {
+	t := s.v.states[name]
+	if t == nil {
+		return state.Schema{}, false
+	}
+	return t.schema, true
+}
+
 // Get returns the value of a key of a state, or ok = false. A state that doesn't exist is empty.
 func (s *Snapshot) Get(ctx context.Context, name string, key []byte) (value []byte, ok bool, err error) {
 	if r, at := s.remote(name); r != nil {

@@ -219,6 +219,8 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 		code = http.StatusGatewayTimeout
 	case batch.CodeOf(err) == batch.CodeConfiguration:
 		code = http.StatusBadRequest
+	case batch.CodeOf(err) == batch.CodeViewFailed:
+		code = http.StatusConflict
 	case batch.KindOf(err) == batch.Transient:
 		code = http.StatusServiceUnavailable
 	}

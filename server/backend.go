@@ -102,6 +102,8 @@ type Status struct {
 	Rejected []RejectedStatus `json:"rejected,omitempty"`
 	// Warnings are signs that the pipeline misreads rows that it accepts.
 	Warnings []string `json:"warnings,omitempty"`
+	// FailedViews lists the views that cannot be read. The pipeline is ready nevertheless.
+	FailedViews []FailedView `json:"failed_views,omitempty"`
 
 	// LastError is the last failure of this process. Failing is true if nothing has committed since.
 	LastError *ErrorStatus `json:"last_error,omitempty"`
@@ -120,6 +122,14 @@ type RejectedStatus struct {
 	Cause       string `json:"cause"`        // of the first row
 	Location    string `json:"location"`     // of the first row
 	Remedy      string `json:"remedy,omitempty"`
+}
+
+// FailedView is a view that cannot be read, because its query fails on a row.
+type FailedView struct {
+	Name  string `json:"name"`
+	Rows  int64  `json:"rows"`  // how many rows fail, at least
+	Row   string `json:"row"`   // identifies the first of them
+	Cause string `json:"cause"` // why it fails
 }
 
 // SinkStatus describes the output of one sink up to the last committed batch.

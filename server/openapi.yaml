@@ -620,6 +620,17 @@ components:
               location: {type: string}
               remedy: {type: string}
         warnings: {type: array, items: {type: string}}
+        failed_views:
+          description: The views that cannot be read, because their query fails on a row. Reading one gives 409.
+          type: array
+          items:
+            type: object
+            required: [name, rows, row, cause]
+            properties:
+              name: {type: string}
+              rows: {type: integer, description: "How many rows fail, at least"}
+              row: {type: string, description: Identifies the first of them}
+              cause: {type: string}
         last_error: {$ref: "#/components/schemas/Error"}
         failing: {type: boolean, description: last_error persists}
         batch_seconds: {$ref: "#/components/schemas/Phases"}

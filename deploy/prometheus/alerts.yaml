@@ -98,6 +98,14 @@ groups:
           summary: "Pipeline {{ $labels.pipeline }} reads source {{ $labels.source }}, but its watermark does not advance."
           runbook: runbook.md#tridentdwatermarkstuck
 
+      - alert: TridentdViewFailed
+        expr: max by (namespace, job, pipeline, view) (tridentd_view_failing_rows) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "View {{ $labels.view }} of pipeline {{ $labels.pipeline }} cannot be read, because it fails on a row."
+          runbook: runbook.md#tridentdviewfailed
+
       - alert: TridentdRowsRejected
         expr: sum by (namespace, job, pipeline, reason) (increase(tridentd_rows_rejected_total[15m])) > 0
         labels: {severity: warning}

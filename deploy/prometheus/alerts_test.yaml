@@ -196,6 +196,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="TridentdWatermarkStuck", pipeline="p", source="stuck"}', value: 1}
 
+  - name: a view fails and recovers
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_view_failing_rows{pipeline="p", instance="a", view="prices"}', values: _x5 2x5 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="TridentdViewFailed", pipeline="p", view="prices"}', value: 1}
+      - {expr: *firing, eval_time: 13m, exp_samples: []}
+
   - name: rejected rows
     interval: 1m
     input_series:

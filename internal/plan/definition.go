@@ -145,12 +145,19 @@ const (
 	CopiesSuffix  = ".copies"  // how often the rows of a view occur
 	SeenSuffix    = ".seen"    // the values that count_distinct has counted
 
+	// FailuresSuffix names the rows on which the steps before an operator fail. No user's state has a name of three
+	// parts.
+	FailuresSuffix = ".failing.rows"
+
 	// A table that follows change events has these.
 	PositionsSuffix = ".positions" // the position of each key in the database's log
 	LogSuffix       = ".log"       // the progress of each partition
 	MovesSuffix     = ".moves"     // key changes of which only one event has arrived
 	MirrorSuffix    = ".mirror"    // the database's rows, if the table has a history or removes some
 )
+
+// HoldsFailures reports whether the named state or exchange holds failing rows. See package failing.
+func HoldsFailures(name string) bool { return strings.HasSuffix(name, FailuresSuffix) }
 
 // Path is one chain of steps from a source to a state.
 type Path struct {

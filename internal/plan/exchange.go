@@ -21,7 +21,7 @@ type Exchange struct {
 	Total *Total
 
 	// Helper marks an exchange that does part of the work of the following one, such as keeping a copy of its input.
-	// Statistics show them as one operator.
+	// Statistics show them as one operator, and leave out the helpers that no operator follows.
 	Helper bool
 	// Upstream lists the earlier exchanges that this one must wait for. If it is nil, it waits for all of them.
 	Upstream *Upstream

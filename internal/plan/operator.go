@@ -38,6 +38,8 @@ type KeyContext struct {
 	Legacy Legacy
 	// Shard is the shard of the key.
 	Shard int
+	// Key is the current key.
+	Key []byte
 	// OnBad is the policy for a row on which a user's function fails.
 	OnBad OnBad
 	// Now is the operator's current time in nanoseconds: the watermark or the batch timestamp, as the Clock of
@@ -67,6 +69,8 @@ type KeyContext struct {
 	Retract func(row []byte) error
 	// Pairs has faster forms of Emit and Retract for rows that consist of two parts.
 	Pairs PairEmitter
+	// Send adds a delta for the later exchange with the given index. It requires Exchange.Next.
+	Send func(exchange int, key, delta []byte) error
 	// Reject records a rejected row.
 	Reject func(r Rejected)
 	// Warn reports a warning when the batch commits.

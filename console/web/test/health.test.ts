@@ -119,3 +119,14 @@ test("a worker shows the failure of its master, unless it has one itself", () =>
   assert.match(healthOf(withMaster(worker), []).title, /unavailable/);
   assert.match(healthOf(withMaster({ ...worker, ...failing("timeout") }), []).title, /timeout/);
 });
+
+test("a failed view is a warning that names its row", () => {
+  const failed_views = [{ name: "prices", rows: 3, row: "table orders, key 7", cause: "division by zero" }];
+  const health = healthOf(
+    { ...running, failed_views },
+    history(() => ({})),
+  );
+  assert.equal(health.tone, "warn");
+  assert.equal(health.title, "1 view cannot be read");
+  assert.equal(health.detail, "prices: table orders, key 7: division by zero (and 2 other rows)");
+});

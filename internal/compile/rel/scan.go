@@ -61,6 +61,10 @@ type Scan struct {
 	Columns  SourceColumns
 	Time     ColumnID     `json:",omitempty"` // the event time; 0 if there is none
 	TimeExpr *scalar.Expr `json:",omitempty"` // computes Time; nil if that is a field
+
+	// FailsViews makes an updating row of the source on which a step fails an error of the views, where that is
+	// possible.
+	FailsViews bool `json:",omitempty"`
 }
 
 // Defines implements Node.

@@ -21,6 +21,8 @@ type Graph struct {
 	Sources   []*Stage    // as rel.Flow.Sources
 	Operators []*Operator // as rel.Flow.Operators
 	Queries   []*Graph    // as rel.Plan.Queries
+
+	FailsViews bool // true if any rel.Scan.FailsViews is
 }
 
 // Stage is the work of one kind of task.
@@ -89,6 +91,10 @@ type Operator struct {
 	NeedsCopy string      // see rel.Deriver.NeedsCopy
 	Retractor *Retractor
 	Followers []*Retractor // those that track its results
+
+	// FeedsOnlyViews is true for a view, and for an operator whose results reach only views, as updating rows.
+	FeedsOnlyViews bool
+	Failures       *Failures // nil if a failing row is a bad record
 
 	Late *Operator // of rel.Aggregate.Late
 	In   *Operator // of rel.StateLookup.In
@@ -230,6 +236,7 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 			}
 		}
 	}
+	g.trackFailures(&c.Deriver, slot)
 	return g
 }
 

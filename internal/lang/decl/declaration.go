@@ -25,6 +25,7 @@ type Declaration struct {
 	Dead           *DeadLetters // nil: there are no dead letters
 
 	onBad      plan.OnBad
+	failsViews bool
 	Limits     plan.Limits
 	Ledger     plan.Ledger
 	Memory     int64
@@ -104,6 +105,7 @@ func (b *reader) readSettings(root *setting.Node) {
 		b.Add(root.Get("pipeline").At, "", "a directory of that name holds the pipelines' savepoints")
 	}
 	d.onBad = OnBadOf(root.Get("on_bad_record"), plan.Stop)
+	d.failsViews = root.Get("on_bad_record").Str() == FailView
 	d.Limits = b.limits(root.Get("batch"))
 	d.Ledger = ledgerOf(root.Get("ledger"))
 	d.Cluster = root.Get("cluster")
@@ -136,6 +138,9 @@ func (d *Declaration) ReadFiles(r *ExprReader, src []byte, spelling *ColumnSpell
 // connections returns the shared connections; nil if there are none.
 func (d *Declaration) connections() *setting.Node { return d.Settings.Get("connections") }
 
+// FailView is the value of on_bad_record that only SQL has. It is plan.Stop for all rows that cannot fail a view.
+const FailView = "fail_view"
+
 // OnBadOf reads a setting on_bad_record, and returns def if n is nil.
 func OnBadOf(n *setting.Node, def plan.OnBad) plan.OnBad {
 	switch n.Str() {
@@ -143,7 +148,7 @@ func OnBadOf(n *setting.Node, def plan.OnBad) plan.OnBad {
 		return plan.Skip
 	case "dead_letter":
 		return plan.DeadLetter
-	case "stop":
+	case "stop", FailView:
 		return plan.Stop
 	}
 	return def

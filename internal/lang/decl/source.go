@@ -69,6 +69,9 @@ type Source struct {
 	Header []string
 	Load   bool // the other sources wait until it has been read
 
+	// FailsViews says that on_bad_record is FailView.
+	FailsViews bool
+
 	// Named lists the fields that the pipeline refers to. The language sets it.
 	Named []string
 	// SQLColumns are read by their SQL types. Only SQL sets them.
@@ -77,8 +80,20 @@ type Source struct {
 	Input Input
 }
 
+// Policy returns the source's on_bad_record.
+func (s *Source) Policy() string {
+	if s.FailsViews {
+		return FailView
+	}
+	return s.OnBad.String()
+}
+
 func (b *reader) source(name string, n *setting.Node) *Source {
 	s := &Source{Name: name, At: n.KeyAt, OnBad: OnBadOf(n.Get("on_bad_record"), b.d.onBad)}
+	s.FailsViews = b.d.failsViews
+	if own := n.Get("on_bad_record"); own != nil {
+		s.FailsViews = own.Str() == FailView
+	}
 	s.connector, s.Settings = n.Operator()
 	s.Load = n.Get("load") != nil
 	s.Decode = b.decode(n, "source "+name)

@@ -26,6 +26,7 @@ func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 	s := b.Builder.Source(d.Name, &format)
 	b.Catalog.Sources[d.Name] = &catalog.Source{Format: s.Format}
 	b.checkTransactions(d)
+	s.Scan.FailsViews = b.failsViews(d)
 	n := d.TimeField
 	if n == nil {
 		return s
@@ -47,6 +48,15 @@ func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 		s.Scan.Time = f.ID
 	}
 	return s
+}
+
+// failsViews returns the rel.Scan.FailsViews of a source. The rows of later stages can come from several sources, so
+// the strictest policy counts: stop, then fail_view, then the others.
+func (b *Binder) failsViews(d *decl.Source) bool {
+	if d.OnBad == plan.Stop {
+		return d.FailsViews
+	}
+	return slices.ContainsFunc(b.Decl.Sources, func(s *decl.Source) bool { return s.FailsViews })
 }
 
 // AddStatic adds a static table to the plan.

@@ -16,7 +16,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 		part := plan.Part{Name: s.Name, Settings: []plan.Setting{
 			{Name: "input", Value: s.Input.Describe, Items: s.Input.Inputs},
 			{Name: "decode", Value: s.Decode.Text()},
-			{Name: "on_bad_record", Value: s.OnBad.String(), Policy: true},
+			{Name: "on_bad_record", Value: s.Policy(), Policy: true},
 		}}
 		if s.OnBad == plan.DeadLetter || computed.Policies.Dead() {
 			part.Settings = append(part.Settings, plan.Setting{

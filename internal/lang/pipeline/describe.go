@@ -20,6 +20,9 @@ func (p *Pipeline) text(computed Description) string {
 	fmt.Fprintf(&b, "pipeline %s\n", p.Decl.Name)
 	for _, s := range p.Decl.Sources {
 		fmt.Fprintf(&b, "source %s: %s; %s; on_bad_record %d", s.Name, s.Input.Describe, s.Decode.Text(), s.OnBad)
+		if s.FailsViews {
+			b.WriteString(" " + s.Policy())
+		}
 		if t := s.Time; t != nil {
 			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.TimeField.Text, t.Lateness,
 				cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture))
@@ -66,6 +69,9 @@ func (p *Pipeline) lines(computed Description) []string {
 		}
 		if s.Load {
 			lines = append(lines, "  read to its present end before other sources begin")
+		}
+		if s.FailsViews {
+			lines = append(lines, "  a changing row on which a query fails makes its views unreadable, unless it feeds a sink")
 		}
 		lines = append(lines, "  "+[...]string{
 			plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected",

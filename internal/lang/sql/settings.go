@@ -28,6 +28,9 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
 	allowAnyName(g)
+	for _, policy := range []*setting.Field{g.Child("on_bad_record"), g.Child("sources").Item.Child("on_bad_record")} {
+		policy.Enum = append(policy.Enum, decl.FailView)
+	}
 	root := new(option)
 	for _, o := range s.content.Settings {
 		if instead, ok := declaredBySQL[o.Path[0]]; ok {

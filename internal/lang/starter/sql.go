@@ -81,8 +81,9 @@ func (p *Pipeline) SQL() []byte {
 		t.line("--   %s", command)
 	}
 	t.line("SET pipeline = '%s';\n", p.Name)
-	t.line("-- A record that does not fit stops the run. With 'skip', it is kept in the state _rejected instead.")
-	t.line("SET on_bad_record = 'stop';\n")
+	t.line("-- If a query fails on a row that can change, only its view fails, until the row is corrected. Any other record")
+	t.line("-- that does not fit stops the run. With 'skip', both are kept in the state _rejected instead.")
+	t.line("SET on_bad_record = 'fail_view';\n")
 	if p.Found != "" {
 		t.line("-- Detected, so it needs no option: %s", p.Found)
 	}

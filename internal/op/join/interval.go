@@ -270,7 +270,7 @@ func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time)}
 	j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
 	if o.condition != nil {
-		if ok, err := o.condition(c, j.Rows[0], j.Rows[1], false); !ok {
+		if ok, err := o.condition(c, j.Rows[0], j.Rows[1], 1); !ok {
 			return err
 		}
 		r.met = o.Alone[r.side]

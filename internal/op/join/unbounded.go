@@ -50,8 +50,9 @@ type Unbounded struct {
 }
 
 // Condition reports whether two rows of a key match. It must depend only on them. If it fails, they do not match, and
-// it handles the failure as that of a bad record, unless retracted is set. An error fails the batch.
-type Condition func(c *plan.KeyContext, left, right []byte, retracted bool) (bool, error)
+// it handles the failure. An error fails the batch. pairs is the number of such pairs that the batch adds. It is
+// negative if they are retracted, and 0 if they are only listed.
+type Condition func(c *plan.KeyContext, left, right []byte, pairs int64) (bool, error)
 
 // InstallUnbounded makes e the exchange of a join with the settings of op. followed reports, once the whole pipeline is
 // known, whether a Retractor tracks the results. If none does, the next stage may be a plan.PairTask, which that of
@@ -286,14 +287,14 @@ func (o *Unbounded) matchScanned(pair [2]copies, s int, deleted bool) error {
 }
 
 func (o *Unbounded) match(pair *[2]copies, deleted bool) error {
-	if o.condition != nil {
-		if ok, err := o.condition(o.c, o.unstamped(pair[0].fields), o.unstamped(pair[1].fields), deleted); !ok {
-			return err
-		}
-	}
 	n := pair[0].n * pair[1].n
 	if deleted {
 		n = -n
+	}
+	if o.condition != nil {
+		if ok, err := o.condition(o.c, o.unstamped(pair[0].fields), o.unstamped(pair[1].fields), n); !ok {
+			return err
+		}
 	}
 	for s := range pair {
 		if o.countsPairs(s) {

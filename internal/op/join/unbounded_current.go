@@ -47,8 +47,7 @@ func (o *Unbounded) currentAlone(s int) error {
 
 func (o *Unbounded) currentPair(pair *[2]copies) error {
 	if o.condition != nil {
-		// A failure was reported when the pair was first tested, as it has been for a retraction.
-		if ok, err := o.condition(o.c, o.unstamped(pair[0].fields), o.unstamped(pair[1].fields), true); !ok {
+		if ok, err := o.condition(o.c, o.unstamped(pair[0].fields), o.unstamped(pair[1].fields), 0); !ok {
 			return err
 		}
 	}

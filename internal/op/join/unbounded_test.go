@@ -112,7 +112,7 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 		op.NullsDistinct = rng.IntN(2) == 0
 		if rng.IntN(2) == 0 {
 			op.NewCondition = func() Condition {
-				return func(_ *plan.KeyContext, left, right []byte, _ bool) (bool, error) { return lessThan(left, right), nil }
+				return func(_ *plan.KeyContext, left, right []byte, _ int64) (bool, error) { return lessThan(left, right), nil }
 			}
 		}
 		numbered, nullKey, appends := rng.IntN(2) == 0, rng.IntN(4) == 0, rng.IntN(3) == 0

@@ -34,17 +34,25 @@ type States struct {
 	Expiry state.Schema
 	// Retractor is the copy of the rows that the operator has received. It is described even if it is not kept.
 	Retractor state.Schema
+	Failures  state.Schema // see stages.Failures
 }
 
 // All lists the states that exist.
 func (s States) All() []state.Schema {
-	all := append([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Expiry, s.Retractor}, s.Capture...)
+	all := append([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Expiry, s.Retractor, s.Failures}, s.Capture...)
 	return slices.DeleteFunc(all, func(s state.Schema) bool { return s.Name == "" })
 }
 
 // Of returns the schemas of an operator's states. A schema also describes the settings that decide what is stored,
 // so that a change to them needs a migration.
-func Of(x *stages.Operator) (s States) {
+func Of(x *stages.Operator) States {
+	s := ownStates(x)
+	s.Failures = failuresSchema(x)
+	return s
+}
+
+// ownStates is Of without the failure state.
+func ownStates(x *stages.Operator) (s States) {
 	var received []state.Column // describes the rows that the operator receives
 	key := types.StateColumns(x.Key)
 	keepsRows := func(settings ...string) {

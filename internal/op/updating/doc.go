@@ -15,5 +15,6 @@
 // # Stored layout
 //
 // A value of a Retractor is the result of AppendFinal, if the identity is final, and that of AppendKeyed for each row.
-// After a migration it can also be that of Resend.
+// A row on which the steps have failed is stored as AppendFailure has it.
+// After a migration a value can also be that of Resend.
 package updating

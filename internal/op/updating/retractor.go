@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -63,6 +64,22 @@ func splitResend(val []byte) (received, next []byte, ok bool) {
 // AppendKeyed appends a delta of a Retractor: a row, and the key under which the operator takes it.
 func AppendKeyed(dst, key, row []byte) []byte {
 	return enc.AppendBytes(enc.AppendBytes(append(dst, keyedDelta), key), row)
+}
+
+// failureKey stands for the failure state in a keyed row. No key of an operator begins with its byte.
+var failureKey = []byte{state.IndexMark}
+
+// AppendFailure appends a delta of a Retractor that is a failing.Row. The retractor needs WithFailures.
+func AppendFailure(dst, row []byte) []byte { return AppendKeyed(dst, failureKey, row) }
+
+// WithFailures makes the exchange of a Retractor send the changes of failing rows to the exchange with the given index.
+func WithFailures(e *plan.Exchange, to int) {
+	next := e.Next
+	e.Next = func() plan.StageTask {
+		f := next().(*forwarder)
+		f.failuresTo = to
+		return f
+	}
 }
 
 func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
@@ -172,11 +189,12 @@ func (*Retractor) DescribeRetention() (waiting, output string) {
 type forwarder struct {
 	name             string
 	to               int
+	failuresTo       int // see WithFailures
 	retractionsFirst bool
 
-	out   *plan.Deltas
-	shard int
-	key   []byte
+	out, failures *plan.Deltas
+	shard         int
+	key           []byte
 
 	counts      *plan.RowCounts
 	retractions int64 // the inserts were counted by the tasks that sent them
@@ -184,6 +202,7 @@ type forwarder struct {
 
 func (f *forwarder) Begin(tc *plan.TaskContext) error {
 	f.out, f.shard = tc.Out[f.to], tc.Shard
+	f.failures = tc.Out[f.failuresTo]
 	f.counts, f.retractions = &tc.Rows, 0
 	return nil
 }
@@ -191,11 +210,14 @@ func (f *forwarder) Begin(tc *plan.TaskContext) error {
 func (f *forwarder) Row(_, b []byte) (err error) {
 	r := enc.NewReader(b)
 	key, change := r.Bytes(), r.Rest()
-	insert := r.Varint() > 0
-	if !insert {
+	insert, failed := r.Varint() > 0, bytes.Equal(key, failureKey)
+	if !insert && !failed {
 		f.retractions++
 	}
-	if f.retractionsFirst {
+	switch {
+	case failed:
+		err = f.failures.Add(failing.Key, change)
+	case f.retractionsFirst:
 		// Stages run in the order of shards and keys. Retractions take the lower half of the shards, and the lesser key.
 		shard := f.shard
 		if insert {
@@ -203,7 +225,7 @@ func (f *forwarder) Row(_, b []byte) (err error) {
 		}
 		f.key = value.AppendKeyBool(f.key[:0], insert)
 		err = f.out.AddAt(shard/2, f.key, change)
-	} else {
+	default:
 		err = f.out.Add(key, change)
 	}
 	if err != nil {

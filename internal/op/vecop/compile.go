@@ -27,6 +27,7 @@ import (
 // The front end adds the name, the text, the definition and the settings.
 func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	g, c := stages.Cut(logical), compiler{catalog: names, tables: logical.Tables}
+	c.noteFailurePolicy(g)
 	p := &plan.Plan{Computation: plan.Computation{Exchanges: c.exchanges(g), Copies: stored.Copies(g)}}
 	for _, s := range g.Sources {
 		src := names.Sources[s.Scan.Source].Connector
@@ -64,6 +65,9 @@ type compiler struct {
 	arguments *catalog.Format         // of a query; nil in a pipeline
 	needs     func(*stages.Step) bool // selects the steps that run; nil for all
 	retracts  bool                    // the tasks take the old rows of an operator, and send retractions
+
+	failsViews bool // see stages.Graph
+	blames     bool // what happens to a failing row can depend on the operators that it was going to
 }
 
 // format returns the format of the records that a scan reads.
@@ -81,6 +85,9 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 		states := stored.Of(x)
 		if x.Retractor != nil {
 			all = append(all, updating.NewRetractor(x.Name+plan.InputsSuffix, states.Retractor, x.ChangeSlot(), retractionsFirst(x)))
+			if x.KeepsFailures() {
+				updating.WithFailures(all[len(all)-1], x.Failures.Slot)
+			}
 		}
 		if x.ExpiresRows {
 			all = append(all, ttl.BeforeOperator(states.Rows, *x.State.TTL, x.ChangeSlot()+1))
@@ -97,7 +104,7 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 		lasts = append(lasts, len(all)-1)
 	}
 	linkExchanges(g, all, lasts)
-	return all
+	return append(all, failureExchanges(g, lasts)...)
 }
 
 // retracting returns the plan.Exchange.Retract of an operator. Its tasks are like those of the stage after the operator,
@@ -217,7 +224,7 @@ func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows s
 	}
 	var newCondition func() join.Condition
 	if j.Condition != nil {
-		newCondition = func() join.Condition { return newJoinCondition(j, c.catalog).Matches }
+		newCondition = func() join.Condition { return c.newJoinCondition(x, j).Matches }
 	}
 	stored.InstallJoin(e, x, rows, newCondition)
 	e.Next = func() plan.StageTask { return c.newPairStage(x) }

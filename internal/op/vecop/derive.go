@@ -36,6 +36,9 @@ func (v Deriver) States(states []string) *plan.Plan {
 	p, all := c.derivation(g, &d)
 	for _, x := range d.Computed {
 		p.Exchanges[x.ChangeSlot()], p.Exchanges[x.Slot] = all[x.ChangeSlot()], all[x.Slot]
+		if f := x.Failures; f != nil {
+			p.Exchanges[f.Slot] = all[f.Slot]
+		}
 	}
 	return p
 }
@@ -76,6 +79,7 @@ func (discard) End() error                    { return nil }
 // exchanges of the pipeline. The plan's exchanges keep their slots, and those that are not needed do nothing.
 func (c compiler) derivation(g *stages.Graph, d *stages.Derivation) (p *plan.Plan, all []*plan.Exchange) {
 	c.needs = d.Needs
+	c.noteFailurePolicy(g)
 	p, all = new(plan.Plan), c.exchanges(g)
 	for _, e := range all {
 		p.Exchanges = append(p.Exchanges, plan.NewExchange(e.Name, nil))

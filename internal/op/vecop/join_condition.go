@@ -7,16 +7,18 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // joinCondition evaluates the condition of a join for one pair of rows at a time.
 type joinCondition struct {
+	compiler
+	operator  *stages.Operator
 	join      *rel.Join
-	catalog   *catalog.Catalog
 	carried   [2][]int // by side, as indices in join.Fields
 	pair      vec.Rows // has a column for each of those
 	condition *scalar.Program
@@ -25,20 +27,20 @@ type joinCondition struct {
 }
 
 // newJoinCondition compiles the condition of a join that has one.
-func newJoinCondition(j *rel.Join, names *catalog.Catalog) *joinCondition {
-	t := &joinCondition{join: j, catalog: names, carried: [2][]int{j.Carried(0), j.Carried(1)}, pair: vec.Rows{N: 1}}
+func (c compiler) newJoinCondition(x *stages.Operator, j *rel.Join) *joinCondition {
+	t := &joinCondition{compiler: c, operator: x, join: j, carried: [2][]int{j.Carried(0), j.Carried(1)}, pair: vec.Rows{N: 1}}
 	for range j.Fields {
 		t.pair.Cols = append(t.pair.Cols, new(vec.Column))
 	}
 	t.condition = scalar.Compile(j.Condition, func(id rel.ColumnID) int {
 		return slices.IndexFunc(j.Fields, func(f rel.CarriedField) bool { return f.ID == id })
 	})
-	t.ctx = scalar.Context{Step: j.Inputs[0].Label, Offsets: []int64{0}, Records: []int32{0}, Limit: names.Limit}
+	t.ctx = scalar.Context{Step: j.Inputs[0].Label, Offsets: []int64{0}, Records: []int32{0}, Limit: c.catalog.Limit}
 	return t
 }
 
 // Matches is a join.Condition.
-func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, retracted bool) (_ bool, err error) {
+func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs int64) (_ bool, err error) {
 	if err := t.catalog.Interrupted(); err != nil {
 		return false, err
 	}
@@ -63,12 +65,30 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, retracte
 	switch cause := t.ctx.Errs[0].Msg; {
 	case t.catalog.IsTransient != nil && t.catalog.IsTransient(t.ctx.Errs[0].Err):
 		return false, batch.NewError(batch.Transient, batch.CodeUserError, t.ctx.Step, errors.New(cause), "")
-	case retracted:
+	case t.operator.KeepsFailures() && pairs != 0:
+		return false, t.sendFailure(c, slices.Concat(left, right), pairs, cause)
+	case pairs <= 0: // the failure was reported when the pair was added
 	case c.OnBad == plan.Stop:
-		return false, batch.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(cause),
-			"fix the rows or the join's condition, or set on_bad_record: skip or dead_letter")
+		remedy := t.stopRemedy(t.operator)
+		if remedy == remedyStop {
+			remedy = "fix the rows or the join's condition, or set on_bad_record: skip or dead_letter"
+		}
+		return false, batch.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(cause), remedy)
 	default:
 		c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: t.ctx.Step, Cause: cause})
 	}
 	return false, nil
+}
+
+// sendFailure adds the current pair, whose encoded rows are content, to the join's failure state, or retracts it.
+func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs int64, cause string) error {
+	fields := namedColumns{columns: t.pair.Cols}
+	for _, f := range t.join.Fields {
+		fields.names = append(fields.names, f.Name)
+	}
+	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: fields.describe(c.Key, 0), Cause: cause}
+	if err := c.Send(t.operator.Failures.Slot, failing.Key, row.Delta(pairs)); err != nil {
+		return tooLarge("stream "+t.operator.Stream, err)
+	}
+	return nil
 }

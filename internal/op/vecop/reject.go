@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -21,6 +22,8 @@ type rejection struct {
 	err    error // returned by a decoder or a user's function; may be nil
 	// showsRow reports the fields of a row that comes from no single record as its value.
 	showsRow bool
+	// to lists the operators that an updating row was going to. It is empty for other rows: see blame.
+	to []*stages.Operator
 }
 
 func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
@@ -87,11 +90,17 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 	})
 }
 
+// isTransient reports whether a rejection fails the attempt instead of the row.
+func (t *task) isTransient(r *rejection) bool {
+	return r.step != decodeStep && t.catalog.IsTransient != nil && t.catalog.IsTransient(r.err)
+}
+
 // flushRejected reports the block's rejections in record order. It returns an error for the first one that fails the
 // batch, or else the error of a step that cannot continue.
 func (t *task) flushRejected() error {
 	t.fail(t.catalog.Interrupted())
 	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
+	t.sendFailures()
 	record, copied := int32(-1), 0
 	for _, r := range t.rejected {
 		rec := &t.records[r.record]
@@ -108,7 +117,7 @@ func (t *task) flushRejected() error {
 		}
 		policy, remedy := t.tc.Policy(r.kind, r.step), batch.RemedyOf(r.err)
 		switch {
-		case r.step != decodeStep && t.catalog.IsTransient != nil && t.catalog.IsTransient(r.err):
+		case t.isTransient(&r):
 			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)
 		case t.vacant && t.vacancyMayFail:
 			t.tc.Warn(plan.Warning{
@@ -121,8 +130,7 @@ func (t *task) flushRejected() error {
 				cmp.Or(remedy, "call the query with other arguments, or fix the step"))
 		case r.kind == plan.RejectBad && policy == plan.Stop:
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
-				cmp.Or(remedy, "fix the record or the step, or set on_bad_record: skip or dead_letter")).
-				At(at.Partition, at.Offset)
+				cmp.Or(remedy, t.stopRemedy(r.to...))).At(at.Partition, at.Offset)
 		case t.tc.Silent:
 			continue
 		}

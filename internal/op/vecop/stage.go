@@ -33,7 +33,8 @@ type stage struct {
 	identities [][]byte // see changes.go
 	keys       []byte   // the memory of keys and identities
 
-	bad []bool // by row: it has been rejected
+	bad  []bool                            // by row: it has been rejected
+	read map[*stages.Operator]namedColumns // see readFor
 
 	identity, tracked []byte
 	next              *int64 // the number of the next row in this batch and shard
@@ -109,6 +110,7 @@ func (s *stage) flush() error {
 			s.fill(c, &s.columns[k], s.values[k:], n)
 		}
 	}
+	t.blame(0, t.stage.Steps)
 	s.fillTimes(n)
 	t.sel = t.sel[:0]
 	for i := range n {
@@ -141,9 +143,12 @@ func (s *stage) fill(c *vec.Column, d *rel.Column, values []value.Value, n int) 
 			c.Int[i] = v.Int()
 		case kind == vec.String && v.Kind() == value.String:
 			c.Str[i] = vec.Raw(v.Str())
-		case c.SetValue(i, *v) != nil && !s.bad[i]: // only a sum of integers can exceed its column's type
-			s.bad[i] = true
-			s.t.reject(int32(i), plan.RejectBad, s.exchange.Name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, *v))
+		case c.SetValue(i, *v) != nil: // only a sum of integers can exceed its column's type
+			c.SetNull(i)
+			if !s.bad[i] {
+				s.bad[i] = true
+				s.t.reject(int32(i), plan.RejectBad, s.exchange.Name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, *v))
+			}
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (t *task) newBranches(steps []*stages.Step, f *frame) (all []branch) {
 
 func (t *task) newBranch(s *stages.Step, f *frame) branch {
 	if s.To != nil {
-		return t.countedEntry(site{t, f, s.Input.Label}, s)
+		return t.blamed(s, t.countedEntry(site{t, f, s.Input.Label}, s)...)
 	}
 	at := site{t, f, s.Node.(rel.RowStep).Own().Label}
 	var first step
@@ -75,9 +75,9 @@ func (t *task) newBranch(s *stages.Step, f *frame) branch {
 	}
 	next := t.newBranches(s.Next, f)
 	if len(next) == 1 {
-		return append(branch{first}, next[0]...)
+		return append(t.blamed(s, first), next[0]...)
 	}
-	return branch{first, &forkStep{t: t, branches: next}}
+	return append(t.blamed(s, first), &forkStep{t: t, branches: next})
 }
 
 // newEntry returns the steps that hand the rows of one path to an operator.

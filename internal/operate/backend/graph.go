@@ -208,7 +208,7 @@ func addFlow(to *server.Flow, more server.Flow) {
 func (g *grapher) addOutput(i int) {
 	p, from, now, was := g.now.Plan, g.stages[i], &g.now.Stages[i], &g.was.Stages[i]
 	earlier := slices.Concat(was.Deltas, was.Persisted)
-	for k, deltas := range slices.Concat(now.Deltas, now.Persisted) {
+	for k, deltas := range slices.Concat(now.Deltas, now.Persisted)[:len(g.stages)-len(p.Sources)] { // see Exchange.Helper
 		to, sent, before := g.stages[len(p.Sources)+k], now.Sent[k], was.Sent[k]
 		if to == from || deltas+sent.Rows+sent.Retractions == 0 {
 			continue

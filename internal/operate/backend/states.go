@@ -172,6 +172,7 @@ func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (s
 	feed := &changeFeed{limit: limit}
 	err := b.withView(ctx, b.findStored, sel, func(v view) (err error) {
 		o := run.WatchOptions{State: sel.State, MaxBytes: watchBytes}
+		o.EveryCommit = query.MayFail(run.PlanOf(b.h.Supervisor()), sel.State)
 		o.From, o.To = v.Bounds()
 		feed.view = v
 		feed.watcher, err = b.h.Supervisor().Watch(o)
@@ -192,7 +193,7 @@ type changeFeed struct {
 func (f *changeFeed) Close() { f.watcher.Close() }
 
 func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
-	u, err := f.watcher.Next(ctx)
+	u, err := f.watcher.NextReadable(ctx)
 	if err != nil {
 		return server.Changes{}, err
 	}

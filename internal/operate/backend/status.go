@@ -21,6 +21,9 @@ func StatusOf(s engine.Status) server.Status {
 	for _, r := range s.Rejected {
 		st.Rejected = append(st.Rejected, server.RejectedStatus(r))
 	}
+	for _, v := range s.FailedViews {
+		st.FailedViews = append(st.FailedViews, server.FailedView(v))
+	}
 	if s.Last != nil {
 		st.CommittedAt = s.Last.Committed.UTC()
 		st.BatchSeconds = server.PhaseSecondsOf(s.Last.Took)

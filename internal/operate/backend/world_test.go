@@ -98,6 +98,13 @@ func startWorld(t *testing.T, extend func(*engine.Pipeline), count int64, retent
 	engine.Aggregate(engine.GroupByWindow(timed, window.Tumbling(time.Minute), user, "user", engine.Retention(retention)), "minutes", sum)
 
 	extend(p)
+	w.start(p)
+	return w
+}
+
+// start runs a pipeline and serves its API, until the test ends.
+func (w *world) start(p *engine.Pipeline) {
+	t := w.T
 	w.p = p
 	var err error
 	w.h, err = engine.Start(context.Background(), p, engine.Options{DataDir: t.TempDir(), Registerer: w.reg})
@@ -113,7 +120,6 @@ func startWorld(t *testing.T, extend func(*engine.Pipeline), count int64, retent
 		w.h.Drain()
 		w.check(w.h.Wait())
 	})
-	return w
 }
 
 func (w *world) check(err error) {

@@ -114,6 +114,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		}
 	}
 	if format == FormatTable {
+		for _, v := range st.FailedViews {
+			fmt.Fprintln(w, failedViewText(v))
+		}
 		for _, r := range st.Rejected {
 			fmt.Fprintf(w, "rejected by this run: %s\n", rejectionsText(r))
 		}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -28,6 +30,9 @@ func printSummary(w io.Writer, figures string, st *engine.Status) {
 			fmt.Fprintln(w, behindText(&m))
 		}
 	}
+	for _, v := range st.FailedViews {
+		fmt.Fprintln(w, safetext.EscapeLine(failedViewText(server.FailedView(v))))
+	}
 	var total int64
 	var causes []string
 	for i, r := range st.Rejected {
@@ -43,6 +48,10 @@ func printSummary(w io.Writer, figures string, st *engine.Status) {
 		figures += fmt.Sprintf("  %s rejected: %s", humanize.Int(total), strings.Join(causes, "; "))
 	}
 	fmt.Fprintln(w, figures)
+}
+
+func failedViewText(v server.FailedView) string {
+	return fmt.Sprintf("view %s cannot be read: %v", v.Name, &failing.Error{Rows: v.Rows, Where: v.Row, Cause: v.Cause})
 }
 
 // behindText describes a mirror that lacks the last offsets at the end of a run.

@@ -42,6 +42,9 @@ func (h *history) explain(
 	if q.From > h.last {
 		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
 	}
+	if err := query.Readable(ctx, snap, q.State); err != nil {
+		return x, err
+	}
 	key, current, err := findRow(ctx, snap, schema, q)
 	if err != nil {
 		return x, err

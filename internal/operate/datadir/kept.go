@@ -44,6 +44,9 @@ func (h *history) withKept(
 		k.schema, err = query.Schema(snap, name)
 		return err
 	})
+	if query.MayFail(h.Plan, name) { // whether it could be read at those txids depends on other states
+		return errNotKept
+	}
 	if err != nil || !ok || !h.Plan.Ledger.Changes || from >= h.last || to > h.last {
 		return errNotKept
 	}

@@ -85,6 +85,9 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 }
 
 func writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w server.RowWriter) error {
+	if err := cmp.Or(query.Readable(ctx, was, name), query.Readable(ctx, now, name)); err != nil {
+		return err
+	}
 	before, after, err := replay.Schemas(was, now, name)
 	if err != nil {
 		return usage.IfConfiguration(err)

@@ -35,6 +35,7 @@ const (
 	ActionRebuild      = "rebuild"
 	ActionBackfill     = "backfill"
 	ActionCopy         = "copy"  // see plan.Copy
+	ActionCheck        = "check" // a failure state is empty
 	ActionBegin        = "begin" // a new state, source or table, by itself
 	ActionKeep         = "keep"  // what nothing changes any more, by itself
 	ActionApply        = "apply" // a setting that counts from now on, by itself
@@ -125,6 +126,16 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 
 // Keeps reports whether a state keeps its rows.
 func (r *Resolution) Keeps(name string) bool { return slices.Contains(r.kept, name) }
+
+// NewName returns the name that a stored state has after the migration.
+func (r *Resolution) NewName(name string) string {
+	for _, s := range r.Steps {
+		if s.Action == ActionRename && s.Old == name {
+			return s.Name
+		}
+	}
+	return name
+}
 
 type resolver struct {
 	was, is plan.Definition

@@ -16,7 +16,7 @@ import (
 func companions(name string) []string {
 	return []string{
 		name + plan.OpenSuffix, name + plan.TTLSuffix, name + plan.GroupsSuffix, name + plan.IndexSuffix, name + plan.InputsSuffix,
-		name + plan.HistorySuffix, name + plan.SeenSuffix, name + plan.CopiesSuffix,
+		name + plan.HistorySuffix, name + plan.SeenSuffix, name + plan.CopiesSuffix, name + plan.FailuresSuffix,
 		name + plan.PositionsSuffix, name + plan.LogSuffix, name + plan.MovesSuffix, name + plan.MirrorSuffix,
 	}
 }
@@ -95,6 +95,9 @@ func (r *resolver) asked(name string) bool {
 func (r *resolver) remade(name string) bool {
 	if r.asked(name) {
 		return true
+	}
+	if plan.HoldsFailures(name) { // it can be new while its owner is not
+		return r.remade(Owner(name))
 	}
 	fresh, follows := stateOf(r.was.States, name) == nil, false
 	for i := range r.is.States {

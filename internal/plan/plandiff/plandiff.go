@@ -165,7 +165,7 @@ func (c *comparison) fed(kind, name string) []string {
 	var all []string
 	for i := range c.is.States {
 		s := &c.is.States[i]
-		if w := stateOf(c.was.States, s.Schema.Name); w != nil && uses(w) && uses(s) {
+		if w := stateOf(c.was.States, s.Schema.Name); w != nil && uses(w) && uses(s) && !plan.HoldsFailures(s.Schema.Name) {
 			all = append(all, s.Schema.Name)
 		}
 	}
@@ -176,6 +176,7 @@ func (c *comparison) states() {
 	for _, name := range namesOf(c.was.States, c.is.States, func(s plan.StateDefinition) string { return s.Schema.Name }) {
 		w, i := stateOf(c.was.States, name), stateOf(c.is.States, name)
 		switch {
+		case plan.HoldsFailures(name): // it comes and goes with on_bad_record, and otherwise follows its owner
 		case w == nil:
 			d := Difference{Kind: State, Name: name, Aspect: "added", Is: schemaText(&i.Schema), States: []string{name}, Means: "it begins empty, with what comes from now on"}
 			if wouldMiss(&c.was, i) {
@@ -448,7 +449,8 @@ func SameResults(was, is plan.Definition) bool {
 	for _, d := range Compare(was, is) {
 		switch {
 		case d.Kind == Source && d.Aspect == "added", d.Kind == Table && d.Aspect == "removed":
-		case d.Kind == Source && d.Aspect == "on_bad_record" && d.Was == "stop" && d.Is == "skip": // no bad record has come so far
+		case d.Kind == Source && d.Aspect == "on_bad_record" && d.Was == "stop" && (d.Is == "skip" || d.Is == "fail_view"):
+			// no bad record has come so far
 		case d.Kind == State && d.Aspect == "added":
 			s := stateOf(is.States, d.Name)
 			if len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, func(w plan.Path) bool { return !fresh(w.Source) }) {

@@ -56,6 +56,7 @@ func newKeyWorker(ctx context.Context, w *shardWorker, process *plan.Process) *k
 			}
 			return w.stage.Row(k.key, row)
 		},
+		Send: func(exchange int, key, delta []byte) error { return w.task.Out[exchange].Add(key, delta) },
 		Reject: func(r plan.Rejected) {
 			w.task.Rejected = append(w.task.Rejected, r)
 			k.deferError(w.task.CheckRejected())
@@ -231,6 +232,7 @@ func (k *keyWorker) callOperator(key, old []byte) (val []byte, keep bool, err er
 	if err != nil {
 		return nil, false, err
 	}
+	c.Key = key
 	c.Index.Select(c.Shard, key)
 	val, keep, err = k.operator.Key(c, key, old, deltas)
 	return val, keep, cmp.Or(w.job.Space.Err(), k.deferred, c.Index.Err(), err)

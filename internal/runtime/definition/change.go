@@ -60,7 +60,7 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	if c.Plan, err = c.migrationTarget(p); err != nil { // the remedy is a migration
 		return err
 	}
-	_, err = c.resolveAlone(continuing)
+	_, err = c.resolveAlone(ctx, db, continuing)
 	return err
 }
 
@@ -108,13 +108,16 @@ func (c *Change) Applied() map[string]string {
 }
 
 // resolveAlone returns what a start of p does about the differences, or refuses them. c.Is is the definition of p.
-func (c *Change) resolveAlone(p *plan.Plan) (*plandiff.Resolution, error) {
+func (c *Change) resolveAlone(ctx context.Context, db Reader, p *plan.Plan) (*plandiff.Resolution, error) {
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
 	if err != nil {
 		return nil, err
 	}
 	if len(r.Open) > 0 {
 		return nil, c.Refusal(r.Open, plandiff.Decisions{})
+	}
+	if err := c.checkFailures(ctx, db, r); err != nil {
+		return nil, err
 	}
 	return r, checkCopies(p, &c.Was, c.Stored)
 }

@@ -187,7 +187,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if a.Replaying || txid == 0 { // before the first commit, a change has nothing to invalidate
 		return schemas, db.SetPlan(ctx, now)
 	}
-	r, err := c.resolveAlone(a.Plan)
+	r, err := c.resolveAlone(ctx, db, a.Plan)
 	if err != nil {
 		return nil, err
 	}

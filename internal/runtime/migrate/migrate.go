@@ -258,6 +258,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		r.refusal = c.Refusal(r.Open, r.decisions)
 		return r, nil
 	}
+	if err := c.MigrateFailures(ctx, db, r.Resolution); err != nil {
+		return nil, err
+	}
 	if copies.imported, err = beginsWithImport(ctx, db); err != nil {
 		return nil, err
 	}

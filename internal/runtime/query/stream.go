@@ -19,14 +19,14 @@ import (
 // This file computes the rows of a stream. They look like those of a state of the kind "rows". The key of a row is that
 // of its operator, followed by the row's number within that key. In a merged stream, the number of the part comes first.
 
-// Check returns the error for a stream whose rows cannot be computed from the snapshot, and for a new view that a
-// migration has yet to fill.
+// Check returns the error for a stream whose rows cannot be computed from the snapshot, for a new view that a migration
+// has yet to fill, and that of Readable.
 func (t *Table) Check() error {
 	if t.planned && t.SQL != nil && t.answers.Unchanged != nil {
 		return t.answers.Unchanged()
 	}
 	if t.Stream == nil {
-		return nil
+		return Readable(context.Background(), t.snap, t.Schema.Name)
 	}
 	if t.Stream.Unreadable != nil || t.snap.Txid() == 0 {
 		return t.Stream.Unreadable

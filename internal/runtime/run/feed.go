@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -22,6 +23,8 @@ type WatchOptions struct {
 	From, To []byte // encoded keys with From <= key < To; nil is no bound
 	// MaxBytes limits the memory for changes that have not been taken. Beyond it, the next Update is a Reset.
 	MaxBytes int
+	// EveryCommit asks for an Update also after a batch that has not changed the state.
+	EveryCommit bool
 }
 
 // Update is what has changed between the previous Update's snapshot and this one's. It may cover several batches.
@@ -176,7 +179,8 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 // term. Changes that have not been taken by then are not reported.
 func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	w.release()
-	if err := w.await(ctx, func() bool { return w.lost || len(w.pending) > 0 }); err != nil {
+	changed := func() bool { return w.lost || len(w.pending) > 0 || w.o.EveryCommit && w.seen > w.at }
+	if err := w.await(ctx, changed); err != nil {
 		return nil, err
 	}
 	// Noting resumes before the snapshot is taken, so that no later batch is missed.
@@ -214,6 +218,25 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	slices.SortFunc(u.Keys, bytes.Compare)
 	u.Keys = slices.CompactFunc(u.Keys, bytes.Equal)
 	return u, nil
+}
+
+// NextReadable is Next for a reader of results. It returns the error of query.Readable instead of an update, and skips
+// the updates of WatchOptions.EveryCommit that change nothing.
+func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
+	for {
+		u, err := w.Next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		// The update has been taken, so the end of the caller's wait must not lose it.
+		if err := query.Readable(context.WithoutCancel(ctx), u.Snapshot, w.o.State); err != nil {
+			w.release()
+			return nil, err
+		}
+		if u.Reset || len(u.Keys)+len(u.Dropped) > 0 || !w.o.EveryCommit {
+			return u, nil
+		}
+	}
 }
 
 // await waits until ready, which it calls with feed.mu held, returns true.

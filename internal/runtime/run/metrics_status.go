@@ -23,6 +23,7 @@ type statusMetrics struct {
 	ledger    struct{ first, held, base, bytes *prometheus.Desc }
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
+	view      struct{ failed, rows *prometheus.Desc }
 	cluster   clusterMetrics
 	operators operatorMetrics
 }
@@ -58,6 +59,9 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.watermark.time = desc("watermark_timestamp_seconds", "The watermark of a source with event time.", "source")
 	m.watermark.lag = desc("watermark_lag_seconds", "The present time minus the watermark.", "source")
 	m.watermark.missing = desc("watermark_missing", "1 while a source with event time has no watermark yet.", "source")
+
+	m.view.failed = desc("views_failed", "Views that cannot be read, because their query fails on a row.")
+	m.view.rows = desc("view_failing_rows", "Rows that keep a view from being read; absent while it can be read.", "view")
 
 	m.mirror.txid = desc("mirror_txid",
 		"The txid up to which a mirror of the committed positions has been written.", "mirror")
@@ -142,6 +146,10 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 		at := float64(w.Time) / 1e9
 		out.gauge(m.watermark.time, at, w.Source)
 		out.gauge(m.watermark.lag, max(0, float64(time.Now().UnixNano())/1e9-at), w.Source)
+	}
+	out.gauge(m.view.failed, float64(len(st.FailedViews)))
+	for _, v := range st.FailedViews {
+		out.gauge(m.view.rows, float64(v.Rows), v.Name)
 	}
 	for i := range st.Mirrors {
 		mirror := &st.Mirrors[i]

@@ -25,6 +25,7 @@ func (s *Supervisor) Status() Status {
 		Ledger: s.trimmer.status.Load(),
 	}
 	st.Rejected, st.Warnings = s.notices.Report()
+	st.FailedViews = s.failedViews.get()
 	if open := s.open.Load(); open != nil {
 		st.Open = slices.Clone(*open)
 	}

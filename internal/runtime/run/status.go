@@ -42,6 +42,8 @@ type Findings struct {
 	Rejected   []notice.Rejections // by this run
 	Warnings   []string
 	Open       []exec.OpenWindows // set when a bounded run has caught up
+
+	FailedViews []FailedView
 }
 
 // Role is the relation of a process to the pipeline's lock.

@@ -40,6 +40,8 @@ type Supervisor struct {
 	saver    *saver      // nil if no savepoints are scheduled
 	member   *membership // nil without a cluster
 
+	failedViews failedViews
+
 	migrations atomic.Pointer[map[string]string] // that the store had applied when the run first saw it
 }
 
@@ -100,6 +102,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		var err error
 		defer func() { s.health.end(err) }()
 		defer s.notices.Close()
+		defer s.followFailedViews()()
 		err = s.serve(ctx)
 	}()
 	return s, nil

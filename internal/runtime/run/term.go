@@ -130,6 +130,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	var x *exec.Executor
 	defer func() {
 		s.health.setClosing(err)
+		_, _ = s.refreshFailedViews(context.WithoutCancel(ctx)) // for the final status; a failure leaves the previous reading
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		caughtUp := err == nil && s.open.Load() != nil

@@ -1,6 +1,7 @@
 // Package sqldiff compares pipelines in SQL with PostgreSQL. From a seed, its test generates queries, changes to their
 // tables, batch boundaries and restarts, and requires each view, and a sink of the first, to hold PostgreSQL's rows after
 // every commit. A query that is refused fails the test.
+// With rows that make expressions fail, it also requires a view to fail when the query must, and to recover.
 // The package has no code but its tests.
 //
 //	go test -tags realsql ./internal/test/sqldiff -run Generated -seeds 2000 -timeout 2h    # many cases, of ten queries each

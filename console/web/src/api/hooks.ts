@@ -3,8 +3,10 @@ import { useStore, visible } from "../lib/store";
 import { type ApiError, asApiError, get, type Query } from "./client";
 
 const RETRY_MS = 5000;
-/** No answer, too many requests, and a transient failure. */
-const RETRIED_STATUSES = [0, 429, 503];
+/** The status of a view that fails on a row. Its earlier rows are no longer right. */
+const VIEW_FAILED = 409;
+/** No answer, a failed view, too many requests, and a transient failure. */
+const RETRIED_STATUSES = [0, VIEW_FAILED, 429, 503];
 
 export interface Resource<T> {
   /** The latest answer. It stays while a refresh fails. */
@@ -38,7 +40,11 @@ export function useQuery<T>({ url, exact }: Query<T>, refreshMs?: number): Resou
       } catch (cause) {
         if (abort.signal.aborted) return;
         const error = asApiError(cause);
-        setState((old) => ({ url, error, data: old.url === url ? old.data : undefined }));
+        setState((old) => ({
+          url,
+          error,
+          data: old.url === url && error.status !== VIEW_FAILED ? old.data : undefined,
+        }));
         if (RETRIED_STATUSES.includes(error.status)) wait = RETRY_MS;
       }
       if (wait !== undefined) timer = window.setTimeout(load, wait);

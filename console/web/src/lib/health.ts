@@ -94,9 +94,25 @@ export function healthOf(status: Status, samples: Sample[]): Health {
   }
   if (status.role === "standby" && !status.cluster?.master_status) {
     const detail = `This is a worker. The master, ${status.cluster?.master}, shows whether the cluster keeps up.`;
-    return { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
+    return failedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
   }
-  return stall(status, samples) ?? pace(samples);
+  return stall(status, samples) ?? failedViews(status) ?? pace(samples);
+}
+
+function failedViews({ failed_views: views = [] }: Status): Health | undefined {
+  if (views.length === 0) return undefined;
+  const lines = views.slice(0, MAX_REASONS).map(({ name, rows, row, cause }) => {
+    const more = rows > 1 ? ` (and ${plural(rows - 1, "other row")})` : "";
+    return `${[name, row, cause].filter(Boolean).join(": ")}${more}`;
+  });
+  if (views.length > MAX_REASONS) lines.push(`And ${integer(views.length - MAX_REASONS)} more.`);
+  return {
+    tone: "warn",
+    label: "View failed",
+    title: `${plural(views.length, "view")} cannot be read`,
+    detail: lines.join("\n"),
+    remedy: "correct or delete the row; the pipeline continues, and the views then recover automatically",
+  };
 }
 
 function slotsMissing({ master, slots }: Cluster): Health | undefined {

@@ -1,0 +1,85 @@
+package stages
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/rel"
+)
+
+// Failures is the exchange that keeps the updating rows on which the steps before an operator fail, and the pairs on
+// which the condition of a join fails. See package failing.
+type Failures struct {
+	Slot int // after those of all operators
+	// Stops is set for a view that has the exchange only because of Upstream. Its own failing rows stop the run.
+	Stops bool
+	// Upstream lists, for a view, the earlier operators whose failing rows also fail it.
+	Upstream []*Operator
+}
+
+// trackFailures decides which operators have Failures, and numbers their exchanges from the given slot.
+func (g *Graph) trackFailures(d *rel.Deriver, slot int) {
+	for _, x := range slices.Backward(g.Operators) {
+		x.FeedsOnlyViews = x.isView() || x.Next != nil && x.Next.feedsOnlyViews()
+	}
+	g.FailsViews = slices.ContainsFunc(g.Sources, func(s *Stage) bool { return s.Scan.FailsViews })
+	if !g.FailsViews {
+		return
+	}
+	for _, x := range g.Operators {
+		f := &Failures{Slot: slot, Stops: !x.MayFailViews() || g.stopsFor(d.Of(x.Node).Sources)}
+		if x.isView() {
+			f.Upstream = g.failingBefore(x)
+		}
+		if !f.Stops || len(f.Upstream) > 0 {
+			x.Failures = f
+			slot++
+		}
+	}
+}
+
+// MayFailViews reports whether the policy fail_view can apply to the operator's rows.
+func (x *Operator) MayFailViews() bool { return x.Retracted && x.FeedsOnlyViews && x.State != nil }
+
+// KeepsFailures reports whether a row that fails on its way to the operator goes to its Failures.
+func (x *Operator) KeepsFailures() bool { return x.Failures != nil && !x.Failures.Stops }
+
+func (x *Operator) isView() bool {
+	_, view := x.Node.(*rel.View)
+	return view
+}
+
+// feedsOnlyViews reports whether all that follows from the stage's rows is taken back with them, and ends in views.
+func (s *Stage) feedsOnlyViews() bool {
+	for step := range s.All() {
+		isOutput := step.To == nil && len(step.Next) == 0
+		if isOutput || step.To != nil && !step.To.FeedsOnlyViews {
+			return false
+		}
+	}
+	return s.Updating()
+}
+
+// stopsFor reports whether a failing row of one of the named sources stops the run.
+func (g *Graph) stopsFor(sources []string) bool {
+	return slices.ContainsFunc(g.Sources, func(s *Stage) bool {
+		return !s.Scan.FailsViews && slices.Contains(sources, s.Scan.Source)
+	})
+}
+
+// failingBefore lists the operators upstream of x whose failing rows fail views, in the order of the plan.
+func (g *Graph) failingBefore(x *Operator) (all []*Operator) {
+	upstream := map[*Operator]bool{x: true}
+	for _, op := range slices.Backward(g.Operators[:x.Index+1]) {
+		if !upstream[op] {
+			continue
+		}
+		for _, s := range op.Feeders {
+			upstream[s.After] = true
+		}
+		if op.KeepsFailures() {
+			all = append(all, op)
+		}
+	}
+	slices.Reverse(all)
+	return all
+}

@@ -1,0 +1,66 @@
+package failing
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Error describes the failing rows of one failure state.
+type Error struct {
+	Rows int64
+	// Where and Cause are those of the first Row.
+	Where, Cause string
+}
+
+func (e *Error) Error() string {
+	text := e.Cause
+	if e.Where != "" {
+		text = e.Where + ": " + text
+	}
+	if e.Rows > 1 {
+		text += "; " + humanize.Count(e.Rows-1, "more row fails", "more rows fail")
+	}
+	return text
+}
+
+// Snapshot is the part of a pebblestate.Snapshot that failure states are read from.
+type Snapshot interface {
+	Get(ctx context.Context, name string, key []byte) (value []byte, ok bool, err error)
+}
+
+// Read returns the failing rows of the named failure state. ok is false if it has none.
+func Read(ctx context.Context, snap Snapshot, name string) (_ *Error, ok bool, _ error) {
+	val, ok, err := snap.Get(ctx, name, Key)
+	if !ok || err != nil {
+		return nil, false, err
+	}
+	r := enc.NewReader(val)
+	failed := &Error{Rows: int64(r.Uvarint()), Where: string(r.Bytes()), Cause: string(r.Bytes())}
+	if err := r.Err(); err != nil {
+		err = fmt.Errorf("state %s: %w", name, err)
+		return nil, false, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
+	}
+	return failed, true, nil
+}
+
+// ReadView is Read for the failure state of a view and for those upstream of it. It returns the rows of the first that
+// has any, because the absence of these can make later expressions fail too.
+func ReadView(ctx context.Context, snap Snapshot, s state.Schema) (_ *Error, ok bool, _ error) {
+	for _, c := range s.Values {
+		name, upstream := strings.CutPrefix(c.Name, upstreamPrefix)
+		if !upstream {
+			continue
+		}
+		if failed, ok, err := Read(ctx, snap, name); ok || err != nil {
+			return failed, ok, err
+		}
+	}
+	return Read(ctx, snap, s.Name)
+}

@@ -1,0 +1,50 @@
+package failing
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Settings describe a failure state. They are stored in its schema, so that a reader needs no plan.
+type Settings struct {
+	// Stops says that the state of a view stays empty, because its own failing rows stop the run.
+	Stops bool
+	// View says that the state belongs to a view. Upstream then names the other failure states that make it unreadable.
+	View     bool
+	Upstream []string
+}
+
+// The names of the columns that hold the settings.
+const (
+	stopsColumn    = "stops the run"
+	viewColumn     = "of a view"
+	upstreamPrefix = "after "
+)
+
+// Schema returns the schema of the failure state that accompanies the state owner.
+func (s Settings) Schema(owner string) state.Schema {
+	schema := state.Schema{Name: owner + plan.FailuresSuffix, Kind: "opaque"}
+	add := func(name string) { schema.Values = append(schema.Values, state.Column{Name: name}) }
+	if s.Stops {
+		add(stopsColumn)
+	}
+	if s.View {
+		add(viewColumn)
+	}
+	for _, name := range s.Upstream {
+		add(upstreamPrefix + name)
+	}
+	return schema
+}
+
+// Stops returns Settings.Stops of a failure state.
+func Stops(s state.Schema) bool { return slices.Contains(s.Values, state.Column{Name: stopsColumn}) }
+
+// ViewOf returns the name of the view whose failure state s is. ok is false for any other state.
+func ViewOf(s state.Schema) (view string, ok bool) {
+	view, ok = strings.CutSuffix(s.Name, plan.FailuresSuffix)
+	return view, ok && slices.Contains(s.Values, state.Column{Name: viewColumn})
+}

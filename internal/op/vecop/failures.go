@@ -1,0 +1,217 @@
+package vecop
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/op/stored"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file sends the updating rows on which a step fails to the failure states of the operators that the step leads
+// to.
+
+// The remedies for a row that stops the run.
+const (
+	remedyStop     = "fix the record or the step, or set on_bad_record: skip or dead_letter"
+	remedyFailView = "SET on_bad_record = 'fail_view', so that only the views that read the row fail until it is " +
+		"corrected; 'skip' and 'dead_letter' leave it out"
+	remedyNotCovered = "fix the record or the query, or SET on_bad_record = 'skip' or 'dead_letter'; 'fail_view' does not " +
+		"cover a record that cannot be decoded, a row that can never change or a query that feeds a sink"
+)
+
+// noteFailurePolicy prepares the compiler for the tasks of a pipeline, or of its derivation.
+func (c *compiler) noteFailurePolicy(g *stages.Graph) {
+	c.failsViews, c.blames = g.FailsViews, slices.ContainsFunc(g.Operators, (*stages.Operator).MayFailViews)
+}
+
+// stopRemedy returns the remedy for a failing row on its way to the given operators. There are none if the row cannot
+// change, or if it goes elsewhere too.
+func (c compiler) stopRemedy(to ...*stages.Operator) string {
+	irrevocable := func(x *stages.Operator) bool { return !x.MayFailViews() }
+	switch covered := len(to) > 0 && !slices.ContainsFunc(to, irrevocable); {
+	case covered && c.failsViews:
+		return "for each table of the query, " + remedyFailView
+	case covered:
+		return remedyFailView
+	case c.failsViews:
+		return remedyNotCovered
+	}
+	return remedyStop
+}
+
+// failureExchanges returns the exchanges of all failure states. lasts holds the index of each operator's last exchange.
+func failureExchanges(g *stages.Graph, lasts []int) (all []*plan.Exchange) {
+	for i, x := range g.Operators {
+		if x.Failures == nil {
+			continue
+		}
+		e := failing.NewExchange(stored.Of(x).Failures)
+		e.Upstream = &plan.Upstream{Exchanges: []int{lasts[i]}}
+		all = append(all, e)
+	}
+	return all
+}
+
+// blamedStep notes where a step's rows were going when it rejects them.
+type blamedStep struct {
+	step
+	t  *task
+	of [1]*stages.Step
+}
+
+// blamed returns the steps that run s, wrapped in blamedSteps if that matters to a failing row.
+func (t *task) blamed(s *stages.Step, steps ...step) branch {
+	if t.stage.Updating() && t.blames {
+		for i := range steps {
+			steps[i] = &blamedStep{steps[i], t, [1]*stages.Step{s}}
+		}
+	}
+	return steps
+}
+
+func (s *blamedStep) run(sel []int32) []int32 {
+	before := len(s.t.rejected)
+	sel = s.step.run(sel)
+	s.t.blame(before, s.of[:])
+	return sel
+}
+
+// blame notes that the rejections from the given index on have kept rows from some steps.
+func (t *task) blame(from int, steps []*stages.Step) {
+	if from == len(t.rejected) || !t.stage.Updating() {
+		return
+	}
+	to := t.targetsOf(nil, steps)
+	if slices.Contains(to, nil) {
+		return
+	}
+	for i := from; i < len(t.rejected); i++ {
+		t.rejected[i].to = to
+	}
+}
+
+// targetsOf appends the operators that the task sends rows to through some steps, and nil for an output.
+func (t *task) targetsOf(all []*stages.Operator, steps []*stages.Step) []*stages.Operator {
+	for _, s := range steps {
+		switch {
+		case t.needs != nil && !t.needs(s):
+		case s.To == nil && len(s.Next) > 0:
+			all = t.targetsOf(all, s.Next)
+		case !slices.Contains(all, s.To):
+			all = append(all, s.To)
+		}
+	}
+	return all
+}
+
+// isTracked reports whether a rejection goes to failure states. That does not depend on the policy of the stage,
+// because retractions and the derivation of copies run under Skip.
+func (t *task) isTracked(r *rejection) bool {
+	if len(r.to) == 0 || r.kind != plan.RejectBad || t.isTransient(r) {
+		return false
+	}
+	return !slices.ContainsFunc(r.to, func(x *stages.Operator) bool { return !x.KeepsFailures() })
+}
+
+// sendFailures sends the tracked rejections, which are in record order, and removes them. An operator gets one failure
+// for a record, however many steps fail on it.
+func (t *task) sendFailures() {
+	var sent []*stages.Operator // for the current record
+	record := int32(-1)
+	t.rejected = slices.DeleteFunc(t.rejected, func(r rejection) bool {
+		if !t.isTracked(&r) {
+			return false
+		}
+		if r.record != record {
+			record, sent = r.record, sent[:0]
+		}
+		for _, x := range r.to {
+			if !slices.Contains(sent, x) {
+				sent = append(sent, x)
+				t.fail(t.sendFailure(x, &r))
+			}
+		}
+		return true
+	})
+}
+
+func (t *task) sendFailure(to *stages.Operator, r *rejection) (err error) {
+	row := t.feeder.describe(to, r.record)
+	row.Cause = r.cause
+	if copied := to.Retractor; copied != nil {
+		tracked := appendTracked(nil, copied, t.identity(true, r.record))
+		err = t.tc.Out[copied.Slot].Add(tracked, updating.AppendFailure(nil, row.Append(nil)))
+	} else {
+		err = t.tc.Out[to.Failures.Slot].Add(failing.Key, row.Delta(t.weight(true)))
+	}
+	if err != nil {
+		return tooLarge("stream "+to.Stream, err)
+	}
+	return nil
+}
+
+// describe identifies a row of the block by its key and by the columns that are read on the way to an operator. Other
+// columns are left out, because which of them are decoded changes when views are added.
+func (s *stage) describe(to *stages.Operator, record int32) failing.Row {
+	read, key := s.readFor(to), s.records[record].Key
+	content := vec.AppendRow([]byte(s.exchange.Name), read.columns, int(record))
+	row := failing.Row{ID: failing.AppendID(nil, key, content)}
+	if _, table := s.exchange.Node.(*rel.Latest); table {
+		row.Where = "table " + s.exchange.State.Name + ", key " + value.KeyText(key)
+	} else {
+		row.Where = read.describe(key, int(record))
+	}
+	return row
+}
+
+// readFor returns the columns of the stage that are read on the way to an operator.
+func (s *stage) readFor(to *stages.Operator) namedColumns {
+	read, known := s.read[to]
+	if known {
+		return read
+	}
+	var ids []rel.ColumnID
+	for step := range s.exchange.Next.All() {
+		if step.Reaches(to.Node) {
+			ids = append(ids, step.Uses().All()...)
+		}
+	}
+	for k, c := range s.columns {
+		if slices.Contains(ids, c.ID) {
+			read.names, read.columns = append(read.names, c.Name), append(read.columns, s.vectors[k])
+		}
+	}
+	if s.read == nil {
+		s.read = map[*stages.Operator]namedColumns{}
+	}
+	s.read[to] = read
+	return read
+}
+
+type namedColumns struct {
+	names   []string
+	columns []*vec.Column
+}
+
+// describe returns the failing.Row.Where of row i, which has the given key in the operator that has produced it.
+func (n namedColumns) describe(key []byte, i int) string {
+	var parts, fields []string
+	if len(key) > 0 {
+		parts = append(parts, "key "+value.KeyText(key))
+	}
+	for k, c := range n.columns {
+		fields = append(fields, cmp.Or(n.names[k], "?")+" = "+string(value.AppendJSON(nil, c.Value(i))))
+	}
+	if len(fields) > 0 {
+		parts = append(parts, "row ("+strings.Join(fields, ", ")+")")
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,116 @@
+package definition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/state"
+)
+
+// An operator lacks the rows that its failure state has. So a pipeline may stop failing views for these rows, by
+// another policy or by a new sink, only if there are none, or if the operator is rebuilt.
+
+// MigrateFailures refuses a migration that would forget failing rows. It adds steps to r that drop the failure states
+// which the pipeline no longer keeps.
+func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
+	ended := c.endedFailures(r)
+	if _, err := checkNoFailingRows(ctx, db, ended); err != nil {
+		return err
+	}
+	for _, s := range c.Stored {
+		step := plandiff.Step{What: "state " + s.Name, Name: s.Name}
+		_, ownerStays := schemaIn(&c.Is, plandiff.Owner(s.Name))
+		_, stays := schemaIn(&c.Is, s.Name)
+		decided := slices.ContainsFunc(r.Steps, func(o plandiff.Step) bool { return o.Name == s.Name })
+		switch {
+		case !plan.HoldsFailures(s.Name) || decided:
+			continue
+		case ownerStays && !stays:
+			step.Action, step.Means = plandiff.ActionDrop, "failing rows are no longer kept"
+		case slices.Contains(ended, s.Name):
+			step.Action, step.Means = plandiff.ActionCheck, "it has no failing row, and the next one stops the run"
+		default:
+			continue
+		}
+		r.Steps = append(r.Steps, step)
+	}
+	return nil
+}
+
+// checkFailures is MigrateFailures for a start without a migration.
+func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
+	placed, err := checkNoFailingRows(ctx, db, c.endedFailures(r))
+	if err != nil || !placed {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+		errors.New("on_bad_record is no longer 'fail_view', and only the cluster's slots know whether a row is failing"),
+		"undo the change, or stop the pipeline and run `tridentd migrate FILE`, or declare a migration")
+}
+
+// endedFailures names the failure states whose rows the new pipeline would neither report nor recompute.
+func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
+	for _, was := range c.Was.States {
+		if !plan.HoldsFailures(was.Schema.Name) {
+			continue
+		}
+		owner := r.NewName(plandiff.Owner(was.Schema.Name))
+		is, stays := schemaIn(&c.Is, owner+plan.FailuresSuffix)
+		if r.Keeps(owner) && (!stays || failing.Stops(is) && !failing.Stops(was.Schema)) {
+			names = append(names, was.Schema.Name)
+		}
+	}
+	return names
+}
+
+func schemaIn(d *plan.Definition, name string) (_ state.Schema, ok bool) {
+	i := slices.IndexFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == name })
+	if i < 0 {
+		return state.Schema{}, false
+	}
+	return d.States[i].Schema, true
+}
+
+// checkNoFailingRows returns an error if one of the named failure states has a row. placed reports that it has left out
+// those on the slots of a cluster.
+func checkNoFailingRows(ctx context.Context, db Reader, names []string) (placed bool, _ error) {
+	if len(names) == 0 {
+		return false, nil
+	}
+	snap, err := db.Snapshot()
+	if err != nil {
+		return false, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	var rebuild plan.Migration
+	var first *failing.Error
+	for _, name := range names {
+		if p := snap.Placement(); p.Seeded && slices.Contains(p.States, name) {
+			placed = true
+			continue
+		}
+		failed, ok, err := failing.Read(ctx, snap, name)
+		if err != nil {
+			return false, err
+		}
+		if ok && first == nil {
+			first = failed
+		}
+		if ok {
+			rebuild.Rebuild = append(rebuild.Rebuild, plandiff.Owner(name))
+		}
+	}
+	if first == nil {
+		return placed, nil
+	}
+	return false, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
+		"undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such rows out, "+
+			"SET on_bad_record = 'skip' and run `tridentd migrate FILE"+flagsOf(&rebuild)+"`")
+}

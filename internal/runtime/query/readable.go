@@ -1,0 +1,34 @@
+package query
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Readable returns the error that a reader of the named state gets instead of its rows, or nil. Every way of reading
+// results calls it, on the snapshot that it reads.
+//
+// The error for a view with a failing row has batch.CodeViewFailed, and wraps a *failing.Error.
+func Readable(ctx context.Context, snap *pebblestate.Snapshot, name string) error {
+	failures, tracked := snap.Schema(name + plan.FailuresSuffix)
+	if !tracked {
+		return nil
+	}
+	failed, ok, err := failing.ReadView(ctx, snap, failures)
+	if !ok {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeViewFailed, "view "+name, failed,
+		"correct or delete the row, or change the query")
+}
+
+// MayFail reports whether Readable can give an error for the named state in a later snapshot, although its rows have
+// not changed.
+func MayFail(p *plan.Plan, name string) bool {
+	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Name == name+plan.FailuresSuffix })
+}
