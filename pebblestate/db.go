@@ -80,6 +80,7 @@ type version struct {
 	snap   io.Closer // see snapshotOf
 	txid   batch.Txid
 	states map[string]*table // immutable
+	layout uint64            // see LayoutOf
 	refs   atomic.Int64
 	probes probes
 }
@@ -193,6 +194,7 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 		taken <- pebbleOf(db).NewSnapshot() // panics if the failed database is closed meanwhile
 	}()
 	v := &version{txid: txid, states: states, placement: db.rec.placement, format: db.rec.format}
+	v.layout = layoutAfter(db.current.Load(), v)
 	select {
 	case v.snap = <-taken:
 	case <-db.failed: // a failure can leave Pebble's locks taken

@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"bytes"
+	"cmp"
 	"container/heap"
 	"context"
 	"iter"
@@ -84,6 +85,11 @@ func (s *Snapshot) Get(ctx context.Context, name string, key []byte) (value []by
 
 // Scan iterates over the rows of a state with from <= key < to, in key order over all shards; a nil bound is none.
 func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.Seq2[Row, error] {
+	return s.scan(ctx, name, from, to, false)
+}
+
+// scan is Scan. If detached is set, it has no open iterator while it yields.
+func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detached bool) iter.Seq2[Row, error] {
 	if r, at := s.remote(name); r != nil {
 		return r.Scan(ctx, at, name, AllShards, from, to)
 	}
@@ -92,23 +98,23 @@ func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.
 		if t == nil {
 			return
 		}
-		m := merge{ctx: ctx, prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
-		err := m.open(snapshotOf(s.v))
+		m := merge{ctx: ctx, snap: snapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
+		err := m.open()
 		for err == nil && len(m.cursors) > 0 {
 			row := m.cursors[0].rows[0]
-			if row.Value, err = s.db.whole(s.v, t, row.Value); err != nil {
+			if row.Value, err = s.db.whole(s.v, t, row.Value); err == nil && detached {
+				err = m.detach()
+			}
+			if err != nil {
 				break
 			}
 			if !yield(row, nil) {
-				_ = m.it.Close() // the caller has what it wanted
+				_ = m.detach() // the caller has what it wanted
 				return
 			}
 			err = m.advance()
 		}
-		if m.it != nil {
-			err = s.db.closed(m.it, s.db.failedRead(err))
-		}
-		if err != nil {
+		if err := s.db.failedRead(cmp.Or(err, m.detach())); err != nil {
 			yield(Row{}, err)
 		}
 	}
@@ -153,7 +159,8 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 // it fetches some rows of a shard ahead, the more the further that shard has been read.
 type merge struct {
 	ctx      context.Context
-	it       *pebble.Iterator
+	snap     *pebble.Snapshot
+	it       *pebble.Iterator // nil while it is detached
 	prefix   []byte
 	from, to []byte
 	shards   int
@@ -189,11 +196,28 @@ func (c *cursors) Pop() any {
 	return last
 }
 
-func (m *merge) open(snap *pebble.Snapshot) (err error) {
-	m.it, err = snap.NewIterWithContext(m.ctx, &pebble.IterOptions{
-		LowerBound: appendShard(slices.Clone(m.prefix), 0), UpperBound: enc.PrefixEnd(m.prefix),
-	})
-	if err != nil {
+// attach opens the iterator, unless it is open.
+func (m *merge) attach() (err error) {
+	if m.it == nil {
+		m.it, err = m.snap.NewIterWithContext(m.ctx, &pebble.IterOptions{
+			LowerBound: appendShard(slices.Clone(m.prefix), 0), UpperBound: enc.PrefixEnd(m.prefix),
+		})
+	}
+	return err
+}
+
+// detach closes the iterator, if it is open.
+func (m *merge) detach() error {
+	it := m.it
+	if it == nil {
+		return nil
+	}
+	m.it = nil
+	return it.Close()
+}
+
+func (m *merge) open() error {
+	if err := m.attach(); err != nil {
 		return err
 	}
 	for shard := 0; shard < m.shards; shard++ {
@@ -257,18 +281,21 @@ func (m *merge) advance() error {
 	last := c.rows[0].Key
 	c.rows = c.rows[1:]
 	if len(c.rows) == 0 && !c.ended {
-		if err := m.ctx.Err(); err != nil {
+		if err := cmp.Or(m.ctx.Err(), m.attach()); err != nil {
 			return err
 		}
 		m.it.SeekGE(append(m.at(c.shard, last), 0)) // the smallest key above last
 		m.fetch(c)
+		if err := m.it.Error(); err != nil {
+			return err
+		}
 	}
 	if len(c.rows) > 0 {
 		heap.Fix(&m.cursors, 0)
 	} else {
 		heap.Pop(&m.cursors)
 	}
-	return m.it.Error()
+	return nil
 }
 
 // StateDigest is the digest of all that a state holds.

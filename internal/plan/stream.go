@@ -33,10 +33,24 @@ type StreamPart struct {
 	NewTask func() StageTask
 }
 
+// Index keeps the rows of a view in the order of some of its columns. Package view describes its state.
+type Index struct {
+	Name    string
+	State   string
+	Columns []IndexColumn
+}
+
+// IndexColumn is a column of an Index.
+type IndexColumn struct {
+	Name                   string
+	Descending, NullsFirst bool
+}
+
 // SQLColumn is the type that a pipeline in SQL declares for a column of a state. See sqlfunc.Type.
 type SQLColumn struct {
 	Name, Kind       string
 	Array            bool
 	Precision, Scale int
 	PrimaryKey       bool
+	NotNull          bool // of a view: its query cannot give null
 }

@@ -21,6 +21,31 @@ func AppendRow(dst []byte, columns []*Column, i int) []byte {
 	return dst
 }
 
+// AppendKey appends row i of a column in the key encoding, as the kind of value that it is.
+func AppendKey(dst []byte, c *Column, i int) []byte {
+	if c.IsNull(i) {
+		return value.AppendKeyNull(dst)
+	}
+	switch c.Type.Kind {
+	case Bool:
+		return value.AppendKeyBool(dst, c.Bool[i])
+	case Int:
+		return value.AppendKeyInt(dst, c.Int[i])
+	case Time:
+		return value.AppendKeyInstant(dst, c.Instant(i))
+	case Float:
+		return value.AppendKeyFloat(dst, c.Float[i])
+	case Decimal:
+		return value.AppendKeyDecimal(dst, c.Dec[i])
+	case String:
+		return value.AppendKeyString(dst, c.Str[i])
+	case Bytes:
+		return value.AppendKeyBytes(dst, c.Str[i])
+	default:
+		return value.AppendKey(dst, c.Value(i))
+	}
+}
+
 // Extend returns s with n elements. The new ones are zero.
 func Extend[T any](s []T, n int) []T {
 	old := len(s)

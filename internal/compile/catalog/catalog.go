@@ -21,21 +21,6 @@ type Catalog struct {
 	// IsTransient reports whether the error of a user's function fails the attempt instead of the record. If it is nil,
 	// no error does.
 	IsTransient func(error) bool
-
-	// These are set for an ad hoc query. Answer takes each row of its result in the row encoding, and must not keep it.
-	// Interrupt is called between small pieces of work. An error from either ends the query. Limit ends the
-	// evaluation of its expressions.
-	Answer    func(row []byte) error
-	Interrupt func() error
-	Limit     *scalar.Limit
-}
-
-// Interrupted calls Interrupt, if it is set.
-func (c *Catalog) Interrupted() error {
-	if c.Interrupt == nil {
-		return nil
-	}
-	return c.Interrupt()
 }
 
 // Source is an input of records.

@@ -55,6 +55,8 @@ func newKernel(e *Expr, in *columns) kernel {
 		return &fieldKernel{index: in.index(e, e.N), t: t, name: e.Text}
 	case Constant:
 		return &constKernel{t: t, v: e.Value.Value}
+	case Parameter:
+		return &parameterKernel{n: e.N, constant: constKernel{t: t}}
 	case Convert:
 		return &convertKernel{x: args[0], t: t, need: e.Name, name: e.Args[0].Subject()}
 	case Not:

@@ -44,6 +44,8 @@ const (
 	// Lambda applies Name (filter, map, any or all) to list, body. Each element counts as N values towards MaxMemory.
 	Lambda  Op = "lambda"
 	Element Op = "element" // the element of the Lambda that is N levels further out than the innermost one
+	// Parameter is Context.Parameters[N]. Only ad hoc queries have one, so it is never stored.
+	Parameter Op = "parameter"
 )
 
 // The values of Expr.N that select SQL's meaning of a node. Under both, NaN equals itself and is above all other floats,
@@ -175,6 +177,8 @@ func (e *Expr) Format(column func(ColumnID) string) string {
 		return string(value.AppendJSON(nil, e.Value.Value))
 	case Element:
 		return fmt.Sprintf("element%d", e.N)
+	case Parameter:
+		return e.Text
 	case Convert:
 		return args[0] + "::" + e.Type.String()
 	case And, Or, In:

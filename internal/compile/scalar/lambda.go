@@ -117,7 +117,7 @@ func (k *lambdaKernel) evalBody(m *machine, lists *vec.Column) *vec.Column {
 		k.rows.Cols[1+i].Share(m.in.Cols[column], k.parents)
 	}
 	k.ctx = Context{
-		Batch: m.ctx.Batch, Partition: m.ctx.Partition, Step: m.ctx.Step, Limit: m.ctx.Limit,
+		Batch: m.ctx.Batch, Partition: m.ctx.Partition, Step: m.ctx.Step, Limit: m.ctx.Limit, Parameters: m.ctx.Parameters,
 		Offsets: k.ctx.Offsets[:0], Records: k.ctx.Records[:0], Errs: k.ctx.Errs[:0],
 	}
 	for _, r := range k.parents {

@@ -13,13 +13,13 @@ const (
 	// intermediate results. It applies to a record and not to a chunk of rows, so that no result depends on how records
 	// are grouped.
 	MaxMemory = 32 << 20
-	// maxTotalMemory is the same for all expressions that share Context.Built.
-	maxTotalMemory = 64 << 20
+	// MaxTotalMemory is the same for all expressions that share Context.Built.
+	MaxTotalMemory = 64 << 20
 	// maxConstants is how many bytes the constant parts of one expression may build when it is compiled.
 	maxConstants = 16 << 20
 )
 
-// ErrTooLarge is the RowError.Err of a row whose record has exceeded MaxMemory or maxTotalMemory.
+// ErrTooLarge is the RowError.Err of a row whose record has exceeded MaxMemory or MaxTotalMemory.
 var ErrTooLarge = errors.New("the values built for one record take more than 32 MiB in one expression, or 64 MiB in all")
 
 var errTooDeep = fmt.Errorf("lists and objects are nested more than %d deep", value.MaxNesting)
@@ -40,7 +40,7 @@ func (b *budget) remaining(record int) int {
 		n -= b.spent[record]
 	}
 	if record < len(b.built) {
-		n = min(n, maxTotalMemory-b.built[record])
+		n = min(n, MaxTotalMemory-b.built[record])
 	}
 	return n
 }

@@ -26,6 +26,8 @@ type Context struct {
 	Built []int
 	// Limit, if set, can end an evaluation early. All its rows then fail with ErrLimit.
 	Limit *Limit
+	// Parameters has the value of each Parameter node.
+	Parameters []Argument
 
 	// Errs receives what went wrong, at most one failure for a row and evaluation, in the order of the rows.
 	Errs []RowError

@@ -40,6 +40,15 @@ func AsComparison(e *scalar.Expr) (op string, l, r *scalar.Expr, ok bool) {
 	return op, e.Args[0], e.Args[1], true
 }
 
+// AsAnyEquality recognizes x = ANY (array), where the elements are compared as they are.
+func AsAnyEquality(e *scalar.Expr) (x, array *scalar.Expr, ok bool) {
+	if e.Func != anyTrue.scalar || e.Args[0].Op != scalar.Lambda {
+		return nil, nil, false
+	}
+	op, x, element, _ := AsComparison(e.Args[0].Args[1])
+	return x, e.Args[0].Args[0], op == "=" && element.Op == scalar.Element
+}
+
 // Strict reports whether e is sure to be null in a row where the given columns are all null.
 func Strict(e *scalar.Expr, null func(scalar.ColumnID) bool) bool {
 	strict := func(x *scalar.Expr) bool { return Strict(x, null) }

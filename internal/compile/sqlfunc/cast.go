@@ -50,6 +50,7 @@ func Cast(v Value, to Type, how Coercion) (Value, error) {
 	}
 	literal := v.Type == Unknown
 	if literal {
+		v.infer(to)
 		v.Type = Text
 	}
 	v = convert(v, to.Plain())

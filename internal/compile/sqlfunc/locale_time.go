@@ -121,6 +121,7 @@ func atWall(name string, i int) localFunc {
 
 // Cast converts a value. A numeric keeps its scale unless the new type has a Precision.
 func (l Locale) Cast(v Value, to Type, how Coercion) (Value, error) {
+	v.infer(to)
 	from := v.Type
 	crosses := (from.Kind == Timestamptz.Kind) != (to.Kind == Timestamptz.Kind)
 	if l.Zone == "" || !crosses || needs(from, to) > how {

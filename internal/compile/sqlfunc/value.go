@@ -19,6 +19,8 @@ type Value struct {
 	// that it has in PostgreSQL. These decide the scale of a quotient, and show in a cast to text. Without Text, such a
 	// number has no trailing zeros.
 	Text *scalar.Expr
+	// Inferred is set for a parameter whose type is still Unknown. Cast stores there the first type that it is given.
+	Inferred *Type
 }
 
 // Bad reports whether the value stands for a mistake. The zero Value does.

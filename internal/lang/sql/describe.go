@@ -52,7 +52,7 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 			all[name] = append(all[name], plan.SQLColumn{
 				Name: c.Name, Kind: string(c.Type.Kind), Array: c.Type.Array, Precision: c.Type.Precision,
 				Scale:      c.Type.Scale,
-				PrimaryKey: slices.Contains(key, c.Name),
+				PrimaryKey: slices.Contains(key, c.Name), NotNull: c.NotNull,
 			})
 		}
 	}

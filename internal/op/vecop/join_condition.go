@@ -35,15 +35,12 @@ func (c compiler) newJoinCondition(x *stages.Operator, j *rel.Join) *joinConditi
 	t.condition = scalar.Compile(j.Condition, func(id rel.ColumnID) int {
 		return slices.IndexFunc(j.Fields, func(f rel.CarriedField) bool { return f.ID == id })
 	})
-	t.ctx = scalar.Context{Step: j.Inputs[0].Label, Offsets: []int64{0}, Records: []int32{0}, Limit: c.catalog.Limit}
+	t.ctx = scalar.Context{Step: j.Inputs[0].Label, Offsets: []int64{0}, Records: []int32{0}}
 	return t
 }
 
 // Matches is a join.Condition.
 func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs int64) (_ bool, err error) {
-	if err := t.catalog.Interrupted(); err != nil {
-		return false, err
-	}
 	for side, row := range [...][]byte{left, right} {
 		for _, k := range t.carried[side] {
 			var v value.Value

@@ -11,7 +11,7 @@ import (
 // appendKeyAs appends row i of a column for a key column of type as, so that equal numbers have equal keys.
 func (t *task) appendKeyAs(dst []byte, c *vec.Column, i int, as vec.Type) []byte {
 	if c.Type == as && !isUntyped(as) || !t.mergesNumbers() {
-		return appendKey(dst, c, i)
+		return vec.AppendKey(dst, c, i)
 	}
 	return appendNumberKey(dst, c.Value(i), as)
 }
@@ -26,31 +26,6 @@ func matchedKey(op rel.Operator) []types.Field {
 
 // mergesNumbers reports whether 2 and 2.0 are one key in the task's batch.
 func (t *task) mergesNumbers() bool { return !t.tc.Legacy.SplitsNumberKeys }
-
-// appendKey appends row i of a column in the key encoding, as the kind of value that it is.
-func appendKey(dst []byte, c *vec.Column, i int) []byte {
-	if c.IsNull(i) {
-		return value.AppendKeyNull(dst)
-	}
-	switch c.Type.Kind {
-	case vec.Bool:
-		return value.AppendKeyBool(dst, c.Bool[i])
-	case vec.Int:
-		return value.AppendKeyInt(dst, c.Int[i])
-	case vec.Time:
-		return value.AppendKeyInstant(dst, c.Instant(i))
-	case vec.Float:
-		return value.AppendKeyFloat(dst, c.Float[i])
-	case vec.Decimal:
-		return value.AppendKeyDecimal(dst, c.Dec[i])
-	case vec.String:
-		return value.AppendKeyString(dst, c.Str[i])
-	case vec.Bytes:
-		return value.AppendKeyBytes(dst, c.Str[i])
-	default:
-		return value.AppendKey(dst, c.Value(i))
-	}
-}
 
 // appendNumberKey appends a value for a key column of type as, so that equal numbers have equal keys.
 func appendNumberKey(dst []byte, v value.Value, as vec.Type) []byte {

@@ -95,12 +95,7 @@ func (s *answerStep) begin(*plan.TaskContext) { s.rows = nil }
 
 func (s *answerStep) run(sel []int32) []int32 {
 	for _, i := range sel {
-		row := vec.AppendRow(nil, s.columns, int(i))
-		if s.t.catalog.Answer == nil {
-			s.rows = append(s.rows, row)
-		} else {
-			s.t.fail(s.t.catalog.Answer(row))
-		}
+		s.rows = append(s.rows, vec.AppendRow(nil, s.columns, int(i)))
 	}
 	return nil
 }

@@ -98,7 +98,6 @@ func (t *task) isTransient(r *rejection) bool {
 // flushRejected reports the block's rejections in record order. It returns an error for the first one that fails the
 // batch, or else the error of a step that cannot continue.
 func (t *task) flushRejected() error {
-	t.fail(t.catalog.Interrupted())
 	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
 	t.sendFailures()
 	record, copied := int32(-1), 0

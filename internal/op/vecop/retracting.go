@@ -107,7 +107,7 @@ func (s *retractingStep) timeOf(i int32) int64 {
 func (s *retractingStep) appendHead(dst []byte, l aggregate.Lateness, i int32) []byte {
 	s.buf = s.buf[:0]
 	for _, c := range s.identity {
-		s.buf = appendKey(s.buf, c, int(i))
+		s.buf = vec.AppendKey(s.buf, c, int(i))
 	}
 	return l.AppendHead(dst, s.buf)
 }

@@ -58,7 +58,7 @@ func buildStaticTable(d *rel.Table, format *catalog.Format, parts []plan.StaticP
 		if keys.IsNull(row) {
 			return fmt.Errorf("the key %s is null", d.Columns.Find(d.Key).Name)
 		}
-		key = appendKey(key[:0], keys, row)
+		key = vec.AppendKey(key[:0], keys, row)
 		if int(t.index.Number(key)) != row {
 			return fmt.Errorf("the key %s occurs twice", keys.Value(row))
 		}

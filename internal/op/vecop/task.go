@@ -89,7 +89,7 @@ func (t *task) watermark(of *stages.Operator) plan.Watermark {
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
-	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built, Limit: t.catalog.Limit}
+	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
 	if t.input != nil {
 		t.input.begin(tc)
 	}

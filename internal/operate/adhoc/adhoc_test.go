@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -90,8 +91,8 @@ func (l *lines) Row(values []value.Value) error {
 	return nil
 }
 
-func (w *world) ask(r *runner, text string, timeout time.Duration) (l lines, err error) {
-	err = r.answer(w.Context(), query.SQLRequest{Text: text, Snapshot: w.db.Snapshot, Timeout: timeout}, &l)
+func (w *world) ask(r *Engine, text string, timeout time.Duration) (l lines, err error) {
+	err = r.Answer(w.Context(), query.SQLRequest{Text: text, Snapshot: w.db.Snapshot, Timeout: timeout}, &l)
 	if err != nil && l != nil {
 		w.Errorf("%s: rows were written before the error %v", text, err)
 	}
@@ -103,14 +104,14 @@ func TestAdHoc(t *testing.T) {
 	shared := newWorld(t)
 	for name, test := range map[string]func(*world){
 		"results": results, "keys": keys, "mistakes": mistakes, "spilling": spilling, "limits": limits, "turns": turns,
-		"costly": costly, "long texts": longTexts,
+		"costly": costly, "parameters": parameters, "supplied": supplied, "kept plans": keptPlans, "long texts": longTexts,
 	} {
 		t.Run(name, func(t *testing.T) { test(&world{t, shared.db, shared.answers}) })
 	}
 }
 
 func results(w *world) {
-	r := newRunner(w.answers, query.SQLOptions{})
+	r := New(w.answers, query.SQLOptions{})
 	for text, want := range map[string]string{
 		"SELECT count(*), count(*), 1 + 1 FROM t":                                 "count,count_2,?column? 6000,6000,2",
 		"SELECT id FROM t LIMIT 2 OFFSET 1":                                       "id 10 20",
@@ -118,6 +119,8 @@ func results(w *world) {
 		"SELECT g, place, id FROM best WHERE g >= 'g9' ORDER BY place DESC":       "g,place,id g9,2,5989 g9,1,5999",
 		"SELECT sum(b.id - t.id) FROM best b JOIN t USING (g) WHERE t.id < 1":     "sum 11970",
 		`SELECT n FROM untyped WHERE tag = '"x"' AND tag #>> '{}' = 'x'`:          "n 3",
+		"SELECT 10 / (20 - id) AS n FROM t LIMIT 2":                               "n 0 1",
+		"SELECT sum(length(repeat(text, 500))) FROM t WHERE id < 2000":            "sum 100000000",
 		"SELECT now() > '2020-01-01' AS later":                                    "later true",
 		"SELECT count(*) FROM t a WHERE EXISTS (SELECT FROM t WHERE id = a.id*2)": "count 3000",
 	} {
@@ -129,43 +132,52 @@ func results(w *world) {
 
 // keys checks how many rows a query reads, and that it still finds all that match.
 func keys(w *world) {
-	snap := must(w.db.Snapshot())
-	defer snap.Close()
-	r := newRunner(w.answers, query.SQLOptions{})
+	r := New(w.answers, query.SQLOptions{})
 	for from, want := range map[string]struct{ read, found int }{
 		"t WHERE g = 'g3' AND id = 13":                          {1, 1},
 		"t WHERE 'g3' = g":                                      {600, 600},
 		"t WHERE g IN ('g1', 'g2', 'g1') AND id IN (1, 2, 12)":  {3, 3},
-		"t WHERE (g = 'g1' OR g = 'g2') AND id < 21":            {5, 4},
+		"t WHERE (g = 'g1' OR g = 'g2') AND id < 21":            {4, 4},
 		"t WHERE g = 'g0' AND id BETWEEN 10 AND 30":             {3, 3},
 		"t WHERE g = 'g0' AND id > 50 AND id < 10":              {0, 0},
-		"t WHERE g > 'g8'":                                      {1200, 600},
+		"t WHERE g > 'g8'":                                      {600, 600},
 		"t WHERE g = 'g0' AND id < 10.5":                        {600, 2},
 		"t WHERE g = 'g0' OR id = 1":                            {size, 601},
 		"t WHERE g <> 'g0'":                                     {size, 5400},
 		"t WHERE g NOT IN ('g0', 'g1')":                         {size, 4800},
 		"t WHERE id = 1":                                        {size, 1},
 		"t a, t b WHERE a.g = 'g1' AND b.g = 'g2' AND b.id = 2": {601, 600},
-		"best WHERE g = 'g4'":                                   {2, 2},
-		"times WHERE at = '2026-01-01 00:00:00.000002Z'":        {5, 3},
-		"times WHERE at <= '2026-01-01 00:00:00.000002Z'":       {8, 7},
+		"t WHERE g = ANY ('{g1,NULL,g2}') AND id = 11":          {1, 1},
+		"t WHERE g IS NULL":                                     {0, 0},
+		"t a JOIN t b ON b.g = a.g AND b.id = a.id + 10 WHERE a.g = 'g1' AND a.id < 30":  {6, 3},
+		"t a WHERE g = 'g1' AND id = 1 AND 600 = (SELECT count(*) FROM t WHERE g = a.g)": {601, 1},
+		"(SELECT FROM t ORDER BY g, id LIMIT 3) s":                                       {1360, 3},
+		"best WHERE g = 'g4'":                             {2, 2},
+		"times WHERE at = '2026-01-01 00:00:00.000002Z'":  {5, 3},
+		"times WHERE at <= '2026-01-01 00:00:00.000002Z'": {8, 7},
 	} {
-		text, read := "SELECT count(*) FROM "+from, 0
-		for _, s := range must(compile(text, must(w.answers.Tables(snap)), time.Now(), nil)).scans {
-			if err := s.read(w.Context(), func(c *batch.Chunk) error {
-				read += len(c.Records)
-				return nil
-			}); err != nil {
-				w.Fatal(err)
-			}
-		}
+		text := "SELECT count(*) FROM " + from
+		read, _ := w.analyze(r, text)
 		if got := must(w.ask(r, text, time.Minute))[1]; read != want.read || got != fmt.Sprint(want.found) {
 			w.Errorf("%s: read %d rows and found %s, want %v", from, read, got, want)
 		}
 	}
 }
 
-func (w *world) refuses(r *runner, text string, timeout time.Duration, code batch.Code, message string) {
+// analyze returns how many rows a query reads, and its plan.
+func (w *world) analyze(r *Engine, text string) (read int, plan string) {
+	w.Helper()
+	l, err := w.ask(r, "EXPLAIN ANALYZE "+text, time.Minute)
+	if err == nil {
+		_, err = fmt.Sscanf(l[len(l)-1], "rows read: %d,", &read)
+	}
+	if err != nil {
+		w.Fatalf("%s: %v", text, err)
+	}
+	return read, strings.Join(l, "\n")
+}
+
+func (w *world) refuses(r *Engine, text string, timeout time.Duration, code batch.Code, message string) {
 	w.Helper()
 	if _, err := w.ask(r, text, timeout); err == nil || batch.CodeOf(err) != code || !strings.Contains(err.Error(), message) {
 		w.Errorf("%s: got %v, want %s with %q", text, err, code, message)
@@ -173,7 +185,7 @@ func (w *world) refuses(r *runner, text string, timeout time.Duration, code batc
 }
 
 func mistakes(w *world) {
-	r := newRunner(w.answers, query.SQLOptions{})
+	r := New(w.answers, query.SQLOptions{})
 	for text, want := range map[string]string{
 		"":                          "a query is one SELECT",
 		"DELETE FROM t":             "cannot change anything",
@@ -181,6 +193,8 @@ func mistakes(w *world) {
 		"SELECT * INTO copy FROM t": "SELECT INTO is not supported",
 		"WITH d AS (DELETE FROM t RETURNING id) SELECT * FROM d": "a WITH query must be a SELECT",
 		"SELECT text FROM ids":          "only its key and the fields that those read",
+		"SELECT $1":                     "only over PostgreSQL's protocol",
+		"EXPLAIN (FORMAT xml) SELECT 1": "option of EXPLAIN is not supported: format",
 		"SELECT FROM t":                 "no columns",
 		"SELECT id\nFROM t WHERE":       "line 2",
 		"SELECT txet FROM t":            "line 1, column 8",
@@ -201,7 +215,7 @@ const sortedJoin = "SELECT a.id, b.text FROM t a JOIN t b ON a.id = b.id ORDER B
 
 func spilling(w *world) {
 	dir := w.TempDir()
-	r := newRunner(w.answers, query.SQLOptions{Memory: 1 << 20, Dir: dir})
+	r := New(w.answers, query.SQLOptions{Memory: 1 << 20, Dir: dir})
 	want := lines{"id,text"}
 	for id := size - 1; id >= 0; id-- {
 		want = append(want, fmt.Sprintf("%d,%0100[1]d", id))
@@ -209,60 +223,85 @@ func spilling(w *world) {
 	if got, err := w.ask(r, sortedJoin, time.Minute); err != nil || !slices.Equal(got, want) {
 		w.Errorf("got %d lines, %v", len(got), err)
 	}
-	r.disk.limit = 1 << 20
-	w.refuses(r, sortedJoin, time.Minute, batch.CodeConfiguration, "1 MiB of disk space")
-	if left := must(os.ReadDir(dir)); len(left) > 0 || r.disk.used.Load() != 0 {
-		w.Errorf("%d bytes are still in use, and %v are left", r.disk.used.Load(), left)
+	if left := must(os.ReadDir(dir)); len(left) > 0 {
+		w.Errorf("%v are left", left)
+	}
+
+	// Each gives the same rows in memory and on disk.
+	roomy := New(w.answers, query.SQLOptions{})
+	for _, text := range []string{
+		"SELECT a.id, b.id FROM t a FULL JOIN t b ON a.text = b.text AND a.id % 3 = 0",
+		"SELECT a.id, b.text FROM t a LEFT JOIN t b ON nullif(a.id, 7) = b.id * 2",
+		"SELECT id FROM t a WHERE NOT EXISTS (SELECT FROM t WHERE text = a.text AND id % 5 <> a.id % 4)",
+		"SELECT id FROM t a WHERE text IN (SELECT text FROM t WHERE id % 7 > 0)",
+		"SELECT a.id, count(b.id) FROM t a LEFT JOIN t b ON a.text > b.text WHERE a.id < 5 GROUP BY 1",
+		"SELECT text, count(*), sum(n), min(g), count(DISTINCT n % 2), array_agg(n) FROM t, generate_series(1, 3) n GROUP BY 1",
+		"SELECT count(DISTINCT text), max(text) FROM t",
+		"SELECT id, lag(text) OVER w, sum(id) OVER w FROM t WINDOW w AS (ORDER BY text DESC ROWS 2 PRECEDING)",
+		"SELECT text FROM t ORDER BY id DESC LIMIT 5000 OFFSET 7",
+	} {
+		got, want := must(w.ask(r, text, time.Minute)), must(w.ask(roomy, text, time.Minute))
+		slices.Sort(got)
+		if !slices.Equal(got, slices.Sorted(slices.Values(want))) || len(got) < 2 {
+			w.Errorf("%s: got %d rows on disk, and %d or others in memory", text, len(got), len(want))
+		}
 	}
 }
 
 func TestSpillingCreatesTheTemporaryDirectory(t *testing.T) {
 	w := newWorld(t)
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "new"))
-	if got, err := w.ask(newRunner(w.answers, query.SQLOptions{Memory: 1 << 20}), sortedJoin, time.Minute); len(got) != size+1 {
+	if got, err := w.ask(New(w.answers, query.SQLOptions{Memory: 1 << 20}), sortedJoin, time.Minute); len(got) != size+1 {
 		t.Errorf("got %d lines, %v", len(got), err)
 	}
 }
 
 func limits(w *world) {
-	r := newRunner(w.answers, query.SQLOptions{Memory: 1 << 20, Dir: w.TempDir()})
+	r := New(w.answers, query.SQLOptions{Memory: 1 << 20, Dir: w.TempDir()})
 	w.refuses(r, "SELECT string_agg(text, '') FROM t", time.Minute, batch.CodeConfiguration, "1 MiB of memory")
-	w.refuses(r, "SELECT lag(text) OVER (ORDER BY id) FROM t", time.Minute, batch.CodeConfiguration, "1 MiB of memory")
+	w.refuses(r, "SELECT max(text) OVER (ORDER BY id ROWS 5000 PRECEDING) FROM t", time.Minute, batch.CodeConfiguration, "1 MiB of memory")
 
 	// Each would take minutes within one key of a join: the first with many results, and the second without any.
-	r = newRunner(w.answers, query.SQLOptions{Dir: w.TempDir()})
+	r = New(w.answers, query.SQLOptions{Dir: w.TempDir()})
 	for _, text := range []string{"SELECT count(*) FROM m a, m b", "SELECT count(b.n) FROM m a LEFT JOIN m b ON a.n + b.n < 0"} {
 		w.refuses(r, "WITH m AS (SELECT id * 9 + n AS n FROM t, generate_series(1, 8) n) "+text, 300*time.Millisecond, batch.CodeTimeout, "no result within 300ms")
 	}
 }
 
-// turns checks that a query takes no snapshot while it waits, and that a busy pipeline makes it pause.
+// turns checks that only long queries wait for each other, and that a busy pipeline makes them pause.
 func turns(w *world) {
-	r := newRunner(w.answers, query.SQLOptions{Memory: minMemory, Busy: func() bool { return true }})
-	if cap(r.turns) != 1 {
-		w.Fatalf("%d queries share the memory of one", cap(r.turns))
+	const long = "SELECT count(*) FROM t a, t b WHERE a.id < 100"
+	ctx, cancel := context.WithCancel(w.Context())
+	defer cancel()
+	r := New(w.answers, query.SQLOptions{Busy: func() bool {
+		cancel()
+		return true
+	}})
+	taken := max(runtime.GOMAXPROCS(0)/2, 1)
+	for range taken {
+		if err := r.limits.TakeTurn(w.Context()); err != nil {
+			w.Fatal(err)
+		}
 	}
-	r.turns <- struct{}{}
-	err := r.answer(w.Context(), query.SQLRequest{Text: "SELECT 1", Timeout: time.Millisecond}, new(lines))
-	if batch.CodeOf(err) != batch.CodeTimeout || !strings.Contains(err.Error(), "other queries have been running") {
-		w.Errorf("a query without a turn: %v", err)
-	}
-	<-r.turns
+	must(w.ask(r, "SELECT count(*) FROM t", time.Minute))
+	w.refuses(r, long, 100*time.Millisecond, batch.CodeTimeout, "no result within")
+	r.limits.LeaveTurn()
 
 	// A reader that takes its rows slowly keeps no other query waiting.
-	slow := &nested{during: func() { must(w.ask(r, "SELECT 1", time.Minute)) }}
-	if err := r.answer(w.Context(), query.SQLRequest{Text: "TABLE best", Snapshot: w.db.Snapshot, Timeout: time.Minute}, slow); err != nil {
+	snap := must(w.db.Snapshot())
+	defer snap.Close()
+	rows := r.Open(w.Context(), snap, must(prepare(r, snap, "SELECT a.id FROM t a, t b")), nil, time.Now())
+	defer rows.Close()
+	for range 100_000 {
+		must(rows.Next())
+	}
+	slow := &nested{during: func() { must(w.ask(r, long, time.Minute)) }}
+	if err := r.Answer(w.Context(), query.SQLRequest{Text: long, Snapshot: w.db.Snapshot, Timeout: time.Minute}, slow); err != nil {
 		w.Error(err)
 	}
 
-	ctx, cancel := context.WithCancel(w.Context())
-	defer cancel()
-	r.rest, r.busy = time.Millisecond, func() bool {
-		cancel()
-		return true
-	}
-	err = r.answer(ctx, query.SQLRequest{Text: "SELECT count(*) FROM t a, t b", Snapshot: w.db.Snapshot, Timeout: time.Hour}, new(lines))
-	if !errors.Is(err, context.Canceled) {
+	request := query.SQLRequest{Text: "SELECT count(*) FROM t a, t b, t c", Snapshot: w.db.Snapshot, Timeout: time.Hour}
+	if err := r.Answer(ctx, request, new(lines)); !errors.Is(err, context.Canceled) {
 		w.Errorf("a query that is cancelled when it pauses: %v", err)
 	}
 }
@@ -286,7 +325,7 @@ func costly(w *world) {
 		numbers = "('[' || repeat('1,', 100000) || '2]')::jsonb"
 		names   = "string_to_array(repeat('b,', 100000), ',')"
 	)
-	r := newRunner(w.answers, query.SQLOptions{})
+	r := New(w.answers, query.SQLOptions{})
 	for _, text := range []string{
 		"SELECT " + long + " ~ (" + pattern + ")",
 		"SELECT regexp_match(" + long + " || id, " + pattern + ") FROM t",
@@ -326,7 +365,7 @@ func conjunction(n int, format string) string {
 
 // longTexts checks that the searches which check their limit find what Go's own do.
 func longTexts(w *world) {
-	r := newRunner(w.answers, query.SQLOptions{})
+	r := New(w.answers, query.SQLOptions{})
 	text := strings.Repeat("ab é,, aab b ", 200)
 	for _, pattern := range []string{`a`, `^a|b $`, `\ya+(b)\y`, `é|,+`, `(a)(x)?`, `a.*?b`, `a|ab|aab`} {
 		re := regexp.MustCompile(strings.ReplaceAll(pattern, `\y`, `\b`))

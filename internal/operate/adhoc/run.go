@@ -1,167 +1,97 @@
 package adhoc
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"strconv"
+	"iter"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/catalog"
-	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/op/vecop"
-	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/exchange"
-	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/watermark"
-	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// shards is few, because a query uses one core and has a task for each.
-const shards = 16
-
-// run computes the batch of a query, whose rows go to catalog.Catalog.Answer.
-func (c *compiled) run(ctx context.Context, space *spill.Space) error {
-	pl := vecop.Compile(c.logical, &c.catalog)
-	pl.Name = "query"
-	c.guardKeys(pl, space)
-	empty, err := scripted.OpenMemory(ctx, pl)
+// Run passes the rows of a statement to emit, which may use a row until it returns, and may take any time. args are
+// constants of the types in p.Params, and now is the value of now().
+//
+// Each value has the representation of its type, except that a numeric is a string with PostgreSQL's text. Run returns
+// the error of emit as it is, and the cause of ctx if that ends. The statement may have been prepared by another engine.
+func (e *Engine) Run(
+	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
+	emit func(row []value.Value) error,
+) (err error) {
+	defer guard(&err)
+	if len(args) != len(p.Params) {
+		return execute.Invalid(fmt.Errorf("the query has the parameter $%d, and %d values are given", len(p.Params), len(args)),
+			"write the values")
+	}
+	q, err := e.compiledFor(ctx, snap, p, args, now)
 	if err != nil {
 		return err
 	}
-	defer empty.Close() //nolint:errcheck // nothing was written
-	job := &compute.Job{Batch: &batch.Batch{Txid: 1, Time: time.Unix(0, 0)}, Semantics: txstate.CurrentSemantics, Space: space}
-	for _, s := range pl.Sources {
-		job.Ranges = append(job.Ranges, batch.Range{Partition: batch.Partition{Source: s.ID}})
+	return e.run(ctx, snap, &p.statement, q, args, now, emit)
+}
+
+func (e *Engine) run(
+	ctx context.Context, snap *pebblestate.Snapshot, s *statement, q *compiled, args []sqlfunc.Value, now time.Time,
+	emit func(row []value.Value) error,
+) error {
+	if s.explains && !s.analyzes {
+		return emitLines(q.plan.Explain(), emit)
 	}
-	program := compute.NewProgram(pl, shards)
-	program.OnBad = plan.Stop // the sources decide that in a pipeline, and a query may have none
-	stages := compute.NewStages(compute.Config{
-		Program: program, Store: func() compute.Store { return empty },
-		Exchange: new(exchange.Memory), Procs: 1, Now: time.Now,
-	}, func(ctx context.Context, source int, _ batch.Range, yield func(*batch.Chunk) error) error {
-		return c.scans[source].read(ctx, yield)
-	})
-	_, err = stages.Compute(ctx, job, compute.Past{Carry: compute.Carry{Times: watermark.New(pl)}})
+	for _, t := range q.tables {
+		stored := t.Stored.At(snap)
+		if err := stored.Check(); err != nil {
+			return err
+		}
+	}
+	clock, err := value.FromTime(now.Truncate(time.Microsecond))
+	if err != nil {
+		return err
+	}
+	values := append(make([]value.Value, 0, 4), clock)
+	for _, a := range args {
+		values = append(values, sqlfunc.Argument(a))
+	}
+	if s.analyzes {
+		return e.analyze(ctx, snap, q, values, emit)
+	}
+	_, err = q.plan.Run(ctx, e.limits, snap, values, emit)
 	return err
 }
 
-// guardKeys makes the operators that hold all rows of a key in memory account for them.
-func (c *compiled) guardKeys(pl *plan.Plan, space *spill.Space) {
-	for _, e := range pl.Exchanges {
-		holds := func(op rel.Operator) bool { return op.Base().Name == e.Name && holdsRows(op) }
-		if p := e.Process(); p != nil && p.Changes != plan.NoChanges && slices.ContainsFunc(c.logical.Operators, holds) {
-			newOperator := p.NewOperator
-			p.NewOperator = func() plan.Operator { return guarded{newOperator(), space} }
-		}
-	}
+// Rows is a statement that runs as far as its rows are taken. It is for one goroutine at a time.
+type Rows struct {
+	next func() ([]value.Value, bool)
+	stop func()
+	err  error
 }
 
-// holdsRows reports whether an operator computes window functions, or makes a list of the rows of a group.
-func holdsRows(op rel.Operator) bool {
-	if a, ok := op.(*rel.Aggregate); ok {
-		return slices.ContainsFunc(a.Values, func(v rel.Value) bool { return v.Type.Kind == vec.List })
-	}
-	_, over := op.(*rel.Over)
-	return over
-}
+var errClosed = errors.New("the rows have been closed")
 
-type guarded struct {
-	plan.Operator
-	space *spill.Space
-}
-
-var keyRows = spill.Content{Op: "query", What: "the rows of one key"}
-
-// Key implements plan.Operator.
-func (g guarded) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
-	const copies, perRow = 4, 128
-	account, size := g.space.Account(), 0
-	defer account.Release()
-	for change := range c.Changes.All() {
-		size += copies*len(change.Row) + perRow
-		if err := account.Pin(size, &keyRows); err != nil {
-			return nil, false, err
-		}
-	}
-	return g.Operator.Key(c, key, old, deltas)
-}
-
-// chunkBytes ends a chunk of large rows early.
-const chunkBytes = 256 << 10
-
-// read passes the rows of a scan to yield, as records with their stored keys and values.
-func (s *scan) read(ctx context.Context, yield func(*batch.Chunk) error) error {
-	var chunk batch.Chunk
-	var offset int64
-	size := 0
-	for _, span := range s.spans {
-		if span.To != nil && bytes.Compare(span.From, span.To) >= 0 {
-			continue
-		}
-		for row, err := range s.Scan(ctx, span, nil) {
-			if err != nil {
-				return err
+// Open is Run for a caller that pulls the rows. The snapshot must stay open until they are closed.
+func (e *Engine) Open(ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time) *Rows {
+	r := new(Rows)
+	r.next, r.stop = iter.Pull(func(yield func([]value.Value) bool) {
+		r.err = e.Run(ctx, snap, p, args, now, func(row []value.Value) error {
+			if !yield(row) {
+				return errClosed
 			}
-			chunk.Records = append(chunk.Records, batch.Record{Offset: offset, Key: row.Key, Value: row.Value})
-			offset, size = offset+1, size+len(row.Key)+len(row.Value)
-			if len(chunk.Records) < vecop.BlockRows && size < chunkBytes {
-				continue
-			}
-			if err := yield(&chunk); err != nil {
-				return err
-			}
-			chunk.Records, size = chunk.Records[:0], 0
-		}
-	}
-	return yield(&chunk)
+			return nil
+		})
+	})
+	return r
 }
 
-// decoder is the catalog.Decoder of a scan.
-type decoder struct {
-	table     *query.Table
-	fields    []catalog.Target
-	positions []int // of the fields in row
-	row       []value.Value
+// Next returns the next row, which is valid until the next call. It returns nil at the end.
+func (r *Rows) Next() ([]value.Value, error) {
+	if row, ok := r.next(); ok {
+		return row, nil
+	}
+	return nil, r.err
 }
 
-func (s *scan) newDecoder(fields []catalog.Target, _ *vec.Arena) catalog.Decoder {
-	d := &decoder{table: s.Table, fields: fields}
-	for _, f := range fields {
-		position, _ := strconv.Atoi(f.Name) // scan.source has named it
-		d.positions = append(d.positions, position)
-	}
-	return d
-}
-
-// Header implements catalog.Decoder.
-func (*decoder) Header([]string) error { return nil }
-
-// Reset implements catalog.Decoder.
-func (*decoder) Reset() {}
-
-// Decode implements catalog.Decoder.
-func (d *decoder) Decode(r *batch.Record, i int) (err error) {
-	if len(d.fields) == 0 {
-		return nil
-	}
-	schema := &d.table.Schema
-	if d.row, err = query.Decode(d.row[:0], *schema, r.Key, r.Value); err != nil {
-		return err
-	}
-	for k, f := range d.fields {
-		if v := d.row[d.positions[k]]; f.Column.SetValue(i, v) != nil {
-			return invalid(fmt.Errorf("column %s of %s holds %s, which is out of range for %s",
-				query.Columns(*schema)[d.positions[k]].Name, schema.Name, v, sqlfunc.TypeOfColumn(f.Type)), "read that column without SQL")
-		}
-	}
-	return nil
-}
+// Close releases what the statement holds.
+func (r *Rows) Close() { r.stop() }

@@ -30,6 +30,9 @@ func newSQL(h *engine.Handle, answers *query.Answers) query.SQL {
 	return query.NewSQL(answers, o)
 }
 
+// SQLEngine returns what runs the ad hoc queries of the pipeline.
+func (b *Backend) SQLEngine() query.SQL { return b.sql }
+
 // Streams implements server.Computing.
 func (b *Backend) Streams() (all []state.Schema) {
 	for _, s := range b.answers.Streams() {
@@ -55,5 +58,5 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 		}
 		timeout = max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
 	}
-	return b.sql(ctx, query.SQLRequest{Text: q.Text, Snapshot: b.h.Snapshot, Timeout: timeout, MaxRows: q.MaxRows}, w)
+	return b.sql.Answer(ctx, query.SQLRequest{Text: q.Text, Snapshot: b.h.Snapshot, Timeout: timeout, MaxRows: q.MaxRows}, w)
 }

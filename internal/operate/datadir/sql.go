@@ -16,8 +16,8 @@ func SQL(ctx context.Context, t *Target, at *Moment, q server.SQLQuery, w server
 		if err := checkReached(snap, q.AtLeast); err != nil {
 			return err
 		}
-		run := query.NewSQL(t.answers(ctx, db), query.SQLOptions{Memory: t.MemoryLimit})
-		return run(ctx, query.SQLRequest{
+		sql := query.NewSQL(t.answers(ctx, db), query.SQLOptions{Memory: t.MemoryLimit})
+		return sql.Answer(ctx, query.SQLRequest{
 			Text: q.Text, Timeout: q.Timeout, MaxRows: q.MaxRows, Snapshot: func() (*pebblestate.Snapshot, error) { return snap, nil },
 		}, w)
 	}

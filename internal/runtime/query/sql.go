@@ -14,13 +14,18 @@ import (
 // This file declares ad hoc queries in SQL. Package operate/adhoc implements them. It registers itself, because only the
 // programs that want them should link the parser.
 
-// SQL runs an ad hoc query, and writes its result to w. It is safe for concurrent use.
-type SQL func(ctx context.Context, q SQLRequest, w RowWriter) error
+// SQL runs ad hoc queries. It is safe for concurrent use.
+type SQL interface {
+	// Answer runs a query, and writes its result to w.
+	Answer(ctx context.Context, q SQLRequest, w RowWriter) error
+	// WithAnswers returns the SQL of another plan. The queries of both share their limits.
+	WithAnswers(a *Answers) SQL
+}
 
 // SQLRequest is one ad hoc query.
 type SQLRequest struct {
 	Text string
-	// Snapshot is called when it is the query's turn. The query closes the snapshot before it writes the first row.
+	// Snapshot is called once. The query closes the snapshot before it writes the first row.
 	Snapshot func() (*pebblestate.Snapshot, error)
 	Timeout  time.Duration // for waiting and computing, but not for writing
 	MaxRows  int64         // 0 for all
@@ -40,10 +45,14 @@ type SQLOptions struct {
 	Busy func() bool
 }
 
-// NewSQL returns the function that runs ad hoc queries over what a reads.
-var NewSQL = func(*Answers, SQLOptions) SQL {
-	return func(context.Context, SQLRequest, RowWriter) error {
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New("this program was built without SQL"),
-			`add import _ "github.com/tridentd/tridentd/adhoc" to it`)
-	}
+// NewSQL returns what runs ad hoc queries over what a reads.
+var NewSQL = func(*Answers, SQLOptions) SQL { return withoutSQL{} }
+
+type withoutSQL struct{}
+
+func (s withoutSQL) WithAnswers(*Answers) SQL { return s }
+
+func (withoutSQL) Answer(context.Context, SQLRequest, RowWriter) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New("this program was built without SQL"),
+		`add import _ "github.com/tridentd/tridentd/adhoc" to it`)
 }

@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,12 +27,19 @@ type Table struct {
 	Stream *plan.Stream // nil for a state
 	// SQL has the declared columns of a table or a view of a pipeline in SQL.
 	SQL []plan.SQLColumn
+	// Indexes are those of a view that the snapshot has.
+	Indexes []plan.Index
 	// Pace may be set. It is called between small pieces of the work of computing a stream, and may wait.
 	Pace func()
 
 	snap    *pebblestate.Snapshot
 	answers *Answers
 	planned bool // the store does not have the state yet
+}
+
+// Definition returns that of the plan. It is empty if there is none.
+func (a *Answers) Definition() *plan.Definition {
+	return cmp.Or(a.plan.Definition, new(plan.Definition))
 }
 
 // Streams returns the streams of the plan, also those that are unreadable.
@@ -50,6 +58,9 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	add := func(t Table) {
 		if name := t.Schema.Name; !seen[name] {
 			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]
+			t.Indexes = slices.DeleteFunc(slices.Clone(a.plan.Indexes[name]), func(x plan.Index) bool {
+				return !slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == x.State })
+			})
 			all, seen[name] = append(all, &t), true
 		}
 	}
@@ -103,6 +114,18 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 // pipeline with totals runs its first batch without input, and has no results before that.
 func (t *Table) awaitsInput() bool {
 	return t.SQL != nil && t.Txid() == 0 && !t.answers.plan.StartsWithoutInput()
+}
+
+// At returns the same table in another snapshot of the same pebblestate.LayoutOf.
+func (t *Table) At(snap *pebblestate.Snapshot) Table {
+	moved := *t
+	moved.snap = snap
+	return moved
+}
+
+// HoldsSQLValues reports whether t is a table or a view in SQL whose stored values have been converted to their types.
+func (t *Table) HoldsSQLValues() bool {
+	return t.SQL != nil && !slices.Contains(t.answers.plan.Choices.Outdated, plan.OutdatedSource(t.Schema.Name))
 }
 
 // Txid is that of the table's snapshot.
@@ -162,7 +185,7 @@ func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[peb
 	}
 	span.Narrow(start, nil)
 	if !t.isOneRow(span) {
-		return t.snap.Scan(ctx, t.Schema.Name, span.From, span.To)
+		return pebblestate.ScanDetached(ctx, t.snap, t.Schema.Name, span.From, span.To)
 	}
 	return func(yield func(pebblestate.Row, error) bool) { // a scan would seek in every shard
 		if val, ok, err := t.snap.Get(ctx, t.Schema.Name, span.From); ok || err != nil {

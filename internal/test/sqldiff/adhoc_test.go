@@ -119,7 +119,7 @@ func adHocCase(t *testing.T, pg *pgx.Conn, r *rand.Rand) func(text, oracle strin
 	if err := script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}); err != nil {
 		t.Fatal(err)
 	}
-	sql := query.NewSQL(query.NewAnswers(pl), query.SQLOptions{})
+	sql := query.NewSQL(query.NewAnswers(pl), query.SQLOptions{}).Answer
 	return func(text, oracle string) (got, want []string) {
 		rows := &canonicalRows{t: t}
 		q := query.SQLRequest{Text: text, Timeout: time.Minute, Snapshot: db.Snapshot}

@@ -20,7 +20,7 @@ func TestFloatOverflow(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	run := query.NewSQL(query.NewAnswers(pl), query.SQLOptions{})
+	run := query.NewSQL(query.NewAnswers(pl), query.SQLOptions{}).Answer
 	const overflow = "value out of range: overflow"
 	failures := 0
 	for _, values := range []string{"1e308 1.5e308", "-1.7e308 -1e308 NULL", "Infinity 1", "Infinity -Infinity", "NaN 1", "1e308", "1 3"} {

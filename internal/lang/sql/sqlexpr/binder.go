@@ -40,6 +40,8 @@ type Binder struct {
 
 	// SearchPath lists the schemas in which a name without one is looked up. Nil means public.
 	SearchPath []string
+	// Parameters is nil where $1 is not allowed.
+	Parameters *Parameters
 
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
@@ -301,7 +303,7 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 	case *ast.Node_RowExpr:
 		return b.Errorf(position(n), "use separate columns, or jsonb_build_object", "a row is supported only in a comparison")
 	case *ast.Node_ParamRef:
-		return b.Errorf(position(n), "write the value", "parameters are not supported")
+		return b.parameter(x.ParamRef)
 	case *ast.Node_NamedArgExpr:
 		return b.Errorf(position(n), "give the arguments in order", "named arguments are supported only in make_interval")
 	}

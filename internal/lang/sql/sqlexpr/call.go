@@ -118,6 +118,9 @@ func (b *Binder) now(spelling string, t sqlfunc.Type, at int) sqlfunc.Value {
 		return b.Errorf(at, "use a time from the rows, or filter by time when you query the view",
 			"%s is not supported in a view, whose rows depend only on its input", spelling)
 	}
+	if b.Parameters.isGeneric() {
+		return b.Cast(b.Parameters.clock(), t, sqlfunc.Explicit, at)
+	}
 	v, err := value.FromTime(b.Now.Truncate(time.Microsecond))
 	if b.report(at, err) {
 		return sqlfunc.Value{}

@@ -87,6 +87,11 @@ func (k *block) orderedResult(r relation) relation {
 // limit applies LIMIT and OFFSET, and notes the order for the queries that read the relation.
 func (k *block) limit(r relation, order []sortKey) relation {
 	r.order = order
+	if k.stmt == k.outermost.stmt && k.stmt.LimitOption != ast.LimitOption_LIMIT_OPTION_WITH_TIES {
+		k.outermost.Limit = k.rowCountExpr(k.stmt.LimitCount, "LIMIT")
+		k.outermost.Offset = k.rowCountExpr(k.stmt.LimitOffset, "OFFSET")
+		return r
+	}
 	count, limited := k.rowCount(k.stmt.LimitCount, "LIMIT")
 	offset, _ := k.rowCount(k.stmt.LimitOffset, "OFFSET")
 	ranking := algebra.RowNumber
@@ -97,7 +102,6 @@ func (k *block) limit(r relation, order []sortKey) relation {
 		}
 	}
 	switch {
-	case k.stmt == k.outermost.stmt && k.outermost.takesLimit(order, ranking, offset, count, limited):
 	case k.failed(), !limited && offset == 0:
 	case limited && count == 0:
 		r.node = algebra.Where(r.node, sqlfunc.False())
@@ -115,21 +119,39 @@ func (k *block) limit(r relation, order []sortKey) relation {
 
 // rowCount binds a constant number of rows. ok is false if there is none, or if it is null.
 func (k *block) rowCount(n *ast.Node, what string) (count int64, ok bool) {
+	switch x := k.rowCountExpr(n, what); {
+	case x == nil:
+	case x.Op != scalar.Constant:
+		k.rowCountVaries(n, what)
+	default:
+		return x.Value.Int(), true
+	}
+	return 0, false
+}
+
+// rowCountExpr binds a number of rows that may depend on parameters. It returns nil if there is none, or if it is null.
+func (k *block) rowCountExpr(n *ast.Node, what string) *expr {
 	if n == nil {
-		return 0, false
+		return nil
 	}
 	s := k.scope(names{}, what)
 	switch v := k.Cast(k.Bind(n, s), sqlfunc.Int8, sqlfunc.Assignment, k.offset(n)); {
 	case v.Bad():
+	case len(v.X.Columns()) > 0:
+		k.rowCountVaries(n, what)
 	case v.X.Op != scalar.Constant:
-		k.Errorf(k.offset(n), "filter on row_number() OVER (ORDER BY ...) in a subquery", "%s must be a constant", what)
+		return v.X
 	case v.X.Value.IsNull():
 	case v.X.Value.Int() < 0:
 		k.Errorf(k.offset(n), "", "%s must not be negative", what)
 	default:
-		return v.X.Value.Int(), true
+		return v.X
 	}
-	return 0, false
+	return nil
+}
+
+func (k *block) rowCountVaries(n *ast.Node, what string) {
+	k.Errorf(k.offset(n), "filter on row_number() OVER (ORDER BY ...) in a subquery", "%s must be a constant", what)
 }
 
 // top returns an algebra.Rank over the rows of a relation.

@@ -1,4 +1,4 @@
-package adhoc
+package execute
 
 import (
 	"bytes"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/scratch"
-	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 const (
@@ -21,6 +20,9 @@ const (
 	inMemory = 256 << 10
 )
 
+// ErrDisk is wrapped by the error of a query whose temporary files have become too large.
+var ErrDisk = errors.New("disk space that queries may use")
+
 // disk accounts for the temporary files of all queries. They take at most half of the space that would be free without
 // them, so that the store can still commit.
 type disk struct {
@@ -28,8 +30,6 @@ type disk struct {
 	limit int64
 	used  atomic.Int64
 }
-
-func (d *disk) newFile() (spill.File, error) { return &tempFile{disk: d}, nil }
 
 // allowed returns how large the files may be now.
 func (d *disk) allowed() int64 {
@@ -79,7 +79,7 @@ func (f *tempFile) Write(b []byte) (n int, err error) {
 func (f *tempFile) extend(b []byte) (int, error) {
 	f.size += int64(len(b))
 	if f.disk.used.Add(int64(len(b))) > f.allowed {
-		return 0, invalid(fmt.Errorf("the query does not fit in the %d MiB of disk space that queries may use", f.allowed>>20),
+		return 0, Invalid(fmt.Errorf("the query does not fit in the %d MiB of %w", f.allowed>>20, ErrDisk),
 			"select fewer rows or columns, or retry when other queries have ended")
 	}
 	n, err := f.file.Write(b)
@@ -90,7 +90,7 @@ func (f *tempFile) extend(b []byte) (int, error) {
 }
 
 func diskError(err error) error {
-	return invalid(fmt.Errorf("the query does not fit in memory, and its temporary file fails: %w", err),
+	return Invalid(fmt.Errorf("the query does not fit in memory, and its temporary file fails: %w", err),
 		"select fewer rows or columns, or check the device")
 }
 

@@ -1,0 +1,86 @@
+package sqlexpr
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// Parameters says what $1, $2 and so on stand for in an ad hoc query.
+type Parameters struct {
+	types     []*sqlfunc.Type // of a generic binding
+	constants []sqlfunc.Value // of any other
+	generic   bool
+	inferring bool
+	used      bool
+}
+
+// GenericParameters are supplied when the query runs: $n is scalar.Context.Parameters[n], and now() is the parameter 0.
+// The types that are zero or missing are inferred from their first use.
+func GenericParameters(types []sqlfunc.Type) *Parameters {
+	p := &Parameters{generic: true}
+	for _, t := range types {
+		if t == (sqlfunc.Type{}) {
+			t = sqlfunc.Unknown
+		}
+		p.types = append(p.types, new(t.Plain()))
+	}
+	return p
+}
+
+// ConstantParameters are bound as the given constants. A query needs them if it has one where its plan depends on the
+// value, as in the LIMIT of a subquery.
+func ConstantParameters(constants []sqlfunc.Value) *Parameters {
+	return &Parameters{constants: constants}
+}
+
+// Types returns the types of generic parameters after a binding. As in PostgreSQL, one that nothing decides is text.
+func (p *Parameters) Types() (all []sqlfunc.Type) {
+	for _, t := range p.types {
+		all = append(all, known(sqlfunc.Value{Type: *t}).Type)
+	}
+	return all
+}
+
+// Inferred reports whether the binding has met a parameter without a type. It has then only served to find the Types.
+func (p *Parameters) Inferred() bool { return p.inferring }
+
+// Used reports whether the binding has met a generic parameter or now().
+func (p *Parameters) Used() bool { return p.used }
+
+func (p *Parameters) isGeneric() bool { return p != nil && p.generic }
+
+func (p *Parameters) clock() sqlfunc.Value {
+	p.used = true
+	v := sqlfunc.Parameter(0, "now()", sqlfunc.Timestamptz)
+	v.X.Type.Nullable = false
+	return v
+}
+
+// maxParameters is the most that PostgreSQL's protocol can carry.
+const maxParameters = math.MaxUint16
+
+func (b *Binder) parameter(ref *ast.ParamRef) sqlfunc.Value {
+	p, n, at := b.Parameters, int(ref.Number), int(ref.Location)
+	switch {
+	case p == nil:
+		return b.Errorf(at, "write the value", "parameters are not supported")
+	case n < 1, n > maxParameters, !p.generic && n > len(p.constants):
+		return b.Errorf(at, "write the value", "there is no parameter $%d", n)
+	case !p.generic:
+		return p.constants[n-1]
+	}
+	for len(p.types) < n {
+		p.types = append(p.types, new(sqlfunc.Unknown))
+	}
+	p.used = true
+	t := p.types[n-1]
+	if *t == sqlfunc.Unknown {
+		p.inferring = true
+		return sqlfunc.Untyped(t)
+	}
+	return sqlfunc.Parameter(n, "$"+strconv.Itoa(n), *t)
+}

@@ -1,0 +1,177 @@
+package adhoc
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Answer implements query.SQL. The result is complete before its first row is written, so a reader gets either all rows
+// or an error, and a slow one holds no snapshot.
+func (e *Engine) Answer(ctx context.Context, q query.SQLRequest, w query.RowWriter) error {
+	r := &result{file: e.limits.NewFile(), maxRows: q.MaxRows}
+	defer r.file.Close() //nolint:errcheck // its content is no longer needed
+	if err := e.compute(ctx, q, r); err != nil {
+		return err
+	}
+	return r.writeTo(w)
+}
+
+func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *result) (err error) {
+	defer guard(&err)
+	late := batch.NewError(batch.Transient, batch.CodeTimeout, "query", fmt.Errorf("no result within %s", request.Timeout),
+		"select fewer rows by the leading key columns, or raise the timeout")
+	ctx, cancel := context.WithTimeoutCause(ctx, request.Timeout, late)
+	defer cancel()
+	snap, err := request.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	c, err := e.Catalog(snap)
+	if err != nil {
+		return err
+	}
+	p, err := e.prepareText(ctx, c, request.Text)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	q, err := e.compiledFor(ctx, snap, p, nil, now)
+	if err != nil {
+		return err
+	}
+	if err := r.describe(q, snap.Txid()); err != nil {
+		return err
+	}
+	if err := e.run(ctx, snap, &p.statement, q, nil, now, r.add); err != nil && !errors.Is(err, errFull) {
+		return err
+	}
+	return r.flush()
+}
+
+// prepareText prepares a text that must be one statement without parameters.
+func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string) (p *Prepared, err error) {
+	p = c.plans.get(keyOf(text, nil, nil, shown))
+	if p == nil {
+		file, mistakes := parse.Parse("query", []byte(text))
+		switch {
+		case len(mistakes) > 0:
+			return nil, c.mistakes(file, mistakes)
+		case len(file.Statements) != 1:
+			return nil, errNoQuery
+		}
+		if p, err = e.prepare(ctx, c, statement{file: file, form: shown}, file.Statements[0].Stmt, nil); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case len(p.Params) > 0:
+		return nil, execute.Invalid(errors.New("parameters are supported only over PostgreSQL's protocol"), "write the value")
+	case len(p.Columns) == 0:
+		return nil, execute.Invalid(errors.New("the query has no columns"), "list some after SELECT")
+	}
+	return p, nil
+}
+
+// result holds the rows of a query, each as its length and its row encoding.
+type result struct {
+	txid     batch.Txid
+	columns  []state.Column
+	warnings []string
+
+	file          spill.File
+	size          int64 // of the file
+	pending       []byte
+	rows, maxRows int64
+}
+
+func (r *result) describe(q *compiled, txid batch.Txid) error {
+	r.txid = txid
+	for i, c := range q.columns {
+		name := c.Name
+		for n := 2; slices.ContainsFunc(r.columns, func(earlier state.Column) bool { return earlier.Name == name }); n++ {
+			name = c.Name + "_" + strconv.Itoa(n)
+		}
+		r.columns = append(r.columns, state.Column{Name: name, Type: q.kinds[i].String()})
+	}
+	for _, t := range q.tables {
+		warnings, err := t.warnings()
+		if err != nil {
+			return err
+		}
+		r.warnings = append(r.warnings, warnings...)
+	}
+	slices.Sort(r.warnings)
+	return nil
+}
+
+var errFull = errors.New("the result has enough rows")
+
+const (
+	lengthBytes  = 4
+	pendingBytes = 64 << 10
+)
+
+func (r *result) add(row []value.Value) error {
+	start := len(r.pending)
+	r.pending = append(r.pending, make([]byte, lengthBytes)...)
+	for _, v := range row {
+		r.pending = value.AppendBinary(r.pending, v)
+	}
+	binary.BigEndian.PutUint32(r.pending[start:], uint32(len(r.pending)-start-lengthBytes))
+	r.rows++
+	switch {
+	case r.rows == r.maxRows:
+		return errFull
+	case len(r.pending) >= pendingBytes:
+		return r.flush()
+	}
+	return nil
+}
+
+func (r *result) flush() error {
+	n, err := r.file.Write(r.pending)
+	r.size, r.pending = r.size+int64(n), r.pending[:0]
+	return err
+}
+
+func (r *result) writeTo(w query.RowWriter) (err error) {
+	query.Warn(w, r.warnings...)
+	if err := w.Begin(r.txid, r.columns); err != nil {
+		return err
+	}
+	in := bufio.NewReaderSize(io.NewSectionReader(r.file, 0, r.size), int(min(r.size, pendingBytes)))
+	var length [lengthBytes]byte
+	var row []value.Value
+	for range r.rows {
+		if _, err := io.ReadFull(in, length[:]); err != nil {
+			return err
+		}
+		encoded := make([]byte, binary.BigEndian.Uint32(length[:]))
+		if _, err := io.ReadFull(in, encoded); err != nil {
+			return err
+		}
+		if row, err = value.DecodeRow(row[:0], encoded); err != nil {
+			return err
+		}
+		if err := w.Row(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}

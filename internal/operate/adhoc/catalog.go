@@ -1,0 +1,124 @@
+package adhoc
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Catalog is what queries can read. Callers must not modify it.
+type Catalog struct {
+	Tables []*Table
+	// Locale is that of the pipeline, and the default of its queries.
+	Locale sqlfunc.Locale
+
+	relations []*sqlquery.Relation // of Tables
+	byName    map[string]*Table
+	plans     cache
+
+	// These describe the snapshots that it is valid for.
+	layout  atomic.Uint64 // of the last one
+	schemas []state.Schema
+	seeded  bool
+}
+
+// Table is a relation of the pipeline.
+type Table struct {
+	*sqlquery.Relation
+	// Stored has no snapshot: see query.Table.At. It is nil for a plain view.
+	Stored *query.Table
+
+	rows     *execute.Table
+	warnings func() ([]string, error)
+}
+
+// Catalog returns what queries can read in a snapshot. That is the same value for as long as the states stay the same.
+func (e *Engine) Catalog(snap *pebblestate.Snapshot) (*Catalog, error) {
+	layout, last := pebblestate.LayoutOf(snap), e.catalog.Load()
+	if last != nil && last.layout.Load() == layout {
+		return last, nil
+	}
+	schemas, err := snap.Schemas()
+	if err != nil {
+		return nil, err
+	}
+	c, seeded := last, snap.Placement().Seeded
+	if last == nil || last.seeded != seeded || !reflect.DeepEqual(last.schemas, schemas) {
+		if c, err = e.newCatalog(snap); err != nil {
+			return nil, err
+		}
+		c.schemas, c.seeded = schemas, seeded
+	}
+	c.layout.Store(layout)
+	e.catalog.Store(c)
+	return c, nil
+}
+
+func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
+	all, err := e.answers.Tables(snap)
+	if err != nil {
+		return nil, err
+	}
+	d := e.answers.Definition()
+	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
+	c.plans.limit = e.limits.Memory() / cacheShare
+	for _, inSnapshot := range all {
+		stored := new(inSnapshot.At(nil))
+		t := &Table{Relation: relationOf(stored), Stored: stored, warnings: sync.OnceValues(stored.Warnings)}
+		t.rows = execute.Stored(t.Columns, stored, snap)
+		c.add(t)
+	}
+	return c, nil
+}
+
+func (c *Catalog) add(t *Table) {
+	c.Tables, c.relations, c.byName[t.Name] = append(c.Tables, t), append(c.relations, t.Relation), t
+}
+
+const isPrivate = "is stored in an encoding that SQL cannot read"
+
+// relationOf describes a table to the binder.
+func relationOf(t *query.Table) *sqlquery.Relation {
+	r := &sqlquery.Relation{Name: t.Schema.Name}
+	switch {
+	case t.Schema.Kind == "opaque":
+		r.Unreadable = isPrivate
+	case t.Stream != nil && t.Stream.Unreadable != nil:
+		r.Unreadable = "cannot be computed from stored state"
+	}
+	columns := query.Columns(t.Schema)
+	for _, c := range t.SQL {
+		if i := slices.IndexFunc(columns, func(s state.Column) bool { return s.Name == c.Name }); i >= 0 {
+			declared := sqlfunc.Type{Kind: sqlfunc.Kind(c.Kind), Array: c.Array, Precision: c.Precision, Scale: c.Scale}
+			r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: declared, Stored: storedType(columns[i])})
+			if c.PrimaryKey {
+				r.Key = append(r.Key, c.Name)
+			}
+		}
+	}
+	if t.SQL != nil {
+		return r
+	}
+	for _, c := range columns {
+		r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: sqlfunc.TypeOfColumn(storedType(c)), Stored: storedType(c)})
+	}
+	return r
+}
+
+// storedType returns the type of the column that holds the stored values. A list does not say what its elements are.
+func storedType(c state.Column) vec.Type {
+	if kind := types.Named(c.Type); kind != vec.Null {
+		return vec.Type{Kind: kind}
+	}
+	return types.Any.Type
+}

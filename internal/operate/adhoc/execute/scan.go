@@ -1,0 +1,341 @@
+package execute
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/op/view"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// firstBlockRows is the size of a scan's first block, which is enough for the usual LIMIT. Later ones grow.
+const firstBlockRows = 16
+
+// scan reads a stored table.
+type scan struct {
+	*frame
+	*spanner
+	table    *query.Table
+	keyOrder bool
+	// The columns of the key and of the value, up to the last that is needed. One that is not needed is nil.
+	keyColumns, valueColumns []*vec.Column
+
+	emit     consumer
+	capacity int // of the current block
+	// The rows of the block.
+	keyData, valueData []byte
+	keyEnds, valueEnds []int
+	keys, values       [][]byte
+	decoded            []value.Value
+	failure            error // of add
+}
+
+func (c *compiler) table(n *node, need []id, w want) *rows {
+	t := c.query.Tables[n.Name]
+	if t.supplied != nil {
+		return c.supplied(n, t, need)
+	}
+	a := c.chooseAccess(n, w)
+	s := &scan{spanner: c.newSpanner(a, w.seek), table: t.stored, keyOrder: w.keyOrder || a.sorted > 0}
+	s.frame, _ = newFrame(n, nil)
+	stored, keys := query.Columns(t.stored.Schema), len(t.stored.Schema.Key)
+	columns := make([]*vec.Column, len(stored))
+	var conversions []*expr
+	for _, needed := range need {
+		i := slices.Index(algebra.IDs(n.Into), needed)
+		declared, _, _ := t.column(n.Into[i].Name)
+		at := slices.IndexFunc(stored, func(c state.Column) bool { return c.Name == declared.Name })
+		columns[at] = newColumn(declared.Stored)
+		s.columns[needed], conversions = columns[at], append(conversions, n.Exprs[i])
+	}
+	s.keyColumns, s.valueColumns = trimmed(columns[:keys]), trimmed(columns[keys:])
+	out := &rows{frame: s.frame, run: s.read, sorted: a.sorted}
+	for _, e := range a.equal {
+		out.satisfied = append(out.satisfied, e.term)
+	}
+	if c.notes != nil {
+		c.note(n, a.describe())
+	}
+	return c.project(out, conversions, need)
+}
+
+func trimmed(columns []*vec.Column) []*vec.Column {
+	for len(columns) > 0 && columns[len(columns)-1] == nil {
+		columns = columns[:len(columns)-1]
+	}
+	return columns
+}
+
+func (s *scan) read(emit consumer) error {
+	s.emit, s.capacity, s.failure = emit, firstBlockRows, nil
+	s.clear()
+	var shard int
+	var prefix []byte
+	if s.index != nil {
+		shard, prefix = view.IndexPrefix(s.run.snap.Shards())
+	}
+	spans, err := s.compute(prefix)
+	if err != nil {
+		return err
+	}
+	whole := len(s.equal)+len(s.bounds) == 0
+	switch {
+	case s.isPoint():
+		err = s.readPoints(spans)
+	case s.index != nil:
+		err = s.readIndex(shard, spans)
+	case whole && !s.keyOrder && !s.inSlots && s.table.Stream == nil:
+		err = s.readAll()
+	default:
+		err = s.readSpans(spans)
+	}
+	if err != nil {
+		return err
+	}
+	return s.flush()
+}
+
+func (s *scan) readPoints(spans []query.Span) error {
+	r := s.run
+	for _, span := range spans {
+		if err := r.progress(s.seekWork()); err != nil {
+			return err
+		}
+		val, found, err := r.snap.Get(r.ctx, s.table.Schema.Name, span.From)
+		if found && !s.add(span.From, val) {
+			err = s.flush()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scan) readAll() (err error) {
+	var position []byte
+	for {
+		position, err = pebblestate.ReadStored(s.run.snap, s.table.Schema.Name, position, s.add)
+		if err != nil || position == nil {
+			return err
+		}
+		if err := s.flush(); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *scan) readSpans(spans []query.Span) error {
+	r := s.run
+	t := s.table.At(r.snap)
+	t.Pace = func() { _ = r.progress(1) } // a later call reports the error again
+	for _, span := range spans {
+		if err := s.readRows(t.Scan(r.ctx, span, nil), s.add); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scan) readRows(all iter.Seq2[pebblestate.Row, error], add func(key, val []byte) bool) error {
+	if err := s.run.progress(s.seekWork()); err != nil {
+		return err
+	}
+	for row, err := range all {
+		if err == nil && !add(row.Key, row.Value) {
+			err = s.flush()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scan) readIndex(shard int, spans []query.Span) error {
+	r := s.run
+	for i := 0; s.inSlots && i < len(spans); i++ {
+		all := r.snap.ScanShard(r.ctx, s.index.State, shard, spans[i].From, spans[i].To)
+		if err := s.readRows(all, s.addIndexed); err != nil {
+			return err
+		}
+	}
+	for !s.inSlots && len(spans) > 0 {
+		cursor := r.snap.Cursor(s.index.State) // it is closed before the rows go on, which may take long
+		done, err := s.fill(cursor, shard, spans[:min(len(spans), blockRows)])
+		if err := cmp.Or(err, cursor.Close(), r.progress(done*localSeek)); err != nil {
+			return err
+		}
+		if err := s.flush(); err != nil {
+			return err
+		}
+		spans = spans[done:]
+	}
+	return nil
+}
+
+// fill reads spans of an index until the block is full. It returns how many it has finished, and leaves the next one with
+// the keys that remain.
+func (s *scan) fill(cursor *pebblestate.Cursor, shard int, spans []query.Span) (done int, err error) {
+	var position []byte
+	for ; done < len(spans); done++ {
+		for span := &spans[done]; ; {
+			var key, val []byte
+			if s.reversed {
+				key, val, err = cursor.SeekBefore(shard, span.To)
+			} else {
+				key, val, err = cursor.Seek(shard, span.From)
+			}
+			if err != nil {
+				return done, err
+			}
+			if key == nil || bytes.Compare(key, span.From) < 0 || bytes.Compare(key, span.To) >= 0 {
+				break
+			}
+			position = append(position[:0], key...)
+			if s.reversed {
+				span.To = position
+			} else {
+				position = append(position, 0)
+				span.From = position
+			}
+			if !s.addIndexed(key, val) {
+				return done, nil
+			}
+		}
+	}
+	return done, nil
+}
+
+func (s *scan) addIndexed(key, val []byte) bool {
+	rowKey, rowValue, ok := view.IndexedRow(key, val)
+	if !ok {
+		s.failure = s.damaged(fmt.Errorf("a row of index %s is malformed", s.index.Name))
+		return false
+	}
+	return s.add(rowKey, rowValue)
+}
+
+// add copies a stored row to the block. It returns false if the block must be flushed before the next call.
+func (s *scan) add(key, val []byte) bool {
+	if len(s.keyColumns) > 0 {
+		s.keyData = append(s.keyData, key...)
+		s.keyEnds = append(s.keyEnds, len(s.keyData))
+	}
+	switch schema := &s.table.Schema; {
+	case len(s.valueColumns) == 0:
+	case schema.Kind == "rows":
+		s.valueData = append(s.valueData, val...)
+	default:
+		if s.decoded, s.failure = query.Decode(s.decoded[:0], *schema, key, val); s.failure != nil {
+			return false
+		}
+		for _, v := range s.decoded[len(schema.Key):] {
+			s.valueData = value.AppendBinary(s.valueData, v)
+		}
+	}
+	s.valueEnds = append(s.valueEnds, len(s.valueData))
+	return len(s.valueEnds) < s.capacity && len(s.keyData)+len(s.valueData) < blockBytes
+}
+
+func (s *scan) clear() {
+	s.keyData, s.keyEnds, s.valueData, s.valueEnds = s.keyData[:0], s.keyEnds[:0], s.valueData[:0], s.valueEnds[:0]
+}
+
+func (s *scan) flush() error {
+	if s.failure != nil || len(s.valueEnds) == 0 {
+		return s.failure
+	}
+	s.n, s.capacity = len(s.valueEnds), min(4*s.capacity, blockRows)
+	s.keys, s.values = cut(s.keys[:0], s.keyData, s.keyEnds), cut(s.values[:0], s.valueData, s.valueEnds)
+	work := s.n + (len(s.keyData)+len(s.valueData))/bytesPerWork
+	s.run.read += int64(s.n)
+	s.clear()
+	for i, c := range s.keyColumns {
+		if err := s.decode(c, i, s.keys, (*vec.Column).DecodeKeys, value.ViewKey); err != nil {
+			return err
+		}
+	}
+	for i, c := range s.valueColumns {
+		if err := s.decode(c, len(s.table.Schema.Key)+i, s.values, (*vec.Column).Decode, value.ViewBinary); err != nil {
+			return err
+		}
+	}
+	if err := s.run.progress(work); err != nil {
+		return err
+	}
+	return s.emit(allRows[:s.n])
+}
+
+// decode moves the first value of each row to a column, or skips it if c is nil. position is that among query.Columns.
+func (s *scan) decode(
+	c *vec.Column, position int, rows [][]byte,
+	all func(*vec.Column, vec.Type, [][]byte) (int, error), one func([]byte) (value.Value, []byte, error),
+) (err error) {
+	for i := 0; c == nil && i < len(rows); i++ {
+		if _, rows[i], err = one(rows[i]); err != nil {
+			return s.damaged(err)
+		}
+	}
+	if c == nil {
+		return nil
+	}
+	switch _, err = all(c, c.Type, rows); {
+	case err == nil:
+		return nil
+	case errors.Is(err, value.ErrCorrupt):
+		return s.damaged(err)
+	}
+	return Invalid(fmt.Errorf("column %s of %s holds a value that is out of range for %s",
+		query.Columns(s.table.Schema)[position].Name, s.table.Schema.Name, sqlfunc.TypeOfColumn(c.Type)),
+		"read that column without SQL")
+}
+
+func (s *scan) damaged(err error) error {
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
+		fmt.Errorf("state %s: %w", s.table.Schema.Name, err), remedy.Restore)
+}
+
+// supplied returns the operator of a table whose rows the caller supplies.
+func (c *compiler) supplied(n *node, t *Table, need []id) *rows {
+	f, columns := newFrame(n, need)
+	var positions []int
+	for _, needed := range need {
+		name := n.Column(needed).Name
+		positions = append(positions, slices.IndexFunc(t.columns, func(c sqlquery.Column) bool { return c.Name == name }))
+	}
+	r := c.run
+	return &rows{frame: f, run: func(emit consumer) error {
+		for block := range slices.Chunk(t.supplied(), blockRows) {
+			f.n, r.read = len(block), r.read+int64(len(block))
+			for k, column := range columns {
+				column.Reset(column.Type, f.n)
+				for i, row := range block {
+					if err := column.SetValue(i, row[positions[k]]); err != nil {
+						return fmt.Errorf("column %s of %s: %w", t.columns[positions[k]].Name, n.Name, err)
+					}
+				}
+			}
+			if err := r.progress(f.n); err != nil {
+				return err
+			}
+			if err := emit(allRows[:f.n]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+}

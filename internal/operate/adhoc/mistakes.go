@@ -1,0 +1,70 @@
+package adhoc
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+)
+
+// mistakeList describes the first mistakes of a statement, and wraps the very first.
+type mistakeList struct {
+	text  string
+	first *parse.Error
+}
+
+func (m *mistakeList) Error() string { return m.text }
+func (m *mistakeList) Unwrap() error { return m.first }
+
+// mistakes returns the error for the mistakes of a statement, of which there is at least one.
+func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
+	const maxMistakes = 5
+	var causes, hints []string
+	all = all[:min(len(all), maxMistakes)]
+	for _, m := range all {
+		line, column := file.Position(m.Offset)
+		causes = append(causes, fmt.Sprintf("line %d, column %d: %s", line, column, m.Msg))
+		m.Hint = c.hintFor(m)
+		if m.Hint != "" && !slices.Contains(hints, m.Hint) {
+			hints = append(hints, m.Hint)
+		}
+	}
+	isNoColumn := func(m *parse.Error) bool { return errors.Is(m.Cause, sqlquery.ErrNoColumn) }
+	if len(hints) == 0 && slices.ContainsFunc(all, isNoColumn) && c.namesStream(file.Text) {
+		hints = []string{"a stream that a sink or another stream reads has only its key and the fields that those read"}
+	}
+	return execute.Invalid(&mistakeList{strings.Join(causes, "; "), all[0]}, strings.Join(hints, "; "))
+}
+
+// namesStream reports whether the text of a query contains the name of a stream.
+func (c *Catalog) namesStream(text string) bool {
+	return slices.ContainsFunc(c.Tables, func(t *Table) bool {
+		return t.Stored != nil && t.Stored.Stream != nil && strings.Contains(text, t.Name)
+	})
+}
+
+// hintFor replaces the binder's hints that only suit a pipeline file.
+func (c *Catalog) hintFor(m *parse.Error) string {
+	e, unreadable := errors.AsType[sqlquery.UnreadableError](m.Cause)
+	private := unreadable && e.Relation.Unreadable == isPrivate
+	if !private && !errors.Is(m.Cause, sqlquery.ErrNoRelation) {
+		return m.Hint
+	}
+	var names []string
+	for _, t := range c.Tables {
+		declared := t.Stored == nil || t.Stored.SQL != nil
+		if t.Unreadable != "" || !declared && strings.ContainsRune(t.Name, '.') {
+			continue
+		}
+		names = append(names, t.Name)
+		if t.Name != strings.ToLower(t.Name) && !strings.ContainsRune(t.Name, '.') || strings.ContainsRune(t.Name, '-') {
+			names[len(names)-1] = `"` + t.Name + `"`
+		}
+	}
+	slices.Sort(names)
+	return "a query can read " + strings.Join(names, ", ")
+}

@@ -1,0 +1,249 @@
+package adhoc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Env is what a session adds to the binding of its statements. It must not change once a statement has it.
+type Env struct {
+	// Key is equal for sessions that bind equally. They share their plans.
+	Key       string
+	Relations []*Supplied
+	// Configure, if set, is called before each binding. If it returns a function, that is called afterwards, and reports
+	// whether values of the session have become constants. Such a statement is bound again for each run.
+	Configure func(*sqlexpr.Binder) (volatile func() bool)
+}
+
+// Supplied is a relation whose rows a session supplies.
+type Supplied struct {
+	*sqlquery.Relation
+	// Rows returns the values in the representation of their types. It is called whenever a query reads them.
+	Rows func() [][]value.Value
+}
+
+// Prepared is a statement that can be run any number of times, also concurrently. Callers must not modify it.
+type Prepared struct {
+	Params  []sqlfunc.Type
+	Columns []Column
+	// Size estimates the memory that it holds, in bytes.
+	Size int64
+
+	statement
+	compiled atomic.Pointer[compiled] // for the catalog that it has last run on
+}
+
+// Column is a column of a result. Several may have the same name.
+type Column struct {
+	Name string
+	Type sqlfunc.Type
+}
+
+// statement is what is compiled.
+type statement struct {
+	file  *parse.File
+	query *ast.SelectStmt
+	env   *Env
+	form  form
+	// explains says that the result is the plan of the query. With analyzes, the query also runs.
+	explains, analyzes bool
+}
+
+// form says in which representation a statement returns its values.
+type form uint8
+
+const (
+	// typed is the representation of each value's type, except that a numeric is its text.
+	typed form = iota
+	// shown is sqlfunc.Output, which views store.
+	shown
+)
+
+// Prepare compiles a SELECT or an EXPLAIN of a file. given has the types of the first parameters, where they are not zero;
+// the others are inferred. env may be nil. The error for a mistake in the statement wraps a *parse.Error.
+func (e *Engine) Prepare(
+	ctx context.Context, snap *pebblestate.Snapshot, file *parse.File, stmt *ast.Node, given []sqlfunc.Type, env *Env,
+) (*Prepared, error) {
+	c, err := e.Catalog(snap)
+	if err != nil {
+		return nil, err
+	}
+	return e.prepare(ctx, c, statement{file: file, env: env}, stmt, given)
+}
+
+// Cached returns what Prepare has returned for a text that is one statement, or nil if that is no longer known.
+func (e *Engine) Cached(snap *pebblestate.Snapshot, text string, given []sqlfunc.Type, env *Env) *Prepared {
+	c, err := e.Catalog(snap)
+	if err != nil {
+		return nil // Prepare reports it
+	}
+	return c.plans.get(keyOf(text, given, env, typed)).in(env)
+}
+
+// in returns the same statement for another session. It takes nil.
+func (p *Prepared) in(env *Env) *Prepared {
+	if p == nil || p.env == env {
+		return p
+	}
+	own := &Prepared{Params: p.Params, Columns: p.Columns, Size: p.Size, statement: p.statement}
+	own.env = env
+	own.compiled.Store(p.compiled.Load())
+	return own
+}
+
+func (e *Engine) prepare(ctx context.Context, c *Catalog, s statement, stmt *ast.Node, given []sqlfunc.Type) (_ *Prepared, err error) {
+	defer guard(&err)
+	key, alone := keyOf(s.file.Text, given, s.env, s.form), len(s.file.Statements) == 1 && s.file.Statements[0].Stmt == stmt
+	if alone {
+		if p := c.plans.get(key); p != nil {
+			return p.in(s.env), nil
+		}
+	}
+	if err := s.read(stmt); err != nil {
+		return nil, err
+	}
+	q, err := e.compileGeneric(ctx, c, &s, given)
+	if err != nil {
+		return nil, err
+	}
+	const perByte = 100 // of the syntax tree
+	p := &Prepared{Params: q.params, Columns: q.columns, Size: q.size + perByte*int64(len(s.file.Text)), statement: s}
+	p.compiled.Store(q)
+	if alone && !q.ofSession && q.plan != nil {
+		c.plans.put(key, p.in(nil))
+	}
+	return p, nil
+}
+
+var errNoQuery = execute.Invalid(errors.New("a query is one SELECT, and cannot change anything"), "write SELECT columns FROM state")
+
+// read finds the query of a statement.
+func (s *statement) read(stmt *ast.Node) error {
+	if x := stmt.GetExplainStmt(); x != nil {
+		s.explains, stmt = true, x.Query
+		if err := s.readExplainOptions(x.Options); err != nil {
+			return err
+		}
+	}
+	s.query = stmt.GetSelectStmt()
+	if s.query == nil {
+		return errNoQuery
+	}
+	return nil
+}
+
+// compileGeneric compiles a statement for any values of its parameters. If it needs those to be constants, the result has
+// the types but no plan.
+func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, given []sqlfunc.Type) (q *compiled, err error) {
+	err = e.compiling(ctx, s, func(limit *scalar.Limit) error {
+		b := binding{statement: s, catalog: c, limit: limit, now: time.Now()}
+		params := sqlexpr.GenericParameters(given)
+		bound, err := b.bind(params)
+		if params.Inferred() {
+			params = sqlexpr.GenericParameters(params.Types())
+			bound, err = b.bind(params)
+		}
+		generic := err == nil && !b.volatile
+		if err != nil && params.Used() {
+			var nulls []sqlfunc.Value
+			for _, t := range params.Types() {
+				nulls = append(nulls, sqlfunc.Null(t))
+			}
+			bound, err = b.bind(sqlexpr.ConstantParameters(nulls))
+		}
+		if err != nil {
+			return err
+		}
+		q = b.describe(bound)
+		q.params = params.Types()
+		if generic {
+			return b.plan(q, bound)
+		}
+		return nil
+	})
+	return q, err
+}
+
+// compileFor compiles a statement for one run.
+func (e *Engine) compileFor(ctx context.Context, c *Catalog, s *statement, args []sqlfunc.Value, now time.Time) (q *compiled, err error) {
+	err = e.compiling(ctx, s, func(limit *scalar.Limit) error {
+		b := binding{statement: s, catalog: c, limit: limit, now: now}
+		bound, err := b.bind(sqlexpr.ConstantParameters(args))
+		if err != nil {
+			return err
+		}
+		q = b.describe(bound)
+		return b.plan(q, bound)
+	})
+	return q, err
+}
+
+// longText is the size of a statement from which compiling it is long work.
+const longText = 16 << 10
+
+// compiling calls compile with a limit that ctx ends.
+func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scalar.Limit) error) error {
+	if len(s.file.Text) >= longText {
+		if err := e.limits.TakeTurn(ctx); err != nil {
+			return err
+		}
+		defer e.limits.LeaveTurn()
+	}
+	limit := new(scalar.Limit)
+	defer context.AfterFunc(ctx, limit.Stop)()
+	err := compile(limit)
+	return cmp.Or(context.Cause(ctx), err) // a plan is incomplete if the limit was reached
+}
+
+// ErrResultChanged is wrapped by the error of a prepared statement whose tables have changed so that its result has other
+// types.
+var ErrResultChanged = errors.New("cached plan must not change result type")
+
+// compiledFor returns the plan for one run of a statement.
+func (e *Engine) compiledFor(
+	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
+) (*compiled, error) {
+	c, err := e.Catalog(snap)
+	if err != nil {
+		return nil, err
+	}
+	q := p.compiled.Load()
+	if q.catalog != c {
+		if q, err = e.compileGeneric(ctx, c, &p.statement, p.Params); err != nil {
+			return nil, err
+		}
+		if err := p.checkColumns(q); err != nil {
+			return nil, err
+		}
+		p.compiled.Store(q)
+	}
+	if q.plan != nil {
+		return q, nil
+	}
+	if q, err = e.compileFor(ctx, c, &p.statement, args, now); err != nil {
+		return nil, err
+	}
+	return q, p.checkColumns(q)
+}
+
+func (p *Prepared) checkColumns(q *compiled) error {
+	if slices.EqualFunc(p.Columns, q.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type.Is(b.Type) }) {
+		return nil
+	}
+	return execute.Invalid(ErrResultChanged, "the pipeline has changed: prepare the statement again")
+}

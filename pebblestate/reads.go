@@ -1,0 +1,71 @@
+package pebblestate
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+)
+
+// This file serves readers that may pause for a long time, such as the clients of ad hoc queries. They hold no iterator
+// meanwhile, because each keeps Pebble from freeing the memtables and files that existed when it was opened.
+
+// layouts numbers the layouts of all databases of the process.
+var layouts atomic.Uint64
+
+// LayoutOf returns a number that two snapshots share only if they have the same states, with the same schemas and in the
+// same place.
+func LayoutOf(s *Snapshot) uint64 { return s.v.layout }
+
+// layoutAfter returns the layout of a version. old is the one before it, or nil.
+func layoutAfter(old, v *version) uint64 {
+	if old != nil && old.placement.Seeded == v.placement.Seeded && maps.Equal(old.states, v.states) {
+		return old.layout
+	}
+	return layouts.Add(1)
+}
+
+// InSlots reports whether the slots of a cluster hold the rows of a state, so that each read is a request to them.
+func InSlots(s *Snapshot, name string) bool { return s.v.placement.remote(name) }
+
+// ScanDetached is Snapshot.Scan without an open iterator while it yields.
+func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte) iter.Seq2[Row, error] {
+	return s.scan(ctx, name, from, to, true)
+}
+
+// ReadStored passes the rows of a state that is not InSlots to take, shard by shard, which is several times as fast as
+// a Scan. The arguments of take are valid only during the call, which must not wait.
+//
+// When take returns false, ReadStored returns the position from which another call continues. That is nil at the end,
+// and for the first call.
+func ReadStored(s *Snapshot, name string, position []byte, take func(key, value []byte) bool) (next []byte, _ error) {
+	t := s.v.states[name]
+	if t == nil {
+		return nil, nil
+	}
+	if position == nil {
+		position = t.prefix
+	}
+	it, err := snapshotOf(s.v).NewIter(&pebble.IterOptions{LowerBound: position, UpperBound: enc.PrefixEnd(t.prefix)})
+	if err != nil {
+		return nil, s.db.failedRead(err)
+	}
+	lead := len(appendShard(slices.Clip(t.prefix), 0))
+	for valid := it.First(); valid; valid = it.Next() {
+		var value []byte
+		if value, err = s.db.whole(s.v, t, it.Value()); err != nil {
+			break
+		}
+		if !take(it.Key()[lead:], value) {
+			next = append(slices.Clone(it.Key()), 0)
+			break
+		}
+	}
+	return next, s.db.closed(it, s.db.failedRead(cmp.Or(err, it.Error())))
+}
