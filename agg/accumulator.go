@@ -207,7 +207,7 @@ func (s *numbers[N]) append(dst []byte, k mem.Kind, mean bool) []byte {
 	case k.Float():
 		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.append(dst)
 	case k == mem.Decimal:
-		return decimalSum{s.n, s.dec}.append(dst)
+		return decimalSum{n: s.n, sum: s.dec}.append(dst)
 	}
 	return intSum{s.n, s.num}.append(dst)
 }
@@ -241,7 +241,7 @@ func (s *numbers[N]) result(mean bool) value.Value {
 	case s.typ.Kind().Float():
 		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.result(mean)
 	case s.typ.Kind() == mem.Decimal:
-		v, err := decimalSum{s.n, s.dec}.result(mean)
+		v, err := decimalSum{n: s.n, sum: s.dec}.result(mean)
 		if err != nil { // the mean of a number isn't longer than the number
 			panic("agg: mean of decimals: " + err.Error())
 		}

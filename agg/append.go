@@ -27,7 +27,17 @@ func AppendSumFloat(dst []byte, sum float64, n int64) []byte {
 
 // AppendSumDecimal appends the sum of n decimals.
 func AppendSumDecimal(dst []byte, sum decimal.Decimal, n int64) []byte {
-	return decimalSum{n, sum}.append(append(dst, byte(tagSumDecimal)))
+	return decimalSum{n: n, sum: sum}.append(append(dst, byte(tagSumDecimal)))
+}
+
+// AppendDecimalsWithNaNs is AppendSumDecimal, or with mean AppendAvgDecimal, for n decimals of which nans are NaN and are
+// not part of sum. It is for this module's own use.
+func AppendDecimalsWithNaNs(dst []byte, mean bool, sum decimal.Decimal, n, nans int64) []byte {
+	t := tagSumDecimal
+	if mean {
+		t = tagAvgDecimal
+	}
+	return decimalSum{n, sum, nans}.append(append(dst, byte(t)))
 }
 
 // AppendSumNumber appends a sum of numbers of mixed kinds.
@@ -47,7 +57,7 @@ func AppendAvgFloat(dst []byte, sum float64, n int64) []byte {
 
 // AppendAvgDecimal is like AppendAvgInt, for decimals.
 func AppendAvgDecimal(dst []byte, sum decimal.Decimal, n int64) []byte {
-	return decimalSum{n, sum}.append(append(dst, byte(tagAvgDecimal)))
+	return decimalSum{n: n, sum: sum}.append(append(dst, byte(tagAvgDecimal)))
 }
 
 // AppendAvgNumber is like AppendAvgInt, for numbers of mixed kinds.

@@ -194,7 +194,7 @@ func restateSum(dst []byte, t tag, v value.Value, n int64) ([]byte, error) {
 	case k == value.Int:
 		i = intSum{n, Int128{Hi: v.Int() >> 63, Lo: uint64(v.Int())}}
 	case k == value.Decimal:
-		d = decimalSum{n, v.Decimal()}
+		d = decimalSum{n: n, sum: v.Decimal()}
 	case k == value.Float:
 		f = floatSum{n, v.Float()}
 	default:
@@ -227,7 +227,7 @@ func restateSum(dst []byte, t tag, v value.Value, n int64) ([]byte, error) {
 		case f.n > 0:
 			return wrong("decimals")
 		case i.n > 0:
-			d = decimalSum{n, decimal.FromInt(v.Int())}
+			d = decimalSum{n: n, sum: decimal.FromInt(v.Int())}
 		}
 		if d.n > 0 && d.sum.IntDigits() > maxSumDigits {
 			return dst, errSumDigits

@@ -143,6 +143,8 @@ func AddDecimal(sum, d decimal.Decimal) (decimal.Decimal, error) {
 type decimalSum struct {
 	n   int64
 	sum decimal.Decimal
+	// nans counts the values that are NaN. They are among n, but not in sum, so that they can be retracted.
+	nans int64
 }
 
 func (s *decimalSum) merge(o decimalSum) error {
@@ -154,18 +156,28 @@ func (s *decimalSum) merge(o decimalSum) error {
 	if err != nil {
 		return err
 	}
-	s.n, s.sum = n, sum
+	s.n, s.sum, s.nans = n, sum, s.nans+o.nans
 	return nil
 }
 
+// append writes the count and the sum. If there are NaNs, a NaN and their number come before the sum of the others.
 func (s decimalSum) append(dst []byte) []byte {
-	return value.AppendBinary(binary.AppendUvarint(dst, uint64(s.n)), value.DecimalOf(s.sum))
+	if s.sum.IsNaN() { // the caller has not counted them
+		s.sum, s.nans = decimal.Decimal{}, 1
+	}
+	dst = binary.AppendUvarint(dst, uint64(s.n))
+	if s.nans != 0 {
+		dst = binary.AppendUvarint(value.AppendBinary(dst, value.DecimalOf(decimal.NaN())), uint64(s.nans))
+	}
+	return value.AppendBinary(dst, value.DecimalOf(s.sum))
 }
 
 func (s decimalSum) result(mean bool) (value.Value, error) {
 	switch {
 	case s.n == 0:
 		return value.NullValue(), nil
+	case s.nans != 0:
+		return value.DecimalOf(decimal.NaN()), nil
 	case mean:
 		q, err := s.sum.Quo(decimal.FromInt(s.n), max(meanPlaces, -s.sum.Exponent()))
 		return value.DecimalOf(q), err
@@ -175,6 +187,12 @@ func (s decimalSum) result(mean bool) (value.Value, error) {
 
 func readDecimalSum(b []byte) (s decimalSum, rest []byte, err error) {
 	if s.n, b, err = readCount(b); err != nil {
+		return s, nil, err
+	}
+	if s.sum, b, err = readDecimal(b); err != nil || !s.sum.IsNaN() {
+		return s, b, err
+	}
+	if s.nans, b, err = readCount(b); err != nil {
 		return s, nil, err
 	}
 	s.sum, rest, err = readDecimal(b)
@@ -322,6 +340,9 @@ func (s *NumberSum) exact() (decimal.Decimal, error) {
 	i, err := decimal.FromBig(s.ints.sum.Big(), 0)
 	if err != nil {
 		return i, err
+	}
+	if s.decimals.nans != 0 {
+		return decimal.NaN(), nil
 	}
 	return i.Add(s.decimals.sum)
 }

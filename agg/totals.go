@@ -20,6 +20,7 @@ type Totals struct {
 	floats   exactSums // of the finite ones
 	decimals decimalMoments
 	special  [3]int64 // how many NaNs, +Infs and -Infs there are
+	nans     int64    // how many of the decimals are NaN; their sums leave those out
 }
 
 // NewTotals returns empty Totals for a function and the type of its argument, as state.Column names it.
@@ -77,8 +78,9 @@ func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 			return nil, err
 		}
 		if retract {
-			s.n, s.sum = -s.n, s.sum.Neg()
+			s.n, s.sum, s.nans = -s.n, s.sum.Neg(), -s.nans
 		}
+		t.nans += s.nans
 		t.decimals.n += s.n
 		t.decimals.sum, err = AddDecimal(t.decimals.sum, s.sum)
 		return rest, err
@@ -107,6 +109,10 @@ func (t *Totals) addDecimal(d decimal.Decimal, sign int64) (err error) {
 		signed = d.Neg()
 	}
 	m.n += sign
+	if d.IsNaN() {
+		t.nans += sign
+		return nil
+	}
 	if m.sum, err = AddDecimal(m.sum, signed); err != nil || !t.squared {
 		return err
 	}
@@ -132,9 +138,12 @@ func (t *Totals) AppendCell(dst []byte) []byte {
 		if floats > t.floats.n {
 			m.floats = floatMoments{floats, math.NaN(), math.NaN()}
 		}
+		if t.nans != 0 {
+			m.decimals.sum, m.decimals.squares = decimal.NaN(), decimal.NaN()
+		}
 		return m.Append(dst)
 	}
-	s := NumberSum{ints, floatSum{floats, t.floatSum()}, decimalSum{t.decimals.n, t.decimals.sum}}
+	s := NumberSum{ints, floatSum{floats, t.floatSum()}, decimalSum{t.decimals.n, t.decimals.sum, t.nans}}
 	dst = append(dst, byte(t.tag))
 	switch t.tag {
 	case tagSumInt, tagAvgInt:
@@ -178,7 +187,7 @@ func (t *Totals) Save(dst []byte) []byte {
 	}
 	if t.decimals.n != 0 {
 		dst[at] |= hasDecimals
-		dst = decimalSum{t.decimals.n, t.decimals.sum}.append(dst)
+		dst = decimalSum{t.decimals.n, t.decimals.sum, t.nans}.append(dst)
 		dst = value.AppendBinary(dst, value.DecimalOf(t.decimals.squares))
 	}
 	return dst
@@ -202,7 +211,7 @@ func (t *Totals) Load(b []byte) error {
 	}
 	s, rest, err := readDecimalSum(r.Rest())
 	if err == nil {
-		t.decimals.n, t.decimals.sum = s.n, s.sum
+		t.decimals.n, t.decimals.sum, t.nans = s.n, s.sum, s.nans
 		t.decimals.squares, _, err = readDecimal(rest)
 	}
 	return err

@@ -30,6 +30,7 @@ var (
 //
 // Invariants (one representation per number): the value is coefficient * 10^exp; the coefficient is no multiple
 // of ten; zero has exp 0; wide is nil exactly if the coefficient fits an int64, and coef is 0 if it isn't nil.
+// NaN is the one exception.
 type Decimal struct {
 	coef int64
 	wide *big.Int // never written to once it is here
@@ -168,13 +169,13 @@ func (d Decimal) Sign() int {
 func (d Decimal) IsZero() bool { return d.coef == 0 && d.wide == nil }
 
 // IsInt reports whether d has no digits after the decimal point.
-func (d Decimal) IsInt() bool { return d.exp >= 0 }
+func (d Decimal) IsInt() bool { return d.exp >= 0 && !d.IsNaN() }
 
 // IntDigits returns the number of digits before the decimal point, 0 if there are none but zeros.
 func (d Decimal) IntDigits() int {
 	n := int(d.exp)
 	switch {
-	case d.IsZero():
+	case d.IsZero(), d.IsNaN():
 		return 0
 	case d.wide != nil:
 		n += bigDigits(d.wide)
@@ -210,6 +211,9 @@ func (d Decimal) coefficient() *big.Int {
 func (d Decimal) Neg() Decimal {
 	if d.wide == nil && d.coef != math.MinInt64 {
 		return Decimal{coef: -d.coef, exp: d.exp}
+	}
+	if d.IsNaN() {
+		return d
 	}
 	c := new(big.Int).Neg(d.coefficient())
 	if c.IsInt64() {
@@ -284,6 +288,9 @@ func (d Decimal) Add(e Decimal) (Decimal, error) {
 			return small(s, int64(exp))
 		}
 	}
+	if d.IsNaN() || e.IsNaN() {
+		return nan, nil
+	}
 	x, y, exp := alignBig(d, e)
 	return fromBig(new(big.Int).Add(x, y), int64(exp))
 }
@@ -303,6 +310,9 @@ func (d Decimal) Mul(e Decimal) (Decimal, error) {
 			return small(c, int64(d.exp)+int64(e.exp))
 		}
 	}
+	if d.IsNaN() || e.IsNaN() {
+		return nan, nil
+	}
 	return fromBig(new(big.Int).Mul(d.coefficient(), e.coefficient()), int64(d.exp)+int64(e.exp))
 }
 
@@ -310,6 +320,9 @@ func (d Decimal) Mul(e Decimal) (Decimal, error) {
 func (d Decimal) Quo(e Decimal, scale int32) (Decimal, error) {
 	if err := checkScale(scale); err != nil {
 		return Decimal{}, err
+	}
+	if d.IsNaN() || e.IsNaN() {
+		return nan, nil
 	}
 	if e.IsZero() {
 		return Decimal{}, ErrDivisionByZero
@@ -413,7 +426,7 @@ func (d Decimal) Int64() (i int64, ok bool) {
 
 // BigInt returns d as an integer; ok = false if it has a fraction.
 func (d Decimal) BigInt() (i *big.Int, ok bool) {
-	if d.exp < 0 {
+	if !d.IsInt() {
 		return nil, false
 	}
 	c := d.Coefficient()
@@ -425,11 +438,14 @@ func (d Decimal) Rat() *big.Rat {
 	if i, ok := d.BigInt(); ok {
 		return new(big.Rat).SetInt(i)
 	}
-	return new(big.Rat).SetFrac(d.Coefficient(), bigPow10(-d.exp))
+	return new(big.Rat).SetFrac(d.Coefficient(), bigPow10(max(-d.exp, 0)))
 }
 
 // Float64 returns the float nearest to d, half to even; an infinity if d is beyond all of them.
 func (d Decimal) Float64() float64 {
+	if d.IsNaN() {
+		return math.NaN()
+	}
 	f, err := strconv.ParseFloat(string(d.appendScientific(make([]byte, 0, 32))), 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
 		panic("decimal: a number that ParseFloat doesn't take: " + err.Error())

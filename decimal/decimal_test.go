@@ -358,3 +358,27 @@ func ExampleDecimal() {
 	fmt.Println(price, total, third)
 	// Output: 19.9 59.7 8.53
 }
+
+func TestNaN(t *testing.T) {
+	greatest, err := decimal.Parse(strings.Repeat("9", decimal.MaxDigits) + "." + strings.Repeat("9", decimal.MaxDigits))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range []decimal.Decimal{{}, decimal.FromInt(-1), greatest, decimal.NaN()} {
+		for _, op := range []func(decimal.Decimal, decimal.Decimal) (decimal.Decimal, error){decimal.Decimal.Add, decimal.Decimal.Sub, decimal.Decimal.Mul} {
+			a, errA := op(d, decimal.NaN())
+			b, errB := op(decimal.NaN(), d)
+			if !a.IsNaN() || !b.IsNaN() || errA != nil || errB != nil {
+				t.Errorf("NaN and %.20s give %.20s (%v) and %.20s (%v)", d, a, errA, b, errB)
+			}
+		}
+		if decimal.NaN().Equal(d) != d.IsNaN() || !d.IsNaN() && decimal.NaN().Cmp(d) != 1 {
+			t.Errorf("NaN is not above %.20s", d)
+		}
+	}
+	for _, text := range []string{"NaN", "1e1000"} {
+		if d, err := decimal.Parse(text); err == nil {
+			t.Errorf("%s is read as %s", text, d)
+		}
+	}
+}

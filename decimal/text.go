@@ -140,6 +140,9 @@ func (d Decimal) String() string { return string(d.append(make([]byte, 0, 32))) 
 func (d Decimal) AppendText(dst []byte) ([]byte, error) { return d.append(dst), nil }
 
 func (d Decimal) append(dst []byte) []byte {
+	if d.IsNaN() {
+		return append(dst, "NaN"...)
+	}
 	start := len(dst)
 	dst = d.appendCoefficient(dst)
 	if d.exp >= 0 {

@@ -135,6 +135,9 @@ func (d *document) valueOf(f jsonscan.Field, c *Column, t Type) (value.Value, er
 			if err != nil {
 				return value.Value{}, err
 			}
+			if string(text) == "NaN" {
+				return value.Value{}, errors.New("a decimal in Parquet cannot be NaN; cast it to text, or replace it with nullif()")
+			}
 			n, err := decimal.ParseBytes(text)
 			if err != nil {
 				return value.Value{}, err
@@ -160,6 +163,12 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		return value.BytesOf(b), err
 	}
 	if t == TypeTimestamp || t == TypeTimestampMicros {
+		switch string(text) { // as DuckDB writes and reads them
+		case "infinity":
+			return value.IntOf(math.MaxInt64), nil
+		case "-infinity":
+			return value.IntOf(-math.MaxInt64), nil
+		}
 		at, err := time.Parse(time.RFC3339Nano, string(text))
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is no time of RFC 3339", text)

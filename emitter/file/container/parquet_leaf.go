@@ -70,6 +70,13 @@ func (b *schemaBuilder) leafTypeOf(e *format.SchemaElement, id int) *leafType {
 		if isInt {
 			return &leafType{avro: timestampType(unitName(t.Unit)), append: appendInteger}
 		}
+	case *format.TimeType:
+		switch unit := unitName(t.Unit); {
+		case unit == "millis" && physical == format.Int32:
+			return &leafType{object{"type": "int", "logicalType": "time-millis"}, appendInteger, appendDigits}
+		case unit == "micros" && physical == format.Int64:
+			return &leafType{object{"type": "long", "logicalType": "time-micros"}, appendInteger, appendDigits}
+		}
 	case *format.IntType:
 		if isInt && !t.IsSigned {
 			return unsignedType(physical)

@@ -271,6 +271,9 @@ func readDecimal(tag byte, b []byte) (d decimal.Decimal, rest []byte, err error)
 	if len(s) > decimal.MaxDigits { // 2,000 digits need 831 bytes
 		return d, nil, corrupt("a decimal of %d bytes", len(s))
 	}
+	if exp == decimal.MaxDigits && !negative && string(s) == "\x01" { // no number has that exponent
+		return decimal.NaN(), rest, nil
+	}
 	coef := new(big.Int).SetBytes(s)
 	if negative {
 		coef.Neg(coef)

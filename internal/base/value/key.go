@@ -61,6 +61,9 @@ const (
 // nanBits stands for every NaN. It is the positive quiet NaN, so that it sorts above +Inf.
 const nanBits uint64 = 0x7ff8000000000000
 
+// nanPairs are the digits of a decimal NaN within a key. Its exponent is greater than that of any number.
+const nanPairs = "\x0b"
+
 // maxDepth bounds the nesting of lists that decoders follow.
 const maxDepth = 1000
 
@@ -446,6 +449,9 @@ func decodeKeyDecimal(b []byte) (v Value, rest []byte, err error) {
 		return Value{}, nil, corrupt("a decimal in a key has no end")
 	}
 	pairs, rest := b[2:2+end], b[2+end+1:]
+	if exp > decimal.MaxDigits && flip == 0 && string(pairs) == nanPairs {
+		return DecimalOf(decimal.NaN()), rest, nil
+	}
 	text := make([]byte, 0, 40)
 	if flip != 0 {
 		text = append(text, '-')

@@ -1,6 +1,7 @@
 package value
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
@@ -37,7 +38,7 @@ func AppendJSON(dst []byte, v Value) []byte {
 		return append(appendPlain(append(dst, '"'), v), '"')
 	case String:
 		if v.raw {
-			return append(dst, v.ref.Bytes()...)
+			return appendOnOneLine(dst, v.ref.Bytes())
 		}
 		return AppendJSONString(dst, v.ref.Bytes())
 	case Bytes:
@@ -66,6 +67,18 @@ func AppendJSON(dst []byte, v Value) []byte {
 	default:
 		panic("value: unknown " + v.kind.String())
 	}
+}
+
+// appendOnOneLine appends JSON text with spaces for its line breaks, which can only be between its tokens.
+func appendOnOneLine(dst, text []byte) []byte {
+	dst = append(dst, text...)
+	for _, lineBreak := range []byte("\n\r") {
+		rest := dst[len(dst)-len(text):]
+		for i := bytes.IndexByte(rest, lineBreak); i >= 0; i = bytes.IndexByte(rest, lineBreak) {
+			rest[i], rest = ' ', rest[i+1:]
+		}
+	}
+	return dst
 }
 
 // AppendText appends v for tables and CSV: as JSON but without quotes around strings, decimals, timestamps and
@@ -111,10 +124,16 @@ type TimeWriter struct {
 	text   [len("2006-01-02T15:04:05.999999999Z")]byte
 }
 
-// Append appends a timestamp in the layout time.RFC3339Nano.
+// Append appends a timestamp in the layout time.RFC3339Nano, or as infinity or -infinity.
 func (w *TimeWriter) Append(dst []byte, at Instant) []byte {
 	within := uint64(at.Nanos - w.minute)
 	if !w.known || at.Era != 0 || at.Nanos < w.minute || within >= uint64(time.Minute) {
+		switch at {
+		case Infinity:
+			return append(dst, "infinity"...)
+		case NegativeInfinity:
+			return append(dst, "-infinity"...)
+		}
 		t := at.Time()
 		year, month, day := t.Date()
 		if year < 0 || year > 9999 {

@@ -18,6 +18,16 @@ type Instant struct {
 	Era   int8
 }
 
+// The infinite dates and timestamps of SQL. They are after and before all other instants. No function of this package
+// converts a time.Time to them, and their Time is tens of thousands of years away.
+var (
+	Infinity         = Instant{Era: math.MaxInt8}
+	NegativeInfinity = Instant{Era: math.MinInt8}
+)
+
+// IsInfinite reports whether t is Infinity or NegativeInfinity.
+func (t Instant) IsInfinite() bool { return t == Infinity || t == NegativeInfinity }
+
 // ErrTimeRange is the error for a time that an Instant cannot hold.
 var ErrTimeRange = errors.New("the time is outside the years 1 to 9999")
 
@@ -128,7 +138,7 @@ func Nanos(t time.Time) (int64, error) {
 // decodedTime returns the timestamp that a decoder has read with an era.
 func decodedTime(era byte, nanos int64) (Value, error) {
 	t := Instant{Nanos: nanos, Era: int8(era)}
-	if _, err := InstantOf(t.Time()); err != nil || era == 0 {
+	if _, err := InstantOf(t.Time()); err != nil && !t.IsInfinite() || era == 0 {
 		return Value{}, corrupt("a timestamp of era %d", t.Era)
 	}
 	return t.Value(), nil

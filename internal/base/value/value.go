@@ -302,6 +302,8 @@ func compareNumbers(a, b Value) int {
 	}
 	f, d := a.Float(), b.Decimal()
 	switch {
+	case d.IsNaN():
+		return compareFloats(f, math.NaN())
 	case math.IsNaN(f), math.IsInf(f, 1):
 		return 1
 	case math.IsInf(f, -1):

@@ -26,7 +26,7 @@ func (f *Format) DeclareSQL(c SQLColumn) {
 		of, name = f.Key, path
 	}
 	decoded := types.Of(c.Type.Decoded().Kind)
-	holdsTimes := c.Type.Kind == sqlfunc.Interval.Kind || c.Type.Elem().Column().Kind == vec.Time
+	holdsTimes := c.Type.Kind == sqlfunc.Interval.Kind || c.Type.Kind == sqlfunc.Time.Kind || c.Type.Elem().Column().Kind == vec.Time
 	switch i := types.Index(of.Types, name); {
 	case i >= 0 && holdsTimes && of.Types[i].Type.Kind == vec.Time: // an option has set the unit, the layout or the zone
 		of.Types[i].Type = decoded

@@ -53,6 +53,7 @@ type AggregateCall struct {
 	Distinct bool
 	Order    []SortKey    // for a percentile or mode, that of WITHIN GROUP
 	Filter   *scalar.Expr // nil for none
+	OfRows   bool         // the argument is the JSON of a whole row
 	// ChecksOverflow, if set, is called for a result in double precision that can overflow. If it returns false, that
 	// result becomes infinite instead of failing.
 	ChecksOverflow func() bool
@@ -94,7 +95,7 @@ func init() {
 	aggregate("count", (*aggregation).buildCount)
 	aggregate("sum", (*aggregation).buildSum, append(numbers, "interval")...)
 	aggregate("avg", (*aggregation).buildAverage, append(numbers, "interval")...)
-	ordered := append(numbers, "text", "date", "timestamp", "timestamptz", "interval", "any[]")
+	ordered := append(numbers, "text", "date", "timestamp", "timestamptz", "interval", "any[]", "bpchar", "time", "anyenum")
 	aggregate("min", func(a *aggregation) (Value, error) { return a.extreme(aggfunc.Min, a.Args[0]), nil }, ordered...)
 	aggregate("max", func(a *aggregation) (Value, error) { return a.extreme(aggfunc.Max, a.Args[0]), nil }, ordered...)
 	aggregate("any_value", func(a *aggregation) (Value, error) { return a.extreme(aggfunc.Min, a.Args[0]), nil }, "any", "any[]")
@@ -122,6 +123,11 @@ func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
 	f := aggregates[call.Name]
 	if f.overloads != nil {
 		if _, call.Args, _, err = l.resolve(call.Name, f.overloads, call.Args); err != nil {
+			return nil, err
+		}
+	}
+	for _, arg := range call.Args {
+		if err := CheckComparable(arg.Type); err != nil && call.Distinct {
 			return nil, err
 		}
 	}
@@ -186,7 +192,7 @@ func present(x *scalar.Expr) *scalar.Expr {
 
 func (a *aggregation) count(v Value) Value {
 	if a.Distinct {
-		return orZero(a.part(aggfunc.CountDistinct, Int8, Key(v)))
+		return orZero(a.part(aggfunc.CountDistinct, Int8, EqualityKey(v)))
 	}
 	return a.countIf(present(v.X))
 }
@@ -217,7 +223,7 @@ func (a *aggregation) extreme(fn *aggfunc.Func, v Value) Value {
 		return unpackOne.typed("", t, a.part(fn, Bytea, entry).X)
 	}
 	switch {
-	case t.Array || t == JSONB || t == Bool:
+	case !t.IsKey() && t != Interval || t == Bool:
 		return Value{X: packed(v.X, t), Type: t}
 	case v.Text != nil:
 		return varying(a.part(fn, t, v.X).X, packed(v.Text, Text))

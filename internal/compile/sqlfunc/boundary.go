@@ -24,7 +24,7 @@ func Input(x *scalar.Expr, t Type) Value {
 		v.X = narrowInt.typed(t.code(), t, x)
 	case same && t.isTime() && t.Precision == 0:
 		v.X = inputTime.typed(t.code(), t, x)
-	case same && (t == Bool || t == Int8 || t == Float8 || t == Text || t == Bytea || t.Is(Numeric)):
+	case same && (t == Bool || t == Int8 || t == Float8 || t == Text || t == Bytea || t.Is(Numeric) || t.IsOpaque()):
 	case x.Type.Kind == vec.String:
 		v.X = inputText.typed(t.code(), t, x)
 	default:
@@ -44,7 +44,7 @@ func Output(v Value) *scalar.Expr {
 	switch v.Type.Elem() {
 	case Date, Interval, Bytea:
 		*kind = vec.String
-	case JSONB:
+	case JSONB, JSON:
 		*kind = vec.Any
 	case Float4:
 	default:
@@ -69,13 +69,7 @@ var (
 		})
 	}))
 	inputText = helper("input(text) any!", generically(func(t Type) kernel {
-		return fn1(func(s string) (value.Value, error) {
-			v, err := parseText(s, t)
-			if err != nil {
-				return v, err
-			}
-			return fitValue(v, t, false)
-		})
+		return fn1(func(s string) (value.Value, error) { return ParseText(s, t) })
 	}))
 	inputAny = helper("input(any) any!", generically(func(t Type) kernel {
 		return fn1(func(v value.Value) (value.Value, error) {
@@ -104,12 +98,16 @@ var (
 // importValue converts a value of any kind that is not null, without the modifiers of the type.
 func importValue(v value.Value, t Type) (value.Value, error) {
 	switch kind := v.Kind(); {
-	case t == JSONB:
+	case t == JSON && v.IsJSON():
+		return value.StringOf(v.Str()), nil
+	case t.IsDocument():
 		return parseText(vec.Text(value.AppendJSON(nil, numbersUnquoted(v))), t)
 	case kind == value.String:
 		return parseText(v.Str(), t)
 	case kind == value.List && t.Array:
 		return eachElement(v, func(e value.Value) (value.Value, error) { return importValue(e, t.Elem()) })
+	case kind == value.Time && t.isTime() && v.Instant().IsInfinite():
+		return v, nil
 	case kind == value.Time && t == Date:
 		return stampValue(pgtext.StampOf(v.Time()).Floor(pgtext.Day))
 	case kind == value.Time && t.isTime():
@@ -148,8 +146,8 @@ func exportValue(v value.Value, t Type) (value.Value, error) {
 	switch {
 	case t.Array:
 		return eachElement(v, func(e value.Value) (value.Value, error) { return exportValue(e, t.Elem()) })
-	case t == JSONB:
-		return value.JSONOf(v.Str()), nil
+	case t.IsDocument():
+		return value.JSONOf(string(document(v.Str()))), nil
 	case t == Float4: // the double that prints with the digits of the real
 		f, err := strconv.ParseFloat(textOf(v, t), 64)
 		return value.FloatOf(f), err

@@ -27,13 +27,13 @@ const (
 // needs returns the context from which a cast is allowed.
 func needs(from, to Type) Coercion {
 	switch {
-	case widens(from, to):
+	case coerces(from, to):
 		return Implicit
 	case from.Array && to.Array:
 		return needs(from.Elem(), to.Elem())
-	case from.category() == to.category(), to.Is(Text):
+	case from.category() == to.category(), to.isString(), to.Is(Time) && hasTimeOfDay(from):
 		return Assignment
-	case from.Is(Text), from == Int4 && to == Bool, from == Bool && to == Int4,
+	case from.isString(), from == Int4 && to == Bool, from == Bool && to == Int4,
 		from == JSONB && (to == Bool || to.category() == "number"):
 		return Explicit
 	}
@@ -47,6 +47,14 @@ func Cast(v Value, to Type, how Coercion) (Value, error) {
 		return Value{}, mistake("", "%s cannot be cast to %s", v.Type, to)
 	case need > how:
 		return Value{}, mistake("add a cast, as in x::"+to.String(), "%s is %s, but %s is needed", v.X.Subject(), v.Type, to)
+	}
+	if to == anyEnum {
+		return v, nil
+	}
+	if text, ok := v.known(); ok && ParsesJSONB(v.Type, to) {
+		if err := checkNoZero(text, to); err != nil {
+			return Value{}, err
+		}
 	}
 	literal := v.Type == Unknown
 	if literal {
@@ -76,7 +84,15 @@ func convert(v Value, to Type) Value {
 	case from.Is(to) && to.Kind == Numeric.Kind:
 		v.Type.Precision = 0
 		return v
-	case widens(from, to) && from.Column() == to.Column(), to == Text && (from == UUID || from == JSONB):
+	case from.Is(Char) && to == Text:
+		return Value{X: unpadded.node(v.X), Type: to}
+	case from.Is(Char.ArrayOf()) && to == Text.ArrayOf():
+		return Value{X: safeCast.typed(from.code()+" "+to.code(), to, v.X), Type: to}
+	case to == Char && !from.isString():
+		return Value{X: convert(v, Text).X, Type: to}
+	case to == Time && from.isTime():
+		return Value{X: timeOfStamp.node(v.X), Type: to}
+	case widens(from, to) && from.Column() == to.Column(), to == Text && isOwnText(from):
 		return Value{X: v.X, Type: to}
 	case from.isInt() && (to.Is(Numeric) || to == Float8):
 		return Value{X: finish(node(scalar.Convert, to.Column(), v.X.Text, v.X)), Type: to}
@@ -94,12 +110,17 @@ func convert(v Value, to Type) Value {
 	return Value{X: anyCast.typed(from.code()+" "+to.code(), to, v.X), Type: to}
 }
 
+// isOwnText reports whether a cast to text keeps the representation of a value.
+func isOwnText(t Type) bool {
+	return t == UUID || t.IsDocument() || t.Is(Time) || t.IsEnum() || t.IsOpaque() && t != inet
+}
+
 // restrict applies the modifiers of a type. truncate says that a text that is too long is cut instead of refused.
 func restrict(v Value, to Type, truncate bool) Value {
 	switch {
 	case to.Is(Numeric):
 		return Value{X: fitNumeric.typed(to.code(), to, v.X), Type: to}
-	case truncate && to.Kind == Text.Kind:
+	case truncate && to.Elem().isString():
 		return Value{X: cutToType.typed(to.code(), to, v.X), Type: to}
 	}
 	return Value{X: fitType.typed(to.code(), to, v.X), Type: to}
@@ -179,19 +200,34 @@ func castValue(v value.Value, from, to Type) (value.Value, error) {
 		return v, nil
 	case from.Array && to.Array:
 		return eachElement(v, func(e value.Value) (value.Value, error) { return castValue(e, from.Elem(), to.Elem()) })
-	case from.Is(Text):
+	case from.Is(Char) && to.Is(Text):
+		return value.StringOf(unpad(v.Str())), nil
+	case from.isString():
 		return parseText(v.Str(), to)
+	case to.Is(Char):
+		return castValue(v, from, Text)
+	case from == inet:
+		return value.StringOf(inetText(v.Str())), nil
+	case from == JSON && to == JSONB:
+		if err := pgtext.CheckNoZero(v.Str()); err != nil {
+			return v, err
+		}
+		return parseText(v.Str(), to)
+	case from.Is(Time) && to == Interval:
+		return value.StringOf(encodeInterval(interval{Micros: int64(parseTimeOfDay(v.Str()))})), nil
+	case to.Is(Time):
+		return castToTime(v, from), nil
 	case from == Bool && to.Is(Text):
 		return value.StringOf(strconv.FormatBool(v.Bool())), nil
-	case to.Is(Text):
+	case to.Is(Text), to == JSON:
 		return value.StringOf(textOf(v, from)), nil
 	case from == JSONB && to == Bool:
-		if j := pgtext.JSON(v.Str()); j.Kind() != "boolean" {
+		if j := document(v.Str()); j.Kind() != "boolean" {
 			return v, fmt.Errorf("a jsonb %s cannot be cast to boolean", j.Kind())
 		}
 		return value.BoolOf(v.Str() == "true"), nil
 	case from == JSONB:
-		n, err := jsonNumber(pgtext.JSON(v.Str()))
+		n, err := jsonNumber(document(v.Str()))
 		if err != nil {
 			return v, err
 		}
@@ -263,19 +299,26 @@ func fitKernel(truncate bool) kernel {
 // fitValue applies the modifiers of a type to a value that is not null.
 func fitValue(v value.Value, t Type, truncate bool) (value.Value, error) {
 	switch {
-	case t.Precision == 0:
+	case t.Precision == 0, t.IsOpaque():
 		return v, nil
 	case t.Array:
 		return eachElement(v, func(e value.Value) (value.Value, error) { return fitValue(e, t.Elem(), truncate) })
 	case t.Is(Numeric):
 		d, err := fitDecimal(v.Decimal(), t)
 		return value.DecimalOf(d), err
-	case t.Is(Text):
+	case t.Is(Time):
+		return value.StringOf(roundTimeOfDay(parseTimeOfDay(v.Str()), t).String()), nil
+	case t.isString():
 		n := offsetOf(v.Str(), int64(t.Precision))
 		if !truncate && strings.TrimRight(v.Str()[n:], " ") != "" {
 			return v, fmt.Errorf("the text is too long for %s", t)
 		}
+		if t.Is(Char) {
+			return value.StringOf(padTo(v.Str()[:n], t.Precision)), nil
+		}
 		return value.StringOf(v.Str()[:n]), nil
+	case v.Instant().IsInfinite():
+		return v, nil
 	}
 	// Halves are rounded away from the year 2000, from which PostgreSQL counts.
 	const origin = 946684800 * pgtext.Second

@@ -38,6 +38,26 @@ func compareNode(name string, meaning int, l, r *scalar.Expr) *scalar.Expr {
 	return finish(e)
 }
 
+// CheckComparable fails for a type whose values cannot be compared, sorted or grouped.
+func CheckComparable(t Type) error {
+	switch {
+	case t.Kind == JSON.Kind:
+		return mistake("cast it to jsonb or to text", "values of type %s cannot be compared, sorted or grouped", t)
+	case t.Elem().IsOpaque():
+		return mistake("cast it to text, which is compared byte by byte",
+			"values of type %s are only carried as text, and cannot be compared, sorted or grouped", t)
+	}
+	return nil
+}
+
+// compareValues applies a comparison operator to the results of Comparable.
+func compareValues(op string, l, r Value) *scalar.Expr {
+	if (op == "=" || op == "<>") && l.Type == r.Type {
+		return Compare(op, EqualityKey(l), EqualityKey(r))
+	}
+	return Compare(op, Key(l), Key(r))
+}
+
 // Comparable converts the operands of a comparison as PostgreSQL does. Their Keys then have the same column type.
 func (l Locale) Comparable(op string, a, b Value) (_, _ Value, err error) {
 	t, conflict := CommonType(a.Type, b.Type)
@@ -56,8 +76,16 @@ func (l Locale) Comparable(op string, a, b Value) (_, _ Value, err error) {
 // Comparable is Locale.Comparable in the zero Locale.
 func Comparable(op string, l, r Value) (_, _ Value, err error) {
 	a, b := l.Type, r.Type
+	if err := cmp.Or(CheckComparable(a), CheckComparable(b)); err != nil {
+		return l, r, err
+	}
 	t, conflict := CommonType(a, b)
 	switch {
+	case a.Is(Time) && b == Interval, a == Interval && b.Is(Time):
+		return convert(l, Interval), convert(r, Interval), nil
+	case conflict < 0 && (a.Is(Char) || b.Is(Char)):
+		l, r = comparableWithChar(l, r)
+		return l, r, nil
 	case conflict >= 0 || a.Array && b.Array && !a.Is(b):
 		return l, r, mistake("cast one side, as in x::"+a.Plain().String(), "%s cannot compare %s with %s", op, a, b)
 	case a != Unknown && b != Unknown && a.Column() == b.Column():
@@ -80,11 +108,15 @@ func Comparable(op string, l, r Value) (_, _ Value, err error) {
 // In reports whether x equals one of the constants, which have its column type. The result is null if x is null, or if
 // it equals none and one of them is null.
 func In(x Value, constants []Value) *scalar.Expr {
-	key, null := Key(x), Truth(false)
+	keyFor := Key
+	if x.Type.IsEnum() {
+		keyFor = EqualityKey
+	}
+	key, null := keyFor(x), Truth(false)
 	var list []value.Value
 	var tests []*scalar.Expr
 	for _, c := range constants {
-		k := Key(c)
+		k := keyFor(c)
 		tests = append(tests, Compare("=", key, k))
 		if isNull(k) {
 			null = Null(Bool).X
@@ -140,7 +172,18 @@ func Key(v Value) *scalar.Expr {
 	if v.Bad() || v.Type.IsKey() {
 		return v.X
 	}
+	if v.Type.Is(Char) {
+		return unpadded.node(v.X)
+	}
 	return keyOf.typed(v.Type.Plain().code(), Bytea, v.X)
+}
+
+// EqualityKey is Key for where the order does not matter. Only the keys of values of one Type can be compared.
+func EqualityKey(v Value) *scalar.Expr {
+	if v.Type.IsEqualityKey() {
+		return v.X
+	}
+	return Key(v)
 }
 
 var (
@@ -190,12 +233,16 @@ func appendKey(dst []byte, v value.Value, t Type) []byte {
 		return append(dst, 0)
 	case t == Interval:
 		return append(dst, v.Str()[:spanLength]...)
+	case t.Is(Char):
+		return value.AppendKeyString(dst, unpad(v.Str()))
+	case t.IsEnum():
+		return value.AppendKeyInt(dst, int64(t.position(v.Str())))
 	case t == scaled:
 		return value.AppendKeyDecimal(dst, parseScaled(v.Str()).Decimal)
 	case t == JSONB && v.Str() == "[]": // at the top level, PostgreSQL sorts it before all scalars
 		return append(dst, 0)
 	case t == JSONB:
-		return appendJSONKey(dst, pgtext.JSON(v.Str()))
+		return appendJSONKey(dst, document(v.Str()))
 	}
 	return value.AppendKey(dst, v)
 }

@@ -2,6 +2,7 @@ package sqlfunc
 
 import (
 	"time"
+	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -13,7 +14,7 @@ import (
 // Conform returns the value that a column of type t holds for v: a uuid in lower case, a numeric rounded to its scale,
 // and so on. Equal values of a type that can be a key get the same representation. It fails where Input would.
 func Conform(v value.Value, t Type) (value.Value, error) {
-	if v.IsNull() || t.Kind == JSONB.Kind {
+	if v.IsNull() || t.Elem().IsDocument() {
 		return v, nil
 	}
 	v, err := importValue(v, t)
@@ -38,8 +39,14 @@ func Conform(v value.Value, t Type) (value.Value, error) {
 // returns nil if Conform keeps all values of the type.
 func Conforms(t Type) func(c *vec.Column, i int) bool {
 	switch {
-	case t == Bool, t == Int8, t == Float8, t == Numeric, t == Text, t == Bytea, t.Kind == JSONB.Kind:
+	case t == Bool, t == Int8, t == Float8, t == Numeric, t == Text, t == Bytea, t.Elem().IsDocument():
 		return nil
+	case t == Char, t.IsOpaque():
+		return nil
+	case t.Is(Char):
+		return func(c *vec.Column, i int) bool { return utf8.RuneCount(c.Str[i]) == t.Precision }
+	case t.IsEnum():
+		return func(c *vec.Column, i int) bool { return t.position(vec.Text(c.Str[i])) >= 0 }
 	case t.isInt():
 		unused := uint(64 - t.info().bits)
 		return func(c *vec.Column, i int) bool { return c.Int[i]<<unused>>unused == c.Int[i] }
@@ -58,7 +65,7 @@ func Conforms(t Type) func(c *vec.Column, i int) bool {
 	return func(*vec.Column, int) bool { return false }
 }
 
-// resolution returns the distance between neighboring values of a date or a timestamp.
+// resolution returns the distance between neighboring values of a date, a time or a timestamp.
 func resolution(t Type) time.Duration {
 	switch {
 	case t == Date:

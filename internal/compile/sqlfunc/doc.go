@@ -11,12 +11,17 @@
 //	boolean                       Bool
 //	smallint, integer, bigint     Int
 //	real, double precision        Float; a real is rounded to 32 bits after each operation
-//	numeric                       Decimal, which has no trailing zeros; see Value for the scale
+//	numeric                       Decimal, which has no trailing zeros and may be NaN; see Value for the scale
 //	text                          String
+//	char(n)                       String, padded with spaces
 //	bytea                         Bytes
 //	uuid                          String, in lower case with hyphens
-//	date, timestamp, timestamptz  Time, in whole microseconds; a date is its midnight
+//	date, timestamp, timestamptz  Time, in whole microseconds; a date is its midnight; may be infinite
+//	time                          String, as PostgreSQL writes it
 //	interval                      String; see encodeInterval
-//	jsonb                         String, as PostgreSQL writes it
+//	jsonb                         String, as PostgreSQL writes it; but see document
+//	json                          String, as it was given
+//	enums                         String, the label
+//	opaque types                  String, as it was given
 //	arrays                        List, of one dimension
 package sqlfunc

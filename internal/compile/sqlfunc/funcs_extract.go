@@ -85,7 +85,7 @@ var (
 )
 
 func init() {
-	for _, t := range []string{"date", "timestamp", "timestamptz", "interval"} {
+	for _, t := range []string{"date", "timestamp", "timestamptz", "interval", "time"} {
 		rewrite("extract(text,"+t+") numeric", extract)
 		rewrite("date_part(text,"+t+") float8", func(args []Value) (Value, error) {
 			if args[1].Type == Date {
@@ -112,6 +112,12 @@ func extract(args []Value) (Value, error) {
 		return Value{}, mistake("use one of "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "), "the field %.20q is not supported", word.Str())
 	case from.Type == Date && f.clock, from.Type == Interval && f.ofInterval == nil && name != "epoch":
 		return Value{}, mistake("", "a value of type %s has no field %s", from.Type, name)
+	case from.Type == Time && !f.clock && name != "epoch":
+		return Value{}, mistake("", "a value of type time has no field %s", name)
+	case isInfinite(from) && !slices.Contains(growingFields, name):
+		return Null(numericOf(f.scale)), nil
+	case from.Type == Time:
+		return Value{X: intervalField.typed(name, Numeric, convert(from, Interval).X), Type: numericOf(f.scale)}, nil
 	case from.Type == Interval:
 		return Value{X: intervalField.typed(name, Numeric, from.X), Type: numericOf(f.scale)}, nil
 	case from.Type == Date:

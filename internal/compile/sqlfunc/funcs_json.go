@@ -38,8 +38,8 @@ func init() {
 	for _, form := range [][2]string{{"->", "text"}, {"->", "int4"}, {"#>", "text[]"}} {
 		rewrite(form[0]+">(jsonb,"+form[1]+") text", func(args []Value) (Value, error) { return unquoted(must(Call(form[0], args...))), nil })
 	}
-	variadics["jsonb_extract_path"] = func(args []Value) (Value, error) { return extractPath("#>", args) }
-	variadics["jsonb_extract_path_text"] = func(args []Value) (Value, error) { return extractPath("#>>", args) }
+	variadics["jsonb_extract_path"] = func(args []Value) (Value, error) { return extractPath("#>", JSONB, args) }
+	variadics["jsonb_extract_path_text"] = func(args []Value) (Value, error) { return extractPath("#>>", JSONB, args) }
 
 	define("@>(jsonb,jsonb) bool", costly2(func(c scalar.Caller, a, b jsonb) (bool, error) {
 		if a.Kind() == "array" && isJSONScalar(b) { // only at the top level
@@ -80,10 +80,10 @@ func init() {
 	}))
 
 	define("jsonb_set(jsonb,text[],jsonb,bool) jsonb!", fnN(func(a list) (jsonb, error) {
-		if isJSONScalar(jsonb(a[0].Str())) {
+		if isJSONScalar(document(a[0].Str())) {
 			return "", errors.New("a path cannot be set in a scalar")
 		}
-		return setPath(jsonb(a[0].Str()), a[1].List(), jsonb(a[2].Str()), a[3].Bool())
+		return setPath(jsonb(a[0].Str()), a[1].List(), document(a[2].Str()), a[3].Bool())
 	}))
 	alias("jsonb_set(jsonb,text[],jsonb) jsonb", "jsonb_set", Value{X: True(), Type: Bool})
 
@@ -110,12 +110,53 @@ func init() {
 	variadics["jsonb_build_object"] = buildObject
 }
 
+// document returns the jsonb that a representation stands for. to_jsonb of a numeric is just the number's text, and
+// stored plans have it so. The bare word NaN therefore stands for a string, but only as a whole value.
+func document(s string) jsonb {
+	if s == "NaN" {
+		return `"NaN"`
+	}
+	return jsonb(s)
+}
+
+// ParsesJSONB reports whether a cast reads text as jsonb.
+func ParsesJSONB(from, to Type) bool {
+	return to.Kind == JSONB.Kind && (from == Unknown || from.isString() || from.Elem().isString() && to.Array)
+}
+
+// WithoutZero returns the operand of a cast for which ParsesJSONB holds. It fails where the JSON has the escape \u0000.
+// Sources may have that in a jsonb, as they may have the character in a text, so the parser itself accepts it.
+func WithoutZero(v Value, to Type) Value {
+	v.X = withoutZero.typed(to.Plain().code(), v.Type, v.X)
+	return v
+}
+
+var withoutZero = helper("without_zero(any) any!", generically(func(to Type) kernel {
+	return fn1(func(v value.Value) (value.Value, error) { return v, checkNoZero(v, to) })
+}))
+
+// checkNoZero checks a text or an array of texts that is cast to jsonb or to an array of it.
+func checkNoZero(v value.Value, to Type) (err error) {
+	if !to.Array {
+		return pgtext.CheckNoZero(v.Str())
+	}
+	if v.Kind() == value.String {
+		if v, err = parseText(v.Str(), Text.ArrayOf()); err != nil {
+			return err
+		}
+	}
+	_, err = eachElement(v, func(e value.Value) (value.Value, error) { return e, checkNoZero(e, JSONB) })
+	return err
+}
+
 func unquoted(v Value) Value { return Value{X: jsonText.node(v.X), Type: Text} }
 
 func toJSON(v Value) Value {
 	switch {
 	case v.Type == JSONB:
 		return v
+	case v.Type.Kind == JSON.Kind:
+		return toJSON(convert(v, Type{Kind: JSONB.Kind, Array: v.Type.Array}))
 	case v.Type.Is(Numeric):
 		return Value{X: v.scaledText(), Type: JSONB}
 	}
@@ -124,7 +165,7 @@ func toJSON(v Value) Value {
 
 // memberName converts a value to the name of a member.
 func memberName(v Value) (Value, error) {
-	if v.Type.Array || v.Type == JSONB {
+	if v.Type.Array || v.Type.IsDocument() {
 		return Value{}, mistake("cast it to text", "the name of a member cannot be %s", v.Type)
 	}
 	if v.Type.isFloat() {
@@ -162,9 +203,13 @@ func objectOfPairs(pairs list) (jsonb, error) {
 	return pgtext.JSONObject(all), nil
 }
 
-func extractPath(op string, args []Value) (_ Value, err error) {
+func extractPath(op string, of Type, args []Value) (_ Value, err error) {
 	if len(args) < 2 {
-		return Value{}, mistake("", "jsonb_extract_path needs a value and at least one step")
+		return Value{}, mistake("", "%s_extract_path needs a value and at least one step", of)
+	}
+	from, err := Cast(args[0], of, Implicit)
+	if err != nil {
+		return Value{}, err
 	}
 	steps := make([]Value, len(args)-1)
 	for i := range steps {
@@ -172,7 +217,7 @@ func extractPath(op string, args []Value) (_ Value, err error) {
 			return Value{}, err
 		}
 	}
-	return Call(op, args[0], must(Array(steps...)))
+	return Call(op, from, must(Array(steps...)))
 }
 
 func isJSONScalar(j jsonb) bool { return j[0] != '{' && j[0] != '[' }

@@ -2,6 +2,7 @@ package sqlfunc
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -52,7 +53,8 @@ var constantLike = helper("like(text,text) bool", perCall(func(call *scalar.Expr
 }))
 
 func bindLike(args []Value) (Value, error) {
-	f := byName["~~"][0]
+	overloads := byName["~~"]
+	f := overloads[slices.IndexFunc(overloads, func(f *function) bool { return f.params[0] == Text })]
 	if pattern, ok := args[1].known(); ok {
 		if p, _ := compileLike(pattern.Str()); !p.unfinished {
 			f = constantLike

@@ -40,7 +40,12 @@ func init() {
 	whole("floor(numeric) numeric!", fn1(decimal.Decimal.Floor))
 	whole("ceil(numeric) numeric!", fn1(decimal.Decimal.Ceil))
 	alias("ceiling(numeric) numeric", "ceil")
-	whole("sign(numeric) numeric", pure1(func(d decimal.Decimal) decimal.Decimal { return decimal.FromInt(int64(d.Sign())) }))
+	whole("sign(numeric) numeric", pure1(func(d decimal.Decimal) decimal.Decimal {
+		if d.IsNaN() {
+			return d
+		}
+		return decimal.FromInt(int64(d.Sign()))
+	}))
 	whole("div(numeric,numeric) numeric!", fn2(func(a, b decimal.Decimal) (decimal.Decimal, error) { return quotient(a, b, 0, false) }))
 	rewrite("trim_scale(numeric) numeric", func(args []Value) (Value, error) { return Value{X: args[0].X, Type: Numeric}, nil })
 
@@ -137,6 +142,9 @@ func shorten(d decimal.Decimal, digits int64, nearest bool) (decimal.Decimal, er
 
 // quotient returns a/b with the given digits after the point, either rounded or truncated.
 func quotient(a, b decimal.Decimal, scale int, nearest bool) (decimal.Decimal, error) {
+	if a.IsNaN() || b.IsNaN() {
+		return decimal.NaN(), nil
+	}
 	if b.IsZero() {
 		return a, errDivision
 	}
@@ -223,6 +231,9 @@ func divide(a, b pgtext.Numeric) (pgtext.Numeric, error) {
 
 // squareRoot computes one more digit than the scale has, and rounds. d has at most twice as many.
 func squareRoot(d decimal.Decimal, scale int) (pgtext.Numeric, error) {
+	if d.IsNaN() {
+		return pgtext.NaN, nil
+	}
 	if d.Sign() < 0 {
 		return pgtext.Numeric{}, errDomain
 	}

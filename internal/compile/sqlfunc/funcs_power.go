@@ -13,10 +13,16 @@ import (
 
 func init() {
 	define("exp(scaled) scaled!", fn1(func(x pgtext.Numeric) (pgtext.Numeric, error) {
+		if x.IsNaN() {
+			return x, nil
+		}
 		size := x.Float64() * math.Log10E
 		return exponential(size, scaleFor(size, x), func(bits uint) *big.Float { return bigOf(x.Decimal, bits) })
 	}))
 	define("ln(scaled) scaled!", fn1(func(x pgtext.Numeric) (pgtext.Numeric, error) {
+		if x.IsNaN() {
+			return x, nil
+		}
 		if x.Sign() <= 0 {
 			return x, errDomain
 		}
@@ -61,6 +67,9 @@ func sizeOfLn(x decimal.Decimal) float64 {
 }
 
 func numericLog(base, x pgtext.Numeric) (pgtext.Numeric, error) {
+	if base.IsNaN() || x.IsNaN() {
+		return pgtext.NaN, nil
+	}
 	if base.Sign() <= 0 || x.Sign() <= 0 || base.Equal(decimal.FromInt(1)) {
 		return x, errDomain
 	}
@@ -74,6 +83,10 @@ func numericPower(x, y pgtext.Numeric) (pgtext.Numeric, error) {
 	whole = whole && n == int64(int32(n))
 	scale := scaleFor(0, x)
 	switch {
+	case x.IsNaN() && y.IsZero(), y.IsNaN() && x.Equal(decimal.FromInt(1)):
+		return pgtext.Numeric{Decimal: decimal.FromInt(1)}, nil
+	case x.IsNaN() || y.IsNaN():
+		return pgtext.NaN, nil
 	case x.IsZero() && y.Sign() < 0, x.Sign() < 0 && !y.IsInt():
 		return x, errDomain
 	case whole && max(n, -n)*int64(x.IntDigits()+x.Scale+1) < decimal.MaxDigits:

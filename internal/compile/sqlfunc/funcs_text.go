@@ -320,8 +320,11 @@ func format(args []Value) (Value, error) {
 	}
 }
 
-// outputText is a cast to text, except that a boolean is t or f.
+// outputText is a cast to text, except that a boolean is t or f, and a char keeps its padding.
 func outputText(v Value) Value {
+	if v.Type.Is(Char) || v.Type.IsOpaque() {
+		return Value{X: v.X, Type: Text}
+	}
 	text := must(Cast(v, Text, Explicit))
 	if v.Type == Bool {
 		return must(Call("left", text, integer(1)))

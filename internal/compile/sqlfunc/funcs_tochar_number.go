@@ -37,6 +37,9 @@ func defineNumberToChar[N any](typeName string, digits func(n N, scale int) (str
 func intDigits(n int64, scale int) (string, error) { return numericDigits(decimal.FromInt(n), scale) }
 
 func numericDigits(d decimal.Decimal, scale int) (string, error) {
+	if d.IsNaN() {
+		return wordDigits(d.String(), scale), nil
+	}
 	d, err := round(d, int64(scale))
 	return pgtext.Scaled(d, scale).String(), err
 }

@@ -59,7 +59,9 @@ var accessors = []any{
 	func(c *vec.Column, r int32) float64 { return c.Float[r] },
 	func(c *vec.Column, r int32) decimal.Decimal { return c.Dec[r] },
 	func(c *vec.Column, r int32) string { return vec.Text(c.Str[r]) },
-	func(c *vec.Column, r int32) pgtext.JSON { return pgtext.JSON(vec.Text(c.Str[r])) },
+	func(c *vec.Column, r int32) pgtext.JSON { return document(vec.Text(c.Str[r])) },
+	func(c *vec.Column, r int32) pgtext.JSONText { return pgtext.JSONText(vec.Text(c.Str[r])) },
+	func(c *vec.Column, r int32) pgtext.TimeOfDay { return parseTimeOfDay(vec.Text(c.Str[r])) },
 	func(c *vec.Column, r int32) pgtext.Numeric { return parseScaled(vec.Text(c.Str[r])) },
 	func(c *vec.Column, r int32) pgtext.Interval { return decodeInterval(vec.Text(c.Str[r])) },
 	func(c *vec.Column, r int32) pgtext.Stamp { return stampOf(c.Instant(int(r))) },
@@ -73,6 +75,12 @@ var accessors = []any{
 	setString,
 	func(c scalar.Caller, out *vec.Column, r int32, v pgtext.JSON) error {
 		return setString(c, out, r, string(v))
+	},
+	func(c scalar.Caller, out *vec.Column, r int32, v pgtext.JSONText) error {
+		return setString(c, out, r, string(v))
+	},
+	func(c scalar.Caller, out *vec.Column, r int32, v pgtext.TimeOfDay) error {
+		return setString(c, out, r, v.String())
 	},
 	func(c scalar.Caller, out *vec.Column, r int32, v pgtext.Numeric) error {
 		return setString(c, out, r, v.String())

@@ -76,7 +76,8 @@ func isStrict(e *scalar.Expr) bool {
 	return false
 }
 
-// CanFail reports whether an expression can fail for some row, other than by exceeding the limit on memory.
+// CanFail reports whether an expression can fail for some row, other than by exceeding the limit on memory or by an
+// infinite time. Stored plans depend on the answer, so it ignores those.
 func CanFail(e *scalar.Expr) bool {
 	for n := range e.Nodes() {
 		if n.Op == scalar.Apply && (byFunc[n.Func] == nil || byFunc[n.Func].fails) {

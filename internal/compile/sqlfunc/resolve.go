@@ -18,7 +18,7 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 		if err != nil {
 			return Value{}, err
 		}
-		return Value{X: Compare(name, Key(a), Key(b)), Type: Bool}, nil
+		return Value{X: compareValues(name, a, b), Type: Bool}, nil
 	case variadics[name] != nil:
 		return variadics[name](args)
 	case name == "||" && len(args) == 2:
@@ -33,12 +33,15 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 
 // concatenands converts a scalar of any type to text if the other operand of || is text.
 func (l Locale) concatenands(x, y Value) []Value {
-	joinsText := func(a, b Type) bool { return !b.Array && (a.Is(Text) || a == Unknown && b != JSONB && b != Bytea) }
+	joinsText := func(a, b Type) bool { return !b.Array && (a.isString() || a == Unknown && b != JSONB && b != Bytea) }
 	if joinsText(x.Type, y.Type) || joinsText(y.Type, x.Type) {
 		return []Value{must(l.Cast(x, Text, Explicit)), must(l.Cast(y, Text, Explicit))}
 	}
 	return []Value{x, y}
 }
+
+// comparingElements are the functions that compare the elements of arrays.
+var comparingElements = []string{"@>", "<@", "&&", "array_position", "array_remove", "min", "max"}
 
 // resolve returns the overload for the arguments, the converted arguments, and the type that "any" stands for.
 func (l Locale) resolve(name string, overloads []*function, args []Value) (_ *function, _ []Value, element Type, err error) {
@@ -49,6 +52,11 @@ func (l Locale) resolve(name string, overloads []*function, args []Value) (_ *fu
 	}
 	f := candidates[0]
 	element, _ = f.element(have)
+	if slices.Contains(comparingElements, name) {
+		if err := CheckComparable(element); err != nil {
+			return nil, nil, element, err
+		}
+	}
 	args = slices.Clone(args)
 	var scales []Value
 	for i, p := range f.params {
@@ -92,7 +100,7 @@ func accepting(overloads []*function, args []Type) []*function {
 			return true
 		}
 		for i, a := range args {
-			if p := f.param(i); p.Kind != generic.Kind && !widens(a, p) {
+			if p := f.param(i); p.Kind != generic.Kind && !coerces(a, p) {
 				return true
 			}
 		}

@@ -19,8 +19,13 @@ func parseScaled(s string) pgtext.Numeric {
 }
 
 func stampOf(t value.Instant) pgtext.Stamp {
-	if t.Era == 0 {
+	switch {
+	case t.Era == 0:
 		return pgtext.Stamp(t.Nanos / 1000)
+	case t == value.Infinity:
+		return pgtext.Infinity
+	case t == value.NegativeInfinity:
+		return pgtext.NegativeInfinity
 	}
 	return pgtext.StampOf(t.Time())
 }
@@ -28,6 +33,12 @@ func stampOf(t value.Instant) pgtext.Stamp {
 func instantOf(s pgtext.Stamp) (value.Instant, error) {
 	if -math.MaxInt64/1000 < s && s < math.MaxInt64/1000 {
 		return value.Instant{Nanos: int64(s) * 1000}, nil
+	}
+	switch s {
+	case pgtext.Infinity:
+		return value.Infinity, nil
+	case pgtext.NegativeInfinity:
+		return value.NegativeInfinity, nil
 	}
 	return value.Epoch(int64(s), time.Microsecond)
 }
@@ -92,7 +103,9 @@ func appendText(dst []byte, v value.Value, t Type) []byte {
 		return pgtext.Scaled(v.Decimal(), t.Scale).Append(dst)
 	case t == Bytea:
 		return pgtext.AppendBytea(dst, v.Bytes())
-	case t == Date:
+	case t == JSONB:
+		return append(dst, document(v.Str())...)
+	case t == Date, t.isTime() && v.Instant().IsInfinite():
 		return pgtext.AppendDate(dst, stampOf(v.Instant()))
 	case t.Is(Timestamp):
 		return pgtext.AppendTimestamp(dst, stampOf(v.Instant()), ' ')
@@ -144,6 +157,14 @@ func parseText(s string, t Type) (value.Value, error) {
 	case t == JSONB:
 		j, err := pgtext.ParseJSON(s)
 		return value.StringOf(string(j)), err
+	case t == JSON:
+		j, err := pgtext.ParseJSONText(s)
+		return value.StringOf(string(j)), err
+	case t.Is(Time):
+		clock, err := pgtext.ParseTimeOfDay(s)
+		return value.StringOf(clock.String()), err
+	case t.IsEnum():
+		return parseLabel(s, t)
 	}
 	return value.StringOf(s), nil
 }
@@ -175,7 +196,8 @@ func jsonOf(v value.Value, t Type) pgtext.JSON {
 	case t == Bool:
 		return pgtext.JSON(strconv.FormatBool(v.Bool()))
 	case t == JSONB, t.isInt(), t.Is(Numeric):
-		return pgtext.JSON(textOf(v, t))
+		return document(textOf(v, t))
+	case t.isTime() && v.Instant().IsInfinite():
 	case t.isFloat() && !math.IsNaN(v.Float()) && !math.IsInf(v.Float(), 0):
 		return pgtext.JSON(parseScaled(textOf(v, t)).String())
 	case t.Is(Timestamp):

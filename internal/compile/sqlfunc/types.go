@@ -8,15 +8,16 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
-// Kind is PostgreSQL's internal name of a type, such as "int4".
+// Kind is PostgreSQL's internal name of a type, such as "int4". For an enum or an opaque type it encodes the whole
+// definition: see named.go.
 type Kind string
 
 // Type is a SQL type with its modifiers.
 type Type struct {
 	Kind  Kind
 	Array bool `json:",omitempty"` // it is an array of Kind
-	// Precision is the limit that was declared: the digits of a numeric, the length of a varchar, or 6 for a timestamp
-	// with a Scale. It is 0 if there is none.
+	// Precision is the limit that was declared: the digits of a numeric, the length of a varchar, a char or a bit, or 6
+	// for a time or a timestamp with a Scale. It is 0 if there is none.
 	Precision int `json:",omitempty"`
 	// Scale is the number of digits after the point. A numeric has one even if none was declared, or else Varying.
 	Scale int `json:",omitempty"`
@@ -43,10 +44,14 @@ var (
 	Timestamptz = Type{Kind: "timestamptz"}
 	Interval    = Type{Kind: "interval"}
 	JSONB       = Type{Kind: "jsonb"}
+	JSON        = Type{Kind: "json"}
+	Char        = Type{Kind: "bpchar"}
+	Time        = Type{Kind: "time"}
 
 	// These occur only in signatures.
 	scaled  = Type{Kind: "scaled"} // a numeric that a kernel reads or writes as text, with its trailing zeros
 	generic = Type{Kind: "any"}    // the same type wherever it occurs in the signature
+	anyEnum = Type{Kind: "anyenum"}
 )
 
 // kindInfo describes a Kind. Within a category, a type converts implicitly to those of a higher rank.
@@ -75,7 +80,11 @@ var kinds = map[Kind]kindInfo{
 	"timestamp":   {title: "timestamp", column: vec.Time, category: "time", rank: 2},
 	"timestamptz": {title: "timestamptz", column: vec.Time, category: "time", rank: 3, preferred: true},
 	"interval":    {title: "interval", column: vec.String, category: "interval", preferred: true},
-	"jsonb":       {title: "jsonb", column: vec.String, category: "jsonb"},
+	"jsonb":       {title: "jsonb", column: vec.String, category: "json", preferred: true},
+	"json":        {title: "json", column: vec.String, category: "json"},
+	"bpchar":      {title: "bpchar", column: vec.String, category: "text"},
+	"time":        {title: "time", column: vec.String, category: "time of day"},
+	"anyenum":     {title: "enum", category: "enum"},
 	"scaled":      {title: "numeric", column: vec.String},
 	"any":         {title: "any", category: "any"},
 }
@@ -84,10 +93,15 @@ var kinds = map[Kind]kindInfo{
 func Named(name string) (Type, bool) {
 	t := Type{Kind: Kind(name)}
 	_, known := kinds[t.Kind]
-	return t.Plain(), known && t != Unknown && t != scaled && t != generic
+	return t.Plain(), known && t != Unknown && t != scaled && t != generic && t != anyEnum
 }
 
-func (t Type) info() kindInfo { return kinds[t.Kind] }
+func (t Type) info() kindInfo {
+	if t.isNamed() {
+		return kindInfo{column: vec.String, category: string(t.Kind)}
+	}
+	return kinds[t.Kind]
+}
 
 func (t Type) category() string {
 	if t.Array {
@@ -99,6 +113,12 @@ func (t Type) category() string {
 func (t Type) isInt() bool   { return t.Column().Kind == vec.Int }
 func (t Type) isFloat() bool { return t.Column().Kind == vec.Float }
 func (t Type) isTime() bool  { return t.Column().Kind == vec.Time }
+
+// isString reports whether t is a text, a varchar or a char.
+func (t Type) isString() bool { return t.Is(Text) || t.Is(Char) }
+
+// IsDocument reports whether t is json or jsonb.
+func (t Type) IsDocument() bool { return t == JSON || t == JSONB }
 
 // Is reports whether two types are the same but for their modifiers.
 func (t Type) Is(u Type) bool { return t.Kind == u.Kind && t.Array == u.Array }
@@ -134,14 +154,19 @@ func (t Type) Column() vec.Type {
 
 // Decoded returns the type that a source's decoder should produce for Input.
 func (t Type) Decoded() vec.Type {
-	if t.Array || t.Is(JSONB) {
+	if t.Array || t.IsDocument() {
 		return vec.Type{Kind: vec.Any}
 	}
 	return t.Column()
 }
 
 // IsKey reports whether values are equal and ordered as their representations are.
-func (t Type) IsKey() bool { return !t.Array && t != Interval && t != JSONB && t != scaled }
+func (t Type) IsKey() bool {
+	return !t.Array && t != Interval && !t.IsDocument() && t != scaled && !t.Is(Char) && !t.IsEnum()
+}
+
+// IsEqualityKey reports whether values are equal where their representations are.
+func (t Type) IsEqualityKey() bool { return t.IsKey() || t.IsEnum() || t.Is(Char) && t.Precision > 0 }
 
 // TypeOfColumn returns the SQL type of a column of a YAML or Go pipeline.
 func TypeOfColumn(t vec.Type) Type {
@@ -159,10 +184,16 @@ func (t Type) String() string {
 	switch {
 	case t.Array:
 		return t.Elem().String() + "[]"
+	case t.isNamed() && t.Precision > 0:
+		return fmt.Sprintf("%s(%d)", t.Name(), t.Precision)
+	case t.isNamed():
+		return t.Name()
 	case t.Precision == 0:
 		return t.info().title
 	case t.Is(Numeric):
 		return fmt.Sprintf("numeric(%d,%d)", t.Precision, t.Scale)
+	case t.Is(Char):
+		return fmt.Sprintf("char(%d)", t.Precision)
 	case t.Is(Text):
 		return fmt.Sprintf("varchar(%d)", t.Precision)
 	}
@@ -186,7 +217,7 @@ func decodeType(code string) Type {
 	code, array := strings.CutSuffix(code, "[]")
 	name, modifiers, modified := strings.Cut(code, "(")
 	t := Type{Kind: Kind(name), Array: array}.Plain()
-	if _, known := kinds[t.Kind]; !known {
+	if _, known := kinds[t.Kind]; !known && !t.isNamed() {
 		panic("sqlfunc: there is no type " + code)
 	}
 	if modified {
@@ -198,7 +229,15 @@ func decodeType(code string) Type {
 // widens reports whether a type converts implicitly to another.
 func widens(from, to Type) bool {
 	a, b := from.info(), to.info()
+	if a.category == JSON.category() {
+		return from.Is(to)
+	}
 	return from == Unknown || from.Array == to.Array && a.category == b.category && a.rank <= b.rank
+}
+
+// coerces reports whether an argument converts implicitly to a parameter. Unlike widens it gives no common type.
+func coerces(from, to Type) bool {
+	return widens(from, to) || from.Is(Time) && to == Interval || from.IsEnum() && to == anyEnum
 }
 
 // CommonType returns the type that CASE, UNION and the like convert their inputs to. It is Text if all are Unknown. If

@@ -20,6 +20,11 @@ func DocumentText(output *scalar.Expr) *scalar.Expr {
 	return documentText.call("", output.Type.Type, []*scalar.Expr{output})
 }
 
+// ExactText is DocumentText for json. Each document becomes a string, which keeps its line breaks.
+func ExactText(output *scalar.Expr) *scalar.Expr {
+	return exactText.call("", output.Type.Type, []*scalar.Expr{output})
+}
+
 // DocumentValue converts the Output of a jsonb, or of each element of an array of them, to objects, lists and scalars,
 // for a format that has such values. Fractions become floats.
 func DocumentValue(output *scalar.Expr) *scalar.Expr {
@@ -40,6 +45,9 @@ var (
 			return v, nil
 		}
 		return textUnlessObject(v)
+	}))
+	exactText = helper("exact_text(any) any", eachOutput(func(v value.Value) (value.Value, error) {
+		return value.StringOf(v.Str()), nil
 	}))
 	documentValue = helper("document_value(any) any?", eachOutput(func(v value.Value) (value.Value, error) {
 		return new(jsonvalue.Decoder).Parse(value.AppendJSON(nil, v), new(vec.Arena))

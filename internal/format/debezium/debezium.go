@@ -77,6 +77,11 @@ type Column struct {
 	HasUnit bool
 	// Parses tells that the caller has its own parser, so booleans and numbers keep the kind that they were sent as.
 	Parses bool
+	// NonFinite tells that the caller takes infinite times and the decimal NaN.
+	NonFinite bool
+	// TypeName is the name of an Opaque column's type in PostgreSQL, and Bits the length of a bit(n).
+	TypeName string
+	Bits     int
 	// Local, if set, converts the times that have no zone in the database, given in ISO 8601. Otherwise they are in UTC.
 	Local func(text string) (value.Value, error)
 
@@ -95,6 +100,8 @@ const (
 	Dates
 	// Intervals are strings. A duration or a time of day whose schema has a unit becomes the text of an interval.
 	Intervals
+	// Opaque values are strings with PostgreSQL's text, also where Debezium sends another form.
+	Opaque
 )
 
 // Parts are the raw values of an event or of a key. The slices have an element for each wanted column.

@@ -178,7 +178,7 @@ func (d *Decoder) readAfter(doc []byte, e *Event, to Target) bool {
 				c.Int[i] = n
 				continue
 			}
-		case kind == vec.String && f.Kind == jsonscan.String && !f.Escaped && t.form == asIs:
+		case kind == vec.String && f.Kind == jsonscan.String && !f.Escaped && t.form == asIs && d.columns[k].Holds != Opaque:
 			c.Str[i] = doc[f.Start:f.End:f.End]
 			if e.Op == OpSnapshot || !d.placeholder.isSpelled(vec.Text(c.Str[i])) {
 				continue

@@ -126,6 +126,12 @@ func (t *Type) convert(v value.Value, c *Column) (_ value.Value, err error) {
 	if v.Kind() == value.List {
 		return mapList(v, func(elem value.Value) (value.Value, error) { return t.element().convert(elem, c) })
 	}
+	if special, ok := nonFiniteValue(v, t, c); ok {
+		return special, nil
+	}
+	if c.Holds == Opaque {
+		return t.opaqueText(v, c)
+	}
 	local := t.local
 	switch kind := v.Kind(); {
 	case kind == value.Object && c.Kind == vec.Time:

@@ -98,9 +98,7 @@ func TestLiteralsAgainstRecordedAnswers(t *testing.T) {
 // PostgreSQL reads all of these. We lack the value, or would have to guess what is meant.
 func TestRefusedLiterals(t *testing.T) {
 	for _, c := range []struct{ typeName, text, want string }{
-		{"numeric", "NaN", "cannot be NaN"},
-		{"numeric", "-Infinity", "cannot be NaN or infinite"},
-		{"date", "infinity", "years 1 to 9999"},
+		{"numeric", "-Infinity", "cannot be infinite"},
 		{"date", "10000-01-01", "years 1 to 9999"},
 		{"date", "0001-01-01 BC", "years 1 to 9999"},
 		{"date", "01/02/2024", "of the form"},

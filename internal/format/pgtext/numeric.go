@@ -23,15 +23,21 @@ func Scaled(d decimal.Decimal, scale int) Numeric {
 	return Numeric{d, max(scale, -int(d.Exponent()), 0)}
 }
 
-// ErrNotFinite is the error for a numeric that is NaN or infinite.
-var ErrNotFinite = errors.New("a numeric cannot be NaN or infinite here; use double precision")
+// ErrNotFinite is the error for a numeric that is infinite.
+var ErrNotFinite = errors.New("a numeric cannot be infinite here; use double precision")
 
-// ParseNumeric reads a finite number.
+// NaN is the numeric that is not a number.
+var NaN = Numeric{Decimal: decimal.NaN()}
+
+// ParseNumeric reads a finite number, or NaN.
 func ParseNumeric(s string) (Numeric, error) {
 	t := strings.Trim(s, Spaces)
 	d, err := decimal.Parse(t)
 	if errors.Is(err, decimal.ErrSyntax) {
-		if f, err := strconv.ParseFloat(t, 64); err == nil && (math.IsNaN(f) || math.IsInf(f, 0)) {
+		if strings.EqualFold(t, "nan") {
+			return NaN, nil
+		}
+		if f, err := strconv.ParseFloat(t, 64); err == nil && math.IsInf(f, 0) {
 			return Numeric{}, ErrNotFinite
 		}
 		return Numeric{}, invalid(s, "number")
@@ -53,6 +59,9 @@ func ParseNumeric(s string) (Numeric, error) {
 // Append writes the number with its trailing zeros.
 func (n Numeric) Append(dst []byte) []byte {
 	dst, _ = n.AppendText(dst) // which never fails
+	if n.IsNaN() {
+		return dst
+	}
 	own := max(-int(n.Exponent()), 0)
 	if own == 0 && n.Scale > 0 {
 		dst = append(dst, '.')

@@ -21,14 +21,28 @@ const (
 	Day    = 24 * Hour
 )
 
+// The infinite stamps. Their Time has no meaning.
+const (
+	Infinity         Stamp = math.MaxInt64
+	NegativeInfinity Stamp = math.MinInt64
+)
+
+// IsInfinite reports whether s is Infinity or NegativeInfinity.
+func (s Stamp) IsInfinite() bool { return s == Infinity || s == NegativeInfinity }
+
 // StampOf converts a time.
 func StampOf(t time.Time) Stamp { return Stamp(t.UnixMicro()) }
 
 // Time returns the stamp in UTC.
 func (s Stamp) Time() time.Time { return time.UnixMicro(int64(s)).UTC() }
 
-// Floor rounds down to a multiple of a unit.
-func (s Stamp) Floor(unit int64) Stamp { return s - Stamp((int64(s)%unit+unit)%unit) }
+// Floor rounds down to a multiple of a unit. An infinite stamp stays as it is.
+func (s Stamp) Floor(unit int64) Stamp {
+	if s.IsInfinite() {
+		return s
+	}
+	return s - Stamp((int64(s)%unit+unit)%unit)
+}
 
 // Check fails outside the years 1 to 9999.
 func (s Stamp) Check() error {
@@ -39,10 +53,21 @@ func (s Stamp) Check() error {
 }
 
 // AppendDate writes the date.
-func AppendDate(dst []byte, s Stamp) []byte { return s.Time().AppendFormat(dst, time.DateOnly) }
+func AppendDate(dst []byte, s Stamp) []byte {
+	switch s {
+	case Infinity:
+		return append(dst, "infinity"...)
+	case NegativeInfinity:
+		return append(dst, "-infinity"...)
+	}
+	return s.Time().AppendFormat(dst, time.DateOnly)
+}
 
 // AppendTimestamp writes the date and the time of day, with a separator between them.
 func AppendTimestamp(dst []byte, s Stamp, separator byte) []byte {
+	if s.IsInfinite() {
+		return AppendDate(dst, s)
+	}
 	return s.Time().AppendFormat(append(AppendDate(dst, s), separator), "15:04:05.999999")
 }
 
@@ -60,11 +85,14 @@ func (t Timestamp) Instant() Stamp {
 	return AtWall(t.Wall, t.Zone)
 }
 
-// ParseTimestamp reads an ISO 8601 date, with an optional time of day and zone.
+// ParseTimestamp reads an ISO 8601 date, with an optional time of day and zone, or infinity or -infinity.
 func ParseTimestamp(s string) (t Timestamp, err error) {
 	r := cursor{strings.Trim(s, Spaces)}
 	if strings.EqualFold(r.rest, "epoch") {
 		return t, nil
+	}
+	if infinite, ok := ParseInfinity(r.rest); ok {
+		return Timestamp{Date: infinite, Wall: infinite}, nil
 	}
 	var clock int64
 	var ok bool
@@ -84,6 +112,14 @@ func ParseTimestamp(s string) (t Timestamp, err error) {
 		return t, fmt.Errorf("%.60q is not a date or a timestamp of the form 2024-12-31 23:59:59+01, in the years 1 to 9999", s)
 	}
 	return t, nil
+}
+
+// ParseInfinity reads the words infinity and -infinity.
+func ParseInfinity(s string) (_ Stamp, ok bool) {
+	if strings.EqualFold(s, "-infinity") {
+		return NegativeInfinity, true
+	}
+	return Infinity, strings.EqualFold(s, "infinity")
 }
 
 // cursor reads a text from left to right.

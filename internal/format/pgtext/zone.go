@@ -51,6 +51,9 @@ func usualSpelling(name string) string {
 // AtWall returns the time at which the clocks of a zone show wall. If they show it twice, that is the later time. If
 // they skip it, the offset from before the change applies.
 func AtWall(wall Stamp, zone *time.Location) Stamp {
+	if wall.IsInfinite() {
+		return wall
+	}
 	if after := offsetAt(wall+Day, zone); offsetAt(wall-after, zone) == after {
 		return wall - after
 	}
@@ -61,6 +64,9 @@ func AtWall(wall Stamp, zone *time.Location) Stamp {
 func WallAt(s Stamp, zone *time.Location) Stamp { return s + offsetAt(s, zone) }
 
 func offsetAt(s Stamp, zone *time.Location) Stamp {
+	if s.IsInfinite() {
+		return 0
+	}
 	_, seconds := s.Time().In(zone).Zone()
 	return Stamp(seconds) * Second
 }
@@ -86,6 +92,9 @@ func AppendJSONTimestamptz(dst []byte, s Stamp, zone *time.Location) []byte {
 func appendWithOffset(dst []byte, s Stamp, zone *time.Location, separator byte, alwaysMinutes bool) []byte {
 	offset := offsetAt(s, zone)
 	dst = AppendTimestamp(dst, s+offset, separator)
+	if s.IsInfinite() {
+		return dst
+	}
 	sign := '+'
 	if offset < 0 {
 		sign, offset = '-', -offset

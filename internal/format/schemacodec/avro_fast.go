@@ -198,7 +198,7 @@ func (s *avroStep) store(b []byte, p, i int) int {
 		c.Int[i] = n
 	case kind == vec.Time && t.kind == avroLong && t.isTime():
 		hi, lo := bits.Mul64(uint64(n), uint64(t.unit))
-		if hi != 0 || lo > math.MaxInt64 {
+		if hi != 0 || lo >= math.MaxInt64 {
 			return -1
 		}
 		c.SetInstant(i, value.Instant{Nanos: int64(lo)})
@@ -227,6 +227,7 @@ func (r *avroFast) field(s *avroStep, i, depth int) (err error) {
 	}
 	switch {
 	case s.inner == nil || s.inner[branch] == nil:
+		r.in.infinities = s.want.convertsAny
 		v, err := r.in.value(t, r.mem, depth)
 		if err != nil {
 			return err

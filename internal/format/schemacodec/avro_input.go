@@ -13,8 +13,9 @@ import (
 
 // avroInput is the unread rest of a record in Avro's binary encoding.
 type avroInput struct {
-	b       []byte
-	empties int // how many more elements without any bytes are allowed
+	b          []byte
+	empties    int  // how many more elements without any bytes are allowed
+	infinities bool // see avroType.number
 }
 
 func newAvroInput(b []byte) avroInput { return avroInput{b: b, empties: 1 << 16} }
@@ -222,7 +223,7 @@ func (in *avroInput) scalar(t *avroType, mem *vec.Arena) (v value.Value, err err
 		if t.kind == avroInt && n != int64(int32(n)) {
 			return v, fmt.Errorf("%d is beyond the range of Avro's int", n)
 		}
-		return t.number(n)
+		return t.number(n, in.infinities)
 	case avroFloat:
 		if b, err = in.take(4); err == nil {
 			v = value.FloatOf(float64(math.Float32frombits(binary.LittleEndian.Uint32(b))))

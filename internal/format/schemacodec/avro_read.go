@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"math"
 	"math/big"
 	"slices"
 
@@ -22,6 +23,7 @@ type AvroReader struct {
 	want       *node
 	mem        *vec.Arena
 	fast       *avroFast // nil if the library decodes the records
+	infinities bool      // see avroType.number
 }
 
 // NewAvroReader returns a reader of records written by writer. If reader is not nil, they are resolved to that schema.
@@ -81,6 +83,7 @@ func (t *avroType) untag(x any) (*avroType, any) {
 func (r *AvroReader) fill(w *node, t *avroType, x any, i int) error {
 	t, x = t.untag(x)
 	if w.col != nil || !t.hasMembers() {
+		r.infinities = w.convertsAny
 		v, err := r.value(t, x, 0)
 		if err != nil {
 			return err
@@ -118,9 +121,9 @@ func (r *AvroReader) value(t *avroType, x any, depth int) (v value.Value, err er
 	case bool:
 		return value.BoolOf(x), nil
 	case int32:
-		return t.number(int64(x))
+		return t.number(int64(x), r.infinities)
 	case int64:
-		return t.number(x)
+		return t.number(x, r.infinities)
 	case float32:
 		return value.FloatOf(float64(x)), nil
 	case float64:
@@ -152,10 +155,20 @@ func (r *AvroReader) value(t *avroType, x any, depth int) (v value.Value, err er
 	panic(fmt.Sprintf("columnar: the library has decoded %s as %T", t.text(), x))
 }
 
-// number returns the value of an int or a long.
-func (t *avroType) number(n int64) (value.Value, error) {
-	if !t.isTime() {
+// number returns the value of an int or a long. With infinities, which only SQL has, the greatest date or timestamp and
+// its negation are infinite, as DuckDB writes them.
+func (t *avroType) number(n int64, infinities bool) (value.Value, error) {
+	greatest := int64(math.MaxInt64)
+	if t.logical == logicalDate {
+		greatest = math.MaxInt32
+	}
+	switch {
+	case !t.isTime():
 		return value.IntOf(n), nil
+	case infinities && n == greatest:
+		return value.Infinity.Value(), nil
+	case infinities && n == -greatest:
+		return value.NegativeInfinity.Value(), nil
 	}
 	at, err := value.Epoch(n, t.unit)
 	if err != nil {

@@ -423,6 +423,8 @@ func appendAvroTime(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	at := v.Time()
 	seconds, nanos := at.Unix(), int64(at.Nanosecond())
 	switch {
+	case v.Instant().IsInfinite():
+		return dst, errNotFinite(v, t.text())
 	case t.logical == logicalDate && (seconds%day != 0 || nanos != 0):
 		return dst, fmt.Errorf("%s has a time of day that date doesn't hold", v)
 	case t.logical == logicalDate:
@@ -437,6 +439,9 @@ func appendAvroTime(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 
 func appendAvroDecimal(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	d := decimalOf(v)
+	if d.IsNaN() {
+		return dst, errNotFinite(v, t.text())
+	}
 	more := int(d.Exponent()) + t.scale
 	if more < 0 {
 		return dst, fmt.Errorf("%s has more than the %d digits behind the point that %s holds", d, t.scale, t.text())

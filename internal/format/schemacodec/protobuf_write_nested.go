@@ -29,6 +29,10 @@ func appendProtoMessage(dst []byte, s *protoShape, v value.Value) (_ []byte, err
 	dst = append(dst, 0)
 	at := len(dst)
 	switch fields := s.members(); {
+	case s.known == knownTime && v.Instant().IsInfinite():
+		err = errNotFinite(v, "a Timestamp")
+	case s.known == knownDecimal && v.Kind() == value.Decimal && v.Decimal().IsNaN():
+		err = errNotFinite(v, "a Decimal")
 	case s.known == knownTime:
 		t := v.Time()
 		dst, err = appendProtoFields(dst, fields, value.IntOf(t.Unix()), value.IntOf(int64(t.Nanosecond())))

@@ -94,6 +94,11 @@ func (m *misfits) err() error { return errors.Join(m.errs...) }
 // mismatch is the error for a value or a type that a schema does not take.
 func mismatch(found, want string) error { return fmt.Errorf("expected %s, found %s", want, found) }
 
+// errNotFinite is the error for an infinite time or a decimal NaN, which only a string can hold.
+func errNotFinite(v value.Value, want string) error {
+	return fmt.Errorf("%s cannot hold %s; use a string in the schema, or replace the value with nullif()", want, v)
+}
+
 // decimalOf returns an int or a decimal as a decimal.
 func decimalOf(v value.Value) decimal.Decimal {
 	if v.Kind() == value.Int {

@@ -174,7 +174,7 @@ func (s *Sink) Output() connectors.Output {
 	if s.Table {
 		columns := setting.TextsOf(s.Fields)
 		o.Documents = s.documents(columns)
-		o.JSONB = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return s.SQLTypes[name] != sqlfunc.JSONB })
+		o.JSONB = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return !s.SQLTypes[name].IsDocument() })
 	}
 	if s.File != nil {
 		o.Format = &s.File.format

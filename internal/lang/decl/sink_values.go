@@ -16,6 +16,8 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 	t := s.SQLTypes[field.Name]
 	output := scalar.NewColumn(scalar.Source{Text: field.Name}, field.ID, field.Type)
 	switch {
+	case t.Elem() == sqlfunc.JSON && s.WritesDocumentText(t):
+		return sqlfunc.ExactText(output)
 	case s.WritesDocumentText(t):
 		return sqlfunc.DocumentText(output)
 	case s.WritesDocumentValue(field.Name, t):
@@ -26,11 +28,11 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 	return nil
 }
 
-// WritesDocumentText reports whether the sink stores the text of each jsonb in a column of type t. CSV and SQLite have
+// WritesDocumentText reports whether the sink stores the text of each document in a column of type t. CSV and SQLite have
 // no arrays, and store one as a JSON array of its documents.
 func (s *Sink) WritesDocumentText(t sqlfunc.Type) bool {
 	switch {
-	case t.Elem() != sqlfunc.JSONB:
+	case !t.Elem().IsDocument():
 		return false
 	case s.Connector == "postgres", s.hasFiles(filesink.FormParquet):
 		return true
@@ -55,9 +57,9 @@ func (s *Sink) schemaHasType(column string, t sqlfunc.Type) bool {
 		class == schemacodec.Float32Field && t.Elem() == sqlfunc.Float4
 }
 
-// WritesDocumentValue reports whether a column of type t is a jsonb, and the sink's schema has an object for it.
+// WritesDocumentValue reports whether a column of type t has documents, and the sink's schema has an object for it.
 func (s *Sink) WritesDocumentValue(column string, t sqlfunc.Type) bool {
-	return t.Elem() == sqlfunc.JSONB && s.classOf(column) == schemacodec.ObjectField
+	return t.Elem().IsDocument() && s.classOf(column) == schemacodec.ObjectField
 }
 
 // classOf returns the class of a column's field in the sink's schema, if it has one.

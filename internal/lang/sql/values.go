@@ -58,7 +58,7 @@ func withoutLimits(t sqlfunc.Type) string {
 		return withoutLimits(t.Elem()) + "[]"
 	case t.Column().Kind == vec.Int:
 		return "integer"
-	case t.Is(sqlfunc.Text):
+	case t.Is(sqlfunc.Text), t.IsEnum(), t.IsOpaque():
 		return "text"
 	case t.Is(sqlfunc.Numeric) && t.Precision > 0:
 		return fmt.Sprintf("numeric(*,%d)", t.Scale)

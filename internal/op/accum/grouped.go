@@ -158,8 +158,8 @@ func (a *floatSumAcc) Append(dst []byte, g int) []byte {
 }
 
 type decimalSum struct {
-	sum decimal.Decimal
-	n   int64
+	sum     decimal.Decimal // without the NaNs
+	n, nans int64
 }
 
 type decimalSumAcc struct {
@@ -176,6 +176,10 @@ func (a *decimalSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error
 			continue
 		}
 		s := &a.s[groups[k]]
+		if c.Dec[i].IsNaN() {
+			s.n, s.nans = s.n+1, s.nans+1
+			continue
+		}
 		sum, err := agg.AddDecimal(s.sum, c.Dec[i])
 		if err != nil {
 			return groups[k], err
@@ -187,10 +191,7 @@ func (a *decimalSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error
 
 func (a *decimalSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
-	if a.mean {
-		return agg.AppendAvgDecimal(dst, s.sum, s.n)
-	}
-	return agg.AppendSumDecimal(dst, s.sum, s.n)
+	return agg.AppendDecimalsWithNaNs(dst, a.mean, s.sum, s.n, s.nans)
 }
 
 // numberSumAcc sums an undeclared field. The caller has rejected the values that are not numbers.

@@ -43,7 +43,10 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task
 		if r != nil {
 			r.changes = true
 			column.Kind, column.Array = r.element.Type.Kind, r.array
-			column.Holds = debeziumContents[r.typ]
+			column.Holds, column.NonFinite = debeziumContents[r.typ], true
+			if r.typ.IsOpaque() {
+				column.Holds, column.TypeName, column.Bits = debezium.Opaque, r.typ.Name(), t.SQL.Type.Precision
+			}
 		}
 		wanted, d.Columns, d.sql = append(wanted, column), append(d.Columns, t.Column), append(d.sql, r)
 	}
@@ -55,6 +58,7 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task
 // debeziumContents has the SQL types that say more about Debezium's values than their kinds do.
 var debeziumContents = map[sqlfunc.Type]debezium.Content{
 	sqlfunc.JSONB: debezium.Documents, sqlfunc.Date: debezium.Dates, sqlfunc.Interval: debezium.Intervals,
+	sqlfunc.JSON: debezium.Documents, sqlfunc.Time: debezium.Intervals,
 }
 
 // Decoder returns the decoder of the events.

@@ -168,7 +168,7 @@ func (d *csvDecoder) setSQL(r *sqlReader, c *vec.Column, i, at int, dialect csvs
 			return err
 		}
 		return r.setLiteral(c, i, cell, err)
-	case r.hasEmptyValue():
+	case r.takesEmpty:
 		d.noteIfEmpty(at)
 	case len(bytes.TrimSpace(cell)) == 0:
 		c.SetNull(i)

@@ -29,7 +29,8 @@ type sqlReader struct {
 	task   *Task           // nil if warnings have no receiver
 	memory jsonMemory
 
-	changes bool // the values come from Debezium
+	changes    bool // the values come from Debezium
+	takesEmpty bool // see hasEmptyValue
 
 	element  vec.Column // has one row
 	elements []value.Value
@@ -43,7 +44,7 @@ func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
 	}
 	r := &sqlReader{
 		name: f.SQL.Name, typ: f.SQL.Type.Elem().Plain(), array: f.SQL.Type.Array, times: f.Column.TimeFormat, task: task,
-		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}},
+		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}}, takesEmpty: hasEmptyValue(f.SQL.Type),
 	}
 	r.element.TimeFormat = r.times
 	r.element.Reset(r.typ.Decoded(), 1)
@@ -82,8 +83,15 @@ func (r *sqlReader) endArray(c *vec.Column, i int) error {
 	return c.SetValue(i, value.ListOf(list))
 }
 
-// setDocument stores the text of a jsonb value.
+// setDocument stores the text of a json or a jsonb value.
 func (r *sqlReader) setDocument(c *vec.Column, i int, text []byte) error {
+	if r.typ == sqlfunc.JSON {
+		j, err := pgtext.ParseJSONText(vec.Text(text))
+		if err != nil {
+			return err
+		}
+		return c.SetValue(i, value.JSONOf(string(j)))
+	}
 	v, err := Document(text, &r.memory.json, r.memory.Arena)
 	if err != nil {
 		return err
@@ -107,11 +115,14 @@ func Document(text []byte, exact *jsonvalue.Decoder, mem *vec.Arena) (value.Valu
 	return v, err
 }
 
-// setDuration stores an integer in a column of intervals.
+// takesDurations reports whether an integer is a number of units, for an interval or since midnight.
+func (r *sqlReader) takesDurations() bool { return r.typ == sqlfunc.Interval || r.typ == sqlfunc.Time }
+
+// setDuration stores an integer in a column that takesDurations.
 func (r *sqlReader) setDuration(c *vec.Column, i int, n int64) error {
 	unit := r.unit()
 	if unit == 0 && !r.changes {
-		return batch.WithRemedy(fmt.Errorf("the interval %d has no unit", n), r.unitRemedy())
+		return batch.WithRemedy(fmt.Errorf("the %s %d has no unit", r.typ, n), r.unitRemedy())
 	}
 	if unit == 0 {
 		unit = time.Microsecond
@@ -132,7 +143,7 @@ func (r *sqlReader) noteInteger() {
 	}
 }
 
-// warnOfUnit warns that the unit of a date's or an interval's integers is a guess.
+// warnOfUnit warns that the unit of the integers of a date, a time or an interval is a guess.
 func (r *sqlReader) warnOfUnit() {
 	if r.task == nil {
 		return
@@ -145,7 +156,7 @@ func (r *sqlReader) warnOfUnit() {
 
 func (r *sqlReader) unitWarning() plan.Warning {
 	subject := fmt.Sprintf("table %s, column %s", r.task.Context.Partition.Source, r.name)
-	if r.typ == sqlfunc.Interval {
+	if r.takesDurations() {
 		return plan.Warning{
 			Subject: subject,
 			Text:    "integers without a unit are read as microseconds, but Debezium sends a time(1) to time(3) in milliseconds",

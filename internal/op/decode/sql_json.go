@@ -1,6 +1,8 @@
 package decode
 
 import (
+	"slices"
+
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
@@ -27,7 +29,7 @@ func (r *sqlReader) setJSON(c *vec.Column, i int, f *jsonscan.Field) (err error)
 		switch {
 		case len(r.elements) == jsonvalue.MaxValues:
 			err = jsonvalue.ErrTooMany
-		case e.Kind == jsonscan.Array && r.typ != sqlfunc.JSONB:
+		case e.Kind == jsonscan.Array && !r.typ.IsDocument():
 			err = pgtext.ErrDimensions
 		default:
 			err = r.addElement(r.setScalarJSON(&r.element, 0, &e))
@@ -42,6 +44,11 @@ func (r *sqlReader) setJSON(c *vec.Column, i int, f *jsonscan.Field) (err error)
 
 func (r *sqlReader) setScalarJSON(c *vec.Column, i int, f *jsonscan.Field) error {
 	switch kind := c.Type.Kind; {
+	case f.Kind == jsonscan.Missing, f.Kind == jsonscan.Null:
+	case f.Kind == jsonscan.String && r.typ == sqlfunc.JSON:
+		return r.setScalarText(c, i, slices.Concat([]byte{'"'}, f.Raw, []byte{'"'}))
+	case f.Kind != jsonscan.String && (r.typ == sqlfunc.JSON || r.typ.IsOpaque()):
+		return r.setScalarText(c, i, f.Raw)
 	case f.Kind == jsonscan.String && kind != vec.Any:
 		text, err := jsonvalue.Text(f, r.memory.Arena)
 		if err != nil {
@@ -54,7 +61,7 @@ func (r *sqlReader) setScalarJSON(c *vec.Column, i int, f *jsonscan.Field) error
 		return r.setScalarText(c, i, f.Raw)
 	case f.Kind == jsonscan.Number && kind == vec.Time:
 		r.noteInteger()
-	case f.Kind == jsonscan.Number && r.typ == sqlfunc.Interval:
+	case f.Kind == jsonscan.Number && r.takesDurations():
 		if n, ok := jsonscan.ParseInt(f.Raw); ok {
 			return r.setDuration(c, i, n)
 		}

@@ -3,6 +3,7 @@ package decode
 import (
 	"bytes"
 	"errors"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/decimal"
@@ -47,7 +48,7 @@ func (r *sqlReader) setScalarText(c *vec.Column, i int, text []byte) error {
 		c.Null[i] = false
 	}
 	switch r.typ {
-	case sqlfunc.JSONB:
+	case sqlfunc.JSONB, sqlfunc.JSON:
 		if !utf8.Valid(text) {
 			return notUTF8(text)
 		}
@@ -56,7 +57,7 @@ func (r *sqlReader) setScalarText(c *vec.Column, i int, text []byte) error {
 		b, err := pgtext.ParseBytea(vec.Text(text))
 		c.Str[i] = b
 		return err
-	case sqlfunc.Interval:
+	case sqlfunc.Interval, sqlfunc.Time:
 		if n, ok := jsonscan.ParseInt(text); ok && r.unit() != 0 {
 			return r.setDuration(c, i, n)
 		}
@@ -103,8 +104,14 @@ func (r *sqlReader) setLiteral(c *vec.Column, i int, text []byte, refused error)
 	return r.inSQL(refused)
 }
 
-// literalTime reads a time such as 2024-02-29 24:00, unless the options say how times are written.
+// literalTime reads infinity, and a time such as 2024-02-29 24:00 unless the options say how times are written.
 func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) {
+	if infinite, ok := pgtext.ParseInfinity(strings.TrimSpace(text)); ok {
+		if infinite < 0 {
+			return value.NegativeInfinity.Value(), true
+		}
+		return value.Infinity.Value(), true
+	}
 	isNumber := errors.Is(refused, timefmt.ErrNeedsUnit)
 	if r.times != nil || isNumber && r.typ != sqlfunc.Date {
 		return value.Value{}, false
@@ -121,9 +128,10 @@ func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) 
 	return v, err == nil
 }
 
-// hasEmptyValue reports whether the empty text is a value of the column's type.
-func (r *sqlReader) hasEmptyValue() bool {
-	return !r.array && (r.typ == sqlfunc.Text || r.typ == sqlfunc.Bytea)
+// hasEmptyValue reports whether the empty text is a value of a type.
+func hasEmptyValue(t sqlfunc.Type) bool {
+	_, err := sqlfunc.ParseText("", t)
+	return err == nil
 }
 
 // isHexBytea reports whether a string is a bytea as PostgreSQL writes it. No base64 text starts like that.

@@ -26,7 +26,7 @@ func (r *sqlReader) setValue(c *vec.Column, i int, v value.Value) error {
 	}
 	r.beginArray()
 	for _, e := range v.List() {
-		if e.Kind() == value.List && r.typ != sqlfunc.JSONB {
+		if e.Kind() == value.List && !r.typ.IsDocument() {
 			return pgtext.ErrDimensions
 		}
 		if err := r.addElement(r.setScalarValue(&r.element, 0, e)); err != nil {
@@ -37,6 +37,9 @@ func (r *sqlReader) setValue(c *vec.Column, i int, v value.Value) error {
 }
 
 func (r *sqlReader) setScalarValue(c *vec.Column, i int, v value.Value) error {
+	if hasNoText := !v.IsNull() && v.Kind() != value.String && v.Kind() != value.Bytes; hasNoText && r.typ.IsOpaque() {
+		return c.SetValue(i, value.StringOf(v.String()))
+	}
 	switch to := c.Type.Kind; v.Kind() {
 	case value.String:
 		if r.readsText(v, to) {
@@ -47,7 +50,7 @@ func (r *sqlReader) setScalarValue(c *vec.Column, i int, v value.Value) error {
 			return r.setBinary(c, i, v)
 		}
 	case value.Int, value.Float, value.Decimal:
-		if r.typ == sqlfunc.Interval && v.Kind() == value.Int {
+		if r.takesDurations() && v.Kind() == value.Int {
 			return r.setDuration(c, i, v.Int())
 		}
 		if to == vec.Time && v.Kind() == value.Int {
@@ -79,7 +82,8 @@ func (r *sqlReader) readsText(v value.Value, to vec.Kind) bool {
 // setBinary stores bytes in a column of another type than bytea.
 func (r *sqlReader) setBinary(c *vec.Column, i int, v value.Value) error {
 	switch b := v.Bytes(); {
-	case r.typ == sqlfunc.Text, r.typ == sqlfunc.JSONB: // some writers of Parquet do not annotate their strings
+	case r.typ == sqlfunc.Text, r.typ == sqlfunc.Char, r.typ.IsDocument(), r.typ.IsEnum(), r.typ.IsOpaque():
+		// Some writers of Parquet do not annotate their strings. Debezium sends the text of an unknown type as bytes.
 		return r.setScalarText(c, i, b)
 	case r.typ == sqlfunc.UUID && len(b) == 16:
 		text, err := pgtext.ParseUUID(hex.EncodeToString(b))
@@ -113,7 +117,10 @@ func sameNumber(v value.Value, to vec.Kind) (value.Value, error) {
 		}
 		return v, fmt.Errorf("%s is not an integer of 64 bits", v)
 	case to == vec.Decimal && from == vec.Float:
-		if f := v.Float(); math.IsNaN(f) || math.IsInf(f, 0) {
+		if math.IsNaN(v.Float()) {
+			return value.DecimalOf(decimal.NaN()), nil
+		}
+		if math.IsInf(v.Float(), 0) {
 			return v, pgtext.ErrNotFinite
 		}
 		d, err := decimal.FromFloat(v.Float())

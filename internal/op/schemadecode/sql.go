@@ -27,9 +27,9 @@ func targetsOf(fields []catalog.Target, meaning func(path string) schemacodec.Me
 // sqlConverter adds what only the schema knows to the values of a column that has a SQL type.
 func sqlConverter(f catalog.Target, m schemacodec.Meaning) schemacodec.Convert {
 	switch t := f.SQL.Type; {
-	case t.Elem() == sqlfunc.JSONB && !m.Dynamic:
+	case t.Elem().IsDocument() && !m.Dynamic:
 		return func(c *vec.Column, i int, v value.Value) error { return f.Set(c, i, jsonvalue.MarkText(v, t.Array)) }
-	case t.Elem() == sqlfunc.Interval && m.Unit != 0:
+	case (t.Kind == sqlfunc.Interval.Kind || t.Kind == sqlfunc.Time.Kind) && m.Unit != 0:
 		return func(c *vec.Column, i int, v value.Value) error {
 			v, err := spellDurations(v, m.Unit)
 			if err != nil {

@@ -71,6 +71,9 @@ func parseAs(typ, text string) (value.Value, error) {
 		}
 		return value.FloatOf(f), nil
 	case "decimal":
+		if text == "NaN" {
+			return value.DecimalOf(decimal.NaN()), nil
+		}
 		d, err := decimal.Parse(text)
 		if err != nil {
 			return value.Value{}, err
@@ -83,6 +86,11 @@ func parseAs(typ, text string) (value.Value, error) {
 		}
 		return value.BoolOf(v), nil
 	case "timestamp":
+		for _, infinite := range []value.Instant{value.Infinity, value.NegativeInfinity} {
+			if text == infinite.Value().String() {
+				return infinite.Value(), nil
+			}
+		}
 		t, err := time.Parse(time.RFC3339Nano, text)
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is not a time like 2006-01-02T15:04:05Z", text)

@@ -103,9 +103,9 @@ func (db *Database) Run(q *sqlquery.Query) (result answers.Result, err error) {
 // TypeName returns the name that a type has in answers.Result.
 func TypeName(t sqlfunc.Type) string {
 	if t.Array {
-		return "_" + string(t.Kind)
+		return "_" + t.Plain().Name()
 	}
-	return string(t.Kind)
+	return t.Plain().Name()
 }
 
 // row holds the values of a node's columns and of those of enclosing queries. A column that it lacks is null.

@@ -6,3 +6,9 @@ INSERT INTO t VALUES
   (4, 'many', NULL, NULL, NULL, NULL, NULL, NULL, NULL),
   (5, 'one', 7, 0.10, -2, true, '', '90 minutes', '"x"'),
   (6, 'nulls', NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+CREATE TYPE mood AS ENUM ('sad', 'happy');
+ALTER TYPE mood ADD VALUE 'fine' BEFORE 'happy';
+CREATE DOMAIN positive AS numeric(4,1) CHECK (VALUE > 0);
+CREATE DOMAIN share AS positive NOT NULL CHECK (VALUE <= 1);
+CREATE DOMAIN dropped AS integer CHECK (VALUE > 0) CHECK (VALUE > 5);
+ALTER DOMAIN dropped DROP CONSTRAINT dropped_check1;

@@ -43,10 +43,16 @@ type Binder struct {
 	// Parameters is nil where $1 is not allowed.
 	Parameters *Parameters
 
+	// Types are those that the file declares. ColumnType adds to them, so it needs a map.
+	Types Types
+
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
 	nodes  map[*scalar.Expr]nodeInfo
 	guards []guard
+
+	checking     []*DeclaredType                // the domains whose constraints are being bound
+	arraysOfRows map[*ast.FuncCall]sqlfunc.Type // the calls of array_agg whose results become JSON, with its type
 
 	uncorrected bool // see WithoutCorrections
 	corrections []string
@@ -301,7 +307,7 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 		}
 		return b.Errorf(position(n), "", "GROUPING is allowed only in the results, HAVING and ORDER BY of a query with GROUP BY")
 	case *ast.Node_RowExpr:
-		return b.Errorf(position(n), "use separate columns, or jsonb_build_object", "a row is supported only in a comparison")
+		return b.Errorf(position(n), "use separate columns, or to_jsonb", "a row is supported only in a comparison, or to be converted to JSON")
 	case *ast.Node_ParamRef:
 		return b.parameter(x.ParamRef)
 	case *ast.Node_NamedArgExpr:
@@ -314,6 +320,9 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at int) sqlfunc.Value {
 	if v.Bad() {
 		return v
+	}
+	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) && b.Corrects(JSONBZero) {
+		v = sqlfunc.WithoutZero(v, to)
 	}
 	return b.at(at)(b.Locale.Cast(v, to, how))
 }

@@ -38,8 +38,11 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 		return b.goFunction(name, at, call.Args, b.bindAll(call.Args, s))
 	case name == "make_interval":
 		return b.makeInterval(call, s)
+	case name == "row_to_json":
+		return b.rowToJSON(call, s)
 	}
-	return b.Call(name, at, b.bindAll(call.Args, s)...)
+	args, _ := b.arguments(call, s)
+	return b.Call(name, at, args...)
 }
 
 // isPlain reports the clauses that only an aggregate may have.
@@ -181,7 +184,7 @@ var alternatives = [][2]string{
 	{"printf", "write format('%s', x)"},
 	{"to_number", "cast the text, as in x::numeric"},
 	{"regexp_extract regexp_substr", "write substring(x FROM 'pattern'), or regexp_match"},
-	{"to_json row_to_json array_to_json", "write to_jsonb, or jsonb_build_object"},
+	{"json_populate_record json_populate_recordset json_to_record json_to_recordset", "read each member with ->>, and cast it"},
 	{"json_extract get_json_object jsonb_path_query jsonb_path_query_first jsonb_path_exists @? @@", "use the operators ->, ->>, #> and @>"},
 	{"jsonb_insert #-", "use jsonb_set, || and -"},
 	{"group_concat listagg", "write string_agg(x, ',' ORDER BY x)"},
@@ -245,9 +248,10 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 		return nil
 	}
 	ok := b.isPositional(call)
-	for _, n := range call.Args {
-		v := b.Bind(n, input)
-		c.Args, ok = append(c.Args, v), ok && !v.Bad()
+	c.Args, c.OfRows = b.arguments(call, input)
+	for i, n := range call.Args {
+		c.Args[i] = b.checked(c.Args[i], position(n))
+		ok = ok && !c.Args[i].Bad()
 	}
 	for _, n := range call.AggOrder {
 		key := b.sortKey(n.GetSortBy(), input)
@@ -297,7 +301,7 @@ func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 }
 
 func (b *Binder) sortKey(by *ast.SortBy, s Scope) sqlfunc.SortKey {
-	k := sqlfunc.SortKey{Value: b.Value(by.Node, s), Descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC}
+	k := sqlfunc.SortKey{Value: b.Ordered(b.Value(by.Node, s), position(by.Node)), Descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC}
 	k.NullsFirst = by.SortbyNulls == ast.SortByNulls_SORTBY_NULLS_FIRST || k.Descending && by.SortbyNulls != ast.SortByNulls_SORTBY_NULLS_LAST
 	if by.SortbyDir == ast.SortByDir_SORTBY_USING {
 		k.Value = b.Errorf(parse.Location(by.Node), "write ASC or DESC", "ORDER BY … USING is not supported")

@@ -11,6 +11,8 @@ const (
 	FloatOverflow = "float-overflow"
 	// GroupingAliases makes equal results of a SELECT separate keys of its grouping sets.
 	GroupingAliases = "grouping-aliases"
+	// JSONBZero makes a cast from text to jsonb fail for the escape \u0000.
+	JSONBZero = "jsonb-zero"
 )
 
 // Corrects is called where a correction changes what is bound. It reports whether the Binder applies corrections.
@@ -26,5 +28,5 @@ func (b *Binder) Corrections() []string { return slices.Sorted(slices.Values(b.c
 
 // WithoutCorrections returns a new Binder for the same file that applies no correction.
 func (b *Binder) WithoutCorrections() *Binder {
-	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, uncorrected: true}
+	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, uncorrected: true}
 }

@@ -23,13 +23,20 @@ var forms = map[string][]string{
 		"<number> <cmp> «ANY¦ALL» (<ints>)", "<text> «=¦<>¦LIKE» «ANY¦ALL» (<texts>)", "<int> = ANY ('{1,2}')",
 		"<ints> «@>¦<@¦&&» <ints>", "<texts> «@>¦&&» <texts>", "<json> «@>¦<@» <json>", "<json> ? <text>", "<json> «?|¦?&» <texts>",
 		"<text>::boolean", "<int4>::boolean", "<json>::boolean",
+		"<char> <cmp> «<char>¦<text>¦v¦'a'¦'a  '¦'abcde'»", "«<text>¦'a '» <cmp> <char>", "<char> «¦NOT» IN ('a', 'abc ', «'1'¦c2»)",
+		"<char> «LIKE¦NOT ILIKE¦~¦!~*» «'a'¦'a_ %'¦'a $'¦<text>»", "<char> = ANY («ac¦'{a,abc}'»)", "ac «@>¦=¦<» «'{a}'¦ARRAY[<char>]»",
+		"<mood> <cmp> «<mood>¦'ok'¦'a, b'»", "<mood> «¦NOT» IN ('sad', «'abc'¦NULL¦e2»)", "<mood> <cmp> «ANY¦ALL» (ae)",
+		"ae «@>¦&&¦<¦=» ARRAY[<mood>]", "<clock> <cmp> «<clock>¦<iv>¦'4:05:06.7'»", "<nan> <cmp> «<nan>¦<number>¦'NaN'»",
+		"<nan> IN ('NaN', 1)", "<endless> <cmp> «<endless>¦<time>¦'infinity'¦'-infinity'»", "isfinite(«<endless>¦<time>¦<iv>»)",
+		"tsi IN ('infinity', '2024-02-29 12:34:56.789')",
 	},
 	"int4": {
 		"<int4> «+¦-¦*¦/¦%¦&¦|¦#¦<<¦>>» <int4>", "«-¦+¦~¦@» <int4>", "<number>::integer", "<bool>::integer", "<text>::integer",
 		"<json>::integer", "«length¦char_length¦octet_length¦ascii»(<text>)", "«length¦octet_length»(<bytes>)", "strpos(<text>, <text>)",
 		"position(<text> IN <text>)", "<date> - <date>", "cardinality(<array>)", "«array_length¦array_lower¦array_upper»(<array>, <small>)",
 		"(<ints>)[<small>]", "array_position(<ints>, <int4>)", "array_position(<texts>, <text>)", "jsonb_array_length(<json>)",
-		"scale(<numeric>)",
+		"scale(<numeric>)", "«length¦octet_length¦ascii»(<char>)", "«<char>¦<nan>»::integer", "array_position(ae, <mood>)",
+		"json_array_length(<rawjson>)", "di - d",
 	},
 	"int": {
 		"<int4>", "<int> «+¦-¦*¦/¦%¦&¦|¦#» <int>", "<int> «<<¦>>» <int4>", "«-¦~» <int>", "abs(<int>)", "mod(<int>, <int>)",
@@ -41,6 +48,7 @@ var forms = map[string][]string{
 		"<number>::«numeric¦numeric(5,2)¦numeric(20)¦numeric(38,10)¦numeric(3,3)»", "<text>::numeric", "<json>::numeric", "(am)[<small>]",
 		"«ln¦log¦log10»(<numeric>)", "log(<numeric>, <exact>)", "exp(«m % 50¦n¦m2¦j / 3.0¦-2000.0»)", "power(<numeric>, «<small>¦0.5¦-1.25¦j / 3.0¦17»)",
 		"«2¦100¦1.0001¦0.999¦-1.0» ^ «(m % 30)¦(n % 9)¦20000.0»",
+		"extract(«hour¦minute¦second¦milliseconds¦microseconds¦epoch¦day» FROM <clock>)",
 		"extract(<field> FROM <time>)", "extract(«epoch¦year¦month¦day¦hour¦minute¦second¦milliseconds¦decade¦century» FROM <iv>)",
 	},
 	"float": {
@@ -59,6 +67,37 @@ var forms = map[string][]string{
 		`regexp_replace(<text>, «'[a-c]'¦'\s+'¦'^.'¦'(a)(b)?'¦'\y\w'», «''¦'[\1]'», «'g'¦'gi'»)`,
 		"to_char(<time>, <template>)", "to_char(<number>, <digits>)", "<json> ->> «<text>¦<small>»", "<json> #>> <texts>", "jsonb_typeof(<json>)",
 		"jsonb_extract_path_text(<json>, 'c', <text>)", "array_to_string(<array>, <text>«¦, <text>»)", "(<texts>)[<small>]", `<text> COLLATE "C"`,
+		"<char> || «<char>¦<text>¦<int>»", "«upper¦md5¦reverse»(<char>)", "concat(<char>, «ip¦<nan>¦<endless>», <rawjson>)", "format('%s|', <char>)",
+		"«<char>¦<nan>¦<endless>¦<rawjson>¦ip¦ac¦ae»::text", "array_to_string(«ac¦ae¦ac::text[]¦ARRAY[ip]¦enum_range(e)», '|')",
+		"<rawjson> ->> «<text>¦<small>¦'a'¦'c'»", "<rawjson> #>> «<texts>¦'{}'¦'{a,0}'»", "json_typeof(<rawjson>)",
+		"json_extract_path_text(<rawjson>, 'c', «'d'¦<text>»)", "to_char(<endless>, 'YYYY')", "to_char(<nan>, '«999.9¦FM9¦S990»')",
+		"to_jsonb(«<nan>¦<endless>¦ip») #>> '{}'", "extract(«month¦dow¦day¦year¦epoch» FROM <endless>)::text", "<nan>::float8::text",
+	},
+	"char": {
+		"<any>::«char¦char(3)¦bpchar»", "<char>::«char(2)¦char(6)»", "(ac)[<small>]", "coalesce(<char>, «<text>¦'x'¦c2»)",
+		"CASE WHEN <bool> THEN <text> ELSE <char> END", "«greatest¦least¦nullif¦coalesce»(<char>, <char>)",
+	},
+	"mood": {"<text>::mood", "<char>::mood", "<mood>::text::mood", "(ae)[<small>]", "«enum_first¦enum_last»(«e¦NULL::mood»)"},
+	"clock": {
+		"<clock> «+¦-» <iv>", "<iv> + <clock>", "«<ts>¦<tz>¦<iv>¦tsi¦tzi»::time", "<clock>::«time(0)¦time(2)¦text::time»",
+		"make_time(<small>, <small>, «0¦1.5¦60»)", "(ARRAY[<ts>]::timestamp[]::time[])[1]",
+	},
+	"nan": {
+		"<nan> «+¦-¦*¦/¦%» «<nan>¦<exact>»", "<exact> «-¦/¦%» <nan>", "- <nan>", "«abs¦round¦trunc¦floor¦ceil¦sign¦sqrt¦trim_scale¦ln»(<nan>)",
+		"«round¦trunc»(<nan>, <small>)", "«div¦log»(<nan>, <nan>)", "power(«nn¦nm¦1.0», «nm¦0»)", "exp(nm)", "<nan>::numeric(5,1)", "f::numeric",
+		"«greatest¦least¦coalesce¦nullif»(<nan>, «<nan>¦<exact>»)", "(ARRAY[nm])[1]",
+	},
+	"endless": {
+		"<endless> «+¦-» <iv>", "di «+¦-» <small>", "<endless>::«date¦timestamp¦timestamptz¦timestamp(0)¦text::timestamptz¦text::date»",
+		"date_trunc('<unit>', <endless>)", "«tsi¦tzi» AT TIME ZONE <zone>", "date_bin('1 day', tsi, «ts¦tsi»)", "di + <clock>",
+		"«greatest¦least¦coalesce»(<endless>, <time>)",
+	},
+	"rawjson": {
+		"<rawjson> -> «<text>¦<small>¦'a'¦'c'»", "<rawjson> #> «<texts>¦'{}'¦'{a,-1}'»", "json_extract_path(<rawjson>, «'a'¦'c', 'd'»)",
+		"to_json(«<any>¦<char>¦<nan>¦<endless>¦<rawjson>¦ac¦ip»)", "json_strip_nulls(<rawjson>)", "«<text>¦<json>»::json",
+		"json_build_array(«¦<any>, <rawjson>¦<nan>, NULL»)", "json_build_object(«¦<scalar>, <any>, 'k', <rawjson>¦<char>, 1, <nan>, <nan>»)",
+		"array_to_json(«<array>¦am¦ARRAY[jt]»«¦, <bool>»)", "json_object(<texts>«¦, <texts>»)", "row_to_json(ROW(<any>, ROW(<rawjson>), 'a')«¦, <bool>»)",
+		"coalesce(<rawjson>, <rawjson>)", "to_json(ROW(<any>))",
 	},
 	"bytes": {"<bytes> || <bytes>", "<text>::bytea", "sha256(<bytes>)", "convert_to(<text>, 'UTF8')", "decode(encode(<bytes>, 'base64'), 'base64')"},
 	"uuid":  {"md5(<text>)::uuid"},
@@ -69,7 +108,7 @@ var forms = map[string][]string{
 	"ts": {
 		"<ts> «+¦-» <iv>", "<date> «+¦-» <iv>", "<iv> + <ts>", "<time>::«timestamp¦timestamp(0)¦timestamp(3)»", "date_trunc('<unit>', <ts>)",
 		"<tz> AT TIME ZONE <zone>", "date_bin(«'15 minutes'¦'1 day'¦'7 hours'», <ts>, <ts>)", "<time>::text::timestamp",
-		"make_timestamp(2024, 2, 28, <small>, <small>, «0¦1.5¦60»)",
+		"make_timestamp(2024, 2, 28, <small>, <small>, «0¦1.5¦60»)", "«<date>¦<ts>» «+¦-» <clock>", "<clock> + <date>",
 	},
 	"tz": {
 		"<tz> «+¦-» <iv>", "<time>::timestamptz", "date_trunc('<unit>', «<tz>¦<date>»)", "<ts> AT TIME ZONE <zone>", "to_timestamp(«m¦i¦j»)",
@@ -80,12 +119,14 @@ var forms = map[string][]string{
 	"iv": {
 		"<iv> «+¦-» <iv>", "- <iv>", "<iv> «*¦/» «<small>¦0.3¦2.5¦-1.75¦7»", "1.5 * <iv>", "<ts> - <time>", "age(<time>, <time>)",
 		"«justify_days¦justify_hours¦justify_interval»(<iv>)", "<iv>::text::interval", "make_interval(«days¦hours¦secs¦weeks» => <small>)",
-		"make_interval(<small>, <small>)",
+		"make_interval(<small>, <small>)", "<clock> - <clock>", "<clock>::interval", "tsi - ts",
 	},
 	"json": {
 		"<json> -> «<text>¦<small>¦'a'¦'c'»", "<json> #> <texts>", "<json> || <json>", "<json> - «<text>¦<small>¦<texts>»", "to_jsonb(<any>)",
 		"jsonb_build_array(<any>, <any>)", "jsonb_build_object(<scalar>, <any>, 'k', <any>)", "jsonb_strip_nulls(<json>)", "<text>::jsonb",
 		"jsonb_set(<json>, «<texts>¦'{3,0}'¦'{-9}'¦'{4,a}'¦'{bb,7}'¦'{a,x}'», <json>«¦, <bool>»)", "(<json>)[«'a'¦0¦-1¦<text>»]",
+		"<rawjson>::jsonb", "to_jsonb(«<rawjson>¦<char>¦<endless>¦ARRAY[nm]¦ARRAY[jt]¦ROW(<any>, <nan>)»)", "jsonb_build_array(<nan>, ROW(<any>))",
+		"jsonb_object(<texts>«¦, <texts>»)", "to_jsonb(<nan>) || <json>",
 	},
 	"ints": {
 		"ARRAY[<int4>, <int4>]", "<ints> || «<ints>¦<int4>¦'{7}'»", "<int4> || <ints>", "«array_append¦array_remove»(<ints>, <int4>)",
@@ -113,6 +154,9 @@ var leaves = map[string]string{
 	"iv":   "iv¦iv2¦iv¦iv2¦interval '1' month¦interval '90' day¦interval '1.5 hours'",
 	"json": `js¦js2¦js¦js2¦'{"a":1}'::jsonb¦'[1e2, "a"]'::jsonb`, "ints": "ai¦ai¦ARRAY[1, 2]¦ARRAY[]::integer[]", "texts": "at¦at¦ARRAY['a', 'c']",
 
+	"char": "c¦c2¦c¦c2¦'a'::char(3)", "mood": "e¦e2¦e¦e2¦'ok'::mood", "clock": "tm¦tm2¦tm¦time '4:05 PM'", "nan": "nn¦nm¦nn¦nm¦'nan'::numeric",
+	"endless": "di¦tsi¦tzi¦di¦tsi¦tzi¦date 'infinity'¦timestamp '-Infinity'", "rawjson": `jt¦jt¦jt¦'{"a" : [1.0, {"b":null}]}'::json`,
+
 	"small": "j¦j¦j¦0¦1¦2¦3¦(-1)¦(-2)", "cmp": "=¦<>¦<¦<=¦>¦>=",
 	"field":  "year¦month¦day¦hour¦minute¦second¦milliseconds¦microseconds¦epoch¦dow¦isodow¦doy¦week¦isoyear¦quarter¦decade¦century¦millennium",
 	"unit":   "second¦minute¦hour¦day¦week¦month¦quarter¦year¦decade¦century¦millennium¦milliseconds",
@@ -127,8 +171,10 @@ var leaves = map[string]string{
 // unions are the classes that stand for one of several others.
 var unions = map[string]string{
 	"exact": "int¦numeric", "number": "int¦numeric¦float", "time": "date¦ts¦tz", "array": "ints¦texts",
-	"scalar": "bool¦int¦numeric¦float¦text¦bytes¦uuid¦date¦ts¦tz¦iv",
-	"any":    "bool¦int¦numeric¦numeric¦float¦text¦bytes¦uuid¦date¦ts¦tz¦iv¦json¦ints¦texts",
+	"scalar": "bool¦int¦numeric¦float¦text¦bytes¦uuid¦date¦ts¦tz¦iv¦mood¦clock",
+	"any":    "bool¦int¦numeric¦numeric¦float¦text¦bytes¦uuid¦date¦ts¦tz¦iv¦json¦ints¦texts¦mood¦clock",
+	// These have values or rules that some forms for any class do not take.
+	"special": "char¦nan¦endless¦rawjson",
 }
 
 var (

@@ -66,6 +66,30 @@ var columns = []column{
 	{"ai", "integer[]", words("{}|{1}|{1,2,3}|{2,NULL}|{NULL}|{3,1,1}")},
 	{"at", "text[]", words(`{}|{a}|{a,abc}|{c,d}|{bb,-1}|{"x y",NULL,""}`)},
 	{"am", "numeric(5,2)[]", words("{}|{1,2.5}|{NULL,0.1}")},
+	{"c", "char(4)", words("|a|a b|abc|abcd|né|1| a|a\x01|ok")},
+	{"c2", "char(2)", words("|a|12|né|ok")},
+	{"ac", "char(2)[]", words(`{}|{a,ab}|{"a ",NULL}|{a}`)},
+	{"tm", "time", words("00:00|24:00|23:59:59.999999|12:00|04:05:06.7|04:05:06.07|04:05:06")},
+	{"tm2", "time(1)", words("00:00:00.05|23:59:59.96|12:00|04:05:06.7")},
+	{"e", "mood", labels},
+	{"e2", "mood", labels},
+	{"ae", "mood[]", words(`{}|{sad,ok}|{ok,NULL}|{"a, b"}|{ok}`)},
+	{"jt", "json", append(words(` { "a" : 1e2 ,"a":[ 1 ,null], "c":{"d" :"\u00e9\/", "n":null}} |`+"[1,\n2]| 1.50 "), documents...)},
+	{"nn", "numeric", words("NaN|NaN|0|1|-1.5|100")},
+	{"nm", "numeric(6,2)", words("NaN|0|1|-2.5")},
+	{"di", "date", words("infinity|-infinity|2024-02-29|1600-03-01")},
+	{"tsi", "timestamp", words("infinity|-infinity|2024-02-29 12:34:56.789|2500-12-31 18:00")},
+	{"tzi", "timestamptz", words("infinity|-infinity|2024-02-29 12:34:56.789Z|1969-12-31 23:59Z")},
+	{"ip", "inet", words("10.0.0.1|10.0.0.0/8|::1")},
+}
+
+// labels are those of the enum mood, whose order is not that of their texts.
+var labels = words("sad|ok|a, b|abc|Happy")
+
+func declaredTypes() sqlexpr.Types {
+	all := sqlexpr.Types{}
+	all.Add(sqlfunc.Enum("mood", labels))
+	return all
 }
 
 // table is a Scope with the columns above. The parts of its aggregates are further columns.
@@ -77,7 +101,7 @@ type table struct {
 var columnTypes = func() (all []sqlfunc.Type) {
 	for _, c := range columns {
 		f, _ := parse.Parse("", []byte("SELECT NULL::"+c.declared))
-		t, _ := new(sqlexpr.Binder).Type(result(f).GetTypeCast().TypeName)
+		t, _ := (&sqlexpr.Binder{Types: declaredTypes()}).Type(result(f).GetTypeCast().TypeName)
 		all = append(all, t)
 	}
 	return all
@@ -135,6 +159,7 @@ func bind(text string) bound { return bindWith(new(sqlexpr.Binder), text) }
 
 func bindWith(binder *sqlexpr.Binder, text string) bound {
 	b := bound{table: &table{Binder: binder}}
+	binder.Types = declaredTypes()
 	binder.File, b.errs = parse.Parse("test.sql", []byte("SELECT "+text))
 	b.node = result(binder.File)
 	if b.node != nil {

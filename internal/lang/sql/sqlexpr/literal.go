@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
-	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
 func (b *Binder) constant(c *ast.A_Const) sqlfunc.Value {
@@ -53,81 +52,6 @@ func (b *Binder) number(text string, at int) sqlfunc.Value {
 	return sqlfunc.Number(n)
 }
 
-// replacements has what to write for the types of PostgreSQL and of other systems that are not supported.
-var replacements = map[string]string{
-	"bpchar": "text or varchar(n)", "char": "text", "name": "text", "citext": "text", "string": "text", "xml": "text",
-	"inet": "text", "cidr": "text", "json": "jsonb", "variant": "jsonb", "map": "jsonb", "hstore": "jsonb",
-	"time": "interval or text", "timetz": "timestamptz", "datetime": "timestamp", "timestamp_ltz": "timestamptz",
-	"money": "numeric", "number": "numeric", "double": "double precision", "float64": "double precision",
-	"serial": "integer", "bigserial": "bigint", "smallserial": "smallint", "tinyint": "smallint", "long": "bigint",
-	"int64": "bigint", "bit": "boolean or bytea", "varbit": "bytea", "blob": "bytea", "bytes": "bytea", "binary": "bytea",
-}
-
-var typeNames = []string{
-	"boolean", "smallint", "integer", "bigint", "real", "numeric", "decimal", "text", "varchar", "bytea", "uuid", "date",
-	"timestamp", "timestamptz", "interval", "jsonb",
-}
-
-// unqualified returns a name without the schema pg_catalog, in which all built-in names are.
-func unqualified(list []*ast.Node) string {
-	return strings.TrimPrefix(strings.Join(parse.Names(list), "."), "pg_catalog.")
-}
-
-// Type resolves the name of a type.
-func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
-	name, at := unqualified(n.Names), int(n.Location)
-	t, ok := sqlfunc.Named(name)
-	switch {
-	case name == "varchar":
-		t = sqlfunc.Text
-	case replacements[name] != "":
-		b.Errorf(at, "use "+replacements[name], "the type %s is not supported", strings.Replace(name, "bpchar", "char(n)", 1))
-		return t, false
-	case !ok || n.Setof || n.PctType:
-		b.Errorf(at, Suggest(name, typeNames), "there is no type %s", name)
-		return t, false
-	}
-	t.Array = len(n.ArrayBounds) > 0
-	if len(n.ArrayBounds) > 1 {
-		return t, !b.report(at, pgtext.ErrDimensions)
-	}
-	if len(n.Typmods) == 0 {
-		return t, true
-	}
-	m := modifiers(n)
-	switch {
-	case name == "numeric" && len(m) <= 2:
-		t.Precision, t.Scale = m[0], append(m, 0)[1]
-		if t.Precision >= 1 && t.Precision <= decimal.MaxDigits && t.Scale >= 0 && t.Scale <= t.Precision {
-			return t, true
-		}
-		b.Errorf(at, "", "numeric needs a precision from 1 to %d, and a scale from 0 to the precision", decimal.MaxDigits)
-		return t, false
-	case name == "varchar" && len(m) == 1 && m[0] > 0:
-		t.Precision = m[0]
-	case strings.HasPrefix(name, "timestamp") && len(m) == 1 && m[0] >= 0:
-		if m[0] < 6 {
-			t.Precision, t.Scale = 6, m[0]
-		}
-	default:
-		b.Errorf(at, "write "+t.String()+" alone", "this modifier of the type %s is not supported", t)
-		return t, false
-	}
-	return t, true
-}
-
-// modifiers returns the numbers after the name of a type, with -1 for anything else.
-func modifiers(n *ast.TypeName) (all []int) {
-	for _, m := range n.Typmods {
-		if i := m.GetAConst().GetIval(); i != nil {
-			all = append(all, int(i.Ival))
-		} else {
-			all = append(all, -1)
-		}
-	}
-	return all
-}
-
 // intervalFields has the unit for each mask that the parser makes of a single field, as in interval '3' month.
 var intervalFields = map[int]string{1 << 1: "month", 1 << 2: "year", 1 << 3: "day", 1 << 10: "hour", 1 << 11: "minute", 1 << 12: "second"}
 
@@ -143,14 +67,18 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 		return b.at(at)(sqlfunc.IntervalOf(v), err)
 	}
 	t, ok := b.Type(c.TypeName)
+	_, declared := b.FindType(c.TypeName.Names)
+	if declared.isConstrained() && c.TypeName.ArrayBounds != nil {
+		return b.Errorf(at, "cast to "+t.String(), "a cast to an array of a domain that has constraints is not supported")
+	}
 	if array := c.Arg.GetAArrayExpr(); array != nil && ok && t.Array {
-		return b.typedArray(array, t, s)
+		return b.inDomain(b.typedArray(array, t, s), declared, s)
 	}
 	v := b.bind(c.Arg, s)
 	if !ok {
 		return sqlfunc.Value{}
 	}
-	return b.Cast(v, t, sqlfunc.Explicit, at)
+	return b.inDomain(b.Cast(v, t, sqlfunc.Explicit, at), declared, s)
 }
 
 func (b *Binder) array(a *ast.A_ArrayExpr, s Scope) sqlfunc.Value {
@@ -219,7 +147,7 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	if name := unqualified(c.Collname); name != "C" && name != "POSIX" && name != "default" {
 		return b.Errorf(int(c.Location), "leave it out: text is compared byte by byte", "the collation %s is not supported", name)
 	}
-	if !v.Bad() && v.Type != sqlfunc.Unknown && v.Type.Kind != sqlfunc.Text.Kind {
+	if !v.Bad() && v.Type != sqlfunc.Unknown && v.Type.Kind != sqlfunc.Text.Kind && v.Type.Kind != sqlfunc.Char.Kind {
 		return b.Errorf(int(c.Location), "", "%s has no collation", v.Type)
 	}
 	return v

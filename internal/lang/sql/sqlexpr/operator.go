@@ -138,6 +138,7 @@ func (b *Binder) between(e *ast.A_Expr, symmetric bool, s Scope) sqlfunc.Value {
 // x with each of the other items separately.
 func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	x, at := b.operand(e.Lexpr, s), int(e.Location)
+	x[0] = b.Ordered(x[0], at)
 	var items, others []operand
 	var constants, tests []sqlfunc.Value
 	for _, n := range e.Rexpr.GetList().GetItems() {
@@ -245,6 +246,11 @@ func (b *Binder) caseExpr(e *ast.CaseExpr, s Scope) sqlfunc.Value {
 	if e.Defresult != nil {
 		otherwise = b.bind(e.Defresult, s)
 	}
+	for i, r := range results { // text and char convert to each other, and the type of ELSE comes first
+		if sqlfunc.MixesCharAndText(r.Type, otherwise.Type) {
+			results[i] = b.Cast(r, otherwise.Type.Plain(), sqlfunc.Implicit, int(e.Location))
+		}
+	}
 	return b.oneOf("CASE", int(e.Location), append(results, otherwise), func(results ...sqlfunc.Value) sqlfunc.Value {
 		if slices.Contains(conditions, nil) {
 			return sqlfunc.Value{}
@@ -259,7 +265,7 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 		word = "GREATEST"
 	}
 	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value {
-		return sqlfunc.Extreme(word == "GREATEST", all...)
+		return b.Ordered(sqlfunc.Extreme(word == "GREATEST", all...), int(e.Location))
 	})
 }
 

@@ -74,7 +74,7 @@ func newJudge(t *testing.T, g generator, locale sqlfunc.Locale) *judge {
 		definitions = append(definitions, c.name+" "+c.declared)
 	}
 	script := "SET timezone = 'UTC'; SET jit = off; SET plan_cache_mode = force_generic_plan; " + each +
-		"; CREATE TABLE sample (" + strings.Join(definitions, ", ") + ");"
+		"; CREATE TYPE mood AS ENUM ('" + strings.Join(labels, "', '") + "'); CREATE TABLE sample (" + strings.Join(definitions, ", ") + ");"
 	for _, row := range j.texts {
 		script += "INSERT INTO sample VALUES (" + *row[0]
 		for _, text := range row[1:] {
@@ -121,7 +121,7 @@ func (j *judge) asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []str
 }
 
 // limits matches the errors for values that PostgreSQL has and we lack, which the reference lists.
-var limits = regexp.MustCompile(`years 1 to 9999|cannot be NaN|has a word boundary|more than 1000 digits|one dimension`)
+var limits = regexp.MustCompile(`years 1 to 9999|cannot be infinite|extract cannot take an infinite|has a word boundary|more than 1000 digits|one dimension`)
 
 func agree(got, want string) bool {
 	return got == want || isFailure(got) && (isFailure(want) || limits.MatchString(got))
@@ -207,21 +207,17 @@ func parenthesized(text string) (parts []string) {
 
 func isFailure(s string) bool { return strings.HasPrefix(s, failed) }
 
-var typeIDs = map[sqlfunc.Kind][2]uint32{
-	"bool": {16, 1000}, "int2": {21, 1005}, "int4": {23, 1007}, "int8": {20, 1016}, "float4": {700, 1021}, "float8": {701, 1022},
-	"numeric": {1700, 1231}, "text": {25, 1009}, "bytea": {17, 1001}, "uuid": {2950, 2951}, "date": {1082, 1182},
-	"timestamp": {1114, 1115}, "timestamptz": {1184, 1185}, "interval": {1186, 1187}, "jsonb": {3802, 3807},
-}
-
 func (j *judge) checkType(t *testing.T, text string, b bound) {
 	t.Helper()
 	described, err := j.conn.PgConn().Prepare(t.Context(), "", "SELECT "+text+" FROM sample", nil)
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	f, id := described.Fields[0], typeIDs[b.Value.Type.Kind][0]
-	if b.Value.Type.Array {
-		id = typeIDs[b.Value.Type.Kind][1]
+	f, id := described.Fields[0], b.Value.Type.Plain().OID()
+	if b.Value.Type.Elem().IsEnum() {
+		if err := j.conn.QueryRow(t.Context(), "SELECT $1::regtype::oid", b.Value.Type.Format()).Scan(&id); err != nil {
+			t.Fatal(err)
+		}
 	}
 	varchar := id == 25 && f.DataTypeOID == 1043 || id == 1009 && f.DataTypeOID == 1015
 	if name := sqlexpr.ColumnName(b.node); name != f.Name || id != f.DataTypeOID && !varchar {
@@ -253,7 +249,7 @@ func checkProperties(t *testing.T, text string, v sqlfunc.Value, rows *vec.Rows,
 	for i, result := range results {
 		isNull := func(id scalar.ColumnID) bool { return rows.Cols[id-1].IsNull(i) }
 		switch {
-		case failures[i] != "" && !sqlfunc.CanFail(v.X):
+		case failures[i] != "" && !sqlfunc.CanFail(v.X) && !strings.Contains(failures[i], "an infinite date"): // see CanFail
 			t.Errorf("%s fails, although it cannot: %s", text, failures[i])
 		case isFailure(result):
 		case failures[i] != "" || out.IsNull(i) != (result == null) || result != null && v.Text != nil && !sameNumber(out.Value(i), result):
@@ -298,7 +294,7 @@ func compareForms(t *testing.T, locale sqlfunc.Locale) {
 	})
 	t.Run("nested forms", func(t *testing.T) {
 		for range random {
-			j.check(t, g.expression(g.oneOf("any¦any¦bool¦text"), 2+g.IntN(2)), agree)
+			j.check(t, g.expression(g.oneOf("any¦any¦bool¦text¦special"), 2+g.IntN(2)), agree)
 		}
 	})
 	t.Run("examples", func(t *testing.T) {
@@ -368,6 +364,9 @@ ARRAY[d] ; ARRAY[iv] < ARRAY[iv2] ; ARRAY[b] ; ARRAY[js] ; ARRAY[y] ; to_jsonb(A
 10::float8 ^ -5 ; 2 ^ 0.5::float8 ; exp(1::float8) ; ln(10::float8)
 power(0.0, 0.5) ; 1.1 ^ 2000 ; 1.0 ^ 1e10 ; ln(1e-500)
 array_prepend(i, ai) ; character_length(t) ; pow(j, 2) ; log10(100::real) ; timezone('UTC', d) ; make_timestamptz(2024, j, 1, 0, 0, 0) ; jsonb_extract_path(js, 'c', 'd') ; substr(t, j, j)
+jt = jt ; greatest(jt, jt) ; nullif(jt, jt) ; jt IN ('1', '2') ; ARRAY[jt] @> ARRAY[jt] ; e = t ; e = 'nope' ; e + 1 ; d::time ; '{"a":'::json
+'"\u0000"'::jsonb ; js = '"\u0000"' ; ('"\u000' || j || '"')::jsonb ; '"\\u0000"'::jsonb ; '"\u0000"'::json ; '"\u0000"'::json::jsonb ; '"\u0000"'::json #>> '{}' ; ARRAY['"\u000' || j || '"']::text[]::jsonb[]
+'12:00 AM'::time ; '13:00 PM'::time ; '2024-02-29 04:05:06+02'::time ; '04:05Z'::time ; '23:59:60'::time ; '24:00:01'::time ; '4'::time ; ''::time ; extract(month FROM date 'infinity')
 t LIKE 'a\' ; t ~ '(' ; t ~ 'a**' ; t ~ '[b-a]' ; t ~ 'a{2,1}' ; t ~ 'a{' ; t ~ '\.' ; t ~* '[^A]' ; E'a\nb' ~ 'a.b' ; E'a\n' ~ 'a$' ; encode(repeat('a', 57)::bytea, 'base64')`
 
 // subject is a different text of a, b and c for each row.
@@ -399,6 +398,10 @@ var aggregateForms = []string{
 	"jsonb_object_agg(coalesce(<text>, ''), <any> ORDER BY id)", "mode() WITHIN GROUP (ORDER BY «<int>¦<text>¦m / 3¦ai» «¦DESC»)",
 	"percentile_disc(«0¦0.5¦0.9¦1¦NULL::float8») WITHIN GROUP (ORDER BY «<exact>¦<text>¦d» «¦DESC»)",
 	"percentile_cont(«0¦0.5¦0.9¦1») WITHIN GROUP (ORDER BY <exact> «¦DESC»)", "regr_count(j, m)",
+	"«min¦max»(«c¦e¦tm¦nn¦nm¦di¦tzi¦ae»)", "«sum¦avg»(«¦DISTINCT» «nn¦nm¦tm»)", "«variance¦stddev_pop»(«nn¦nm»)", "count(DISTINCT «c¦e¦nn¦tsi¦coalesce(c, c2)»)",
+	"array_agg(id ORDER BY «c¦e¦tm¦nn¦di» «¦DESC», id)", "array_agg(DISTINCT «e¦c»)", "mode() WITHIN GROUP (ORDER BY «e¦c¦nm»)",
+	"json_agg(«<any>¦jt¦nn¦ai¦ROW(i, t)» ORDER BY id)", "json_object_agg(coalesce(<text>, ''), «<any>¦jt» ORDER BY id)",
+	"jsonb_agg(«nn¦jt¦ROW(i, tz)» ORDER BY id)", "array_to_json(array_agg(ROW(i, tz) ORDER BY id))",
 	"«bit_and¦bit_or¦bit_xor»(«s¦i¦j¦l»)", "jsonb_agg(DISTINCT tz)",
 }
 
@@ -496,6 +499,7 @@ func reduce(t *testing.T, p sqlfunc.Part, all []value.Value) value.Value {
 var setForms = []string{
 	"unnest(«<array>¦am»)", "generate_series(j, «5¦s % 9¦l % 9»«¦, j¦, -2»)", "generate_series(«d¦ts», d + 70, «'1 mon'¦'30 days 1 hour'¦'-1 day'»)",
 	"jsonb_array_elements«¦_text»(js)", "jsonb_each«¦_text»(js)", "jsonb_object_keys(js)", "string_to_table(t, ','«¦, 'a'»)",
+	"json_array_elements«¦_text»(jt)", "json_each«¦_text»(jt)", "json_object_keys(jt)", "unnest(«ac¦ae»)",
 	"regexp_split_to_table(t, <regex>)", "regexp_matches(t, <regex>)", `regexp_matches(t, «'(\w)(b)?'¦'[A,]'», «'g'¦'gi'»)`,
 	"generate_series(tz - interval '2 days', tz + interval '2 days', «'1 day'¦'24 hours'¦'1 day 7 hours'»)",
 }

@@ -105,7 +105,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 			t.Key = nil
 		}
 	case ast.AlterTableType_AT_AlterColumnType:
-		typ, ok := r.binder.Type(def.TypeName)
+		typ, ok := r.binder.ColumnType(def.TypeName)
 		if i := r.column(t.Relation, cmd.Name, at); i >= 0 && ok {
 			t.Columns[i].Type = typ
 			r.checkCollation(t, cmd.Name, def.CollClause)

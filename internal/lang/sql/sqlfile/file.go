@@ -51,7 +51,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	parsed, errs := parse.Script(name, []byte(text))
 	r := &reader{
 		File: &File{File: parsed, Errors: errs, Skipped: map[string]int{}}, functions: functions, keepsBytes: keepsBytes,
-		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
+		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{}, types: sqlexpr.Types{},
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.readLocale()
@@ -62,6 +62,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	// A dump adds the keys of its tables after the views that read them. So a first pass completes the tables.
 	var rest []*ast.RawStmt
 	for _, s := range parsed.Statements {
+		r.at = r.skipBlank(int(s.StmtLocation))
 		if !r.definition(s.Stmt) {
 			rest = append(rest, s)
 		}
@@ -82,12 +83,14 @@ type reader struct {
 	catalog    []*sqlquery.Relation // what the current pass has declared so far
 	tableOf    map[*sqlquery.Relation]*Table
 	created    map[*ast.CreateStmt]*Table
+	types      sqlexpr.Types
+	at         int  // the offset of the current statement of the first pass
 	incomplete bool // a statement did not parse
 	isDump     bool // the file sets parameters of PostgreSQL, as those of pg_dump do
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
-	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale}
+	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale, Types: r.types}
 }
 
 func (r *reader) warnf(format string, args ...any) {
@@ -100,6 +103,9 @@ func (r *reader) errorf(at int, hint, format string, args ...any) {
 
 // definition takes a statement in the first pass. It returns true if the second pass does not need it.
 func (r *reader) definition(n *ast.Node) (done bool) {
+	if r.typeStatement(n) {
+		return true
+	}
 	switch s := n.Node.(type) {
 	case *ast.Node_VariableSetStmt:
 		if s.VariableSetStmt.Name == searchPath {
@@ -229,7 +235,7 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 
 // bindForKeys sets the ForKeys of a sink whose query has been bound.
 func (r *reader) bindForKeys(q *Query, rel *sqlquery.Relation) {
-	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, func(c sqlquery.Column) bool { return !c.Type.IsKey() }) {
+	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, func(c sqlquery.Column) bool { return !c.Type.IsEqualityKey() }) {
 		q.ForKeys = sqlquery.BindForKeys(r.newBinder(), r.catalog, rel)
 	}
 }

@@ -80,7 +80,7 @@ func skippedKind(n *ast.Node) string {
 	case *ast.Node_CreateFunctionStmt, *ast.Node_AlterFunctionStmt, *ast.Node_DoStmt, *ast.Node_RuleStmt,
 		*ast.Node_CreateTrigStmt, *ast.Node_CreateEventTrigStmt, *ast.Node_AlterEventTrigStmt:
 		return "functions, triggers and rules"
-	case *ast.Node_AlterDomainStmt:
+	case *ast.Node_AlterDomainStmt: // which the first pass has applied, if it matters
 		return skippedConstraints
 	case *ast.Node_ConstraintsSetStmt:
 		return skippedSettings

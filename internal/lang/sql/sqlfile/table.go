@@ -106,7 +106,7 @@ func (r *reader) addColumn(t *Table, def *ast.ColumnDef) {
 		typeName, c.NotNull = &ast.TypeName{Names: []*ast.Node{name}, Location: typeName.Location}, true
 	}
 	var ok bool
-	switch c.Type, ok = r.binder.Type(typeName); {
+	switch c.Type, ok = r.binder.ColumnType(typeName); {
 	case !ok:
 		t.Broken = true
 		return
@@ -216,8 +216,8 @@ func (r *reader) declareTable(t *Table) {
 // checkKeyTypes checks the primary key of a source, and removes the columns that cannot be in one.
 func (r *reader) checkKeyTypes(t *Table) {
 	for _, c := range t.Columns {
-		if i := slices.Index(t.Key, c.Name); i >= 0 && !c.Type.IsKey() {
-			r.errorf(t.keyAt, "", "the primary key of a table that is read cannot have an interval, a jsonb or an array")
+		if i := slices.Index(t.Key, c.Name); i >= 0 && !c.Type.IsEqualityKey() {
+			r.errorf(t.keyAt, "", "the primary key of a table that is read cannot have an interval, a json, a jsonb, an array or a bpchar without a length")
 			t.Key, t.Broken = slices.Delete(t.Key, i, i+1), true
 		}
 	}

@@ -29,6 +29,7 @@ type Result struct {
 func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *AdHoc {
 	q := &AdHoc{IDs: &algebra.Columns{Limit: exprs.Limit}}
 	b := &binder{Binder: exprs, ids: q.IDs, catalog: catalog, views: map[*Relation]relation{}, outermost: outermost{AdHoc: q, stmt: s}}
+	b.declareTypes()
 	r := b.computed(b.query(s, nil, nil))
 	if b.failed() {
 		return nil
@@ -38,6 +39,16 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 	}
 	q.Rows, q.Order = b.sorted(r.node, r.order)
 	return q
+}
+
+// declareTypes lets casts name the enums and the opaque types that the catalog's columns have.
+func (b *binder) declareTypes() {
+	b.Types = sqlexpr.Types{}
+	for _, r := range b.catalog {
+		for _, c := range r.Columns {
+			b.Types.Add(c.Type)
+		}
+	}
 }
 
 // outermost is the SELECT of an AdHoc. It is zero for a query of a pipeline.

@@ -134,11 +134,12 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 	case ast.JoinType_JOIN_RIGHT:
 		kind, first, second = algebra.Left, right, left
 	case ast.JoinType_JOIN_FULL:
-		kind = algebra.Full
+		kind, first.node = algebra.Full, k.withWitnesses(left, s)
 		left.allowNulls()
 	default:
 	}
 	if kind != algebra.Inner {
+		second.node = k.withWitnesses(second, s)
 		second.allowNulls()
 	}
 	result := source{single(), all}

@@ -99,6 +99,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 			if _, isBound := mentions[n]; !isBound {
 				key, expression := g.bindKey(n, targets)
 				at := k.offset(n)
+				k.Ordered(key.value, at)
 				key.at = min(cmp.Or(key.at, at), at)
 				mentions[n] = mention{key, spellingOf(expression), at}
 			}
@@ -238,7 +239,7 @@ func hideLaterTwins(targets []*target) {
 }
 
 // isOwnKey reports whether a value can be restored from its key.
-func isOwnKey(v sqlfunc.Value) bool { return v.Type.IsKey() && v.Text == nil }
+func isOwnKey(v sqlfunc.Value) bool { return v.Type.IsEqualityKey() && v.Text == nil }
 
 // key returns the key for a value, and adds it if it is new.
 func (g *grouping) key(v sqlfunc.Value, name string) *groupKey {
@@ -268,7 +269,7 @@ func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 	if g.rows != nil {
 		g.input = g.rows.steps.over(g.input)
 	}
-	equal := sqlfunc.Key(v)
+	equal := sqlfunc.EqualityKey(v)
 	if g.groupsByValue {
 		equal = v.X
 	}
@@ -281,7 +282,7 @@ func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 	if !isOwnKey(v) {
 		k.result = finish(sqlfunc.Any(v), g.call)
 	}
-	if v.Type.IsKey() || g.groupsByValue {
+	if v.Type.IsEqualityKey() || g.groupsByValue {
 		k.result.X = sqlfunc.Column(k.column.ID, name, v.Type, v.X.Type.Nullable || g.set.ID != 0).X
 	}
 	return k

@@ -54,7 +54,11 @@ func (s *scope) listOrder() []sqlfunc.SortKey {
 	for _, call := range lists {
 		for _, arg := range call.Args {
 			parse.Walk(arg, func(n *ast.Node) bool {
-				if n.GetColumnRef() != nil {
+				if row, ok := s.Row(n.GetColumnRef()); ok {
+					for _, v := range row.Values {
+						order = append(order, sortKey{Value: v})
+					}
+				} else if n.GetColumnRef() != nil {
 					order = append(order, sortKey{Value: s.Value(n, s)})
 				}
 				return n.GetSubLink() == nil

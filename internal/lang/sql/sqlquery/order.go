@@ -45,6 +45,7 @@ func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlfunc.Value) 
 	for _, n := range items {
 		by := n.GetSortBy()
 		o := sortKey{Value: bind(by.Node), descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC, at: s.offset(by.Node)}
+		o.Value = s.Ordered(o.Value, o.at)
 		if by.SortbyDir == ast.SortByDir_SORTBY_USING {
 			s.Errorf(o.at, "write ASC or DESC", "ORDER BY ... USING is not supported")
 		}
@@ -59,7 +60,7 @@ func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlfunc.Value) 
 func (s *scope) distinctOn(results relation, order []sortKey) (all []sqlfunc.Value) {
 	for _, n := range s.stmt.DistinctClause {
 		if n.GetNode() != nil { // a plain DISTINCT has one empty item
-			all = append(all, s.resultOrValue(n, results, "DISTINCT ON"))
+			all = append(all, s.Ordered(s.resultOrValue(n, results, "DISTINCT ON"), s.offset(n)))
 		}
 	}
 	missing := slices.Clone(all)
@@ -173,7 +174,7 @@ func (k *block) top(r relation, partition []sqlfunc.Value, order []sortKey, rank
 func (b *binder) keys(n *algebra.Node, values []sqlfunc.Value) (*algebra.Node, []algebra.ID) {
 	var keys []*expr
 	for _, v := range values {
-		keys = append(keys, sqlfunc.Key(v))
+		keys = append(keys, sqlfunc.EqualityKey(v))
 	}
 	n, ids := b.ids.Compute(n, "key", keys...)
 	return n, algebra.Distinct(ids...)

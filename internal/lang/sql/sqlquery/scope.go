@@ -30,6 +30,9 @@ type item struct {
 	order   []sortKey    // see inputOrder
 	scalar  bool         // a function with one result, which the item's name stands for
 	unknown bool
+	// witness is null exactly where an outer join has no row of the item. It is nil if there always is one, and may be
+	// nil if the query does not read the whole row.
+	witness *entry
 }
 
 // entry is a column that a name can refer to. Its value changes as joins and filters decide whether it can be null.
@@ -43,6 +46,9 @@ func (n names) entries() []*entry {
 	all := slices.Clone(n.columns)
 	for _, it := range n.items {
 		all = append(all, it.columns...)
+		if it.witness != nil {
+			all = append(all, it.witness)
+		}
 	}
 	return all
 }
@@ -193,7 +199,7 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 		return s.Errorf(at, cmp.Or(sqlexpr.Suggest(path[0], tables), "a subquery in FROM sees the tables before it only with LATERAL"),
 			"there is no table %s here", path[0])
 	case slices.Contains(tables, path[0]):
-		return s.Errorf(at, "list its columns, or use jsonb_build_object", "%s is a whole row, which is not supported as a value", path[0])
+		return s.Errorf(at, "list its columns, or write to_jsonb("+path[0]+")", "%s is a whole row, which can only be converted to JSON", path[0])
 	}
 	hint := sqlexpr.Suggest(path[0], columns)
 	if slices.ContainsFunc(s.stmt.TargetList, func(n *ast.Node) bool { return n.GetResTarget().Name == path[0] }) {

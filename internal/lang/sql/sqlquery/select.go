@@ -294,7 +294,7 @@ func (k *block) position(n *ast.Node, results []column, unknown bool, clause str
 func (k *block) distinct(r relation, order []sortKey) relation {
 	var positions []int
 	for i, c := range r.columns {
-		r.columns[i].Value = k.typed(c.Value, c.at)
+		r.columns[i].Value = k.Ordered(k.typed(c.Value, c.at), c.at)
 	}
 	for _, o := range order {
 		i := slices.IndexFunc(r.columns, func(c column) bool { return same(c.Value, o.Value) })

@@ -62,7 +62,10 @@ func (k *block) setOperation() relation {
 	}
 	g := &grouping{binder: k.binder, input: r.node}
 	for i, c := range r.columns {
-		r.columns[i].Value = g.key(c.Value, c.name).result
+		r.columns[i].Value = g.key(k.Ordered(c.Value, c.at), c.name).result
+	}
+	if k.failed() {
+		return r
 	}
 	left := g.call(algebra.Call{Fn: aggfunc.CountIf.Name, Args: []*expr{isLeft}}, types.Int)
 	right := g.call(algebra.Call{Fn: aggfunc.CountIf.Name, Args: []*expr{sqlfunc.Not(isLeft)}}, types.Int)

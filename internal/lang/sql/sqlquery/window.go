@@ -135,7 +135,7 @@ func (w *windows) definition(def *ast.WindowDef, visible int) *ast.WindowDef {
 func (w *windows) ordering(def *ast.WindowDef) *ordering {
 	o := &ordering{binder: w.binder, order: w.sortKeys(def.OrderClause, w.value)}
 	for _, n := range def.PartitionClause {
-		o.partition = append(o.partition, w.value(n))
+		o.partition = append(o.partition, w.Ordered(w.value(n), w.offset(n)))
 	}
 	for _, known := range w.all {
 		if slices.EqualFunc(known.partition, o.partition, same) && slices.EqualFunc(known.order, o.order, func(a, b sortKey) bool {

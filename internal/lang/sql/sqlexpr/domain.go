@@ -1,0 +1,67 @@
+package sqlexpr
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+)
+
+// A column of a domain has the base type, and its source has checked the constraints. A cast to a domain checks them here.
+
+// isConstrained reports whether d is a domain with constraints. d may be nil.
+func (d *DeclaredType) isConstrained() bool {
+	return d != nil && (d.NotNull || len(d.Checks) > 0 || d.Base.isConstrained())
+}
+
+// inDomain returns a value that fails where it violates a constraint of d, which may be nil.
+func (b *Binder) inDomain(v sqlfunc.Value, d *DeclaredType, s Scope) sqlfunc.Value {
+	if v.Bad() || !d.isConstrained() {
+		return v
+	}
+	if slices.Contains(b.checking, d) {
+		return b.Errorf(int(d.Checks[0].Location), "", "a constraint of this domain casts to the domain itself")
+	}
+	v = b.inDomain(v, d.Base, s)
+	b.checking = append(b.checking, d)
+	defer func() { b.checking = b.checking[:len(b.checking)-1] }()
+	subject := v
+	if d.NotNull && !v.Bad() {
+		v = failingIf(sqlfunc.IsNull(v.X), v, "the value is null, and its domain is declared NOT NULL")
+	}
+	for _, check := range d.Checks {
+		holds := b.condition(check.RawExpr, &domainScope{Scope: s, binder: b, value: subject}, "CHECK")
+		if anyBad(v, holds) {
+			return sqlfunc.Value{}
+		}
+		v = failingIf(sqlfunc.Not(holds.X), v, "the value violates the CHECK constraint "+check.Conname+" of its domain")
+	}
+	return v
+}
+
+func failingIf(condition *scalar.Expr, v sqlfunc.Value, message string) sqlfunc.Value {
+	v.X = sqlfunc.If(condition, sqlfunc.Fail(message, v.X.Type.Type), v.X)
+	if v.Text != nil {
+		v.Text = sqlfunc.If(condition, sqlfunc.Fail(message, v.Text.Type.Type), v.Text)
+	}
+	return v
+}
+
+// domainScope is the scope of a domain's CHECK, whose only name is VALUE.
+type domainScope struct {
+	Scope
+	binder *Binder
+	value  sqlfunc.Value
+}
+
+func (s *domainScope) Column(ref *ast.ColumnRef) sqlfunc.Value {
+	if !slices.Equal(parse.Names(ref.Fields), []string{"value"}) {
+		return s.binder.Errorf(int(ref.Location), "", "the CHECK of a domain can refer only to VALUE")
+	}
+	return s.value
+}
+
+func (*domainScope) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value { return v }

@@ -1,0 +1,123 @@
+package sqlexpr
+
+import (
+	"fmt"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// There is no type of rows. A whole row can be an argument of the functions that build JSON, and becomes JSON at once.
+
+// Row is the row of a table or a subquery in FROM.
+type Row struct {
+	Names  []string
+	Values []sqlfunc.Value
+	// Present is false where an outer join has found no row. It is nil if there always is one.
+	Present *scalar.Expr
+}
+
+// RowScope is a Scope that has whole rows.
+type RowScope interface {
+	// Row returns the row that t or t.* refers to. ok is false if the name means a column, or nothing.
+	Row(ref *ast.ColumnRef) (_ Row, ok bool)
+}
+
+// rowTypes has the type to which each function converts a row.
+var rowTypes = map[string]sqlfunc.Type{
+	"to_json": sqlfunc.JSON, "row_to_json": sqlfunc.JSON, "array_to_json": sqlfunc.JSON, "json_build_array": sqlfunc.JSON,
+	"json_build_object": sqlfunc.JSON, "json_agg": sqlfunc.JSON, "json_object_agg": sqlfunc.JSON,
+	"to_jsonb": sqlfunc.JSONB, "jsonb_build_array": sqlfunc.JSONB, "jsonb_build_object": sqlfunc.JSONB,
+	"jsonb_agg": sqlfunc.JSONB, "jsonb_object_agg": sqlfunc.JSONB,
+}
+
+// MayTakeRows reports whether a whole row can be an argument of a call.
+func MayTakeRows(call *ast.FuncCall) bool {
+	_, ok := rowTypes[FuncName(call)]
+	return ok || FuncName(call) == "array_agg"
+}
+
+// arguments binds those of a call. hasRow reports whether one of them is a whole row.
+func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, hasRow bool) {
+	t, takesRows := rowTypes[FuncName(call)]
+	if inherited, ok := b.arraysOfRows[call]; ok {
+		t, takesRows = inherited, true
+	}
+	if !takesRows {
+		return b.bindAll(call.Args, s), false
+	}
+	for _, n := range call.Args {
+		if inner := n.GetFuncCall(); inner != nil && FuncName(inner) == "array_agg" {
+			if b.arraysOfRows == nil {
+				b.arraysOfRows = map[*ast.FuncCall]sqlfunc.Type{}
+			}
+			b.arraysOfRows[inner] = t
+		}
+		if row, ok := b.row(n, t, s); ok {
+			all, hasRow = append(all, b.rowJSON(row, t, false, position(n))), true
+		} else {
+			all = append(all, b.bind(n, s))
+		}
+	}
+	return all, hasRow
+}
+
+// row binds t, t.* or ROW(…). The rows within it become values of the type t.
+func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
+	if rows, hasRows := s.(RowScope); hasRows && n.GetColumnRef() != nil {
+		return rows.Row(n.GetColumnRef())
+	}
+	for _, arg := range n.GetRowExpr().GetArgs() {
+		fields := arg.GetColumnRef().GetFields()
+		switch inner, isRow := b.row(arg, t, s); {
+		case !isRow:
+			row.Values = append(row.Values, known(b.bind(arg, s)))
+		case fields != nil && fields[len(fields)-1].GetAStar() != nil:
+			row.Values = append(row.Values, inner.Values...)
+		default:
+			row.Values = append(row.Values, b.rowJSON(inner, t, false, position(arg)))
+		}
+	}
+	for i := range row.Values {
+		row.Names = append(row.Names, fmt.Sprint("f", i+1))
+	}
+	return row, n.GetRowExpr() != nil
+}
+
+func (b *Binder) rowJSON(row Row, t sqlfunc.Type, breaks bool, at int) sqlfunc.Value {
+	members := make([]sqlfunc.Value, len(row.Values))
+	for i, v := range row.Values {
+		members[i] = b.Call("to_"+t.Name(), at, v)
+	}
+	if anyBad(members...) {
+		return sqlfunc.Value{}
+	}
+	v := sqlfunc.RowJSON(t, row.Names, members, breaks)
+	if row.Present == nil {
+		return v
+	}
+	return IfValue(row.Present, v, sqlfunc.Null(t))
+}
+
+func (b *Binder) rowToJSON(call *ast.FuncCall, s Scope) sqlfunc.Value {
+	at := int(call.Location)
+	var row Row
+	ok := len(call.Args) == 1 || len(call.Args) == 2
+	if ok {
+		row, ok = b.row(call.Args[0], sqlfunc.JSON, s)
+	}
+	if !ok {
+		return b.Call("row_to_json", at, b.bindAll(call.Args, s)...) // which says what is wrong
+	}
+	plain := b.rowJSON(row, sqlfunc.JSON, false, at)
+	if len(call.Args) == 1 {
+		return plain
+	}
+	choice := b.bind(call.Args[1], s)
+	if anyBad(plain, choice) {
+		return sqlfunc.Value{}
+	}
+	return b.at(at)(sqlfunc.Pretty(choice, b.rowJSON(row, sqlfunc.JSON, true, at), plain))
+}
