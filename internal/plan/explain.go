@@ -56,7 +56,9 @@ func (p *Plan) Explain(shards int) Explanation {
 	}
 	for _, e := range p.Exchanges {
 		placed(e)
-		x.stage("exchange "+e.Name, e.explain(shards))
+		if !HoldsFailures(e.Name) {
+			x.stage("exchange "+e.Name, e.explain(shards))
+		}
 	}
 	placed(nil)
 	for _, s := range p.Sinks {
@@ -145,9 +147,14 @@ func (p *Plan) explainStates(x *Explanation) {
 		case *Fold:
 			x.keep("state "+kind.State.Schema.Name, keptText(&kind.State.Schema, ""))
 		case *Process:
-			kind.explainStates(x)
+			if !HoldsFailures(e.Name) {
+				kind.explainStates(x)
+			}
 		case *Shuffle, *Lookup:
 		}
+	}
+	if slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool { return HoldsFailures(e.Name) }) {
+		x.keep("states *"+FailuresSuffix, "each row that fails a view, until it is corrected or deleted")
 	}
 	for _, c := range p.Copies {
 		x.keep("copy "+c.Schema.Name, c.explain())

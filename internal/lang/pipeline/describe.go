@@ -71,7 +71,8 @@ func (p *Pipeline) lines(computed Description) []string {
 			lines = append(lines, "  read to its present end before other sources begin")
 		}
 		if s.FailsViews {
-			lines = append(lines, "  a changing row on which a query fails makes its views unreadable, unless it feeds a sink")
+			lines = append(lines, "  a changing row on which a query fails only fails its views; other bad records stop the pipeline")
+			continue
 		}
 		lines = append(lines, "  "+[...]string{
 			plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected",

@@ -89,8 +89,3 @@ func splitCount(val []byte) (count int64, description []byte) {
 	r := enc.NewReader(val)
 	return int64(r.Uvarint()), r.Rest()
 }
-
-// DescribeRetention implements plan.RetentionDescriber.
-func (*operator) DescribeRetention() (waiting, output string) {
-	return "each failing row, until it is corrected or deleted", ""
-}

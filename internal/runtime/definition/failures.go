@@ -51,7 +51,8 @@ func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resol
 	}
 	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		errors.New("on_bad_record is no longer 'fail_view', and only the cluster's slots know whether a row is failing"),
-		"undo the change, or stop the pipeline and run `tridentd migrate FILE`, or declare a migration")
+		"undo the change, or stop the pipeline and run `tridentd migrate FILE`; to have the next start do that, "+
+			"declare `"+c.Plan.SpellMigration(new(c.migrationOf(plandiff.Decisions{Accept: true})))+"`")
 }
 
 // endedFailures names the failure states whose rows the new pipeline would neither report nor recompute.
