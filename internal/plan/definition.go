@@ -142,7 +142,7 @@ const (
 	HistorySuffix = ".history" // earlier versions of a table's rows
 	IndexSuffix   = ".index"   // the ordered rows of an operator's keys
 	InputsSuffix  = ".inputs"  // the rows received from updating streams
-	CopiesSuffix  = ".copies"  // how often the rows of a view occur
+	CopiesSuffix  = ".copies"  // how often the rows of a view, or of a table without a key, occur
 	SeenSuffix    = ".seen"    // the values that count_distinct has counted
 
 	// FailuresSuffix names the rows on which the steps before an operator fail. No user's state has a name of three

@@ -118,6 +118,8 @@ type Node struct {
 	Time  ID     `json:",omitempty"`
 	Name  string `json:",omitempty"`
 	Alias string `json:",omitempty"` // of a Table, for people
+	// Duplicates says that the rows of a Table change although it has no Keys.
+	Duplicates bool `json:",omitempty"`
 
 	Settings
 

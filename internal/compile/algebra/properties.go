@@ -114,7 +114,7 @@ func (n *Node) eventTime(lookups bool) ID {
 func (n *Node) AppendOnly() bool {
 	switch {
 	case n.Op == Table:
-		return len(n.Keys) == 0
+		return len(n.Keys) == 0 && !n.Duplicates
 	case n.Op == Shared:
 		return n.Appends
 	case n.Op == View:

@@ -230,6 +230,9 @@ func (k *classifier) table(n *algebra.Node) *class {
 			names[len(names)-1] = n.Column(id).Name
 		}
 	}
+	if n.Duplicates {
+		names = append(names, "duplicates")
+	}
 	c := k.class(n, nil, n.Name, names)
 	for i, column := range n.Into {
 		for e := range n.Exprs[i].Nodes() {

@@ -25,8 +25,15 @@ type Latest struct {
 	KeyWithoutValue bool `json:",omitempty"`
 	// Captured is true if the records are the change events of a database.
 	Captured bool `json:",omitempty"`
+	// Duplicates is true for a database table without a key. Key is then CopyKey, and the inputs have no KeyExprs.
+	Duplicates bool `json:",omitempty"`
 	// AdvancesWatermark makes captured rows count for the watermark of their source, because later operators go by it.
 	AdvancesWatermark bool `json:",omitempty"`
+}
+
+// CopyKey returns the key of a table with Duplicates: a digest of the row, and the number of its copy, from 1.
+func CopyKey() []types.Field {
+	return []types.Field{{Name: "_row", Type: types.Bytes.NotNull()}, {Name: "_copy", Type: types.Int.NotNull()}}
 }
 
 // Mirrored reports whether a table of change events keeps a private copy of the database's table.

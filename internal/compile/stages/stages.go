@@ -342,7 +342,9 @@ func (x *Operator) assignSlots(slot int) int {
 	if x.FiltersDistinct || x.Relayed {
 		slot++
 	}
-	if l, ok := x.Node.(*rel.Latest); ok && l.Captured {
+	if l, ok := x.Node.(*rel.Latest); ok && l.Captured && l.Duplicates {
+		slot += plan.KeylessExchanges - 1
+	} else if ok && l.Captured {
 		slot += plan.CaptureExchanges - 1
 		if l.Mirrored() {
 			slot++

@@ -12,7 +12,7 @@ const longestWait = 60 * 60 * 1000
 // Precedes reports whether p is certainly before q. They may come from different keys and partitions. logStart is the
 // time at which the current log has started, as Progress.LogStart returns it, or 0.
 func Precedes(p, q Position, logStart int64) bool {
-	if !p.hasCommit() || !q.hasCommit() {
+	if !p.HasCommit() || !q.HasCommit() {
 		return precedesWithoutCommit(p, q)
 	}
 	switch pIsOld, qIsOld := p.Time < logStart, q.Time < logStart; {
@@ -28,7 +28,7 @@ func Precedes(p, q Position, logStart int64) bool {
 
 // Overtaken is like Precedes, but needs commit positions. Only those tell a late event from a repeated one.
 func Overtaken(p, q Position, logStart int64) bool {
-	return p.hasCommit() && q.hasCommit() && !p.Same(q) && Precedes(p, q, logStart)
+	return p.HasCommit() && q.HasCommit() && !p.Same(q) && Precedes(p, q, logStart)
 }
 
 // precedesWithoutCommit orders by the basic fields. Sequence numbers restart when a database is restored and clocks can
@@ -55,15 +55,15 @@ type Change struct {
 func Superseded(c, last Change, arrival Arrival, logStart int64) bool {
 	p, q, snapshot := c.At, last.At, c.Op == OpSnapshot || last.Op == OpSnapshot
 	switch {
-	case p.hasCommit() && q.hasCommit():
+	case p.HasCommit() && q.HasCommit():
 		// A change that is ahead in its own partition starts no new log, even if last has an earlier time.
 		overtaken := p.Time <= q.Time || arrival == Ahead && Precedes(p, q, logStart)
 		return compare(p, q) < 0 && (arrival == Behind || !snapshot && overtaken)
 	case snapshot: // a transaction that was open during a snapshot follows it with lower LSNs
 		return false
 	case p.LSN == 0 || q.LSN == 0:
-		return p.hasCommit() && p.File != 0 && q.File != 0 && precedesWithoutCommit(p, q)
-	case !p.hasCommit():
+		return p.HasCommit() && p.File != 0 && q.File != 0 && precedesWithoutCommit(p, q)
+	case !p.HasCommit():
 		return precedesWithoutCommit(p, q)
 	case p.Commit[0] <= q.LSN: // the first commit after p.Commit is that of c, so last did not commit before it
 		return precedesWithoutCommit(p, q) || p.Time < q.Time
@@ -93,10 +93,10 @@ type Progress struct {
 
 // Advance returns the progress after an event at p, and how the event has arrived.
 func (g Progress) Advance(p Position) (Progress, Arrival) {
-	if !p.hasCommit() {
+	if !p.HasCommit() {
 		return g, Ahead
 	}
-	back := g.last.hasCommit() && compare(p, g.last) < 0
+	back := g.last.HasCommit() && compare(p, g.last) < 0
 	switch {
 	case p.Snapshot && back && p.Time > max(g.changed, g.snapshot):
 		return g, Reread
@@ -104,7 +104,7 @@ func (g Progress) Advance(p Position) (Progress, Arrival) {
 		return g, Behind
 	case p.Snapshot:
 		g.snapshot = max(g.snapshot, p.Time)
-		if !g.last.hasCommit() || g.last.Snapshot {
+		if !g.last.HasCommit() || g.last.Snapshot {
 			g.last = p
 		}
 		return g, Ahead

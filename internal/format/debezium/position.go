@@ -33,7 +33,20 @@ func (p Position) Basic() Position {
 	return Position{LSN: p.LSN, File: p.File, Offset: p.Offset, Time: p.Time}
 }
 
-func (p Position) hasCommit() bool { return p.Commit != [2]int64{} }
+// HasCommit reports whether the position in the commit order is known.
+func (p Position) HasCommit() bool { return p.Commit != [2]int64{} }
+
+// IsInLog reports whether more than the time is known.
+func (p Position) IsInLog() bool { return p.LSN != 0 || p.File != 0 || p.HasCommit() }
+
+// SameSnapshot reports whether two rows were read by one snapshot. Some versions of Debezium give each row its own time.
+// Only a binlog can stand still between two snapshots, and its connector gives all rows of a table one time.
+func (p Position) SameSnapshot(q Position) bool {
+	if p.File == 0 {
+		p.Time = q.Time
+	}
+	return p == q
+}
 
 // Unique reports whether no other change of the same row can have this position.
 func (p Position) Unique() bool { return p.LSN != 0 || p.Step != 0 }
@@ -41,7 +54,7 @@ func (p Position) Unique() bool { return p.LSN != 0 || p.Step != 0 }
 // Same reports whether p and q can belong to one event. A connector that repeats an event may report another Commit for
 // it in PostgreSQL, and a stored position may lack that field.
 func (p Position) Same(q Position) bool {
-	return p.Basic() == q.Basic() && (p.LSN != 0 || !p.hasCommit() || !q.hasCommit() || compare(p, q) == 0)
+	return p.Basic() == q.Basic() && (p.LSN != 0 || !p.HasCommit() || !q.HasCommit() || compare(p, q) == 0)
 }
 
 // SameTransaction reports whether p and q belong to one transaction, by the best evidence that both have.
@@ -49,7 +62,7 @@ func (p Position) SameTransaction(q Position) bool {
 	switch {
 	case p.Tx != 0 && q.Tx != 0:
 		return p.Tx == q.Tx && p.Server == q.Server
-	case p.hasCommit() && q.hasCommit():
+	case p.HasCommit() && q.HasCommit():
 		return p.Commit == q.Commit
 	}
 	return p.Time == q.Time

@@ -82,7 +82,7 @@ func (s *Source) position(op Op) Position {
 		// MongoDB's cluster time is a second and ord. If ts_ms is the wall time, it may be in another second.
 		p.Commit = [2]int64{p.Time / 1000, s.int(srcOrd)}
 	}
-	if op == OpSnapshot && !p.hasCommit() {
+	if op == OpSnapshot && !p.HasCommit() {
 		return p.Basic()
 	}
 	p.Snapshot = op == OpSnapshot

@@ -102,12 +102,6 @@ func (b *reader) readDebezium(s *Source, dir string) {
 	if i := slices.IndexFunc(d.Types, func(t Type) bool { return t.Name == catalog.OpField }); i >= 0 {
 		b.Add(d.Types[i].At, "remove it", "%s names the operation of a change event, and is a string", catalog.OpField)
 	}
-	for _, t := range d.Types {
-		if _, inKey := catalog.KeyPath(t.Name); !inKey && strings.Contains(t.Name, ".") {
-			b.Add(t.At, "name the column itself, without after.; parse_json reads a JSON column",
-				"%s is not a column of a table", t.Name)
-		}
-	}
 	switch format := n.Get("format"); {
 	case format.Str() != "avro":
 		if r := n.Get("registry"); r != nil {
@@ -119,6 +113,21 @@ func (b *reader) readDebezium(s *Source, dir string) {
 		b.Add(format.At, "registry: {url: http://127.0.0.1:8081}", "source %s: Avro events need a registry", s.Name)
 	default:
 		d.Schema = b.schema("avro", n, d.at, dir, "source "+s.Name)
+	}
+}
+
+// checkChangeColumns refuses the types of nested fields in change events. In SQL, a dot is part of a column's name.
+func (b *reader) checkChangeColumns() {
+	for _, s := range b.d.Sources {
+		if s.Decode.Changes == nil || s.SQLColumns != nil {
+			continue
+		}
+		for _, t := range s.Decode.Types {
+			if _, inKey := catalog.KeyPath(t.Name); !inKey && strings.Contains(t.Name, ".") {
+				b.Add(t.At, "name the column itself, without after.; parse_json reads a JSON column",
+					"%s is not a column of a table", t.Name)
+			}
+		}
 	}
 }
 

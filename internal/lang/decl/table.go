@@ -52,6 +52,8 @@ type Table struct {
 	Fields   *setting.Node // nil if they are not listed
 	History  *setting.Node // nil for none
 	TTL      TTL
+	// Duplicates is set for a table in SQL that follows the changes of a database, and has no Key.
+	Duplicates bool
 }
 
 func (b *reader) table(name string, n, settings *setting.Node) *Table {
@@ -101,6 +103,9 @@ func (t *Table) Named() []string {
 // Text returns the table's part of plan text.
 func (t *Table) Text() string {
 	text := "latest by " + ExpressionsText(t.Key)
+	if t.Duplicates {
+		text = "rows with duplicates"
+	}
 	if t.Fields != nil {
 		text += "; fields " + strings.Join(t.Fields.Texts(), ", ")
 	}

@@ -14,6 +14,9 @@ import (
 // NewTable returns the operator of a table of latest values, which embeds x.
 func NewTable(t *decl.Table, x rel.Exchange) *rel.Latest {
 	l := &rel.Latest{Exchange: x, KeyWithoutValue: true}
+	if t.Duplicates {
+		l.Duplicates, l.Key = true, rel.CopyKey()
+	}
 	for _, k := range t.Key {
 		l.KeyTexts = append(l.KeyTexts, k.Node.Text)
 	}

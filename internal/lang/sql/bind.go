@@ -110,7 +110,7 @@ func (s *script) addChangesInput(q *query, e *bind.Env) {
 	b.AddEventsInput(q.changes.operator.(*rel.Events), c.Key, e, e.Exit(q.label()), c.Settings.KeyAt)
 }
 
-// addSource adds a source and, if it has a primary key, the table of its latest rows.
+// addSource adds a source and, if its rows change, the table that holds them.
 func (s *script) addSource(d *decl.Source, t *sqlfile.Table) lower.Table {
 	source := s.binder.NewSource(d)
 	table := lower.Table{Node: source.Scan, Columns: map[string]rel.Column{}}
@@ -121,7 +121,7 @@ func (s *script) addSource(d *decl.Source, t *sqlfile.Table) lower.Table {
 		}
 		// Windows must go by the value that queries see.
 		table.Time = table.Columns[column.Name]
-		if x := sqlquery.Converted(column, table.Time.ID); x.Op != scalar.Column && t.Key == nil {
+		if x := sqlquery.Converted(column, table.Time.ID); x.Op != scalar.Column && !t.Changes() {
 			source.ComputeTime(x)
 			table.Time = source.Scan.Columns.Find(source.Scan.Time).Column
 		}

@@ -43,17 +43,17 @@ func (s *script) checkStateNames() {
 			owners[schema.Name]++
 		}
 	}
-	check := func(name string, at, own int) {
-		if n, _ := relname.Parse(name); owners[name] > own {
+	check := func(name string, at int, isStored bool) {
+		if n, _ := relname.Parse(name); isStored && owners[name] > 1 || !isStored && owners[name] > 0 {
 			s.Add(s.pos(at), "declare one of them under another name",
 				"%s is also the name of a state that %s needs", name, n.Schema)
 		}
 	}
 	for _, t := range s.content.Tables {
-		check(t.Name, t.At, min(len(t.Key), 1))
+		check(t.Name, t.At, t.Changes())
 	}
 	for _, v := range s.content.Views {
-		check(v.Name, v.At, 1)
+		check(v.Name, v.At, true)
 	}
 }
 

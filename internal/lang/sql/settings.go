@@ -56,7 +56,8 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 		}
 	}
 	s.checkPurpose()
-	g.Child("sources").Required = false // checkPurpose has reported it
+	g.Child("states").Item.Child("latest").Child("key").Required = false // a table can have duplicates instead
+	g.Child("sources").Required = false                                  // checkPurpose has reported it
 	n := s.reading(&setting.Reader{Reporter: s.Reporter, Env: env}, root)(g, "the file", diag.Pos{})
 	nameInputs(n)
 	return n
@@ -73,7 +74,7 @@ func allowAnyName(g *setting.Field) {
 
 // checkPurpose checks that the pipeline reads and does something.
 func (s *script) checkPurpose() {
-	keyed := slices.ContainsFunc(s.content.Tables, func(t *sqlfile.Table) bool { return t.Key != nil })
+	keyed := slices.ContainsFunc(s.content.Tables, func(t *sqlfile.Table) bool { return t.Changes() })
 	switch {
 	case s.Failed():
 	case len(s.content.Tables) == 0:

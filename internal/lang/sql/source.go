@@ -3,7 +3,9 @@ package sql
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/decl"
@@ -26,12 +28,15 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 		group(c, entry, []string{c.Name}), group(of, entry, nil, "decode", "time"),
 		group(of.Child("time"), entry, []string{"time"}, "field", "expr"),
 	}, formatGroups(of, entry, "decode", format.Text)...)
-	if t.Key != nil {
+	if t.Changes() {
 		table := root.below(t.At, "states", t.Name, "latest")
 		groups = append(groups, group(decl.LatestField(), table, nil, "from", "key", "fields", "history"))
 		implyTable(table, t)
 	}
 	s.route(t.Options, []string{"connector", "format", sqlfile.EventTime}, groups...)
+	if t.Duplicates {
+		s.checkKeyless(t, root.find("states", t.Name, "latest"))
+	}
 	switch v, timed := s.single(t.Options, sqlfile.EventTime); {
 	case t.Time != "":
 		entry.below(v.At, "time", "field").imply(t.Time)
@@ -43,7 +48,7 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 		entry.children = slices.DeleteFunc(entry.children, func(c *option) bool { return c.key == "time" })
 	}
 	if format.Text == "debezium" {
-		s.describeChanges(entry, t, format.At)
+		describeChanges(entry, t, format.At)
 	}
 	if format.Text != "string" && format.Text != "bytes" {
 		if format.Text != "debezium" && c.Name != "postgres" { // a database always sends the offset
@@ -66,7 +71,9 @@ func implyTable(table *option, t *sqlfile.Table) {
 		fields = append(fields, c.Name)
 	}
 	table.below(t.At, "from").imply(t.Name)
-	table.below(t.At, "key").imply(key...)
+	if key != nil {
+		table.below(t.At, "key").imply(key...)
+	}
 	if fields != nil {
 		table.below(t.At, "fields").imply(fields...)
 	}
@@ -105,11 +112,9 @@ func declareTypes(entry *option, t *sqlfile.Table) {
 }
 
 // describeChanges completes the settings of a source of change events.
-func (s *script) describeChanges(entry *option, t *sqlfile.Table, at int) {
+func describeChanges(entry *option, t *sqlfile.Table, at int) {
 	var dates []string
-	events := t.Key == nil && !t.Broken
 	for _, c := range t.Columns {
-		events = events && c.Name != catalog.OpField
 		if c.Type.Is(sqlfunc.Date) {
 			dates = append(dates, c.Name)
 		}
@@ -117,9 +122,28 @@ func (s *script) describeChanges(entry *option, t *sqlfile.Table, at int) {
 	if dates != nil {
 		entry.below(at, "decode", "debezium", "dates").imply(dates...)
 	}
-	if events {
-		s.Add(s.pos(t.At), "declare that of the source's table; to read the events themselves, add the column _op text",
-			"%s has change events, so it needs a PRIMARY KEY", t.Name)
+}
+
+// checkKeyless refuses what a table that follows changes can do only with a primary key. table holds its settings.
+func (s *script) checkKeyless(t *sqlfile.Table, table *option) {
+	const hint = "declare the table's PRIMARY KEY; to read the events themselves, add the column _op text"
+	for _, o := range t.Options {
+		flattens := o.Path[len(o.Path)-1] == "flattened" && o.Values[0].Text != "false"
+		if flattens {
+			s.Add(s.pos(o.At), hint, "%s has no primary key, so it needs whole old rows, which flattened events lack", t.Name)
+		} else if table.find(o.Path[0]) != nil && o.Path[0] != "fields" && o.Path[0] != "from" {
+			s.Add(s.pos(o.At), hint, "%s needs a primary key, and %s has none", o.Name(), t.Name)
+			table.children = slices.DeleteFunc(table.children, func(c *option) bool { return c.key == o.Path[0] })
+		}
+	}
+	for _, c := range t.Columns {
+		switch {
+		case catalog.IsProperty(c.Name):
+			s.Add(s.pos(c.At), hint, "%s has no primary key, so its rows are known by their values, and no old row has %s",
+				t.Name, c.Name)
+		case types.Index(rel.CopyKey(), c.Name) >= 0:
+			s.Add(s.pos(c.At), hint, "the column name %s is reserved in a table without a primary key", c.Name)
+		}
 	}
 }
 
@@ -129,12 +153,13 @@ func (s *script) declareColumns(d *decl.Declaration) {
 		t := s.table(source.Name)
 		for _, c := range t.Columns {
 			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
-				Name: c.Name, Type: c.Type, Stored: t.Key != nil,
+				Name: c.Name, Type: c.Type, Stored: t.Changes(),
 			})
 		}
 	}
 	for _, t := range d.Tables {
 		source := d.Source(t.Name)
+		t.Duplicates = s.table(t.Name).Duplicates
 		for _, x := range t.Key {
 			source.Named = append(source.Named, x.Parsed.Fields()...)
 		}

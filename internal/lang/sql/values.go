@@ -18,6 +18,9 @@ func (s *script) describeValues(pl *plan.Plan) {
 		format := s.binder.Catalog.Sources[t.Name].Format
 		part := &pl.Definition.Sources[slices.IndexFunc(pl.Definition.Sources, func(p plan.Part) bool { return p.Name == t.Name })]
 		part.Settings = append(part.Settings, storedTypes(t)...)
+		if t.Duplicates { // no release that misread values had such tables
+			continue
+		}
 		if slices.Contains(s.binder.Kept.Outdated, plan.OutdatedSource(t.Name)) {
 			part.Settings = append(part.Settings, plan.MisreadSetting)
 			continue
@@ -38,7 +41,7 @@ func (s *script) describeValues(pl *plan.Plan) {
 // storedTypes returns the settings that say to which types a table converts its values before it stores them. They are
 // optional, because the definitions of release 5435f998 lack them, and a new column is a difference of its own.
 func storedTypes(t *sqlfile.Table) (all []plan.Setting) {
-	if t.Key == nil {
+	if !t.Changes() {
 		return nil
 	}
 	for _, c := range t.Columns {

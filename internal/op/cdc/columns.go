@@ -15,7 +15,7 @@ import (
 type ColumnSender struct {
 	Sender
 	Table        string
-	Keys, Values []*vec.Column
+	Keys, Values []*vec.Column // a table without a key has no Keys
 	KeyTexts     []string      // the columns of the key as the user has written them
 	RemoveReads  []*vec.Column // the columns that the condition for removing rows reads
 	// AppendKey appends row i of a column as column k of the table's key.
@@ -64,7 +64,13 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Bloc
 		default:
 			e.Time = Nanos(b.Records[i].Timestamp)
 		}
-		if err := s.sendRow(tc, d, i, &e); err != nil {
+		var err error
+		if len(s.Keys) == 0 {
+			err = s.sendCopies(tc, d, i, &e, b.Records[i].Key != nil)
+		} else {
+			err = s.sendRow(tc, d, i, &e)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -152,6 +158,11 @@ func (s *ColumnSender) encodeOldRow(d *decode.Changes, e *debezium.Event) []byte
 	if !slices.ContainsFunc(old, func(v value.Value) bool { return !v.IsNull() }) {
 		return nil
 	}
+	return s.encodeValues(d, old)
+}
+
+// encodeValues encodes the Values of an old row.
+func (s *ColumnSender) encodeValues(d *decode.Changes, old []value.Value) []byte {
 	s.oldRow = slices.Grow(s.oldRow[:0], 1) // not nil, even without columns
 	for _, c := range s.Values {
 		var converted [1]*vec.Column // nil stands for null

@@ -26,6 +26,8 @@
 // A table with a history, or with a condition that removes rows, needs more than the rows that users see. Its operator
 // keeps a private mirror of the database's table, and feeds an ordinary table in one more exchange.
 //
+// A table without a key has exchanges and states of its own: see [InstallKeyless].
+//
 // # Stored layout
 //
 // Besides its rows, a table has the three states of [Schemas].

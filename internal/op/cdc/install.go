@@ -115,7 +115,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	l.rows = e.OwnState()
 	e.Kind = &plan.Process{
 		State: &plan.State{Schema: l.Positions, Clock: clock}, Output: l.rows,
-		NewOperator: func() plan.Operator { return &table{layout: l, rules: l.newRules()} },
+		NewOperator: func() plan.Operator { return &table{shard: shard{layout: l}, rules: l.newRules()} },
 	}
 	return all
 }

@@ -175,14 +175,18 @@ func (o *logReader) arrive(e *Event) error {
 		return nil
 	}
 	o.logStart = before.LogStart(e.Position, o.logStart)
-	o.c.Warn(plan.Warning{
-		Subject: "table " + o.name + ", log position",
+	o.c.Warn(newLogWarning(o.name, e))
+	return o.broadcast(&notice{turn: e.turn, at: debezium.Position{Time: o.logStart}})
+}
+
+func newLogWarning(table string, e *Event) plan.Warning {
+	return plan.Warning{
+		Subject: "table " + table + ", log position",
 		Text: fmt.Sprintf("the database's log position goes back at offset %d of %v while its time advances, "+
 			"as after a restore or a binlog reset; the events are applied as those of a new log",
 			e.Origin.Offset, e.Origin.Partition),
 		Remedy: "if the database has lost changes, truncate and refill its table, or rebuild this one from a new snapshot",
-	})
-	return o.broadcast(&notice{turn: e.turn, at: debezium.Position{Time: o.logStart}})
+	}
 }
 
 // request has a key fetched for the mover.

@@ -12,42 +12,17 @@ import (
 
 // table is the operator that applies events to their keys. The rows are its output.
 type table struct {
-	*layout
+	shard
 	rules
-
-	// These describe the current shard.
-	timeline
-	common       []byte // see header
-	storedHeader []byte // its key
-	dirty        bool   // the header has changed
 
 	entry entry
 	event Event
 	val   []byte
 }
 
-// BeginShard implements plan.Segmenting. A shard has no timer of its own.
-func (o *table) BeginShard(c *plan.KeyContext, load plan.ShardLoad) (_ []byte, wake int64, _ error) {
-	o.c, o.storedHeader = c, o.headerKey(c.Shard, load.Shards)
-	b, err := found(c.Node(o.storedHeader))
-	if err != nil {
-		return nil, plan.NoWake, err
-	}
-	h, err := readHeader(b)
-	o.timeline, o.common, o.dirty = timeline{start: h.horizon}, h.common, false
-	return nil, plan.NoWake, err
-}
-
-// EndShard implements plan.Segmenting.
-func (o *table) EndShard(c *plan.KeyContext) int64 {
-	if o.dirty {
-		c.PutNode(o.storedHeader, (&header{*o.end(), o.common}).append(nil))
-	}
-	return plan.NoWake
-}
-
 // Key implements plan.Operator. The empty key, which comes first, takes the batch's notices.
 func (o *table) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	o.c = c
 	if len(key) == 0 {
 		return nil, false, o.notify(deltas)
 	}
@@ -76,23 +51,6 @@ func (o *table) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []b
 		o.common, o.dirty = bytes.Clone(o.val), true
 	}
 	return o.val, !bytes.Equal(o.val, o.common), nil
-}
-
-// notify takes the batch's notices. A truncate concerns every row of the shard.
-func (o *table) notify(deltas [][]byte) error {
-	truncates := false
-	for _, d := range deltas {
-		truncate, err := o.add(d)
-		if err != nil {
-			return err
-		}
-		truncates = truncates || truncate
-	}
-	o.dirty = true
-	if truncates {
-		return o.c.Output.(plan.SweepOutput).Sweep()
-	}
-	return nil
 }
 
 // apply applies the events of a key and the batch's notices in their turns. The arrivals follow the events.

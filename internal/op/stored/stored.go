@@ -179,7 +179,9 @@ func CaptureOptions(l *rel.Latest) cdc.Options {
 
 func latestStates(l *rel.Latest) (s States) {
 	s.Rows = state.Schema{Name: l.State.Name, Kind: "rows", Key: types.StateColumns(l.Key), Values: types.StateColumns(l.Values)}
-	if l.Captured {
+	if l.Captured && l.Duplicates {
+		s.Capture = cdc.KeylessSchemas(s.Rows)
+	} else if l.Captured {
 		s.Capture = CaptureOptions(l).Schemas(s.Rows)
 	}
 	switch {
@@ -285,6 +287,9 @@ func TopN(x *stages.Operator, t *rel.TopN) topn.Operator {
 
 // Capture returns the exchanges of a table of change events, of which e is the last.
 func Capture(e *plan.Exchange, x *stages.Operator, l *rel.Latest) []*plan.Exchange {
+	if l.Duplicates {
+		return cdc.InstallKeyless(e, x.Slot)
+	}
 	all := cdc.Install(e, x.Slot, CaptureOptions(l))
 	for _, st := range cdc.EventTimeStates(all) {
 		st.TimeSources = x.TimeSources

@@ -91,6 +91,9 @@ func newCapture(at site, d *stages.Step) *captureStep {
 				return at.t.appendKeyAs(dst, c, i, to.Key[k].Type.Type)
 			},
 		}
+		if l.Duplicates {
+			s.sender.Slot = to.Slot - 1
+		}
 		for _, k := range d.Input.KeyExprs { // the front end allows only plain columns
 			s.sender.Keys = append(s.sender.Keys, at.f.column(k.Column))
 		}

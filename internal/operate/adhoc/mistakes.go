@@ -60,9 +60,10 @@ func (c *Catalog) hintFor(m *parse.Error) string {
 		if t.Unreadable != "" || !declared && strings.ContainsRune(t.Name, '.') {
 			continue
 		}
-		names = append(names, t.Name)
-		if t.Name != strings.ToLower(t.Name) && !strings.ContainsRune(t.Name, '.') || strings.ContainsRune(t.Name, '-') {
-			names[len(names)-1] = `"` + t.Name + `"`
+		if declared {
+			names = append(names, sqlquery.Spelling(t.Name))
+		} else {
+			names = append(names, parse.Identifier(t.Name))
 		}
 	}
 	slices.Sort(names)

@@ -2,11 +2,14 @@ package parse
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 	"github.com/sqlc-dev/oliphant/parser"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
 const (
@@ -146,4 +149,14 @@ func (s statement) checkLimits(budget *int) *Error {
 func IsReserved(word string) bool {
 	tokens, err := scan(word)
 	return err == nil && len(tokens) == 1 && tokens[0].reserved
+}
+
+var plainName = regexp.MustCompile(`^[a-z_][a-z0-9_]*$`)
+
+// Identifier returns a name as a statement must have it, which is in quotes unless it is a plain word in lower case.
+func Identifier(name string) string {
+	if plainName.MatchString(name) && !IsReserved(name) {
+		return name
+	}
+	return relname.Quote(name)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -207,10 +208,16 @@ func (r *reader) declareTable(t *Table) {
 	} else {
 		r.checkKeyTypes(t)
 		r.eventTime(t)
+		t.Duplicates = t.Key == nil && hasChanges(t.Options) && !slices.ContainsFunc(t.Columns, isColumn(catalog.OpField))
 	}
 	if _, ok := r.declare(t.Relation); ok && !t.sink {
 		r.Tables = append(r.Tables, t)
 	}
+}
+
+// hasChanges reports whether the records of a source are the changes of a database table.
+func hasChanges(options []Option) bool {
+	return slices.ContainsFunc(options, func(o Option) bool { return o.Name() == "format" && o.Values[0].Text == "debezium" })
 }
 
 // checkKeyTypes checks the primary key of a source, and removes the columns that cannot be in one.

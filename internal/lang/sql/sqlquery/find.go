@@ -3,10 +3,12 @@ package sqlquery
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
@@ -33,10 +35,23 @@ func withName(catalog []*Relation, name string) *Relation {
 
 // Written returns a name as a statement has it, for messages.
 func Written(v *ast.RangeVar) string {
-	if v.Schemaname == "" {
-		return v.Relname
+	name := v.Relname
+	if strings.Contains(name, ".") {
+		name = relname.Quote(name)
 	}
-	return v.Schemaname + "." + v.Relname
+	if v.Schemaname == "" {
+		return name
+	}
+	return v.Schemaname + "." + name
+}
+
+// Spelling returns how a query names the table or the view with a state name.
+func Spelling(name string) string {
+	n, _ := relname.Parse(name)
+	if n.Schema == relname.Public {
+		return parse.Identifier(n.Name)
+	}
+	return parse.Identifier(n.Schema) + "." + parse.Identifier(n.Name)
 }
 
 // lookUp returns the relation that a name in FROM refers to, or nil.

@@ -40,6 +40,8 @@ type Relation struct {
 	Columns []Column
 	Key     []string // the primary key of a table or a sink
 	Time    string   // the column of a table that holds the event time
+	// Duplicates is set for a table whose rows change although it has no Key.
+	Duplicates bool
 
 	Select       *ast.SelectStmt // nil for a table
 	Aliases      []string        // rename the first results
@@ -53,6 +55,9 @@ type Relation struct {
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
 }
+
+// Changes reports whether the rows of a table can be replaced and deleted. Otherwise it is an append-only stream.
+func (r *Relation) Changes() bool { return len(r.Key) > 0 || r.Duplicates }
 
 // Query is a bound query.
 type Query struct {
@@ -320,11 +325,11 @@ func (b *binder) copyOf(r relation) relation {
 
 // table returns the rows of a table, converted to their declared types.
 func (b *binder) table(t *Relation, alias string) relation {
-	r := relation{node: &algebra.Node{Op: algebra.Table, Name: t.Name, Alias: alias}}
+	r := relation{node: &algebra.Node{Op: algebra.Table, Name: t.Name, Alias: alias, Duplicates: t.Duplicates}}
 	for _, c := range t.Columns {
 		into := b.ids.New(c.Name, c.Type.Column())
 		x := Converted(c, into.ID)
-		timed := c.Name == t.Time && len(t.Key) == 0
+		timed := c.Name == t.Time && !t.Changes()
 		checked := timed || slices.Contains(t.Key, c.Name) // the source rejects a record without it
 		if c.NotNull && !checked {
 			x = sqlfunc.Coalesce(x, sqlfunc.Fail("column "+c.Name+" of "+t.Name+" is null, and is declared NOT NULL", into.Type))

@@ -1,0 +1,195 @@
+package sql
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+)
+
+const keylessFile = `
+CREATE TABLE tags (post int, tag text) WITH (connector = 'file', paths = 't', format = 'debezium');
+CREATE MATERIALIZED VIEW uses AS SELECT coalesce(tag, 'null') AS tag, count(*) AS n FROM tags GROUP BY 1;`
+
+func pipelineOf(t *testing.T, text string) *engine.Pipeline {
+	t.Helper()
+	p, err := Parse("p.sql", []byte(text), pipeline.Options{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return engine.Wrap(pl)
+}
+
+// usesAfter returns the rows of the view uses as text, or the error.
+func usesAfter(t *testing.T, in ...enginetest.Input) string {
+	t.Helper()
+	r, err := enginetest.Try(t, pipelineOf(t, keylessFile), in...)
+	if err != nil {
+		return err.Error()
+	}
+	uses := map[string]int64{}
+	for tag, row := range enginetest.State[string, struct{ N int64 }](r, "uses") {
+		uses[tag] = row.N
+	}
+	return fmt.Sprint(uses)
+}
+
+// change returns an event of PostgreSQL. Each transaction has a hundred LSNs, and an empty tag is an absent row.
+func change(op, before, after string, lsn int) string {
+	row := func(tag string) string {
+		switch tag {
+		case "":
+			return "null"
+		case "null":
+			return `{"post":1,"tag":null}`
+		}
+		return fmt.Sprintf(`{"post":1,"tag":%q}`, tag)
+	}
+	sequence := fmt.Sprintf(`\"%d\"`, lsn-lsn%100)
+	if op == "r" {
+		sequence = "null"
+	}
+	return fmt.Sprintf(`{"op":%q,"before":%s,"after":%s,"source":{"connector":"postgresql","schema":"public","table":"tags",`+
+		`"sequence":"[%s,\"%d\"]","lsn":%[5]d,"txId":%d,"ts_ms":%[6]d}}`, op, row(before), row(after), sequence, lsn, lsn/100)
+}
+
+func TestTableWithoutKey(t *testing.T) {
+	insert := func(tag string, lsn int) string { return change("c", "", tag, lsn) }
+	remove := func(tag string, lsn int) string { return change("d", tag, "", lsn) }
+	read := func(tag string, lsn int) string { return change("r", "", tag, lsn) }
+	copied := []string{insert("a", 101), insert("a", 201), insert("b", 201), insert("a", 201)}
+	for name, tc := range map[string]struct {
+		events []string
+		want   string
+	}{
+		"a delete removes one copy":     {[]string{insert("a", 101), insert("a", 102), remove("a", 201)}, "map[a:1]"},
+		"null is a value":               {[]string{insert("null", 101), change("u", "null", "b", 201)}, "map[b:1]"},
+		"the rows of a COPY":            {copied, "map[a:3 b:1]"},
+		"and their repetition":          {slices.Concat(copied, copied), "map[a:3 b:1]"},
+		"after an interruption":         {slices.Concat(copied[:3], copied), "map[a:3 b:1]"},
+		"the last delete is repeated":   {append(copied[:2:2], remove("a", 301), remove("a", 301)), "map[a:1]"},
+		"a snapshot that starts again":  {[]string{read("a", 150), read("a", 250), read("a", 250), read("b", 250)}, "map[a:2 b:1]"},
+		"a snapshot after changes":      {append(copied[:2:2], read("a", 350), insert("a", 401)), "map[a:2]"},
+		"a delete of an unknown row":    {[]string{remove("a", 101), insert("a", 201)}, "map[a:1]"},
+		"an update without its old row": {[]string{insert("a", 101), change("u", "", "b", 201)}, "REPLICA IDENTITY FULL"},
+		"a delete with only a key":      {[]string{insert("a", 101), remove("null", 201)}, "REPLICA IDENTITY FULL"},
+		"an unchanged large value": {
+			[]string{insert("a", 101), strings.Replace(change("u", "a", "__debezium_unavailable_value", 201), `1,"tag":"_`, `2,"tag":"_`, 1)},
+			"map[a:1]",
+		},
+		"events without positions": {
+			[]string{`{"op":"c","after":{"tag":"a"}}`, `{"op":"t"}`, `{"op":"c","after":{"tag":"b"}}`, `{"op":"c","after":{"tag":"b"}}`},
+			"map[b:2]",
+		},
+	} {
+		var single []enginetest.Input
+		for _, e := range tc.events {
+			single = append(single, enginetest.Input{"tags": {e}})
+		}
+		later := enginetest.Input{}.At(enginetest.Clock.Add(48 * time.Hour))
+		for _, in := range [][]enginetest.Input{{{"tags": tc.events}}, append(single, later)} {
+			if got := usesAfter(t, in...); !strings.Contains(got, tc.want) {
+				t.Errorf("%s, in %d batches: %s, want %s", name, len(in), got, tc.want)
+			}
+		}
+	}
+}
+
+// keylessLog is the log of a database table with random changes.
+type keylessLog struct {
+	rows   map[string]int64
+	events []string
+	tags   []string // of each event's row; empty for a truncate
+}
+
+func (l *keylessLog) add(op, before, after string, lsn int) {
+	l.events, l.tags = append(l.events, change(op, before, after, lsn)), append(l.tags, before+after)
+	l.rows[before]--
+	l.rows[after]++
+	maps.DeleteFunc(l.rows, func(tag string, n int64) bool { return tag == "" || n == 0 || op == "t" })
+}
+
+// newKeylessLog draws a snapshot and some transactions. With splitUpdates an update is a delete and an insert, as for a
+// column of the record's key.
+func newKeylessLog(rng *rand.Rand, transactions int, truncates, splitUpdates bool) *keylessLog {
+	l := &keylessLog{rows: map[string]int64{}}
+	draw := func() string { return []string{"a", "b", "c", "null"}[rng.IntN(4)] }
+	for range rng.IntN(8) {
+		l.add("r", "", draw(), 150)
+	}
+	for lsn := 201; lsn < 200+100*transactions; lsn += []int{1, 100}[rng.IntN(2)] {
+		switch tag, kind := draw(), rng.IntN(20); {
+		case kind == 0 && truncates:
+			l.add("t", "", "", lsn)
+		case kind < 7 || l.rows[tag] == 0:
+			l.add("c", "", tag, lsn)
+			l.add("c", "", draw(), lsn)
+		case kind < 15:
+			l.add("d", tag, "", lsn)
+		case splitUpdates:
+			l.add("d", tag, "", lsn)
+			l.add("c", "", draw(), lsn)
+		default:
+			l.add("u", tag, draw(), lsn)
+		}
+	}
+	return l
+}
+
+// deliver returns the batches in which the partitions arrive. Each advances at its own pace.
+func deliver(rng *rand.Rand, partitions [][]string) (batches []enginetest.Input) {
+	for slices.ContainsFunc(partitions, func(p []string) bool { return len(p) > 0 }) {
+		in := enginetest.Input{}
+		for i, p := range partitions {
+			n := min(len(p), rng.IntN(3+10*i)+max(1-len(batches), 0))
+			in[fmt.Sprint("tags/", i)], partitions[i] = p[:n], p[n:]
+		}
+		batches = append(batches, in)
+	}
+	return batches
+}
+
+func TestTableWithoutKeyFollowsItsDatabase(t *testing.T) {
+	for seed := range uint64(12) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		check := func(layout string, l *keylessLog, partitions ...[]string) {
+			if got, want := usesAfter(t, deliver(rng, partitions)...), fmt.Sprint(l.rows); got != want {
+				t.Errorf("seed %d, %s: %s, want %s", seed, layout, got, want)
+			}
+		}
+
+		l := newKeylessLog(rng, 30, true, false)
+		stop := 20 + rng.IntN(len(l.events)-20)
+		check("one partition and a restart", l, slices.Concat(l.events[:stop], l.events[10+rng.IntN(7):]))
+
+		// A truncate is exact only if it is not overtaken by many changes of one row.
+		for _, l := range []*keylessLog{newKeylessLog(rng, 40, false, false), newKeylessLog(rng, 6, true, false)} {
+			scattered := make([][]string, 3)
+			for _, e := range l.events {
+				p := rng.IntN(len(scattered))
+				scattered[p] = append(scattered[p], e)
+			}
+			check("records without keys", l, scattered...)
+		}
+
+		l = newKeylessLog(rng, 30, false, true)
+		keyed := make([][]string, 2)
+		for i, e := range l.events {
+			p := int(l.tags[i][0]) % len(keyed)
+			keyed[p] = append(keyed[p], enginetest.Record(batch.Record{Key: []byte(`{"post":1}`), Value: []byte(e)}))
+		}
+		check("records with keys", l, keyed...)
+	}
+}
