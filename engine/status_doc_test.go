@@ -27,6 +27,7 @@ func TestStatusTypesDocumentEveryMember(t *testing.T) {
 		Metrics{},
 		Rejections{},
 		OpenWindows{},
+		FailedView{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}

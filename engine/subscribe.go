@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -50,9 +49,7 @@ func (r *Reader[K, V]) subscribe(ctx context.Context, yield func(Delta[K, V]) bo
 		return readError(r.schema.Name, errors.New("a subscription cannot have a limit or a snapshot"))
 	}
 	stored := r.stored()
-	w, err := r.h.run.Watch(run.WatchOptions{
-		State: r.schema.Name, From: stored.from, To: stored.to, EveryCommit: query.MayFail(run.PlanOf(r.h.run), r.schema.Name),
-	})
+	w, err := r.h.run.Watch(run.WatchOptions{State: r.schema.Name, From: stored.from, To: stored.to})
 	if err != nil {
 		return err
 	}

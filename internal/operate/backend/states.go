@@ -172,7 +172,6 @@ func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (s
 	feed := &changeFeed{limit: limit}
 	err := b.withView(ctx, b.findStored, sel, func(v view) (err error) {
 		o := run.WatchOptions{State: sel.State, MaxBytes: watchBytes}
-		o.EveryCommit = query.MayFail(run.PlanOf(b.h.Supervisor()), sel.State)
 		o.From, o.To = v.Bounds()
 		feed.view = v
 		feed.watcher, err = b.h.Supervisor().Watch(o)

@@ -23,8 +23,6 @@ type WatchOptions struct {
 	From, To []byte // encoded keys with From <= key < To; nil is no bound
 	// MaxBytes limits the memory for changes that have not been taken. Beyond it, the next Update is a Reset.
 	MaxBytes int
-	// EveryCommit asks for an Update also after a batch that has not changed the state.
-	EveryCommit bool
 }
 
 // Update is what has changed between the previous Update's snapshot and this one's. It may cover several batches.
@@ -46,8 +44,10 @@ type Watcher struct {
 	o     WatchOptions
 	feed  *feed
 	store *Store
-	wake  chan struct{}         // receives after each commit, and when the store closes
-	held  *pebblestate.Snapshot // of the last Update
+	// mayFail reports whether, under the current plan, a batch can make the state unreadable without changing it.
+	mayFail func() bool
+	wake    chan struct{}         // receives after each commit, and when the store closes
+	held    *pebblestate.Snapshot // of the last Update
 
 	// feed.mu guards the remaining fields.
 	at      batch.Txid // of the last Update
@@ -78,6 +78,7 @@ type feed struct {
 func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
 	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
+	w.mayFail = func() bool { return query.MayFail(PlanOf(s), o.State) }
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
 	s.feed.mu.Unlock()
@@ -179,7 +180,7 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 // term. Changes that have not been taken by then are not reported.
 func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	w.release()
-	changed := func() bool { return w.lost || len(w.pending) > 0 || w.o.EveryCommit && w.seen > w.at }
+	changed := func() bool { return w.lost || len(w.pending) > 0 || w.seen > w.at && w.mayFail() }
 	if err := w.await(ctx, changed); err != nil {
 		return nil, err
 	}
@@ -221,7 +222,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 }
 
 // NextReadable is Next for a reader of results. It returns the error of query.Readable instead of an update, and skips
-// the updates of WatchOptions.EveryCommit that change nothing.
+// the empty updates that Next has for a view that can fail.
 func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
 	for {
 		u, err := w.Next(ctx)
@@ -233,7 +234,7 @@ func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
 			w.release()
 			return nil, err
 		}
-		if u.Reset || len(u.Keys)+len(u.Dropped) > 0 || !w.o.EveryCommit {
+		if u.Reset || len(u.Keys)+len(u.Dropped) > 0 {
 			return u, nil
 		}
 	}
