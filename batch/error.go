@@ -56,6 +56,8 @@ const (
 	CodeIncompleteTransaction Code = "incomplete_transaction" // a source database's transaction can never be complete
 	CodeColumnMissing         Code = "column_missing"         // change events lack a column that earlier ones had
 	CodeViewFailed            Code = "view_failed"            // a view can't be read, because its query fails on a row
+	CodeChangesMissed         Code = "changes_missed"         // changes of a source database were or may have been missed
+	CodeLoading               Code = "loading"                // a table that a read needs is still being copied
 
 	CodeSinkAhead   Code = "sink_ahead"   // a sink's destination holds a batch that the store has neither committed nor recorded
 	CodeSinkBehind  Code = "sink_behind"  // a sink's destination lacks output that the store recorded as written

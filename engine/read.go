@@ -102,7 +102,7 @@ func ReadState[K comparable, V any](ctx context.Context, h *Handle, name string)
 // the pipeline's states, so every name gives an empty map.
 func ReadSnapshot[K comparable, V any](ctx context.Context, snap *pebblestate.Snapshot, name string) (map[K]V, error) {
 	if snap.Txid() == 0 {
-		return map[K]V{}, nil
+		return map[K]V{}, query.Readable(ctx, snap, name)
 	}
 	return readAll[K, V](ctx, snap, name, nil)
 }

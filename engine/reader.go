@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -190,6 +191,9 @@ func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Sna
 			return err
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
+	}
+	if err := query.CheckLoaded(run.PlanOf(r.h.run), snap, r.schema.Name); err != nil {
+		return err
 	}
 	if err := query.Readable(ctx, snap, r.schema.Name); err != nil {
 		return err

@@ -35,6 +35,7 @@ type stateRows struct {
 	// neverCloses is true for count windows of changing rows.
 	neverCloses bool
 	captured    *captured // nil unless it is a table of Capture
+	replicated  bool      // it is a table of Replicate
 }
 
 // Span is a window. A time window is [Start, End), in UTC. A count window holds the values [First, Limit) of its key,

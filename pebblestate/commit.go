@@ -24,6 +24,7 @@ type Commit struct {
 	Sets      []*state.WriteSet       // a state's set at most once
 	Schemas   []state.Schema          // of states that are new, or whose schema changes
 	Statics   []StaticTable           // contents that this batch is the first to use
+	Input     []Input                 // the kept input that the batch has read
 	// Keep also stores the sets with the ledger entry, for DB.Changes.
 	Keep bool
 
@@ -224,6 +225,11 @@ func (w *writer) putEntry(c *Commit) error {
 	}
 	for i := range c.Statics {
 		if err := w.putStatic(&c.Statics[i]); err != nil {
+			return err
+		}
+	}
+	for i := range c.Input {
+		if err := w.putInput(&c.Input[i]); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 // The first byte of every key. docs/internals/format.md describes what follows.
 const (
+	kindInput     = 0x00 // see input.go
 	kindMeta      = 0x01 // name
 	kindState     = 0x02 // state's name
 	kindPosition  = 0x03 // source, topic, partition

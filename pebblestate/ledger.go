@@ -26,12 +26,16 @@ func (db *DB) Ledger() (first, last batch.Txid) {
 	return db.rec.trimmed + 1, last
 }
 
-// LedgerBytes returns the disk space of the entries from a txid onwards and of their kept changes. Data that is only in
-// memory and the write-ahead log is not counted.
+// LedgerBytes returns the disk space of the entries from a txid onwards and of their kept changes and input. Data that
+// is only in memory and the write-ahead log is not counted.
 func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 	err = db.background(func() error {
-		for _, kind := range ledgerKinds {
-			n, err := pebbleOf(db).EstimateDiskUsage(txidKey(kind, from), []byte{kind + 1})
+		_, spans, err := db.ledgerSpans(context.Background(), from)
+		if err != nil {
+			return err
+		}
+		for _, span := range spans {
+			n, err := pebbleOf(db).EstimateDiskUsage(span[0], span[1])
 			if err != nil {
 				return err
 			}
@@ -42,8 +46,8 @@ func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 	return total, err
 }
 
-// TrimLedger removes the ledger entries below keepFrom and their kept changes. keepFrom may be at most the last
-// committed txid. Removed batches can no longer be replayed or verified. The disk space is reclaimed later, or by
+// TrimLedger removes the ledger entries below keepFrom and their kept changes and input. keepFrom may be at most the
+// last committed txid. Removed batches can no longer be replayed or verified. The disk space is reclaimed later, or by
 // CompactLedger.
 func (db *DB) TrimLedger(ctx context.Context, keepFrom batch.Txid) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
@@ -56,8 +60,12 @@ func (db *DB) TrimLedger(ctx context.Context, keepFrom batch.Txid) error {
 			return func() {}, nil
 		}
 		trimmed := keepFrom - 1
-		for _, kind := range ledgerKinds {
-			if err := w.b.DeleteRange([]byte{kind}, txidKey(kind, keepFrom), nil); err != nil {
+		spans, _, err := db.ledgerSpans(ctx, keepFrom)
+		if err != nil {
+			return nil, err
+		}
+		for _, span := range spans {
+			if err := w.b.DeleteRange(span[0], span[1], nil); err != nil {
 				return nil, err
 			}
 		}
@@ -72,8 +80,12 @@ func (db *DB) CompactLedger(ctx context.Context) error {
 	keepFrom := db.rec.trimmed + 1
 	db.writing.Unlock()
 	return db.background(func() error {
-		for _, kind := range ledgerKinds {
-			if err := pebbleOf(db).Compact(ctx, []byte{kind}, txidKey(kind, keepFrom), false); err != nil {
+		spans, _, err := db.ledgerSpans(ctx, keepFrom)
+		if err != nil {
+			return err
+		}
+		for _, span := range spans {
+			if err := pebbleOf(db).Compact(ctx, span[0], span[1], false); err != nil {
 				return err
 			}
 		}

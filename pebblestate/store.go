@@ -112,11 +112,22 @@ func (s store) Admit(ctx context.Context, positions []batch.Position) error {
 }
 
 func (s store) Record(ctx context.Context, e txstate.Entry) error {
-	return s.write(ctx, func(w *writer) (func(), error) {
-		rec := &s.db.rec
+	return s.db.RecordWithInput(ctx, e, nil)
+}
+
+// RecordWithInput is txstate.Store.Record for a batch with kept input, whose segments it stores in the same write. It is
+// for this module's own use.
+func (db *DB) RecordWithInput(ctx context.Context, e txstate.Entry, input []Input) error {
+	return store{db}.write(ctx, func(w *writer) (func(), error) {
+		rec := &db.rec
 		w.txid = e.Txid
 		if err := txstate.CheckRecord(rec.epoch, rec.committed.txid, rec.recorded, &e); err != nil {
 			return nil, err
+		}
+		for i := range input {
+			if err := w.putSegments(&input[i]); err != nil {
+				return nil, err
+			}
 		}
 		return func() {
 			if i := int(e.Txid - rec.committed.txid - 1); i < len(rec.recorded) {

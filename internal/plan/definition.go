@@ -154,6 +154,8 @@ const (
 	LogSuffix       = ".log"       // the progress of each partition
 	MovesSuffix     = ".moves"     // key changes of which only one event has arrived
 	MirrorSuffix    = ".mirror"    // the database's rows, if the table has a history or removes some
+
+	LoadSuffix = ".load" // the columns with which a table has been copied from its database
 )
 
 // HoldsFailures reports whether the named state or exchange holds failing rows. See package failing.

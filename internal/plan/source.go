@@ -19,6 +19,8 @@ type Source struct {
 	Framing emitter.Framing
 	// Open returns the emitter that reads the records.
 	Open func(env Env) (emitter.Emitter, error)
+	// Received is set for a source that cannot reread. Open then fails, and package runtime/inbox has its emitter.
+	Received *Received
 	// NewTask creates a task, which processes the records of one partition.
 	NewTask func() Task
 	// Results is set only in a plan from a Deriver. The source's records are then the stored results of that exchange.

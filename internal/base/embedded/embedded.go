@@ -37,6 +37,8 @@ var functions = map[string]string{
 	"savepoint create":  "admin.CreateSavepoint",
 	"savepoint restore": "admin.Restore",
 	"abandon":           "admin.Abandon",
+	"resync":            "admin.Resync",
+	"detach":            "admin.Detach",
 	"repair":            "admin.Repair",
 	"offsets reset":     "admin.ResetOffsets",
 }

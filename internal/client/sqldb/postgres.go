@@ -71,6 +71,24 @@ func ParsePostgres(url, passwordFile string) (*pgx.ConnConfig, error) {
 	return cfg, nil
 }
 
+// PostgresSession returns the configuration of one connection that is not pooled. It reads the password's file.
+func PostgresSession(url, passwordFile string) (*pgconn.Config, error) {
+	cfg, err := ParsePostgres(url, passwordFile)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.ConnectTimeout == 0 {
+		cfg.ConnectTimeout = connectTimeout
+	}
+	if cfg.RuntimeParams["application_name"] == "" {
+		cfg.RuntimeParams["application_name"] = "tridentd"
+	}
+	if passwordFile != "" {
+		cfg.Password, err = readPassword(passwordFile)
+	}
+	return &cfg.Config, err
+}
+
 // hasPassword tells whether a readable URL or string of settings holds a password.
 func hasPassword(url string) bool {
 	if u, err := neturl.Parse(url); err == nil && u.Scheme != "" {

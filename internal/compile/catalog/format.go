@@ -42,6 +42,9 @@ type Format struct {
 	// Changes decodes the records instead if they are the change events of a database. The encoding is BySchema.
 	Changes NewChangeDecoder
 
+	// Replicated says that the records are those of a plan.Received source. Its table's own task decodes them.
+	Replicated bool
+
 	// Key says how the keys of records become the fields "_key.NAME"; nil if they are not decoded.
 	Key *Format
 	// SkipTombstones drops records with a null value, except for the tables that they delete rows of.

@@ -27,6 +27,8 @@ type Latest struct {
 	Captured bool `json:",omitempty"`
 	// Duplicates is true for a database table without a key. Key is then CopyKey, and the inputs have no KeyExprs.
 	Duplicates bool `json:",omitempty"`
+	// Replicated is true if the records are those of a plan.Received source. The only input is then a Scan.
+	Replicated bool `json:",omitempty"`
 	// AdvancesWatermark makes captured rows count for the watermark of their source, because later operators go by it.
 	AdvancesWatermark bool `json:",omitempty"`
 }
@@ -57,5 +59,5 @@ func (l *Latest) derive(d *Deriver) Properties {
 }
 
 func (l *Latest) text(p *printer) string {
-	return p.flag("of change events", l.Captured) + p.duration("history", l.History)
+	return p.flag("of change events", l.Captured) + p.flag("replicated", l.Replicated) + p.duration("history", l.History)
 }

@@ -350,6 +350,9 @@ func (x *Operator) assignSlots(slot int) int {
 			slot++
 		}
 	}
+	if l, ok := x.Node.(*rel.Latest); ok && l.Replicated {
+		slot++
+	}
 	x.Slot = slot
 	if _, ok := x.Node.(*rel.Dedup); ok {
 		slot++

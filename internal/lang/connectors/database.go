@@ -37,7 +37,7 @@ func init() {
 		Settings: append(PostgresConnection(false), tableStateSettings()...),
 		New:      newTableState,
 	})
-	builtinTraits["postgres"] = Traits{Rows: AsColumns, Bytes: true}
+	builtinTraits["postgres"] = Traits{Replicates: true, Rows: AsColumns, Bytes: true}
 
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "sqlite",

@@ -25,6 +25,8 @@ type Traits struct {
 	CSV bool
 	// Decode, if set, returns the source's default for the setting decode.
 	Decode func(settings connector.Value) string
+	// Replicates says that the source delivers the changes of a database's table, in a format of its own.
+	Replicates bool
 	// Rows is the form in which the sink takes rows.
 	Rows rowForm
 	// Bytes says that the sink's columns can hold binary data.

@@ -106,6 +106,7 @@ func (b *reader) decode(n *setting.Node, what string) Decode {
 var encodings = map[string]catalog.Encoding{
 	"json": catalog.JSON, "csv": catalog.CSV, "string": catalog.String, "bytes": catalog.Bytes,
 	"avro": catalog.BySchema, "protobuf": catalog.BySchema, "parquet": catalog.BySchema, "debezium": catalog.BySchema,
+	ReplicatedRows: catalog.BySchema,
 }
 
 // Format converts the settings decode and types. It checks the declared fields against the header line, if any.
@@ -117,7 +118,9 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 	}
 	f := catalog.Format{Encoding: encodings[d.Kind], Types: DeclaredFields(d.Types), Header: header, Nulls: d.nulls}
 	f.Optional, f.WholeTo, f.UnquotedNulls = d.optional, d.WholeTo, d.unquotedNulls
-	if d.Changes != nil {
+	if d.Kind == ReplicatedRows {
+		replicatedFormat(&f)
+	} else if d.Changes != nil {
 		d.changeFormat(&f)
 	} else if s := d.Schema; s != nil {
 		f.Schema = catalog.Schema{Has: s.has, NewDecoder: s.Schemas().NewDecoder}

@@ -96,8 +96,8 @@ func connectionsField() *setting.Field {
 				Fields: registryFields(),
 			},
 			{
-				Name: "postgres", Kind: setting.Object, Doc: "The default PostgreSQL database for states and sinks.",
-				Fields: setting.FieldsOf(connectors.PostgresConnection(true)),
+				Name: "postgres", Kind: setting.Object, Doc: "The default PostgreSQL database for sources, states and sinks.",
+				Fields: setting.FieldsOf(append(connectors.PostgresConnection(true), connectors.ReplicationSettings(true)...)),
 			},
 			{
 				Name: "redis", Kind: setting.Object, Doc: "The default Redis database.",

@@ -146,7 +146,7 @@ func (b *reader) readSchemas(dir string) {
 		switch what := "source " + s.Name; {
 		case d.Kind == "debezium":
 			b.readDebezium(s, dir)
-		case encodings[d.Kind] != catalog.BySchema || s.connector == "":
+		case encodings[d.Kind] != catalog.BySchema || s.connector == "" || s.Replicated():
 		case s.connector == "file" && d.Kind != "protobuf":
 			b.readContainerSchema(d, dir, what)
 		case d.Kind == "parquet":

@@ -98,6 +98,9 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 	s.Load = n.Get("load") != nil
 	s.Decode = b.decode(n, "source "+name)
 	switch d, traits := n.Get("decode"), connectors.TraitsOf(s.connector); {
+	case traits.Replicates:
+		b.readReplicated(s, n)
+		return s
 	case d != nil && s.Decode.Kind == "csv" && !traits.CSV && s.connector != "":
 		b.Add(d.At, "decode: json", "csv needs a file with a header line; %s records have none", s.connector)
 	case d == nil && traits.Decode != nil:

@@ -31,6 +31,10 @@ func (b *Binder) AddTableInput(l *rel.Latest, t *decl.Table, e *bind.Env, end re
 	if l.Captured {
 		b.checkCapturedKey(t)
 	}
+	l.Replicated = l.Tombstones && e.Source.Format.Replicated
+	if l.Replicated {
+		b.checkReplicatedTable(t)
+	}
 	first := len(l.Inputs) == 0
 	in := e.Send(end, l, 0)
 	for i, x := range t.Key {

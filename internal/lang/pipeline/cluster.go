@@ -25,7 +25,9 @@ func (p *Pipeline) checkCluster() {
 			"a cluster keeps its ledger in Kafka")
 	}
 	for _, s := range p.Decl.Sources {
-		if in := s.Input; in.Source != nil {
+		if s.Replicated() {
+			report(s.Settings.KeyAt, plan.ErrReceivedInCluster)
+		} else if in := s.Input; in.Source != nil {
 			report(s.Settings.KeyAt, plan.CheckDistributed(new(p.planSource(s.Name, in, s.Decode.Kind))))
 		}
 	}

@@ -73,6 +73,7 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 	}
 	c.Finish()
 	p.checkExternalStates()
+	p.checkReplicated()
 	if r.Failed() {
 		return nil, r.Err()
 	}

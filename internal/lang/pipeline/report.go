@@ -83,7 +83,7 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 			"a row keeps the version that it has found, even if that changes later")
 		add(!op.AsOf(), "finds the row of "+op.In.Base().State.Name+" as the current batch leaves it")
 	case *rel.Latest: // change events carry their log positions
-		add(!op.Captured && !b.Builder.Retracted(op), "which row of a key is kept "+arrivalOrder)
+		add(!op.Captured && !op.Replicated && !b.Builder.Retracted(op), "which row of a key is kept "+arrivalOrder)
 	case *rel.Dedup:
 		add(true, "which row of a key is kept "+arrivalOrder)
 	case *rel.Sort, *rel.Limit:

@@ -35,8 +35,8 @@ func (p *Pipeline) TableShape(name string) (Shape, bool) {
 }
 
 func recordShape(decode string, f *catalog.Format, columns rel.SourceColumns) Shape {
-	if f.Changes != nil {
-		decode = "json" // the envelope of a change event
+	if f.Changes != nil || f.Replicated {
+		decode = "json" // the envelope of a change event, or a row as tests write it
 	}
 	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
 	if !s.Exact {

@@ -50,6 +50,7 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	for _, t := range s.content.Tables {
 		s.source(root, g, t)
 	}
+	s.implyFailView(root)
 	for _, q := range s.queries {
 		if q.sink {
 			s.sink(root, g, q)

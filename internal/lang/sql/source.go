@@ -61,6 +61,16 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 	}
 }
 
+// implyFailView makes fail_view the default policy of a pipeline that replicates a table, because a reader that has
+// stopped makes the database keep its log.
+func (s *script) implyFailView(root *option) {
+	for _, t := range s.content.Tables {
+		if root.find("sources", t.Name, "postgres") != nil {
+			root.below(t.At, "on_bad_record").imply(decl.FailView)
+		}
+	}
+}
+
 // implyTable sets the key and the fields of a table of latest values. It stores all its columns.
 func implyTable(table *option, t *sqlfile.Table) {
 	var key, fields []string

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/updating"
@@ -185,6 +186,8 @@ func latestStates(l *rel.Latest) (s States) {
 		s.Capture = CaptureOptions(l).Schemas(s.Rows)
 	}
 	switch {
+	case l.Replicated:
+		s.Auxiliary = replica.LoadSchema(s.Rows.Name)
 	case l.State.TTL != nil && !l.Captured:
 		s.Auxiliary = ttl.Schema(s.Rows)
 	case l.History > 0:

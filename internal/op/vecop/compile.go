@@ -33,6 +33,9 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		src := names.Sources[s.Scan.Source].Connector
 		src.NewTask = func() plan.Task { return c.newTask(s) }
 		src.Parallel, src.Fields = s.Parallel, decode.FieldsOf(c.format(s.Scan), s.Scan.Columns)
+		if src.Received != nil {
+			c.replicate(&src, s, g)
+		}
 		p.Sources = append(p.Sources, &src)
 	}
 	for _, s := range names.Sinks {
@@ -131,6 +134,9 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		}
 	case *rel.Latest:
 		e = c.latestExchange(x, op, rows)
+		if op.Replicated {
+			return c.replicaOf(x).Install(e)
+		}
 		if op.Captured {
 			return stored.Capture(e, x, op)
 		}

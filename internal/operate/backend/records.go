@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
@@ -37,7 +38,7 @@ func (b *Backend) Records(
 	}
 	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	sources := openSources{plan: b.target.Plan, open: map[string]emitter.Emitter{}}
+	sources := openSources{plan: b.target.Plan, store: b.h.Snapshot, open: map[string]emitter.Emitter{}}
 	defer sources.close(ctx)
 	bytes := 0
 	full := func() bool {
@@ -71,8 +72,9 @@ func (b *Backend) Records(
 
 // openSources opens sources on demand, apart from those of the run.
 type openSources struct {
-	plan *plan.Plan
-	open map[string]emitter.Emitter
+	plan  *plan.Plan
+	store inbox.Snapshots
+	open  map[string]emitter.Emitter
 }
 
 func (s openSources) get(ctx context.Context, id string) (emitter.Emitter, error) {
@@ -83,7 +85,7 @@ func (s openSources) get(ctx context.Context, id string) (emitter.Emitter, error
 	if i < 0 {
 		return nil, notFound("the batch read source %s, which the pipeline no longer has", id)
 	}
-	em, err := s.plan.Sources[i].Open(plan.Env{Logger: hclog.NewNullLogger(), Buffer: rereadBuffer})
+	em, err := inbox.OpenForReading(s.plan.Sources[i], plan.Env{Logger: hclog.NewNullLogger(), Buffer: rereadBuffer}, s.store)
 	if err != nil {
 		return nil, err
 	}

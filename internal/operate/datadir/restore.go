@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -232,6 +233,7 @@ func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration
 
 // raiseEpoch raises the epoch of the restored store in dir to that of the old store, or if there is none to the highest
 // of the stores that were moved aside. Otherwise what those wrote to mirrors and sinks would fence the restored store.
+// It also keeps the store from using the replication slots of its original.
 func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) error {
 	if r.swap.Held() == nil {
 		aside, err := pebblestate.Aside(r.Dir)
@@ -251,6 +253,9 @@ func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) e
 	snap, err := db.Store().Load(ctx)
 	if err == nil && old > snap.Epoch {
 		err = db.Store().Claim(ctx, old)
+	}
+	if err == nil {
+		err = inbox.MarkRestored(ctx, db)
 	}
 	if err == nil {
 		err = ensureBase(ctx, db)

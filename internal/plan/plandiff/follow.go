@@ -18,6 +18,7 @@ func companions(name string) []string {
 		name + plan.OpenSuffix, name + plan.TTLSuffix, name + plan.GroupsSuffix, name + plan.IndexSuffix, name + plan.InputsSuffix,
 		name + plan.HistorySuffix, name + plan.SeenSuffix, name + plan.CopiesSuffix, name + plan.FailuresSuffix,
 		name + plan.PositionsSuffix, name + plan.LogSuffix, name + plan.MovesSuffix, name + plan.MirrorSuffix,
+		name + plan.LoadSuffix,
 	}
 }
 

@@ -24,6 +24,9 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 	if p.tables, err = loadTables(ctx, p.env); err != nil {
 		return err
 	}
+	if err := p.openInboxes(ctx, saved); err != nil {
+		return err
+	}
 	for _, s := range p.plan.Sources {
 		em, err := p.openSource(ctx, s, saved)
 		if err != nil {
@@ -38,13 +41,19 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 			return err
 		}
 	}
+	for _, in := range p.sources.inboxes {
+		in.Start()
+	}
 	p.sources.signal()
 	return nil
 }
 
 func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstate.SavedPosition) (em emitter.Emitter, err error) {
-	if em, err = p.cfg.newEmitter(s); err != nil {
-		return nil, err
+	em = p.sources.inboxes.emitter(s.ID)
+	if em == nil {
+		if em, err = p.cfg.newEmitter(s); err != nil {
+			return nil, err
+		}
 	}
 	if p.remote != nil {
 		d, err := remote.Distributed(em)

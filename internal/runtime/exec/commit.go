@@ -21,6 +21,7 @@ import (
 type committer struct {
 	*env
 	line    *timeline
+	sources *sources
 	epoch   batch.Epoch
 	targets *deliver.Targets
 	schemas []state.Schema // new or changed schemas, which the next commit stores
@@ -45,8 +46,12 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 		r = res.Job.Record.Copy()
 		r.Attempt, r.Attempts, r.Corrected = e.Attempt, e.Attempts, e.Corrected
 	}
-	if err := c.write(func() error { return c.db().Store().Record(ctx, r.Entry) }); err != nil {
+	input := c.sources.inboxes.inputOf(res.Job.Batch, nil)
+	if err := c.write(func() error { return c.db().RecordWithInput(ctx, r.Entry, input) }); err != nil {
 		return err
+	}
+	for _, in := range c.sources.inboxes {
+		in.Stored(res.Job.Ranges)
 	}
 	c.line.setRecord(r)
 	return nil
@@ -75,7 +80,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	began := c.cfg.Now()
 	head, _ := c.line.state()
 	chain := head.Chain
-	joined := map[batch.Partition]batch.Txid{}
+	joined, read := map[batch.Partition]batch.Txid{}, map[string]uint64{}
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
 		e := c.ledgerEntry(b.Result)
@@ -83,6 +88,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		e.Chain, e.Committed, e.Took = chain, began, b.took
 		entries[i], commits[i] = e, c.commitOf(b.Result, e)
 		commits[i].Positions = c.positionsOf(e, b.Carry.Times, joined)
+		commits[i].Input = c.sources.inboxes.inputOf(b.Job.Batch, read)
 	}
 	commits[0].Schemas = c.schemas
 	if c.targets.Any() {

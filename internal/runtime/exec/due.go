@@ -23,7 +23,7 @@ func (p *planner) nextDue() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	head, flying := p.line.state()
-	if flying > 0 || p.drained.Load() {
+	if flying > 0 || p.drained.Load() || p.sources.inboxes.loading() {
 		return time.Time{}
 	}
 	if head.Txid == 0 && !p.first.recheck.IsZero() && !p.draining.Load() {

@@ -97,7 +97,7 @@ func New(cfg Config) *Executor {
 		Aligner:   planner.aligner(),
 		stages:    compute.NewStages(computing, sources.read),
 		check:     &recordCheck{env: e, targets: all},
-		committer: &committer{env: e, line: line, targets: all},
+		committer: &committer{env: e, line: line, sources: sources, targets: all},
 		profiler:  newProfiler(cfg.Plan),
 	}
 }

@@ -35,6 +35,9 @@ func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
 		return false
 	}
 	for _, em := range p.sources.emitters {
+		if p.sources.inboxes.emitter(em.ID()) != nil { // the batch has its load
+			continue
+		}
 		if !p.waitsForLoading(em.ID()) && !p.hasFetched(em) && p.mayHaveInput(ctx, em) {
 			return p.delayFirstBatch(b, em.ID())
 		}

@@ -236,7 +236,8 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		return false, nil
 	}
 	limit, records := p.limit(pressed, large)
-	if p.waitsForFirstInput(ctx, b) || p.filling(limit) {
+	received, ok := p.chooseReceived(limit)
+	if !ok || p.waitsForFirstInput(ctx, b) || p.filling(limit) {
 		return false, nil
 	}
 	if ok, err := p.aligner().resetGroups(ctx); err != nil || !ok {
@@ -255,6 +256,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if err := p.aligner().chooseAligned(ctx, b, p.remote.Bound(batch.Partition{}, 0, limit)); err != nil {
 		return false, err
 	}
+	b.Ranges = append(b.Ranges, received...)
 	if p.waitsForFirstTransaction(b) {
 		b.Ranges = nil
 		return false, nil

@@ -15,6 +15,7 @@ import (
 // sources owns the open emitters and merges their ready signals. The list is fixed once Open has returned.
 type sources struct {
 	emitters []emitter.Emitter // as Plan.Sources
+	inboxes  inboxes           // of those that are received
 	ready    chan struct{}
 	closing  chan struct{}
 	stop     func() // closes closing, once
@@ -57,6 +58,9 @@ func (s *sources) read(ctx context.Context, source int, r batch.Range, yield fun
 
 // ack notifies the emitters of a committed batch.
 func (s *sources) ack(b *batch.Batch) {
+	for _, in := range s.inboxes {
+		in.Committed(b.Ranges)
+	}
 	for _, em := range s.emitters {
 		var ranges []batch.Range
 		for _, r := range b.Ranges {
@@ -72,6 +76,13 @@ func (s *sources) ack(b *batch.Batch) {
 
 func (s *sources) ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	all := map[batch.Partition]int64{}
+	for _, in := range s.inboxes {
+		ends, err := in.Ends(ctx)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, ends)
+	}
 	for _, em := range s.emitters {
 		ends, err := em.Ends(ctx)
 		if err != nil {
@@ -101,6 +112,9 @@ func (s *sources) close(ctx context.Context) error {
 	s.stop()
 	s.pumps.Wait()
 	var errs []error
+	for _, in := range s.inboxes {
+		errs = append(errs, in.Close(ctx))
+	}
 	for _, em := range s.emitters {
 		errs = append(errs, em.Close(ctx))
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -32,7 +33,8 @@ type Answers struct {
 	// pipeline that last ran on the store.
 	LastDeclared func() ([]state.Schema, error)
 
-	plan *plan.Plan
+	plan     *plan.Plan
+	loadedAt atomic.Uint64 // a txid from which on all tables are loaded, or 0
 
 	mu     sync.Mutex
 	tables map[string]builtTable // of static tables, the version that was asked last
@@ -91,6 +93,9 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 		ctx: ctx, q: q, answer: &Answer{Txid: snap.Txid(), Query: q},
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
 		readers: map[string]state.Reader{}, snap: snap,
+	}
+	if err := a.checkLoaded(snap); err != nil {
+		return nil, err
 	}
 	if a.plan.Choices.InitialSemantics {
 		r.legacy = plan.LegacyOf(txstate.SemanticsInitial)

@@ -15,6 +15,9 @@ import (
 //
 // The error for a view with a failing row has batch.CodeViewFailed, and wraps a *failing.Error.
 func Readable(ctx context.Context, snap *pebblestate.Snapshot, name string) error {
+	if snap.Txid() == 0 {
+		return checkFirstLoad(ctx, snap)
+	}
 	failures, tracked := snap.Schema(name + plan.FailuresSuffix)
 	if !tracked {
 		return nil

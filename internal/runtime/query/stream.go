@@ -23,7 +23,12 @@ import (
 // has yet to fill, and that of Readable.
 func (t *Table) Check() error {
 	if t.planned && t.SQL != nil && t.answers.Unchanged != nil {
-		return t.answers.Unchanged()
+		if err := t.answers.Unchanged(); err != nil {
+			return err
+		}
+	}
+	if err := t.answers.checkLoaded(t.snap, t.states()...); err != nil {
+		return err
 	}
 	if t.Stream == nil {
 		return Readable(context.Background(), t.snap, t.Schema.Name)

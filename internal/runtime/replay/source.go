@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 )
 
 // source reads recorded ranges of an emitter and plans none.
@@ -22,7 +23,8 @@ func (r *run) open(id string) (emitter.Emitter, error) {
 	if i < 0 {
 		panic(fmt.Sprintf("replay: no source %q in the plan", id))
 	}
-	em, err := r.plan.Sources[i].Open(plan.Env{Logger: r.o.Logger.With("source", id), Buffer: r.memory.Fetched / int64(len(r.plan.Sources))})
+	env := plan.Env{Logger: r.o.Logger.With("source", id), Buffer: r.memory.Fetched / int64(len(r.plan.Sources))}
+	em, err := inbox.OpenForReading(r.plan.Sources[i], env, r.o.Store.Snapshot)
 	if err != nil {
 		return nil, err
 	}

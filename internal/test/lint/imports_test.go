@@ -51,7 +51,7 @@ var owners = map[string][]string{
 	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
 	"github.com/jcmturner":      {"emitter/kafka"},
 	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},
-	"github.com/jackc/pgx":      {"internal/client/sqldb"},
+	"github.com/jackc/pgx":      {"internal/client/pgsource", "internal/client/sqldb"},
 	"modernc.org/sqlite":        {"internal/client/sqldb"},
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
 	"github.com/Azure":          {"connect/blob/azure"},

@@ -14,6 +14,7 @@ var neverPermanent = map[string]string{
 	"GroupCoordinator": "the group only mirrors offsets",
 	"GroupLost":        "the offsets are written again",
 	"GroupAhead":       "the group is left alone until the store has passed it",
+	"Loading":          "only a read gets it, until the load is applied",
 	"ZKEnsemble":       "only doctor reports it",
 	"ZKRolledBack":     "a new session is opened",
 	"ZKExpired":        "a new session is opened, and a lost lock has its own code",

@@ -217,7 +217,10 @@ func (r *reader) declareTable(t *Table) {
 
 // hasChanges reports whether the records of a source are the changes of a database table.
 func hasChanges(options []Option) bool {
-	return slices.ContainsFunc(options, func(o Option) bool { return o.Name() == "format" && o.Values[0].Text == "debezium" })
+	return slices.ContainsFunc(options, func(o Option) bool {
+		name, value := o.Name(), o.Values[0].Text
+		return name == "format" && value == "debezium" || name == "connector" && value == "postgres"
+	})
 }
 
 // checkKeyTypes checks the primary key of a source, and removes the columns that cannot be in one.

@@ -1,0 +1,39 @@
+// Package postgres reads the tables of a PostgreSQL database by logical replication, for engine.Replicate:
+//
+//	db := postgres.Database{URL: os.Getenv("DATABASE_URL")}
+//	orders := engine.Replicate[int64, Order](p, "orders", db.Table("sales.orders"), "id")
+//
+// It needs PostgreSQL 14 or later with wal_level = logical. docs/reference/postgres.md describes the guarantees, and what
+// the pipeline creates on the server.
+package postgres
+
+import (
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+)
+
+// Database is a database that is read. Its tables share a replication slot and a publication, and each batch applies
+// whole transactions to all of them.
+type Database struct {
+	// URL is postgres://user:password@host:port/database?sslmode=verify-full, or a connection string. The user needs the
+	// attribute REPLICATION.
+	URL string
+	// PasswordFile names a file with the password, which is read for each connection. It may be empty.
+	PasswordFile string
+	// Connection names the database if the pipeline reads several. The store remembers its slot under that name.
+	Connection string
+	// Publication names a publication that an administrator maintains. By default the pipeline creates its own, for
+	// which the user must own the tables.
+	Publication string
+	// ResyncOnGap copies tables again if their changes may have been missed. By default the run stops with
+	// batch.CodeChangesMissed.
+	ResyncOnGap bool
+}
+
+// Table returns the source of a table, such as orders or sales.orders. Names are case-sensitive, and the default schema
+// is public. It does no I/O. engine.Replicate reports a name or a URL that is malformed.
+func (d Database) Table(name string) emitter.Source {
+	return pgsource.Database{
+		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication, Resync: d.ResyncOnGap,
+	}.Source(name)
+}

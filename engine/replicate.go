@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Replicate keeps a copy of a database's table in a state called name, which also names its source. src comes from
+// package connect/postgres. [Lookup] reads the table, and [FromTable] follows its changes.
+//
+// V is a struct whose fields are the wanted columns, named as for [PartitionPersist]. Use a pointer or codec.Null for a
+// column that can be null, decimal.Decimal for numeric, time.Time for dates and timestamps, and a struct, map or slice
+// for json and jsonb. A string takes the text of any type, such as that of an array. K is the primary key. keyName names
+// its column, unless K is a struct, whose fields are then named like the columns.
+//
+// The pipeline first copies the table, and processes nothing until it has. Reads fail with batch.CodeLoading meanwhile.
+// Each batch then applies whole transactions to all tables of the database. The table cannot have a TTL, a history or a
+// condition for removing rows.
+func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source, keyName ...string) Table[K, V] {
+	t := Table[K, V]{p: p, name: name}
+	p.addState(name)
+	keys, errKeys := value.KeyOf[K](keyName...)
+	rows, errRows := value.RowOf[V]()
+	received, errSource := p.receivedOf(name, src)
+	if err := cmp.Or(errKeys, errRows, errSource); err != nil {
+		if e, ok := errors.AsType[*batch.Error](err); ok {
+			err = batch.WithRemedy(e.Err, e.Remedy)
+		}
+		p.refuse(batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf("Replicate %s: %w", name, err), batch.RemedyOf(err)))
+		return t
+	}
+	schema := state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()}
+	table := &replica.Table{Name: name, Slot: len(p.exchanges) + 1, Key: replicaColumns(schema.Key), Values: replicaColumns(schema.Values)}
+	table.Check = func(key, row []byte) error {
+		_, errKey := keys.Decode(key)
+		_, errRow := rows.Decode(row)
+		return errors.Join(errKey, errRow)
+	}
+	received.Layout = fmt.Sprintf("rows of %s by %s", columnTypes(schema.Values), columnTypes(schema.Key))
+	def := &sourceDef{desc: src.Describe(), decode: received.Layout, plan: &plan.Source{ID: name, Received: received}}
+	def.plan.Open = func(env plan.Env) (emitter.Emitter, error) { return src.Open(name, emitter.Lines, env) }
+	table.Describe(def.plan)
+	p.sources = append(p.sources, def)
+
+	x, from := plan.Table(name, schema), &trail{source: def}
+	t.moving = x.OwnState()
+	t.rows = &stateRows{p: p, name: name, exchange: x, sources: []*sourceDef{def}, trail: from, replicated: true}
+	p.exchanges = append(p.exchanges, table.Install(x)...)
+	p.inflows.add(table.Slot, []*int{&def.plan.Parallel})
+	p.define(from, name, "replicate")
+	p.define(from, name+plan.LoadSuffix, "replicate")
+	p.describe("source %s: %s, %s", name, def.desc, def.decode)
+	p.describe("  table %s: a copy of the database's", name)
+	return t
+}
+
+// receivedOf checks the source of Replicate, and describes it.
+func (p *Pipeline) receivedOf(name string, src emitter.Source) (*plan.Received, error) {
+	from, ok := src.(receiver.Source)
+	switch {
+	case !ok:
+		return nil, errors.New("the source is not a table of package connect/postgres")
+	case from.Err() != nil:
+		return nil, from.Err()
+	case p.cluster.Slots > 0:
+		return nil, plan.ErrReceivedInCluster
+	case slices.ContainsFunc(p.sources, func(s *sourceDef) bool { return s.plan.ID == name }):
+		return nil, fmt.Errorf("two sources are named %q", name)
+	}
+	r := &plan.Received{Table: receiver.Table{Source: name}}
+	r.Server, r.Table.Name = from.Received()
+	for _, s := range p.sources {
+		if s.plan.Received == nil {
+			continue
+		}
+		if err := plan.CheckSameServer(s.plan.Received, r); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+func columnTypes(columns []state.Column) string {
+	var texts []string
+	for _, c := range columns {
+		texts = append(texts, c.Name+" "+c.Type)
+	}
+	return strings.Join(texts, ", ")
+}
+
+func replicaColumns(columns []state.Column) (all []replica.Column) {
+	for _, c := range columns {
+		all = append(all, replica.Column{Name: c.Name, NewParser: func(mem *vec.Arena) replica.Parser {
+			if c.Type == "any" {
+				return parseDocument
+			}
+			return decode.PostgresText(nil, c.Name, vec.Type{Kind: types.Named(c.Type)}, mem)
+		}})
+	}
+	return all
+}
+
+// parseDocument reads a field that is stored as JSON text.
+func parseDocument(text []byte) (value.Value, error) {
+	if !json.Valid(text) {
+		return value.Value{}, errors.New("the value is not JSON; read it as a string")
+	}
+	return value.JSONOf(string(text)), nil
+}
+
+// isReplicated reports a method that a table of Replicate cannot have.
+func (s *stateRows) isReplicated(method string) bool {
+	if s.replicated {
+		s.p.errorf("%s: table %s is a copy of the database's; filter its rows downstream", method, s.name)
+	}
+	return s.replicated
+}

@@ -1,0 +1,190 @@
+package pgsource
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+//go:embed catalog.sql
+var catalogQuery string
+
+// catalog is what the server says about our tables at one moment.
+type catalog struct {
+	// Synchronous is the setting synchronous_standby_names.
+	Synchronous string `json:"synchronous"`
+	// Publication is nil if it does not exist.
+	Publication *publication `json:"publication"`
+	// Tables is in the order of the receiver's tables. It has nil for one that does not exist.
+	Tables []*relation `json:"tables"`
+}
+
+type publication struct {
+	// Version changes when the publication is recreated or its options change.
+	Version   string   `json:"version"`
+	AllTables bool     `json:"all_tables"`
+	ViaRoot   bool     `json:"via_root"`
+	Complete  bool     `json:"complete"` // it publishes all kinds of changes
+	Members   []member `json:"members"`
+}
+
+// member is a table that has been added to a publication.
+type member struct {
+	OID      uint32 `json:"oid"`
+	Name     string `json:"name"`  // as SQL
+	Entry    uint32 `json:"entry"` // changes when the table is added again
+	Filtered bool   `json:"filtered"`
+	Columns  []int  `json:"columns"` // nil for all
+}
+
+// member returns the entry of a table, or nil. p may be nil.
+func (p *publication) member(oid uint32) *member {
+	if p == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(p.Members, func(m member) bool { return m.OID == oid }); i >= 0 {
+		return &p.Members[i]
+	}
+	if p.AllTables {
+		return &member{OID: oid}
+	}
+	return nil
+}
+
+// The kinds of relations that can be read.
+const (
+	plainTable       = "r"
+	partitionedTable = "p"
+)
+
+// relation is the definition of a table. The state keeps it: see relation.lasting.
+type relation struct {
+	OID  uint32 `json:"oid"`
+	Kind string `json:"kind"`
+	// Published identifies the publication and the table's entry in it. It is empty if there is none.
+	Published string `json:"published,omitempty"`
+	// Columns has those of the declared columns that exist.
+	Columns map[string]column `json:"columns"`
+	// Parts has the table itself, and then its partitions at any depth.
+	Parts []part `json:"parts"`
+
+	// Current is false if the name has come to mean another table since the transaction's snapshot.
+	Current     bool `json:"current,omitempty"`
+	Readable    bool `json:"readable,omitempty"`
+	Owned       bool `json:"owned,omitempty"`
+	RowSecurity bool `json:"row_security,omitempty"` // a policy applies to our user
+	Inherited   bool `json:"inherited,omitempty"`    // it has children that are not partitions
+}
+
+type column struct {
+	Number     int               `json:"number"`
+	Type       uint32            `json:"type"`
+	Version    uint32            `json:"version"`               // the transaction that has last changed its definition
+	HasMissing bool              `json:"has_missing,omitempty"` // old rows lack it, and take its default
+	Generated  string            `json:"generated,omitempty"`   // its expression
+	Labels     map[string]string `json:"labels,omitempty"`      // of its enum, by their OIDs
+}
+
+// part is a table or one of its partitions.
+type part struct {
+	OID     uint32 `json:"oid"`
+	Name    string `json:"name"` // as SQL
+	Kind    string `json:"kind"`
+	Link    uint32 `json:"link,omitempty"` // the transaction that has made it a partition
+	File    uint32 `json:"file"`
+	Toast   uint32 `json:"toast,omitempty"`
+	Version uint32 `json:"version"` // the transaction that has last changed its row in pg_class
+
+	// Current is false if it has been truncated or rewritten since the transaction's snapshot.
+	Current       bool    `json:"current,omitempty"`
+	Logged        bool    `json:"logged,omitempty"`
+	Identity      string  `json:"identity,omitempty"` // pg_class.relreplident
+	Rows          int64   `json:"rows,omitempty"`     // an estimate
+	HasGenerated  bool    `json:"has_generated,omitempty"`
+	NeverAttached bool    `json:"never_attached,omitempty"` // it was created as a partition, and so empty
+	Unique        []index `json:"unique,omitempty"`
+}
+
+type index struct {
+	Primary   bool     `json:"primary"`
+	Identity  bool     `json:"identity"`
+	Immediate bool     `json:"immediate"`
+	Columns   []string `json:"columns"`
+}
+
+// lasting returns a copy with only what later definitions are compared with.
+func (r *relation) lasting() *relation {
+	kept := &relation{OID: r.OID, Kind: r.Kind, Published: r.Published, Columns: r.Columns}
+	for _, p := range r.Parts {
+		kept.Parts = append(kept.Parts, part{
+			OID: p.OID, Name: p.Name, Kind: p.Kind, Link: p.Link, File: p.File, Toast: p.Toast, Version: p.Version,
+		})
+	}
+	return kept
+}
+
+// leaves returns the parts that have rows.
+func (r *relation) leaves() []part {
+	return slices.DeleteFunc(slices.Clone(r.Parts), func(p part) bool { return p.Kind == partitionedTable })
+}
+
+// part returns one of the parts, or nil.
+func (r *relation) part(oid uint32) *part {
+	if i := slices.IndexFunc(r.Parts, func(p part) bool { return p.OID == oid }); i >= 0 {
+		return &r.Parts[i]
+	}
+	return nil
+}
+
+// only returns the table as statements must name it, so that they cover its partitions but no other children.
+func (r *relation) only() string {
+	if r.Kind == partitionedTable {
+		return r.Parts[0].Name
+	}
+	return "ONLY " + r.Parts[0].Name
+}
+
+// readCatalog describes some tables and the named publication.
+func readCatalog(ctx context.Context, c *conn, publicationName string, tables []receiver.Table) (*catalog, error) {
+	var wanted []string
+	for i, t := range tables {
+		name, _ := relname.Parse(t.Name) // it is Qualified
+		wanted = append(wanted, fmt.Sprintf("(%d, %s::name, %s::name, ARRAY[%s]::name[])",
+			i, sqldb.Literal(name.Schema), sqldb.Literal(name.Name), join(t.Columns, sqldb.Literal)))
+	}
+	const op = "read the catalog"
+	parameters := strings.NewReplacer("$publication", sqldb.Literal(publicationName), "$tables", strings.Join(wanted, ", "))
+	row, err := c.values(ctx, op, parameters.Replace(catalogQuery), 1)
+	if err != nil {
+		return nil, err
+	}
+	cat := new(catalog)
+	if err := json.Unmarshal([]byte(row[0]), cat); err != nil {
+		return nil, failure(op, err)
+	}
+	for _, r := range cat.Tables {
+		if r == nil {
+			continue
+		}
+		if m := cat.Publication.member(r.OID); m != nil {
+			r.Published = fmt.Sprintf("%s/%d", cat.Publication.Version, m.Entry)
+		}
+	}
+	return cat, nil
+}
+
+// join spells each of some values, and separates them by commas.
+func join[T any](all []T, spell func(T) string) string {
+	texts := make([]string, len(all))
+	for i, v := range all {
+		texts[i] = spell(v)
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,69 @@
+-- Describes the server, a publication and some tables as one document: see the type catalog. It takes no locks on the
+-- tables, except on those with generated columns. The parameters are replaced as text.
+SELECT json_build_object(
+  'synchronous', current_setting('synchronous_standby_names'),
+  'publication', (
+    SELECT json_build_object(
+      'version', p.oid || '/' || p.xmin, 'all_tables', p.puballtables, 'via_root', p.pubviaroot,
+      'complete', p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate,
+      'members', (
+        SELECT json_agg(json_build_object(
+          'oid', r.prrelid::int8, 'name', r.prrelid::regclass::text, 'entry', r.oid::int8,
+          'filtered', to_jsonb(r) ->> 'prqual' IS NOT NULL, 'columns', to_jsonb(r) -> 'prattrs') ORDER BY r.prrelid)
+        FROM pg_publication_rel r WHERE r.prpubid = p.oid))
+    FROM pg_publication p WHERE p.pubname = $publication),
+  'tables', (
+    SELECT json_agg((
+      SELECT json_build_object(
+        'oid', c.oid::int8, 'kind', c.relkind,
+        'current', CASE WHEN has_schema_privilege(n.oid, 'USAGE')
+          THEN coalesce(to_regclass(format('%I.%I', n.nspname, c.relname)) = c.oid, false) END,
+        'readable', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
+        'owned', pg_has_role(c.relowner, 'USAGE'),
+        'row_security', row_security_active(c.oid),
+        'inherited', c.relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
+        'columns', (
+          SELECT json_object_agg(a.attname, json_build_object(
+            'number', a.attnum, 'type', a.atttypid::int8, 'version', a.xmin::text::int8, 'has_missing', a.atthasmissing,
+            'generated', CASE WHEN a.attgenerated <> '' THEN (
+              SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum) END,
+            'labels', CASE WHEN a.atttypid >= 16384 THEN (
+              WITH RECURSIVE types (oid) AS (
+                SELECT a.atttypid
+                UNION
+                SELECT inner_type FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]) inner_type)
+              SELECT json_object_agg(e.oid::text, e.enumlabel) FROM types JOIN pg_enum e ON e.enumtypid = types.oid) END))
+          FROM pg_attribute a
+          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
+        'parts', (
+          WITH RECURSIVE tree (oid, link, depth) AS (
+            SELECT c.oid, 0::int8, 0
+            UNION ALL
+            SELECT i.inhrelid, i.xmin::text::int8, depth + 1
+            FROM tree JOIN pg_inherits i ON i.inhparent = tree.oid WHERE c.relkind = 'p')
+          SELECT json_agg(json_build_object(
+            'oid', p.oid::int8, 'name', p.oid::regclass::text, 'kind', p.relkind, 'link', tree.link,
+            'file', p.relfilenode::int8, 'toast', p.reltoastrelid::int8, 'version', p.xmin::text::int8,
+            'current', p.relkind <> 'r' OR coalesce(pg_relation_filenode(p.oid) = p.relfilenode, false),
+            'logged', p.relpersistence = 'p', 'identity', p.relreplident, 'rows', greatest(p.reltuples, 0)::int8,
+            'has_generated', EXISTS (
+              SELECT FROM pg_attribute WHERE attrelid = p.oid AND attgenerated <> '' AND NOT attisdropped),
+            -- ATTACH PARTITION rewrites the row of every column, but not those of the system columns.
+            'never_attached', tree.depth > 0 AND EXISTS (
+              SELECT FROM pg_attribute a JOIN pg_attribute system USING (attrelid)
+              WHERE attrelid = p.oid AND a.attnum > 0 AND NOT a.attisdropped AND system.attnum = -1
+                AND a.xmin = system.xmin AND a.cmin = system.cmin),
+            'unique', (
+              SELECT json_agg(json_build_object(
+                'primary', x.indisprimary, 'identity', x.indisreplident, 'immediate', x.indimmediate,
+                'columns', (
+                  SELECT json_agg(a.attname ORDER BY k.n)
+                  FROM unnest(x.indkey::int2[]) WITH ORDINALITY k (attnum, n)
+                  JOIN pg_attribute a ON a.attrelid = p.oid AND a.attnum = k.attnum WHERE k.n <= x.indnkeyatts)))
+              FROM pg_index x
+              WHERE x.indrelid = p.oid AND x.indisunique AND x.indisvalid AND x.indpred IS NULL AND x.indexprs IS NULL)
+            ) ORDER BY tree.depth, p.oid)
+          FROM tree JOIN pg_class p USING (oid)))
+      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+      WHERE n.nspname = wanted.schema AND c.relname = wanted.name) ORDER BY wanted.n)
+    FROM (VALUES $tables) wanted (n, schema, name, columns)))

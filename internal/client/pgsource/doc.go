@@ -1,0 +1,15 @@
+// Package pgsource reads tables of a PostgreSQL database by logical replication. It implements the interfaces of package
+// receiver, for PostgreSQL 14 to 18. docs/reference/postgres.md describes it for users.
+//
+// A session is one call of Receiver.Run. It takes these steps, each in a file of its own:
+//
+//   - server.go checks that the server can be read without harm, and that it still has the log that we have followed.
+//   - catalog.go reads the definitions of the tables. faults.go says whether they can be published and read, and
+//     gaps.go whether something has changed their rows without sending changes.
+//   - slot.go and publication.go create what is missing. The store records their name first.
+//   - load.go copies the tables that need it, from the snapshot of a temporary slot.
+//   - stream.go decodes the slot's changes. Next to it, feedback.go confirms what is durable, and watch.go repeats the
+//     checks of the catalog and serves Sync.
+//
+// Whatever calls for a new copy of a table ends the session. The next one then does what a first one does.
+package pgsource

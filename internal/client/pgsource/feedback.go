@@ -1,0 +1,98 @@
+package pgsource
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
+)
+
+const (
+	// statusEvery is the interval between two reports to the server.
+	statusEvery = time.Second
+	// maxSilence is how long the server may send nothing, although each report asks for an answer. It exceeds
+	// wal_sender_timeout, half of which a busy server may take.
+	maxSilence = 90 * time.Second
+)
+
+// feedback is what the other goroutines of a session share with the one that reads the stream. Its own goroutine is
+// the only one that writes to the connection, so the server hears from us whatever the reader waits for.
+type feedback struct {
+	s *session
+	// heard counts the frames that have been read.
+	heard atomic.Uint64
+	// consistent is the position of the last consistent checkpoint, and advanced signals that it has changed.
+	consistent atomic.Uint64
+	advanced   chan struct{}
+	// awaited says that a Sync waits for the stream.
+	awaited atomic.Bool
+	// asked signals that the server wants a report at once.
+	asked chan struct{}
+}
+
+func newFeedback(s *session) *feedback {
+	return &feedback{s: s, advanced: make(chan struct{}, 1), asked: make(chan struct{}, 1)}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// run reports our progress until ctx ends, and once more then.
+func (f *feedback) run(ctx context.Context) error {
+	ticker := time.NewTicker(min(statusEvery, f.s.db.Poll))
+	defer ticker.Stop()
+	heard, heardAt := uint64(0), time.Now()
+	for {
+		var err error
+		select {
+		case <-ctx.Done():
+			_ = f.report(f.durable(), false, time.Second) // the slot is a mirror, and the next session repairs it
+			return nil
+		case <-f.asked:
+			err = f.answer()
+		case now := <-ticker.C:
+			if n := f.heard.Load(); n != heard {
+				heard, heardAt = n, now
+			}
+			if now.Sub(heardAt) > maxSilence {
+				return failure(opStream, errors.New("the server has stopped answering"))
+			}
+			err = f.report(f.durable(), true, maxSilence)
+		}
+		if err != nil {
+			return failure(opStream, err)
+		}
+	}
+}
+
+func (f *feedback) durable() pgoutput.LSN { return pgoutput.LSN(f.s.in.Durable()) }
+
+// answer answers a request of the server. One that shuts down asks until the client has flushed all that it has sent,
+// but goes by what has been received if the report confirms nothing.
+func (f *feedback) answer() error {
+	flushed := f.durable()
+	if flushed < f.s.position() {
+		flushed = 0
+	}
+	return f.report(flushed, false, maxSilence)
+}
+
+func (f *feedback) report(flushed pgoutput.LSN, reply bool, timeout time.Duration) error {
+	now, socket := time.Now(), f.s.stream.Conn()
+	frame, err := (&pgproto3.CopyData{Data: pgoutput.AppendStatus(nil, f.s.position(), flushed, now, reply)}).Encode(nil)
+	if err == nil {
+		err = socket.SetWriteDeadline(now.Add(timeout))
+	}
+	if err == nil {
+		_, err = socket.Write(frame)
+	}
+	return err
+}

@@ -1,0 +1,98 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+// A publication of ours lists exactly our tables, without their inheritance children. It publishes the changes of a
+// partition as its own, not as those of the root: the stream then shows when one is truncated, and which replica
+// identity each has.
+
+// publicationName returns the name of the publication that the session reads.
+func (s *session) publicationName() string { return cmp.Or(s.db.Publication, s.state.Slot) }
+
+// toPublish returns the statements that make the named publication cover the tables, which all exist.
+func (cat *catalog) toPublish(name string) (statements []string) {
+	var missing []string
+	for _, r := range cat.Tables {
+		if cat.Publication.member(r.OID) == nil && !slices.Contains(missing, r.only()) {
+			missing = append(missing, r.only())
+		}
+	}
+	p, quoted, tables := cat.Publication, sqldb.QuoteColumn(name), strings.Join(missing, ", ")
+	if p == nil {
+		return []string{"CREATE PUBLICATION " + quoted + " FOR TABLE " + tables}
+	}
+	if !p.Complete || p.ViaRoot && slices.ContainsFunc(cat.Tables, func(r *relation) bool { return r.Kind == partitionedTable }) {
+		statements = append(statements,
+			"ALTER PUBLICATION "+quoted+" SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = false)")
+	}
+	if missing != nil {
+		statements = append(statements, "ALTER PUBLICATION "+quoted+" ADD TABLE "+tables)
+	}
+	return statements
+}
+
+// publish makes the publication cover the tables, which have no faults.
+func (s *session) publish(ctx context.Context, cat *catalog) error {
+	name := s.publicationName()
+	statements := strings.Join(cat.toPublish(name), "; ")
+	remedy := "have an administrator run: " + statements + ";"
+	switch {
+	case statements == "":
+	case s.db.Publication != "":
+		return refusal(fmt.Errorf("the publication %s does not publish all changes of the tables", name), remedy)
+	default:
+		err := s.control.exec(ctx, "publish the tables", limitLocks+statements)
+		if sqlState(err) == insufficientPrivilege {
+			return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "publish the tables",
+				fmt.Errorf("user %s must own the tables, and have CREATE on the database", s.control.user), remedy)
+		}
+		if err != nil {
+			return err
+		}
+		s.env.Logger.Info("the tables are published", "publication", name)
+	}
+	if s.db.Publication == "" && cat.Publication != nil {
+		s.unpublishOthers(ctx, cat)
+	}
+	return nil
+}
+
+// unpublishOthers removes the tables that the pipeline no longer has from our publication. A failure is only logged.
+func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
+	others := slices.DeleteFunc(slices.Clone(cat.Publication.Members), func(m member) bool {
+		return slices.ContainsFunc(cat.Tables, func(r *relation) bool { return r.OID == m.OID })
+	})
+	if len(others) == 0 {
+		return
+	}
+	statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE " +
+		join(others, func(m member) string { return "ONLY " + m.Name })
+	if err := s.control.exec(ctx, "change the publication", limitLocks+statement); err != nil && ctx.Err() == nil {
+		s.env.Logger.Warn("tables that the pipeline no longer reads are still published", "error", err, "remedy", statement)
+	}
+}
+
+// dropPublication drops a publication, and reports whether there was one.
+func dropPublication(ctx context.Context, c *conn, name string) (bool, error) {
+	const op = "drop the publication"
+	exists, err := c.row(ctx, op, "SELECT 1 FROM pg_publication WHERE pubname = "+sqldb.Literal(name))
+	if err != nil || exists == nil {
+		return false, err
+	}
+	statement := "DROP PUBLICATION " + sqldb.QuoteColumn(name)
+	err = c.exec(ctx, op, limitLocks+statement)
+	if sqlState(err) == insufficientPrivilege {
+		return false, batch.NewError(batch.Permanent, batch.CodeUnauthorized, op,
+			fmt.Errorf("user %s does not own the publication %s", c.user, name), "have an administrator run: "+statement+";")
+	}
+	return err == nil, err
+}

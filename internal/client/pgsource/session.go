@@ -1,0 +1,261 @@
+package pgsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
+)
+
+// Receiver implements receiver.Receiver.
+type Receiver struct {
+	db     Database
+	env    receiver.Env
+	tables []receiver.Table
+	syncs  *syncs
+
+	statusMu sync.Mutex // a leaf
+	status   receiver.Status
+	unread   []sample // of the log that has not been received, oldest first
+}
+
+// Status implements receiver.Receiver.
+func (r *Receiver) Status() receiver.Status {
+	r.statusMu.Lock()
+	defer r.statusMu.Unlock()
+	return r.status
+}
+
+func (r *Receiver) update(f func(*receiver.Status)) {
+	r.statusMu.Lock()
+	defer r.statusMu.Unlock()
+	f(&r.status)
+}
+
+// session is one call of Run.
+type session struct {
+	*Receiver
+	in     receiver.Inbox
+	stream *conn // for replication
+	// received is the position of the last checkpoint.
+	received atomic.Uint64
+
+	// mu guards the fields below while the session streams, and is held during I/O.
+	mu      sync.Mutex
+	control *conn // for queries
+	state   state
+}
+
+// errStartAgain ends a session so that the next one copies a table, or connects again.
+var errStartAgain = errors.New("the session starts again")
+
+// Run implements receiver.Receiver.
+func (r *Receiver) Run(ctx context.Context, in receiver.Inbox) error {
+	s := &session{Receiver: r, in: in}
+	defer func() {
+		s.stream.close()
+		s.control.close()
+	}()
+	err := s.prepare(ctx)
+	if err == nil {
+		err = s.load(ctx)
+	}
+	if err == nil {
+		err = s.follow(ctx)
+	}
+	if errors.Is(err, errStartAgain) {
+		return nil
+	}
+	return err
+}
+
+func (s *session) position() pgoutput.LSN { return pgoutput.LSN(s.received.Load()) }
+
+func (s *session) save(ctx context.Context) error {
+	s.update(func(st *receiver.Status) { st.Subscription = s.state.Slot })
+	return s.in.Save(ctx, s.state.encode())
+}
+
+func (s *session) needsCopy(t receiver.Table) bool { return s.state.Tables[t.Source] == nil }
+
+// prepare connects and checks everything. When it returns, the slot and the publication exist, and the state has exactly
+// the tables that need no copy.
+func (s *session) prepare(ctx context.Context) (err error) {
+	saved := s.in.Saved()
+	if s.state, err = stateOf(saved); err != nil {
+		return err
+	}
+	maps.DeleteFunc(s.state.Tables, func(source string, _ *tracked) bool {
+		return !slices.ContainsFunc(s.tables, func(t receiver.Table) bool { return t.Source == source })
+	})
+	s.received.Store(saved.Position)
+	log, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	found, sameLog, err := s.checkContinuity(ctx, log)
+	if err != nil {
+		return err
+	}
+	cat, err := s.review(ctx)
+	if err != nil && !errors.Is(err, errStartAgain) {
+		return err
+	}
+	if len(s.state.Tables) == 0 {
+		err = s.startOver(ctx, found, sameLog)
+		if err == nil {
+			cat, err = s.review(ctx) // the publication may have another name now
+		}
+	} else {
+		s.state.Timeline = log.timeline
+		err = s.save(ctx)
+	}
+	if err == nil {
+		err = s.publish(ctx, cat)
+	}
+	if err != nil || s.state.Started {
+		return err
+	}
+	return s.createSlot(ctx, log)
+}
+
+func (s *session) connect(ctx context.Context) (log serverLog, err error) {
+	if s.control, err = s.db.connect(ctx, forQueries); err != nil {
+		return log, err
+	}
+	if err := checkServer(ctx, s.control); err != nil {
+		return log, err
+	}
+	if s.stream, err = s.db.connect(ctx, forReplication); err != nil {
+		return log, err
+	}
+	return identify(ctx, s.stream)
+}
+
+// checkContinuity checks that the server and the slot continue where we are. It returns the slot that has our name, or
+// nil, and whether the log is the one that we have read.
+//
+// A gap is not saved. It is found again as long as it exists, and it may be due to a wrong address.
+func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *slot, sameLog bool, err error) {
+	if found, err = readSlot(ctx, s.control, s.state.Slot); err != nil || !s.state.Started {
+		return found, true, err
+	}
+	cause, err := logGap(ctx, s.stream, &s.state, log, max(s.position(), s.state.lastPoint()))
+	if err != nil {
+		return nil, false, err
+	}
+	sameLog = log.system == s.state.System
+	if cause == "" {
+		cause = s.state.slotGap(found, s.position())
+	}
+	switch {
+	case cause == "" || len(s.state.Tables) == 0:
+	case s.db.Resync:
+		s.env.Logger.Warn("changes may have been missed, so all tables are copied again", "cause", cause)
+		clear(s.state.Tables)
+	default:
+		err = missed(cause, nil)
+	}
+	return found, sameLog, err
+}
+
+// missed is the error for changes that may have been missed, of the given sources or else of all.
+func missed(cause string, sources []string) error {
+	command := "tridentd resync FILE"
+	for _, source := range sources {
+		if strings.ContainsAny(source, ` "$`) {
+			source = "'" + source + "'"
+		}
+		command += " " + source
+	}
+	return batch.NewError(batch.Permanent, batch.CodeChangesMissed, "postgres", errors.New("changes may have been missed: "+cause),
+		"copy the rows again with `"+command+"`, or set on_gap to resync for the connection to have that done automatically")
+}
+
+// review checks the catalog, and saves the tables' definitions if they have changed. If a table must be copied again, it
+// stops tracking that, and returns the catalog with errStartAgain. The caller holds s.mu if the session streams.
+func (s *session) review(ctx context.Context) (*catalog, error) {
+	cat, err := readCatalog(ctx, s.control, s.publicationName(), s.tables)
+	if err != nil {
+		return nil, err
+	}
+	faults := cat.faults(s.tables, s.control.version, s.needsCopy)
+	if err := checkSynchronous(cat.Synchronous, s.stream.application); err != nil {
+		faults = append(faults, err)
+	}
+	if err := together(faults); err != nil {
+		return nil, err
+	}
+	gaps, changed := map[string]gap{}, false
+	for i, t := range s.tables {
+		if s.needsCopy(t) {
+			continue
+		}
+		known, now := s.state.Tables[t.Source], cat.Tables[i].lasting()
+		g, err := s.gapOf(ctx, known, cat.Tables[i])
+		if err != nil {
+			return nil, err
+		}
+		if g.cause != "" {
+			gaps[t.Source] = g
+		} else if !reflect.DeepEqual(known.Seen, now) {
+			known.Seen, changed = now, true
+		}
+	}
+	if len(gaps) > 0 {
+		return cat, s.settle(ctx, gaps)
+	}
+	if changed {
+		return cat, s.save(ctx)
+	}
+	return cat, nil
+}
+
+func (s *session) gapOf(ctx context.Context, known *tracked, now *relation) (gap, error) {
+	if known.Gap != "" {
+		return gap{cause: known.Gap}, nil
+	}
+	g, attached := gapBetween(known.Seen, now)
+	for _, p := range attached {
+		more, err := attachedGap(ctx, s.control, p)
+		if err != nil {
+			return gap{}, err
+		}
+		g = g.or(more)
+	}
+	return g, nil
+}
+
+// settle saves the gaps of some sources. It returns errStartAgain if all their tables are to be copied again, and
+// otherwise the error that stops the run. The caller holds s.mu if the session streams.
+func (s *session) settle(ctx context.Context, gaps map[string]gap) error {
+	var causes, stopped []string
+	for _, source := range slices.Sorted(maps.Keys(gaps)) {
+		g := gaps[source]
+		if g.doubtful || s.db.Resync {
+			s.env.Logger.Warn("changes of a table may have been missed, so it is copied again", "table", source, "cause", g.cause)
+			delete(s.state.Tables, source)
+			continue
+		}
+		if known := s.state.Tables[source]; known != nil {
+			known.Gap = g.cause
+		}
+		causes, stopped = append(causes, fmt.Sprintf("table %s: %s", source, g.cause)), append(stopped, source)
+	}
+	if err := s.save(ctx); err != nil {
+		return err
+	}
+	if stopped == nil {
+		return errStartAgain
+	}
+	return missed(strings.Join(causes, "; "), stopped)
+}

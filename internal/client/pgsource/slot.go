@@ -1,0 +1,209 @@
+package pgsource
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
+)
+
+// slot is a row of pg_replication_slots.
+type slot struct {
+	confirmed pgoutput.LSN
+	restart   pgoutput.LSN // 0 if it is lost
+	lost      bool
+	here      bool         // it belongs to the connection's database
+	logEnd    pgoutput.LSN // of the server
+}
+
+// readSlot returns nil if there is no such slot.
+func readSlot(ctx context.Context, c *conn, name string) (*slot, error) {
+	const op = "read the replication slot"
+	row, err := c.row(ctx, op, `SELECT coalesce(confirmed_flush_lsn, '0/0'), coalesce(restart_lsn, '0/0'), pg_current_wal_flush_lsn(),
+	wal_status = 'lost', database = current_database() FROM pg_replication_slots WHERE slot_name = `+sqldb.Literal(name))
+	if err != nil || row == nil {
+		return nil, err
+	}
+	s := &slot{lost: row[3] == "t", here: row[4] == "t"}
+	for i, lsn := range []*pgoutput.LSN{&s.confirmed, &s.restart, &s.logEnd} {
+		if *lsn, err = pgoutput.ParseLSN(row[i]); err != nil {
+			return nil, failure(op, err)
+		}
+	}
+	return s, nil
+}
+
+// isOurs reports whether no other store has used a slot that exists under our name. position is that of the inbox.
+func (s *state) isOurs(found *slot, position pgoutput.LSN) bool {
+	return !s.Restored && found.here && (!s.Started || found.confirmed <= position)
+}
+
+// slotGap says why our slot, which may be nil, cannot continue at a position, or returns "". A slot that is behind the
+// position is normal, because it is a mirror.
+func (s *state) slotGap(found *slot, position pgoutput.LSN) string {
+	switch {
+	case s.Restored:
+		return fmt.Sprintf("the store was restored from a savepoint, and the replication slot %s belongs to its original", s.Slot)
+	case found == nil:
+		return fmt.Sprintf("the replication slot %s no longer exists", s.Slot)
+	case !found.here:
+		return fmt.Sprintf("the replication slot %s belongs to another database", s.Slot)
+	case found.lost:
+		return fmt.Sprintf("the server has discarded log that the replication slot %s needed (max_slot_wal_keep_size)", s.Slot)
+	case found.confirmed > position:
+		return fmt.Sprintf("another client has advanced or recreated the replication slot %s: it is at %s, and the pipeline at %s",
+			s.Slot, found.confirmed, position)
+	}
+	return ""
+}
+
+// dropSlot drops our slot, if it exists. It waits briefly for a connection that is about to release it.
+func dropSlot(ctx context.Context, c *conn, name string) error {
+	const attempts, pause = 20, 100 * time.Millisecond
+	drop := "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = " + sqldb.Literal(name)
+	for attempt := 1; ; attempt++ {
+		err := c.exec(ctx, "drop the replication slot", drop)
+		if sqlState(err) != objectInUse || attempt == attempts || !sleep(ctx, pause) {
+			return err
+		}
+	}
+}
+
+// sleep reports whether ctx has lasted for the duration.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// startOver gives up our slot, if there is one, and saves the name of the next. No table may be tracked.
+func (s *session) startOver(ctx context.Context, found *slot, sameLog bool) error {
+	old := s.state
+	keepsName := old.Slot != "" && !old.Restored && (found == nil || sameLog && old.isOurs(found, s.position()))
+	s.state = state{Slot: old.Slot, Tables: old.Tables}
+	if !keepsName {
+		s.state.Slot = newSlotName(s.env.Pipeline)
+	}
+	if !keepsName && found != nil {
+		s.env.Logger.Warn("the pipeline takes a new replication slot, and leaves the old one, which another store may use; "+
+			"if none does, drop it, or the server keeps its log indefinitely", "old", old.Slot, "new", s.state.Slot,
+			"remedy", removalOf(old.Slot))
+	}
+	if err := s.save(ctx); err != nil {
+		return err
+	}
+	if keepsName && found != nil {
+		return dropSlot(ctx, s.control, s.state.Slot)
+	}
+	return nil
+}
+
+// removalOf returns the statements that remove a slot and its publication.
+func removalOf(name string) string {
+	return fmt.Sprintf("SELECT pg_drop_replication_slot(%s); DROP PUBLICATION IF EXISTS %s", sqldb.Literal(name), sqldb.QuoteColumn(name))
+}
+
+// createSlot creates our slot, and makes its start the inbox's position. The publication must exist.
+func (s *session) createSlot(ctx context.Context, log serverLog) error {
+	const firstWithFailover = 17
+	options := "LOGICAL pgoutput NOEXPORT_SNAPSHOT"
+	if s.stream.version >= firstWithFailover {
+		options = "LOGICAL pgoutput (SNAPSHOT 'nothing', FAILOVER true)"
+	}
+	start, err := s.awaitSlot(ctx, s.stream, s.state.Slot, options)
+	if err != nil {
+		return err
+	}
+	s.env.Logger.Info("the replication slot is created", "slot", s.state.Slot, "position", start.String())
+	s.state.Started, s.state.System, s.state.Database, s.state.Timeline = true, log.system, log.database, log.timeline
+	s.received.Store(uint64(start))
+	if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(start)}); err != nil {
+		return err
+	}
+	return s.save(ctx)
+}
+
+// awaitSlot creates a slot, and returns its consistent point. That waits for all transactions of the server that have
+// written anything. Meanwhile it reports the one that it waits for.
+func (s *session) awaitSlot(ctx context.Context, c *conn, name, options string) (pgoutput.LSN, error) {
+	const op = "create a replication slot"
+	var reporter sync.WaitGroup
+	created := make(chan struct{})
+	reporter.Go(func() { s.reportBlocker(ctx, c.PID(), created) })
+	row, err := c.values(ctx, op, "CREATE_REPLICATION_SLOT "+sqldb.QuoteColumn(name)+" "+options, 2)
+	close(created)
+	reporter.Wait()
+	if err != nil {
+		return 0, err
+	}
+	point, err := pgoutput.ParseLSN(row[1])
+	if err != nil {
+		return 0, failure(op, err)
+	}
+	return point, nil
+}
+
+// reportBlocker reports what a backend waits for, until done is closed.
+func (s *session) reportBlocker(ctx context.Context, pid uint32, done <-chan struct{}) {
+	ticker := time.NewTicker(min(time.Second, s.db.Poll))
+	defer ticker.Stop()
+	defer s.update(func(st *receiver.Status) { st.Blocked = "" })
+	for reported := ""; ; {
+		select {
+		case <-done:
+			return
+		case <-ticker.C:
+		}
+		row, err := s.control.row(ctx, "find a blocking transaction", fmt.Sprintf(`SELECT CASE WHEN b = 0 THEN 'a prepared transaction'
+	ELSE format('the transaction of process %%s (user %%s, database %%s, application "%%s")', b, usename, datname, application_name) END
+	FROM unnest(pg_blocking_pids(%d)) b LEFT JOIN pg_stat_activity ON pid = b`, pid))
+		if err != nil || row == nil || row[0] == reported {
+			continue // the slot's own statement reports a failure
+		}
+		reported = row[0]
+		blocked := "creating a replication slot waits for the end of " + reported
+		s.env.Logger.Warn(blocked)
+		s.update(func(st *receiver.Status) { st.Blocked = blocked })
+	}
+}
+
+// Detach implements receiver.Server.
+func (d Database) Detach(ctx context.Context, _ receiver.Env, saved receiver.Saved) (report []string, _ error) {
+	s, err := stateOf(saved)
+	if err != nil || s.Slot == "" {
+		return nil, err
+	}
+	c, err := d.connect(ctx, forQueries)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	found, err := readSlot(ctx, c, s.Slot)
+	if err != nil {
+		return nil, err
+	}
+	if s.Restored || found != nil && !s.isOurs(found, pgoutput.LSN(saved.Position)) {
+		return []string{fmt.Sprintf("left the replication slot %s, which another store has used; to remove it, run: %s",
+			s.Slot, removalOf(s.Slot))}, nil
+	}
+	if found != nil {
+		if err := dropSlot(ctx, c, s.Slot); err != nil {
+			return nil, err
+		}
+		report = append(report, "dropped the replication slot "+s.Slot)
+	}
+	dropped, err := dropPublication(ctx, c, s.Slot)
+	if dropped {
+		report = append(report, "dropped the publication "+s.Slot)
+	}
+	return report, err
+}

@@ -1,0 +1,90 @@
+package pgsource
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
+)
+
+// state is what the store keeps for a receiver, as JSON. Fields may be added if their zero value keeps the old meaning.
+type state struct {
+	// Slot names our replication slot, and our publication. It is saved before either is created.
+	Slot string `json:"slot,omitempty"`
+	// Started says that the slot has been created, and that the inbox's position is one in the log below.
+	Started bool `json:"started,omitempty"`
+	// Restored says that the slot belongs to the store that this one is a savepoint of.
+	Restored bool `json:"restored,omitempty"`
+	// System, Database and Timeline identify the log.
+	System   string `json:"system,omitempty"`
+	Database string `json:"database,omitempty"`
+	Timeline int    `json:"timeline,omitempty"`
+	// Tables has the tables that have been copied, by source.
+	Tables map[string]*tracked `json:"tables,omitempty"`
+}
+
+// tracked is a table that has been copied, and whose changes are followed.
+type tracked struct {
+	// Point is where the copy was taken. It has the transactions whose commit begins before that.
+	Point pgoutput.LSN `json:"point"`
+	// Seen is the table's definition at the last check.
+	Seen *relation `json:"seen"`
+	// Gap says why changes of the table may have been missed. It stays until the table is copied again.
+	Gap string `json:"gap,omitempty"`
+}
+
+// stateOf returns the saved state, without the tables whose copy has been requested.
+func stateOf(saved receiver.Saved) (s state, _ error) {
+	if saved.State != nil {
+		if err := json.Unmarshal(saved.State, &s); err != nil {
+			return s, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+				fmt.Errorf("the state of the PostgreSQL source: %w", err), remedy.Restore)
+		}
+	}
+	if s.Tables == nil {
+		s.Tables = map[string]*tracked{}
+	}
+	for _, source := range saved.Load {
+		delete(s.Tables, source)
+	}
+	s.Restored = s.Slot != "" && (s.Restored || saved.Restored)
+	return s, nil
+}
+
+func (s *state) encode() []byte {
+	b, _ := json.Marshal(s) //nolint:errchkjson // no field can fail
+	return b
+}
+
+// lastPoint returns the position from which on all copies and the changes are one state of the database.
+func (s *state) lastPoint() (last pgoutput.LSN) {
+	for _, t := range s.Tables { // order: a maximum
+		last = max(last, t.Point)
+	}
+	return last
+}
+
+// newSlotName returns the pipeline's name in the characters that slots allow, and a random id. Slots are shared by all
+// databases of a server, and no two stores may use one.
+func newSlotName(pipeline string) string {
+	const maxPrefix = 40 // leaves room for the id and a suffix within 63 bytes
+	prefix := strings.Map(func(r rune) rune {
+		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
+			return r
+		}
+		return '_'
+	}, strings.ToLower(pipeline))
+	return prefix[:min(len(prefix), maxPrefix)] + "_" + randomID(6)
+}
+
+func randomID(bytes int) string {
+	id := make([]byte, bytes)
+	_, _ = rand.Read(id) // it never fails
+	return hex.EncodeToString(id)
+}

@@ -1,0 +1,354 @@
+package pgsource
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
+	"github.com/tridentd/tridentd/internal/format/rowchange"
+)
+
+const opStream = "read the replication stream"
+
+const (
+	// The server sends a frame for each commit, also for those of other tables. Once ours have not changed for quietAfter,
+	// the frames are read every quietPause, so that an idle pipeline next to a busy database costs next to nothing.
+	quietAfter = time.Second
+	quietPause = 20 * time.Millisecond
+)
+
+// decoder turns the stream into records. Only one goroutine uses it.
+type decoder struct {
+	*session
+	feedback  *feedback
+	lastPoint pgoutput.LSN
+	relations map[uint32]*announced
+
+	message pgoutput.Message
+	// These describe the current transaction. commit is 0 between two.
+	commit pgoutput.LSN
+	xid    uint32
+	wrote  bool
+
+	lastWrite time.Time
+	change    rowchange.Change
+	record    []byte
+}
+
+// announced is a relation as the stream has last described it.
+type announced struct {
+	full    bool
+	columns []pgoutput.Column
+	// routes lead to the tables that it is, or is a partition of. They are found when its first change arrives.
+	routes []route
+	routed bool
+}
+
+// route says how the changes of a relation become records of a table.
+type route struct {
+	table int
+	point pgoutput.LSN // see tracked
+	cells []int        // for each declared column, its index in the relation
+	keys  []bool       // for each declared column, whether it identifies the row
+	// mismatch says why the changes cannot be used, or is empty.
+	mismatch string
+}
+
+func newDecoder(s *session, f *feedback) *decoder {
+	return &decoder{session: s, feedback: f, lastPoint: s.state.lastPoint(), relations: map[uint32]*announced{}}
+}
+
+// run reads the stream until it fails or ctx ends.
+func (d *decoder) run(ctx context.Context) error {
+	// One deadline for all reads is much cheaper than a context for each.
+	defer context.AfterFunc(ctx, func() { _ = d.stream.Conn().SetReadDeadline(time.Now()) })()
+	err := d.checkpoint(ctx, d.position(), time.Time{})
+	for err == nil {
+		if d.isQuiet() {
+			time.Sleep(quietPause)
+		}
+		var frame []byte
+		if frame, err = d.read(); err == nil && frame != nil {
+			err = d.take(ctx, frame)
+		}
+	}
+	return err
+}
+
+func (d *decoder) isQuiet() bool {
+	drained := d.commit == 0 && d.stream.Frontend().ReadBufferLen() == 0
+	return drained && !d.feedback.awaited.Load() && d.position() >= d.lastPoint && time.Since(d.lastWrite) > quietAfter
+}
+
+// read returns the next frame, or nil for a notice.
+func (d *decoder) read() ([]byte, error) {
+	msg, err := d.stream.ReceiveMessage(context.Background())
+	switch msg := msg.(type) {
+	case *pgproto3.CopyData:
+		d.feedback.heard.Add(1)
+		return msg.Data, nil
+	case *pgproto3.ErrorResponse:
+		err = pgconn.ErrorResponseToPgError(msg)
+	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
+		err = errors.New("the server has ended the stream")
+	}
+	if err != nil {
+		return nil, failure(opStream, err)
+	}
+	return nil, nil
+}
+
+func (d *decoder) take(ctx context.Context, frame []byte) error {
+	m := &d.message
+	if err := m.Decode(frame); err != nil {
+		return failure(opStream, err)
+	}
+	switch m.Kind {
+	case pgoutput.Keepalive:
+		return d.keepalive(ctx)
+	case pgoutput.Begin:
+		d.commit, d.xid, d.wrote = m.LSN, m.XID, false
+	case pgoutput.Commit:
+		return d.endTransaction(ctx)
+	case pgoutput.Relation:
+		d.relations[m.OID] = &announced{full: m.Full, columns: m.Columns}
+	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
+		return d.takeRow(ctx)
+	case pgoutput.Truncate:
+		return d.truncate(ctx)
+	case pgoutput.Other:
+	}
+	return nil
+}
+
+func (d *decoder) keepalive(ctx context.Context) (err error) {
+	if d.commit == 0 && d.message.LSN > d.position() {
+		err = d.checkpoint(ctx, d.message.LSN, time.Time{})
+	}
+	if d.message.Reply {
+		signal(d.feedback.asked)
+	}
+	return err
+}
+
+func (d *decoder) endTransaction(ctx context.Context) error {
+	d.commit = 0
+	if err := d.checkpoint(ctx, d.message.LSN, d.message.Time); err != nil || !d.wrote {
+		return err
+	}
+	d.lastWrite = time.Now()
+	if !d.in.Full() {
+		return nil
+	}
+	waiting, cancel := context.WithTimeoutCause(ctx, d.db.Poll, errStalled)
+	defer cancel()
+	return d.in.Wait(waiting)
+}
+
+func (d *decoder) checkpoint(ctx context.Context, position pgoutput.LSN, committed time.Time) error {
+	at := receiver.Checkpoint{Position: uint64(position), Consistent: position >= d.lastPoint, Time: committed}
+	if err := d.in.Commit(ctx, at); err != nil {
+		return err
+	}
+	d.received.Store(at.Position)
+	if at.Consistent {
+		d.feedback.consistent.Store(at.Position)
+		signal(d.feedback.advanced)
+	}
+	return nil
+}
+
+func (d *decoder) takeRow(ctx context.Context) error {
+	m := &d.message
+	relation := d.relations[m.OID]
+	if relation == nil || !relation.fits(m.Old) || !relation.fits(m.New) {
+		return failure(opStream, fmt.Errorf("a row does not fit the description of relation %d", m.OID))
+	}
+	if !relation.routed {
+		if err := d.findRoutes(ctx, m.OID, relation); err != nil {
+			return err
+		}
+	}
+	for i := range relation.routes {
+		r := &relation.routes[i]
+		if d.commit < r.point {
+			continue
+		}
+		if r.mismatch != "" {
+			return d.gap(ctx, r.table, certain("%s", r.mismatch))
+		}
+		r.convert(&d.change, m, relation, len(d.tables[r.table].Key) == 0)
+		if err := d.append(ctx, r.table); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *announced) fits(row []rowchange.Cell) bool {
+	return len(row) == 0 || len(row) == len(a.columns)
+}
+
+func (d *decoder) append(ctx context.Context, table int) error {
+	d.record, d.wrote = d.change.Append(d.record[:0]), true
+	return d.in.Append(ctx, table, d.record)
+}
+
+// convert makes c the change of a message. It has an old row only if that differs in what identifies it.
+func (r *route) convert(c *rowchange.Change, m *pgoutput.Message, of *announced, keyless bool) {
+	c.Op, c.Old, c.New = rowchange.Set, c.Old[:0], c.New[:0]
+	hasOld, moved := len(m.Old) > 0, keyless
+	for i, at := range r.cells {
+		var old rowchange.Cell
+		if hasOld {
+			old = m.Old[at]
+		}
+		if m.Kind != pgoutput.Delete {
+			cell := m.New[at]
+			if cell.Unchanged && hasOld && (of.full || of.columns[at].Key) {
+				cell = old
+			}
+			moved = moved || r.keys[i] && (!bytes.Equal(cell.Text, old.Text) || (cell.Text == nil) != (old.Text == nil))
+			c.New = append(c.New, cell)
+		}
+		if !r.keys[i] {
+			old = rowchange.Cell{}
+		}
+		c.Old = append(c.Old, old)
+	}
+	switch {
+	case m.Kind == pgoutput.Delete:
+		c.Op = rowchange.Delete
+	case hasOld && moved:
+		c.Op = rowchange.Replace
+	default:
+		c.Old = c.Old[:0]
+	}
+}
+
+// truncate empties the tables of which all partitions are truncated. Our rows do not say which partition they are from.
+func (d *decoder) truncate(ctx context.Context) error {
+	truncated := slices.Clone(d.message.Truncated)
+	for table, t := range d.tables {
+		known, ok := d.tracked(t)
+		if !ok || d.commit < known.Point {
+			continue
+		}
+		leaves := known.Seen.leaves()
+		spared := slices.DeleteFunc(slices.Clone(leaves), func(p part) bool { return slices.Contains(truncated, p.OID) })
+		if len(spared) == len(leaves) {
+			continue
+		}
+		if len(spared) > 0 {
+			g := certain("some of its partitions were truncated, and others were not")
+			// The others may not have existed yet.
+			g.doubtful = !slices.ContainsFunc(spared, func(p part) bool { return int32(p.Link-d.xid) < 0 })
+			return d.gap(ctx, table, g)
+		}
+		d.change = rowchange.Change{Op: rowchange.Truncate}
+		if err := d.append(ctx, table); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tracked returns the state of a table. ok is false if another goroutine has found a gap, and is ending the session.
+func (s *session) tracked(t receiver.Table) (_ tracked, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known := s.state.Tables[t.Source]; known != nil {
+		return *known, true
+	}
+	return tracked{}, false
+}
+
+// gap ends the session for a gap that the stream has shown. The catalog may have a better explanation.
+func (d *decoder) gap(ctx context.Context, table int, g gap) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, err := d.review(ctx); err != nil {
+		return err
+	}
+	return d.settle(ctx, map[string]gap{d.tables[table].Source: g})
+}
+
+// findRoutes finds the tables that a relation belongs to. An unknown one may be a new partition.
+func (d *decoder) findRoutes(ctx context.Context, oid uint32, relation *announced) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.mayBeNewPartition(oid) {
+		if err := d.awaitVisible(ctx); err != nil {
+			return err
+		}
+		if _, err := d.review(ctx); err != nil {
+			return err
+		}
+	}
+	for table, t := range d.tables {
+		known := d.state.Tables[t.Source]
+		if known == nil {
+			return errStartAgain
+		}
+		if known.Seen.part(oid) != nil {
+			relation.routes = append(relation.routes, newRoute(table, t, known.Point, relation))
+		}
+	}
+	relation.routed = true
+	return nil
+}
+
+// mayBeNewPartition reports whether a relation is unknown, and a table has partitions. The caller holds d.mu.
+func (d *decoder) mayBeNewPartition(oid uint32) (may bool) {
+	for _, known := range d.state.Tables { // order: a disjunction
+		if known.Seen.part(oid) != nil {
+			return false
+		}
+		may = may || known.Seen.Kind == partitionedTable
+	}
+	return may
+}
+
+// awaitVisible waits until queries see the current transaction. Its commit is in the log a moment earlier, or much
+// earlier if it waits for a standby. The caller holds d.mu.
+func (d *decoder) awaitVisible(ctx context.Context) error {
+	running := fmt.Sprintf("SELECT 1 FROM pg_locks WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock' AND transactionid = '%d'", d.xid)
+	for {
+		row, err := d.control.row(ctx, "wait for a transaction", running)
+		if err != nil || row == nil {
+			return err
+		}
+		if !sleep(ctx, 10*time.Millisecond) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func newRoute(table int, t receiver.Table, point pgoutput.LSN, relation *announced) route {
+	r := route{table: table, point: point}
+	var identity []string
+	for _, c := range relation.columns {
+		if c.Key {
+			identity = append(identity, c.Name)
+		}
+	}
+	if !relation.full && (len(identity) == 0 || !sameSet(identity, t.Key)) {
+		r.mismatch = "rows were changed while it had another replica identity"
+	}
+	for _, name := range t.Columns {
+		at := slices.IndexFunc(relation.columns, func(c pgoutput.Column) bool { return c.Name == name })
+		if at < 0 {
+			r.mismatch = "rows were changed while it had no column " + name
+		}
+		r.cells, r.keys = append(r.cells, at), append(r.keys, len(t.Key) == 0 || slices.Contains(t.Key, name))
+	}
+	return r
+}

@@ -1,0 +1,145 @@
+// Package receiver defines the sources that cannot reread their input, such as a database's replication stream.
+//
+// An emitter must be able to read any past range again. A Receiver instead writes what its server sends to an Inbox,
+// which keeps it in the pipeline's store and provides the emitters (package runtime/inbox). All tables of one Server
+// share a receiver, and so one order of transactions. Their records are those of package rowchange.
+package receiver
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/emitter"
+)
+
+// Source is a source whose records a Receiver delivers. Its own method Open always fails.
+type Source interface {
+	emitter.Source
+	// Received returns the server, and the name that the source's table has there.
+	Received() (server Server, table string)
+	// Err says why the source's settings are malformed, or returns nil.
+	Err() error
+}
+
+// Server is where the records of some sources come from.
+type Server interface {
+	// Name identifies the server among those of a pipeline, and in its store. It has no address in it.
+	Name() string
+	// Same reports whether another Server with the same name has the same settings.
+	Same(other Server) bool
+	// NewReceiver returns the receiver of one run. It does no I/O.
+	NewReceiver(env Env, tables []Table) Receiver
+	// Detach removes from the server what a receiver with the given saved state has created there. It returns a line
+	// for people about each thing that it has removed or left.
+	Detach(ctx context.Context, env Env, saved Saved) (report []string, err error)
+}
+
+// Env is the environment of a receiver.
+type Env struct {
+	Pipeline string
+	Logger   hclog.Logger
+	// Bounded is set for a run that ends once it has caught up. Receiver.Sync then also completes any periodic checks.
+	Bounded bool
+	// Journaled says that each write to the store is also a write to some server, which may be this one.
+	Journaled bool
+}
+
+// Table is what one source reads.
+type Table struct {
+	Source  string   // its name in the pipeline
+	Name    string   // its name on the server
+	Columns []string // in the order of the cells of its records
+	Key     []string // empty if rows can occur several times
+}
+
+// Receiver reads the transactions of one server.
+type Receiver interface {
+	// Run resumes from in.Saved, and writes to in until ctx ends or it fails. The caller then discards the records since
+	// the last Commit. It calls Run again unless the error is a permanent *batch.Error, and at once if it is nil.
+	Run(ctx context.Context, in Inbox) error
+	// Sync returns once the inbox has a consistent checkpoint that covers all that the server had committed when Sync
+	// was called. It lasts across calls of Run, and is safe for concurrent use.
+	Sync(ctx context.Context) error
+	// Status describes the receiver without doing I/O. It is safe for concurrent use.
+	Status() Status
+}
+
+// Inbox takes the records of a Receiver. One goroutine calls Append, Commit and Wait. Any may call the others.
+type Inbox interface {
+	// Saved returns what the receiver resumes from.
+	Saved() Saved
+	// Append adds a copy of a record to the current transaction, which may be larger than memory. table is an index in
+	// the receiver's tables.
+	Append(ctx context.Context, table int, record []byte) error
+	// Commit ends the current transaction, which may be empty. It need not be durable yet.
+	Commit(ctx context.Context, at Checkpoint) error
+	// Full reports whether the receiver should wait before the next transaction. Wait returns once it need not.
+	Full() bool
+	Wait(ctx context.Context) error
+	// Save makes all committed transactions durable, together with the receiver's own state. It acknowledges the
+	// requests in Saved, so the state must reflect them.
+	Save(ctx context.Context, state []byte) error
+	// Durable returns the position of the last checkpoint that survives a crash. The server may forget what precedes it.
+	Durable() uint64
+}
+
+// Checkpoint is the end of a transaction.
+type Checkpoint struct {
+	// Position is where the server's stream continues.
+	Position uint64
+	// Consistent says that the records up to here give all tables a state that they had at one moment. A batch ends
+	// only at such a checkpoint. So the copies of tables and the changes that reconcile them become visible together.
+	Consistent bool
+	// Time is when the server committed the transaction, if that is known.
+	Time time.Time
+}
+
+// Saved is what a store holds for a receiver.
+type Saved struct {
+	// State is what the receiver has last passed to Inbox.Save, or nil.
+	State []byte
+	// Position is that of the last checkpoint.
+	Position uint64
+	// Load requests a new copy of the tables of these sources: they are new, or have new columns, or the user has asked.
+	Load []string
+	// Restored says that the store comes from a savepoint. Its original may still use what State names.
+	Restored bool
+}
+
+// Status is the progress of a receiver.
+type Status struct {
+	// Subscription names what the receiver has on the server, such as a replication slot. It is empty until there is one.
+	Subscription string
+	// Copy is nil unless tables are being copied.
+	Copy *Copy
+	// Blocked says what the receiver waits for on the server, if that takes long.
+	Blocked string
+	// Measured is when the following were measured. It is zero if they have not been.
+	Measured time.Time
+	// LagBytes is the size of the server's log that has not been received.
+	LagBytes int64
+	// Lag is the age of the oldest part of that log, as far as it is known.
+	Lag time.Duration
+	// RetainedBytes is the size of the log that the server keeps for the receiver.
+	RetainedBytes int64
+}
+
+// Copy is the progress of copying tables.
+type Copy struct {
+	Table    string // the source that is being copied
+	Rows     int64  // of that table so far
+	Expected int64  // the server's estimate of its rows; 0 if there is none
+	Done     int    // the number of tables that are finished
+	Tables   int    // the number of all
+}
+
+func (c *Copy) String() string {
+	rows := fmt.Sprintf("%d rows", c.Rows)
+	if c.Expected > c.Rows {
+		rows = fmt.Sprintf("%d of about %d rows", c.Rows, c.Expected)
+	}
+	return fmt.Sprintf("copying %s (table %d of %d), %s", c.Table, c.Done+1, c.Tables, rows)
+}

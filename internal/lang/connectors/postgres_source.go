@@ -1,0 +1,69 @@
+package connectors
+
+import (
+	"cmp"
+
+	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+)
+
+func init() {
+	connector.Sources.Register(connector.Entry[emitter.Source]{
+		Name: "postgres",
+		Doc: "A PostgreSQL table, copied and then followed by logical replication. It needs `types` and one `latest` " +
+			"table, and takes no `decode`. See [postgres.md](postgres.md).",
+		Settings: append(append(PostgresConnection(false),
+			connector.Setting{
+				Name: "table", Kind: connector.String, Default: "the source's name", Example: "table: sales.orders",
+				Doc: "The table. Names are case-sensitive, and the default schema is `public`.",
+			},
+			connector.Setting{
+				Name: "connection", Kind: connector.String, Default: "none", Example: "connection: crm",
+				Doc: "A name for the source's own `url`, if the pipeline reads several databases. Tables with the same " +
+					"name share a replication slot.",
+			},
+		), ReplicationSettings(false)...),
+		New: newPostgresSource,
+	})
+}
+
+// ReplicationSettings returns the settings of a database that is read. shared selects those under `connections`.
+func ReplicationSettings(shared bool) []connector.Setting {
+	onGap := connector.Setting{
+		Name: "on_gap", Kind: connector.Enum, Enum: []string{"stop", "resync"}, Default: "stop",
+		Doc: "What a source does when changes may have been missed. `resync` warns and copies the tables again.",
+	}
+	publication := connector.Setting{
+		Name: "publication", Kind: connector.String, Default: "one that the pipeline creates",
+		Doc: "A publication that an administrator maintains. Sources read it, and never change or drop it.",
+	}
+	if !shared {
+		onGap.Default, publication.Default = "from `connections`", "from `connections`"
+	}
+	return []connector.Setting{onGap, publication}
+}
+
+func newPostgresSource(c connector.Config) (emitter.Source, error) {
+	url, passwordFile, err := databaseURL(c)
+	if err != nil {
+		return nil, err
+	}
+	var shared connector.Value
+	if !c.Get("url").Set {
+		shared = c.Connections.Get(c.Key)
+	}
+	db := pgsource.Database{
+		URL: url, PasswordFile: passwordFile, Connection: c.Get("connection").Text,
+		Publication: firstSet(c.Get("publication"), shared.Get("publication")).Text,
+		Resync:      firstSet(c.Get("on_gap"), shared.Get("on_gap")).Text == "resync",
+	}
+	table := c.Get("table")
+	if _, err := pgsource.Qualified(table.Text); table.Set && err != nil {
+		msg, hint := diag.MessageAndHint(err)
+		return nil, table.Errorf(hint, "%s", msg)
+	}
+	source := db.Source(cmp.Or(table.Text, c.Name))
+	return source, source.Err()
+}

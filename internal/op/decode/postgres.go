@@ -1,0 +1,43 @@
+package decode
+
+import (
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// sqlTypes has the SQL type by which a field of YAML or Go is read from PostgreSQL's text.
+var sqlTypes = map[vec.Kind]sqlfunc.Type{
+	vec.Bool: sqlfunc.Bool, vec.Int: sqlfunc.Int8, vec.Float: sqlfunc.Float8, vec.Decimal: sqlfunc.Numeric,
+	vec.String: sqlfunc.Text, vec.Bytes: sqlfunc.Bytea, vec.Time: sqlfunc.Timestamptz, vec.Any: sqlfunc.JSONB,
+}
+
+// PostgresText returns a function that reads the values of a field from the text that PostgreSQL writes for them. A
+// value may refer to the text and to mem, and is valid until the next call. format may be nil.
+func PostgresText(format *catalog.Format, name string, t vec.Type, mem *vec.Arena) func(text []byte) (value.Value, error) {
+	field := catalog.Target{Name: name, Type: t, Column: new(vec.Column)}
+	if format != nil {
+		field.SQL, field.Column.TimeFormat = format.SQL[name], format.TimeFormat(name)
+	}
+	inSQL := field.SQL != nil
+	if !inSQL {
+		field.SQL = &catalog.SQLColumn{Name: name, Type: sqlTypes[t.Kind]}
+	}
+	reader, conformer := newSQLReader(field, mem, nil), NewConformer([]catalog.Target{field})
+	return func(text []byte) (value.Value, error) {
+		c := field.Column
+		c.Reset(t, 1)
+		if !inSQL && t.Kind == vec.Any && string(text) == "null" { // only SQL has two nulls
+			return value.NullValue(), nil
+		}
+		err := reader.setText(c, 0, text)
+		if err == nil && len(conformer) > 0 {
+			err = conformer[0].convert(c, 0)
+		}
+		if err != nil {
+			return value.Value{}, err
+		}
+		return c.Value(0), nil
+	}
+}

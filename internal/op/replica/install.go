@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Table describes the copy of a database's table.
+type Table struct {
+	// Name is that of the state with its rows.
+	Name string
+	// Slot is the index of its own exchange, which is the second of the two that Install returns.
+	Slot int
+	// Key and Values are the columns of the state. A column may be in both. Key is empty if the database's table has no
+	// key. The state's key is then the hash of a row and the number of its copy, as in package cdc.
+	Key, Values []Column
+	// Check, if set, gets the encoded key and row of each record that has a whole row. An error makes the record bad.
+	Check func(key, row []byte) error
+}
+
+// Column is a column of the database's table.
+type Column struct {
+	Name string
+	// NewParser returns the Parser for one task. Its values may refer to mem.
+	NewParser func(mem *vec.Arena) Parser
+}
+
+// Parser converts the text of a value, which is not null.
+type Parser = func(text []byte) (value.Value, error)
+
+// LoadSchema returns the schema of the state that says whether a table has been loaded.
+func LoadSchema(table string) state.Schema {
+	return state.Schema{Name: table + plan.LoadSuffix, Kind: "opaque"}
+}
+
+// Install makes e, which is a plan.Table, take the deltas of the table's source task. It returns the table's exchanges,
+// which must be consecutive in the plan. e is the last of them.
+func (t *Table) Install(e *plan.Exchange) []*plan.Exchange {
+	rows := e.OwnState()
+	e.Kind = &plan.Process{
+		State: &plan.State{Schema: LoadSchema(t.Name)}, Output: rows, Changes: plan.AsArrived, IndexOnly: true,
+		NewOperator: func() plan.Operator { return &operator{table: t, rows: rows} },
+	}
+	first := plan.NewExchange(e.Name+".fetch", nil)
+	first.Kind, first.Next = &plan.Shuffle{Previews: t.Slot}, func() plan.StageTask { return &fetcher{table: t} }
+	if len(t.Key) == 0 {
+		first = plan.NewExchange(e.Name+".count", mergeCounts)
+		first.Next = func() plan.StageTask { return &counter{table: t} }
+	}
+	first.Helper = true
+	return []*plan.Exchange{first, e}
+}
+
+// Describe gives the table's source its task, and a new plan.Received with the table's state and columns.
+func (t *Table) Describe(src *plan.Source) {
+	received := *src.Received
+	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
+	src.Received, src.NewTask = &received, func() plan.Task { return newTask(t) }
+}
+
+// columns lists the names of all columns, each once.
+func (t *Table) columns() []string {
+	all := namesOf(t.Key)
+	for _, c := range t.Values {
+		if !slices.Contains(all, c.Name) {
+			all = append(all, c.Name)
+		}
+	}
+	return all
+}
+
+func namesOf(columns []Column) (names []string) {
+	for _, c := range columns {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// Getter reads a row of a state, like pebblestate.Snapshot.Get.
+type Getter = func(ctx context.Context, state string, key []byte) ([]byte, bool, error)
+
+// Unloaded returns the columns of a source that its stored table has not been loaded with. loaded is false if the table
+// has never been loaded at all.
+func Unloaded(ctx context.Context, get Getter, source *plan.Received) (columns []string, loaded bool, err error) {
+	row, loaded, err := get(ctx, source.State+plan.LoadSuffix, []byte{})
+	if err != nil || !loaded {
+		return source.Table.Columns, false, err
+	}
+	r := enc.NewReader(row)
+	has := enc.ReadList(r, (*enc.Reader).String)
+	for _, name := range source.Table.Columns {
+		if !slices.Contains(has, name) {
+			columns = append(columns, name)
+		}
+	}
+	return columns, true, r.Done()
+}

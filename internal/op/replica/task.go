@@ -1,0 +1,321 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/rowchange"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// task is the plan.Task of a table's source. It decodes each record, and sends it to the table.
+type task struct {
+	sender
+	table        *Table
+	mem          vec.Arena
+	keys, values []field
+	columns      []string // of the current records
+
+	tc        *plan.TaskContext
+	truncated uint64 // the turn of the last truncate, or 0
+	load      []byte // the row of the load state, if the batch has a load
+	moves     moves
+	sent      int64
+
+	// These describe the current record.
+	change            rowchange.Change
+	turn              uint64
+	key, oldKey, body []byte
+	unchanged         []bool // by value column
+}
+
+// field reads one column of the records.
+type field struct {
+	name  string
+	parse Parser
+	cell  int // its index in a record; -1 if the records lack it
+}
+
+func newTask(table *Table) *task {
+	t := &task{table: table, unchanged: make([]bool, len(table.Values))}
+	fields := func(columns []Column) (all []field) {
+		for _, c := range columns {
+			all = append(all, field{name: c.Name, parse: c.NewParser(&t.mem)})
+		}
+		return all
+	}
+	t.keys, t.values = fields(table.Key), fields(table.Values)
+	return t
+}
+
+// Begin implements plan.Task.
+func (t *task) Begin(tc *plan.TaskContext) error {
+	t.tc, t.truncated, t.load, t.sent = tc, 0, nil, 0
+	t.moves.reset(tc.Space)
+	return nil
+}
+
+// Process implements plan.Task. The records of a chunk without fields are those of a test, in JSON.
+func (t *task) Process(c *batch.Chunk) error {
+	inJSON := c.Fields == nil
+	if inJSON {
+		t.setColumns(t.table.columns())
+	} else {
+		t.setColumns(c.Fields)
+	}
+	for i := range c.Records {
+		r := &c.Records[i]
+		t.mem.Reset()
+		t.turn = uint64(r.Offset) + 1
+		var err error
+		if inJSON {
+			err = t.change.DecodeJSON(r.Value, t.columns)
+		} else {
+			err = t.change.Decode(r.Value, len(t.columns))
+		}
+		if err != nil {
+			err = t.reject(r, bytes.Clone(r.Value), err)
+		} else {
+			err = t.take(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *task) setColumns(columns []string) {
+	if t.columns != nil && slices.Equal(t.columns, columns) {
+		return
+	}
+	t.columns = slices.Clone(columns)
+	for _, fields := range [...][]field{t.keys, t.values} {
+		for i := range fields {
+			fields[i].cell = slices.Index(columns, fields[i].name)
+		}
+	}
+}
+
+// badValue is why a record is bad. Any other error fails the batch.
+type badValue struct{ error }
+
+// take sends the current change, which is that of r.
+func (t *task) take(r *batch.Record) (err error) {
+	switch op := t.change.Op; {
+	case op == rowchange.Load || op == rowchange.Truncate:
+		t.truncated = t.turn
+		t.moves.origins = nil
+		if op == rowchange.Load {
+			t.load = enc.AppendList(nil, t.columns, enc.AppendString)
+		}
+		return nil
+	case len(t.keys) == 0:
+		err = t.sendCounts()
+	default:
+		err = t.sendKeyed()
+	}
+	if bad, is := errors.AsType[badValue](err); is {
+		return t.reject(r, t.change.AppendJSON(nil, t.columns), bad.error)
+	}
+	t.sent++
+	return err
+}
+
+// reject applies the source's policy to a bad record. shown is the record for people.
+func (t *task) reject(r *batch.Record, shown []byte, cause error) error {
+	const step = "decode"
+	if t.tc.Policy(plan.RejectBad, step) == plan.Stop {
+		const remedy = "declare the column with a type that takes the value, such as text, or set on_bad_record to skip"
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause, remedy).At(t.tc.Partition, r.Offset)
+	}
+	t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
+		Kind: plan.RejectBad, Offset: r.Offset, Step: step, Cause: cause.Error(), Value: shown,
+	})
+	return t.tc.CheckRejected()
+}
+
+// sendCounts sends a change of a table without a key. A row that is bad was never added, so its removal is not bad.
+func (t *task) sendCounts() error {
+	if len(t.change.Old) > 0 {
+		err := t.sendCount(t.change.Old, -1)
+		if _, bad := errors.AsType[badValue](err); err != nil && !bad {
+			return err
+		}
+	}
+	if t.change.Op == rowchange.Delete {
+		return nil
+	}
+	return t.sendCount(t.change.New, 1)
+}
+
+func (t *task) sendCount(cells []rowchange.Cell, added int64) (err error) {
+	if t.body, err = t.appendRow(t.body[:0], cells); err != nil {
+		return err
+	}
+	t.key = cdc.AppendRowID(t.key[:0], t.body)
+	t.row = count{truncated: t.truncated, turn: t.turn, added: added, row: t.body}.append(t.row[:0])
+	return tooLarge(t.tc.Out[t.table.Slot-1].Add(t.key, t.row))
+}
+
+// sendKeyed sends a change of a table with a key. If the new row is bad, the old one is removed all the same.
+func (t *task) sendKeyed() error {
+	t.oldKey = t.oldKey[:0]
+	if len(t.change.Old) > 0 {
+		if key, err := t.appendKey(t.oldKey, t.change.Old); err == nil { // otherwise the row was never added
+			t.oldKey = key
+		}
+	}
+	if t.change.Op == rowchange.Delete {
+		return t.remove(t.oldKey)
+	}
+	var err error
+	if t.key, err = t.appendKey(t.key[:0], t.change.New); err != nil {
+		return cmp.Or(t.remove(t.oldKey), err)
+	}
+	if bytes.Equal(t.key, t.oldKey) {
+		t.oldKey = t.oldKey[:0]
+	}
+	if slices.ContainsFunc(t.change.New, func(c rowchange.Cell) bool { return c.Unchanged }) {
+		err = t.patch()
+	} else {
+		err = t.set()
+	}
+	if _, bad := errors.AsType[badValue](err); bad {
+		if err := t.remove(t.key); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(t.remove(t.oldKey), err)
+}
+
+// remove removes the row of a key, unless that is empty.
+func (t *task) remove(key []byte) error {
+	if len(key) == 0 {
+		return nil
+	}
+	t.moves.forget(key)
+	return t.send(t.tc.Out[t.table.Slot], key, delta{kind: kindRemove, turn: t.turn})
+}
+
+func (t *task) set() (err error) {
+	if t.body, err = t.appendRow(t.body[:0], t.change.New); err != nil {
+		return err
+	}
+	if t.table.Check != nil {
+		if err := t.table.Check(t.key, t.body); err != nil {
+			return badValue{err}
+		}
+	}
+	t.moves.forget(t.key)
+	return t.send(t.tc.Out[t.table.Slot], t.key, delta{kindSet, t.turn, t.body})
+}
+
+// patch sends a new row that lacks some values.
+func (t *task) patch() (err error) {
+	moved := len(t.oldKey) > 0
+	t.body = t.body[:0]
+	for i := range t.values {
+		f := &t.values[i]
+		t.unchanged[i] = f.cell >= 0 && t.change.New[f.cell].Unchanged
+		switch {
+		case t.unchanged[i] && moved:
+			t.body = append(t.body, modeAwaited)
+		case t.unchanged[i]:
+			t.body = append(t.body, modeKept)
+		default:
+			if t.row, err = f.appendValue(t.row[:0], t.change.New); err != nil {
+				return err
+			}
+			t.body = enc.AppendBytes(append(t.body, modeGiven), t.row)
+			t.moves.given(t.key, i)
+		}
+	}
+	err = t.send(t.tc.Out[t.table.Slot], t.key, delta{kindPatch, t.turn, t.body})
+	if err != nil || !moved {
+		return err
+	}
+	return t.requestUnchanged()
+}
+
+// requestUnchanged asks the fetch for the values that the current row takes along to its new key.
+func (t *task) requestUnchanged() error {
+	origins, err := t.moves.move(t.oldKey, t.key, t.turn, t.unchanged)
+	for column, from := range origins {
+		if err == nil && t.unchanged[column] {
+			t.body = enc.AppendUvarint(enc.AppendBytes(enc.AppendUvarint(t.body[:0], uint64(column)), t.key), t.turn)
+			err = t.send(t.tc.Out[t.table.Slot-1], []byte(from.key), delta{kindRequest, from.turn, t.body})
+		}
+	}
+	return err
+}
+
+func (t *task) appendKey(dst []byte, cells []rowchange.Cell) ([]byte, error) {
+	for i := range t.keys {
+		f := &t.keys[i]
+		v, err := f.value(cells)
+		switch kind := v.Kind(); {
+		case err != nil:
+			return dst, err
+		case v.IsNull():
+			return dst, badValue{fmt.Errorf("the key %s is null", f.name)}
+		case kind == value.List || kind == value.Object:
+			dst = value.AppendUntypedKey(dst, v)
+		default:
+			dst = value.AppendKey(dst, v)
+		}
+	}
+	return dst, nil
+}
+
+func (t *task) appendRow(dst []byte, cells []rowchange.Cell) (_ []byte, err error) {
+	for i := 0; i < len(t.values) && err == nil; i++ {
+		dst, err = t.values[i].appendValue(dst, cells)
+	}
+	return dst, err
+}
+
+func (f *field) appendValue(dst []byte, cells []rowchange.Cell) ([]byte, error) {
+	v, err := f.value(cells)
+	if err != nil {
+		return dst, err
+	}
+	return value.AppendBinary(dst, v), nil
+}
+
+func (f *field) value(cells []rowchange.Cell) (value.Value, error) {
+	if f.cell < 0 || cells[f.cell].Text == nil {
+		return value.NullValue(), nil
+	}
+	v, err := f.parse(cells[f.cell].Text)
+	if err != nil {
+		return v, badValue{fmt.Errorf("column %s: %w", f.name, err)}
+	}
+	return v, nil
+}
+
+// End implements plan.Task. It sends the last truncate to every shard.
+func (t *task) End() error {
+	tc := t.tc
+	t.tc, t.moves = nil, moves{}
+	tc.Rows.Emitted += t.sent
+	tc.Rows.Add(plan.SentRows{To: t.table.Slot, Rows: t.sent})
+	if t.truncated == 0 {
+		return nil
+	}
+	out, truncate := tc.Out[t.table.Slot], t.encode(delta{kindTruncate, t.truncated, t.load})
+	for shard := range out.Shards() {
+		if err := out.AddAt(shard, nil, truncate); err != nil {
+			return tooLarge(err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+)
+
+// Received describes a source that cannot reread its input: see package receiver. Its records are the changes of a
+// database's table, and go to one table of the pipeline.
+type Received struct {
+	Server receiver.Server
+	Table  receiver.Table
+	// Layout describes the declared columns, with their types. If it changes, the table is copied again.
+	Layout string
+	// State names the state that has the table's rows.
+	State string
+	// Readers maps each state that is computed from the table to the columns that it depends on. If it is nil, all
+	// states that the source feeds depend on all columns.
+	Readers map[string][]string
+}
+
+// Partition returns the only partition of the source.
+func (r *Received) Partition() batch.Partition {
+	return batch.Partition{Source: r.Table.Source, Topic: r.Table.Name}
+}
+
+// ReceivedByServer returns the sources that are received, in one list for each server.
+func (c *Computation) ReceivedByServer() (all [][]*Received) {
+	for _, s := range c.Sources {
+		if s.Received == nil {
+			continue
+		}
+		i := slices.IndexFunc(all, func(of []*Received) bool { return of[0].Server.Name() == s.Received.Server.Name() })
+		if i < 0 {
+			i, all = len(all), append(all, nil)
+		}
+		all[i] = append(all[i], s.Received)
+	}
+	return all
+}
+
+// TablesOf returns the tables of some sources.
+func TablesOf(sources []*Received) []receiver.Table {
+	tables := make([]receiver.Table, len(sources))
+	for i, s := range sources {
+		tables[i] = s.Table
+	}
+	return tables
+}
+
+// CheckSameServer refuses two sources whose servers have one name and different settings.
+func CheckSameServer(a, b *Received) error {
+	if a.Server.Name() != b.Server.Name() || a.Server.Same(b.Server) {
+		return nil
+	}
+	return batch.WithRemedy(
+		fmt.Errorf("%s and %s are read through one connection, and have different settings for it", a.Table.Source, b.Table.Source),
+		"make the settings equal or, for another database, give its tables a connection name of their own")
+}
+
+// ErrReceivedInCluster is why a cluster cannot have a source that is received.
+var ErrReceivedInCluster = batch.WithRemedy(errors.New("a cluster cannot read PostgreSQL directly"),
+	"run one process, with standbys if needed, or read the table from Kafka as Debezium's change events")

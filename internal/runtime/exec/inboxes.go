@@ -1,0 +1,97 @@
+package exec
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// inboxes keep the input of the sources that cannot reread it: see package inbox. There are none in a replay or a test,
+// which bring their own emitters.
+type inboxes []*inbox.Inbox
+
+// openInboxes opens an inbox for each server, without starting its receiver.
+func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition) error {
+	if p.cfg.Overrides.Sources != nil {
+		return nil
+	}
+	for _, sources := range p.plan.ReceivedByServer() {
+		in, err := inbox.Open(ctx, inbox.Config{
+			Env: receiver.Env{
+				Pipeline: p.plan.Name, Logger: p.log.With("source", sources[0].Server.Name()),
+				Bounded: p.cfg.Bounded, Journaled: p.plan.Journal != nil,
+			},
+			Sources: sources, DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
+			Buffer: p.cfg.Limits.Fetched * int64(len(sources)) / int64(len(p.plan.Sources)),
+		}, saved)
+		if err != nil {
+			return err
+		}
+		p.sources.inboxes = append(p.sources.inboxes, in)
+	}
+	attached, err := inbox.Attached(ctx, p.db())
+	for _, server := range attached {
+		if !slices.ContainsFunc(p.sources.inboxes, func(in *inbox.Inbox) bool { return in.Name() == server }) {
+			p.log.Warn("the pipeline no longer reads a database in which it has a replication slot, for which the server keeps its log",
+				"connection", server, "remedy", "stop the pipeline, and run `tridentd detach` with a file that has one of its tables")
+		}
+	}
+	return err
+}
+
+// emitter returns the emitter of a source, or nil if no inbox has it.
+func (all inboxes) emitter(source string) emitter.Emitter {
+	for _, in := range all {
+		if em := in.Emitter(source); em != nil {
+			return em
+		}
+	}
+	return nil
+}
+
+// loading reports whether all batches wait for the copy of a table.
+func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Loading) }
+
+// chooseReceived returns the next ranges of the inboxes. ok is false if no batch may run yet.
+func (p *planner) chooseReceived(limit emitter.Limit) (ranges []batch.Range, ok bool) {
+	for _, in := range p.sources.inboxes {
+		own, ok := in.Choose(p.cursorOf, limit)
+		if !ok {
+			return nil, false
+		}
+		ranges = append(ranges, own...)
+	}
+	return ranges, true
+}
+
+// inputOf returns the kept input that is written with the entry of a batch. before has that of the previous batch of
+// the same write, which is left out.
+func (all inboxes) inputOf(b *batch.Batch, before map[string]uint64) (input []pebblestate.Input) {
+	for _, in := range all {
+		own, ok := in.InputOf(b.Ranges)
+		if !ok {
+			continue
+		}
+		own.Segments = slices.DeleteFunc(own.Segments, func(s pebblestate.InputSegment) bool { return s.Number < before[own.Log] })
+		if before != nil {
+			before[own.Log] = own.Read
+		}
+		input = append(input, own)
+	}
+	return input
+}
+
+// Receivers returns the status of the receivers of sources that cannot reread, by the names of their servers.
+func (x *Executor) Receivers() map[string]receiver.Status {
+	all := map[string]receiver.Status{}
+	for _, in := range x.sources.inboxes {
+		all[in.Name()] = in.Status()
+	}
+	return all
+}

@@ -1,0 +1,192 @@
+package inbox
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// This file is the side of the inbox that the executor plans and commits batches with.
+
+// Loading reports whether a table waits for the batch that loads it. No other batch may run meanwhile.
+func (in *Inbox) Loading() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.ContainsFunc(in.lanes, func(l *lane) bool { return l.committed <= l.since })
+}
+
+// span is what a batch reads of one lane.
+type span struct {
+	start, end  int64
+	first, last uint64 // the segments with its records
+	found       bool   // it has records
+}
+
+// Choose returns the ranges of the next batch, which start at the given cursors. They end at the first consistent
+// checkpoint that reaches the limit, or else at the last. ok is false if the batch must not run, because it could not
+// load all tables that need it.
+func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limit) (ranges []batch.Range, ok bool) {
+	spans := make(map[*lane]*span, len(in.lanes))
+	for _, l := range in.lanes {
+		from := cursorOf(l.source.Partition())
+		spans[l] = &span{start: from, end: from}
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.held {
+		in.closeTail()
+	}
+	if slices.ContainsFunc(in.lanes, func(l *lane) bool { return l.consistent <= l.since }) {
+		return nil, false
+	}
+	unloaded := func(l *lane) bool { return spans[l].end <= l.since }
+	var records, bytes int64
+	for _, c := range in.pending {
+		if c.number >= in.consistent {
+			break
+		}
+		if n := in.extend(spans, c); n > 0 {
+			records, bytes = records+n, bytes+c.size
+		}
+		full := limit.Records > 0 && records >= limit.Records || limit.Bytes > 0 && bytes >= limit.Bytes
+		if full && c.ending == atConsistentCheckpoint && !slices.ContainsFunc(in.lanes, unloaded) {
+			break
+		}
+	}
+	for _, l := range in.lanes {
+		if s := spans[l]; s.found {
+			ranges = append(ranges, batch.Range{
+				Partition: l.source.Partition(), Start: s.start, End: s.end,
+				Identity: identityOf(s.first, s.last), LeaderEpoch: batch.NoEpoch,
+			})
+		}
+	}
+	return ranges, true
+}
+
+// extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out records that
+// have former columns, because a load follows them.
+func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
+	for i := range c.parts {
+		p := &c.parts[i]
+		l := in.byPart[p.partition]
+		if l == nil || p.end() <= max(spans[l].end, l.since) {
+			continue
+		}
+		s := spans[l]
+		if !s.found {
+			s.first, s.found = c.number, true
+		}
+		s.last, s.end, records = c.number, p.end(), records+p.count
+	}
+	return records
+}
+
+// readBy returns the pending segments up to the checkpoint at which some ranges end. The caller holds in.mu.
+func (in *Inbox) readBy(ranges []batch.Range) []*closed {
+	var needed uint64
+	for _, r := range ranges {
+		if _, last, ok := segmentsOf(r); ok && in.byPart[r.Partition] != nil {
+			needed = max(needed, last+1)
+		}
+	}
+	if len(in.pending) == 0 || needed <= in.pending[0].number {
+		return nil
+	}
+	last := slices.IndexFunc(in.pending, func(c *closed) bool { return c.number+1 >= needed && c.ending == atConsistentCheckpoint })
+	return in.pending[:last+1]
+}
+
+// InputOf returns what the store must write with the entry of a batch that has the given ranges. ok is false if that is
+// nothing. Segments that a batch in flight has read are included if that has not committed yet.
+func (in *Inbox) InputOf(ranges []batch.Range) (_ pebblestate.Input, ok bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	read := in.readBy(ranges)
+	if len(read) == 0 {
+		return pebblestate.Input{}, false
+	}
+	return pebblestate.Input{Log: in.name, Segments: segmentsToWrite(read), Read: read[len(read)-1].number + 1}, true
+}
+
+// Stored notes that a write with the result of InputOf has succeeded.
+func (in *Inbox) Stored(ranges []batch.Range) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, c := range in.readBy(ranges) {
+		c.data = nil
+	}
+}
+
+// Committed notes that the batch with the given ranges has committed.
+func (in *Inbox) Committed(ranges []batch.Range) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, r := range ranges {
+		if l := in.byPart[r.Partition]; l != nil {
+			l.committed = r.End
+		}
+	}
+	read := in.readBy(ranges)
+	for _, c := range read {
+		in.bytes -= c.size
+		in.noteDurable(c.position, c.number+1, false)
+	}
+	clear(read)
+	in.pending = in.pending[len(read):]
+	select {
+	case in.room <- struct{}{}:
+	default:
+	}
+}
+
+// Ends returns the offsets that cover all that the server has committed by now, including any load.
+func (in *Inbox) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-in.fatal:
+			cancel(in.Err())
+		case <-in.stopped:
+			cancel(in.Err())
+		case <-ctx.Done():
+		}
+	}()
+	if err := in.receiver.Sync(ctx); err != nil {
+		return nil, err
+	}
+	if in.cfg.Bounded { // the run may be too short for the receiver to save a position that no batch has
+		if err := in.writeAhead(ctx, nil); err != nil {
+			return nil, err
+		}
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	ends := map[batch.Partition]int64{}
+	for i, l := range in.lanes {
+		ends[l.source.Partition()] = in.endOf(i)
+	}
+	return ends, nil
+}
+
+// endOf returns the offset of a table at the last consistent checkpoint. The caller holds in.mu.
+func (in *Inbox) endOf(table int) int64 {
+	if in.held {
+		return in.lanes[table].consistent
+	}
+	return in.lanes[table].consistent + in.tail.tables[table].count
+}
+
+// inMemory returns a pending segment, or nil if it is to be read from the store.
+func (in *Inbox) inMemory(number uint64) []byte {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if len(in.pending) == 0 || number < in.pending[0].number || number >= in.segments {
+		return nil
+	}
+	return in.pending[number-in.pending[0].number].data
+}

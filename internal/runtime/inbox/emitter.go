@@ -1,0 +1,161 @@
+package inbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Snapshots returns a snapshot of the store that has the kept input, like pebblestate.DB.Snapshot.
+type Snapshots = func() (*pebblestate.Snapshot, error)
+
+// OpenForReading returns an emitter with which the recorded ranges of any source can be read again. One that is
+// received reads from the store, and never contacts its server.
+func OpenForReading(s *plan.Source, env plan.Env, store Snapshots) (emitter.Emitter, error) {
+	if s.Received == nil {
+		return s.Open(env)
+	}
+	return &reader{source: s.Received, store: store, inMemory: func(uint64) []byte { return nil }}, nil
+}
+
+// reader is an emitter that only reads.
+type reader struct {
+	source   *plan.Received
+	store    Snapshots
+	inMemory func(segment uint64) []byte
+}
+
+func (r *reader) ID() string                    { return r.source.Table.Source }
+func (r *reader) Partitions() []batch.Partition { return []batch.Partition{r.source.Partition()} }
+func (*reader) Discovered() []batch.Position    { return nil }
+func (*reader) Admit([]batch.Position)          {}
+func (*reader) Ready() <-chan struct{}          { return nil }
+func (*reader) Ack(batch.Txid, []batch.Range)   {}
+func (*reader) Status() []emitter.Status        { return nil }
+func (*reader) Err() error                      { return nil }
+func (*reader) Close(context.Context) error     { return nil }
+
+// Ends reports none. Inbox.Ends has those of all tables.
+func (*reader) Ends(context.Context) (map[batch.Partition]int64, error) {
+	return map[batch.Partition]int64{}, nil
+}
+
+// Plan finds nothing. Inbox.Choose plans the ranges of all tables together.
+func (*reader) Plan(batch.Partition, int64, emitter.Limit) (batch.Range, bool) {
+	return batch.Range{}, false
+}
+
+func (r *reader) Open(_ context.Context, saved []batch.Position, _ bool) ([]batch.Position, error) {
+	own := r.source.Partition()
+	if slices.ContainsFunc(saved, func(at batch.Position) bool { return at.Partition == own }) {
+		return nil, nil
+	}
+	return []batch.Position{{Partition: own, LeaderEpoch: batch.NoEpoch}}, nil
+}
+
+func (r *reader) Read(ctx context.Context, of batch.Range, yield func(*batch.Chunk) error) error {
+	first, last, ok := segmentsOf(of)
+	if !ok {
+		return unreplayable(of, errors.New("it names no kept input"))
+	}
+	var chunk batch.Chunk
+	for number := first; number <= last; number++ {
+		s, err := r.segment(of, number)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(s.parts, func(p part) bool { return p.partition == of.Partition })
+		if i < 0 {
+			continue
+		}
+		p := &s.parts[i]
+		if p.start < of.Start || p.end() > of.End {
+			return unreplayable(of, fmt.Errorf("segment %d has the offsets from %d to %d", number, p.start, p.end()))
+		}
+		if err := p.chunk(&chunk); err != nil {
+			return corrupt(r.source.Server.Name(), fmt.Errorf("segment %d: %w", number, err))
+		}
+		if err := yield(&chunk); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func (r *reader) segment(of batch.Range, number uint64) (segment, error) {
+	log, data := r.source.Server.Name(), r.inMemory(number)
+	if data == nil {
+		snap, err := r.store()
+		if err != nil {
+			return segment{}, err
+		}
+		defer snap.Close() //nolint:errcheck // it only reads
+		var ok bool
+		if data, ok, err = snap.InputSegment(log, number); err != nil {
+			return segment{}, err
+		} else if !ok {
+			return segment{}, unreplayable(of, errors.New("the store no longer has its records"))
+		}
+	}
+	s, err := decodeSegment(data)
+	if err != nil {
+		return s, corrupt(log, fmt.Errorf("segment %d: %w", number, err))
+	}
+	return s, nil
+}
+
+func unreplayable(r batch.Range, cause error) error {
+	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, cause),
+		"start from a later txid; the input is kept as long as the ledger entries of its batches").At(r.Partition, r.Start)
+}
+
+// Emitter returns the emitter of one of the inbox's sources, or nil for another source.
+func (in *Inbox) Emitter(source string) emitter.Emitter {
+	table := slices.IndexFunc(in.lanes, func(l *lane) bool { return l.source.Table.Source == source })
+	if table < 0 {
+		return nil
+	}
+	store := func() (*pebblestate.Snapshot, error) { return in.cfg.DB().Snapshot() }
+	return &live{reader{in.lanes[table].source, store, in.inMemory}, in, table}
+}
+
+// live is the emitter of a table during a run.
+type live struct {
+	reader
+	in    *Inbox
+	table int
+}
+
+func (e *live) Err() error { return e.in.Err() }
+
+func (e *live) Status() []emitter.Status {
+	in, blocked := e.in, e.in.receiver.Status().Blocked
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	l := in.lanes[e.table]
+	s := emitter.Status{
+		Partition: l.source.Partition(), Start: l.committed, End: in.endOf(e.table), LogEnd: l.end + in.tail.tables[e.table].count,
+		Err: in.failure,
+	}
+	if s.Err == nil && blocked != "" {
+		s.Err = errors.New(blocked)
+	}
+	s.AtEnd = s.Err == nil && s.End == l.committed && l.committed > l.since
+	oldest := in.tail.first
+	if len(in.pending) > 0 {
+		oldest = in.pending[0].first
+	}
+	if s.End > l.committed && !oldest.IsZero() {
+		s.Oldest = oldest.UnixMilli()
+	}
+	return []emitter.Status{s}
+}

@@ -1,0 +1,257 @@
+package inbox
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Config configures an Inbox.
+type Config struct {
+	receiver.Env
+	// Sources are those of one server.
+	Sources []*plan.Received
+	// DB returns the store, which may be reopened at any time.
+	DB func() *pebblestate.DB
+	// Buffer limits the bytes of the transactions that wait in memory for a batch. Zero means 32 MiB.
+	Buffer int64
+	// MaxRecords is the number of records at which a batch should be able to end. Zero means any number.
+	MaxRecords int64
+	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not block.
+	Wake func()
+}
+
+const (
+	defaultBuffer = 32 << 20
+	// segmentBytes is the size at which a segment is closed.
+	segmentBytes = 256 << 10
+	// maxAheadBytes is the most that is collected for one write ahead of a batch.
+	maxAheadBytes = 4 << 20
+)
+
+// Inbox is the log of one server's transactions during one run.
+type Inbox struct {
+	cfg      Config
+	name     string
+	receiver receiver.Receiver
+	lanes    []*lane // as Config.Sources
+	byPart   map[batch.Partition]*lane
+
+	stop    context.CancelFunc
+	stopped chan struct{}
+
+	// open has the latest records of the current transaction. Only the receiver's writing goroutine uses it.
+	open draft
+	// writing is held during a write of the note. It is taken before mu.
+	writing sync.Mutex
+
+	mu sync.Mutex // guards the fields below, and those of the lanes that change; a leaf
+	// pending has the closed segments that no committed batch has read. The log continues with tail, and then with open.
+	pending []*closed
+	// tail has whole transactions. If it has any, the last of them ends at the latest checkpoint.
+	tail draft
+	// These count the segments of the whole log: all that are closed, those up to the last that ends at a checkpoint,
+	// and those up to the last that ends at a consistent one.
+	segments, whole, consistent uint64
+
+	position   uint64 // of the latest checkpoint
+	held       bool   // records follow the last consistent checkpoint
+	bytes      int64  // of pending
+	aheadBytes int64  // of the segments in memory that no batch can read yet
+	note       note   // as the store has it
+	durable    uint64 // a position
+	durableAt  uint64 // the number of segments up to it
+	room       chan struct{}
+	failure    error // why the receiver does not receive at present
+	fatal      chan struct{}
+}
+
+// lane is one table's share of the log.
+type lane struct {
+	source *plan.Received
+	// since is the offset at which the table got its present columns. The first record from there on is a load.
+	since int64
+	// These are offsets: of the next batch after the committed ones, and of the ends of the segments that are counted by
+	// Inbox.consistent, Inbox.whole and Inbox.segments.
+	committed, consistent, whole, end int64
+}
+
+// closed is a segment that is pending.
+type closed struct {
+	segment // without the records
+	number  uint64
+	size    int64
+	first   time.Time // see draft
+	data    []byte    // nil once the store has it
+}
+
+// Open continues the log that the store has, at the given positions of the sources. It writes to the store, and does
+// not start the receiver.
+func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbox, error) {
+	cfg.Buffer = cmp.Or(cfg.Buffer, defaultBuffer)
+	server := cfg.Sources[0].Server
+	in := &Inbox{
+		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
+		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),
+	}
+	in.open.tables, in.tail.tables = make([]draftPart, len(cfg.Sources)), make([]draftPart, len(cfg.Sources))
+	for _, s := range cfg.Sources {
+		l := &lane{source: s}
+		in.lanes, in.byPart[s.Partition()] = append(in.lanes, l), l
+	}
+	for _, at := range saved {
+		if l := in.byPart[at.Partition]; l != nil {
+			l.committed, l.consistent, l.whole, l.end = at.Next, at.Next, at.Next, at.Next
+		}
+	}
+	snap, err := cfg.DB().Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	incomplete, err := in.recover(ctx, snap)
+	if err != nil {
+		return nil, err
+	}
+	if err := in.declare(ctx, snap); err != nil {
+		return nil, err
+	}
+	in.note.Position, in.note.Segments = in.position, in.whole
+	write := pebblestate.Input{Log: in.name, Note: in.note.encode(), Discard: incomplete, DiscardFrom: in.whole}
+	return in, cfg.DB().WriteInput(ctx, write)
+}
+
+// recover finds the pending segments and the last checkpoint. It drops the segments of an incomplete transaction, and
+// reports whether there were any.
+func (in *Inbox) recover(ctx context.Context, snap *pebblestate.Snapshot) (incomplete bool, _ error) {
+	notes, err := readNotes(ctx, snap)
+	if err != nil {
+		return false, err
+	}
+	read, err := snap.InputRead(ctx, in.name)
+	if err != nil {
+		return false, err
+	}
+	in.note = notes[in.name]
+	in.segments, in.whole, in.consistent, in.position = read, read, read, in.note.Position
+	for number := max(read, 1) - 1; ctx.Err() == nil; number++ {
+		data, ok, err := snap.InputSegment(in.name, number)
+		if err != nil {
+			return false, err
+		}
+		if !ok {
+			break
+		}
+		s, err := decodeSegment(data)
+		if err != nil {
+			return false, corrupt(in.name, fmt.Errorf("segment %d: %w", number, err))
+		}
+		if s.ending != withinTransaction && number >= in.note.Segments {
+			in.position = s.position
+		}
+		if number >= read {
+			in.push(s, int64(len(data)))
+		}
+	}
+	incomplete = in.dropIncomplete()
+	if in.whole < in.note.Segments && ctx.Err() == nil {
+		return false, corrupt(in.name, fmt.Errorf("segment %d is missing", in.whole))
+	}
+	in.held = in.whole > in.consistent
+	in.durable, in.durableAt = in.position, in.whole
+	return incomplete, ctx.Err()
+}
+
+// declare finds the tables that need a load, because they are new or their columns are.
+func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error {
+	tables := map[string]declared{}
+	for _, l := range in.lanes {
+		table := l.source.Table
+		layout := fmt.Sprintf("%q %q %q %s", table.Name, table.Columns, table.Key, l.source.Layout)
+		unloaded, _, err := replica.Unloaded(ctx, snap.Get, l.source)
+		if err != nil {
+			return err
+		}
+		was := in.note.Tables[table.Source]
+		emptied := len(unloaded) > 0 && l.committed > was.Since // by a migration
+		l.since = was.Since
+		if was.Layout != layout || emptied {
+			l.since = l.end
+		}
+		tables[table.Source] = declared{Layout: layout, Since: l.since}
+	}
+	in.note.Tables = tables
+	return nil
+}
+
+// push adds a closed segment to the log, without its records. The caller holds in.mu, unless the inbox is being opened.
+func (in *Inbox) push(s segment, size int64) *closed {
+	for i := range s.parts {
+		p := &s.parts[i]
+		p.records, p.columns = nil, nil
+		if l := in.byPart[p.partition]; l != nil {
+			l.end = max(l.end, p.end())
+		}
+	}
+	c := &closed{segment: s, number: in.segments, size: size}
+	in.pending, in.segments, in.bytes = append(in.pending, c), in.segments+1, in.bytes+size
+	if s.ending == withinTransaction {
+		return c
+	}
+	in.whole = in.segments
+	if s.ending == atConsistentCheckpoint {
+		in.consistent = in.segments
+	}
+	for _, l := range in.lanes {
+		l.whole = l.end
+		if s.ending == atConsistentCheckpoint {
+			l.consistent = l.end
+		}
+	}
+	return c
+}
+
+// dropIncomplete drops the closed segments of the current transaction, and reports whether the store has any of them.
+// The caller holds in.mu, as for push.
+func (in *Inbox) dropIncomplete() (stored bool) {
+	for ; in.segments > in.whole; in.segments-- {
+		last := len(in.pending) - 1
+		in.bytes -= in.pending[last].size
+		stored = stored || in.pending[last].data == nil
+		in.pending[last] = nil
+		in.pending = in.pending[:last]
+	}
+	for _, l := range in.lanes {
+		l.end = l.whole
+	}
+	return stored
+}
+
+// Name returns the name of the server.
+func (in *Inbox) Name() string { return in.name }
+
+// Status describes the receiver.
+func (in *Inbox) Status() receiver.Status { return in.receiver.Status() }
+
+// Close stops the receiver. It returns when that has stopped or ctx is done.
+func (in *Inbox) Close(ctx context.Context) error {
+	if in.stop == nil {
+		return nil
+	}
+	in.stop()
+	select {
+	case <-in.stopped:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,150 @@
+package inbox
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// note is what the store has for an inbox besides its segments. No result depends on it.
+type note struct {
+	// State, Load and Restored are those of receiver.Saved.
+	State    []byte   `json:"state,omitempty"`
+	Load     []string `json:"load,omitempty"`
+	Restored bool     `json:"restored,omitempty"`
+	// Position is that of the last checkpoint when the log had the given number of whole segments. A later segment
+	// supersedes it.
+	Position uint64 `json:"position"`
+	Segments uint64 `json:"segments"`
+	// Tables has the sources of the last run.
+	Tables map[string]declared `json:"tables,omitempty"`
+	// Progress describes the copying of tables, for readers.
+	Progress string `json:"progress,omitempty"`
+}
+
+// declared says since which offset a source has had its table and its columns.
+type declared struct {
+	Layout string `json:"layout"`
+	Since  int64  `json:"since"`
+}
+
+func (n *note) encode() []byte {
+	b, _ := json.Marshal(n) //nolint:errchkjson // it has only strings and integers
+	return b
+}
+
+// readNotes returns the notes of all inboxes, by name.
+func readNotes(ctx context.Context, snap *pebblestate.Snapshot) (map[string]note, error) {
+	stored, err := snap.InputNotes(ctx)
+	notes := map[string]note{}
+	for name, b := range stored { // order: a map is made
+		var n note
+		if err := json.Unmarshal(b, &n); err != nil {
+			return nil, corrupt(name, err)
+		}
+		notes[name] = n
+	}
+	return notes, err
+}
+
+func corrupt(name string, err error) error {
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("the kept input of %s: %w", name, err), remedy.Restore)
+}
+
+// Progress returns what the store last noted about the copying of tables, which may be empty. used is false if the
+// store has never had an inbox.
+func Progress(ctx context.Context, snap *pebblestate.Snapshot) (progress string, used bool, _ error) {
+	notes, err := readNotes(ctx, snap)
+	for _, n := range notes { // order: a maximum
+		progress = max(progress, n.Progress)
+	}
+	return progress, len(notes) > 0, err
+}
+
+// SavedBy returns what a store has for its receivers, by the names of their servers. Saved.Load has only the tables that
+// the user has asked for.
+func SavedBy(ctx context.Context, db *pebblestate.DB) (map[string]receiver.Saved, error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	notes, err := readNotes(ctx, snap)
+	saved := map[string]receiver.Saved{}
+	for name, n := range notes { // order: a map is made
+		in := &Inbox{name: name}
+		if _, err := in.recover(ctx, snap); err != nil {
+			return nil, err
+		}
+		saved[name] = receiver.Saved{State: n.State, Position: in.position, Load: n.Load, Restored: n.Restored}
+	}
+	return saved, err
+}
+
+// Attached lists the servers for which a store has the state of a receiver, sorted.
+func Attached(ctx context.Context, db *pebblestate.DB) (servers []string, _ error) {
+	notes, err := notesOf(ctx, db)
+	for _, name := range slices.Sorted(maps.Keys(notes)) {
+		if notes[name].State != nil {
+			servers = append(servers, name)
+		}
+	}
+	return servers, err
+}
+
+func notesOf(ctx context.Context, db *pebblestate.DB) (map[string]note, error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	return readNotes(ctx, snap)
+}
+
+// editNotes changes the notes of a store whose pipeline is stopped. It writes those for which edit returns true.
+func editNotes(ctx context.Context, db *pebblestate.DB, edit func(server string, n *note) bool) error {
+	notes, err := notesOf(ctx, db)
+	for name, n := range notes { // order: the notes are independent
+		if err == nil && edit(name, &n) {
+			err = db.WriteInput(ctx, pebblestate.Input{Log: name, Note: n.encode()})
+		}
+	}
+	return err
+}
+
+// RequestLoad makes the next run copy the tables of some sources again. The pipeline must be stopped.
+func RequestLoad(ctx context.Context, db *pebblestate.DB, sources []string) error {
+	return editNotes(ctx, db, func(_ string, n *note) bool {
+		before := len(n.Load)
+		for _, source := range sources {
+			if _, has := n.Tables[source]; has && !slices.Contains(n.Load, source) {
+				n.Load = append(n.Load, source)
+			}
+		}
+		return len(n.Load) > before
+	})
+}
+
+// MarkRestored notes that a store comes from a savepoint: see receiver.Saved.Restored.
+func MarkRestored(ctx context.Context, db *pebblestate.DB) error {
+	return editNotes(ctx, db, func(_ string, n *note) bool {
+		n.Restored = true
+		return true
+	})
+}
+
+// Forget discards the state of a receiver that has been detached from its server. The next run copies all its tables
+// again. The pipeline must be stopped.
+func Forget(ctx context.Context, db *pebblestate.DB, server string) error {
+	return editNotes(ctx, db, func(name string, n *note) bool {
+		n.State, n.Load, n.Restored = nil, nil, false
+		return name == server
+	})
+}

@@ -1,0 +1,293 @@
+package inbox
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// This file is the side of the inbox that its receiver writes to.
+
+// The bounds of the backoff after a transient failure.
+const (
+	minRetry = 50 * time.Millisecond
+	maxRetry = 5 * time.Second
+)
+
+// Start runs the receiver in the background, until Close.
+func (in *Inbox) Start() {
+	ctx, stop := context.WithCancel(context.Background())
+	in.stop, in.stopped = stop, make(chan struct{})
+	go func() {
+		defer close(in.stopped)
+		in.receive(ctx)
+	}()
+}
+
+func (in *Inbox) receive(ctx context.Context) {
+	pause := minRetry
+	for {
+		err := in.receiver.Run(ctx, writer{in})
+		if ctx.Err() != nil {
+			return
+		}
+		previous := in.rollBack(ctx, err)
+		switch {
+		case err == nil:
+			continue
+		case batch.KindOf(err) == batch.Permanent:
+			close(in.fatal)
+			in.cfg.Wake()
+			return
+		case previous == nil:
+			pause = minRetry
+		}
+		if previous == nil || previous.Error() != err.Error() {
+			in.cfg.Logger.Warn("the source cannot be read, and is retried", "error", err)
+		}
+		if sleep(ctx, pause) != nil {
+			return
+		}
+		pause = min(2*pause, maxRetry)
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d) // clock: it only delays a retry
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// rollBack discards the current transaction of a receiver that has ended with err. It returns the previous failure,
+// unless the receiver has committed since.
+func (in *Inbox) rollBack(ctx context.Context, err error) (previous error) {
+	in.open.reset()
+	in.writing.Lock()
+	defer in.writing.Unlock()
+	in.mu.Lock()
+	discard := pebblestate.Input{Log: in.name, Note: in.note.encode(), Discard: in.dropIncomplete(), DiscardFrom: in.whole}
+	previous, in.failure = in.failure, err
+	in.mu.Unlock()
+	if discard.Discard {
+		_ = in.cfg.DB().WriteInput(ctx, discard) // it only frees space: no run reads past the last checkpoint
+	}
+	return previous
+}
+
+// Err returns the permanent failure of the receiver, or nil.
+func (in *Inbox) Err() error {
+	select {
+	case <-in.fatal:
+		return in.failure // which no longer changes
+	default:
+		return nil
+	}
+}
+
+// writer implements receiver.Inbox.
+type writer struct{ in *Inbox }
+
+func (w writer) Saved() receiver.Saved {
+	in := w.in
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.closeTail()
+	saved := receiver.Saved{State: in.note.State, Position: in.position, Load: slices.Clone(in.note.Load), Restored: in.note.Restored}
+	for _, l := range in.lanes {
+		if l.whole <= l.since {
+			saved.Load = append(saved.Load, l.source.Table.Source)
+		}
+	}
+	return saved
+}
+
+func (w writer) Append(ctx context.Context, table int, record []byte) error {
+	in := w.in
+	in.open.add(table, record)
+	if in.open.bytes < segmentBytes {
+		return nil
+	}
+	in.mu.Lock()
+	in.closeTail()
+	in.closeDraft(&in.open, withinTransaction)
+	in.failure = nil
+	full := in.isFullAhead()
+	in.mu.Unlock()
+	if !full {
+		return nil
+	}
+	return in.writeAhead(ctx, nil)
+}
+
+func (w writer) Commit(ctx context.Context, at receiver.Checkpoint) error {
+	in := w.in
+	in.mu.Lock()
+	changes := in.open.records > 0 || in.segments > in.whole || in.held && at.Consistent
+	if changes && !at.Consistent && !in.held {
+		in.closeTail() // so that a batch can end before this transaction
+	}
+	in.position, in.failure = at.Position, nil
+	if changes {
+		in.addTransaction(at)
+	}
+	full := in.isFullAhead()
+	in.mu.Unlock()
+	if changes && at.Consistent {
+		in.cfg.Wake()
+	}
+	if !full {
+		return nil
+	}
+	return in.writeAhead(ctx, nil)
+}
+
+// addTransaction moves the current transaction to the tail. The caller holds in.mu.
+func (in *Inbox) addTransaction(at receiver.Checkpoint) {
+	if in.tail.first.IsZero() {
+		in.tail.first = at.Time
+	}
+	in.tail.take(&in.open)
+	endsSegments := in.held && at.Consistent || in.segments > in.whole // the tail may be empty, and must still be closed
+	in.held = !at.Consistent
+	full := in.tail.bytes >= segmentBytes || in.cfg.MaxRecords > 0 && in.tail.records >= in.cfg.MaxRecords
+	if endsSegments || full {
+		in.closeDraft(&in.tail, in.tailEnding())
+	}
+}
+
+func (in *Inbox) tailEnding() ending {
+	if in.held {
+		return atCheckpoint
+	}
+	return atConsistentCheckpoint
+}
+
+// closeTail makes a segment of the tail, unless that is empty. The caller holds in.mu.
+func (in *Inbox) closeTail() {
+	if in.tail.records > 0 {
+		in.closeDraft(&in.tail, in.tailEnding())
+	}
+}
+
+// closeDraft makes the next segment of a draft, and empties that. The caller holds in.mu.
+func (in *Inbox) closeDraft(d *draft, end ending) {
+	s := segment{ending: end, position: in.position}
+	for _, table := range d.used {
+		l, p := in.lanes[table], &d.tables[table]
+		s.parts = append(s.parts, part{
+			partition: l.source.Partition(), columns: l.source.Table.Columns, start: l.end, count: p.count, records: p.records,
+		})
+	}
+	data := s.encode()
+	c := in.push(s, int64(len(data)))
+	c.data, c.first = data, d.first
+	d.reset()
+	in.aheadBytes += c.size
+	if end == atConsistentCheckpoint {
+		in.aheadBytes = 0
+	}
+}
+
+// isFullAhead reports whether the segments that no batch can read yet should be written. The caller holds in.mu.
+func (in *Inbox) isFullAhead() bool { return in.aheadBytes >= min(in.cfg.Buffer/4, maxAheadBytes) }
+
+func (w writer) Full() bool {
+	w.in.mu.Lock()
+	defer w.in.mu.Unlock()
+	return !w.in.held && w.in.bytes > w.in.cfg.Buffer
+}
+
+func (w writer) Wait(ctx context.Context) error {
+	for w.Full() {
+		select {
+		case <-w.in.room:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func (w writer) Save(ctx context.Context, state []byte) error {
+	return w.in.writeAhead(ctx, func(n *note) { n.State, n.Load, n.Restored = state, nil, false })
+}
+
+func (w writer) Durable() uint64 {
+	w.in.mu.Lock()
+	defer w.in.mu.Unlock()
+	return w.in.durable
+}
+
+// writeAhead writes the whole log to the store with its note, which edit may change, and frees the log's memory.
+func (in *Inbox) writeAhead(ctx context.Context, edit func(*note)) error {
+	in.writing.Lock()
+	defer in.writing.Unlock()
+	progress := ""
+	if copying := in.receiver.Status().Copy; copying != nil {
+		progress = copying.String()
+	}
+	in.mu.Lock()
+	in.closeTail()
+	n, unwritten := in.note, slices.DeleteFunc(slices.Clone(in.pending), func(c *closed) bool { return c.data == nil })
+	n.Position, n.Segments, n.Progress = in.position, in.whole, progress
+	write := pebblestate.Input{Log: in.name, Segments: segmentsToWrite(unwritten)}
+	in.mu.Unlock()
+	if edit != nil {
+		edit(&n)
+	}
+	write.Note = n.encode()
+	if err := in.write(ctx, write); err != nil {
+		return err
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, c := range unwritten {
+		c.data = nil
+	}
+	in.note, in.aheadBytes = n, 0
+	in.noteDurable(n.Position, n.Segments, true)
+	return nil
+}
+
+// segmentsToWrite returns those of some segments that the store may lack. The caller holds Inbox.mu.
+func segmentsToWrite(all []*closed) (segments []pebblestate.InputSegment) {
+	for _, c := range all {
+		if c.data != nil {
+			segments = append(segments, pebblestate.InputSegment{Number: c.number, Data: c.data})
+		}
+	}
+	return segments
+}
+
+// noteDurable notes that the store has a checkpoint that follows a number of segments. Among checkpoints that follow the
+// same segments, that of a note is the later. The caller holds in.mu.
+func (in *Inbox) noteDurable(position, segments uint64, ofNote bool) {
+	if segments > in.durableAt || ofNote && segments == in.durableAt {
+		in.durable, in.durableAt = position, segments
+	}
+}
+
+// write retries a write until it succeeds or fails permanently. The executor reopens a store that has failed.
+func (in *Inbox) write(ctx context.Context, write pebblestate.Input) error {
+	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+		err := in.cfg.DB().WriteInput(ctx, write)
+		reopens := errors.Is(err, pebblestate.ErrClosed) || errors.Is(err, pebblestate.ErrUnknownOutcome)
+		if err == nil || !reopens && batch.KindOf(err) == batch.Permanent {
+			return err
+		}
+		in.cfg.Wake()
+		if sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
