@@ -83,6 +83,9 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 func (s *Server) currentStatus(ctx context.Context) Status {
 	st := s.backend.Status(ctx)
 	st.Listen = s.addr
+	if s.postgres != nil {
+		st.Postgres = new(s.postgres.Status())
+	}
 	if st.InFlight == nil {
 		st.InFlight = []InFlight{}
 	}

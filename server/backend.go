@@ -95,6 +95,9 @@ type Status struct {
 	// Savepoints describes the scheduled savepoints, if there is a schedule. They never block batches.
 	Savepoints *SavepointStatus `json:"savepoints,omitempty"`
 
+	// Postgres describes the sessions of PostgreSQL's clients. It is absent if the process does not listen for them.
+	Postgres *PostgresStatus `json:"postgres,omitempty"`
+
 	// Ledger describes the ledger as of a few seconds ago. It is absent before the first sample.
 	Ledger *LedgerStatus `json:"ledger,omitempty"`
 

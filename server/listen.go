@@ -112,20 +112,24 @@ func listen(flag, addr string) (net.Listener, error) {
 		}
 		return l, nil
 	}
-	ap := netip.MustParseAddrPort(DefaultListen)
-	var last error
-	for i := range defaultPortTries {
-		l, err := net.Listen("tcp", netip.AddrPortFrom(ap.Addr(), ap.Port()+uint16(i)).String())
-		if err == nil {
-			return l, nil
-		}
-		last = err
+	l, err := listenFrom(DefaultListen, defaultPortTries)
+	if err != nil {
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "listen", err,
+			"pass a free address with --listen, or --listen "+ListenOff)
+	}
+	return l, nil
+}
+
+// listenFrom binds the first free one of several ports, which begin with that of addr.
+func listenFrom(addr string, ports uint16) (l net.Listener, err error) {
+	ap := netip.MustParseAddrPort(addr)
+	for i := range ports {
+		l, err = net.Listen("tcp", netip.AddrPortFrom(ap.Addr(), ap.Port()+i).String())
 		if !errors.Is(err, platform.ErrAddressInUse) {
 			break
 		}
 	}
-	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "listen", last,
-		"pass a free address with --listen, or --listen "+ListenOff)
+	return l, err
 }
 
 // CheckListen validates a Config.Listen for a server without Config.Access.
@@ -145,6 +149,9 @@ func (c Config) checkAddresses(g *guard) error {
 		if _, err := hostOf("--metrics-listen", c.MetricsListen); err != nil {
 			return err
 		}
+	}
+	if err := c.checkPostgres(g); err != nil {
+		return err
 	}
 	if c.Listen == "" || c.Listen == ListenOff {
 		return nil

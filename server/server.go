@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net"
 	"net/http"
 	"sync"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/operate/pgport"
 )
 
 // Config configures a Server.
@@ -37,6 +39,9 @@ type Config struct {
 	Listen string
 	// MetricsListen, if set, is a host:port that serves only /healthz, /readyz and /metrics, to anyone.
 	MetricsListen string
+	// PostgresListen is the host:port for PostgreSQL's protocol, or ListenOff. If it is empty, that is served only if
+	// Listen is empty too, on DefaultPostgresListen. It needs a program that imports package adhoc.
+	PostgresListen string
 	// Access may be nil.
 	Access *Access
 	// Console, if set, holds index.html and the directory assets.
@@ -61,6 +66,9 @@ type Server struct {
 	addr          string  // of the API; empty if it is off
 	tcp, probeTCP *served // nil if off
 
+	postgres pgport.Server // nil if off
+	own      *prometheus.Registry
+
 	closing context.Context // ends when Close is called
 	close   context.CancelCauseFunc
 
@@ -72,7 +80,7 @@ type Server struct {
 	endReads context.CancelCauseFunc
 }
 
-// New returns a server that listens nowhere, for its Handler. It ignores Listen, MetricsListen and Dir.
+// New returns a server that listens nowhere, for its Handler. It ignores the addresses and Dir.
 func New(cfg Config) (s *Server, err error) {
 	if cfg.Backend == nil {
 		panic("server: no Backend")
@@ -86,9 +94,9 @@ func New(cfg Config) (s *Server, err error) {
 	}
 	s.closing, s.close = context.WithCancelCause(context.Background())
 	s.reads, s.endReads = context.WithCancelCause(context.Background())
-	process := prometheus.NewRegistry()
-	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	all := prometheus.Gatherers{process}
+	s.own = prometheus.NewRegistry()
+	s.own.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	all := prometheus.Gatherers{s.own}
 	if cfg.Metrics != nil {
 		all = append(all, cfg.Metrics)
 	}
@@ -114,12 +122,19 @@ func (s *Server) bind(cfg Config) error {
 	if err := cfg.checkAddresses(s.guard); err != nil {
 		return err
 	}
-	if cfg.MetricsListen != "" { // first, so that the default API address cannot take its port
-		l, err := listen("--metrics-listen", cfg.MetricsListen)
-		if err != nil {
+	var probes net.Listener
+	if cfg.MetricsListen != "" { // first, so that no default address can take its port
+		var err error
+		if probes, err = listen("--metrics-listen", cfg.MetricsListen); err != nil {
 			return err
 		}
-		s.probeTCP = s.serve(l, s.probes(), nil)
+	}
+	err := s.servePostgres(cfg) // before any request can read s.postgres
+	if probes != nil {
+		s.probeTCP = s.serve(probes, s.probes(), nil)
+	}
+	if err != nil {
+		return err
 	}
 	if cfg.Listen != ListenOff {
 		l, err := listen("--listen", cfg.Listen)
@@ -192,6 +207,9 @@ func (s *Server) EndReads() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endReads(errEnding)
+	if s.postgres != nil {
+		s.postgres.EndReads()
+	}
 }
 
 // BeginReads undoes EndReads after the store has been opened again.
@@ -200,6 +218,9 @@ func (s *Server) BeginReads() {
 	defer s.mu.Unlock()
 	if s.reads.Err() != nil {
 		s.reads, s.endReads = context.WithCancelCause(context.Background())
+	}
+	if s.postgres != nil {
+		s.postgres.BeginReads()
 	}
 }
 
@@ -216,5 +237,8 @@ var errEnding = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask", er
 // Close ends the event streams, waits for other requests until ctx is done, cuts off the rest, and removes the socket.
 func (s *Server) Close(ctx context.Context) error {
 	s.close(errEnding)
+	if s.postgres != nil {
+		s.postgres.Close()
+	}
 	return errors.Join(s.CloseSocket(ctx), s.tcp.end(ctx), s.probeTCP.end(ctx))
 }

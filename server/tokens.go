@@ -86,7 +86,7 @@ func openTokenFile(path string, log hclog.Logger) (*tokenFile, error) {
 	return &tokenFile{path: path, log: log}, err
 }
 
-func (f *tokenFile) digests() (all []digest) {
+func (f *tokenFile) tokens() []string {
 	if f == nil {
 		return nil
 	}
@@ -94,7 +94,11 @@ func (f *tokenFile) digests() (all []digest) {
 	if was := f.broken.Swap(err != nil); err != nil && !was {
 		f.log.Error("the tokens of this file are refused until it is fixed", "error", err)
 	}
-	for _, token := range tokens {
+	return tokens
+}
+
+func (f *tokenFile) digests() (all []digest) {
+	for _, token := range f.tokens() {
 		all = append(all, sha256.Sum256([]byte(token)))
 	}
 	return all

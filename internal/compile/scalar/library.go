@@ -49,11 +49,16 @@ func Define(d Definition) *Function {
 	if library[d.ID] != nil {
 		panic("scalar: two functions " + d.ID)
 	}
+	library[d.ID] = Unlisted(d)
+	return library[d.ID]
+}
+
+// Unlisted returns a function that stored plans cannot refer to. It may be called at any time.
+func Unlisted(d Definition) *Function {
 	f := &Function{name: d.Name, operator: d.Operator, nulls: nullPasses, defined: &d}
 	if d.TakesNulls {
 		f.nulls = nullIsGiven
 	}
-	library[d.ID] = f
 	return f
 }
 

@@ -93,11 +93,20 @@ func Subscript(v, index Value) (Value, error) {
 		}
 		return Call("jsonb_extract_path", v, unlessNull(v, must(Cast(index, Text, Explicit))))
 	}
+	if v.Type.IsVector() {
+		var err error
+		if index, err = Call("+", index, integer(1)); err != nil {
+			return Value{}, err
+		}
+	}
 	return subscripted(elementAt, v.Type.Elem(), v, index)
 }
 
 // Slice is v[from:to]. A bound that was left out is a bad Value.
 func Slice(v, from, to Value) (Value, error) {
+	if v.Type.IsVector() {
+		return Value{}, mistake("use unnest", "a slice of %s is not supported", v.Type.Name())
+	}
 	if from.Bad() {
 		from = integer(1)
 	}

@@ -55,7 +55,7 @@ func (t Type) Name() string {
 	case t.Kind == Text.Kind && t.Precision > 0:
 		return "varchar"
 	}
-	return string(t.Kind)
+	return strings.TrimPrefix(string(t.Kind), systemPrefix)
 }
 
 // Format returns the type as PostgreSQL's format_type writes it, except that it does not quote a name.

@@ -18,6 +18,7 @@ type Set struct {
 	Names []string
 	// Columns computes them from an element.
 	Columns func(element *scalar.Expr) []Value
+	Element Type
 }
 
 // setFunction computes an array. Unless it has columns, the elements are the rows.
@@ -25,6 +26,7 @@ type setFunction struct {
 	overloads []*function
 	names     []string
 	columns   func(element Value) []Value
+	system    bool // see IsSystemSet
 }
 
 var setFunctions = map[string]*setFunction{}
@@ -101,8 +103,10 @@ func init() {
 // IsSetReturning reports whether there is a set-returning function with the given name.
 func IsSetReturning(name string) bool { return setFunctions[name] != nil }
 
-// SetNames lists the set-returning functions.
-func SetNames() []string { return slices.Sorted(maps.Keys(setFunctions)) }
+// SetNames lists the set-returning functions that a view can call.
+func SetNames() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(setFunctions)), IsSystemSet)
+}
 
 // NewSet returns a call of a function for which IsSetReturning is true.
 func (l Locale) NewSet(name string, args ...Value) (*Set, error) {
@@ -118,7 +122,7 @@ func (l Locale) NewSet(name string, args ...Value) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Set{List: array.X, Names: s.names, Columns: func(element *scalar.Expr) []Value {
+	return &Set{List: array.X, Names: s.names, Element: array.Type.Elem(), Columns: func(element *scalar.Expr) []Value {
 		return s.columns(Value{X: element, Type: array.Type.Elem()})
 	}}, nil
 }

@@ -80,6 +80,8 @@ func IntervalOf(v pgtext.Interval) Value {
 // appendText writes a value that is not null as PostgreSQL's output function does.
 func appendText(dst []byte, v value.Value, t Type) []byte {
 	switch {
+	case t.IsVector():
+		return appendVector(dst, v)
 	case t.Array:
 		dst = append(dst, '{')
 		for i, e := range v.List() {

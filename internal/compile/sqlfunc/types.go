@@ -93,7 +93,7 @@ var kinds = map[Kind]kindInfo{
 func Named(name string) (Type, bool) {
 	t := Type{Kind: Kind(name)}
 	_, known := kinds[t.Kind]
-	return t.Plain(), known && t != Unknown && t != scaled && t != generic && t != anyEnum
+	return t.Plain(), known && !t.IsSystem() && t != Unknown && t != scaled && t != generic && t != anyEnum
 }
 
 func (t Type) info() kindInfo {
@@ -134,6 +134,12 @@ func (t Type) Plain() Type {
 
 // Elem returns the type of an array's elements.
 func (t Type) Elem() Type {
+	switch t {
+	case Int2Vector:
+		return Int2
+	case OIDVector:
+		return OID
+	}
 	t.Array = false
 	return t
 }

@@ -95,6 +95,9 @@ func (e *Engine) Cached(snap *pebblestate.Snapshot, text string, given []sqlfunc
 	return c.plans.get(keyOf(text, given, env, typed)).in(env)
 }
 
+// Explains reports whether the statement is an EXPLAIN.
+func (p *Prepared) Explains() bool { return p.explains }
+
 // in returns the same statement for another session. It takes nil.
 func (p *Prepared) in(env *Env) *Prepared {
 	if p == nil || p.env == env {

@@ -33,6 +33,8 @@ type Backend struct {
 	sql     query.SQL
 	stop    func()
 
+	freshness *run.Freshness
+
 	sampler  *sampler
 	sizes    sizes
 	verifier verifier
@@ -68,6 +70,7 @@ func New(h *engine.Handle, stop func()) *Backend {
 		h: h, target: &target, replays: &replays, answers: queries.Answers(), queries: queries, sql: newSQL(h, queries.Answers()),
 		stop: stop, sampler: startSampler(h),
 	}
+	b.freshness = run.NewFreshness(h.Supervisor())
 	run.ServeReports(h.Supervisor(), b.report)
 	return b
 }

@@ -16,6 +16,7 @@ import (
 const (
 	reportSummary = ""
 	reportGraph   = "graph"
+	reportEnds    = "ends" // of the sources, for a reader that waits for them
 )
 
 const (
@@ -45,6 +46,8 @@ func (b *Backend) report(ctx context.Context, about string) ([]byte, error) {
 			s.Lag, s.BatchSeconds = latest.Lag, latest.BatchSeconds
 		}
 		return json.Marshal(s)
+	case reportEnds:
+		return b.reportEnds(ctx)
 	case reportGraph:
 		return json.Marshal(b.ownGraph(ctx))
 	}

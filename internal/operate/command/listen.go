@@ -9,10 +9,10 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// listenFlags configure the HTTP listeners of a run.
+// listenFlags configure the listeners of a run.
 type listenFlags struct {
-	api, metrics string
-	access       server.Access
+	api, metrics, postgres string
+	access                 server.Access
 }
 
 func (f *listenFlags) add(cmd *cobra.Command) {
@@ -21,9 +21,11 @@ func (f *listenFlags) add(cmd *cobra.Command) {
 		"a token and TLS (default "+server.DefaultListen+", or the next free port)")
 	flags.StringVar(&f.metrics, "metrics-listen", "",
 		"address that serves only /healthz, /readyz and /metrics, without a token")
+	flags.StringVar(&f.postgres, "pg-listen", "", "address for PostgreSQL's clients, or off; other than loopback it needs "+
+		"a token and TLS (default "+server.DefaultPostgresListen+", or the next free port; off with --listen)")
 	flags.StringVar(&a.TokenFile, "token-file", "", "file with the tokens of operators, one per line")
 	flags.StringVar(&a.ReadTokenFile, "read-token-file", "", "file with the tokens of readers, one per line")
-	flags.StringVar(&a.CertFile, "tls-cert", "", "PEM file with the certificate chain for --listen")
+	flags.StringVar(&a.CertFile, "tls-cert", "", "PEM file with the certificate chain for --listen and --pg-listen")
 	flags.StringVar(&a.KeyFile, "tls-key", "", "PEM file with the certificate's key")
 	flags.StringVar(&a.ClientCAFile, "tls-client-ca", "", "also require a client certificate from a CA in this PEM file")
 	flags.BoolVar(&a.TLSAtProxy, "tls-at-proxy", false, "serve plain HTTP on a network, because a proxy terminates TLS")
@@ -33,7 +35,9 @@ func (f *listenFlags) add(cmd *cobra.Command) {
 }
 
 func (f *listenFlags) config() server.Config {
-	return server.Config{Listen: f.api, MetricsListen: f.metrics, Access: &f.access, Console: webconsole.Files()}
+	return server.Config{
+		Listen: f.api, MetricsListen: f.metrics, PostgresListen: f.postgres, Access: &f.access, Console: webconsole.Files(),
+	}
 }
 
 // serve starts the server of a run. dir is the directory of the socket, or empty.
@@ -51,6 +55,9 @@ func (r *Runner) serve(
 		if r.Listening != nil {
 			r.Listening(url)
 		}
+	}
+	if addr := srv.PostgresAddr(); addr != "" {
+		log.Info("serving PostgreSQL's clients", "address", addr)
 	}
 	if addr := srv.MetricsAddr(); addr != "" {
 		log.Info("serving probes and metrics", "address", addr)

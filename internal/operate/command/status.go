@@ -130,6 +130,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 	if format == FormatTable && st.Savepoints != nil {
 		printSavepointStatus(w, st.Savepoints)
 	}
+	if format == FormatTable && st.Postgres != nil {
+		printSessions(w, st.Postgres)
+	}
 	if l := st.Ledger; format == FormatTable && l != nil {
 		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
 		if l.HeldFor != "" {

@@ -355,6 +355,14 @@ func (x *Executor) Oldest() time.Time { return x.sources.oldest() }
 // due by the watermarks at that point has been processed.
 func (x *Executor) Reached(ends map[batch.Partition]int64) bool { return x.planner.reached(ends) }
 
+// CommittedThrough returns the last committed txid, and whether every partition has committed up to its offset in ends.
+// Unlike Reached it has no effect on the run.
+func (x *Executor) CommittedThrough(ends map[batch.Partition]int64) (batch.Txid, bool) {
+	_, through := x.line.committedThrough(x.planner.aligner().reachable(ends))
+	head, _ := x.line.state()
+	return head.Txid, through
+}
+
 // Committed returns the last committed txid and its positions, in partition order.
 func (x *Executor) Committed() (batch.Txid, []txstate.SavedPosition) {
 	at := x.Point()

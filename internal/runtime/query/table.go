@@ -132,6 +132,11 @@ func (t *Table) HoldsSQLValues() bool {
 	return t.SQL != nil && !slices.Contains(t.answers.plan.Choices.Outdated, plan.OutdatedSource(t.Schema.Name))
 }
 
+// IsSource reports whether t holds the rows of a source, as a table in SQL does.
+func (t *Table) IsSource() bool {
+	return slices.ContainsFunc(t.answers.plan.Sources, func(s *plan.Source) bool { return s.ID == t.Schema.Name })
+}
+
 // Txid is that of the table's snapshot.
 func (t *Table) Txid() batch.Txid { return t.snap.Txid() }
 

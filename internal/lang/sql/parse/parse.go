@@ -26,24 +26,35 @@ type Error = scalar.Error
 // File is a parsed text.
 type File struct {
 	Name string
-	// Text has no byte order mark, and its lines end in LF. The locations in Statements are byte offsets into it.
+	// Text has no byte order mark, and its lines end in LF, except after Verbatim. The locations in Statements are byte
+	// offsets into it.
 	Text       string
 	Statements []*ast.RawStmt
 	Commands   int // how many commands of psql Script has skipped
 }
 
 // Parse returns the statements of a text that are valid, and one error for each of the others. The File is never nil.
-func Parse(name string, text []byte) (*File, []*Error) { return parse(name, text, false) }
+func Parse(name string, text []byte) (*File, []*Error) { return parse(name, normalized(text), false) }
 
 // Script is Parse for a text that may come from pg_dump. It skips the commands of psql, and the rows after a COPY.
-func Script(name string, text []byte) (*File, []*Error) { return parse(name, text, true) }
+func Script(name string, text []byte) (*File, []*Error) { return parse(name, normalized(text), true) }
 
-func parse(name string, text []byte, forPsql bool) (*File, []*Error) {
+// Verbatim is Parse for the query of a client. It keeps CR LF, which may be part of a string that a driver has quoted.
+func Verbatim(name, text string) (*File, []*Error) { return parse(name, text, false) }
+
+// normalized returns the text of a file without a byte order mark, and with lines that end in LF.
+func normalized(text []byte) string {
+	if len(text) > MaxSize { // parse refuses it
+		return string(text[:MaxSize+1])
+	}
+	return strings.ReplaceAll(string(bytes.TrimPrefix(text, []byte("\ufeff"))), "\r\n", "\n")
+}
+
+func parse(name, text string, forPsql bool) (*File, []*Error) {
 	if len(text) > MaxSize {
 		return &File{Name: name}, []*Error{{Msg: fmt.Sprintf("the SQL text is longer than %d KiB", MaxSize>>10), Hint: "shorten it"}}
 	}
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
-	f := &File{Name: name, Text: strings.ReplaceAll(string(text), "\r\n", "\n")}
+	f := &File{Name: name, Text: text}
 	if err := checkEncoding(f.Text); err != nil {
 		return f, []*Error{err}
 	}

@@ -42,6 +42,8 @@ type Binder struct {
 	SearchPath []string
 	// Parameters is nil where $1 is not allowed.
 	Parameters *Parameters
+	// Extension is nil except in the queries of a session.
+	Extension Extension
 
 	// Types are those that the file declares. ColumnType adds to them, so it needs a map.
 	Types Types
@@ -319,6 +321,9 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 // Cast converts a value to a type.
 func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at int) sqlfunc.Value {
 	if v.Bad() {
+		return v
+	}
+	if v, ok := b.extendedCast(v, to, at); ok {
 		return v
 	}
 	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) && b.Corrects(JSONBZero) {

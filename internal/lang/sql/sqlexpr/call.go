@@ -15,7 +15,9 @@ import (
 )
 
 // FuncName returns the name of the function that is called.
-func FuncName(call *ast.FuncCall) string { return unqualified(call.Funcname) }
+func FuncName(call *ast.FuncCall) string {
+	return strings.TrimPrefix(unqualified(call.Funcname), "information_schema.")
+}
 
 func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := n.GetFuncCall()
@@ -65,6 +67,9 @@ var clocks = []string{"now", "transaction_timestamp", "statement_timestamp"}
 
 // Call applies a built-in function or an operator.
 func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value {
+	if v, ok := b.extendedCall(name, at, args); ok {
+		return v
+	}
 	t, isType := sqlfunc.Named(name)
 	switch {
 	case slices.Contains(clocks, name) && len(args) == 0:
@@ -137,6 +142,9 @@ func keyword(f *ast.SQLValueFunction) string {
 
 func (b *Binder) keywordFunction(f *ast.SQLValueFunction) sqlfunc.Value {
 	word, at := keyword(f), int(f.Location)
+	if v, ok := b.extendedCall(word, at, nil); ok {
+		return v
+	}
 	t, ok := map[string]sqlfunc.Type{
 		"current_date": sqlfunc.Date, "current_timestamp": sqlfunc.Timestamptz, "localtimestamp": sqlfunc.Timestamp,
 	}[word]
@@ -224,7 +232,7 @@ func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 // SetReturning binds a call of a set-returning function. It returns nil after a mistake.
 func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 	name, at := FuncName(call), int(call.Location)
-	if !sqlfunc.IsSetReturning(name) {
+	if !sqlfunc.IsSetReturning(name) || sqlfunc.IsSystemSet(name) && b.Extension == nil {
 		b.Errorf(at, Suggest(name, sqlfunc.SetNames()), "%s is not a set-returning function that is supported", name)
 		return nil
 	}

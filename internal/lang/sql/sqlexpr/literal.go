@@ -118,6 +118,10 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value
 	}
 	for _, step := range n.Indirection {
 		index := step.GetAIndices()
+		if field := sqlfunc.Field(v, step.GetString_().GetSval()); !field.Bad() {
+			v = field
+			continue
+		}
 		if index == nil {
 			return b.Errorf(at, "read a member of jsonb with -> or ->>", "composite types are not supported")
 		}
@@ -147,7 +151,8 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	if name := unqualified(c.Collname); name != "C" && name != "POSIX" && name != "default" {
 		return b.Errorf(int(c.Location), "leave it out: text is compared byte by byte", "the collation %s is not supported", name)
 	}
-	if !v.Bad() && v.Type != sqlfunc.Unknown && v.Type.Kind != sqlfunc.Text.Kind && v.Type.Kind != sqlfunc.Char.Kind {
+	collatable := []sqlfunc.Kind{sqlfunc.Unknown.Kind, sqlfunc.Text.Kind, sqlfunc.Char.Kind, sqlfunc.Identifier.Kind}
+	if !v.Bad() && !slices.Contains(collatable, v.Type.Kind) {
 		return b.Errorf(int(c.Location), "", "%s has no collation", v.Type)
 	}
 	return v

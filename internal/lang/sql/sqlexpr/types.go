@@ -98,7 +98,10 @@ func (b *Binder) ColumnType(n *ast.TypeName) (sqlfunc.Type, bool) {
 func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name, at := unqualified(n.Names), int(n.Location)
 	t, ok := sqlfunc.BuiltIn(name)
+	system, isSystem := b.extendedType(name)
 	switch _, declared := b.FindType(n.Names); {
+	case isSystem:
+		t = system
 	case declared != nil:
 		t = declared.Type
 	case replacements[name] != "":

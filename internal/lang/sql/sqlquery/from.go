@@ -244,6 +244,9 @@ func (k *block) merge(s source, j *ast.JoinExpr, pairs [][2]*entry, at int) sour
 func (k *block) function(f *ast.RangeFunction, before names) source {
 	n := f.Functions[0].GetList().Items[0]
 	s, call, at := k.scope(before, "a function in FROM"), n.GetFuncCall(), k.offset(n)
+	if v := k.tableFunction(f, call); v != nil {
+		return k.rangeVar(v)
+	}
 	name := sqlexpr.ColumnName(n)
 	r := relation{}
 	switch {
@@ -275,16 +278,25 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 // unnest adds the step that makes the rows of a set-returning function. It returns their columns, which are nil after a
 // mistake, and the one that numbers them.
 func (s *scope) unnest(call *ast.FuncCall) (all []column, position algebra.Column) {
-	set, position := s.SetReturning(call, s), s.ids.New("ordinality", types.Int.Type)
-	if set == nil || s.groups != nil && !s.groups.check(set.List.Columns()) {
+	set, element, position := s.elements(call)
+	if set == nil {
 		return nil, position
 	}
-	element := s.ids.New("element", types.Of(set.List.Type.Elem).Type)
-	s.steps.add(&algebra.Node{Op: algebra.Unnest, Exprs: []*expr{set.List}, Into: []algebra.Column{element, position}})
-	for i, v := range set.Columns(element.Ref()) {
+	for i, v := range set.Columns(element) {
 		all = append(all, column{v, set.Names[i], int(call.Location)})
 	}
 	return all, position
+}
+
+// elements is unnest for a caller that takes the elements apart itself. The set is nil after a mistake.
+func (s *scope) elements(call *ast.FuncCall) (set *sqlfunc.Set, element *expr, position algebra.Column) {
+	set, position = s.SetReturning(call, s), s.ids.New("ordinality", types.Int.Type)
+	if set == nil || s.groups != nil && !s.groups.check(set.List.Columns()) {
+		return nil, nil, position
+	}
+	into := s.ids.New("element", types.Of(set.List.Type.Elem).Type)
+	s.steps.add(&algebra.Node{Op: algebra.Unnest, Exprs: []*expr{set.List}, Into: []algebra.Column{into, position}})
+	return set, into.Ref(), position
 }
 
 // timeWindows binds tumble(time, size) or hop(time, slide, size). It returns nil after a mistake.

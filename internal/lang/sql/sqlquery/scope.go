@@ -266,16 +266,7 @@ func (s *scope) Other(n *ast.Node) (sqlfunc.Value, bool) {
 	case n.GetFuncCall() == nil || s.sets == nil:
 		return sqlfunc.Value{}, false
 	}
-	call := n.GetFuncCall()
-	if len(*s.sets) > 0 {
-		return s.Errorf(int(call.Location), "move them to FROM", "a SELECT list can have only one set-returning function"), true
-	}
-	results, position := s.unnest(call)
-	*s.sets = byPosition(position)
-	if len(results) > 1 {
-		return s.Errorf(int(call.Location), "move it to FROM", "%s() has several columns", sqlexpr.FuncName(call)), true
-	}
-	return append(results, column{})[0].Value, true
+	return s.setResult(n.GetFuncCall()), true
 }
 
 // Bound implements sqlexpr.Scope.

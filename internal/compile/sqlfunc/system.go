@@ -1,0 +1,160 @@
+package sqlfunc
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
+)
+
+// This file has the types of PostgreSQL's system catalog. Only the queries of a session have them, so they are never
+// stored, and Named does not know them. In a table, a column of such a type is opaque.
+
+const systemPrefix = "system:"
+
+// The types of the system catalog.
+var (
+	OID        = Type{Kind: systemPrefix + "oid"}
+	Identifier = Type{Kind: systemPrefix + "name"}
+	Letter     = Type{Kind: systemPrefix + "char"} // "char"
+	Void       = Type{Kind: systemPrefix + "void"}
+
+	// These hold an OID, and are written as the name of its object. Only a catalog can convert between the two.
+	RegClass     = Type{Kind: systemPrefix + "regclass"}
+	RegType      = Type{Kind: systemPrefix + "regtype"}
+	RegProc      = Type{Kind: systemPrefix + "regproc"}
+	RegNamespace = Type{Kind: systemPrefix + "regnamespace"}
+	RegRole      = Type{Kind: systemPrefix + "regrole"}
+
+	// These are arrays whose first index is 0, and which are written with spaces. A cast to an array renumbers them.
+	Int2Vector = Type{Kind: systemPrefix + "int2vector", Array: true}
+	OIDVector  = Type{Kind: systemPrefix + "oidvector", Array: true}
+
+	// Numbered is a row (x, n) of _pg_expandarray. It is an integer with n in its upper half, and x in the lower.
+	Numbered = Type{Kind: systemPrefix + "record"}
+)
+
+// SystemType returns a type of the system catalog by its name.
+func SystemType(name string) (Type, bool) {
+	t := Type{Kind: Kind(systemPrefix + name), Array: strings.HasSuffix(name, "vector")}
+	_, known := kinds[t.Kind]
+	return t, known && t != Numbered
+}
+
+// IsSystem reports whether t, or the type of its elements, is one of the system catalog.
+func (t Type) IsSystem() bool { return strings.HasPrefix(string(t.Kind), systemPrefix) }
+
+// IsReference reports whether t, or the type of its elements, is one of the types such as regclass.
+func (t Type) IsReference() bool { return strings.HasPrefix(string(t.Kind), systemPrefix+"reg") }
+
+// IsVector reports whether t is Int2Vector or OIDVector.
+func (t Type) IsVector() bool { return t == Int2Vector || t == OIDVector }
+
+func init() {
+	add := func(info kindInfo, all ...Type) {
+		for _, t := range all {
+			info.title = t.Name()
+			kinds[t.Kind] = info
+		}
+	}
+	add(Int8.info(), OID, RegClass, RegType, RegProc, RegNamespace, RegRole)
+	add(kindInfo{column: vec.Int, category: "number", bits: 64}, Int2Vector, OIDVector)
+	add(kindInfo{column: vec.String, category: "text", rank: -1}, Identifier, Letter)
+	add(kindInfo{column: vec.String, category: "void"}, Void)
+	add(kindInfo{column: vec.Int, category: "record", bits: 64}, Numbered)
+
+	subscripts := func(param string, first int64) {
+		addSet(helper("generate_subscripts("+param+",int4) int4[]!", fn2(func(a list, dimension int64) (list, error) {
+			if dimension != 1 {
+				return nil, nil
+			}
+			return intSeries(first, first+int64(len(a))-1, 1)
+		}))).system = true
+	}
+	subscripts("any[]", 1)
+	subscripts(Int2Vector.code(), 0)
+	subscripts(OIDVector.code(), 0)
+
+	s := addSet(helper("_pg_expandarray(int8[]) "+Numbered.ArrayOf().code(), pure1(func(a list) (rows list) {
+		for i, x := range a {
+			if !x.IsNull() {
+				rows = append(rows, value.IntOf(int64(i+1)<<32|int64(uint32(x.Int()))))
+			}
+		}
+		return rows
+	})))
+	s.system, s.names = true, []string{"x", "n"}
+	s.columns = func(row Value) []Value { return []Value{Field(row, "x"), Field(row, "n")} }
+}
+
+var (
+	lowerHalf = helper("x(int8) int8", pure1(func(row int64) int64 { return int64(uint32(row)) }))
+	upperHalf = helper("n(int8) int4", pure1(func(row int64) int64 { return row >> 32 }))
+)
+
+// Field returns a field of a Numbered. It is a bad Value for any other type or name.
+func Field(row Value, name string) Value {
+	f := map[string]*function{"x": lowerHalf, "n": upperHalf}[name]
+	if f == nil || row.Type != Numbered {
+		return Value{}
+	}
+	return Value{X: f.node(row.X), Type: f.result}
+}
+
+// IsSystemSet reports whether a set-returning function exists only for the queries of a session.
+func IsSystemSet(name string) bool { return setFunctions[name] != nil && setFunctions[name].system }
+
+// appendVector writes an Int2Vector or an OIDVector.
+func appendVector(dst []byte, v value.Value) []byte {
+	for i, e := range v.List() {
+		if i > 0 {
+			dst = append(dst, ' ')
+		}
+		dst = append(dst, e.String()...)
+	}
+	return dst
+}
+
+var padded = helper("pad(any[],any[]) any[]?", withNulls(func(args list) (list, error) {
+	own, other := elements(args[0]), elements(args[1])
+	return slices.Concat(own, make(list, max(len(other)-len(own), 0))), nil
+}))
+
+// Beside returns a list with nulls after its elements, until it is as long as the set.
+func (s *Set) Beside(list *scalar.Expr) *scalar.Expr {
+	return padded.call("", list.Type.Type, []*scalar.Expr{list, s.List})
+}
+
+// At returns the element at a position from 1, or null if there is none.
+func (s *Set) At(position *scalar.Expr) *scalar.Expr {
+	return elementAt.call("", vec.Type{Kind: s.List.Type.Elem}, []*scalar.Expr{s.List, position})
+}
+
+// Closure returns a call of a Go function that belongs to one query, such as one that reads a session's settings. It is
+// called for each row, also with nulls, and never while the query is planned. A plan with it cannot be stored.
+func Closure(name string, result Type, args []Value, f func(args []value.Value) (value.Value, error)) Value {
+	if len(args) == 0 { // a node without operands would pass for a constant
+		args = []Value{integer(0)}
+	}
+	var texts []string
+	for _, a := range args {
+		texts = append(texts, a.X.Text)
+	}
+	e := node(scalar.Apply, result.Column(), name+"("+strings.Join(texts, ", ")+")", exprs(args)...)
+	e.Type = types.Type{Type: result.Column(), Nullable: true}
+	e.Func = scalar.Unlisted(scalar.Definition{ID: name, Name: name, TakesNulls: true, Loop: withNulls(f).loop, Size: unbounded})
+	return Value{X: e, Type: result}
+}
+
+// StampIn returns the time that a date or a timestamp holds.
+func StampIn(v value.Value) pgtext.Stamp { return stampOf(v.Instant()) }
+
+// StampValue is the inverse of StampIn.
+func StampValue(s pgtext.Stamp) (value.Value, error) { return stampValue(s) }
+
+// IntervalIn returns the interval that a value holds.
+func IntervalIn(v value.Value) pgtext.Interval { return decodeInterval(v.Str()) }

@@ -1,0 +1,70 @@
+package sqlquery
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+)
+
+// setResult binds a set-returning function in a SELECT list.
+func (s *scope) setResult(call *ast.FuncCall) sqlfunc.Value {
+	at := int(call.Location)
+	var set *sqlfunc.Set
+	var element *expr
+	switch {
+	case len(*s.sets) == 0:
+		var position algebra.Column
+		set, element, position = s.elements(call)
+		*s.sets = byPosition(position)
+	case s.outermost.AdHoc == nil:
+		return s.Errorf(at, "move them to FROM", "a SELECT list can have only one set-returning function")
+	default:
+		set, element = s.besideFirstSet(call)
+	}
+	switch {
+	case set == nil:
+		return sqlfunc.Value{}
+	case set.Element == sqlfunc.Numbered:
+		return sqlfunc.Value{X: element, Type: set.Element}
+	case len(set.Names) > 1:
+		return s.Errorf(at, "move it to FROM", "%s() has several columns", sqlexpr.FuncName(call))
+	}
+	return set.Columns(element)[0]
+}
+
+// besideFirstSet binds a further set-returning function of a SELECT list. As in PostgreSQL, the nth row has the nth
+// result of each, and nulls for those that have ended.
+func (s *scope) besideFirstSet(call *ast.FuncCall) (_ *sqlfunc.Set, element *expr) {
+	set := s.SetReturning(call, s)
+	if set == nil || s.failed() || s.groups != nil && !s.groups.check(set.List.Columns()) {
+		return nil, nil
+	}
+	first := (*s.steps)[len(*s.steps)-1]
+	readsFirst := func(c algebra.Column) bool { return slices.Contains(set.List.Columns(), c.ID) }
+	if first.Op != algebra.Unnest || slices.ContainsFunc(first.Into, readsFirst) {
+		s.Errorf(int(call.Location), "move them to FROM", "set-returning functions that are nested, or have a subquery between them, are not supported")
+		return nil, nil
+	}
+	first.Exprs[0] = set.Beside(first.Exprs[0])
+	return set, set.At((*s.sets)[0].X)
+}
+
+// tableFunction returns the relation that stands for a call without arguments, such as pg_get_keywords(), or nil.
+func (k *block) tableFunction(f *ast.RangeFunction, call *ast.FuncCall) *ast.RangeVar {
+	if call == nil || len(call.Args) > 0 || f.Ordinality || k.Extension == nil {
+		return nil
+	}
+	name := sqlexpr.FuncName(call)
+	v := &ast.RangeVar{Schemaname: "pg_catalog", Relname: name + "()", Alias: f.Alias, Location: call.Location}
+	if Find(k.catalog, nil, v) == nil {
+		return nil
+	}
+	if v.Alias == nil {
+		v.Alias = &ast.Alias{Aliasname: name}
+	}
+	return v
+}

@@ -1,0 +1,164 @@
+package pgcatalog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/operate/pgvalue"
+)
+
+// extension implements sqlexpr.Extension for one binding.
+type extension struct {
+	*env
+	used bool // the plan depends on the session or the catalog
+}
+
+// Type implements sqlexpr.Extension.
+func (*extension) Type(name string) (sqlfunc.Type, bool) {
+	if t, ok := sqlfunc.SystemType(name); ok {
+		return t, true
+	}
+	t, ok := domains[strings.TrimPrefix(name, informationSchema+".")]
+	return t, ok && strings.Contains(name, ".")
+}
+
+// domains are the types of information_schema.
+var domains = map[string]sqlfunc.Type{
+	"sql_identifier": sqlfunc.Identifier, "character_data": sqlfunc.Text, "yes_or_no": sqlfunc.Text, "cardinal_number": sqlfunc.Int4,
+}
+
+func isName(t sqlfunc.Type) bool {
+	return t == sqlfunc.Unknown || t.Plain() == sqlfunc.Text || t == sqlfunc.Identifier
+}
+
+// Cast implements sqlexpr.Extension. It converts between a name and a type such as regclass.
+func (x *extension) Cast(v sqlfunc.Value, to sqlfunc.Type) (sqlfunc.Value, error) {
+	codec := pgvalue.Codec{Zone: x.locale.Location(), Names: &x.scope}
+	constant := v.X.Op == scalar.Constant
+	switch {
+	case constant && v.X.Value.IsNull(): // which may be a parameter that gets its type from the cast
+	case to.IsReference() && isName(v.Type) && constant:
+		x.used = true
+		return codec.Decode([]byte(v.X.Value.Str()), to, false)
+	case to.IsReference() && isName(v.Type):
+		return x.closure(to.Name(), to, []sqlfunc.Value{v}, func(args []value.Value) (value.Value, error) {
+			found, err := codec.Decode([]byte(args[0].Str()), to, false)
+			if err != nil {
+				return value.Value{}, err
+			}
+			return found.X.Value.Value, nil
+		}), nil
+	case v.Type.IsReference() && isName(to):
+		text := x.closure("text", sqlfunc.Text, []sqlfunc.Value{v}, func(args []value.Value) (value.Value, error) {
+			name, err := codec.Encoder(v.Type, false)(nil, args[0])
+			return value.StringOf(string(name)), err
+		})
+		return sqlfunc.Cast(text, to, sqlfunc.Explicit)
+	}
+	return sqlfunc.Value{}, nil
+}
+
+// closure returns a call of a function whose result is null if an argument is.
+func (x *extension) closure(
+	name string, result sqlfunc.Type, args []sqlfunc.Value, f func([]value.Value) (value.Value, error),
+) sqlfunc.Value {
+	x.used = true
+	return sqlfunc.Closure(name, result, args, func(args []value.Value) (value.Value, error) {
+		if slices.ContainsFunc(args, value.Value.IsNull) {
+			return value.Value{}, nil
+		}
+		return f(args)
+	})
+}
+
+// Call implements sqlexpr.Extension.
+func (x *extension) Call(name string, args []sqlfunc.Value) (sqlfunc.Value, error) {
+	overloads := functions()[name]
+	switch {
+	case overloads != nil:
+		return x.call(name, overloads, args)
+	case name == "pg_typeof" && len(args) == 1:
+		oid := pgvalue.OID(args[0].Type)
+		if args[0].Type == sqlfunc.Unknown {
+			oid = pgvalue.UnknownOID
+		}
+		return sqlfunc.Constant(sqlfunc.RegType, valueOf(oid)), nil
+	case (name == "array_lower" || name == "array_upper") && len(args) == 2 && args[0].Type.IsVector():
+		bound, err := sqlfunc.Call(name, args...)
+		if err != nil {
+			return bound, err
+		}
+		return sqlfunc.Call("-", bound, sqlfunc.Constant(sqlfunc.Int4, value.IntOf(1)))
+	case !sqlfunc.IsComparison(name) && sqlfunc.Exists(name) && slices.ContainsFunc(args, isReference):
+		return x.callWithNames(name, args)
+	}
+	return sqlfunc.Value{}, nil
+}
+
+func isReference(v sqlfunc.Value) bool { return v.Type.IsReference() && !v.Type.Array }
+
+// callWithNames calls a function such as || or format, which would write the OID of a regclass instead of its name.
+func (x *extension) callWithNames(name string, args []sqlfunc.Value) (sqlfunc.Value, error) {
+	args = slices.Clone(args)
+	for i, a := range args {
+		if !isReference(a) {
+			continue
+		}
+		if text, err := x.Cast(a, sqlfunc.Text); err == nil && !text.Bad() {
+			args[i] = text
+		}
+	}
+	return x.locale.Call(name, args...)
+}
+
+// call applies the first overload that takes the arguments.
+func (x *extension) call(name string, overloads []*function, args []sqlfunc.Value) (sqlfunc.Value, error) {
+	for _, f := range overloads {
+		if !f.accepts(args) {
+			continue
+		}
+		converted, err := x.convert(args, f.params)
+		if err != nil {
+			return sqlfunc.Value{}, err
+		}
+		run := func(args []value.Value) (value.Value, error) {
+			result, err := f.run(x.env, args)
+			return valueOf(result), err
+		}
+		if f.takesNulls {
+			x.used = true
+			return sqlfunc.Closure(name, f.result, converted, run), nil
+		}
+		return x.closure(name, f.result, converted, run), nil
+	}
+	var types []string
+	for _, a := range args {
+		types = append(types, a.Type.String())
+	}
+	return sqlfunc.Value{}, fmt.Errorf("there is no function %s(%s)", name, strings.Join(types, ", "))
+}
+
+func (f *function) accepts(args []sqlfunc.Value) bool {
+	return slices.EqualFunc(args, f.params, func(a sqlfunc.Value, param sqlfunc.Type) bool {
+		_, err := sqlfunc.Cast(sqlfunc.Null(a.Type), param, sqlfunc.Implicit)
+		return err == nil || param.IsReference() && isName(a.Type)
+	})
+}
+
+func (x *extension) convert(args []sqlfunc.Value, params []sqlfunc.Type) (all []sqlfunc.Value, _ error) {
+	for i, a := range args {
+		v, err := x.Cast(a, params[i])
+		if err == nil && v.Bad() {
+			v, err = sqlfunc.Cast(a, params[i], sqlfunc.Implicit)
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, v)
+	}
+	return all, nil
+}

@@ -1,0 +1,75 @@
+// Package pgport declares the server of PostgreSQL's protocol. Package pgserve implements it, and registers itself,
+// because only the programs that want SQL should link the parser.
+package pgport
+
+import (
+	"crypto/tls"
+	"net"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Start serves the connections of a listener in the background. It is nil in a program that was built without SQL.
+var Start func(net.Listener, Config) Server
+
+// Config configures a Server.
+type Config struct {
+	// Backend is the pipeline. Unless it implements pgserve.Pipeline, every connection is refused.
+	Backend any
+	// Pipeline names the only database.
+	Pipeline string
+	Version  string // of tridentd
+	// Tokens returns the passwords that are valid now. If it is nil, loopback clients need none and others are refused.
+	Tokens func() []string
+	// TLS returns the current configuration. If it is set, clients must use TLS.
+	TLS    func() *tls.Config
+	Logger hclog.Logger
+}
+
+// Server serves sessions until Close.
+type Server interface {
+	prometheus.Collector
+	Status() Status
+	// EndReads is called before the store closes. It makes the sessions release their snapshots, and does not block.
+	EndReads()
+	// BeginReads is called after the store has been opened again.
+	BeginReads()
+	// Close closes the listener and ends the sessions.
+	Close()
+}
+
+// Status describes the sessions of a Server.
+type Status struct {
+	Listen      string      `json:"listen"`
+	MaxSessions int         `json:"max_sessions"`
+	Sessions    []Session   `json:"sessions"`     // oldest first
+	SlowQueries []SlowQuery `json:"slow_queries"` // the latest ones, newest first
+}
+
+// Client identifies the client of a session.
+type Client struct {
+	PID         int32  `json:"pid"` // the result of pg_backend_pid()
+	Address     string `json:"address"`
+	User        string `json:"user"`
+	Application string `json:"application"`
+}
+
+// Session is a client that has logged in.
+type Session struct {
+	Client
+	Started time.Time `json:"started"`
+	State   string    `json:"state"` // as in pg_stat_activity
+	Since   time.Time `json:"since"` // when it entered the state
+	Query   string    `json:"query"` // the beginning of the current or last statement
+}
+
+// SlowQuery is a statement that has ended.
+type SlowQuery struct {
+	Client
+	Ended    time.Time `json:"ended"`
+	Seconds  float64   `json:"seconds"`
+	Query    string    `json:"query"`
+	SQLState string    `json:"sqlstate,omitempty"` // if it has failed
+}

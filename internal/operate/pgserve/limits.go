@@ -1,0 +1,83 @@
+package pgserve
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// limits bound what clients can take. docs/reference/postgres-protocol.md lists the defaults.
+type limits struct {
+	sessions   int
+	arriving   int // connections that have not logged in
+	message    int // bytes
+	statements int // named prepared statements of a session
+	portals    int // portals and cursors of a session
+	savepoints int
+
+	login time.Duration
+	// idle is for how long a session may hold a snapshot while its client neither sends nor reads anything.
+	idle time.Duration
+	// readAfter limits the wait for tridentd.read_after in a session without a statement_timeout.
+	readAfter     time.Duration
+	recheckTokens time.Duration
+	// slow is the time from which a statement is listed as slow, and its connection is watched.
+	slow time.Duration
+
+	// After freeLogins failures within a minute, each login from the same address waits for loginDelay.
+	freeLogins int
+	loginDelay time.Duration
+}
+
+var defaultLimits = limits{
+	sessions: 256, arriving: 256, message: 4 << 20, statements: 1000, portals: 64, savepoints: 1000,
+	login: 10 * time.Second, idle: time.Minute, readAfter: time.Minute, recheckTokens: time.Second / 2,
+	slow: time.Second, freeLogins: 10, loginDelay: time.Second,
+}
+
+// All sessions together get a share of the memory limit for long messages, prepared statements, portals and
+// savepoints. One session may take half of it.
+const (
+	memoryShare   = 16
+	minMemory     = 20 << 20
+	defaultMemory = 128 << 20 // without a memory limit
+)
+
+const (
+	// A message up to smallMessage is covered by the limit on sessions. A longer one counts messageCopies times, for
+	// its decoded forms.
+	smallMessage  = 8 << 10
+	messageCopies = 8
+	// objectCost is what a statement, a portal or a savepoint takes besides its texts and values.
+	objectCost = 512
+	// cursorCost is for the goroutine and the buffered rows of a query that is suspended.
+	cursorCost = 128 << 10
+)
+
+// budget counts the bytes that sessions hold.
+type budget struct {
+	limit int64
+	used  atomic.Int64
+}
+
+// account is one session's part of a budget.
+type account struct {
+	*budget
+	own int64
+}
+
+func (a *account) take(n int64) error {
+	if a.own+n <= a.limit/2 {
+		if a.used.Add(n) <= a.limit {
+			a.own += n
+			return nil
+		}
+		a.used.Add(-n)
+	}
+	return failure(outOfMemory, "out of memory: sessions may hold %d MiB, and one session half of that", a.limit>>20).
+		withHint("send shorter messages, close statements and cursors, or raise memory_limit")
+}
+
+func (a *account) give(n int64) {
+	a.own -= n
+	a.used.Add(-n)
+}

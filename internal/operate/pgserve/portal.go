@@ -1,0 +1,385 @@
+package pgserve
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"strconv"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/operate/adhoc"
+	"github.com/tridentd/tridentd/internal/operate/pgvalue"
+)
+
+// portal is a command with its arguments, which may have returned some of its rows. A cursor is a portal too.
+type portal struct {
+	*command // nil for an empty text
+	text     string
+	args     []sqlfunc.Value
+	formats  []int16 // of the results, as in a Bind message
+	// describes says that the command sends its own RowDescription, as in a simple query.
+	describes bool
+	// promised are the columns that the client may have been told of. They count only if describes is false.
+	promised []adhoc.Column
+
+	rows     rowSource // nil unless the command is suspended
+	columns  []adhoc.Column
+	encoders []pgvalue.Encoder
+	tag      string // without the number of rows
+	begun    bool
+	failed   error // why it cannot continue
+
+	isCursor, holds, binary bool
+	position                int64 // the rows that a cursor has returned
+	number                  int   // counts the portals of a session, for savepoints
+	cost                    int64
+}
+
+// rowSource returns rows one by one.
+type rowSource interface {
+	// next returns a row that is valid until the following call, or nil at the end.
+	next(ctx context.Context) ([]value.Value, error)
+	close()
+}
+
+// listedRows is a rowSource of given rows.
+type listedRows struct{ rows [][]value.Value }
+
+func (l *listedRows) next(context.Context) (row []value.Value, _ error) {
+	if len(l.rows) > 0 {
+		row, l.rows = l.rows[0], l.rows[1:]
+	}
+	return row, nil
+}
+
+func (*listedRows) close() {}
+
+// openQuery is the rowSource of a query that outlives the statement that has begun it.
+type openQuery struct {
+	rows   *adhoc.Rows
+	view   *view
+	cancel context.CancelCauseFunc
+	// linked is the context of the statement that is reading. Its end cancels the query, until unlink is called.
+	linked context.Context
+	unlink func() bool
+}
+
+// open begins a query, and takes over a view.
+func (s *session) open(v *view, plan *adhoc.Prepared, args []sqlfunc.Value) (*openQuery, error) {
+	if err := s.memory.take(cursorCost); err != nil {
+		v.release()
+		return nil, err
+	}
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	return &openQuery{rows: v.engine.Open(ctx, v.snap, plan, args, s.tx.began), view: v, cancel: cancel}, nil
+}
+
+func (q *openQuery) next(ctx context.Context) ([]value.Value, error) {
+	if q.linked != ctx {
+		q.pause()
+		q.linked, q.unlink = ctx, context.AfterFunc(ctx, func() { q.cancel(context.Cause(ctx)) })
+	}
+	return q.rows.Next()
+}
+
+// pause is called when a statement has read what it needs.
+func (q *openQuery) pause() {
+	if q.linked != nil {
+		q.unlink()
+		q.linked = nil
+	}
+}
+
+func (q *openQuery) close() {
+	q.pause()
+	q.cancel(nil)
+	q.rows.Close()
+	q.view.owner.memory.give(cursorCost)
+	q.view.release()
+}
+
+// pause detaches the suspended queries from the statement that is about to end.
+func (s *session) pause(p *portal) {
+	switch rows := p.rows.(type) {
+	case *openQuery:
+		rows.pause()
+	case *fetchedRows:
+		s.pause(rows.cursor)
+	}
+}
+
+// stop releases what a portal needs for further rows.
+func (s *session) stop(p *portal) {
+	if p.rows != nil {
+		p.rows.close()
+		p.rows = nil
+	}
+}
+
+func (s *session) addPortal(name string, p *portal) error {
+	if name == "" {
+		s.dropPortal("")
+	} else if s.portals[name] != nil {
+		return failure(duplicateCursor, "cursor %q already exists", name)
+	} else if most := s.server.limits.portals; len(s.portals) >= most {
+		return failure(limitExceeded, "a session can have at most %d cursors and portals", most).withHint("close some")
+	}
+	p.cost += objectCost + int64(len(name)+len(p.text))
+	if p.command != nil && p.file != nil {
+		p.cost += int64(len(p.file.Text)) * messageCopies
+	}
+	if err := s.memory.take(p.cost); err != nil {
+		return err
+	}
+	s.created++
+	p.number, s.portals[name] = s.created, p
+	return nil
+}
+
+func (s *session) dropPortal(name string) {
+	if p := s.portals[name]; p != nil {
+		s.stop(p)
+		p.failed = failure(invalidCursorName, "cursor %q has been closed", name)
+		s.memory.give(p.cost)
+		delete(s.portals, name)
+	}
+}
+
+func (s *session) dropPortals(matches func(*portal) bool) {
+	for name, p := range s.portals {
+		if matches(p) {
+			s.dropPortal(name)
+		}
+	}
+}
+
+// run continues a portal until it has sent limit rows, or all if limit is 0.
+func (s *session) run(ctx context.Context, p *portal, limit int64) error {
+	if p.command == nil {
+		s.send(&pgproto3.EmptyQueryResponse{})
+		return nil
+	}
+	if err := s.mayRun(p.command); err != nil {
+		return err
+	}
+	if p.failed != nil {
+		return p.failed
+	}
+	err := s.advance(ctx, p, limit)
+	s.pause(p)
+	for _, change := range s.deferred.take() {
+		if err == nil {
+			err = s.assign(change)
+		}
+	}
+	if err != nil {
+		s.stop(p)
+		p.failed = errPortalFailed
+	}
+	return err
+}
+
+var errPortalFailed = failure(wrongState, "the portal or cursor cannot continue after an error")
+
+func (s *session) advance(ctx context.Context, p *portal, limit int64) error {
+	if !p.begun {
+		p.begun = true
+		if done, err := s.begin(ctx, p, limit); done || err != nil {
+			return err
+		}
+	}
+	if p.tag == "" {
+		return failure(wrongState, "the portal has been run already")
+	}
+	var sent int64
+	for p.rows != nil {
+		if sent == limit && limit > 0 {
+			s.send(&pgproto3.PortalSuspended{})
+			return nil
+		}
+		row, err := p.rows.next(ctx)
+		if err == nil && row != nil {
+			err = s.sendRow(ctx, p.encoders, row)
+			sent++
+		} else if err == nil {
+			s.pause(p)
+			s.stop(p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.complete(p.tag, sent)
+	return nil
+}
+
+// begin starts a portal. Unless it has run it to its end, it has set p.rows.
+func (s *session) begin(ctx context.Context, p *portal, limit int64) (done bool, err error) {
+	if n := p.node.GetExecuteStmt(); n != nil {
+		if p.command, p.args, err = s.executed(ctx, p.command, n); err != nil {
+			return false, err
+		}
+	}
+	switch fetch := p.node.GetFetchStmt(); {
+	case p.isQuery():
+		return s.beginQuery(ctx, p, limit)
+	case fetch != nil && !fetch.Ismove:
+		return false, s.beginFetch(ctx, p, fetch)
+	case p.node.GetVariableShowStmt() != nil:
+		return false, s.beginShow(ctx, p, p.node.GetVariableShowStmt().Name)
+	}
+	tag, err := s.utility(ctx, p)
+	if err == nil {
+		s.send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
+	}
+	return true, err
+}
+
+// planned returns the view that a command reads, after giving the command its plan.
+func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value) (*view, error) {
+	v, err := s.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = s.prepare(ctx, c, v)
+	if err == nil && len(c.plan.Params) > len(args) {
+		err = failure("42P02", "there is no parameter $%d", len(c.plan.Params))
+	}
+	if err != nil {
+		v.release()
+		return nil, err
+	}
+	return v, nil
+}
+
+func (s *session) beginQuery(ctx context.Context, p *portal, limit int64) (done bool, err error) {
+	v, err := s.planned(ctx, p.command, p.args)
+	if err != nil {
+		return false, err
+	}
+	defer v.release()
+	p.tag = "SELECT"
+	if p.plan.Explains() {
+		p.tag = "EXPLAIN"
+	}
+	if err := s.announce(p, p.plan.Columns, v); err != nil {
+		return false, err
+	}
+	if limit > 0 {
+		q, err := s.open(v.retain(), p.plan, p.args)
+		if err == nil {
+			p.rows = q
+		}
+		return false, err
+	}
+	var sent int64
+	err = v.engine.Run(ctx, v.snap, p.plan, p.args, s.tx.began, func(row []value.Value) error {
+		sent++
+		return s.sendRow(ctx, p.encoders, row)
+	})
+	if err == nil {
+		s.complete(p.tag, sent)
+	}
+	return true, err
+}
+
+// announce is called before the first row of a portal. v may be nil if all columns are text.
+func (s *session) announce(p *portal, columns []adhoc.Column, v *view) error {
+	if p.describes {
+		s.sendDescription(columns, p.formats)
+	} else if !sameTypes(columns, p.promised) {
+		return adhoc.ErrResultChanged
+	}
+	p.columns, p.encoders = columns, s.encoders(columns, p.formats, v)
+	return nil
+}
+
+func sameTypes(a, b []adhoc.Column) bool {
+	return slices.EqualFunc(a, b, func(a, b adhoc.Column) bool { return pgvalue.OID(a.Type) == pgvalue.OID(b.Type) })
+}
+
+func (s *session) codec(v *view) pgvalue.Codec {
+	c := pgvalue.Codec{Zone: s.settings.zone}
+	if v != nil {
+		c.Names = v.catalog.Names(s.activity.User, s.settings.path)
+	}
+	return c
+}
+
+func (s *session) encoders(columns []adhoc.Column, formats []int16, v *view) []pgvalue.Encoder {
+	codec, all := s.codec(v), make([]pgvalue.Encoder, len(columns))
+	for i, c := range columns {
+		all[i] = codec.Encoder(c.Type, formatOf(formats, i) == pgproto3.BinaryFormat)
+	}
+	return all
+}
+
+// formatOf returns the format of a value. A message has one for each, one for all, or none for text.
+func formatOf(formats []int16, i int) int16 {
+	switch {
+	case len(formats) == 1:
+		return formats[0]
+	case i < len(formats):
+		return formats[i]
+	}
+	return pgproto3.TextFormat
+}
+
+func (s *session) sendDescription(columns []adhoc.Column, formats []int16) {
+	m := pgproto3.RowDescription{Fields: make([]pgproto3.FieldDescription, len(columns))}
+	for i, c := range columns {
+		m.Fields[i] = pgproto3.FieldDescription{
+			Name: []byte(c.Name), DataTypeOID: pgvalue.OID(c.Type), DataTypeSize: pgvalue.Size(c.Type),
+			TypeModifier: c.Type.Modifier(), Format: formatOf(formats, i),
+		}
+	}
+	s.send(&m)
+}
+
+// sendRow sends a DataRow.
+func (s *session) sendRow(ctx context.Context, encoders []pgvalue.Encoder, row []value.Value) error {
+	start := s.wire.begin('D')
+	out, err := appendTuple(s.out, encoders, row)
+	return s.finishRow(ctx, start, out, err)
+}
+
+// finishRow completes the message of a row that has been appended to s.out, or removes it after an error.
+func (s *session) finishRow(ctx context.Context, start int, out []byte, err error) error {
+	if err != nil {
+		s.out = s.out[:start]
+		return err
+	}
+	s.out = out
+	s.finish(start)
+	if len(s.out) < flushAt {
+		return nil
+	}
+	if err := s.flush(); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// appendTuple appends the number of values, and each with its length.
+func appendTuple(dst []byte, encoders []pgvalue.Encoder, row []value.Value) (_ []byte, err error) {
+	dst = binary.BigEndian.AppendUint16(dst, uint16(len(encoders)))
+	for i, encode := range encoders {
+		if dst, err = pgvalue.AppendSized(dst, encode, row[i]); err != nil {
+			return nil, err
+		}
+	}
+	return dst, nil
+}
+
+func (s *session) complete(tag string, rows int64) {
+	start := s.wire.begin('C')
+	s.out = append(s.out, tag...)
+	if tag != "SHOW" && tag != "EXPLAIN" {
+		s.out = strconv.AppendInt(append(s.out, ' '), rows, 10)
+	}
+	s.out = append(s.out, 0)
+	s.finish(start)
+}

@@ -1,0 +1,224 @@
+package pgserve
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/operate/adhoc"
+	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
+	"github.com/tridentd/tridentd/internal/operate/pgport"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// view is one txid of the pipeline, with what is needed to query it. A transaction shares it with its portals.
+type view struct {
+	snap    *pebblestate.Snapshot
+	engine  *adhoc.Engine
+	catalog *pgcatalog.Catalog
+	owner   *session
+	users   int
+}
+
+func (v *view) retain() *view {
+	v.users++
+	return v
+}
+
+// release does nothing for a nil v.
+func (v *view) release() {
+	if v == nil {
+		return
+	}
+	v.users--
+	if v.users == 0 {
+		v.snap.Close() //nolint:errcheck // it only reads
+		v.owner.snapshots--
+	}
+}
+
+// peek returns a view for binding names. The caller releases it.
+func (s *session) peek() (*view, error) {
+	if s.tx.view != nil {
+		return s.tx.view.retain(), nil
+	}
+	v, err := s.server.latest()
+	if err != nil {
+		return nil, err
+	}
+	v.owner = s
+	s.snapshots++
+	return v.retain(), nil
+}
+
+var errLostSnapshot = failure(serializationFailure, "the snapshot has been released, because the store was closed").
+	withHint("run the transaction again")
+
+// look returns the view whose rows a statement reads. The caller releases it.
+func (s *session) look(ctx context.Context) (*view, error) {
+	if s.tx.lost {
+		return nil, errLostSnapshot
+	}
+	if s.tx.view == nil {
+		if err := s.awaitWrites(ctx); err != nil {
+			return nil, err
+		}
+	}
+	v, err := s.peek()
+	if err != nil {
+		return nil, err
+	}
+	if s.tx.view == nil && s.tx.readsOneTxid() {
+		s.tx.view = v.retain()
+	}
+	s.tx.hasRead, s.txid = true, v.snap.Txid()
+	return v, nil
+}
+
+// awaitWrites applies tridentd.read_after.
+func (s *session) awaitWrites(ctx context.Context) (err error) {
+	after := s.settings.readAfter
+	if after == (readAfter{}) {
+		return nil
+	}
+	if limit := s.server.limits.readAfter; s.settings.statementTimeout == 0 {
+		late := failure(queryCanceled, "the pipeline has not reached tridentd.read_after within %s", limit).
+			withHint("see whether it is paused or lags; set statement_timeout to wait longer")
+		var cancel func()
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, late)
+		defer cancel()
+	}
+	if after.now {
+		err = s.server.pipeline.CatchUp(ctx)
+	} else {
+		err = s.server.pipeline.WaitFor(ctx, after.txid)
+	}
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// loseSnapshots makes the session release its snapshots, because the store closes. It may be called from any goroutine.
+func (s *session) loseSnapshots() {
+	s.interrupt(errStoreClosed)
+	stuck := time.AfterFunc(lastWrite, s.disconnect)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stuck.Stop()
+	s.releaseSnapshots()
+}
+
+func (s *session) releaseSnapshots() {
+	for _, p := range s.portals {
+		if p.rows != nil {
+			s.stop(p)
+			p.failed = errLostSnapshot
+		}
+	}
+	if s.tx.view != nil {
+		s.tx.view.release()
+		s.tx.view, s.tx.lost = nil, true
+	}
+}
+
+// binding is the environment of a session's queries, with what it was made from.
+type binding struct {
+	env     *adhoc.Env
+	catalog *pgcatalog.Catalog
+	path    []string
+	locale  sqlfunc.Locale
+}
+
+// environment returns what the session adds to the binding of a query.
+func (s *session) environment(v *view) *adhoc.Env {
+	b, now := &s.binding, s.settings
+	if b.catalog != v.catalog || b.locale != now.locale || !slices.Equal(b.path, now.path) {
+		env := v.catalog.Env(s.activity.Client, now.path, now.locale, catalogSession{s})
+		*b = binding{env: env, catalog: v.catalog, path: now.path, locale: now.locale}
+	}
+	return b.env
+}
+
+// catalogSession implements pgcatalog.Session. Its methods are called while a query of the session runs.
+type catalogSession struct{ s *session }
+
+// Setting implements pgcatalog.Session.
+func (c catalogSession) Setting(name string) (string, error) { return c.s.show(name) }
+
+// Settings implements pgcatalog.Session.
+func (c catalogSession) Settings() (all [][2]string) {
+	for _, name := range parameterNames() {
+		value, _ := c.s.show(name) // it exists
+		all = append(all, [2]string{name, value})
+	}
+	return all
+}
+
+// SetConfig implements pgcatalog.Session.
+func (c catalogSession) SetConfig(name, value string, local bool) (string, error) {
+	changed, err := c.s.settings.with(name, value)
+	if err != nil {
+		return "", err
+	}
+	d := &c.s.deferred
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.changes = slices.DeleteFunc(d.changes, func(a assignment) bool { return a.name == name && a.local == local })
+	if len(d.changes) >= maxSettings {
+		return "", errTooManySettings
+	}
+	d.changes = append(d.changes, assignment{clip(name, maxSetting), clip(value, maxSetting), local})
+	return changed.get(name)
+}
+
+// deferredSettings are the calls of set_config in the running query. They take effect when it has ended.
+type deferredSettings struct {
+	mu      sync.Mutex
+	changes []assignment
+}
+
+func (d *deferredSettings) take() []assignment {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	changes := d.changes
+	d.changes = nil
+	return changes
+}
+
+// Sessions implements pgcatalog.Session.
+func (c catalogSession) Sessions() []pgport.Session { return c.s.server.listSessions() }
+
+// Sleep implements pgcatalog.Session.
+func (c catalogSession) Sleep(d time.Duration) error {
+	a := &c.s.activity
+	a.mu.Lock()
+	ctx := a.ctx
+	a.mu.Unlock()
+	if ctx == nil {
+		ctx = c.s.ctx
+	}
+	return sleep(ctx, d)
+}
+
+// show returns the value of a setting.
+func (s *session) show(name string) (string, error) {
+	switch canonicalName(name) {
+	case "transaction_isolation":
+		return s.tx.isolation, nil
+	case "session_authorization":
+		return s.activity.User, nil
+	case "server_version":
+		return serverVersion + " (tridentd " + s.server.cfg.Version + ")", nil
+	case "ssl":
+		return onOff(s.certificate != nil), nil
+	case "max_connections":
+		return strconv.Itoa(s.server.limits.sessions), nil
+	case "tridentd.txid":
+		return strconv.FormatUint(uint64(s.txid), 10), nil
+	}
+	return s.settings.get(name)
+}

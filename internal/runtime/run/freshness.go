@@ -1,0 +1,104 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Freshness lets readers wait for what the sources hold. It is safe for concurrent use.
+type Freshness struct {
+	s *Supervisor
+
+	mu     sync.Mutex // guards the fields below; a leaf
+	next   *endsQuery // for those who have arrived since the running query began; nil if nobody has
+	asking bool
+}
+
+// endsQuery is one query of the sources. It serves everyone who has arrived before it began.
+type endsQuery struct {
+	done chan struct{}
+	ends map[batch.Partition]int64
+	err  error
+}
+
+// endsTimeout limits one query of the sources.
+const endsTimeout = 30 * time.Second
+
+// NewFreshness returns the Freshness of a run.
+func NewFreshness(s *Supervisor) *Freshness { return &Freshness{s: s} }
+
+var errNoSources = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+	errors.New("this process is not reading the sources, so it cannot tell what they hold"),
+	"ask the leader, or wait for a txid that the leader has shown")
+
+// Ends returns offsets that cover everything that the sources held when it was called. The caller must not modify them.
+func (f *Freshness) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	f.mu.Lock()
+	if f.next == nil {
+		f.next = &endsQuery{done: make(chan struct{})}
+	}
+	q := f.next
+	if !f.asking {
+		f.asking = true
+		go f.ask()
+	}
+	f.mu.Unlock()
+	select {
+	case <-q.done:
+		return q.ends, q.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// ask runs queries for as long as someone waits for one.
+func (f *Freshness) ask() {
+	for {
+		f.mu.Lock()
+		q := f.next
+		f.next, f.asking = nil, q != nil
+		f.mu.Unlock()
+		if q == nil {
+			return
+		}
+		q.ends, q.err = f.query()
+		close(q.done)
+	}
+}
+
+func (f *Freshness) query() (map[batch.Partition]int64, error) {
+	x := f.s.health.get().term.get().exec
+	if x == nil {
+		return nil, errNoSources
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
+	defer cancel()
+	return x.Ends(ctx)
+}
+
+// Await blocks until the run has committed up to the offsets that Ends has returned.
+func (f *Freshness) Await(ctx context.Context, ends map[batch.Partition]int64) error {
+	// The answer can change without a commit: a term may end, or a source's transaction may turn out to be incomplete.
+	recheck := time.NewTicker(100 * time.Millisecond)
+	defer recheck.Stop()
+	for {
+		_, changed := f.s.progress.get()
+		x := f.s.health.get().term.get().exec
+		if x == nil {
+			return errNoSources
+		}
+		if txid, through := x.CommittedThrough(ends); through {
+			return f.s.WaitFor(ctx, txid)
+		}
+		select {
+		case <-changed:
+		case <-recheck.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

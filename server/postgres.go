@@ -1,0 +1,90 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+
+	"github.com/tridentd/tridentd/internal/operate/pgport"
+)
+
+// DefaultPostgresListen is the default address for PostgreSQL's protocol. If it is in use, the next free port below that
+// of DefaultListen is taken.
+const DefaultPostgresListen = "127.0.0.1:8543"
+
+const postgresPortTries = 8642 - 8543
+
+// PostgresStatus describes the sessions of PostgreSQL's clients.
+type PostgresStatus = pgport.Status
+
+func (c Config) checkPostgres(g *guard) error {
+	if c.PostgresListen == "" || c.PostgresListen == ListenOff {
+		return nil
+	}
+	switch host, err := hostOf("--pg-listen", c.PostgresListen); {
+	case err != nil:
+		return err
+	case pgport.Start == nil:
+		return misconfigured("--pg-listen needs SQL, and this program was built without it",
+			`add import _ "github.com/tridentd/tridentd/adhoc" to it`)
+	case g.Authorize != nil && !g.hasTokens():
+		return misconfigured("a PostgreSQL client cannot be authorized as an HTTP request", "configure a token file")
+	case isLoopback(host):
+		return nil
+	case !g.hasTokens():
+		return misconfigured(fmt.Sprintf("--pg-listen %q isn't a loopback address, so it needs a token", c.PostgresListen),
+			"pass --token-file or --read-token-file")
+	case g.certificates == nil:
+		return misconfigured(fmt.Sprintf("--pg-listen %q isn't a loopback address, so it needs TLS", c.PostgresListen),
+			"pass --tls-cert and --tls-key; --tls-at-proxy applies only to HTTP")
+	}
+	return nil
+}
+
+// listenPostgres returns nil if the protocol is not served. Nobody has asked for the default address, so it is no error
+// if that cannot be had.
+func (s *Server) listenPostgres(cfg Config) (net.Listener, error) {
+	switch {
+	case cfg.PostgresListen == ListenOff:
+		return nil, nil
+	case cfg.PostgresListen != "":
+		return listen("--pg-listen", cfg.PostgresListen)
+	case cfg.Listen != "" || pgport.Start == nil || s.guard.Authorize != nil:
+		return nil, nil
+	}
+	l, err := listenFrom(DefaultPostgresListen, postgresPortTries)
+	if err != nil {
+		s.log.Warn("PostgreSQL's clients are not served; pass a free address with --pg-listen", "error", err)
+	}
+	return l, nil
+}
+
+func (s *Server) servePostgres(cfg Config) error {
+	l, err := s.listenPostgres(cfg)
+	if l == nil {
+		return err
+	}
+	st, g := s.backend.Status(context.Background()), s.guard
+	port := pgport.Config{Backend: s.backend, Pipeline: st.Pipeline, Version: st.Version, Logger: s.log}
+	if g.hasTokens() {
+		port.Tokens = func() []string { return append(g.readers.tokens(), g.operators.tokens()...) }
+	}
+	if g.certificates != nil {
+		port.TLS = func() *tls.Config {
+			config, _ := g.certificates.forClient(nil) // it keeps the last valid one
+			return config
+		}
+	}
+	s.postgres = pgport.Start(l, port)
+	s.own.MustRegister(s.postgres)
+	return nil
+}
+
+// PostgresAddr returns the host:port for PostgreSQL's protocol, or "" if it is off.
+func (s *Server) PostgresAddr() string {
+	if s.postgres == nil {
+		return ""
+	}
+	return s.postgres.Status().Listen
+}
