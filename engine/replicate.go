@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,11 +9,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/client/receiver"
-	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -36,7 +33,8 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	p.addState(name)
 	keys, errKeys := value.KeyOf[K](keyName...)
 	rows, errRows := value.RowOf[V]()
-	received, errSource := p.receivedOf(name, src)
+	from, _ := src.(replicatedSource)
+	received, errSource := p.receivedOf(name, from)
 	if err := cmp.Or(errKeys, errRows, errSource); err != nil {
 		if e, ok := errors.AsType[*batch.Error](err); ok {
 			err = batch.WithRemedy(e.Err, e.Remedy)
@@ -45,7 +43,8 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 		return t
 	}
 	schema := state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()}
-	table := &replica.Table{Name: name, Slot: len(p.exchanges) + 1, Key: replicaColumns(schema.Key), Values: replicaColumns(schema.Values)}
+	table := &replica.Table{Name: name, Slot: len(p.exchanges) + 1}
+	table.Key, table.Values = replicaColumns(from, schema.Key), replicaColumns(from, schema.Values)
 	table.Check = func(key, row []byte) error {
 		_, errKey := keys.Decode(key)
 		_, errRow := rows.Decode(row)
@@ -57,23 +56,28 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	table.Describe(def.plan)
 	p.sources = append(p.sources, def)
 
-	x, from := plan.Table(name, schema), &trail{source: def}
+	x, start := plan.Table(name, schema), &trail{source: def}
 	t.moving = x.OwnState()
-	t.rows = &stateRows{p: p, name: name, exchange: x, sources: []*sourceDef{def}, trail: from, replicated: true}
+	t.rows = &stateRows{p: p, name: name, exchange: x, sources: []*sourceDef{def}, trail: start, replicated: true}
 	p.exchanges = append(p.exchanges, table.Install(x)...)
 	p.inflows.add(table.Slot, []*int{&def.plan.Parallel})
-	p.define(from, name, "replicate")
-	p.define(from, name+plan.LoadSuffix, "replicate")
+	p.define(start, name, "replicate")
+	p.define(start, name+plan.LoadSuffix, "replicate")
 	p.describe("source %s: %s, %s", name, def.desc, def.decode)
 	p.describe("  table %s: a copy of the database's", name)
 	return t
 }
 
-// receivedOf checks the source of Replicate, and describes it.
-func (p *Pipeline) receivedOf(name string, src emitter.Source) (*plan.Received, error) {
-	from, ok := src.(receiver.Source)
+// replicatedSource is a source of Replicate. It brings the parsers of its values, which other programs need not link.
+type replicatedSource interface {
+	receiver.Source
+	NewParser(column state.Column, mem *vec.Arena) replica.Parser
+}
+
+// receivedOf checks the source of Replicate, which may be nil, and describes it.
+func (p *Pipeline) receivedOf(name string, from replicatedSource) (*plan.Received, error) {
 	switch {
-	case !ok:
+	case from == nil:
 		return nil, errors.New("the source is not a table of package connect/postgres")
 	case from.Err() != nil:
 		return nil, from.Err()
@@ -103,24 +107,11 @@ func columnTypes(columns []state.Column) string {
 	return strings.Join(texts, ", ")
 }
 
-func replicaColumns(columns []state.Column) (all []replica.Column) {
+func replicaColumns(from replicatedSource, columns []state.Column) (all []replica.Column) {
 	for _, c := range columns {
-		all = append(all, replica.Column{Name: c.Name, NewParser: func(mem *vec.Arena) replica.Parser {
-			if c.Type == "any" {
-				return parseDocument
-			}
-			return decode.PostgresText(nil, c.Name, vec.Type{Kind: types.Named(c.Type)}, mem)
-		}})
+		all = append(all, replica.Column{Name: c.Name, NewParser: func(mem *vec.Arena) replica.Parser { return from.NewParser(c, mem) }})
 	}
 	return all
-}
-
-// parseDocument reads a field that is stored as JSON text.
-func parseDocument(text []byte) (value.Value, error) {
-	if !json.Valid(text) {
-		return value.Value{}, errors.New("the value is not JSON; read it as a string")
-	}
-	return value.JSONOf(string(text)), nil
 }
 
 // isReplicated reports a method that a table of Replicate cannot have.

@@ -8,8 +8,19 @@
 package postgres
 
 import (
+	"encoding/json"
+	"errors"
+	"time"
+
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Database is a database that is read. Its tables share a replication slot and a publication, and each batch applies
@@ -28,12 +39,35 @@ type Database struct {
 	// ResyncOnGap copies tables again if their changes may have been missed. By default the run stops with
 	// batch.CodeChangesMissed.
 	ResyncOnGap bool
+	// CheckEvery is the interval at which the tables' definitions are checked for changes that send no rows. The default
+	// is five seconds.
+	CheckEvery time.Duration
 }
 
 // Table returns the source of a table, such as orders or sales.orders. Names are case-sensitive, and the default schema
 // is public. It does no I/O. engine.Replicate reports a name or a URL that is malformed.
 func (d Database) Table(name string) emitter.Source {
-	return pgsource.Database{
-		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication, Resync: d.ResyncOnGap,
-	}.Source(name)
+	db := pgsource.Database{
+		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication,
+		Resync: d.ResyncOnGap, Poll: d.CheckEvery,
+	}
+	return table{db.Source(name)}
+}
+
+type table struct{ receiver.Source }
+
+// NewParser returns the parser of a field of a Go struct.
+func (table) NewParser(column state.Column, mem *vec.Arena) replica.Parser {
+	if column.Type == "any" {
+		return parseDocument
+	}
+	return decode.PostgresText(nil, column.Name, vec.Type{Kind: types.Named(column.Type)}, mem)
+}
+
+// parseDocument reads a field that is stored as JSON text.
+func parseDocument(text []byte) (value.Value, error) {
+	if !json.Valid(text) {
+		return value.Value{}, errors.New("the value is not JSON; read it as a string")
+	}
+	return value.JSONOf(string(text)), nil
 }

@@ -40,7 +40,7 @@ func (d Database) Same(other receiver.Server) bool { return other == receiver.Se
 
 // NewReceiver implements receiver.Server.
 func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receiver.Receiver {
-	d.Poll = cmp.Or(d.Poll, DefaultPoll)
+	d.Poll = cmp.Or(max(d.Poll, 0), DefaultPoll)
 	return &Receiver{db: d, env: env, tables: tables, syncs: newSyncs()}
 }
 

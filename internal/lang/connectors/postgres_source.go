@@ -39,10 +39,15 @@ func ReplicationSettings(shared bool) []connector.Setting {
 		Name: "publication", Kind: connector.String, Default: "one that the pipeline creates",
 		Doc: "A publication that an administrator maintains. Sources read it, and never change or drop it.",
 	}
-	if !shared {
-		onGap.Default, publication.Default = "from `connections`", "from `connections`"
+	checkEvery := connector.Setting{
+		Name: "check_every", Kind: connector.Duration, Min: 1, Default: "5s",
+		Doc: "How often sources check the definitions of their tables for changes that send no rows.",
 	}
-	return []connector.Setting{onGap, publication}
+	all := []connector.Setting{onGap, publication, checkEvery}
+	for i := 0; i < len(all) && !shared; i++ {
+		all[i].Default = "from `connections`"
+	}
+	return all
 }
 
 func newPostgresSource(c connector.Config) (emitter.Source, error) {
@@ -58,6 +63,7 @@ func newPostgresSource(c connector.Config) (emitter.Source, error) {
 		URL: url, PasswordFile: passwordFile, Connection: c.Get("connection").Text,
 		Publication: firstSet(c.Get("publication"), shared.Get("publication")).Text,
 		Resync:      firstSet(c.Get("on_gap"), shared.Get("on_gap")).Text == "resync",
+		Poll:        firstSet(c.Get("check_every"), shared.Get("check_every")).Duration,
 	}
 	table := c.Get("table")
 	if _, err := pgsource.Qualified(table.Text); table.Set && err != nil {
