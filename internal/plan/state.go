@@ -18,6 +18,9 @@ type State struct {
 	Clock Clock
 	// TimeSources are the indices in Plan.Sources of the sources whose lowest watermark is the ClockEvent.
 	TimeSources []int
+	// FollowsClock says that the operator's results must be those for the present time. A run is then not caught up while
+	// one of its timers is overdue. It requires ClockBatch.
+	FollowsClock bool
 
 	// The remaining fields describe the rows of an aggregate, whose values are cells (package agg).
 

@@ -14,6 +14,8 @@ import (
 type Columns struct {
 	// Limit, if set, ends the planning of the query once it has been reached.
 	Limit *scalar.Limit
+	// Once says that the query is computed once, and not maintained. Its plan then has no Track.
+	Once bool
 
 	last       ID
 	shared     []*Node

@@ -66,6 +66,10 @@ const (
 	Rank Op = "rank"
 	// Over computes Calls over the rows with equal Keys, in Order, up to each row. Rows or Range limit that frame.
 	Over Op = "over"
+	// Track adds the outcome of each of the conditions Exprs, which can change without a change to the row: see
+	// sqlfunc.Outcome. They read the clock, or else a second input of at most one row, whose columns the node lacks. Unless
+	// ByTimer is set, each compares a value of the first input with a bound.
+	Track Op = "track"
 	// View is the result of the query Name, and the root of each tree. Columns[0] has its values, and Columns[1] the
 	// same as they are stored and written. No rule moves anything through it, so that a query that reads a materialized
 	// view contains the view's own plan, and shares its operators. The root's further inputs are the subtrees that Shared
@@ -143,6 +147,8 @@ type Settings struct {
 	Range    time.Duration `json:",omitempty"`
 	// Closes makes a Rank emit the rows of a key once, when the watermark is that far past the time Keys[0].
 	Closes *time.Duration `json:",omitempty"`
+	// ByTimer says that a Track cannot order its rows by compared values.
+	ByTimer bool `json:",omitempty"`
 	// Appends is AppendOnly for the subtree of a Shared, once that is planned.
 	Appends bool `json:",omitempty"`
 	// Fails says that the subtree of a Shared reads an enclosing query, and that a node of it CanFail.
@@ -216,6 +222,17 @@ func (n *Node) Expressions() []*scalar.Expr {
 	}
 	return all
 }
+
+// WithExpressions returns a copy of the node with each of its Expressions replaced by what f returns for it.
+func (n *Node) WithExpressions(f func(*scalar.Expr) *scalar.Expr) *Node {
+	c := n.Copy()
+	c.Exprs = each(n.Exprs, f)
+	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, each(x.Args, f)} })
+	return c
+}
+
+// ReadsClock reports whether an expression of the node itself does.
+func (n *Node) ReadsClock() bool { return slices.ContainsFunc(n.Expressions(), sqlfunc.ReadsClock) }
 
 // CanFail reports whether an expression of the node itself can fail for some row. It ignores the conversions of a Table.
 func (n *Node) CanFail() bool {

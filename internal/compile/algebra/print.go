@@ -113,6 +113,12 @@ func (p *printer) text(n *Node) string {
 			text += " in the last " + n.Range.String()
 		}
 		return text
+	case Track:
+		text := "track " + p.definitions(n.Into, each(n.Exprs, p.expr))
+		if n.ByTimer {
+			text += " with a timer for each row"
+		}
+		return text
 	case View:
 	}
 	return n.Name + ": " + p.columns(n.Columns[0])

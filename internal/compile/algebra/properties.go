@@ -43,7 +43,7 @@ func (n *Node) passed() []Column {
 		return nil
 	case n.Op == Aggregate:
 		return each(n.Keys, n.In[0].Column)
-	case n.Op != View && len(n.In) == 2 && n.Kind.Pairs():
+	case n.Op != View && n.Op != Track && len(n.In) == 2 && n.Kind.Pairs():
 		return slices.Concat(n.In[0].Output(), n.In[1].Output())
 	}
 	return n.In[0].Output()
@@ -96,7 +96,7 @@ func (n *Node) eventTime(lookups bool) ID {
 	switch {
 	case n.Op == Table && len(n.Keys) == 0:
 		return n.Time
-	case n.IsStep(), n.Op == View:
+	case n.IsStep() && !n.ReadsClock(), n.Op == View:
 		return n.In[0].eventTime(lookups)
 	case n.Op == Lookup && lookups:
 		return n.In[0].eventTime(false)
@@ -119,6 +119,8 @@ func (n *Node) AppendOnly() bool {
 		return n.Appends
 	case n.Op == View:
 		return n.In[0].AppendOnly()
+	case n.Op == Track, n.ReadsClock():
+		return false
 	case n.Op == Single, n.Op == Rank && n.Closes == nil, n.Op == Over, n.Op == Session, n.Op == Join && n.Between == nil && n.Kind != Inner && n.Kind != Semi,
 		n.Op == Aggregate && n.Windows == Windows{} && (len(n.Calls) > 0 || len(n.Keys) == 0):
 		return false
@@ -222,7 +224,7 @@ func (n *Node) deriveFacts() *facts {
 		} else if n.Ranking == RowNumber {
 			f.keys = append(f.keys, slices.Concat(n.Keys, IDs(n.Into)))
 		}
-	case Union, Session, Over, Lookup, View:
+	case Union, Session, Over, Lookup, Track, View:
 	}
 	return f
 }

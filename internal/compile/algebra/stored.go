@@ -18,18 +18,8 @@ type storedTree struct {
 // Marshal returns the stored form of a tree. It leaves out how expressions were spelled, so that it does not change when
 // a query is reformatted.
 func Marshal(root *Node) ([]byte, error) {
-	unspelled := func(all []*scalar.Expr) []*scalar.Expr {
-		return each(all, func(e *scalar.Expr) *scalar.Expr {
-			return e.Rewrite(func(n *scalar.Expr) *scalar.Expr {
-				n.Source = scalar.Source{}
-				return n
-			})
-		})
-	}
 	return json.Marshal(storedTree{storedVersion, root.Rewrite(func(n *Node) *Node {
-		n.Exprs = unspelled(n.Exprs)
-		n.Calls = each(n.Calls, func(c Call) Call { return Call{c.Fn, c.Param, unspelled(c.Args)} })
-		return n
+		return n.WithExpressions((*scalar.Expr).Unspelled)
 	})})
 }
 

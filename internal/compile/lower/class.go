@@ -179,6 +179,8 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		c = k.join(n)
 	case algebra.Union:
 		c = k.union(n)
+	case algebra.Track:
+		c = k.track(n)
 	default:
 		c = k.other(n)
 	}

@@ -42,6 +42,8 @@ func (l *Lowerer) operator(c *class) path {
 		op = o.topN()
 	case algebra.Over:
 		op = o.over()
+	case algebra.Track:
+		op = o.track()
 	default:
 		panic("lower: the planner has left a " + string(c.node.Op))
 	}

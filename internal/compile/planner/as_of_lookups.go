@@ -25,6 +25,9 @@ func asOfLookups(root *node, columns *algebra.Columns) *node {
 		if top.Op != algebra.Rank || top.Ranking != algebra.RowNumber || top.Limit != 1 || len(top.Keys) > 0 {
 			return n
 		}
+		if top.Contains((*node).ReadsClock) { // the version that a row has found could change
+			return n
+		}
 		versions, conditions, ok := unnester{columns}.lift(top.In[0], left)
 		if !ok || left.EventTime() == 0 || len(versions.Free()) > 0 ||
 			!slices.Equal(top.Order, []algebra.Sort{{Column: versions.EventTime(), Descending: true}}) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
 type (
@@ -35,6 +36,8 @@ var Rules = []Rule{
 	{"push_filters", pushFilters},
 	{"limit_ranks", limitRanks},
 	{"prune_columns", pruneColumns},
+	{"track_clock", trackClock},
+	{"track_subqueries", trackSubqueries},
 	{"aggregate_by_time", aggregateByTime},
 	{"expand_time", expandTime},
 	{"expand_ranks", expandRanks},
@@ -77,7 +80,7 @@ func applyRules(root *node, columns *algebra.Columns) (*node, error) {
 	if root.Contains(isImpureJoin) {
 		return nil, ErrImpureJoin
 	}
-	return root, nil
+	return root, checkClock(root)
 }
 
 // ErrImpureJoin is returned for a query whose join would have to give the same answer twice, and may not.
@@ -114,10 +117,11 @@ type equality struct {
 }
 
 // equalityBetween reads a condition as an equality of an expression over the columns for which left is true, and one
-// over those for which right is true. Both read at least one column.
+// over those for which right is true. Both read at least one column, and neither reads the clock.
 func equalityBetween(e *expr, left, right func(id) bool) (equality, bool) {
 	over := func(x *expr, has func(id) bool) bool {
-		return readsAny(x, has) && !readsAny(x, func(c id) bool { return !has(c) }) && x.Deterministic()
+		onlyOwn := readsAny(x, has) && !readsAny(x, func(c id) bool { return !has(c) })
+		return onlyOwn && x.Deterministic() && !sqlfunc.ReadsClock(x)
 	}
 	l, r, nullsMatch, ok := algebra.AsEquality(e)
 	if ok && !over(l, left) {

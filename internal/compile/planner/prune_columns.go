@@ -19,7 +19,7 @@ func (used pruner) prune(n *node) *node {
 	}
 	n = n.Copy()
 	switch n.Op {
-	case algebra.Project, algebra.Over:
+	case algebra.Project, algebra.Over, algebra.Track:
 		if unused(n.Into) {
 			return used.prune(n.In[0])
 		}

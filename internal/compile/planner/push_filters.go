@@ -54,8 +54,12 @@ func (p pusher) push(n *node, conditions, later []*expr) *node {
 		for i, c := range below {
 			below[i] = inlined[c]
 		}
-	case algebra.Unnest, algebra.Window, algebra.Lookup:
+	case algebra.Unnest, algebra.Window:
 		pass(n.In[0].Computes)
+	case algebra.Lookup: // it takes only rows that never change
+		pass(func(c *expr) bool { return n.In[0].Computes(c) && !sqlfunc.ReadsClock(c) })
+	case algebra.Track:
+		pass(func(c *expr) bool { return n.In[0].Computes(c) && harmless(c) })
 	case algebra.Aggregate, algebra.Rank, algebra.Over, algebra.Session:
 		// The domain of a subquery is such a list of distinct values. It leaves out those for which a condition may fail.
 		distinct := n.Op == algebra.Aggregate && len(n.Calls) == 0

@@ -156,6 +156,14 @@ func (e *Expr) Rewrite(f func(*Expr) *Expr) *Expr {
 	return f(&c)
 }
 
+// Unspelled returns e without its Sources, so that nothing in it depends on how it was written.
+func (e *Expr) Unspelled() *Expr {
+	return e.Rewrite(func(n *Expr) *Expr {
+		n.Source = Source{}
+		return n
+	})
+}
+
 // Equal reports whether two expressions compute the same thing in the same way, however they were written.
 func (e *Expr) Equal(o *Expr) bool {
 	return e.Op == o.Op && e.Type == o.Type && e.Column == o.Column && e.Func == o.Func && e.N == o.N &&

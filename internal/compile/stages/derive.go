@@ -80,9 +80,17 @@ func (x *Operator) StoresResults() bool {
 		return op.Closes == nil
 	case *rel.Latest:
 		return true
+	case *rel.Track:
+		return !x.ForgetsSettledRows()
 	default:
 		return false
 	}
+}
+
+// ForgetsSettledRows reports whether an operator is a rel.Track that drops the rows whose outcomes can no longer change.
+func (x *Operator) ForgetsSettledRows() bool {
+	t, ok := x.Node.(*rel.Track)
+	return ok && t.FollowsClock() && !x.Retracted
 }
 
 // Reaches reports whether a step is the given node, or leads to it within its stage.

@@ -172,6 +172,7 @@ type Retractor struct {
 	Name      string      // of its state
 	Slot      int         // the index of its exchange
 	Producers []*Operator // sorted by name
+	OfEvents  bool        // the operator is a rel.Events
 }
 
 // Cut returns the stages of a valid plan.
@@ -260,7 +261,8 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 		}
 	}
 	if x.Retracted && (x.KeepsCopy || x.NeedsCopy != "") {
-		x.Retractor = &Retractor{Name: CopyName(op), Producers: x.Producers}
+		_, events := op.(*rel.Events)
+		x.Retractor = &Retractor{Name: CopyName(op), Producers: x.Producers, OfEvents: events}
 		for _, p := range x.Producers {
 			p.Followers = append(p.Followers, x.Retractor)
 		}

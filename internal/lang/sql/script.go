@@ -115,13 +115,25 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		q.chosen.Plan, err = algebra.Marshal(q.root)
 	}
 	if err != nil {
-		hint := "use fewer subqueries, or split it into several pipelines"
-		if errors.Is(err, planner.ErrImpureJoin) {
-			hint = "call it in the SELECT list of a materialized view, and join that"
-		}
 		q.root = nil
-		s.Add(s.pos(q.At), hint, "%s: %v", q.Name, err)
+		s.reportUnplanned(q, err)
 	}
+}
+
+// reportUnplanned reports an error of the planner.
+func (s *script) reportUnplanned(q *query, err error) {
+	at, hint := q.At, "use fewer subqueries, or split it into several pipelines"
+	switch clock, usesClock := errors.AsType[*planner.ClockError](err); {
+	case usesClock && clock.Through != nil:
+		at, hint = clock.Clock.At, "compare a time or a number instead, or move the condition to a plain view (CREATE VIEW) "+
+			"that only ad hoc queries read"
+	case usesClock:
+		at, hint = clock.Clock.At, "store the rows without it, and compute it in a plain view (CREATE VIEW) that only ad hoc "+
+			"queries read"
+	case errors.Is(err, planner.ErrImpureJoin):
+		hint = "call it in the SELECT list of a materialized view, and join that"
+	}
+	s.Add(s.pos(at), hint, "%s: %v", q.Name, err)
 }
 
 func (q *query) label() string {

@@ -110,6 +110,8 @@ func ownStates(x *stages.Operator) (s States) {
 			settings = append(settings, "retention "+op.Retention.String())
 		}
 		keepsRows(settings...)
+	case *rel.Track:
+		keepsRows(trackSettings(op))
 	case *rel.View:
 		s.Rows = state.Schema{Name: x.State.Name, Kind: "rows", Key: key, Values: carriedColumns(x)}
 		s.Auxiliary, received = view.CopiesSchema(s.Rows), s.Rows.Values
@@ -205,7 +207,7 @@ func retractorSchema(x *stages.Operator, received []state.Column) state.Schema {
 			d.Key = append(d.Key, state.Column{Type: k.Type.Kind.String()})
 		}
 		switch op := p.Node.(type) {
-		case *rel.Join, *rel.StateLookup:
+		case *rel.Join, *rel.StateLookup, *rel.Track:
 			d.Rest = carriedColumns(p)
 		case *rel.Over:
 			d.Rest = Of(p).Rows.Values

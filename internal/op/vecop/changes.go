@@ -33,13 +33,19 @@ func (s *stage) final(key []byte) error {
 }
 
 // notify sends a delta for the row with the given key to the retractors that follow a producer.
-func (s *stage) notify(key, delta []byte) ([]byte, error) {
+func (s *stage) notify(key, delta []byte) ([]byte, error) { return s.notifyIf(key, delta, nil) }
+
+// notifyIf is notify for the retractors that wanted selects; nil for all.
+func (s *stage) notifyIf(key, delta []byte, wanted func(*stages.Retractor) bool) ([]byte, error) {
 	x := s.exchange
 	if len(x.Followers) == 0 {
 		return nil, nil
 	}
 	s.identity = append(binary.AppendUvarint(s.identity[:0], uint64(x.Index)), key...)
 	for _, r := range x.Followers {
+		if wanted != nil && !wanted(r) {
+			continue
+		}
 		s.tracked = appendTracked(s.tracked[:0], r, s.identity)
 		if err := s.t.tc.Out[r.Slot].Add(s.tracked, delta); err != nil {
 			return nil, tooLarge("stream "+x.Stream, err)
@@ -215,6 +221,8 @@ func newChange(at site, d *stages.Step) step {
 		}
 	case *rel.Over:
 		return newOver(s, d, to)
+	case *rel.Track:
+		return newTrackStep(s, d, to)
 	case *rel.Events:
 		s.needed = s.keys[:to.NeedsKey]
 	default:

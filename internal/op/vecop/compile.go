@@ -155,6 +155,8 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		}
 	case *rel.Over:
 		c.over(e, x, op, rows)
+	case *rel.Track:
+		c.track(e, x, op, rows)
 	case *rel.Dedup:
 		return c.dedupExchanges(x, op, rows)
 	case *rel.Events:

@@ -64,7 +64,7 @@ func newSender(t *task, x *stages.Operator) *sender {
 		s.kind, s.spread = "repartition", &spreader{tasks: uint64(to.Tasks)}
 	case *rel.Dedup:
 		s.kind, s.dedup = "dedup", true
-	case *rel.LateRows, *rel.TopN, *rel.Over, *rel.Events, *rel.View:
+	case *rel.LateRows, *rel.TopN, *rel.Over, *rel.Track, *rel.Events, *rel.View:
 		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
 	}
 	return s

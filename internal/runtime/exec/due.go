@@ -123,6 +123,7 @@ func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 }
 
 // reached implements Executor.Reached. Windows and later timers on batch time do not count, because that never stops.
+// Those of an operator that follows the clock count up to the moment at which the ends were reached.
 func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	last, _ := p.line.state()
 	wakesAtOnce := func(st *plan.State) bool {
@@ -143,9 +144,9 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	p.mu.Lock()
 	now, through := p.line.committedThrough(ends)
 	if !through || p.reachedAt == nil {
-		p.reachedAt = now
+		p.reachedAt, p.reachedWhen = now, p.cfg.Now().Truncate(time.Millisecond)
 	}
-	at := p.reachedAt
+	at, when := p.reachedAt, p.reachedWhen
 	p.mu.Unlock()
 	head, _ := p.line.state()
 	if !through || p.needsFirstBatch() || head.Closable(p.program, at, txstate.NoTime) {
@@ -153,7 +154,12 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	}
 	for _, st := range p.program.Operators {
 		clock := at.Least(st.TimeSources)
-		if wake, known := head.Wakes[st.Schema.Name]; st.Clock == plan.ClockBatch || known && wake > clock {
+		if st.FollowsClock {
+			clock = when.UnixNano()
+		} else if st.Clock == plan.ClockBatch {
+			continue
+		}
+		if wake, known := head.Wakes[st.Schema.Name]; known && wake > clock {
 			continue
 		}
 		// A read error is left for the next batch to report.

@@ -52,7 +52,8 @@ type planner struct {
 	first   firstWait
 	// reachedAt holds the event times at which a bounded run first reached its end offsets. Later watermarks must not
 	// keep the run from finishing.
-	reachedAt *watermark.Times
+	reachedAt   *watermark.Times
+	reachedWhen time.Time // the time of day at that moment
 }
 
 // cursor is the planned position of a partition.

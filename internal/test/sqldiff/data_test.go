@@ -88,6 +88,7 @@ type row = map[string]any
 type history struct {
 	steps   []scripted.Step
 	content []map[string][]row // of each table, after each step
+	clocks  []time.Time        // the timestamp of each step
 }
 
 var epoch = time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC)
@@ -121,6 +122,7 @@ func newHistory(r *rand.Rand, batches int) (h history) {
 		}
 		h.steps, h.content = append(h.steps, step), append(h.content, content)
 	}
+	h.clocks = newClocks(rand.New(rand.NewPCG(uint64(g.lsn), uint64(g.clock.Unix()))), len(h.steps))
 	return h
 }
 

@@ -7,4 +7,5 @@
 //	go test -tags realsql ./internal/test/sqldiff -run Generated -seeds 2000 -timeout 2h    # many cases, of ten queries each
 //	go test -tags realsql ./internal/test/sqldiff -run Generated -first 1234 -seeds 1       # one case
 //	go test -tags realsql ./internal/test/sqldiff -run Logic -v -logic '/dir/select*.test'  # files of sqllogictest
+//	go test -tags realsql ./internal/test/sqldiff -run MovingBounds -seeds 500              # the clock and subqueries as bounds
 package sqldiff

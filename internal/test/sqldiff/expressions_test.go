@@ -114,6 +114,9 @@ func (g *generator) guarded(k kind, depth int, columns []column) string {
 
 // condition returns one that is true for many rows.
 func (g *generator) condition(size, depth int, columns []column) string {
+	if g.moving && g.chance(2) {
+		return g.clockCondition(columns)
+	}
 	sub := func(k kind) string { return g.expr(k, size-1, depth, columns) }
 	switch of := g.kind(); g.IntN(10) {
 	case 0:

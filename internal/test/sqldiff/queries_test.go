@@ -29,10 +29,12 @@ type generator struct {
 	aliases int
 	budget  int  // of tables, and of constructs that copy their input; it bounds the size of results and plans
 	waits   bool // the current view reads a table with event time
+	moving  bool // conditions often have a moving bound
 }
 
-func newViews(r *rand.Rand, n int) (all []view) {
-	g := &generator{Rand: r}
+func newViews(r *rand.Rand, n int) []view { return (&generator{Rand: r}).views(n) }
+
+func (g *generator) views(n int) (all []view) {
 	for i := range n {
 		g.budget, g.waits = 5, false
 		q := g.query(3, nil, g.kinds())
@@ -136,6 +138,9 @@ func (g *generator) rows(depth int, outer []column) (text string, own []column) 
 	for g.chance(3) && len(conditions) < 3 {
 		conditions = append(conditions, g.expr(kBool, 2, depth, slices.Concat(own, own, outer)))
 	}
+	if g.moving && g.chance(2) {
+		conditions = append(conditions, g.movingCondition(slices.Concat(own, own, outer)))
+	}
 	if conditions != nil {
 		text += " WHERE " + strings.Join(conditions, " AND ")
 	}
@@ -165,6 +170,9 @@ func (g *generator) from(depth int, outer []column) (text string, own []column) 
 		own = slices.Concat(own, more)
 		if g.chance(3) {
 			on += " AND " + g.expr(kBool, 1, subqueries, slices.Concat(own, outer))
+		}
+		if g.moving && g.chance(3) {
+			on += " AND " + g.clockCondition(own)
 		}
 		text += how + next + " ON " + on
 	}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -122,7 +123,7 @@ func TestClosedWindowsAreForgotten(t *testing.T) {
 	}
 }
 
-// oracleFunctions are the functions of windows in PostgreSQL.
+// oracleFunctions are the functions of windows in PostgreSQL, and a clock that the test sets.
 const oracleFunctions = `
 CREATE FUNCTION hop(at timestamptz, slide interval, size interval) RETURNS TABLE (window_start timestamptz, window_end timestamptz)
 LANGUAGE sql AS $$
@@ -130,6 +131,7 @@ LANGUAGE sql AS $$
 $$;
 CREATE FUNCTION tumble(at timestamptz, size interval) RETURNS TABLE (window_start timestamptz, window_end timestamptz)
 LANGUAGE sql AS $$ SELECT * FROM hop(at, size, size) $$;
+CREATE FUNCTION test_clock() RETURNS timestamptz STABLE LANGUAGE sql AS $$ SELECT current_setting('test.clock')::timestamptz $$;
 SET timezone = 'UTC';
 SET jit = off;
 `
@@ -150,7 +152,7 @@ func newOracle(t *testing.T) *pgx.Conn {
 	return conn
 }
 
-func compile(t *testing.T, text string) *plan.Plan {
+func compile(t testing.TB, text string) *plan.Plan {
 	t.Helper()
 	p, err := spec.Parse("p.sql", []byte(text), spec.Options{})
 	if err != nil {
@@ -173,10 +175,7 @@ type outcome struct {
 // the batches on a cluster.
 func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 	pl, o := compile(t, text), &outcome{outputs: scripted.Outputs{}}
-	script, err := scripted.NewScript(pl, "p", nil, h.steps)
-	if err != nil {
-		t.Fatal(err)
-	}
+	script := h.script(t, pl)
 	db, err := scripted.OpenMemory(t.Context(), pl)
 	if err != nil {
 		t.Fatal(err)
@@ -220,10 +219,7 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 // crash runs the batches under several schedules, and with crashes that lose what has not been synced.
 func crash(t *testing.T, text string, h history) {
 	pl := compile(t, text)
-	script, err := scripted.NewScript(pl, "p", nil, h.steps)
-	if err != nil {
-		t.Fatal(err)
-	}
+	script := h.script(t, pl)
 	build := func() (*plan.Plan, error) { return script.Plan(pl), nil }
 	if diffs, err := script.Input().Verify(t.Context(), build, scripted.Options{Crashes: 2}); diffs != nil || err != nil {
 		t.Fatalf("with crashes: %q %v\n%s", diffs, err, text)
@@ -247,7 +243,7 @@ func compare(t *testing.T, pg *pgx.Conn, r *rand.Rand, views []view, crashes boo
 		if v.oracle == "" {
 			v.oracle = v.query
 		}
-		exec(fmt.Sprintf("CREATE VIEW %s AS %s\n; PREPARE %[1]s AS SELECT to_json(v.*)::text FROM %[1]s v", v.name, v.oracle))
+		exec(fmt.Sprintf("CREATE VIEW %s AS %s\n; PREPARE %[1]s AS SELECT to_json(v.*)::text FROM %[1]s v", v.name, onTestClock.Replace(v.oracle)))
 	}
 	text, h := pipelineFile(views), newHistory(r, 5)
 	o, sunk, wrong := run(t, r, text, h), map[string]int{}, map[string]bool{}
@@ -258,6 +254,9 @@ func compare(t *testing.T, pg *pgx.Conn, r *rand.Rand, views []view, crashes boo
 	for i, content := range h.content {
 		if len(h.steps[i].Records) > 0 {
 			exec(fill(content))
+		}
+		exec("SET LOCAL test.clock = '" + h.clocks[i].Format(time.RFC3339Nano) + "'")
+		if len(h.steps[i].Records) > 0 || readsClock(text) {
 			clear(wanted)
 		}
 		for n, v := range views {

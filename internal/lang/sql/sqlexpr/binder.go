@@ -34,7 +34,7 @@ type Scope interface {
 type Binder struct {
 	File      *parse.File
 	Functions *scalar.Functions // the program's own
-	Now       *time.Time        // for now(); nil where the time of a query is not defined
+	Now       *time.Time        // for now(); if it is nil, that is sqlfunc.Clock
 	Locale    sqlfunc.Locale    // the time zone and the case rules
 	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
 

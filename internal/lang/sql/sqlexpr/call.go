@@ -74,6 +74,8 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	switch {
 	case slices.Contains(clocks, name) && len(args) == 0:
 		return b.now(name+"()", sqlfunc.Timestamptz, at)
+	case name == "age" && len(args) == 1:
+		return b.Call(name, at, b.now("age()", sqlfunc.Date, at), args[0])
 	case isType && len(args) == 1:
 		return b.Cast(args[0], t, sqlfunc.Explicit, at)
 	case !sqlfunc.Exists(name):
@@ -123,8 +125,7 @@ func takesDecimal(f *scalar.Function, i, n int) bool {
 
 func (b *Binder) now(spelling string, t sqlfunc.Type, at int) sqlfunc.Value {
 	if b.Now == nil {
-		return b.Errorf(at, "use a time from the rows, or filter by time when you query the view",
-			"%s is not supported in a view, whose rows depend only on its input", spelling)
+		return b.Cast(sqlfunc.Clock(spelling, at), t, sqlfunc.Explicit, at)
 	}
 	if b.Parameters.isGeneric() {
 		return b.Cast(b.Parameters.clock(), t, sqlfunc.Explicit, at)
@@ -147,6 +148,7 @@ func (b *Binder) keywordFunction(f *ast.SQLValueFunction) sqlfunc.Value {
 	}
 	t, ok := map[string]sqlfunc.Type{
 		"current_date": sqlfunc.Date, "current_timestamp": sqlfunc.Timestamptz, "localtimestamp": sqlfunc.Timestamp,
+		"localtime": sqlfunc.Time,
 	}[word]
 	if !ok {
 		return b.Errorf(at, "put double quotes around the name if it is a column", "%s is not supported", word)

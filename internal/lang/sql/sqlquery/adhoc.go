@@ -27,7 +27,7 @@ type Result struct {
 
 // BindAdHoc is Bind for a SELECT that is not part of a pipeline.
 func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *AdHoc {
-	q := &AdHoc{IDs: &algebra.Columns{Limit: exprs.Limit}}
+	q := &AdHoc{IDs: &algebra.Columns{Limit: exprs.Limit, Once: true}}
 	b := &binder{Binder: exprs, ids: q.IDs, catalog: catalog, views: map[*Relation]relation{}, outermost: outermost{AdHoc: q, stmt: s}}
 	b.declareTypes()
 	r := b.computed(b.query(s, nil, nil))

@@ -1,0 +1,190 @@
+package track
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+)
+
+// comparison is a condition that compares a cell of each row with a bound.
+type comparison struct {
+	op          string
+	nullIsValue bool              // it is IS [NOT] DISTINCT FROM, and the bound is never null
+	forecast    *sqlfunc.Forecast // of the bound; nil for a subquery
+
+	// These belong to the current key.
+	rows     *index.Rows
+	was, is  []byte   // the cells of the bound, before the batch and after it
+	unstable interval // has the cells whose outcomes may still change, if the operator forgets the others
+	rises    bool     // the bound never goes below its present value
+
+	least, greatest []byte
+}
+
+// interval is a half-open range of cells, or of the entries that begin with them. An empty end is no limit.
+type interval struct{ from, to []byte }
+
+func (r interval) has(cell []byte) bool { return bytes.Compare(cell, r.from) >= 0 && r.endsAfter(cell) }
+
+func (r interval) endsAfter(cell []byte) bool { return len(r.to) == 0 || bytes.Compare(cell, r.to) < 0 }
+
+// values has the cells that are neither null nor failures.
+var values = interval{enc.PrefixEnd(nullCell), []byte{failureMark}}
+
+func newComparison(test *scalar.Expr, followsClock bool) *comparison {
+	c := &comparison{op: test.Name, nullIsValue: test.N == scalar.NullIsValue}
+	if followsClock {
+		c.forecast = sqlfunc.NewForecast(test.Args[1])
+	}
+	return c
+}
+
+func (c *comparison) isEquality() bool { return c.op == "==" || c.op == "!=" }
+
+// holds applies the operator, given how a value compares with the bound.
+func (c *comparison) holds(order int) bool {
+	switch c.op {
+	case "<":
+		return order < 0
+	case "<=":
+		return order <= 0
+	case ">":
+		return order > 0
+	case ">=":
+		return order >= 0
+	}
+	return (order == 0) == (c.op == "==")
+}
+
+// result compares a cell with a bound. For a cell that is no value, it does not depend on the bound.
+func (c *comparison) result(cell, bound []byte) (sqlfunc.Result, error) {
+	switch {
+	case isFailure(cell), !isValue(cell) && !c.nullIsValue:
+		return decodeCell(cell)
+	case !isValue(cell):
+		return sqlfunc.Result{Value: value.BoolOf(c.op == "!=")}, nil
+	case !isValue(bound):
+		return decodeCell(bound)
+	}
+	return sqlfunc.Result{Value: value.BoolOf(c.holds(bytes.Compare(cell, bound)))}, nil
+}
+
+// side tells apart the positions of a value, relative to a bound, between which its outcome changes.
+func (c *comparison) side(cell, bound []byte) int {
+	order := bytes.Compare(cell, bound)
+	switch {
+	case c.isEquality():
+		return order
+	case c.holds(order):
+		return 1
+	}
+	return 0
+}
+
+// flipped reports whether the move of the bound changes the outcome of a cell.
+func (c *comparison) flipped(cell []byte) bool {
+	if !isValue(cell) || bytes.Equal(c.was, c.is) {
+		return false
+	}
+	return !isValue(c.was) || !isValue(c.is) || c.holds(bytes.Compare(cell, c.was)) != c.holds(bytes.Compare(cell, c.is))
+}
+
+// between returns the cells whose outcomes depend on where the bound is between two values.
+func (c *comparison) between(least, greatest []byte) interval {
+	switch c.op {
+	case "<", ">=":
+		return interval{least, greatest}
+	case "<=", ">":
+		return interval{enc.PrefixEnd(least), enc.PrefixEnd(greatest)}
+	}
+	return interval{least, enc.PrefixEnd(greatest)}
+}
+
+// crossed returns the cells that are flipped.
+func (c *comparison) crossed() []interval {
+	switch order := bytes.Compare(c.was, c.is); {
+	case order == 0:
+		return nil
+	case !isValue(c.was) || !isValue(c.is):
+		return []interval{values}
+	case c.isEquality():
+		return []interval{c.between(c.was, c.was), c.between(c.is, c.is)}
+	case order < 0:
+		return []interval{c.between(c.was, c.is)}
+	}
+	return []interval{c.between(c.is, c.was)}
+}
+
+// settle narrows the unstable cells to those that the bound can still reach, and returns the ranges that it has removed.
+func (c *comparison) settle(now int64) (settled []interval) {
+	future := c.forecast.Over(now, max(now, sqlfunc.EndOfTime))
+	least, greatest := appendCell(nil, future.Least), appendCell(nil, future.Greatest)
+	if !future.Known || !isValue(least) {
+		return nil
+	}
+	c.rises = bytes.Equal(least, c.is)
+	reachable := c.between(least, greatest)
+	if bytes.Compare(reachable.from, c.unstable.from) > 0 {
+		settled = append(settled, interval{c.unstable.from, reachable.from})
+		c.unstable.from = reachable.from
+	}
+	if c.unstable.endsAfter(reachable.to) {
+		settled = append(settled, interval{reachable.to, c.unstable.to})
+		c.unstable.to = reachable.to
+	}
+	return settled
+}
+
+// mayChange reports whether the outcome of a cell is not settled.
+func (c *comparison) mayChange(cell []byte) bool { return isValue(cell) && c.unstable.has(cell) }
+
+// nextCrossing returns the time at which the bound next crosses a stored row, or sqlfunc.Never. guess may be that time.
+func (c *comparison) nextCrossing(now, guess int64) int64 {
+	nearest := c.nearest()
+	if len(nearest) == 0 {
+		return sqlfunc.Never
+	}
+	return c.forecast.Until(now, guess, func(r sqlfunc.Range) bool {
+		c.least, c.greatest = appendCell(c.least[:0], r.Least), appendCell(c.greatest[:0], r.Greatest)
+		if !isValue(c.is) || !isValue(c.least) {
+			return bytes.Equal(c.is, c.least)
+		}
+		return !slices.ContainsFunc(nearest, func(cell []byte) bool {
+			side := c.side(cell, c.is)
+			return c.side(cell, c.least) != side || c.side(cell, c.greatest) != side
+		})
+	})
+}
+
+// nearest returns the stored values next to the bound, and at it. If the bound is no value, it returns any.
+func (c *comparison) nearest() (cells [][]byte) {
+	addFirst := func(entries func(yield func(entry, weight []byte) bool)) {
+		for entry := range entries {
+			cell, _, err := splitEntry(entry)
+			if err != nil {
+				c.rows.Index().Fail(opstate.Corrupt(err))
+			} else if isValue(cell) {
+				cells = append(cells, bytes.Clone(cell))
+			}
+			break
+		}
+	}
+	if !isValue(c.is) {
+		addFirst(c.rows.Scan(nil, values.from))
+		return cells
+	}
+	addFirst(c.rows.Scan(nil, c.is))
+	if len(cells) > 0 && bytes.Equal(cells[0], c.is) {
+		addFirst(c.rows.Scan(nil, enc.PrefixEnd(c.is)))
+	}
+	if !c.rises {
+		addFirst(c.rows.Backward(nil, c.is))
+	}
+	return cells
+}

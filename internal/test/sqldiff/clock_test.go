@@ -1,0 +1,211 @@
+//go:build realsql
+
+package sqldiff
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This is TestGenerated with many conditions on the clock, and on subqueries that do not read the row.
+func TestGeneratedWithMovingBounds(t *testing.T) {
+	n := *seeds
+	if n == 0 {
+		n = 6
+		if testenv.Full() {
+			n = 300
+		}
+	}
+	pg, all := newOracle(t), tally{}
+	for seed := *first; seed < *first+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 35))
+			all.add(compare(t, pg, r, (&generator{Rand: r, moving: true}).views(10), seed%40 == 3))
+		})
+	}
+	t.Logf("%d queries, of which %d had rows and %d changed", all.views, all.filled, all.changed)
+	if all.views >= 60 && 3*all.changed < all.views {
+		t.Error("too few views change for the test to mean much")
+	}
+}
+
+// timeline runs a view over the table logins in batches at given times.
+type timeline struct {
+	t     testing.TB
+	plan  *plan.Plan
+	db    *pebblestate.DB
+	steps []scripted.Step
+}
+
+// newTimeline declares the columns id, at and ttl. key is empty for a stream.
+func newTimeline(t testing.TB, settings, key, query string) *timeline {
+	pl := compile(t, settings+"CREATE TABLE logins (id int "+key+", at timestamptz, ttl interval) "+
+		"WITH (connector = 'file', paths = 'logins.jsonl', format = 'json'); CREATE MATERIALIZED VIEW v AS "+query)
+	db, err := scripted.OpenMemory(t.Context(), pl)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := db.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return &timeline{t: t, plan: pl, db: db}
+}
+
+func login(id int, at time.Time) batch.Record {
+	return batch.Record{Value: fmt.Appendf(nil, `{"id":%d,"at":%q,"ttl":"1 hour"}`, id, at.Format(time.RFC3339Nano))}
+}
+
+// add appends a batch.
+func (l *timeline) add(now time.Time, records ...batch.Record) {
+	partition := batch.Partition{Source: "logins", Topic: "logins"}
+	l.steps = append(l.steps, scripted.Step{Clock: now, Records: map[batch.Partition][]batch.Record{partition: records}})
+}
+
+// run runs the batches that have not run yet.
+func (l *timeline) run(c scripted.Circumstances) {
+	script := history{steps: l.steps}.script(l.t, l.plan)
+	c.Procs, c.Pending = 1, 1
+	if err := script.Input().Run(l.t.Context(), script.Plan(l.plan), l.db, c); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// state returns the rows of each state, and the first timer.
+func (l *timeline) state() (rows map[string]int64, timer int64) {
+	digests, err := l.db.StateDigests(l.t.Context())
+	rows, timer = map[string]int64{}, compute.Never
+	for _, d := range digests {
+		first, timerErr := compute.FirstTimer(l.t.Context(), l.db, d.State)
+		kind, _, _ := strings.Cut(d.State, ".")
+		rows[kind], timer, err = rows[kind]+d.Rows, min(timer, first), errors.Join(err, timerErr)
+	}
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return rows, timer
+}
+
+// A pipeline starts a batch without input only for a timer. Each must be the moment at which a row enters or leaves.
+func TestTimersAreTheCrossingsAndStreamsAreForgotten(t *testing.T) {
+	start := time.Date(2026, 3, 28, 12, 0, 0, 0, time.UTC) // the next day has 23 hours in Oslo
+	times := []time.Duration{-100 * time.Hour, -30 * time.Minute, -30 * time.Minute, 0, 5 * time.Hour, 24 * time.Hour}
+	hourly := []time.Duration{30 * time.Minute, time.Hour, 6 * time.Hour, 25 * time.Hour}
+	for _, c := range []struct {
+		settings, condition string
+		timers              []time.Duration
+	}{
+		{"", "at > now() - interval '1 hour'", hourly},
+		{"", "now() - at < interval '1 hour'", hourly},
+		{"", "now() - ttl < at", hourly},
+		{"", "at <= now() AND at + ttl > now()", []time.Duration{
+			30 * time.Minute, time.Hour, 5 * time.Hour, 6 * time.Hour, 24 * time.Hour, 25 * time.Hour,
+		}},
+		{"", "at::date = current_date", []time.Duration{12 * time.Hour, 36 * time.Hour}},
+		{"SET timezone = 'Europe/Oslo';", "at >= date_trunc('day', now())", []time.Duration{11 * time.Hour, 34 * time.Hour}},
+	} {
+		t.Run(c.condition, func(t *testing.T) {
+			l := newTimeline(t, c.settings, "", "SELECT at FROM logins WHERE "+c.condition)
+			var records []batch.Record
+			for id, after := range times {
+				records = append(records, login(id, start.Add(after)))
+			}
+			l.add(start, records...)
+			l.run(scripted.Circumstances{})
+			var timers []time.Duration
+			rows, timer := l.state()
+			for timer != compute.Never && len(timers) < 10 {
+				timers = append(timers, time.Unix(0, timer).Sub(start))
+				l.add(time.Unix(0, timer))
+				l.run(scripted.Circumstances{})
+				rows, timer = l.state()
+			}
+			if !slices.Equal(timers, c.timers) {
+				t.Errorf("batches after %v, want %v", timers, c.timers)
+			}
+			if rows["v"] != 0 || rows["track"] != 0 {
+				t.Errorf("rows are left: %v", rows)
+			}
+		})
+	}
+}
+
+// A step after the operator that depends on a zone's rules makes the aggregate keep a copy of its input.
+func TestCopiesOfSettledRowsAreForgotten(t *testing.T) {
+	l := newTimeline(t, "SET timezone = 'Europe/Oslo';", "",
+		"SELECT count(*) FILTER (WHERE at > now() AND at::date > '2020-01-01') AS n FROM logins")
+	var records []batch.Record
+	for id := range 200 {
+		records = append(records, login(id, scripted.Clock.Add(time.Duration(id%100-50)*time.Second)))
+	}
+	l.add(scripted.Clock, records...)
+	l.run(scripted.Circumstances{})
+	before, _ := l.state()
+	l.add(scripted.Clock.Add(time.Hour))
+	l.run(scripted.Circumstances{})
+	if after, _ := l.state(); before["groups"] < 98 || before["groups"] > 102 || after["groups"] > 4 {
+		t.Errorf("the aggregate has %d rows while 98 can change, and %d after that", before["groups"], after["groups"])
+	}
+}
+
+// BenchmarkMovingBound lets the same number of rows cross a bound while 100,000 and then 1,000,000 are stored. The metric
+// ratio compares the costs for each such row, and must stay below 2.
+func BenchmarkMovingBound(b *testing.B) {
+	few := 100_000
+	if testing.Short() {
+		few = 2000
+	}
+	const window = "SELECT id % 100 AS k, count(*) AS n FROM logins WHERE "
+	for _, c := range []struct{ name, key, query string }{
+		{"stream", "", window + "at > now() - interval '1 hour' GROUP BY 1"},
+		{"table", "PRIMARY KEY", window + "at > now() - interval '1 hour' GROUP BY 1"},
+		{"timers", "", window + "now() - ttl < at GROUP BY 1"},
+		{"subquery", "PRIMARY KEY", window + "at > (SELECT max(at) - interval '1 hour' FROM logins) GROUP BY 1"},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			var costs [2]time.Duration
+			for b.Loop() {
+				costs[0] += costOfCrossing(newTimeline(b, "", c.key, c.query), few, few/50)
+				costs[1] += costOfCrossing(newTimeline(b, "", c.key, c.query), 10*few, few/50)
+			}
+			b.ReportMetric(float64(costs[0])/float64(b.N), "ns/row")
+			b.ReportMetric(float64(costs[1])/float64(b.N), "ns/row-x10")
+			b.ReportMetric(float64(costs[1])/float64(costs[0]), "ratio")
+		})
+	}
+}
+
+// costOfCrossing spreads rows over the last hour, and returns the time for each that later batches push out of it.
+func costOfCrossing(l *timeline, stored, perBatch int) time.Duration {
+	const batches, loaded = 25, 50_000
+	start, gap := scripted.Clock, time.Hour/time.Duration(stored)
+	var records []batch.Record
+	for i, id := range rand.New(rand.NewPCG(1, 1)).Perm(stored) {
+		records = append(records, login(id, start.Add(-time.Duration(i)*gap)))
+	}
+	for part := range slices.Chunk(records, loaded) {
+		l.add(start, part...)
+	}
+	l.run(scripted.Circumstances{})
+	for i := range batches + 1 {
+		now := start.Add(time.Duration((i+1)*perBatch) * gap)
+		l.add(now, login(stored+i, now)) // which moves the subquery
+	}
+	var commits []time.Time
+	l.run(scripted.Circumstances{OnCommit: func(*txstate.Entry) { commits = append(commits, time.Now()) }})
+	return commits[batches].Sub(commits[0]) / time.Duration(batches*perBatch)
+}
