@@ -68,6 +68,8 @@ type Computation struct {
 	Streams func() []*Stream
 	// SQLColumns holds the declared columns of each table and view of a pipeline in SQL, by the name of its state.
 	SQLColumns map[string][]SQLColumn
+	// PlainViews describes the views of a pipeline in SQL that are not stored.
+	PlainViews PlainViews
 	// Indexes holds those of each view, by the name of its state.
 	Indexes map[string][]Index
 

@@ -46,6 +46,13 @@ type IndexColumn struct {
 	Descending, NullsFirst bool
 }
 
+// PlainViews are the named queries that ad hoc queries compute when they read them.
+type PlainViews struct {
+	Names []string // sorted
+	// Declarations is a *sqlquery.Declarations, or nil. Only the programs that have SQL link that type.
+	Declarations any
+}
+
 // SQLColumn is the type that a pipeline in SQL declares for a column of a state. See sqlfunc.Type.
 type SQLColumn struct {
 	Name, Kind       string

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,6 +19,8 @@ const lostColumnRemedy = `if it was renamed, add the option renamed."%[1]s" = 'N
 // Describe implements pipeline.Computation.
 func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	pl.SQLColumns, pl.SpellMigration = s.columns(), spellMigration
+	declared := &s.content.Declarations
+	pl.PlainViews = plan.PlainViews{Names: slices.Sorted(maps.Keys(declared.Results)), Declarations: declared}
 	var text strings.Builder
 	var lines, operators []string
 	for _, stream := range s.streams {

@@ -78,6 +78,11 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		t.rows = execute.Stored(t.Columns, stored, snap)
 		c.add(t)
 	}
+	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
+		for _, view := range declared.PlainViews(c.relations) {
+			c.add(&Table{Relation: view})
+		}
+	}
 	return c, nil
 }
 

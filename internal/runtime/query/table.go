@@ -42,6 +42,9 @@ func (a *Answers) Definition() *plan.Definition {
 	return cmp.Or(a.plan.Definition, new(plan.Definition))
 }
 
+// PlainViews returns those of the plan.
+func (a *Answers) PlainViews() plan.PlainViews { return a.plan.PlainViews }
+
 // Streams returns the streams of the plan, also those that are unreadable.
 func (a *Answers) Streams() []*plan.Stream {
 	if a.plan.Streams == nil {
@@ -95,6 +98,10 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 		case !t.planned:
 			have = append(have, t.Schema.Name)
 		}
+	}
+	if slices.Contains(a.plan.PlainViews.Names, name) {
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
+			fmt.Errorf("%s is a plain view, which is not stored", name), "read it with a SELECT, as with tridentd query --sql")
 	}
 	slices.Sort(have)
 	msg := fmt.Sprintf("no state %q; there is %s", name, strings.Join(have, ", "))

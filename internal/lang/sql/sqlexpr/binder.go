@@ -88,6 +88,18 @@ func (b *Binder) exhausted() bool {
 // Errors returns the mistakes so far, in the order of the text.
 func (b *Binder) Errors() []*parse.Error { return slices.Concat(b.errs, b.custom.Errors()).Sorted() }
 
+// Within calls bind for syntax from another file, with the locale and the types of that file. relocate must make each of
+// its mistakes refer to the Binder's own file.
+func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bind func(), relocate func(*parse.Error)) {
+	ownFile, ownLocale, ownTypes, known := b.File, b.Locale, b.Types, len(b.errs)
+	b.File, b.Locale, b.Types = file, locale, types
+	bind()
+	b.File, b.Locale, b.Types = ownFile, ownLocale, ownTypes
+	for _, m := range b.errs[known:] {
+		relocate(m)
+	}
+}
+
 // Errorf reports a mistake at an offset of the file. hint says what to write instead, and may be empty.
 func (b *Binder) Errorf(offset int, hint, format string, args ...any) sqlfunc.Value {
 	return b.ErrorOf(nil, offset, hint, format, args...)

@@ -24,6 +24,8 @@ type File struct {
 	Tables   []*Table
 	Views    []*Query // the materialized ones
 	Sinks    []*Query
+	// Declarations lets ad hoc queries read the plain views.
+	Declarations sqlquery.Declarations
 	// Errors are the mistakes of all statements. The rest of the file is incomplete if there are any.
 	Errors []*parse.Error
 	// Skipped counts the statements that have no meaning for a pipeline, by kind.
@@ -51,7 +53,8 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	parsed, errs := parse.Script(name, []byte(text))
 	r := &reader{
 		File: &File{File: parsed, Errors: errs, Skipped: map[string]int{}}, functions: functions, keepsBytes: keepsBytes,
-		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{}, types: sqlexpr.Types{},
+		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
+		plainViews: map[string][]sqlquery.Column{}, types: sqlexpr.Types{},
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.readLocale()
@@ -72,11 +75,13 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 		r.statement(s.Stmt, r.skipBlank(int(s.StmtLocation)))
 	}
 	r.Errors = append(r.Errors, r.binder.Errors()...)
+	r.Declarations = sqlquery.Declarations{File: parsed, Locale: r.Locale, Types: r.types, Relations: r.catalog, Results: r.plainViews}
 	return r.File
 }
 
 type reader struct {
 	*File
+	plainViews map[string][]sqlquery.Column // the columns of each
 	functions  *scalar.Functions
 	keepsBytes func(connector string) bool
 	binder     *sqlexpr.Binder      // of all but queries
@@ -164,15 +169,19 @@ func (r *reader) view(v *ast.ViewStmt, at int) {
 		r.errorf(at, "remove them", "a view takes no options")
 	}
 	rel := r.relation(v.View, v.Query, v.Aliases)
+	var q *sqlquery.Query
 	if old := r.declared(rel.Name); v.Replace && old != nil && old.Select != nil && !old.Materialized && old.Unreadable == "" {
-		r.replace(old, rel)
+		q = r.replace(old, rel)
 	} else {
-		r.declare(rel)
+		q, _ = r.declare(rel)
+	}
+	if q != nil {
+		r.plainViews[rel.Name] = q.Columns
 	}
 }
 
 // replace gives a view another query. pg_dump does that for a view that needs a primary key, which it adds late.
-func (r *reader) replace(old, rel *sqlquery.Relation) {
+func (r *reader) replace(old, rel *sqlquery.Relation) *sqlquery.Query {
 	reads := func(q *sqlquery.Query) bool { return q != nil && slices.Contains(q.Views, old.Name) }
 	for _, q := range slices.Concat(r.Views, r.Sinks) {
 		if reads(q.Bound) {
@@ -185,6 +194,7 @@ func (r *reader) replace(old, rel *sqlquery.Relation) {
 	}
 	rel.Broken = q == nil || reads(q)
 	*old = *rel
+	return q
 }
 
 // declared returns the relation with a state name, or nil.

@@ -95,7 +95,7 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	case found.Broken:
 		k.broken = true
 	case found.Select != nil:
-		r = k.copyOf(k.view(found))
+		r = k.copyOf(k.view(found, at))
 	default:
 		r = k.table(found, v.Alias.GetAliasname())
 		key = r.node.Keys
@@ -105,9 +105,13 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	return s
 }
 
-func (b *binder) view(v *Relation) relation {
+// view binds a view that is read at the given offset.
+func (b *binder) view(v *Relation, at int) relation {
 	r, ok := b.views[v]
-	if !ok {
+	if !ok && v.declaredIn != nil {
+		r = b.plainView(v, at)
+		b.views[v] = r
+	} else if !ok {
 		own := len(b.tolerated)
 		r = b.named(v)
 		if v.Materialized {

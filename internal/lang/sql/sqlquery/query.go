@@ -54,6 +54,8 @@ type Relation struct {
 	Unreadable string
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
+
+	declaredIn *Declarations // set for a plain view that an ad hoc query can read
 }
 
 // Changes reports whether the rows of a table can be replaced and deleted. Otherwise it is an append-only stream.

@@ -1,0 +1,64 @@
+package sqlquery
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+)
+
+// Declarations are what a pipeline file has declared, as far as ad hoc queries need it to read the file's plain views.
+// Such a view is bound again for each query, with the names, types and locale of its file. It therefore means the same
+// for every reader.
+type Declarations struct {
+	File      *parse.File
+	Locale    sqlfunc.Locale
+	Types     sqlexpr.Types
+	Relations []*Relation
+	// Results has the columns of each plain view, by its name.
+	Results map[string][]Column
+}
+
+// PlainViews returns the plain views for the catalog of ad hoc queries. They read the states in that catalog in place of
+// the file's tables and materialized views.
+func (d *Declarations) PlainViews(states []*Relation) (views []*Relation) {
+	own := *d
+	own.Relations = nil
+	for _, declared := range d.Relations {
+		var r Relation
+		switch stored := withName(states, declared.Name); {
+		case d.Results[declared.Name] != nil:
+			r = *declared
+			r.Columns, r.declaredIn = d.Results[declared.Name], &own
+			views = append(views, &r)
+		case stored != nil:
+			r = *stored
+		default:
+			r = Relation{Name: declared.Name, Unreadable: "is a stream, whose rows are not stored"}
+		}
+		r.At = declared.At
+		own.Relations = append(own.Relations, &r)
+	}
+	return views
+}
+
+// plainView binds a view of PlainViews. Its mistakes are reported at the given offset, where it is read.
+func (b *binder) plainView(v *Relation, at int) relation {
+	d, own := v.declaredIn, *v
+	own.Columns = nil // they describe the results, which need no conversion
+	catalog := b.catalog
+	b.catalog = d.Relations
+	var r relation
+	b.Within(d.File, d.Locale, d.Types, func() { r = b.named(&own) }, func(m *parse.Error) {
+		m.Offset, m.Msg, m.Cause = at, "in view "+v.Name+": "+m.Msg, nil
+		m.Hint = "a query can read only views over tables and materialized views that call no Go function; " +
+			"store its rows with CREATE MATERIALIZED VIEW"
+	})
+	b.catalog = catalog
+	r.columns = slices.Clone(r.columns)
+	for i := range r.columns {
+		r.columns[i].at = at
+	}
+	return r
+}
