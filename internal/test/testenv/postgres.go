@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/url"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -71,6 +73,19 @@ func (p *PostgresServer) Database(tb testing.TB, options ...string) string {
 	}
 	u.Path = "/" + name
 	return u.String()
+}
+
+// Dump returns the output of pg_dump for the database at a URL. The program must be in PG_BIN or in PATH.
+func Dump(tb testing.TB, at string, flags ...string) string {
+	tb.Helper()
+	var failure strings.Builder
+	cmd := exec.CommandContext(tb.Context(), filepath.Join(os.Getenv("PG_BIN"), "pg_dump"), append(flags, at)...)
+	cmd.Stderr = &failure
+	out, err := cmd.Output()
+	if err != nil {
+		tb.Fatalf("testenv: pg_dump: %v: %s", err, &failure)
+	}
+	return string(out)
 }
 
 // Exec runs a statement in the database postgres.

@@ -32,7 +32,7 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 			return v
 		}
 		return b.Errorf(at, "call it in FROM, as in FROM t, "+name+"(…) AS s", "%s returns rows, which is not allowed here", name)
-	case !own && !sqlfunc.Exists(name) && (call.AggStar || call.AggWithinGroup || call.AggOrder != nil):
+	case !own && !sqlfunc.Exists(name) && (call.AggStar || call.AggWithinGroup || call.AggOrder != nil || call.AggDistinct || call.AggFilter != nil):
 		return b.unknownFunction(name, at)
 	case !b.isPlain(call):
 		return sqlfunc.Value{}

@@ -174,29 +174,3 @@ func (r *reader) moveTable(s *ast.AlterObjectSchemaStmt) (applied bool) {
 	}
 	return t != nil
 }
-
-// drop removes the tables that a DROP TABLE or a DROP SCHEMA names, and their partitions.
-func (r *reader) drop(s *ast.DropStmt) (applied bool) {
-	var dropped []*Table
-	for _, n := range s.Objects {
-		if s.RemoveType == ast.ObjectType_OBJECT_SCHEMA {
-			dropped = append(dropped, r.tablesIn(n.GetString_().GetSval())...)
-		} else if s.RemoveType == ast.ObjectType_OBJECT_TABLE && r.findTable(droppedName(n)) != nil {
-			dropped = append(dropped, r.findTable(droppedName(n)).family(true)...)
-		}
-	}
-	for _, t := range dropped {
-		r.catalog = slices.DeleteFunc(r.catalog, func(rel *sqlquery.Relation) bool { return rel == t.Relation })
-		delete(r.tableOf, t.Relation)
-	}
-	return dropped != nil
-}
-
-func (r *reader) tablesIn(schema string) (all []*Table) {
-	for _, rel := range r.catalog {
-		if n, _ := relname.Parse(rel.Name); n.Schema == schema {
-			all = append(all, r.tableOf[rel])
-		}
-	}
-	return all
-}

@@ -45,6 +45,8 @@ type Query struct {
 	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it
 	// is nil.
 	ForKeys *sqlquery.Query
+
+	relation *sqlquery.Relation // what has been bound
 }
 
 // Read reads a file. functions are the Go functions that its queries may call. keepsBytes reports whether the sink of a
@@ -55,23 +57,21 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 		File: &File{File: parsed, Errors: errs, Skipped: map[string]int{}}, functions: functions, keepsBytes: keepsBytes,
 		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
 		plainViews: map[string][]sqlquery.Column{}, types: sqlexpr.Types{},
+		lifetimes: map[*sqlquery.Relation]lifetime{}, done: map[*ast.Node]bool{},
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.readLocale()
 	if parsed.Commands > 0 {
 		r.Skipped["psql commands"] = parsed.Commands
 	}
-	r.isDump = slices.ContainsFunc(parsed.Statements, func(s *ast.RawStmt) bool { return isSessionSetting(s.Stmt) })
+	r.isDump = slices.ContainsFunc(parsed.Statements, func(s *ast.RawStmt) bool { return isForDatabase(s.Stmt) })
 	// A dump adds the keys of its tables after the views that read them. So a first pass completes the tables.
-	var rest []*ast.RawStmt
 	for _, s := range parsed.Statements {
 		r.at = r.skipBlank(int(s.StmtLocation))
-		if !r.definition(s.Stmt) {
-			rest = append(rest, s)
-		}
+		r.firstPass(s.Stmt)
 	}
 	r.catalog, r.binder.SearchPath = nil, nil
-	for _, s := range rest {
+	for _, s := range parsed.Statements {
 		r.statement(s.Stmt, r.skipBlank(int(s.StmtLocation)))
 	}
 	r.Errors = append(r.Errors, r.binder.Errors()...)
@@ -88,10 +88,12 @@ type reader struct {
 	catalog    []*sqlquery.Relation // what the current pass has declared so far
 	tableOf    map[*sqlquery.Relation]*Table
 	created    map[*ast.CreateStmt]*Table
+	lifetimes  map[*sqlquery.Relation]lifetime
+	done       map[*ast.Node]bool // the statements that the second pass leaves out
 	types      sqlexpr.Types
 	at         int  // the offset of the current statement of the first pass
 	incomplete bool // a statement did not parse
-	isDump     bool // the file sets parameters of PostgreSQL, as those of pg_dump do
+	isDump     bool // the file is a dump or a migration: see isForDatabase
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
@@ -106,6 +108,11 @@ func (r *reader) errorf(at int, hint, format string, args ...any) {
 	r.binder.Errorf(at, hint, format, args...)
 }
 
+func (r *reader) firstPass(n *ast.Node) {
+	r.done[n] = r.definition(n)
+	r.noteStatement(n)
+}
+
 // definition takes a statement in the first pass. It returns true if the second pass does not need it.
 func (r *reader) definition(n *ast.Node) (done bool) {
 	if r.typeStatement(n) {
@@ -118,6 +125,8 @@ func (r *reader) definition(n *ast.Node) (done bool) {
 		}
 	case *ast.Node_CreateStmt:
 		r.createTable(s.CreateStmt)
+	case *ast.Node_CreateSchemaStmt:
+		r.inSchema(s.CreateSchemaStmt, r.firstPass)
 	case *ast.Node_AlterTableStmt:
 		return r.alterTable(s.AlterTableStmt)
 	case *ast.Node_RenameStmt:
@@ -138,6 +147,9 @@ func (r *reader) definition(n *ast.Node) (done bool) {
 
 // statement takes a statement in the second pass.
 func (r *reader) statement(n *ast.Node, at int) {
+	if r.done[n] {
+		return
+	}
 	switch s := n.Node.(type) {
 	case *ast.Node_VariableSetStmt:
 		switch {
@@ -149,9 +161,12 @@ func (r *reader) statement(n *ast.Node, at int) {
 			r.set(s.VariableSetStmt, at)
 		}
 	case *ast.Node_CreateStmt:
-		if t := r.created[s.CreateStmt]; t != nil && r.tableOf[t.Relation] != nil { // it has not been dropped
+		if t := r.created[s.CreateStmt]; t != nil {
 			r.declareTable(t)
 		}
+	case *ast.Node_CreateSchemaStmt:
+		r.inSchema(s.CreateSchemaStmt, func(inner *ast.Node) { r.statement(inner, at) })
+		r.Skipped[skippedSchemas]++
 	case *ast.Node_ViewStmt:
 		r.view(s.ViewStmt, at)
 	case *ast.Node_CreateTableAsStmt:
@@ -180,20 +195,24 @@ func (r *reader) view(v *ast.ViewStmt, at int) {
 	}
 }
 
-// replace gives a view another query. pg_dump does that for a view that needs a primary key, which it adds late.
+// replace gives a view another query, also for those that have read it. pg_dump first creates a placeholder for a view
+// that needs a primary key.
 func (r *reader) replace(old, rel *sqlquery.Relation) *sqlquery.Query {
 	reads := func(q *sqlquery.Query) bool { return q != nil && slices.Contains(q.Views, old.Name) }
-	for _, q := range slices.Concat(r.Views, r.Sinks) {
-		if reads(q.Bound) {
-			r.errorf(rel.At, "move "+q.Name+" after this statement", "%s is replaced after %s has read it", rel.Name, q.Name)
-		}
-	}
 	q := r.bind(rel)
 	if reads(q) {
 		r.errorf(rel.At, "", "%s reads itself", rel.Name)
 	}
 	rel.Broken = q == nil || reads(q)
 	*old = *rel
+	for _, reader := range slices.Concat(r.Views, r.Sinks) {
+		if reads(reader.Bound) {
+			reader.Bound = r.bind(reader.relation)
+			if slices.Contains(r.Sinks, reader) {
+				r.bindForKeys(reader, reader.relation)
+			}
+		}
+	}
 	return q
 }
 
@@ -261,7 +280,7 @@ func (r *reader) writesBytes(options []Option) bool {
 
 func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	rel := r.relation(s.Into.Rel, s.Query, s.Into.ColNames)
-	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options)}
+	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options), relation: rel}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
 	switch {
 	case s.Into.SkipData && !rel.Materialized: // a dump fills its materialized views later
@@ -316,7 +335,7 @@ func (r *reader) insert(s *ast.InsertStmt) {
 	if len(s.Cols) > 0 {
 		rel.Columns = r.listed(t.Relation, s.Cols)
 	}
-	q := &Query{Name: t.Name, At: t.At, Options: t.Options, Key: t.Key}
+	q := &Query{Name: t.Name, At: t.At, Options: t.Options, Key: t.Key, relation: rel}
 	r.Sinks = append(r.Sinks, q)
 	if !t.Broken && rel.Columns != nil {
 		q.Bound = r.bind(rel)

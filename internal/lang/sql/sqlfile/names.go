@@ -1,12 +1,12 @@
 package sqlfile
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
@@ -27,6 +27,16 @@ func (r *reader) setSearchPath(s *ast.VariableSetStmt) {
 	r.binder.SearchPath = path
 }
 
+// inSchema calls each for the statements inside a CREATE SCHEMA, with that schema first in the search path.
+func (r *reader) inSchema(s *ast.CreateSchemaStmt, each func(*ast.Node)) {
+	path := r.binder.SearchPath
+	r.binder.SearchPath = slices.Concat([]string{cmp.Or(s.Schemaname, s.Authrole.GetRolename())}, path, []string{relname.Public})
+	for _, n := range s.SchemaElts {
+		each(n)
+	}
+	r.binder.SearchPath = path
+}
+
 // newName returns the name of something that a statement creates. schema may be empty.
 func (r *reader) newName(schema, name string) relname.Name {
 	switch {
@@ -39,11 +49,14 @@ func (r *reader) newName(schema, name string) relname.Name {
 	return relname.Name{Schema: schema, Name: name}
 }
 
+// stateName returns the name of a relation that a statement creates.
+func (r *reader) stateName(v *ast.RangeVar) string {
+	return r.newName(v.Schemaname, v.Relname).String()
+}
+
 // newRelation returns a relation that has only its name.
 func (r *reader) newRelation(v *ast.RangeVar) *sqlquery.Relation {
-	rel := &sqlquery.Relation{
-		Name: r.newName(v.Schemaname, v.Relname).String(), At: int(v.Location), SearchPath: r.binder.SearchPath,
-	}
+	rel := &sqlquery.Relation{Name: r.stateName(v), At: int(v.Location), SearchPath: r.binder.SearchPath}
 	if v.Schemaname == "pg_catalog" || v.Schemaname == "information_schema" {
 		r.errorf(rel.At, "use another schema", "the schema %s is reserved", v.Schemaname)
 	}
@@ -57,9 +70,3 @@ func (r *reader) find(v *ast.RangeVar) *sqlquery.Relation {
 
 // findTable is find for tables.
 func (r *reader) findTable(v *ast.RangeVar) *Table { return r.tableOf[r.find(v)] }
-
-// droppedName returns one of the names in a DROP of relations.
-func droppedName(n *ast.Node) *ast.RangeVar {
-	parts := append([]string{"", ""}, parse.Names(n.GetList().GetItems())...)
-	return &ast.RangeVar{Schemaname: parts[len(parts)-2], Relname: parts[len(parts)-1]}
-}

@@ -19,21 +19,22 @@ const (
 	skippedOther       = "other definitions"
 	skippedOwners      = "owners"
 	skippedPartitions  = "partitions"
+	skippedSchemas     = "schemas and extensions"
 	skippedSequences   = "sequences"
 	skippedSettings    = "session settings"
 )
 
 // other skips a statement that has no meaning for a pipeline. It refuses one that would have, and is not supported.
 func (r *reader) other(n *ast.Node, at int) {
-	for _, v := range changedRelations(n) {
-		if rel := r.find(v); rel != nil && r.tableOf[rel] == nil {
-			r.errorf(at, "keep only its last definition, under its last name", "%s cannot be dropped or renamed", rel.Name)
-			return
-		}
+	if v := renamedRelation(n); v != nil && r.find(v) != nil && r.findTable(v) == nil {
+		r.errorf(at, "create it with its last names", "%s and its columns cannot be renamed", r.find(v).Name)
+		return
 	}
 	switch kind := skippedKind(n); {
 	case kind != "":
 		r.Skipped[kind]++
+	case r.isDump && changesRows(n):
+		r.Skipped[skippedData]++
 	case n.GetSelectStmt() != nil:
 		r.errorf(at, "write CREATE MATERIALIZED VIEW name AS in front of it", "a query in a pipeline file needs a name")
 	default:
@@ -42,20 +43,19 @@ func (r *reader) other(n *ast.Node, at int) {
 	}
 }
 
-// changedRelations returns the tables and views that a statement drops or renames, or whose columns it renames.
-func changedRelations(n *ast.Node) (all []*ast.RangeVar) {
-	if s := n.GetDropStmt(); isRelation(s.GetRemoveType()) {
-		for _, name := range s.Objects {
-			all = append(all, droppedName(name))
-		}
-	}
+// renamedRelation returns the table or the view if a statement renames it or one of its columns, and otherwise nil.
+func renamedRelation(n *ast.Node) *ast.RangeVar {
 	if s := n.GetRenameStmt(); isRelation(s.GetRenameType()) || s.GetRenameType() == ast.ObjectType_OBJECT_COLUMN {
-		all = append(all, s.Relation)
+		return s.Relation
 	}
 	if s := n.GetAlterObjectSchemaStmt(); isRelation(s.GetObjectType()) {
-		all = append(all, s.Relation)
+		return s.Relation
 	}
-	return all
+	return nil
+}
+
+func changesRows(n *ast.Node) bool {
+	return n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil || n.GetMergeStmt() != nil || n.GetTruncateStmt() != nil
 }
 
 func isRelation(t ast.ObjectType) bool {
@@ -94,10 +94,8 @@ func skippedKind(n *ast.Node) string {
 		return dumpCalls[dumpCall(n)]
 	case *ast.Node_AlterTableStmt: // it changes no column and no key, or the first pass would have taken it
 		return skippedAlteration(s.AlterTableStmt)
-	case *ast.Node_CreateSchemaStmt:
-		return kindIf(len(s.CreateSchemaStmt.SchemaElts) == 0, "schemas and extensions")
 	case *ast.Node_CreateExtensionStmt, *ast.Node_AlterExtensionStmt, *ast.Node_AlterExtensionContentsStmt:
-		return "schemas and extensions"
+		return skippedSchemas
 	case *ast.Node_DropStmt, *ast.Node_DropdbStmt:
 		return "drops"
 	case *ast.Node_RenameStmt:
@@ -187,7 +185,14 @@ func isSessionSetting(n *ast.Node) bool {
 	return slices.Contains(sessionSettings, s.GetName()) || dumpCall(n) == "set_config"
 }
 
-// isData reports whether an INSERT holds the rows of a dump. In any other file, it writes constant rows to a sink.
+// isForDatabase reports whether a statement shows that its file was written for PostgreSQL, as a dump or a migration.
+func isForDatabase(n *ast.Node) bool {
+	return isSessionSetting(n) || n.GetAlterTableStmt() != nil || n.GetTransactionStmt() != nil ||
+		n.GetCreateExtensionStmt() != nil || n.GetCreateSeqStmt() != nil
+}
+
+// isData reports whether an INSERT holds the rows of a dump or a migration.
+// In any other file, it writes constant rows to a sink.
 func (r *reader) isData(s *ast.InsertStmt) bool {
 	return r.isDump && (s.SelectStmt == nil || len(s.SelectStmt.GetSelectStmt().GetValuesLists()) > 0)
 }
