@@ -16,15 +16,19 @@ import (
 
 // This file turns a file as an editor has saved it into the text that a parser reads.
 
-// MaxFileBytes is the size of the largest file that is read.
-const MaxFileBytes = 1 << 20
+const (
+	// MaxFileBytes is the size of the largest file that is read, unless its Dialect is Large.
+	MaxFileBytes = 1 << 20
+	// MaxLargeFileBytes is the size of the largest file of a Dialect that is Large.
+	MaxLargeFileBytes = 4 << 20
+)
 
 // ReadFile reads a pipeline file or a test file, or enough of it to show that it is too large.
 func ReadFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	var src []byte
 	if err == nil {
-		src, err = io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
+		src, err = io.ReadAll(io.LimitReader(f, MaxLargeFileBytes+1))
 		err = errors.Join(err, f.Close())
 	}
 	if pe, ok := errors.AsType[*fs.PathError](err); ok {
@@ -39,9 +43,13 @@ func ReadFile(path string) ([]byte, error) {
 // NewReporter returns the reporter of a file. It accepts UTF-8, UTF-16 with a byte order mark, and any kind of line
 // end.
 func NewReporter(name string, src []byte, d Dialect) (*Reporter, error) {
-	if len(src) > MaxFileBytes {
+	limit := MaxFileBytes
+	if d.Large {
+		limit = MaxLargeFileBytes
+	}
+	if len(src) > limit {
 		return nil, Problems{{
-			File: name, Msg: fmt.Sprintf("the file is larger than the limit of %d MiB", MaxFileBytes>>20),
+			File: name, Msg: fmt.Sprintf("the file is larger than the limit of %d MiB", limit>>20),
 			Hint: "keep data in files of its own",
 		}}
 	}

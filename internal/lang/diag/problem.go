@@ -116,6 +116,8 @@ type Dialect struct {
 	Reword func(msg, hint string) (string, string)
 	// Diagnose, if set, is called for a file that has problems, and may report their likely cause.
 	Diagnose func(r *Reporter)
+	// Large is for a language in which a file may hold the whole schema of a database.
+	Large bool
 }
 
 // Reporter collects the problems of one file.

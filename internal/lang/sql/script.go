@@ -27,7 +27,7 @@ const (
 // Parse checks the pipeline in src. Messages use name as the file name.
 func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
 	return pipeline.Parse(pipeline.Language{
-		Dialect: diag.Dialect{Redact: redact, Reword: reword}, Read: read,
+		Dialect: diag.Dialect{Redact: redact, Reword: reword, Large: true}, Read: read,
 	}, name, src, opts)
 }
 

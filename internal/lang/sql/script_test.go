@@ -204,3 +204,15 @@ CREATE MATERIALIZED VIEW zoned AS SELECT to_timestamp(amount)::date, count(*) FR
 		t.Errorf("ad hoc queries get the zone %q", after.TimeZone)
 	}
 }
+
+func TestLargeDump(t *testing.T) {
+	comments := strings.Repeat("--\n-- "+strings.Repeat("x", 1017)+"\n", 2<<10)
+	_, err := Parse("p.sql", []byte(comments+"CREATE TABLE t (id int);"), pipeline.Options{})
+	if err == nil || !strings.Contains(err.Error(), "p.sql:4097:14: table t needs a connector") {
+		t.Errorf("got %v", err)
+	}
+	_, err = Parse("p.sql", []byte(comments+comments+" "), pipeline.Options{})
+	if err == nil || !strings.Contains(err.Error(), "limit of 4 MiB") {
+		t.Errorf("got %v", err)
+	}
+}

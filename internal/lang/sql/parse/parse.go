@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,6 +19,7 @@ import (
 	"github.com/sqlc-dev/oliphant/parser"
 
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
 // Error is a mistake at a byte offset of File.Text.
@@ -31,6 +33,8 @@ type File struct {
 	Text       string
 	Statements []*ast.RawStmt
 	Commands   int // how many commands of psql Script has skipped
+
+	lineEnds []int // the offsets of the line feeds
 }
 
 // Parse returns the statements of a text that are valid, and one error for each of the others. The File is never nil.
@@ -44,17 +48,26 @@ func Verbatim(name, text string) (*File, []*Error) { return parse(name, text, fa
 
 // normalized returns the text of a file without a byte order mark, and with lines that end in LF.
 func normalized(text []byte) string {
-	if len(text) > MaxSize { // parse refuses it
-		return string(text[:MaxSize+1])
+	if len(text) > diag.MaxLargeFileBytes { // parse refuses it
+		return string(text[:diag.MaxLargeFileBytes+1])
 	}
 	return strings.ReplaceAll(string(bytes.TrimPrefix(text, []byte("\ufeff"))), "\r\n", "\n")
 }
 
 func parse(name, text string, forPsql bool) (*File, []*Error) {
-	if len(text) > MaxSize {
-		return &File{Name: name}, []*Error{{Msg: fmt.Sprintf("the SQL text is longer than %d KiB", MaxSize>>10), Hint: "shorten it"}}
+	limit := MaxSize
+	if forPsql {
+		limit = diag.MaxLargeFileBytes
+	}
+	if len(text) > limit {
+		return &File{Name: name}, []*Error{{Msg: fmt.Sprintf("the SQL text is longer than %d KiB", limit>>10), Hint: "shorten it"}}
 	}
 	f := &File{Name: name, Text: text}
+	for i := range len(f.Text) {
+		if f.Text[i] == '\n' {
+			f.lineEnds = append(f.lineEnds, i)
+		}
+	}
 	if err := checkEncoding(f.Text); err != nil {
 		return f, []*Error{err}
 	}
@@ -81,7 +94,8 @@ func parse(name, text string, forPsql bool) (*File, []*Error) {
 // Position returns the line and the column of an offset, both from 1. Columns count characters.
 func (f *File) Position(offset int) (line, column int) {
 	before := f.Text[:min(max(offset, 0), len(f.Text))]
-	return strings.Count(before, "\n") + 1, utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1
+	line, _ = slices.BinarySearch(f.lineEnds, len(before))
+	return line + 1, utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1
 }
 
 func checkEncoding(text string) *Error {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// MaxSize is the length of the longest text, in bytes.
+	// MaxSize is the length of the longest text that Parse takes, in bytes.
 	MaxSize = 1 << 20
 
 	maxTokens    = 100_000 // in a statement
