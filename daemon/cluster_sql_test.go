@@ -14,6 +14,7 @@ SET ledger.kafka.lease = '60s';
 SET cluster.slots = 2;
 CREATE TABLE orders (id bigint PRIMARY KEY, customer text, amount bigint) WITH (connector = 'kafka', topics = 't', format = 'json');
 CREATE MATERIALIZED VIEW large AS SELECT id, customer FROM orders WHERE amount > (SELECT avg(amount) FROM orders);
+CREATE INDEX by_customer ON large (customer DESC);
 `
 
 func TestClusterRunsAFileInSQL(t *testing.T) {
@@ -34,4 +35,13 @@ func TestClusterRunsAFileInSQL(t *testing.T) {
 	b.produce("t", `{"id":1,"customer":"ann","amount":9}`, `{"id":3,"customer":"cy","amount":7}`, `{"id":4,"customer":"di","amount":3}`)
 	master.awaitNext(5)
 	master.holds("large", "1,ann", "3,cy")
+	for text, want := range map[string]string{
+		"SELECT id FROM large WHERE customer < 'd' ORDER BY customer DESC": "id\n3\n1\n",
+		"SELECT id FROM large WHERE customer > 'a' ORDER BY customer":      "id\n1\n3\n",
+		"EXPLAIN SELECT id FROM large WHERE customer = 'bob'":              "by index by_customer (customer)",
+	} {
+		if code, out, errs := master.command("query", "--sql", text, "--format", "csv"); code != 0 || !strings.Contains(out, want) {
+			t.Errorf("%s: exit %d with %q %s, want %q", text, code, out, errs, want)
+		}
+	}
 }

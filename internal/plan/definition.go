@@ -132,6 +132,8 @@ type StateDefinition struct {
 	// SQL must. It cannot start empty once the sources have been read from, and a change to its steps requires a
 	// rebuild.
 	NeedsAllInput bool `json:"whole,omitempty"`
+	// IndexOf names the view if the state is that of an Index. Such a state is always filled from the view's rows.
+	IndexOf string `json:"index_of,omitempty"`
 }
 
 // These suffixes, after the name of a state, name its companions: the states that are valid only together with it.

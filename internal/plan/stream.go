@@ -2,6 +2,7 @@ package plan
 
 import (
 	"reflect"
+	"strings"
 
 	"github.com/tridentd/tridentd/state"
 )
@@ -38,7 +39,31 @@ type Index struct {
 	Name    string
 	State   string
 	Columns []IndexColumn
+	// NewEncoder returns an encoder for a store with the given number of shards.
+	NewEncoder func(shards int) IndexEncoder
 }
+
+// ColumnsText lists the columns as CREATE INDEX does, but does not quote their names.
+func (x *Index) ColumnsText() string {
+	var all []string
+	for _, c := range x.Columns {
+		text := c.Name
+		if c.Descending {
+			text += " DESC"
+		}
+		switch {
+		case c.NullsFirst && !c.Descending:
+			text += " NULLS FIRST"
+		case !c.NullsFirst && c.Descending:
+			text += " NULLS LAST"
+		}
+		all = append(all, text)
+	}
+	return strings.Join(all, ", ")
+}
+
+// IndexEncoder returns the stored row of an index for a stored row of its view. It is valid until the next call.
+type IndexEncoder func(rowKey, rowValue []byte) (key, value []byte, err error)
 
 // IndexColumn is a column of an Index.
 type IndexColumn struct {

@@ -35,6 +35,7 @@ func comparableWithChar(l, r Value) (_, _ Value) {
 		if v.Type.Is(Char) {
 			return v
 		}
+		v.infer(Char)
 		return Value{X: v.X, Type: Char}
 	}
 	l, r = asChar(l), asChar(r)

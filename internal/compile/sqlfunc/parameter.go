@@ -41,3 +41,20 @@ func (v Value) infer(t Type) {
 
 // OutputValue is Output for a date or a bytea that is not null.
 func OutputValue(v value.Value, t Type) value.Value { return value.StringOf(textOf(v, t)) }
+
+// KeyValue is Key for a value that is not null, of a type that is not IsKey.
+func KeyValue(v value.Value, t Type) value.Value {
+	if t.Is(Char) {
+		return value.StringOf(unpad(v.Str()))
+	}
+	return value.BytesOf(appendKey(nil, v, t))
+}
+
+// CharWithKey returns the value of a type char(n) that has a given Key. It returns null if there is none.
+func CharWithKey(key value.Value, t Type) value.Value {
+	v, err := fitValue(key, t, false)
+	if err != nil || unpad(key.Str()) != key.Str() {
+		return value.NullValue()
+	}
+	return v
+}

@@ -38,6 +38,7 @@ func (s *script) Define(d *plan.Definition) {
 			}
 		}
 	}
+	s.defineIndexes(d)
 	for i := range d.States {
 		d.States[i].NeedsAllInput = true
 	}

@@ -40,8 +40,12 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	for _, q := range s.queries {
 		text.WriteString(q.label() + ": " + q.text() + "\n")
 	}
+	indexes := s.addIndexes(pl)
+	for _, line := range indexes {
+		text.WriteString(line + "\n")
+	}
 	return pipeline.Description{
-		Text: text.String(), Lines: slices.Concat(lines, s.lines(), operators), LostColumnRemedy: lostColumnRemedy,
+		Text: text.String(), Lines: slices.Concat(lines, s.lines(), indexes, operators), LostColumnRemedy: lostColumnRemedy,
 	}
 }
 

@@ -5,9 +5,14 @@
 // The output state has the kind "rows". If all columns belong to its key, a row can occur several times. The key of the
 // second and each further copy is then followed by the copy's number, which readers ignore, and the operator's own state
 // has the number of copies as a uvarint. It has nothing for a row that occurs once.
+//
+// An index is a state of its own with a row for each row of the view. All of them are in one shard, so that a reader
+// finds a range with one seek. The key has IndexPrefix, the value of each indexed column (see AppendIndexValue) and the
+// key of the view's row. The value has the length of that key as a uvarint, and the value of the view's row.
 package view
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -36,8 +41,9 @@ func Install(e *plan.Exchange, rows state.Schema) {
 
 type operator struct {
 	opstate.NoTimers
-	rows state.Schema
-	buf  []byte
+	rows    state.Schema
+	indexes []*indexFeed
+	buf     []byte
 }
 
 // Key implements plan.Operator.
@@ -66,13 +72,31 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 			o.buf = value.AppendKeyInt(o.buf, n)
 		}
 		if has > had {
-			c.Output.Put(o.buf, []byte{})
+			err = o.write(c, o.buf, nil, []byte{})
 		} else {
-			c.Output.Delete(o.buf)
+			err = o.write(c, o.buf, []byte{}, nil)
+		}
+		if err != nil {
+			return nil, false, err
 		}
 	}
 	o.buf = binary.AppendUvarint(o.buf[:0], uint64(has))
 	return o.buf, has > 1, nil
+}
+
+// write changes a row of the view and of its indexes. A nil value means that the row does not exist.
+func (o *operator) write(c *plan.KeyContext, key, old, row []byte) error {
+	if row == nil {
+		c.Output.Delete(key)
+	} else {
+		c.Output.Put(key, row)
+	}
+	for _, x := range o.indexes {
+		if err := x.update(c, key, old, row); err != nil {
+			return fmt.Errorf("view %s, key %s: %w", o.rows.Name, value.KeyText(key), err)
+		}
+	}
+	return nil
 }
 
 // copies returns how often the state has a row, given the operator's own value for it.
@@ -110,12 +134,21 @@ func (o *operator) replace(c *plan.KeyContext, key []byte) error {
 			"declare the columns of each primary key with the types that its source has, then run tridentd migrate --rebuild "+o.rows.Name)
 	case retracted > 1:
 		return index.ErrNotInserted
-	case inserted == 1:
-		c.Output.Put(key, o.buf)
-	case retracted == 1:
-		c.Output.Delete(key)
+	case inserted+retracted == 0:
+		return nil
 	}
-	return nil
+	var old, row []byte
+	if inserted == 1 {
+		row = o.buf
+	}
+	if retracted == 1 && len(o.indexes) > 0 {
+		stored, exists, err := c.Output.Get(key)
+		if !exists {
+			return cmp.Or(err, error(index.ErrNotInserted))
+		}
+		old = stored
+	}
+	return o.write(c, key, old, row)
 }
 
 var errSameKey = errors.New("two rows have this key, because the declared type of a primary key makes different values equal")

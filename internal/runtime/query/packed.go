@@ -14,7 +14,7 @@ import (
 )
 
 // packing matches the names of the states that may store many keys in one row, or one key in many (docs/internals/format.md).
-var packing = regexp.MustCompile(`\.(open|index|join(\.\d+)?)$`)
+var packing = regexp.MustCompile(`\.(open|index|join(\.\d+)?)$|^index\.[0-9a-f]{16}$`)
 
 // CheckListable fails if a state stores keys together or has rows of an index, so that its rows would not show which keys it has.
 func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {

@@ -61,9 +61,7 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	add := func(t Table) {
 		if name := t.Schema.Name; !seen[name] {
 			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]
-			t.Indexes = slices.DeleteFunc(slices.Clone(a.plan.Indexes[name]), func(x plan.Index) bool {
-				return !slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == x.State })
-			})
+			t.Indexes = a.usableIndexes(name, stored)
 			all, seen[name] = append(all, &t), true
 		}
 	}
@@ -79,6 +77,18 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 		}
 	}
 	return all, err
+}
+
+// usableIndexes returns the indexes of a view that are among the stored states. It returns none if another plan has
+// written the store, because that may have left them behind.
+func (a *Answers) usableIndexes(view string, stored []state.Schema) []plan.Index {
+	all := a.plan.Indexes[view]
+	if len(all) == 0 || a.Unchanged != nil && a.Unchanged() != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(x plan.Index) bool {
+		return !slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == x.State })
+	})
 }
 
 // Table returns a stream of the plan, or a state of the snapshot. The error for an unknown name lists the others.

@@ -118,17 +118,22 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 	return true
 }
 
-// noteIndex remembers a unique index, which a later statement may turn into the primary key.
-func (r *reader) noteIndex(s *ast.IndexStmt) {
+// noteIndex skips an index on a table. It remembers a unique one, which a later statement may turn into the primary key.
+func (r *reader) noteIndex(s *ast.IndexStmt) (onTable bool) {
 	t := r.findTable(s.Relation)
-	if t == nil || !s.Unique {
-		return
+	if t == nil {
+		return false
+	}
+	r.Skipped[skippedIndexes]++
+	if !s.Unique {
+		return true
 	}
 	var columns []string
 	for _, n := range s.IndexParams {
 		columns = append(columns, n.GetIndexElem().GetName())
 	}
 	t.indexes[s.Idxname] = columns
+	return true
 }
 
 func (r *reader) rename(s *ast.RenameStmt) (applied bool) {

@@ -24,6 +24,7 @@ type File struct {
 	Tables   []*Table
 	Views    []*Query // the materialized ones
 	Sinks    []*Query
+	Indexes  []*Index
 	// Declarations lets ad hoc queries read the plain views.
 	Declarations sqlquery.Declarations
 	// Errors are the mistakes of all statements. The rest of the file is incomplete if there are any.
@@ -136,7 +137,7 @@ func (r *reader) definition(n *ast.Node) (done bool) {
 	case *ast.Node_DropStmt:
 		return r.drop(s.DropStmt)
 	case *ast.Node_IndexStmt:
-		r.noteIndex(s.IndexStmt)
+		return r.noteIndex(s.IndexStmt)
 	case *ast.Node_InsertStmt:
 		if t := r.findTable(s.InsertStmt.Relation); t != nil && !r.isData(s.InsertStmt) {
 			t.sink = true
@@ -173,6 +174,11 @@ func (r *reader) statement(n *ast.Node, at int) {
 		r.createAs(s.CreateTableAsStmt)
 	case *ast.Node_InsertStmt:
 		r.insert(s.InsertStmt)
+	case *ast.Node_IndexStmt:
+		r.createIndex(s.IndexStmt, at)
+	case *ast.Node_DropStmt:
+		r.dropIndexes(s.DropStmt)
+		r.other(n, at)
 	default:
 		r.other(n, at)
 	}

@@ -75,8 +75,6 @@ func skippedKind(n *ast.Node) string {
 		return skippedSequences
 	case *ast.Node_CommentStmt:
 		return "comments"
-	case *ast.Node_IndexStmt:
-		return skippedIndexes
 	case *ast.Node_CreateFunctionStmt, *ast.Node_AlterFunctionStmt, *ast.Node_DoStmt, *ast.Node_RuleStmt,
 		*ast.Node_CreateTrigStmt, *ast.Node_CreateEventTrigStmt, *ast.Node_AlterEventTrigStmt:
 		return "functions, triggers and rules"

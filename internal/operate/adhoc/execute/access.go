@@ -28,6 +28,8 @@ type equality struct {
 	term    *expr // the condition that it satisfies; nil if the values are those of a join's key
 	key     int   // the index in want.keys, for a join
 	choices []choice
+	// convert, if set, turns those values that are not null into the part's. Its result is null if no row can match.
+	convert func(value.Value, sqlfunc.Type) value.Value
 }
 
 // choice is a value, or a list of them.
@@ -174,18 +176,34 @@ func (m *matcher) matchConditions() {
 	}
 }
 
-// equalityOf prefers a single value to a join's key, and that to a list.
-func (m *matcher) equalityOf(i int) (best equality, ok bool) {
-	if m.parts[i].form == unrounded {
-		return best, false
+// equalityOf returns the values that a part must have. An enum and a char(n) are compared either as they are or by their
+// keys, depending on the other operand.
+func (m *matcher) equalityOf(i int) (equality, bool) {
+	p := &m.parts[i]
+	if p.form == unrounded {
+		return equality{}, false
 	}
+	e, ok := m.equalityWith(i, m.stored(i))
+	switch {
+	case ok || p.typ.IsKey() || !p.typ.IsEqualityKey():
+	case p.form == indexed:
+		e, ok = m.equalityWith(i, m.column(i).X)
+		e.convert = sqlfunc.KeyValue
+	case p.typ.Is(sqlfunc.Char):
+		e, ok = m.equalityWith(i, sqlfunc.Key(m.column(i)))
+		e.convert = sqlfunc.CharWithKey
+	}
+	return e, ok
+}
+
+// equalityWith returns the values of an expression of a part. It prefers a single value to a join's key, and that to a list.
+func (m *matcher) equalityWith(i int, stored *expr) (best equality, ok bool) {
 	for _, term := range m.want.terms {
-		e := equality{term: term, choices: m.choicesOf(i, term)}
+		e := equality{term: term, choices: m.choicesOf(i, stored, term)}
 		if e.choices != nil && (!ok || e.count() < best.count()) {
 			best, ok = e, true
 		}
 	}
-	stored := m.stored(i)
 	key := slices.IndexFunc(m.want.keys, func(c id) bool { return c != 0 && m.same(stored, m.resolve(c)) })
 	if key >= 0 && !best.isSingle() {
 		return equality{key: key}, true
@@ -193,9 +211,8 @@ func (m *matcher) equalityOf(i int) (best equality, ok bool) {
 	return best, ok
 }
 
-// choicesOf returns the values of a part for which a term is true, and nil if it is not such a condition.
-func (m *matcher) choicesOf(i int, term *expr) (all []choice) {
-	stored := m.stored(i)
+// choicesOf returns the values of that expression for which a term is true, and nil if it is not such a condition.
+func (m *matcher) choicesOf(i int, stored, term *expr) (all []choice) {
 	for _, e := range sqlfunc.Disjuncts(term) {
 		op, operand := m.comparison(stored, e)
 		x, array, isAny := sqlfunc.AsAnyEquality(e)

@@ -74,8 +74,7 @@ func (s *spanner) expand(i int, row int32) error {
 	}
 	e, length := &s.equal[i], len(s.key)
 	if e.term == nil {
-		s.key = s.parts[i].appendValue(s.key, s.seek.columns[e.key].Value(int(row)))
-		return s.expand(i+1, row)
+		return s.expandWith(i, s.seek.columns[e.key].Value(int(row)), row)
 	}
 	var one [1]value.Value
 	for k, c := range e.choices {
@@ -84,13 +83,25 @@ func (s *spanner) expand(i int, row int32) error {
 			return err
 		}
 		for _, v := range c.valuesOf(operand, &one) {
-			s.key = s.parts[i].appendValue(s.key[:length], v)
-			if err := s.expand(i+1, row); err != nil {
+			s.key = s.key[:length]
+			if err := s.expandWith(i, v, row); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// expandWith is expand for one value of part i.
+func (s *spanner) expandWith(i int, v value.Value, row int32) error {
+	if convert := s.equal[i].convert; convert != nil && !v.IsNull() {
+		v = convert(v, s.parts[i].typ)
+		if v.IsNull() {
+			return nil
+		}
+	}
+	s.key = s.parts[i].appendValue(s.key, v)
+	return s.expand(i+1, row)
 }
 
 // addSpans adds those of the keys that begin with s.key.

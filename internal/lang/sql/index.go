@@ -1,0 +1,82 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/op/view"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// indexesOf returns the indexes of a query, by name.
+func (s *script) indexesOf(q *query) (all []view.Index) {
+	for _, declared := range s.content.Indexes {
+		if declared.View == q.Query {
+			all = append(all, newIndex(q, declared))
+		}
+	}
+	slices.SortFunc(all, func(a, b view.Index) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// newIndex describes an index of a view. The name of its state is a digest of what it stores, so that it keeps its rows
+// under another name, and never holds rows in another order.
+func newIndex(q *query, declared *sqlfile.Index) view.Index {
+	x := view.Index{Name: declared.Name.Name}
+	stores := fmt.Sprintf("%q", q.Name)
+	for _, c := range declared.Columns {
+		column := q.Bound.Columns[c.Position]
+		bare := sqlfunc.Column(1, column.Name, column.Type, true)
+		output := sqlfunc.Output(bare)
+		indexed := view.IndexColumn{
+			IndexColumn: plan.IndexColumn{Name: column.Name, Descending: c.Descending, NullsFirst: c.NullsFirst},
+			Position:    c.Position, Stored: output.Type.Type,
+		}
+		if output.Op != scalar.Column || !column.Type.IsKey() {
+			column.Stored = indexed.Stored
+			indexed.Key = sqlfunc.Key(sqlfunc.Value{X: sqlquery.Converted(column, 1), Type: column.Type})
+		}
+		x.Columns = append(x.Columns, indexed)
+		stores += fmt.Sprintf(", %d %s %t %t", c.Position, column.Type, c.Descending, c.NullsFirst)
+	}
+	x.State = fmt.Sprintf("index.%016x", xxhash.Sum64String(stores))
+	return x
+}
+
+// addIndexes adds the indexes to a physical plan, and returns a line for each.
+func (s *script) addIndexes(pl *plan.Plan) (lines []string) {
+	pl.Indexes = map[string][]plan.Index{}
+	for _, q := range s.queries {
+		all := s.indexesOf(q)
+		if len(all) > 0 {
+			view.AddIndexes(pl, q.Name, all)
+		}
+		for _, x := range pl.Indexes[q.Name] {
+			lines = append(lines, fmt.Sprintf("index %s on %s (%s): state %s", x.Name, q.Name, x.ColumnsText(), x.State))
+		}
+	}
+	return lines
+}
+
+// defineIndexes adds the states of the indexes to a definition.
+func (s *script) defineIndexes(d *plan.Definition) {
+	for _, q := range s.queries {
+		for _, x := range s.indexesOf(q) {
+			if slices.ContainsFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == x.State }) {
+				continue
+			}
+			def := plan.StateDefinition{Schema: x.Schema(), IndexOf: q.Name}
+			for _, w := range q.paths {
+				def.Paths = append(def.Paths, plan.Path{Source: w.Source, Steps: []string{x.State}})
+			}
+			d.States = append(d.States, def)
+		}
+	}
+}
