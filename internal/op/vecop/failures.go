@@ -164,10 +164,13 @@ func (s *stage) describe(to *stages.Operator, record int32) failing.Row {
 	read, key := s.readFor(to), s.records[record].Key
 	content := vec.AppendRow([]byte(s.exchange.Name), read.columns, int(record))
 	row := failing.Row{ID: failing.AppendID(nil, key, content)}
-	if _, table := s.exchange.Node.(*rel.Latest); table {
-		row.Where = "table " + s.exchange.State.Name + ", key " + value.KeyText(key)
-	} else {
+	switch table, isTable := s.exchange.Node.(*rel.Latest); {
+	case !isTable:
 		row.Where = read.describe(key, int(record))
+	case table.Duplicates: // its key is a hash
+		row.Where = strings.TrimSuffix("table "+table.State.Name+", "+read.describe(nil, int(record)), ", ")
+	default:
+		row.Where = "table " + table.State.Name + ", key " + value.KeyText(key)
 	}
 	return row
 }

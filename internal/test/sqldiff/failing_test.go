@@ -109,6 +109,9 @@ var failingQueries = []string{
 	"SELECT id, 12 / (extract(second FROM at AT TIME ZONE 'Europe/Oslo')::integer + id - 22) AS r FROM a",
 	"SELECT extract(hour FROM at AT TIME ZONE 'Europe/Oslo')::integer AS h, sum(12 / (x + id - 3)) AS r FROM a GROUP BY 1",
 	"SELECT count(*) AS n, sum(r) AS total FROM v5 WHERE r IS NOT NULL",
+	// A comparison with a moving bound fails in the rows, and in the bound.
+	"SELECT id FROM a WHERE 12 / (x + id - 3) > (SELECT count(*) FROM c)",
+	"SELECT n FROM (VALUES (1), (5)) v(n) WHERE n > (SELECT 12 / (count(*) % 3) FROM c)",
 }
 
 func failingViews() (all []view) {
