@@ -47,6 +47,9 @@ type Migration struct {
 // leaves the store either unchanged or migrated. If a change still needs a decision, the error has the code
 // batch.CodePlanChanged and names the options that would settle it.
 //
+// For a pipeline in SQL, empty options fill the views that are new or changed, and delete the removed ones that can be
+// computed from its tables. That loses nothing, so it creates no savepoint.
+//
 // If the pipeline has an engine.WithMigration that the store has not applied, its decisions are added to o.
 func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error) {
 	var m migrate.Result

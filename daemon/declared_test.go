@@ -98,13 +98,12 @@ func TestTheCommandAndTheDeclarationOfPlanChangedWork(t *testing.T) {
 			"--rename source:in=events --rename counts=rows --rebuild sums",
 			[]string{"rows", "sums"},
 		},
-		"a changed and a new view": {
+		"a wider column and a new view": {
 			changingSQL,
-			[]string{"AS total FROM t;", "AS total FROM t WHERE v > 2; CREATE MATERIALIZED VIEW big AS SELECT k FROM t WHERE v > 4;"},
-			"--rebuild sums --backfill big",
-			[]string{"sums", "big"},
+			[]string{"v bigint", "v numeric", "AS total FROM t;", "AS total FROM t; CREATE MATERIALIZED VIEW big AS SELECT k FROM t WHERE v > 4;"},
+			"--accept --rebuild sums --backfill big",
+			[]string{"t", "sums", "big"},
 		},
-		"a renamed view": {changingSQL, []string{"VIEW sums", "VIEW total"}, "--rename sums=total", []string{"total"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -117,7 +116,7 @@ func TestTheCommandAndTheDeclarationOfPlanChangedWork(t *testing.T) {
 			fresh.run(0)
 
 			stop := j.haltsWith(batch.CodePlanChanged).says(j.file + " " + c.flags + " --data")
-			if n := strings.Count(stop.line, "`tridentd "); n != 1 {
+			if n := strings.Count(stop.line, "`tridentd migrate "); n != 1 {
 				t.Errorf("%d commands in the advice: %s", n, stop.line)
 			}
 			stop.follow("migrate")

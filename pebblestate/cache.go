@@ -170,3 +170,17 @@ func (c *cache) forget() {
 		s.mu.Unlock()
 	}
 }
+
+// release gives up the share of the budget that the cache of a dropped state has.
+func (c *cache) release() {
+	c.forget()
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		if s.read {
+			c.budget.readers.Add(-1)
+		}
+		s.read = false
+		s.mu.Unlock()
+	}
+}

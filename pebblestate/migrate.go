@@ -27,11 +27,33 @@ type Migration struct {
 	Schemas []state.Schema
 	// Positions replace those of their partitions, by the new names of their sources.
 	Positions []txstate.SavedPosition
+	// Filled lists the states that have only the rows that Fill puts, by their new names. Fill may read the old rows from a
+	// snapshot. Rows that it puts in the order of Snapshot.ScanShard are the cheapest to write.
+	Filled []state.Schema
+	Fill   func(PutWrite) error
+	// Writes change a few rows of states that exist and are not filled, by their new names.
+	Writes map[string][]state.Write
 }
 
 // Migrate applies m. Anything to drop or rename that does not exist is skipped. It panics if the txid of m.Entry does
 // not follow the last committed one, and must not be called while batches are recorded or in flight.
+//
+// The rows of Fill are written first, in pieces that no reader sees. After an error or a crash, the store has either all
+// of the migration or nothing but such rows, which DiscardStaged removes.
 func (db *DB) Migrate(ctx context.Context, m Migration) error {
+	if p := db.Placement(); p.Seeded {
+		return p.refuse("migrate", "it cannot be migrated")
+	}
+	s := new(staging)
+	if len(m.Filled) > 0 {
+		var err error
+		if s, err = stage(ctx, db, m.Filled, m.Fill); err != nil {
+			return err
+		}
+		if err := s.flush(); err != nil {
+			return err
+		}
+	}
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	if want := db.rec.committed.txid + 1; m.Entry.Txid != want || len(db.rec.recorded) > 0 {
@@ -44,12 +66,15 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if current == nil {
 		return ErrClosed
 	}
-	if current.placement.Seeded {
-		return current.placement.refuse("migrate", "it cannot be migrated")
-	}
 	w := newWriter(db, m.Entry.Txid, 0)
 	states, err := w.migrateStates(&m, current.states)
 	if err != nil {
+		return err
+	}
+	if err := s.name(w.b, states); err != nil {
+		return err
+	}
+	if err := w.migrateRows(m.Writes, states); err != nil {
 		return err
 	}
 	if err := w.migratePositions(ctx, m.Sources, current); err != nil {
@@ -70,7 +95,39 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if err := w.putPlan(&m.Plan); err != nil {
 		return err
 	}
-	return commitWrite(db, &write{b: w.b, committed: last, states: states})
+	if err := commitWrite(db, &write{b: w.b, committed: last, states: states}); err != nil {
+		return err
+	}
+	releaseCaches(current.states, states)
+	return nil
+}
+
+// migrateRows applies Migration.Writes. Their states get new caches, which is simpler than updating those.
+func (w *writer) migrateRows(writes map[string][]state.Write, states map[string]*table) error {
+	for _, name := range slices.Sorted(maps.Keys(writes)) {
+		t := states[name]
+		t.cache = newCache(&w.db.rec.budget, w.shards)
+		for _, write := range writes[name] {
+			w.key = t.appendKey(w.key[:0], write.Key, w.shards)
+			if err := addWrite(w.b, w.key, write); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// releaseCaches returns the memory of the caches that are no longer used to their budget.
+func releaseCaches(before, after map[string]*table) {
+	used := map[*cache]bool{}
+	for _, t := range after { // order: a set
+		used[t.cache] = true
+	}
+	for _, t := range before { // order: each by itself
+		if !used[t.cache] {
+			t.cache.release()
+		}
+	}
 }
 
 // migrateStates drops, renames and redefines, and returns the states as they are then.

@@ -310,25 +310,34 @@ type StateDigest struct {
 func (s *Snapshot) StateDigests(ctx context.Context) ([]StateDigest, error) {
 	var all []StateDigest
 	for _, name := range slices.Sorted(maps.Keys(s.v.states)) {
-		h := xxhash.New()
-		d := StateDigest{State: name}
-		var lead []byte
-		for row, err := range s.Scan(ctx, name, nil, nil) {
-			if err != nil {
-				return nil, err
-			}
-			lead = enc.AppendUvarint(enc.AppendUvarint(lead[:0], uint64(len(row.Key))), uint64(len(row.Value)))
-			h.Write(lead)
-			h.Write(row.Key)
-			h.Write(row.Value)
-			d.Rows++
+		d, err := s.StateDigest(ctx, name)
+		if err != nil {
+			return nil, err
 		}
 		if d.Rows > 0 {
-			d.Digest = h.Sum64()
 			all = append(all, d)
 		}
 	}
 	return all, nil
+}
+
+// StateDigest is StateDigests for one state.
+func (s *Snapshot) StateDigest(ctx context.Context, name string) (StateDigest, error) {
+	h := xxhash.New()
+	d := StateDigest{State: name}
+	var lead []byte
+	for row, err := range s.Scan(ctx, name, nil, nil) {
+		if err != nil {
+			return d, err
+		}
+		lead = enc.AppendUvarint(enc.AppendUvarint(lead[:0], uint64(len(row.Key))), uint64(len(row.Value)))
+		h.Write(lead)
+		h.Write(row.Key)
+		h.Write(row.Value)
+		d.Rows++
+	}
+	d.Digest = h.Sum64()
+	return d, nil
 }
 
 // Digest folds StateDigests into one.

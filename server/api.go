@@ -86,6 +86,9 @@ func (s *Server) currentStatus(ctx context.Context) Status {
 	if s.postgres != nil {
 		st.Postgres = new(s.postgres.Status())
 	}
+	if r, ok := s.backend.(Reloader); ok { // probes do without it, because it reads the disk
+		st.File = r.File()
+	}
 	if st.InFlight == nil {
 		st.InFlight = []InFlight{}
 	}

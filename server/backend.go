@@ -79,6 +79,8 @@ type Status struct {
 	Stopping bool `json:"stopping"`
 	// Paused means that an operator keeps new batches from beginning.
 	Paused bool `json:"paused"`
+	// File is nil unless the pipeline was read from a file.
+	File *FileStatus `json:"file,omitempty"`
 
 	Epoch       batch.Epoch `json:"epoch"`
 	Committed   batch.Txid  `json:"committed_txid"`

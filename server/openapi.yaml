@@ -460,6 +460,27 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/reload:
+    post:
+      summary: Read the pipeline's file again, and wait until the new version runs
+      description: >-
+        Takes no body. After an error the previous version keeps running: 400 for a mistake in the file or a change that
+        needs a restart, 409 for a change that needs a decision or a view that fails on a row. The reload continues if
+        the client disconnects.
+      x-role: operator
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [txid, changes]
+                properties:
+                  txid: {type: integer, description: Of the change's ledger entry; 0 if it needed none}
+                  changes: {type: array, items: {type: string}}
+                  stalled: {$ref: "#/components/schemas/Error"}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/stop:
     post:
       summary: Start a graceful shutdown
@@ -544,6 +565,15 @@ components:
         reasons: {type: array, items: {type: string}, description: Why it is not ready}
         stopping: {type: boolean}
         paused: {type: boolean, description: The pause is complete once in_flight is empty}
+        file:
+          description: Absent unless the pipeline was read from a file
+          type: object
+          required: [path, differs]
+          properties:
+            path: {type: string}
+            differs: {type: boolean, description: It has been edited since the running version was read from it}
+            reloading: {type: string, description: The current step of a reload in progress}
+            error: {$ref: "#/components/schemas/Error"}
         epoch: {type: integer}
         committed_txid: {type: integer}
         committed_at: {type: string, format: date-time}

@@ -38,6 +38,7 @@ type costs struct {
 	download cost // streams from the store at the client's pace
 	sql      cost // most of these wait: the backend computes only a few at once
 	save     cost
+	reload   cost // these take turns in the backend
 	streams  chan struct{}
 }
 
@@ -50,6 +51,7 @@ func newCosts() costs {
 		download: cost{limit: 30 * time.Minute, slots: make(chan struct{}, 16)},
 		sql:      cost{limit: 2 * maxCallTimeout, slots: make(chan struct{}, 16), store: true},
 		save:     cost{limit: time.Hour, slots: make(chan struct{}, 1), store: true},
+		reload:   cost{limit: 24 * time.Hour, slots: make(chan struct{}, 16)},
 		streams:  make(chan struct{}, 64),
 	}
 }

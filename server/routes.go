@@ -77,6 +77,7 @@ func (s *Server) routes() []route {
 		{"POST /api/v1/savepoints", RoleOperator, answer(s, c.save, createSavepoint)},
 		{"POST /api/v1/pause", RoleOperator, needs(s, s.pause)},
 		{"POST /api/v1/resume", RoleOperator, needs(s, s.resume)},
+		{"POST /api/v1/reload", RoleOperator, answer(s, c.reload, reload)},
 		{"POST /api/v1/stop", RoleOperator, s.stop},
 		{"POST /api/v1/checkpoint", roleSocket, needs(s, s.checkpoint)},
 	}
@@ -104,7 +105,7 @@ func (s *Server) hasLeftDirectory() bool {
 
 func readsStore(path string) bool {
 	route, ok := strings.CutPrefix(path, "/api/v1/")
-	return ok && !slices.Contains([]string{"status", "events", "history", "operators", "pause", "resume", "stop"}, route)
+	return ok && !slices.Contains([]string{"status", "events", "history", "operators", "pause", "resume", "reload", "stop"}, route)
 }
 
 func (s *Server) handler(socket bool) http.Handler {

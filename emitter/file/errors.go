@@ -106,7 +106,7 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 		if ch.revised {
 			advice += misreadAdvice
 		}
-		return permanent(batch.CodeFileChanged, err, advice)
+		return permanent(batch.CodeFileChanged, err, advice+remedy.OrStartOver)
 	}
 	if isDamage(err) {
 		switch {

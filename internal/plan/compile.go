@@ -134,4 +134,7 @@ type Deriver interface {
 	States(names []string) *Plan
 	// Copies returns a plan that computes the named copies with the steps of an earlier Plan.Logical.
 	Copies(logical json.RawMessage, names []string) (*Plan, error)
+	// Inputs returns the states from which an earlier Plan.Logical computes the named ones. ok is false if they need the
+	// sources, or if this build cannot read that plan.
+	Inputs(logical json.RawMessage, names []string) (inputs []string, ok bool)
 }

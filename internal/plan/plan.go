@@ -85,5 +85,8 @@ type Computation struct {
 	Logical json.RawMessage
 }
 
+// IsSQL reports whether the pipeline is written in SQL.
+func (p *Plan) IsSQL() bool { return len(p.SQLColumns) > 0 }
+
 // Sum returns the hash of Text, by which the store and the ledger identify the plan.
 func (p *Plan) Sum() uint64 { return xxhash.Sum64String(p.Text) }

@@ -32,6 +32,11 @@ type RunSettings struct {
 
 	// Migration is the migration that the pipeline declares, or nil.
 	Migration *Migration
+	// AutoMigration makes a start of a pipeline in SQL apply the changes that need no decision, as a reload does.
+	AutoMigration bool
+	// Declared has a digest of the value of each setting in a pipeline file, by its path, such as "ledger.kafka" or
+	// "sources.orders". A reload compares them. It is nil for a pipeline in Go.
+	Declared map[string]uint64
 	// SpellMigration formats a migration as a declaration in the pipeline's language, for error messages. It may be
 	// nil.
 	SpellMigration func(*Migration) string

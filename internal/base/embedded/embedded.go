@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 type commandKey struct{}
@@ -81,6 +82,7 @@ var mention = regexp.MustCompile("(\\b(?:run|with) )?" +
 
 // Text rewrites the commands and flags in a message.
 func Text(text string) string {
+	text = strings.ReplaceAll(text, "run "+remedy.StartOverCommand, "move the data directory away and run `tridentd run FILE --fresh`")
 	return mention.ReplaceAllStringFunc(text, func(found string) string {
 		if strings.HasPrefix(found, "--") {
 			return cmp.Or(Fields[found], found)

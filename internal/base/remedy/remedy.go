@@ -16,6 +16,10 @@ const (
 	// StartOver is the last resort for a store that cannot continue.
 	StartOver = "move the data directory away and recompute from what the sources still hold with " +
 		"`tridentd run FILE --fresh`"
+	// StartOverCommand discards a pipeline's results, and computes them again from what the sources still hold.
+	StartOverCommand = "`tridentd run FILE --start-over`"
+	// OrStartOver ends a remedy for a user who does not need the stored results.
+	OrStartOver = "; to discard the stored results and start over, run " + StartOverCommand
 	// Restore is the remedy for a corrupt store.
 	Restore = "restore a savepoint with `tridentd savepoint restore FILE NAME --replace`; without one, " + StartOver
 	// FindStore is the remedy for a data directory that is empty, or older than what the pipeline has written elsewhere.

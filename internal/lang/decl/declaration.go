@@ -33,6 +33,8 @@ type Declaration struct {
 	Savepoints plan.Savepoints
 	Migration  *plan.Migration
 	Cluster    *setting.Node
+	// AutoMigration is the setting migration.auto, or nil.
+	AutoMigration *setting.Node
 
 	// Connect sets these.
 	Keeper  *connect.Keeper     // nil: there is no ZooKeeper
@@ -117,6 +119,7 @@ func (b *reader) readSettings(root *setting.Node) {
 	}
 	d.Savepoints = savepointsOf(root.Get("savepoints"))
 	d.Migration = b.migration(root.Get("migration"))
+	d.AutoMigration = root.Get("migration").Get("auto")
 }
 
 // SortByName sorts what is declared by name, so that the order of the file decides nothing in a plan.

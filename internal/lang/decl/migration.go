@@ -17,8 +17,14 @@ func migrationField() *setting.Field {
 			"once.",
 		Fields: []*setting.Field{
 			{
-				Name: "name", Kind: setting.Name, Required: true,
-				Doc: "Identifies the change. A store applies each name once, so give each change a new one.",
+				Name: "auto", Kind: setting.Bool, Default: "false",
+				Doc: "In SQL, makes each start fill the views that are new or changed and delete the removed ones, as a " +
+					"reload does.",
+			},
+			{
+				Name: "name", Kind: setting.Name, Default: "none",
+				Doc: "Identifies the change, and is required for the settings below. A store applies each name once, so " +
+					"give each change a new one.",
 			},
 			names("rebuild", "Existing states to recompute with this version, or `all`."),
 			names("backfill", "New states to fill from the input that has been read so far."),
@@ -40,8 +46,11 @@ func migrationField() *setting.Field {
 
 // migration returns nil if the file declares none.
 func (b *reader) migration(n *setting.Node) *plan.Migration {
-	if n == nil {
+	if n == nil || n.Has("auto") && len(n.Keys) == 1 {
 		return nil
+	}
+	if !n.Has("name") {
+		b.Add(n.KeyAt, "give the change a name, which the store records", "migration needs name")
 	}
 	yes := func(name string) bool { return n.Get(name) != nil && n.Get(name).Bool }
 	m := &plan.Migration{

@@ -34,6 +34,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	d := p.Decl
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory = d.Name, d.Limits, d.Ledger, d.Memory
 	pl.Savepoints, pl.Migration = saves, d.Migration
+	pl.AutoMigration, pl.Declared = d.AutoMigration != nil && d.AutoMigration.Bool, d.Digests()
 	pl.Text, pl.Definition, pl.Lines = p.text(computed), p.definition(computed), p.lines(computed)
 	pl.Coordination, pl.DeadLetters, pl.Report = p.planCoordination(), p.planDead(), p.Binder.Report
 	if d.Journal != nil {

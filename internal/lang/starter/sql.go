@@ -81,6 +81,8 @@ func (p *Pipeline) SQL() []byte {
 		t.line("--   %s", command)
 	}
 	t.line("SET pipeline = '%s';\n", p.Name)
+	t.line("-- A start fills the views that you have added or changed. So does each save, under run --watch.")
+	t.line("SET migration.auto = true;\n")
 	t.line("-- If a query fails on a row that can change, only its view fails, until the row is corrected. Any other record")
 	t.line("-- that does not fit stops the run. With 'skip', both are kept in the state _rejected instead.")
 	t.line("SET on_bad_record = 'fail_view';\n")

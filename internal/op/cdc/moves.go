@@ -60,6 +60,10 @@ func loadHalf(read readNode, id nodeID) (*half, error) {
 	if !ok {
 		return nil, err
 	}
+	return readHalf(b)
+}
+
+func readHalf(b []byte) (*half, error) {
 	r := enc.NewReader(b)
 	h := &half{r.Varint(), r.Nullable(), enc.ReadList(r, (*enc.Reader).Varint)}
 	return h, r.Done()

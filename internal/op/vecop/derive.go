@@ -25,12 +25,8 @@ type Deriver struct {
 // States implements plan.Deriver.
 func (v Deriver) States(states []string) *plan.Plan {
 	g, c := stages.Cut(v.Logical), compiler{catalog: v.Catalog, tables: v.Logical.Tables}
-	d, ok := g.Derive(states)
-	covered := 0
-	for _, x := range d.Computed {
-		covered += len(stored.Of(x).All())
-	}
-	if !ok || covered != len(states) { // every state must belong to a computed operator
+	d, ok := derive(g, states)
+	if !ok {
 		return nil
 	}
 	p, all := c.derivation(g, &d)
@@ -41,6 +37,29 @@ func (v Deriver) States(states []string) *plan.Plan {
 		}
 	}
 	return p
+}
+
+// derive is Graph.Derive, on the condition that each of the states belongs to a computed operator.
+func derive(g *stages.Graph, states []string) (stages.Derivation, bool) {
+	d, ok := g.Derive(states)
+	covered := 0
+	for _, x := range d.Computed {
+		covered += len(stored.Of(x).All())
+	}
+	return d, ok && covered == len(states)
+}
+
+// Inputs implements plan.Deriver.
+func (v Deriver) Inputs(encoded json.RawMessage, states []string) (inputs []string, ok bool) {
+	logical, err := rel.Unmarshal(encoded, v.Functions)
+	if err != nil {
+		return nil, false
+	}
+	d, ok := derive(stages.Cut(logical), states)
+	for _, x := range d.Stored {
+		inputs = append(inputs, x.State.Name)
+	}
+	return inputs, ok
 }
 
 // Copies implements plan.Deriver.

@@ -7,15 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/console"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
@@ -25,20 +25,17 @@ import (
 
 // Backend adapts a running pipeline to the server.
 type Backend struct {
-	h       *engine.Handle
-	target  *datadir.Target
-	replays *datadir.Target // the same pipeline, with less memory
-	answers *query.Answers
-	queries *datadir.Queries
-	sql     query.SQL
-	stop    func()
+	h    *engine.Handle
+	stop func()
+	file *File        // nil unless the pipeline was read from one
+	log  hclog.Logger // of reloads; set with file
 
+	versions  versions
 	freshness *run.Freshness
-
-	sampler  *sampler
-	sizes    sizes
-	verifier verifier
-	culprit  atomic.Pointer[server.Record] // the record that has stopped the run, once Hold has read it
+	sampler   *sampler
+	sizes     sizes
+	verifier  verifier
+	culprit   atomic.Pointer[server.Record] // the record that has stopped the run, once Hold has read it
 }
 
 var _ interface {
@@ -53,24 +50,12 @@ var _ interface {
 	server.Auditor
 	server.Operator
 	server.Verifier
+	server.Reloader
 } = (*Backend)(nil)
-
-// replayShare divides the run's memory limit for a replay in the same process.
-const replayShare = 8
 
 // New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
 func New(h *engine.Handle, stop func()) *Backend {
-	pl := run.PlanOf(h.Supervisor())
-	target := datadir.Target{Plan: pl, Root: filepath.Dir(h.Dir()), Dir: h.Dir(), Live: ownStore{h}}
-	small, replays := *pl, target
-	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
-	replays.Plan, replays.MemoryLimit = &small, small.Memory
-	queries := datadir.NewQueries(pl)
-	b := &Backend{
-		h: h, target: &target, replays: &replays, answers: queries.Answers(), queries: queries, sql: newSQL(h, queries.Answers()),
-		stop: stop, sampler: startSampler(h),
-	}
-	b.freshness = run.NewFreshness(h.Supervisor())
+	b := &Backend{h: h, stop: stop, sampler: startSampler(h), freshness: run.NewFreshness(h.Supervisor())}
 	run.ServeReports(h.Supervisor(), b.report)
 	return b
 }
@@ -153,14 +138,18 @@ func (b *Backend) States(context.Context) ([]state.Schema, error) {
 
 // Query implements server.Backend.
 func (b *Backend) Query(ctx context.Context, name string, keys []string, w server.RowWriter) error {
-	snap, err := b.h.Snapshot()
+	v, snap, err := b.read()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
-	t, err := b.answers.Table(snap, name)
+	warning := b.File().Warning()
+	t, err := v.answers.Table(snap, name)
 	if err != nil {
-		return server.NotFound(err)
+		return server.NotFound(withWarning(err, warning))
+	}
+	if warning != "" {
+		query.Warn(w, warning)
 	}
 	return t.Write(ctx, keys, w)
 }
@@ -179,22 +168,31 @@ func (b *Backend) Ledger(ctx context.Context, from, to batch.Txid, emit func(*tx
 }
 
 // Queries implements server.Answering.
-func (b *Backend) Queries() []server.QueryInfo { return b.queries.List() }
+func (b *Backend) Queries() []server.QueryInfo { return b.current().queries.List() }
 
 // Call implements server.Answering.
 func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWriter) error {
-	call, err := b.queries.Prepare(c)
+	prepared := b.current()
+	call, err := prepared.queries.Prepare(c)
 	if err != nil {
 		return err
 	}
 	if err := b.h.WaitFor(ctx, c.AtLeast); err != nil {
 		return fmt.Errorf("query %s: waiting for txid %d: %w", c.Name, c.AtLeast, err)
 	}
-	snap, err := b.h.Snapshot()
+	v, snap, err := b.read()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
+	if v != prepared {
+		if call, err = v.queries.Prepare(c); err != nil {
+			return err
+		}
+	}
+	if warning := b.File().Warning(); warning != "" {
+		query.Warn(w, warning)
+	}
 	return call.Answer(ctx, snap, b.h.Entries, w)
 }
 

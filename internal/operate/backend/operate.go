@@ -32,7 +32,7 @@ func (b *Backend) StandingBy() bool { return b.h.Supervisor().StandingBy() }
 
 // Savepoints implements server.Operator.
 func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {
-	place, err := b.target.Savepoints(ctx, "")
+	place, err := b.current().target.Savepoints(ctx, "")
 	if err != nil {
 		return server.Savepoints{}, err
 	}
@@ -50,12 +50,12 @@ func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {
 
 // CreateSavepoint implements server.Operator.
 func (b *Backend) CreateSavepoint(ctx context.Context, name string) (server.Savepoint, error) {
-	place, err := b.target.Savepoints(ctx, "")
+	place, err := b.current().target.Savepoints(ctx, "")
 	if err != nil {
 		return server.Savepoint{}, err
 	}
 	defer place.Close() //nolint:errcheck // every write has been acknowledged
-	info, err := datadir.CreateSavepoint(ctx, b.target, place, name)
+	info, err := datadir.CreateSavepoint(ctx, b.current().target, place, name)
 	return savepointOf(&info), forClient(err)
 }
 
@@ -103,7 +103,7 @@ func (b *Backend) StartVerifying() server.Verification {
 	}
 	running.Go(func() {
 		defer cancel()
-		v.run(ctx, *b.replays)
+		v.run(ctx, *b.current().replays)
 	})
 	return v.latest
 }

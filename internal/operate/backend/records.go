@@ -38,7 +38,7 @@ func (b *Backend) Records(
 	}
 	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	sources := openSources{plan: b.target.Plan, store: b.h.Snapshot, open: map[string]emitter.Emitter{}}
+	sources := openSources{plan: b.current().target.Plan, store: b.h.Snapshot, open: map[string]emitter.Emitter{}}
 	defer sources.close(ctx)
 	bytes := 0
 	full := func() bool {
@@ -108,7 +108,7 @@ func (b *Backend) Rejected(
 ) (server.RejectedRows, error) {
 	out := server.RejectedRows{Rows: []server.RejectedRow{}}
 	sel := server.Selection{State: compute.RejectedState, Cursor: cursor}
-	err := b.withView(ctx, b.findStored, sel, func(v view) (err error) {
+	err := b.withView(ctx, (*version).findStored, sel, func(v view) (err error) {
 		out.Txid = v.table.Txid()
 		out.Next, err = v.page(ctx, limit, func(_ []byte, row []value.Value) int {
 			r := rejectedRow(row)
@@ -146,7 +146,7 @@ func rejectedRow(row []value.Value) server.RejectedRow {
 
 // DeadLetters implements server.Auditor.
 func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (server.DeadLetters, error) {
-	dead := b.target.Plan.DeadLetters
+	dead := b.current().target.Plan.DeadLetters
 	out := server.DeadLetters{Configured: dead != nil, Rows: []server.RejectedRow{}}
 	if dead == nil {
 		return out, nil

@@ -6,19 +6,11 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // This file has what the sessions of PostgreSQL's clients need: see pgserve.Pipeline.
-
-// ReadSQL returns the last committed state, and the engine that queries it. The caller closes the snapshot.
-func (b *Backend) ReadSQL() (query.SQL, *pebblestate.Snapshot, error) {
-	snap, err := b.h.Snapshot()
-	return b.sql, snap, err
-}
 
 // MemoryLimit returns that of the run, in bytes.
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
@@ -30,12 +31,9 @@ func newSQL(h *engine.Handle, answers *query.Answers) query.SQL {
 	return query.NewSQL(answers, o)
 }
 
-// SQLEngine returns what runs the ad hoc queries of the pipeline.
-func (b *Backend) SQLEngine() query.SQL { return b.sql }
-
 // Streams implements server.Computing.
 func (b *Backend) Streams() (all []state.Schema) {
-	for _, s := range b.answers.Streams() {
+	for _, s := range b.current().answers.Streams() {
 		if s.Unreadable == nil {
 			all = append(all, s.Schema)
 		}
@@ -58,5 +56,25 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 		}
 		timeout = max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
 	}
-	return b.sql.Answer(ctx, query.SQLRequest{Text: q.Text, Snapshot: b.h.Snapshot, Timeout: timeout, MaxRows: q.MaxRows}, w)
+	sql, snap, err := b.ReadSQL()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	warning := b.File().Warning()
+	if warning != "" {
+		query.Warn(w, warning)
+	}
+	taken := func() (*pebblestate.Snapshot, error) { return snap, nil }
+	return withWarning(sql.Answer(ctx, query.SQLRequest{Text: q.Text, Snapshot: taken, Timeout: timeout, MaxRows: q.MaxRows}, w), warning)
+}
+
+// ReadSQL returns a snapshot as of the last commit, and what runs queries over the version of the pipeline that its states
+// belong to. The caller closes the snapshot.
+func (b *Backend) ReadSQL() (query.SQL, *pebblestate.Snapshot, error) {
+	v, snap, err := b.read()
+	if err != nil {
+		return nil, nil, err
+	}
+	return v.sql, snap, nil
 }

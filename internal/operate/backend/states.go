@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -33,21 +34,21 @@ type view struct {
 }
 
 // find returns a table. Before the first commit, that may be a state which the store does not have yet.
-func (b *Backend) find(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
-	all, err := b.answers.Tables(snap)
+func (v *version) find(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+	all, err := v.answers.Tables(snap)
 	if err != nil {
 		return nil, err
 	}
 	if i := slices.IndexFunc(all, func(t *query.Table) bool { return t.Schema.Name == name }); i >= 0 {
 		return all[i], all[i].Check()
 	}
-	_, err = b.answers.Table(snap, name)
+	_, err = v.answers.Table(snap, name)
 	return nil, server.NotFound(err)
 }
 
 // findStored is find for the requests that need stored rows. For a stream it returns the state of the same name.
-func (b *Backend) findStored(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
-	t, err := b.find(snap, name)
+func (v *version) findStored(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+	t, err := v.find(snap, name)
 	if err != nil || t.Stream == nil {
 		return t, err
 	}
@@ -59,15 +60,15 @@ func (b *Backend) findStored(snap *pebblestate.Snapshot, name string) (*query.Ta
 
 // withView calls f with a selection in the table that find returns for a snapshot.
 func (b *Backend) withView(
-	ctx context.Context, find func(*pebblestate.Snapshot, string) (*query.Table, error), sel server.Selection, f func(view) error,
+	ctx context.Context, find func(*version, *pebblestate.Snapshot, string) (*query.Table, error), sel server.Selection, f func(view) error,
 ) error {
-	snap, err := b.h.Snapshot()
+	current, snap, err := b.read()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
 	var v view
-	if v.table, err = find(snap, sel.State); err != nil {
+	if v.table, err = find(current, snap, sel.State); err != nil {
 		return err
 	}
 	if v.warnings, err = v.table.Warnings(); err != nil {
@@ -130,7 +131,7 @@ func (v view) page(ctx context.Context, limit int, take func(key []byte, row []v
 
 // Page implements server.Browser.
 func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p server.Page, err error) {
-	err = b.withView(ctx, b.find, sel, func(v view) (err error) {
+	err = b.withView(ctx, (*version).find, sel, func(v view) (err error) {
 		p = server.Page{
 			Txid: v.table.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{},
 			Warnings: v.warnings,
@@ -147,7 +148,7 @@ func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p 
 
 // Scan implements server.Browser.
 func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWriter) error {
-	return b.withView(ctx, b.find, sel, func(v view) error {
+	return b.withView(ctx, (*version).find, sel, func(v view) error {
 		query.Warn(w, v.warnings...)
 		if err := w.Begin(v.table.Txid(), query.Columns(v.schema)); err != nil {
 			return err
@@ -170,7 +171,7 @@ func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWr
 // Watch implements server.Browser.
 func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (server.ChangeFeed, error) {
 	feed := &changeFeed{limit: limit}
-	err := b.withView(ctx, b.findStored, sel, func(v view) (err error) {
+	err := b.withView(ctx, (*version).findStored, sel, func(v view) (err error) {
 		o := run.WatchOptions{State: sel.State, MaxBytes: watchBytes}
 		o.From, o.To = v.Bounds()
 		feed.view = v
@@ -187,6 +188,23 @@ type changeFeed struct {
 	view    view
 	watcher *run.Watcher
 	limit   int
+	stored  bool // the store has had the state
+}
+
+// checkColumns ends a feed whose state a reload has removed or has given other columns.
+func (f *changeFeed) checkColumns(snap *pebblestate.Snapshot) error {
+	stored, err := snap.Schemas()
+	if err != nil {
+		return err
+	}
+	was := &f.view.schema
+	i := slices.IndexFunc(stored, func(s state.Schema) bool { return s.Name == was.Name })
+	if i < 0 && !f.stored || i >= 0 && slices.Equal(stored[i].Key, was.Key) && slices.Equal(stored[i].Values, was.Values) {
+		f.stored = i >= 0
+		return nil
+	}
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "watch",
+		fmt.Errorf("a reload has changed or removed %s", was.Name), "request its changes again")
 }
 
 func (f *changeFeed) Close() { f.watcher.Close() }
@@ -197,6 +215,11 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 		return server.Changes{}, err
 	}
 	defer u.Snapshot.Close() //nolint:errcheck // nothing was written; it is closed early because the client may be slow
+	if u.Reset {
+		if err := f.checkColumns(u.Snapshot); err != nil {
+			return server.Changes{}, err
+		}
+	}
 	c := server.Changes{
 		Txid: u.Snapshot.Txid(), Dropped: []server.RowID{}, Deleted: []server.RowID{}, Rows: []server.Row{},
 	}
@@ -236,15 +259,15 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 // Diff implements server.Historian.
 func (b *Backend) Diff(ctx context.Context, name string, from batch.Txid, to *batch.Txid, w server.RowWriter) error {
 	// An unknown state is reported before anything is replayed.
-	err := b.withView(ctx, b.findStored, server.Selection{State: name}, func(view) error { return nil })
+	err := b.withView(ctx, (*version).findStored, server.Selection{State: name}, func(view) error { return nil })
 	if err != nil {
 		return err
 	}
-	return forClient(datadir.Diff(ctx, b.replays, datadir.DiffOptions{State: name, From: from, To: to}, w))
+	return forClient(datadir.Diff(ctx, b.current().replays, datadir.DiffOptions{State: name, From: from, To: to}, w))
 }
 
 // Explain implements server.Historian.
 func (b *Backend) Explain(ctx context.Context, q server.ExplainQuery) (server.Explanation, error) {
-	x, err := datadir.Explain(ctx, b.replays, q)
+	x, err := datadir.Explain(ctx, b.current().replays, q)
 	return x, forClient(err)
 }

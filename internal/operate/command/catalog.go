@@ -26,6 +26,8 @@ type catalog struct {
 	notify    func(text string)                           // for the targets
 	client    *server.Client                              // of the daemon that --server names; nil without it
 
+	// accessed is the target that journaled has prepared for the command; nil before that.
+	accessed *datadir.Target
 	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
 	named, data string
 }
@@ -47,6 +49,9 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 	t, err := datadir.NewTarget(p, cmp.Or(data, os.Getenv("TRIDENTD_DATA_DIR"), filepath.Join(beside, "tridentd-data")))
 	if err != nil {
 		return nil, nil, err
+	}
+	if c.accessed != nil && c.accessed.Pipeline == p && c.accessed.Dir == t.Dir {
+		t = c.accessed
 	}
 	t.Notify = c.notify
 	c.named, c.data = p.Name(), data
@@ -203,6 +208,7 @@ func (c *catalog) journaled(
 		if err != nil {
 			return run() // it reports the error, unless it needs no pipeline
 		}
+		c.accessed = t
 		if dry, _ := cmd.Flags().GetBool("dry-run"); dry {
 			return t.Reading(cmd.Context(), run)
 		}

@@ -103,7 +103,7 @@ func (p Program) root(a *app) *cobra.Command {
 	})
 	root.AddCommand(
 		runCommand(a), validateCommand(a), versionCommand(a),
-		a.remote(statusCommand(a)), a.remote(pauseCommand(a)), a.remote(resumeCommand(a)),
+		a.remote(statusCommand(a)), a.remote(pauseCommand(a)), a.remote(resumeCommand(a)), a.remote(reloadCommand(a)),
 		a.remote(doctorCommand(a), "timeout"),
 		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
 		a.remote(a.reads(queryCommand(a)), "at-txid", "at-time"), a.remote(a.reads(ledgerCommand(a))),

@@ -32,8 +32,9 @@ func migrateCommand(a *app) *cobra.Command {
 		Long: "migrate compares the pipeline with the definition that wrote its store. It renames, drops, rebuilds or backfills\n" +
 			"states, and accepts changed steps upstream of kept states. Compatible changes need no migration: run logs them.\n" +
 			"If the pipeline declares a migration that has not been applied, its decisions are added to those of the flags.\n" +
-			"The pipeline must be stopped. migrate creates a savepoint first, and is atomic even if it is killed.\n" +
-			"--dry-run changes nothing; exit status 3 means that a decision is missing, without which run refuses to start.",
+			"In SQL it needs no flag to fill the views that are new or changed, and to delete the removed ones.\n" +
+			"The pipeline must be stopped. migrate creates a savepoint before it applies a decision, and is atomic even if it is\n" +
+			"killed. --dry-run changes nothing; exit status 3 means that run would refuse to start, or that a decision is missing.",
 		Example: "  tridentd migrate orders.yaml --dry-run\n  tridentd migrate orders.yaml --accept\n" +
 			"  tridentd migrate orders.yaml --rename revenue=revenue_hourly --backfill refunds --drop old_totals",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,7 +85,7 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 		if err != nil {
 			return err
 		}
-		if err := printMigration(c.out, f.format, &m); err != nil || len(m.Open) == 0 {
+		if err := printMigration(c.out, f.format, &m); err != nil || m.Undecided() == nil {
 			return err
 		}
 		return &exitError{exitDifferent, m.Undecided()}

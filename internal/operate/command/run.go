@@ -44,6 +44,9 @@ type Runner struct {
 	yes       bool
 	standby   bool
 	revision  string
+	watch     bool
+	startOver bool
+	follower  *follower // nil unless the pipeline is read from a file
 }
 
 func runCommand(a *app) *cobra.Command {
@@ -53,13 +56,15 @@ func runCommand(a *app) *cobra.Command {
 		Short: "Run a pipeline",
 		Long: "run processes batches until it is stopped. On Ctrl-C or SIGTERM it finishes the batches in flight and exits within\n" +
 			"20 seconds; the next run repeats whatever did not commit. A second signal ends it at once. With --until caught-up\n" +
-			"it exits once every partition has reached the end that it had at the start.\n\n" +
+			"it exits once every partition has reached the end that it had at the start. SIGHUP makes it reload FILE.\n\n" +
 			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
-			"(TRIDENTD_DATA_DIR), and --fresh, --refill and --yes, which must not be repeated by a restart.",
+			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill and --yes, which must not be repeated by a restart.",
 		Example: "  tridentd run flights.yaml --until caught-up",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, end := r.Listen(cmd.Context(), a.err)
 			defer end()
+			r.follower = a.followFile(args, r.watch)
+			defer r.follower.close()
 			t, err := a.target(args, r.data)
 			if err != nil {
 				return err
@@ -69,9 +74,12 @@ func runCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &r.data)
 	r.AddFlags(cmd, "info")
+	cmd.Flags().BoolVar(&r.startOver, "start-over", false,
+		"move the stored results aside, and compute them again from what the sources still hold; implies --fresh")
 	withVariables(cmd, func() {
 		flags := cmd.Flags()
 		flags.StringVar(&r.until, "until", "", "caught-up: exit once every partition has reached its present end")
+		flags.BoolVar(&r.watch, "watch", false, "reload FILE whenever it is saved")
 		flags.BoolVar(&r.drain, "drain", false,
 			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
 		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
@@ -124,6 +132,15 @@ func (r *Runner) Check() error {
 	if r.drain && r.until == "" {
 		return usage.Errorf("--drain needs --until caught-up")
 	}
+	if r.watch && r.follower == nil {
+		return usage.Errorf("--watch needs a pipeline file")
+	}
+	if r.watch && (r.until != "" || r.standby) {
+		return usage.Errorf("--watch cannot be used with --until or --standby, because such a run does not reload")
+	}
+	if r.startOver && r.standby {
+		return usage.Errorf("--start-over cannot be used with --standby: stop all replicas, and start one without it")
+	}
 	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
 		return usage.Errorf("--on-stop %q: expected exit or hold", r.onStop)
 	}
@@ -171,12 +188,21 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	}
 	log := cmp.Or(quiet, r.logger(logs))
 	s.log.Store(&log)
+	if r.startOver {
+		if err := t.Restoring(ctx, func() error { return datadir.StartOver(ctx, t) }); err != nil {
+			return err
+		}
+	}
+	running := make(chan *backend.Backend, 1)
+	if r.follower != nil {
+		go r.follower.follow(ctx, s, running)
+	}
 
 	door := backend.NewDoor(log)
 	starting, started := s.interruptStart(ctx)
 	h, err := engine.Start(starting, t.Pipeline, engine.Options{
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
-		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
+		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,
 		Drain: r.drain, Grace: grace,
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
@@ -194,6 +220,10 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	s.passOn(h)
 	b, socketDir := backend.New(h, s.Stop), h.Dir()
 	defer b.Close()
+	if r.follower != nil {
+		b.Follow(r.follower.file, log)
+	}
+	running <- b
 	if h.OpensLate() {
 		socketDir = "" // the socket there is the leader's
 	}

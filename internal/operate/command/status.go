@@ -97,6 +97,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		if e := st.LastError; e != nil {
 			fmt.Fprintf(w, "last error (%s, %s, since %s): %s\n", e.Kind, e.Code, e.Since.Format(time.RFC3339), e.Message)
 		}
+		if warning := st.File.Warning(); warning != "" {
+			fmt.Fprintf(w, "warning: %s\n", warning)
+		}
 		if st.Cluster != nil {
 			printCluster(w, st.Cluster)
 		} else if st.Role != "" {

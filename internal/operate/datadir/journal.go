@@ -82,6 +82,10 @@ func (t *Target) journaled(ctx context.Context, a access, f func() error) (err e
 			return err
 		}
 	}
+	if a == changing {
+		t.journal = j
+		defer func() { t.journal = nil }()
+	}
 	err = f()
 	if _, wrote := errors.AsType[failedAfterWrites](err); err != nil && !wrote || !write || !pebblestate.Exists(t.Dir) {
 		return err

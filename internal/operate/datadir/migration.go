@@ -12,6 +12,7 @@ import (
 
 // PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
 func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
+	o.Automatic = true
 	err = t.withLedger(ctx, func(db *pebblestate.DB) (err error) {
 		m, err = migrate.Preview(ctx, t.toMigrate(), db, o)
 		return err
@@ -19,15 +20,22 @@ func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate
 	return m, err
 }
 
-// Migrate adapts the store of a stopped pipeline to the changed pipeline. It creates a savepoint, migrates a copy of
-// the store and then replaces the store with the copy. No other process can open the store meanwhile. If the pipeline
-// declares a migration that the store has not applied, its decisions are added to o.
+// Migrate adapts the store of a stopped pipeline to the changed pipeline. If the pipeline declares a migration that the
+// store has not applied, its decisions are added to o. If o has none, so are those that SQL implies, and if these are
+// the only ones, it changes the store in place. Otherwise it creates a savepoint, migrates a copy of the store and then replaces the store
+// with the copy. No other process can open the store meanwhile.
 func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
 	if err := t.refuseRunning(); err != nil {
 		return m, err
 	}
 	if err := requireStore(ctx, t.Dir); err != nil {
 		return m, err
+	}
+	o.Automatic = true
+	if t.Plan.IsSQL() && t.Plan.Cluster == nil && !o.Decides() {
+		if m, done, err := t.migrateInPlace(ctx, o); done || err != nil {
+			return m, err
+		}
 	}
 	swap, err := dirswap.New(t.Dir, t.notef)
 	if err != nil {
@@ -51,6 +59,23 @@ func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Resul
 		return m, err
 	}
 	return m, migrate.Install(target, swap)
+}
+
+// migrateInPlace changes the store itself, and its journal with it. done is false if the migration needs a copy.
+func (t *Target) migrateInPlace(ctx context.Context, o migrate.Options) (m migrate.Result, done bool, err error) {
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Journal: t.journal})
+	if err != nil {
+		return m, false, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	if fits, err := migrate.FitsInPlace(ctx, t.Plan, db, o); !fits || err != nil {
+		return m, false, err
+	}
+	if err := deliver.CheckSettled(ctx, t.Plan, quiet().Logger); err != nil {
+		return m, false, err
+	}
+	m, err = migrate.InPlace(ctx, t.toMigrate(), db, o)
+	return m, true, err
 }
 
 func (t *Target) toMigrate() *migrate.Target {

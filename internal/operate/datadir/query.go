@@ -20,6 +20,7 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 	return askOrRead(ctx, t.Dir, forRows(w, func(c *server.Client, w server.RowWriter) error {
 		return c.Query(ctx, name, keys, w)
 	}), func(db *pebblestate.DB) error {
+		t.warnIfEdited(ctx, db)
 		answers := t.answers(ctx, db)
 		read := func(db *pebblestate.DB) error {
 			return withSnapshot(db, func(snap *pebblestate.Snapshot) error {
@@ -36,6 +37,16 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 		}
 		return t.withRows(ctx, db, read)
 	})
+}
+
+// warnIfEdited says so if the store of a stopped pipeline holds the results of another version of it.
+func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
+	if t.Plan == nil || t.Plan.Declared == nil {
+		return
+	}
+	if differs, _ := definition.Differs(ctx, db, t.Plan); differs { // the read reports a store that cannot be read
+		t.notef("warning: the file differs from the version that computed these rows; `tridentd migrate FILE --dry-run` shows how")
+	}
 }
 
 // answers returns the reader of a store that no process has checked against the pipeline.

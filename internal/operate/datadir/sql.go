@@ -27,6 +27,7 @@ func SQL(ctx context.Context, t *Target, at *Moment, q server.SQLQuery, w server
 	return askOrRead(ctx, t.Dir, forRows(w, func(c *server.Client, w server.RowWriter) error {
 		return c.SQL(ctx, q, w)
 	}), func(db *pebblestate.DB) error {
+		t.warnIfEdited(ctx, db)
 		return t.withRows(ctx, db, func(db *pebblestate.DB) error {
 			return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return offline(db, snap) })
 		})

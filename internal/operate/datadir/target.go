@@ -26,6 +26,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Target is a compiled pipeline and the location of its data.
@@ -45,6 +46,8 @@ type Target struct {
 	MemoryLimit int64
 	// Notify receives warnings and intermediate steps as they happen, one sentence at a time. It may be nil.
 	Notify func(text string)
+
+	journal txstate.Journal // set inside Changing, which holds its lock
 }
 
 // Checkpointer copies the store of a running pipeline to a new directory, as engine.Handle does.

@@ -24,6 +24,17 @@ type Decisions struct {
 	Backfill        []string          // new states to be filled from the recorded batches
 	FromInput       bool              // both from what the sources still hold
 	Drop            []string          // states that nothing changes any more, to be removed with their rows
+
+	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
+	// before them as they are.
+	Fill []string
+	// Extend names the tables in SQL that may gain columns without Accept, because their sources send all rows again.
+	Extend []string
+}
+
+// Any reports whether a user has decided anything.
+func (d Decisions) Any() bool {
+	return d.Accept || d.RebuildAll || len(d.Rename)+len(d.Sources)+len(d.Rebuild)+len(d.Backfill)+len(d.Drop) > 0
 }
 
 // The actions of steps.
@@ -34,6 +45,7 @@ const (
 	ActionDrop         = "drop"
 	ActionRebuild      = "rebuild"
 	ActionBackfill     = "backfill"
+	ActionAlter        = "alter" // see Alteration
 	ActionCopy         = "copy"  // see plan.Copy
 	ActionCheck        = "check" // a failure state is empty
 	ActionBegin        = "begin" // a new state, source or table, by itself
@@ -83,7 +95,10 @@ type Resolution struct {
 	Retimed []string
 	// Resends lists the sinks whose states are refilled.
 	Resends []Resend
-	kept    []string
+	// Alterations lists the tables that keep their rows under other columns.
+	Alterations []Alteration
+
+	kept, unread []string
 }
 
 // Resolve applies decisions to what Compare finds. stored are the schemas of all states in the store: it may hold more than
@@ -96,6 +111,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	if err := r.renames(); err != nil {
 		return nil, err
 	}
+	r.alterTables()
 	r.out.Differences = Compare(r.was, r.is)
 	r.left()
 	r.compareSinks()
@@ -113,6 +129,9 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		w := stateOf(r.was.States, s.Schema.Name)
+		if w == nil && !r.holds(s.Schema.Name) && len(s.Paths) > 0 && !slices.ContainsFunc(s.Paths, underWayIn(&r.was)) {
+			r.out.unread = append(r.out.unread, s.Schema.Name)
+		}
 		if w == nil || r.remade(s.Schema.Name) {
 			continue
 		}
@@ -135,6 +154,24 @@ func (r *Resolution) NewName(name string) string {
 		}
 	}
 	return name
+}
+
+// Unread reports whether a state is new, and only new sources feed it. It is complete without any row.
+func (r *Resolution) Unread(name string) bool { return slices.Contains(r.unread, name) }
+
+// OldName returns the name under which the store has the rows of a state before the migration. It is empty if the state of
+// that name is dropped or renamed.
+func (r *Resolution) OldName(name string) string {
+	old := name
+	for _, s := range r.Steps {
+		switch {
+		case s.Action == ActionRename && s.Name == name:
+			return s.Old
+		case s.Action == ActionRename && s.Old == name, s.Action == ActionDrop && s.Name == name:
+			old = ""
+		}
+	}
+	return old
 }
 
 type resolver struct {

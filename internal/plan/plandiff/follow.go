@@ -91,10 +91,15 @@ func (r *resolver) asked(name string) bool {
 	return r.d.RebuildAll || slices.ContainsFunc(slices.Concat(r.d.Rebuild, r.d.Backfill), func(s string) bool { return Owner(s) == Owner(name) })
 }
 
+// filled reports whether Decisions.Fill names a state, its owner or a companion.
+func (r *resolver) filled(name string) bool {
+	return slices.ContainsFunc(r.d.Fill, func(s string) bool { return Owner(s) == Owner(name) })
+}
+
 // remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
 // existing downstream states are rebuilt.
 func (r *resolver) remade(name string) bool {
-	if r.asked(name) {
+	if r.asked(name) || r.filled(name) {
 		return true
 	}
 	if plan.HoldsFailures(name) { // it can be new while its owner is not
@@ -105,7 +110,7 @@ func (r *resolver) remade(name string) bool {
 		s := &r.is.States[i]
 		switch behind := s.Schema.Name; {
 		case !slices.Contains(s.Joins, name), !fresh && stateOf(r.was.States, behind) == nil:
-		case r.asked(behind):
+		case r.asked(behind), fresh && r.filled(behind):
 			follows = true
 		case !fresh:
 			return false

@@ -199,9 +199,13 @@ func (c *comparison) states() {
 
 // wouldMiss reports whether a new state must be filled, because it needs all input and some has been read.
 func wouldMiss(was *plan.Definition, s *plan.StateDefinition) bool {
-	underWay := func(w plan.Path) bool { return w.Source == plan.ConstantRows || part(was.Sources, w.Source) != nil }
-	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWay) ||
+	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWayIn(was)) ||
 		slices.ContainsFunc(s.Joins, func(name string) bool { return stateOf(was.States, name) != nil }))
+}
+
+// underWayIn returns a function that reports whether a pipeline has had the input at which a path begins.
+func underWayIn(was *plan.Definition) func(plan.Path) bool {
+	return func(w plan.Path) bool { return w.Source == plan.ConstantRows || part(was.Sources, w.Source) != nil }
 }
 
 // retraction reports an aggregate that starts or stops taking retractions. Its results alone cannot be continued.

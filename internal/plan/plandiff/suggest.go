@@ -26,12 +26,37 @@ func Suggest(was, is plan.Definition, stored []state.Schema, given Decisions) De
 	}
 }
 
+// Complete adds to the given decisions what settles the open differences that settles selects: it fills their states. If
+// renames is set, it first renames those that look renamed. Its other arguments are those of Resolve.
+func Complete(was, is plan.Definition, stored []state.Schema, given Decisions, renames bool, settles func(*Difference) bool) Decisions {
+	s := suggester{was: was, is: is, stored: stored}
+	for d := given.clone(); ; {
+		r, err := Resolve(was, is, stored, d)
+		if err != nil {
+			return d
+		}
+		r.Open = slices.DeleteFunc(r.Open, func(open Difference) bool { return open.Kind != State || !settles(&open) })
+		if renames && s.addRename(&d, r) {
+			continue
+		}
+		before := len(d.Fill)
+		for _, open := range r.Open {
+			if !slices.Contains(d.Fill, open.Name) {
+				d.Fill = append(d.Fill, open.Name)
+			}
+		}
+		if len(d.Fill) == before {
+			return d
+		}
+	}
+}
+
 func (d Decisions) clone() Decisions {
 	renames, sources := map[string]string{}, map[string]string{}
 	maps.Copy(renames, d.Rename)
 	maps.Copy(sources, d.Sources)
 	d.Rename, d.Sources = renames, sources
-	d.Rebuild, d.Backfill = slices.Clone(d.Rebuild), slices.Clone(d.Backfill)
+	d.Rebuild, d.Backfill, d.Fill = slices.Clone(d.Rebuild), slices.Clone(d.Backfill), slices.Clone(d.Fill)
 	return d
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 const incompatible = "the pipeline has changed, and its stored state is incompatible:"
@@ -26,18 +27,46 @@ type Change struct {
 	Was, Is plan.Definition
 	Stored  []state.Schema // of the store's states
 	Trimmed bool           // the ledger no longer begins at txid 1, or its input is gone
+	// HasCommitted is false for a store without a ledger entry, which any pipeline can continue.
+	HasCommitted bool
 	// Misread lists the sources that are outdated by plan.ColumnTypes.
 	Misread []*plan.Misread
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
 func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err error) {
-	first, _ := db.Ledger()
-	c = &Change{Plan: p, Is: Of(p), Trimmed: first > 1}
+	first, last := db.Ledger()
+	c = &Change{Plan: p, Is: Of(p), Trimmed: first > 1, HasCommitted: last > 0}
 	if c.Was, c.Stored, err = Stored(ctx, db, c.Is); err != nil {
 		return c, err
 	}
-	return c, c.complete(ctx, db)
+	if err := c.complete(ctx, db); err != nil {
+		return c, err
+	}
+	return c, c.addReturningSources(ctx, db)
+}
+
+// addReturningSources adds to c.Was the sources in SQL that were removed earlier, and continue at their positions. A view
+// of one would otherwise begin empty, and lack the rows before those.
+func (c *Change) addReturningSources(ctx context.Context, db Reader) error {
+	var added []plan.Part
+	for _, s := range c.Plan.Sources {
+		if old, _ := (stored{definition: c.Was}).Source(s.ID); old.Name == "" && c.Plan.IsSQL() && s.Received == nil {
+			now, _ := stored{definition: c.Is}.Source(s.ID)
+			added = append(added, now)
+		}
+	}
+	if added == nil {
+		return nil
+	}
+	head, err := db.Store().Load(ctx)
+	for _, s := range added {
+		hasMoved := func(at txstate.SavedPosition) bool { return at.Source == s.Name && at.Topic != "" && at.Txid > 0 }
+		if slices.ContainsFunc(head.Positions, hasMoved) {
+			c.Was.Sources = append(c.Was.Sources, s)
+		}
+	}
+	return err
 }
 
 // Check returns the error with which a run of p would refuse the store, unless a migration comes first. It writes nothing.
@@ -62,6 +91,16 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	}
 	_, err = c.resolveAlone(ctx, db, continuing)
 	return err
+}
+
+// Differs reports whether p computes something else than the pipeline that has committed to a store, if any has.
+func Differs(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
+	have, known, err := db.Plan(ctx)
+	if _, last := db.Ledger(); err != nil || !known || last == 0 {
+		return false, err
+	}
+	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
+	return err == nil && continuing.Sum() != have.Sum, err
 }
 
 // Pending reports whether p declares a migration that the store has not applied. A store that no pipeline has
@@ -141,7 +180,12 @@ func Derivation(p *plan.Plan, r *plandiff.Resolution) *plan.Plan {
 	if !isDerivable(p, r) {
 		return nil
 	}
-	return derive(p, r.Refill, r.Keeps)
+	available := func(name string) bool { return r.Keeps(name) || r.Unread(name) }
+	if d := derive(p, r.Refill, available); d != nil {
+		return d
+	}
+	// An operator that only a new stream feeds cannot be computed from states, but it has no rows yet.
+	return derive(p, slices.DeleteFunc(slices.Clone(r.Refill), r.Unread), available)
 }
 
 // isDerivable reports whether the stored states keep their names, their layouts and their event times.
@@ -197,32 +241,75 @@ func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, reread
 }
 
 func (c *Change) refuse(cause error, given plandiff.Decisions) error {
-	is, stored := Of(c.Plan), c.WithAbsentCopies()
+	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, c.remedy(given)+remedy.OrStartOver)
+	e.Pipeline = c.Plan.Name
+	return e
+}
+
+// remedy says how to settle the differences that the given decisions leave open.
+func (c *Change) remedy(given plandiff.Decisions) string {
+	if c.isAutomatic(given) {
+		return "run `tridentd migrate FILE`, which fills what is new or changed; to have each start do that, add " +
+			"`SET migration.auto = true;`"
+	}
 	d, rereads, ok := c.suggest(given)
 	if !ok {
-		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause,
-			"undo the change, or make it in smaller steps, each with its own migration")
+		return "undo the change, or make it in smaller steps, each with its own migration"
 	}
-	m := c.migrationOf(d)
+	if text := c.remedyByAltering(given, d); text != "" {
+		return text
+	}
+	text := "undo the change, or " + c.spell(d, inputNeeded(d, rereads))
+	if !d.Accept && !given.RebuildAll && len(given.Rebuild) == 0 && (d.RebuildAll || len(d.Rebuild) > 0) {
+		replaced := "--rebuild"
+		if d.FromInput {
+			replaced += " and --from-input"
+		}
+		d.Accept, d.Rebuild, d.RebuildAll = true, nil, false
+		if r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d); err == nil && len(r.Open) == 0 {
+			text += "; --accept in place of " + replaced + " keeps the stored rows as they are"
+		}
+	}
+	return text
+}
 
-	text := "undo the change, or stop the pipeline and run `tridentd migrate FILE" + flagsOf(&m) + "`" + inputNeeded(d, rereads)
+// remedyByAltering returns the remedy for a change of a table's columns that needs no input, or "" for any other change.
+// rebuilding are the decisions that would read the table again.
+func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) string {
+	if given.Accept {
+		return ""
+	}
+	given.Accept = true
+	d, rereads, ok := c.suggest(given)
+	r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d)
+	if !ok || err != nil || len(r.Alterations) == 0 {
+		return ""
+	}
+	var effects []string
+	for _, s := range r.Steps {
+		if s.Action == plandiff.ActionAlter {
+			effects = append(effects, "in "+s.What+", "+s.Means)
+		}
+	}
+	return "undo the change, or " + c.spell(d, inputNeeded(d, rereads)) + "; " + strings.Join(effects, "; ") +
+		"; to read the input again instead, pass" + flagsOf(new(c.migrationOf(rebuilding)))
+}
+
+// spell names the command and the declaration that make some decisions. note follows the command.
+func (c *Change) spell(d plandiff.Decisions, note string) string {
+	m := c.migrationOf(d)
+	text := "stop the pipeline and run `tridentd migrate FILE" + flagsOf(&m) + "`" + note
 	if spell := c.Plan.SpellMigration; spell != nil {
-		text += "; to have the next start do that, declare `" + spell(&m) + "`"
+		when := "the next start"
+		if c.Plan.Declared != nil {
+			when = "a reload or the next start"
+		}
+		text += "; to have " + when + " do that, declare `" + spell(&m) + "`"
 		if old := c.Plan.Migration; old != nil && old.Name != m.Name {
 			text += " in place of the migration " + old.Name + ", which has been applied"
 		}
 	}
-	if !d.Accept && !given.RebuildAll && len(given.Rebuild) == 0 && (d.RebuildAll || len(d.Rebuild) > 0) {
-		d.Accept, d.Rebuild, d.RebuildAll = true, nil, false
-		if r, err := plandiff.Resolve(c.Was, is, stored, d); err == nil && len(r.Open) == 0 && !m.FromInput {
-			text += "; --accept in place of --rebuild keeps the stored rows as they are"
-		} else if err == nil && len(r.Open) == 0 {
-			text += "; --accept in place of --rebuild and --from-input keeps the stored rows as they are"
-		}
-	}
-	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, text)
-	e.Pipeline = c.Plan.Name
-	return e
+	return text
 }
 
 // inputNeeded returns the clause that tells which input a suggested migration reads, or "" if it reads none.

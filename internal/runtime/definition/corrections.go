@@ -20,6 +20,15 @@ import (
 // PlanOn returns the plan that continues a store: p with the store's semantics, with the plans that the store has for its
 // queries in SQL, and with its copies (CopiesOn).
 func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	p, err := Continuing(ctx, db, p, log)
+	if err != nil {
+		return nil, err
+	}
+	return CopiesOn(db, p)
+}
+
+// Continuing is PlanOn without the copies, which a migration decides on.
+func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	p, err := queriesOn(ctx, db, p, log)
 	if err != nil {
 		return nil, err
@@ -27,10 +36,7 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 	if p, err = semanticsOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
-	if p, err = outdatedOn(ctx, db, p, log); err != nil {
-		return nil, err
-	}
-	return CopiesOn(db, p)
+	return outdatedOn(ctx, db, p, log)
 }
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its

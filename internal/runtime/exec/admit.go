@@ -40,6 +40,9 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 		if err := p.beginLoading(ctx, saved); err != nil {
 			return err
 		}
+		if err := p.findNewTotals(ctx); err != nil {
+			return err
+		}
 	}
 	for _, in := range p.sources.inboxes {
 		in.Start()

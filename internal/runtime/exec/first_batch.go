@@ -28,10 +28,29 @@ type firstWait struct {
 	expired bool
 }
 
+// findNewTotals makes the next batch count as the first if a total has no row yet, because its table has been added.
+func (p *planner) findNewTotals(ctx context.Context) error {
+	for _, e := range p.plan.Exchanges {
+		if e.Total == nil || !e.Total.Eager || p.remote != nil {
+			continue
+		}
+		rows, err := p.db().State(e.Rows().Schema.Name)
+		if err != nil {
+			return err
+		}
+		if _, exists, err := rows.Get(ctx, e.Total.Key); err != nil || !exists {
+			head, _ := p.line.state()
+			p.beforeFirst = head.Txid
+			return err
+		}
+	}
+	return nil
+}
+
 // waitsForFirstInput reports whether b is the first batch, and must wait for a source to fetch its first records.
 func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
 	runsOnlyWithInput := len(p.sources.emitters) == 1 && !p.plan.StartsWithoutInput()
-	if b.Txid != 1 || runsOnlyWithInput {
+	if b.Txid != p.beforeFirst+1 || runsOnlyWithInput {
 		return false
 	}
 	for _, em := range p.sources.emitters {
@@ -51,7 +70,7 @@ func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
 // waitsForFirstTransaction reports whether b is the first batch, and must wait for the rest of a source transaction that
 // is still being fetched. The groups have chosen their ranges.
 func (p *planner) waitsForFirstTransaction(b *batch.Batch) bool {
-	if b.Txid != 1 {
+	if b.Txid != p.beforeFirst+1 {
 		return false
 	}
 	for _, em := range p.sources.emitters {

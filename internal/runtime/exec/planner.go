@@ -31,6 +31,8 @@ type planner struct {
 	sources *sources
 	groups  []*align.Group // as Plan.Transactions; fixed once open has returned
 	backlog backlog
+	// beforeFirst is the txid after which the first batch comes: see findNewTotals. It is fixed once open has returned.
+	beforeFirst batch.Txid
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
 	draining, drained atomic.Bool
 

@@ -1,19 +1,16 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -41,8 +38,15 @@ type Edits struct {
 	// Retimed lists the sources whose event times are taken from there, too.
 	Retimed []string
 	Reorder []Reordered
-	Build   string
-	Now     time.Time
+	// Alter lists the tables that keep their rows under other columns.
+	Alter []Altered
+	// Copies lists the copies of operators' inputs that are taken from CopiesFrom, as they are before the migration.
+	Copies     []state.Schema
+	CopiesFrom *pebblestate.DB
+	// Begin lists the new states that are created without rows, so that they can be read before the next batch.
+	Begin []state.Schema
+	Build string
+	Now   time.Time
 }
 
 // Reordered is a kept state whose aggregates change places, as agg.Reorder has it.
@@ -51,8 +55,8 @@ type Reordered struct {
 	Order  []int
 }
 
-// Apply applies a migration and returns its ledger entry. It may take several writes, so db must be a copy that is not
-// used until Apply has returned.
+// Apply applies a migration and returns its ledger entry. It writes the new rows where no reader sees them, and one last
+// write decides, so db may be read meanwhile. No batch may run.
 func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
@@ -63,14 +67,11 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 		return txstate.Entry{}, err
 	}
 	e := txstate.Entry{
-		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: m.Now.UTC().Truncate(time.Millisecond),
+		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: entryTime(m.Now, &snap),
 		Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
 	}
 	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
 		return e, err
-	}
-	if e.Time.Before(snap.Time) {
-		e.Time = snap.Time
 	}
 	for last, err := range store.Entries(ctx, snap.Txid, snap.Txid) {
 		if err != nil {
@@ -94,38 +95,30 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 	if err := describeImport(ctx, db); err != nil {
 		return e, err
 	}
-	for _, s := range []state.Schema{compute.WindowsSchema(), compute.TimersSchema()} {
-		if err := m.index(ctx, db, s); err != nil {
-			return e, err
-		}
-	}
-	if e.States, err = m.digests(ctx); err != nil {
-		return e, err
-	}
-	e.Chain = compute.Chain(snap.Chain, &e)
-	err = db.Migrate(ctx, pebblestate.Migration{
-		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
-	})
+	f, err := newFiller(ctx, db, &m)
 	if err != nil {
 		return e, err
 	}
-	// Only now do the names mean what the pipeline means by them.
-	for _, s := range m.Refill {
-		if r, ok := m.Resend[s.Name]; ok {
-			err = r.load(ctx, db, m.From, s)
-		} else {
-			err = load(ctx, db, m.From, s, nil)
-		}
-		if err != nil {
-			return e, err
-		}
+	defer f.close()
+	if e.States, err = f.digests(); err != nil {
+		return e, err
 	}
-	for _, r := range m.Reorder {
-		if err := load(ctx, db, db, r.Schema, r.Order); err != nil {
-			return e, err
-		}
+	e.Chain = compute.Chain(snap.Chain, &e)
+	migration := pebblestate.Migration{
+		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 	}
-	return e, nil
+	if err := f.complete(&migration); err != nil {
+		return e, err
+	}
+	return e, db.Migrate(ctx, migration)
+}
+
+// entryTime returns the timestamp of a migration that follows a store's last commit.
+func entryTime(now time.Time, head *txstate.Snapshot) time.Time {
+	if now = now.UTC().Truncate(time.Millisecond); now.Before(head.Time) {
+		return head.Time
+	}
+	return now
 }
 
 // describeImport keeps what the states are like under the plan of the import that the ledger begins with, if that plan has never
@@ -143,33 +136,6 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 			return err
 		}
 		return db.SetPlan(ctx, definition.PlanFor(e.Plan, was))
-	}
-	return nil
-}
-
-// loadState makes a state's rows in db those that it has in from.
-func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
-	return load(ctx, db, from, s, nil)
-}
-
-// load makes a state's rows in db those that it has in from, with their aggregates in another order unless that is nil.
-func load(ctx context.Context, db, from *pebblestate.DB, s state.Schema, order []int) error {
-	snap, err := from.Snapshot()
-	if err != nil {
-		return err
-	}
-	_, err = db.Load(ctx, s, func(yield func(pebblestate.Row, error) bool) {
-		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
-			if err == nil && order != nil {
-				row.Value, err = agg.Reorder(nil, row.Value, order)
-			}
-			if !yield(row, err) {
-				return
-			}
-		}
-	})
-	if err := errors.Join(err, snap.Close()); err != nil {
-		return fmt.Errorf("state %s: %w", s.Name, err)
 	}
 	return nil
 }
@@ -236,90 +202,22 @@ func checkSettled(snap *txstate.Snapshot) error {
 	return e
 }
 
-// digests tells what the refilled states hold, by name.
-func (m *Edits) digests(ctx context.Context) (refilled []txstate.StateDigest, err error) {
-	if m.From == nil {
-		return nil, nil
-	}
-	all, err := m.From.StateDigests(ctx)
-	for _, d := range all {
-		if m.refills(d.State) && !m.Private[d.State] {
-			refilled = append(refilled, txstate.StateDigest{State: d.State, Writes: d.Rows, Digest: d.Digest})
-		}
-	}
-	return refilled, err
-}
-
 func (m *Edits) refills(name string) bool {
 	return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
 }
 
-// index brings what the store remembers of windows, or timers, in line with the states, whose names lead the keys there.
-func (m *Edits) index(ctx context.Context, db *pebblestate.DB, index state.Schema) error {
-	kept := func(name string) (string, bool) {
-		if slices.Contains(m.Drop, name) {
-			return name, false
-		}
-		if to, ok := m.Rename[name]; ok {
-			name = to
-		}
-		return name, !m.refills(name)
-	}
-	own, err := db.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer own.Close() //nolint:errcheck // it only reads
-	parts := []iter.Seq2[pebblestate.Row, error]{indexRows(ctx, own, index.Name, kept)}
-	if m.From != nil {
-		from, err := m.From.Snapshot()
-		if err != nil {
-			return err
-		}
-		defer from.Close() //nolint:errcheck // it only reads
-		parts = append(parts, indexRows(ctx, from, index.Name, func(name string) (string, bool) { return name, m.refills(name) }))
-	}
-	rows := func(yield func(pebblestate.Row, error) bool) {
-		for _, part := range parts {
-			for row, err := range part {
-				if !yield(row, err) {
-					return
-				}
-			}
-		}
-	}
-	if isEmpty(own.Scan(ctx, index.Name, nil, nil)) && isEmpty(rows) { // the store may not have the index at all
-		return nil
-	}
-	_, err = db.Load(ctx, index, rows)
-	return err
-}
+// newName returns the name that a stored state has after the migration.
+func (m *Edits) newName(old string) string { return cmp.Or(m.Rename[old], old) }
 
-// indexRows yields the rows of an index whose states are kept, under the names that rename gives those.
-func indexRows(ctx context.Context, snap *pebblestate.Snapshot, index string, rename func(string) (_ string, keep bool)) iter.Seq2[pebblestate.Row, error] {
-	return func(yield func(pebblestate.Row, error) bool) {
-		for row, err := range snap.Scan(ctx, index, nil, nil) {
-			if err != nil {
-				yield(row, err)
-				return
-			}
-			name, rest, err := value.DecodeKey(row.Key)
-			if err != nil {
-				yield(row, fmt.Errorf("state %s: %w", index, err))
-				return
-			}
-			to, keep := rename(name.Str())
-			if keep && !yield(pebblestate.Row{Key: append(value.AppendKey(nil, value.StringOf(to)), rest...), Value: row.Value}, nil) {
-				return
-			}
+// oldName is the inverse of newName. It is empty if the stored state of that name is dropped or renamed.
+func (m *Edits) oldName(name string) string {
+	for old, to := range m.Rename { // order: at most one matches
+		if to == name {
+			return old
 		}
 	}
-}
-
-// isEmpty reports whether there is neither a row nor an error.
-func isEmpty(rows iter.Seq2[pebblestate.Row, error]) bool {
-	for range rows { //nolint:errcheck // the caller reads the rows again, and meets the error then
-		return false
+	if m.Rename[name] != "" || slices.Contains(m.Drop, name) {
+		return ""
 	}
-	return true
+	return name
 }

@@ -1,15 +1,11 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -49,7 +45,7 @@ type copyPlanner struct {
 func (p *copyPlanner) edits() (e copyEdits, err error) {
 	var names []string
 	for _, c := range p.copies() {
-		name, old := c.Schema.Name, p.oldName(c.Schema.Name)
+		name, old := c.Schema.Name, p.r.OldName(c.Schema.Name)
 		switch {
 		case slices.Contains(p.r.Refill, name):
 			if c.Needed != "" {
@@ -95,31 +91,17 @@ func (p *copyPlanner) copies() []plan.Copy {
 	}
 	var all []plan.Copy
 	for _, s := range definition.Of(p.plan).States {
-		if name := s.Schema.Name; p.was.Producers[p.oldName(name)] != nil {
+		if name := s.Schema.Name; p.was.Producers[p.r.OldName(name)] != nil {
 			all = append(all, plan.Copy{Schema: s.Schema, Owner: plandiff.Owner(name), Needed: "it is in Go"})
 		}
 	}
 	return all
 }
 
-// oldName returns the name that a state has before the migration. It is empty if another state leaves that name.
-func (p *copyPlanner) oldName(name string) string {
-	old := name
-	for _, s := range p.r.Steps {
-		switch {
-		case s.Action == plandiff.ActionRename && s.Name == name:
-			return s.Old
-		case s.Action == plandiff.ActionRename && s.Old == name, s.Action == plandiff.ActionDrop && s.Name == name:
-			old = ""
-		}
-	}
-	return old
-}
-
 func (p *copyPlanner) refills(name string) bool { return slices.Contains(p.r.Refill, name) }
 
 // stays reports whether a state has its stored rows after the migration.
-func (p *copyPlanner) stays(name string) bool { return p.holds(p.oldName(name)) && !p.refills(name) }
+func (p *copyPlanner) stays(name string) bool { return p.holds(p.r.OldName(name)) && !p.refills(name) }
 
 // disturbs reports whether an operator that keeps its rows could not recompute its retractions after the migration.
 func (p *copyPlanner) disturbs(c plan.Copy) bool {
@@ -130,13 +112,13 @@ func (p *copyPlanner) disturbs(c plan.Copy) bool {
 	}
 	before := map[string]bool{} // its producers, by their old names
 	for _, name := range c.Producers {
-		before[p.oldName(name)] = true
+		before[p.r.OldName(name)] = true
 		if !p.stays(name) {
 			return true
 		}
 	}
 	return c.Needed != "" || slices.ContainsFunc(p.r.Steps, accepted) ||
-		!slices.Equal(slices.Sorted(maps.Keys(before)), p.was.Producers[p.oldName(c.Schema.Name)])
+		!slices.Equal(slices.Sorted(maps.Keys(before)), p.was.Producers[p.r.OldName(c.Schema.Name)])
 }
 
 // beginsWithImport reports whether the first entry of a store's ledger has imported rows.
@@ -147,26 +129,15 @@ func beginsWithImport(ctx context.Context, db *pebblestate.DB) (bool, error) {
 	return false, nil
 }
 
-// writeCopies computes copies from the rows of db, and adds them to it.
-func (m *migration) writeCopies(ctx context.Context, db *pebblestate.DB, e *copyEdits) (err error) {
-	if e.write == nil {
-		return nil
-	}
-	tmp, remove, err := scratch.Make("", "tridentd-migrate-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, remove()) }()
-	e.write.Name = m.Plan.Name
-	for _, s := range e.write.Sources {
+// computeCopies returns a store in dir with the copies to write, which it computes from the rows of db.
+func (m *migration) computeCopies(ctx context.Context, db *pebblestate.DB, write *plan.Plan, dir string) (*pebblestate.DB, error) {
+	write.Name = m.Plan.Name
+	for _, s := range write.Sources {
 		s.OnBad = plan.Skip // the operator has not received a row that a step fails on
 	}
-	from, err := m.derive(ctx, e.write, db, filepath.Join(tmp, "store"))
+	from, err := m.derive(ctx, write, db, nil, dir)
 	if err != nil {
-		return fmt.Errorf("computing the copies with the previous pipeline: %w", err)
+		return nil, fmt.Errorf("computing the copies with the previous pipeline: %w", err)
 	}
-	for _, s := range e.written {
-		err = cmp.Or(err, loadState(ctx, db, from, s))
-	}
-	return errors.Join(err, from.Close())
+	return from, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -14,8 +15,11 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
@@ -23,25 +27,61 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// CheckDeclared returns the reason why the migration that p declares does not fit db, as far as that is known without
-// reading any record. It writes nothing.
-func CheckDeclared(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
-	r, err := Options{}.resolve(ctx, p, db)
+// AtStart reports whether a start of p first migrates db, as its declared migration or its AutoMigration asks. Otherwise
+// it returns the error with which that start refuses db, as far as that is known without reading any record. It writes
+// nothing.
+func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bool, _ error) {
+	declared, err := definition.Pending(ctx, db, p)
+	if err != nil {
+		return false, err
+	}
+	if !declared {
+		edited, err := followsEdit(ctx, p, db)
+		if err != nil {
+			return false, err
+		}
+		if !edited {
+			return false, definition.Check(ctx, db, p)
+		}
+	}
+	r, err := Options{Automatic: p.AutoMigration}.check(ctx, p, db)
+	if err != nil || declared {
+		return declared, err
+	}
+	return slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return !s.ByItself() }), nil
+}
+
+// followsEdit reports whether p migrates automatically, and is not the pipeline that has committed to db.
+func followsEdit(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
+	if !p.AutoMigration {
+		return false, nil
+	}
+	return definition.Differs(ctx, db, p)
+}
+
+// check returns the resolution of a run's migration, or the reason why it does not fit db.
+func (o Options) check(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	r, err := o.resolve(ctx, p, db)
 	switch {
 	case err != nil:
-		return misfit(p, err)
+		return nil, misfit(p, err)
+	case r.declared && p.Journal != nil && p.Savepoints.To == "" && (len(p.Migration.Drop) > 0 || p.Migration.FromInput):
+		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			fmt.Errorf("the migration %s replaces rows that cannot be computed again, and its savepoint would be lost with this "+
+				"process's disk", p.Migration.Name),
+			"set savepoints.to to a bucket or a lasting volume")
 	case r.refusal != nil:
-		return r.refusal
+		return nil, r.refusal
 	case r.decisions.FromInput || !r.change.NeedsInput(r.Resolution):
-		return nil
+		return r, nil
 	case r.change.Trimmed:
-		return r.change.Unreplayable("its first entries have been trimmed", r.decisions)
+		return nil, r.change.Unreplayable("its first entries have been trimmed", r.decisions)
 	}
 	lost, err := lostInput(ctx, p, db)
 	if lost != "" {
-		return r.change.Unreplayable(lost, r.decisions)
+		return nil, r.change.Unreplayable(lost, r.decisions)
 	}
-	return err
+	return r, err
 }
 
 // surveyLimit bounds the wait for the sources in lostInput.
@@ -92,13 +132,17 @@ func misfit(p *plan.Plan, err error) error {
 	if _, coded := errors.AsType[*batch.Error](err); coded || !usage.Is(err) {
 		return err
 	}
+	if p.Migration == nil {
+		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", err,
+			"undo the change, or stop the pipeline and pass that decision to `tridentd migrate FILE`"+remedy.OrStartOver)
+	}
 	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("the migration %s does not fit the store: %w", p.Migration.Name, err),
 		"correct its declaration, and check it with `tridentd migrate FILE --dry-run`")
 }
 
-// Declared asks for the migration that a plan declares.
-type Declared struct {
+// Run describes the run that migrates its own store.
+type Run struct {
 	Plan        *plan.Plan
 	DB          *pebblestate.DB // the whole store, open in Dir
 	Dir         string
@@ -108,15 +152,9 @@ type Declared struct {
 	Progress func(text string)
 }
 
-// Staged is a migrated store next to the data directory.
-type Staged struct {
-	target *Target
-	swap   *dirswap.Swap
-}
-
-// StageDeclared is like Stage, for a run that holds the store. A repeated call reuses the savepoint.
-func StageDeclared(ctx context.Context, d Declared) (Staged, error) {
-	t := &Target{Plan: d.Plan, Root: filepath.Dir(d.Dir), MemoryLimit: d.MemoryLimit}
+// migration returns the migration of a run. Its target has no swap.
+func (d Run) migration(o Options) *migration {
+	t := &Target{Plan: d.Plan, Root: filepath.Dir(d.Dir), Dir: d.Dir, MemoryLimit: d.MemoryLimit}
 	t.Notify = func(text string) {
 		if warning, ok := strings.CutPrefix(text, "warning: "); ok {
 			d.Logger.Warn(warning)
@@ -124,17 +162,27 @@ func StageDeclared(ctx context.Context, d Declared) (Staged, error) {
 			d.Logger.Info(text)
 		}
 	}
-	swap, err := dirswap.New(d.Dir, t.notef)
-	if err != nil {
+	o.Progress = replayProgress(d.Progress)
+	return &migration{Target: t, o: o, db: d.DB, step: d.Progress, repeats: true}
+}
+
+// Staged is a migrated store next to the data directory.
+type Staged struct {
+	target *Target
+	swap   *dirswap.Swap
+}
+
+// Stage is like the function Stage, for the migration at a start. A repeated call reuses the savepoint.
+func (d Run) Stage(ctx context.Context) (_ Staged, err error) {
+	m := d.migration(Options{Automatic: d.Plan.AutoMigration})
+	if m.swap, err = dirswap.New(d.Dir, m.notef); err != nil {
 		return Staged{}, err
 	}
-	t.Dir = swap.Dir()
-	o := Options{Progress: replayProgress(d.Progress)}
-	m := &migration{Target: t, swap: swap, o: o, db: d.DB, step: d.Progress, repeats: true}
+	m.Dir = m.swap.Dir()
 	if _, err := m.prepare(ctx); err != nil {
 		return Staged{}, misfit(d.Plan, err)
 	}
-	return Staged{t, swap}, nil
+	return Staged{m.Target, m.swap}, nil
 }
 
 // Dir returns the directory of the migrated store.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -58,8 +59,12 @@ const (
 	deriveBytes = 8 << 20
 )
 
-// derive runs a derivation over the rows of a store, into a new store in dir.
-func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.DB, dir string) (_ *pebblestate.DB, err error) {
+// derive runs a derivation over the rows of a store, into a new store in dir. The altered tables have their new columns.
+func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.DB, altered []Altered, dir string) (*pebblestate.DB, error) {
+	head, err := from.Store().Load(ctx)
+	if err != nil {
+		return nil, err
+	}
 	snap, err := from.Snapshot()
 	if err != nil {
 		return nil, err
@@ -69,87 +74,161 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 	if err != nil {
 		return nil, err
 	}
-	r := &deriver{plan: d, db: db, sources: map[string]*memsource.Source{}}
-	for _, s := range d.Sources {
-		r.sources[s.ID] = memsource.New(s.ID)
-	}
-	for _, s := range d.Sources {
-		if err := r.feed(ctx, snap, s); err != nil {
-			return nil, errors.Join(err, db.Close())
-		}
-	}
-	if r.last == 0 { // a total has its row from the first batch on
-		if err := r.commit(ctx, txstate.Entry{}); err != nil {
-			return nil, errors.Join(err, db.Close())
-		}
+	r := &deriver{plan: d, at: entryTime(m.now, &head), altered: altered, progress: m.step, sources: map[string]*memsource.Source{}}
+	if err := r.run(ctx, snap, db, m.memory()); err != nil {
+		return nil, errors.Join(withoutScratchLocation(err), db.Close())
 	}
 	return db, nil
 }
 
+// withoutScratchLocation removes the txid and the offset from the error of a derivation. They are not the pipeline's.
+func withoutScratchLocation(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		e.Txid, e.Partition, e.Offset = 0, batch.Partition{}, batch.NoOffset
+	}
+	return err
+}
+
+// memory divides the memory that computing states may use.
+func (m *migration) memory() exec.Budget {
+	return exec.NewBudget(cmp.Or(m.Plan.Memory, m.MemoryLimit), 0, 0)
+}
+
 // openScratch creates an empty store in dir.
 func (m *migration) openScratch(ctx context.Context, dir string, shards int) (*pebblestate.DB, error) {
-	memory := exec.NewBudget(cmp.Or(m.Plan.Memory, m.MemoryLimit), 0, 0)
+	memory := m.memory()
 	return pebblestate.Open(ctx, pebblestate.Options{
 		Dir: dir, Pipeline: m.Plan.Name, Shards: shards, CreateIfMissing: true,
 		CacheBytes: memory.Cache, MemTableBytes: memory.MemTable, MaxSublevels: memory.Sublevels,
 	})
 }
 
-// deriver runs a derivation, and holds the records of one batch at a time.
+// deriver runs a derivation. It reads the records of the next batch while it computes the current one.
 type deriver struct {
-	plan    *plan.Plan
-	db      *pebblestate.DB
-	sources map[string]*memsource.Source // by ID
-	last    batch.Txid                   // committed
+	plan     *plan.Plan
+	at       time.Time // the timestamp of each batch: that of the migration's ledger entry
+	altered  []Altered
+	progress func(text string)
+	sources  map[string]*memsource.Source // by ID
+
+	x    *exec.Executor
+	last batch.Txid // committed
 }
 
-// feed passes the current results of a stored operator to its source.
-func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot, s *plan.Source) error {
-	part := r.sources[s.ID].Part(batch.Partition{Source: s.ID, Topic: s.ID})
-	var offset int64
-	size := 0
-	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{}, func(key, row []byte) error {
-		part.Records = append(part.Records, batch.Record{Offset: offset, Key: append([]byte{}, key...), Value: append([]byte{}, row...)})
-		offset, size = offset+1, size+len(key)+len(row)
-		if len(part.Records) < deriveRows && size < deriveBytes {
-			return nil
-		}
-		size = 0
-		return r.run(ctx, part)
-	})
-	if err != nil {
+// piece is the records of one batch.
+type piece struct {
+	source  string
+	records []batch.Record
+}
+
+func partitionOf(source string) batch.Partition {
+	return batch.Partition{Source: source, Topic: source}
+}
+
+// run computes the derivation's states in db, from the rows of snap.
+func (r *deriver) run(ctx context.Context, snap *pebblestate.Snapshot, db *pebblestate.DB, memory exec.Budget) (err error) {
+	for _, s := range r.plan.Sources {
+		r.sources[s.ID] = memsource.New(s.ID)
+		r.sources[s.ID].Shared = true
+		r.sources[s.ID].Part(partitionOf(s.ID))
+	}
+	cfg := exec.Config{
+		Plan: r.plan, PlanSum: r.plan.Sum(), Build: exec.Build(), DB: db, Shards: db.Shards(),
+		Now:       func() time.Time { return r.at },
+		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return r.sources[id].Open(), nil }},
+	}
+	memory.Bound(&cfg)
+	r.x = exec.New(cfg)
+	defer func() { err = errors.Join(err, r.x.Close(ctx)) }()
+	if _, err := r.x.Open(ctx); err != nil {
 		return err
 	}
-	return r.run(ctx, part)
+	if err := r.feed(ctx, snap); err != nil || r.last > 0 {
+		return err
+	}
+	return r.commit(ctx, txstate.Entry{}) // a total has its row from the first batch on
 }
 
-// run makes a batch of a partition's records, and removes them.
-func (r *deriver) run(ctx context.Context, part *memsource.Part) error {
-	if len(part.Records) == 0 {
-		return nil
+// feed passes the current results of the stored operators to their sources.
+func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot) (err error) {
+	reading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pieces := make(chan piece)
+	var readErr error
+	go func() {
+		defer close(pieces)
+		for _, s := range r.plan.Sources {
+			if readErr == nil {
+				readErr = r.read(reading, snap, s, pieces)
+			}
+		}
+	}()
+	var fed int64
+	for p := range pieces { // to the end, so that the reader has finished
+		if err == nil {
+			err = r.process(ctx, p)
+		}
+		if err != nil {
+			cancel()
+			continue
+		}
+		fed += int64(len(p.records))
+		r.progress(humanize.Int(fed) + " stored rows read")
 	}
-	all := batch.Range{Partition: part.Start.Partition, Start: part.Records[0].Offset, End: part.End(), LeaderEpoch: batch.NoEpoch}
+	return cmp.Or(err, readErr)
+}
+
+// read sends the results of one stored operator in pieces.
+func (r *deriver) read(ctx context.Context, snap *pebblestate.Snapshot, s *plan.Source, pieces chan<- piece) error {
+	var convert func([]byte) ([]byte, error)
+	if i := slices.IndexFunc(r.altered, func(a Altered) bool { return a.Is.Name == s.ID }); i >= 0 {
+		convert = alterationOf(r.altered[i].Alteration).Row
+	}
+	var records []batch.Record
+	var data []byte // of records
+	var offset int64
+	keep := func(b []byte) []byte {
+		data = append(data, b...)
+		return data[len(data)-len(b) : len(data) : len(data)]
+	}
+	data = []byte{} // a nil value would be a tombstone
+	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{}, func(key, row []byte) (err error) {
+		if convert != nil {
+			if row, err = convert(row); err != nil {
+				return err
+			}
+		}
+		records = append(records, batch.Record{Offset: offset, Key: keep(key), Value: keep(row)})
+		offset++
+		if len(records) < deriveRows && len(data) < deriveBytes {
+			return nil
+		}
+		pieces <- piece{s.ID, records}
+		records, data = make([]batch.Record, 0, len(records)), make([]byte, 0, len(data)+len(data)/8)
+		return ctx.Err()
+	})
+	if err == nil && len(records) > 0 {
+		pieces <- piece{s.ID, records}
+	}
+	return err
+}
+
+// process makes a batch of a piece.
+func (r *deriver) process(ctx context.Context, p piece) error {
+	part := r.sources[p.source].Part(partitionOf(p.source))
+	part.Records = p.records
+	defer func() { part.Records = nil }()
+	all := batch.Range{Partition: part.Start.Partition, Start: p.records[0].Offset, End: part.End(), LeaderEpoch: batch.NoEpoch}
 	e := txstate.Entry{Ranges: []txstate.RangeEntry{{Range: all}}}
 	if all.Start == 0 {
 		e.Joined = []batch.Position{part.Start}
 	}
-	err := r.commit(ctx, e)
-	part.Records = nil
-	return err
+	return r.commit(ctx, e)
 }
 
 // commit runs the next batch.
 func (r *deriver) commit(ctx context.Context, e txstate.Entry) error {
-	at := time.Unix(0, 0).UTC()
-	x := exec.New(exec.Config{
-		Plan: r.plan, PlanSum: r.plan.Sum(), Build: exec.Build(), DB: r.db, Shards: r.db.Shards(),
-		Now:       func() time.Time { return at },
-		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return r.sources[id].Open(), nil }},
-	})
-	if _, err := x.Open(ctx); err != nil {
-		return errors.Join(err, x.Close(ctx))
-	}
 	r.last++
-	e.Txid, e.Attempt, e.Time = r.last, batch.Attempt{Epoch: x.Epoch(), N: 1}, at
-	return errors.Join(x.Drive(ctx, []txstate.Entry{e}, 1), x.Close(ctx))
+	e.Txid, e.Attempt, e.Time = r.last, batch.Attempt{Epoch: r.x.Epoch(), N: 1}, r.at
+	return r.x.Drive(ctx, []txstate.Entry{e}, 1)
 }

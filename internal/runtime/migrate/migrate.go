@@ -1,11 +1,12 @@
 // Package migrate adapts a store to a changed pipeline.
 //
-// Package plandiff resolves the differences between the two pipelines with the user's decisions. [Stage] then creates a
-// savepoint, copies the store next to the data directory, computes the states that need new rows, and calls [Apply] on
-// the copy. New rows come from stored states upstream where those suffice, and otherwise from a replay of the ledger.
-// [Install] makes the copy the data directory. The old store is never changed.
+// Package plandiff resolves the differences between the two pipelines with the user's decisions, and with those that SQL
+// implies. The states that need new rows are then computed in a scratch store: from stored states upstream where those
+// suffice, and otherwise from a replay of the ledger. [Apply] moves them into the store with one deciding write.
 //
-// The command migrate takes these steps for a stopped pipeline, and a run for the migration that its pipeline declares.
+// [InPlace] does that to the store itself, for a reload and for the changes that need no decision. [Stage] creates a
+// savepoint and does it to a copy, which [Install] makes the data directory. That also works for a store of an earlier
+// format and for the gathered rows of a cluster. The command migrate and a start use it for a user's decisions.
 package migrate
 
 import (
@@ -66,6 +67,17 @@ type Options struct {
 	FromInput  bool            // rebuild and backfill from what the sources still hold
 	Drop       []string        // states to remove, with their rows
 	Progress   replay.Progress // may be nil
+
+	// Automatic makes the decisions that a pipeline in SQL implies, unless another field decides anything. It fills the
+	// views and sinks that are new or changed, and deletes the removed states whose loss costs nothing.
+	Automatic bool
+
+	reloading bool // the migration has a ledger entry even if a start would need none
+}
+
+// Decides reports whether the options hold a user's decision.
+func (o Options) Decides() bool {
+	return o.Accept || o.RebuildAll || len(o.Rename)+len(o.Rebuild)+len(o.Backfill)+len(o.Drop) > 0
 }
 
 // With returns the options with the decisions of m added.
@@ -89,11 +101,14 @@ type Result struct {
 	Open  []plandiff.Difference // differences that still need a decision
 	Dir   string                // the data directory, after following links
 	Txid  batch.Txid            // of the migration's ledger entry; 0 if nothing was written
+	// Changes says what happens to the user's tables, views, states and sinks, in a line each.
+	Changes []string
 
 	refusal error
 }
 
-// Undecided returns the error with which a run refuses the open differences, or nil if there are none.
+// Undecided returns the error with which a run refuses the open differences, or nil if there are none. After a Preview
+// without decisions, it is not nil whenever a start would stop.
 func (m *Result) Undecided() error { return m.refusal }
 
 // Preview compares the pipeline with the one that wrote db, and returns what Stage would do.
@@ -104,7 +119,14 @@ func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 	}
 	result := t.announce(r)
 	t.reportSinks(r.Resolution)
-	return result, nil
+	if result.refusal != nil || o.Decides() {
+		return result, nil
+	}
+	_, err = AtStart(ctx, t.Plan, db)
+	if batch.CodeOf(err) == batch.CodePlanChanged {
+		result.refusal, err = err, nil
+	}
+	return result, err
 }
 
 // Stage creates a savepoint of db, and then a migrated copy in the staging directory of swap. It does neither if no
@@ -157,12 +179,10 @@ func (t *Target) announce(r *resolution) Result {
 	if r.declared {
 		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
 	}
-	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, refusal: r.refusal}
+	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), refusal: r.refusal}
 }
 
-// resolve applies the decisions to the differences between pl and the pipeline that wrote db. Unless the decisions also
-// correct all outdated queries, the plan of its result keeps those that they do not rebuild. So it does with the sources
-// whose values were misread.
+// resolve applies the decisions to the differences between pl and the pipeline that wrote db.
 func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	if err := definition.CheckQueries(ctx, db, pl); err != nil {
 		return nil, err
@@ -171,6 +191,25 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	if err != nil {
 		return nil, err
 	}
+	o.Automatic = o.Automatic && pl.IsSQL() && !o.Decides()
+	if !declared && (o.Automatic || o.reloading) { // like a start, it applies no correction
+		if pl, err = definition.Continuing(ctx, db, pl, hclog.NewNullLogger()); err != nil {
+			return nil, err
+		}
+		return o.resolveFor(ctx, pl, db)
+	}
+	decided := o
+	decided.Automatic = false
+	r, err := decided.resolveDecided(ctx, pl, db, declared)
+	if err != nil || !o.Automatic {
+		return r, err
+	}
+	return o.resolveFor(ctx, r.change.Plan, db)
+}
+
+// resolveDecided is resolve for the user's own decisions. Unless they also correct all outdated queries, the plan of its
+// result keeps those that they do not rebuild. So it does with the sources whose values were misread.
+func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, declared bool) (*resolution, error) {
 	asked := o
 	if declared {
 		asked = o.With(pl.Migration)
@@ -223,7 +262,11 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if r.decisions, err = o.decisions(c.Was, c.Is, stored); err != nil {
 		return nil, err
 	}
-	if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, r.decisions); err != nil {
+	all := r.decisions
+	if o.Automatic && c.HasCommitted {
+		all = c.WithDrops(c.WithFills(all))
+	}
+	if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, all); err != nil {
 		return nil, usage.Wrap(err)
 	}
 	for _, e := range pl.Exchanges {
@@ -313,44 +356,60 @@ type migration struct {
 	o       Options
 	db      *pebblestate.DB   // the old store
 	step    func(text string) // is called when the next step begins
+	now     time.Time         // when the computation of the new rows began
 	// repeats is set if a failure is retried automatically, so that a new savepoint each time would fill the disk.
 	repeats bool
 }
 
 // prepare creates the savepoint and stages the migrated store, unless no step needs a migration.
 func (m *migration) prepare(ctx context.Context) (Result, error) {
+	result, r, edits, err := m.decide(ctx)
+	if err != nil || len(edits.Did) == 0 {
+		return result, err
+	}
+	if err := m.keepSavepoint(ctx); err != nil {
+		return result, err
+	}
+	m.reportSinks(r.Resolution)
+	m.step("changing a copy of the store")
+	_, last := m.db.Ledger()
+	result.Txid = last + 1
+	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
+}
+
+// decide resolves the change. The edits say nothing was done if no step needs a migration.
+func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, error) {
 	snap, err := m.db.Store().Load(ctx)
 	if err == nil {
 		err = checkSettled(&snap)
 	}
 	if err != nil {
-		return Result{}, err
+		return Result{}, nil, Edits{}, err
 	}
 	r, err := m.o.resolve(ctx, m.Plan, m.db)
 	if err != nil {
-		return Result{}, err
+		return Result{}, nil, Edits{}, err
 	}
 	m.o, m.Target = r.options, new(*m.Target)
 	m.Plan = r.change.Plan
 	result, edits := m.announce(r), m.edits(r)
 	if err := result.Undecided(); err != nil || len(edits.Did) == 0 {
-		return result, usage.Wrap(err)
+		return result, r, edits, usage.Wrap(err)
 	}
 	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Refill)
-	if err != nil {
-		return result, err
-	}
 	edits.Did = slices.Concat(edits.Did, notes, r.change.MisreadNotes())
+	return result, r, edits, err
+}
+
+// keepSavepoint creates the savepoint from which the migration can be undone.
+func (m *migration) keepSavepoint(ctx context.Context) error {
 	m.step("creating a savepoint")
 	info, err := m.savepoint(ctx)
 	if err != nil {
-		return result, fmt.Errorf("creating the savepoint before the migration: %w", err)
+		return fmt.Errorf("creating the savepoint before the migration: %w", err)
 	}
 	m.notef("savepoint %s holds the pipeline as it was, txid %d", info.Name, info.Txid)
-	m.reportSinks(r.Resolution)
-	m.step("changing a copy of the store")
-	result.Txid = snap.Txid + 1
-	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
+	return nil
 }
 
 func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
@@ -384,6 +443,7 @@ func (m *migration) edits(r *resolution) Edits {
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
 		Refill: copies.refilled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
+		Copies: copies.written,
 	}
 	for _, s := range copies.refilled {
 		e.Private[s.Name] = true
@@ -416,6 +476,10 @@ func (m *migration) edits(r *resolution) Edits {
 			e.Refill = append(e.Refill, s)
 		}
 	}
+	for _, a := range r.Alterations {
+		ofTable := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool { return plandiff.Owner(s.Name) != a.Is.Name })
+		e.Alter = append(e.Alter, Altered{a, ofTable})
+	}
 	return e
 }
 
@@ -442,31 +506,7 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err
 	}
-	if err := m.writeCopies(ctx, copied, &r.copies); err != nil {
-		return err
-	}
-	e.Now = time.Now() // clock: the ledger entry records it
-	if len(e.Refill) > 0 {
-		tmp, remove, serr := scratch.Make("", "tridentd-migrate-")
-		if serr != nil {
-			return serr
-		}
-		defer func() { err = errors.Join(err, remove()) }()
-		store := filepath.Join(tmp, "store")
-		switch d := m.o.derivation(m.Plan, r.Resolution); {
-		case r.rereading != nil:
-			e.From, err = m.reread(ctx, r.rereading, copied, tmp, &e)
-		case d != nil:
-			e.From, err = m.derive(ctx, d, copied, store)
-		default:
-			e.From, err = m.refill(ctx, store, &e)
-		}
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, e.From.Close()) }()
-	}
-	if _, err = Apply(ctx, copied, e); err != nil {
+	if err := m.apply(ctx, copied, &e, r); err != nil {
 		return err
 	}
 	if err := convert.Store(ctx, copied, m.Plan, nil, hclog.NewNullLogger()); err != nil {
@@ -475,6 +515,55 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	// A migration cannot be replayed from the ledger, so later replays start at this base.
 	_, err = copied.MakeBase(ctx, e.Now)
 	return err
+}
+
+// apply computes the new rows in scratch stores, and applies the edits to db.
+func (m *migration) apply(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) (err error) {
+	m.now = time.Now() // clock: the ledger entry records it
+	e.Now = m.now
+	if len(e.Refill)+len(e.Copies) == 0 {
+		_, err := Apply(ctx, db, *e)
+		return err
+	}
+	tmp, remove, err := scratch.Make("", "tridentd-migrate-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	if r.copies.write != nil {
+		if e.CopiesFrom, err = m.computeCopies(ctx, db, r.copies.write, filepath.Join(tmp, "copies")); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, closeScratch(e.CopiesFrom)) }()
+	}
+	if len(e.Refill) > 0 {
+		if e.From, err = m.compute(ctx, db, e, r, tmp); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, closeScratch(e.From)) }()
+	}
+	m.step("storing the new rows")
+	_, err = Apply(ctx, db, *e)
+	return err
+}
+
+// compute returns a store in the directory tmp that holds the states to refill.
+func (m *migration) compute(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution, tmp string) (*pebblestate.DB, error) {
+	if r.rereading != nil {
+		return m.reread(ctx, r.rereading, db, tmp, e)
+	}
+	store := filepath.Join(tmp, "store")
+	if d := m.o.derivation(m.Plan, r.Resolution); d != nil {
+		return m.derive(ctx, d, db, e.Alter, store)
+	}
+	return m.refill(ctx, store, e)
+}
+
+// closeScratch closes a store that is about to be removed, without waiting for its compactions.
+func closeScratch(db *pebblestate.DB) error {
+	now := make(chan struct{})
+	close(now)
+	return db.CloseBy(now)
 }
 
 // refilledCache is the size of each cache of a refilled store, which is only scanned.

@@ -18,11 +18,19 @@ import (
 
 // This file refills the tables that the correction plan.ColumnTypes has made outdated, and the states after them.
 
-// reread returns a store in the directory tmp that holds the states to refill. It also corrects the tables in copied, which
-// is the copy of the store that is being migrated.
+// reread returns a store in the directory tmp that holds the states to refill. It computes them in a copy of db, which
+// has the corrected tables.
 func (m *migration) reread(
-	ctx context.Context, way *definition.Rereading, copied *pebblestate.DB, tmp string, e *Edits,
+	ctx context.Context, way *definition.Rereading, db *pebblestate.DB, tmp string, e *Edits,
 ) (from *pebblestate.DB, err error) {
+	if _, err := db.Checkpoint(ctx, filepath.Join(tmp, "copy")); err != nil {
+		return nil, err
+	}
+	copied, err := pebblestate.Open(ctx, pebblestate.Options{Dir: filepath.Join(tmp, "copy"), Pipeline: m.Plan.Name})
+	if err != nil {
+		return nil, err
+	}
+	defer closeScratch(copied) //nolint:errcheck // it is a scratch store that has been read
 	tables, err := m.correctedTables(ctx, way, tmp, e)
 	if err != nil {
 		return nil, err
@@ -39,7 +47,7 @@ func (m *migration) reread(
 	}
 	dir := filepath.Join(tmp, "store")
 	if way.Derivation != nil {
-		from, err = m.derive(ctx, withPoliciesOf(m.Plan, way.Derivation), copied, dir)
+		from, err = m.derive(ctx, withPoliciesOf(m.Plan, way.Derivation), copied, e.Alter, dir)
 	} else {
 		from, err = m.openScratch(ctx, dir, copied.Shards())
 	}

@@ -66,6 +66,19 @@ func rereadTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misrea
 	return r.doubts, nil
 }
 
+// loadState makes a state's rows in a scratch store those that it has in from.
+func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
+	snap, err := from.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	if _, err := db.Load(ctx, s, snap.Scan(ctx, s.Name, nil, nil)); err != nil {
+		return fmt.Errorf("state %s: %w", s.Name, err)
+	}
+	return nil
+}
+
 // adoptState makes the rows and the timers of a state in db those that it has in from. db must have no timers of it yet.
 func adoptState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
 	if err := loadState(ctx, db, from, s); err != nil {

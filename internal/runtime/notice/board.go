@@ -30,7 +30,7 @@ type Config struct {
 // Board holds the notices of one run. It implements compute.Notices, and is safe for concurrent use.
 type Board struct {
 	cfg     Config
-	watches map[string]*watch // by source; the map is immutable
+	watches map[string]*watch // by source; only Follow replaces it
 
 	mu       sync.Mutex // guards the fields below; a leaf
 	warnings []plan.Warning
@@ -40,11 +40,21 @@ type Board struct {
 
 // New returns an empty board.
 func New(cfg Config) *Board {
-	b := &Board{cfg: cfg, watches: map[string]*watch{}, byShape: map[shape]*cause{}}
-	for _, s := range cfg.Plan.Sources {
-		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, cfg.Bounded, b.Warn)
-	}
+	b := &Board{cfg: cfg, byShape: map[shape]*cause{}}
+	b.Follow(cfg.Plan)
 	return b
+}
+
+// Follow makes the board watch the sources of another plan, and forgets the warnings, which may not apply to that. No
+// batch may run meanwhile.
+func (b *Board) Follow(p *plan.Plan) {
+	b.cfg.Plan, b.watches = p, map[string]*watch{}
+	for _, s := range p.Sources {
+		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, b.Warn)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.warnings = nil
 }
 
 // Warn logs a warning unless its subject has had one.

@@ -23,20 +23,9 @@ import (
 // therefore stalls on a pipeline that could not take over, while the previous one still runs.
 
 // examine returns the error with which a term would refuse the store's definition. Otherwise it reports whether the
-// term would first apply the declared migration. It writes nothing.
+// term would first migrate the store. It writes nothing.
 func examine(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
-	switch migrates, err = definition.Pending(ctx, db, p); {
-	case err != nil:
-	case !migrates:
-		err = definition.Check(ctx, db, p)
-	case p.Journal != nil && p.Savepoints.To == "" && (len(p.Migration.Drop) > 0 || p.Migration.FromInput):
-		err = batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-			fmt.Errorf("the migration %s replaces rows that cannot be computed again, and its savepoint would be lost with this "+
-				"process's disk", p.Migration.Name),
-			"set savepoints.to to a bucket or a lasting volume")
-	default:
-		err = migrate.CheckDeclared(ctx, p, db)
-	}
+	migrates, err = migrate.AtStart(ctx, p, db)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged {
 		e.Pipeline = p.Name
 	}
@@ -63,20 +52,40 @@ func hasRecorded(ctx context.Context, db *pebblestate.DB) bool {
 // store. Their definitions may still fit, as after a rebuild for a changed function, but this one is the earlier version.
 func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
 	applied, known, err := definition.Migrations(ctx, db)
-	if err != nil || !known || s.migrations.CompareAndSwap(nil, &applied) {
+	if err != nil || !known {
 		return err
 	}
-	first, own := *s.migrations.Load(), s.cfg.Plan.Migration
+	stored, _, err := db.Plan(ctx)
+	if err != nil || s.firstSeen.CompareAndSwap(nil, &storedVersion{applied, stored.Sum}) {
+		return err
+	}
+	first, own := s.firstSeen.Load(), s.cfg.Plan.Migration
+	superseded := func(what string) error {
+		e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			fmt.Errorf("another version of the pipeline has %s since this process started", what),
+			"restart this process with that version")
+		e.Pipeline = s.cfg.Plan.Name
+		return e
+	}
 	for _, name := range slices.Sorted(maps.Keys(applied)) {
-		if _, seen := first[name]; !seen && (own == nil || own.Name != name) {
-			e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-				fmt.Errorf("another version of the pipeline has applied the migration %s since this process started", name),
-				"restart this process with that version")
-			e.Pipeline = s.cfg.Plan.Name
-			return e
+		if _, seen := first.migrations[name]; !seen && (own == nil || own.Name != name) {
+			return superseded("applied the migration " + name)
 		}
 	}
-	return nil
+	if !s.cfg.Plan.AutoMigration || stored.Sum == first.plan {
+		return nil
+	}
+	differs, err := definition.Differs(ctx, db, s.cfg.Plan)
+	if differs { // this process would undo that change when it takes over
+		return superseded("changed the store")
+	}
+	return err
+}
+
+// storedVersion identifies the version of the pipeline that a store has.
+type storedVersion struct {
+	migrations map[string]string // that have been applied
+	plan       uint64
 }
 
 // comparison keeps a waiting process informed about whether its pipeline could take over. It is for one goroutine.

@@ -23,7 +23,7 @@ func (t *term) convertStore(ctx context.Context, db *pebblestate.DB, p *plan.Pla
 	if err != nil || !c.Needed() {
 		return err
 	}
-	if _, err := Compare(ctx, db, s.cfg.Plan); err != nil { // a run that is refused leaves the store as it is
+	if _, err := Compare(ctx, db, PlanOf(s)); err != nil { // a run that is refused leaves the store as it is
 		return err
 	}
 	if s.member != nil && c.HasRows() {

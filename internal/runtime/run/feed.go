@@ -132,6 +132,16 @@ func (f *feed) followed(ctx context.Context, store txstate.Store, from, to batch
 	}
 }
 
+// migrated is called after a migration, which may have replaced any row.
+func (f *feed) migrated(txid batch.Txid) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, w := range f.watchers {
+		w.seen, w.lost = txid, true
+		w.signal()
+	}
+}
+
 // end fails all watchers, because the store is closing.
 func (f *feed) end() {
 	f.mu.Lock()

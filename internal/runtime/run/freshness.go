@@ -3,10 +3,13 @@ package run
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Freshness lets readers wait for what the sources hold. It is safe for concurrent use.
@@ -71,13 +74,42 @@ func (f *Freshness) ask() {
 }
 
 func (f *Freshness) query() (map[batch.Partition]int64, error) {
-	x := f.s.health.get().term.get().exec
-	if x == nil {
-		return nil, errNoSources
+	for {
+		st, err := f.running(context.Background())
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
+		ends, err := st.exec.Ends(ctx)
+		cancel()
+		if closed := f.s.health.get().term.get().exec != st.exec; err == nil || !closed {
+			return ends, err
+		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
-	defer cancel()
-	return x.Ends(ctx)
+}
+
+// running returns the state of a term whose sources are open. It waits for the end of a reload.
+func (f *Freshness) running(ctx context.Context) (termState, error) {
+	for {
+		c := f.s.health.get()
+		switch st := c.term.get(); {
+		case st.exec != nil:
+			return st, nil
+		case !st.reloading || c.retrying.err != nil:
+			return st, errNoSources
+		case !expires(stalledPoll, ctx.Done()):
+			return st, ctx.Err()
+		}
+	}
+}
+
+// ofSources returns the ends of those partitions whose sources a plan has. A reload may have removed others.
+func ofSources(p *plan.Plan, ends map[batch.Partition]int64) map[batch.Partition]int64 {
+	ends = maps.Clone(ends)
+	maps.DeleteFunc(ends, func(at batch.Partition, _ int64) bool {
+		return !slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.ID == at.Source })
+	})
+	return ends
 }
 
 // Await blocks until the run has committed up to the offsets that Ends has returned.
@@ -87,11 +119,11 @@ func (f *Freshness) Await(ctx context.Context, ends map[batch.Partition]int64) e
 	defer recheck.Stop()
 	for {
 		_, changed := f.s.progress.get()
-		x := f.s.health.get().term.get().exec
-		if x == nil {
-			return errNoSources
+		st, err := f.running(ctx)
+		if err != nil {
+			return err
 		}
-		if txid, through := x.CommittedThrough(ends); through {
+		if txid, through := st.exec.CommittedThrough(ofSources(st.plan, ends)); through {
 			return f.s.WaitFor(ctx, txid)
 		}
 		select {

@@ -24,7 +24,7 @@ type condition struct {
 	left []MirrorFailures // of the terms that lost the lock; replaced, never modified
 
 	compared  bool   // while the process waits for the lock, its pipeline was found to fit the stored one
-	migrating string // what the declared migration is doing; empty if none is being applied
+	migrating string // what the migration at the start is doing; empty if none is being applied
 
 	retrying  failure // of a step that is being retried, such as opening the sources
 	following failure // of a standby to follow the journal

@@ -163,7 +163,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 		m.sampled.operators.collect(ch, m.run)
 	}
 	if x := m.run.health.get().term.get().exec; x != nil {
-		m.sampled.collectMissingWatermarks(ch, m.run.cfg.Plan.Sources, x.Watermarks())
+		m.sampled.collectMissingWatermarks(ch, PlanOf(m.run).Sources, x.Watermarks())
 	}
 	if c := m.run.Cluster(); c != nil {
 		m.sampled.cluster.collect(ch, c)

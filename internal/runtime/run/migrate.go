@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -24,8 +25,8 @@ const (
 	readsGrace = 5 * time.Second
 )
 
-// prepare compares the pipeline with the stored one, assumes the leader's role, and applies the declared migration if
-// the store needs it. It returns false and no error if it is interrupted.
+// prepare compares the pipeline with the stored one, assumes the leader's role, and migrates the store if the pipeline
+// asks for that. It returns false and no error if it is interrupted.
 func (t *term) prepare(ctx context.Context) (ok bool, err error) {
 	s := t.s
 	lead := sync.OnceFunc(func() {
@@ -56,6 +57,11 @@ func (t *term) prepare(ctx context.Context) (ok bool, err error) {
 			return err
 		}
 		lead()
+		if s.member == nil {
+			if err := migrate.Recover(ctx, db, s.log); err != nil {
+				return err
+			}
+		}
 		if migrates {
 			return t.migrate(ctx, db)
 		}
@@ -63,40 +69,84 @@ func (t *term) prepare(ctx context.Context) (ok bool, err error) {
 	})
 }
 
-// migrate applies the declared migration. Readers see the store as it was until they see the migrated one.
+// migrate applies the declared migration and the automatic changes. Readers see the store as it was until they see the
+// migrated one.
 //
-// The store records the migration's name together with its result, and one step decides whether both exist: the
-// journal's switch to the new image or, without a journal, the exchange of the directories. After a crash or an error,
-// the next comparison therefore finds it either applied or not begun.
+// The store records the migration's name together with its result, and one step decides whether both exist: the last
+// write of a migration in place, the journal's switch to the new image or, without a journal, the exchange of the
+// directories. After a crash or an error, the next comparison therefore finds it either applied or not begun.
 func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
 	s, p := t.s, t.s.cfg.Plan
 	if err := t.checkRecord(ctx, db); err != nil {
 		return err
 	}
-	log := s.log.With("migration", p.Migration.Name)
-	log.Info("applying the declared migration")
-	if p.Journal != nil && p.Savepoints.To == "" {
-		log.Warn("the savepoint of the migration is stored next to the data directory, and is lost with it",
-			"remedy", "set savepoints.to to a bucket before the next migration")
+	declared, err := definition.Pending(ctx, db, p)
+	if err != nil {
+		return err
 	}
+	log, kind, name := s.log, "the automatic migration", "the automatic migration"
+	if declared {
+		log, kind, name = log.With("migration", p.Migration.Name), "the declared migration", "the migration "+p.Migration.Name
+	}
+	log.Info("applying " + kind)
 	progress := func(text string) {
-		s.health.update(func(c *condition) { c.migrating = "applying the migration " + p.Migration.Name + ": " + text })
+		s.health.update(func(c *condition) { c.migrating = "applying " + name + ": " + text })
 	}
 	defer s.health.update(func(c *condition) { c.migrating = "" })
 	defer logMigration(s.health, log)()
 
-	staged, err := migrate.StageDeclared(ctx, migrate.Declared{
-		Plan: p, DB: db, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: log, Progress: progress,
-	})
+	run := migrate.Run{Plan: p, DB: db, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: log, Progress: progress}
+	inPlace, err := migrate.FitsInPlace(ctx, p, db, migrate.Options{})
+	switch {
+	case err != nil:
+	case inPlace:
+		err = t.migrateInPlace(ctx, run)
+	default:
+		err = t.migrateCopy(ctx, run)
+	}
 	if err != nil {
 		return err
 	}
-	progress("replacing the store")
-	if err := t.replaceStore(ctx, db, staged); err != nil {
+	at, _ := s.progress.get()
+	log.Info(kind+" is applied", "txid", uint64(at.txid))
+	return nil
+}
+
+func (t *term) migrateInPlace(ctx context.Context, run migrate.Run) error {
+	result, err := run.InPlace(ctx)
+	if err != nil {
+		return err
+	}
+	for _, change := range result.Changes {
+		run.Logger.Info(change)
+	}
+	return t.s.publishMigration(ctx, run.DB)
+}
+
+// publishMigration makes the txid of a migration in place known to those who wait for one, or who watch a state.
+func (s *Supervisor) publishMigration(ctx context.Context, db *pebblestate.DB) error {
+	snap, err := db.Store().Load(context.WithoutCancel(ctx))
+	if err != nil {
+		return err
+	}
+	s.feed.migrated(snap.Txid)
+	s.progress.resume(&snap)
+	return nil
+}
+
+func (t *term) migrateCopy(ctx context.Context, run migrate.Run) error {
+	if run.Plan.Journal != nil && run.Plan.Savepoints.To == "" {
+		run.Logger.Warn("the savepoint of the migration is stored next to the data directory, and is lost with it",
+			"remedy", "set savepoints.to to a bucket before the next migration")
+	}
+	staged, err := run.Stage(ctx)
+	if err != nil {
+		return err
+	}
+	run.Progress("replacing the store")
+	if err := t.replaceStore(ctx, run.DB, staged); err != nil {
 		return errors.Join(err, os.RemoveAll(staged.Dir()))
 	}
-	at, _ := s.progress.get()
-	log.Info("the declared migration is applied", "txid", uint64(at.txid))
 	return nil
 }
 

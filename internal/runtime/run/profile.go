@@ -10,8 +10,13 @@ import (
 // engine.Handle exposes the methods of a Supervisor, so they must not return the engine's plan. The packages of this
 // module use PlanOf and ProfileOf.
 
-// PlanOf returns the plan that a run was started with.
-func PlanOf(s *Supervisor) *plan.Plan { return s.cfg.Plan }
+// PlanOf returns the plan that a run was started with, or that its last reload has given it.
+func PlanOf(s *Supervisor) *plan.Plan {
+	if v := s.version.Load(); v != nil {
+		return v.plan
+	}
+	return s.cfg.Plan
+}
 
 // ProfileOf returns the totals of the batches that the current term has committed, or the last term of a run that has
 // ended. The caller must not modify the result.
@@ -22,11 +27,11 @@ func ProfileOf(s *Supervisor) exec.Profile {
 	case t.profile != nil:
 		return *t.profile
 	}
-	return exec.NewProfile(s.cfg.Plan)
+	return exec.NewProfile(PlanOf(s))
 }
 
 // Plan describes the result of PlanOf.
-func (s *Supervisor) Plan() *released.Plan { return released.Of(s.cfg.Plan) }
+func (s *Supervisor) Plan() *released.Plan { return released.Of(PlanOf(s)) }
 
 // Profile is an exec.Profile whose plan is replaced by its description.
 type Profile struct {

@@ -48,7 +48,7 @@ func (s *Supervisor) Status() Status {
 		}
 		st.addDelays(t.gates, c.retrying.err)
 		st.addPartitions(t.exec)
-		st.addSinks(t.exec, s.cfg.Plan)
+		st.addSinks(t.exec, t.plan)
 		st.Watermarks = t.exec.Watermarks()
 	case fatal.err != nil:
 		st.fail(fatal)
@@ -58,6 +58,7 @@ func (s *Supervisor) Status() Status {
 		st.fail(c.retrying)
 	case st.Draining || s.storeClosed():
 		st.Reasons = []string{"stopping"}
+	case t.reloading: // like a pause, it leaves the process ready, so that it keeps getting reads
 	case c.migrating != "":
 		st.Reasons = []string{c.migrating}
 	case c.lock != nil && c.role == Sole:

@@ -18,10 +18,12 @@ var errDrained = errors.New("the run was told to stop")
 // retrier retries the steps that precede batches, such as taking the lock and opening the sources. The coordinator
 // retries the batches themselves.
 type retrier struct {
-	draining, abandoned <-chan struct{} // either one interrupts the retrier
-	health              *health
-	observer            Observer
-	log                 hclog.Logger
+	// Each of these interrupts the retrier.
+	draining, abandoned, reloading <-chan struct{}
+
+	health   *health
+	observer Observer
+	log      hclog.Logger
 }
 
 // interruptible returns a context that also ends when the retrier is interrupted, for calls that may hang.
@@ -31,6 +33,7 @@ func (r retrier) interruptible(ctx context.Context) (context.Context, context.Ca
 		select {
 		case <-r.draining:
 		case <-r.abandoned:
+		case <-r.reloading:
 		case <-ctx.Done():
 		}
 		cancel(errDrained)

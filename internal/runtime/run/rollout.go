@@ -112,7 +112,12 @@ func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB)
 	if m == nil {
 		return nil
 	}
-	if pending, _ := definition.Pending(ctx, db, m.s.cfg.Plan); !pending || hasRecorded(ctx, db) { // the term refuses these
+	p := m.s.cfg.Plan
+	migrates, _ := definition.Pending(ctx, db, p) // the term reports the errors
+	if !migrates && p.AutoMigration {
+		migrates, _ = definition.Differs(ctx, db, p)
+	}
+	if !migrates || hasRecorded(ctx, db) {
 		return nil
 	}
 	m.s.log.Info("the rows of the slots are gathered for the migration")

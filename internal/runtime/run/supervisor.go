@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
@@ -42,7 +43,9 @@ type Supervisor struct {
 
 	failedViews failedViews
 
-	migrations atomic.Pointer[map[string]string] // that the store had applied when the run first saw it
+	version   atomic.Pointer[version] // nil until the first reload
+	reloads   *reloads
+	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
 }
 
 // Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
@@ -50,7 +53,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
 	s := &Supervisor{
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
-		progress: newProgress(), shutdown: newShutdown(),
+		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(),
 	}
 	role := Sole
 	if s.OpensLate() {
@@ -61,7 +64,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp, Locate: s.locate,
 	})
 	s.store = newStore(&s.cfg, s.log)
-	s.trimmer = &trimmer{plan: cfg.Plan, store: s.store, log: s.log}
+	s.trimmer = &trimmer{plan: func() *plan.Plan { return PlanOf(s) }, store: s.store, log: s.log}
 	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {
 		return nil, err
 	}

@@ -28,13 +28,15 @@ import (
 //
 // It compares the pipeline with the stored one, and applies a declared migration. Then it starts the mirrors, the gates,
 // the sources and sinks, the background jobs and the runner, in this order. At its end it stops the runner and the jobs,
-// then closes sources, sinks and mirrors concurrently, and the store last.
+// then closes sources, sinks and mirrors concurrently, and the store last. A reload closes all that but the store, and
+// starts it again with another plan.
 type term struct {
 	s         *Supervisor
 	lease     txstate.Lease   // nil without a lock
 	master    *cluster.Master // of the open executor; nil without a cluster. Only the term's goroutine uses it.
 	zones     *zoneWatch      // of the open executor
 	retrier   retrier
+	connected bool          // an executor has been open. Only the term's goroutine uses it.
 	abandoned chan struct{} // closed by abandon
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
 
@@ -45,16 +47,18 @@ type term struct {
 // termState is the part of a term that other goroutines see.
 type termState struct {
 	mirrors mirrors
-	// These three are set together when the sources are open, and cleared when the store is detached.
+	// These four are set together when the sources are open, and cleared for a reload and when the store is detached.
+	plan   *plan.Plan
 	exec   *exec.Executor
 	runner *runner.Runner
 	gates  *gates
 
-	settle  func() error              // see allowSettling; nil unless the runner of a master is running
-	profile *exec.Profile             // the last of exec, once that is cleared
-	ends    map[batch.Partition]int64 // the offsets at which a bounded run stops; nil until they are known
-	fatal   failure                   // passed to abandon
-	decided bool                      // the outcome is fixed, and abandon has no effect any more
+	reloading bool                      // batches wait for a reload
+	settle    func() error              // see allowSettling; nil unless the runner of a master is running
+	profile   *exec.Profile             // the last of exec, once that is cleared
+	ends      map[batch.Partition]int64 // the offsets at which a bounded run stops; nil until they are known
+	fatal     failure                   // passed to abandon
+	decided   bool                      // the outcome is fixed, and abandon has no effect any more
 }
 
 // get returns the term's state; the zero state for a nil term.
@@ -85,7 +89,7 @@ func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err erro
 	defer cancel(nil)
 	defer close(t.finished)
 	if lease != nil {
-		go t.when(lease.Lost(), func() {
+		go when(lease.Lost(), t.finished, func() {
 			if !s.member.superseded() {
 				s.log.Error("the lock is lost: what is in flight is dropped", "error", lease.Err())
 			}
@@ -100,28 +104,31 @@ func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err erro
 	if ok, err := t.prepare(leased); !ok {
 		return err
 	}
-	return t.connect(ctx, leased)
+	return t.connectAndReload(ctx, leased)
 }
 
-// when calls f once c is closed, unless the term finishes first.
-func (t *term) when(c <-chan struct{}, f func()) {
+// when calls f once c is closed, unless over is closed first.
+func when(c, over <-chan struct{}, f func()) {
 	select {
 	case <-c:
 		f()
-	case <-t.finished:
+	case <-over:
 	}
 }
 
 // connect opens mirrors, sources and sinks, processes batches, and closes them again.
 func (t *term) connect(ctx, leased context.Context) (err error) {
 	s := t.s
-	ms, err := openMirrors(leased, s.cfg.Plan, t.lease, s.log)
+	p := PlanOf(s)
+	ms, err := openMirrors(leased, p, t.lease, s.log)
 	if err != nil {
 		return err
 	}
 	t.update(func(st *termState) { st.mirrors = ms })
+	closed := make(chan struct{})
+	defer close(closed)
 	for r := range only[txstate.Recorder](ms) {
-		go t.when(r.Broken(), func() { t.abandon(r.Err()) })
+		go when(r.Broken(), closed, func() { t.abandon(r.Err()) })
 	}
 	g := newGates(leased, t.lease, ms, s.cfg.Plan.Journal != nil)
 	defer g.cut(nil)
@@ -150,17 +157,22 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	c.member, c.zones = s.member, t.zones
 	c.repair(ms)
 	r, err := runner.New(runner.Config{
-		Coordinator: coordination(s.cfg.Plan), Snapshot: snap, Executor: c,
+		Coordinator: coordination(p), Snapshot: snap, Executor: c,
 		Logger: s.log, Observe: t.observer(g, ms), StopTimeout: StopTimeout,
 	})
 	if err != nil {
 		return err
 	}
 	s.progress.resume(&snap) // before Status reports the term as ready
-	t.update(func(st *termState) { st.exec, st.runner, st.gates = x, r, g })
+	t.connected = true
+	t.update(func(st *termState) { st.plan, st.exec, st.runner, st.gates, st.reloading = p, x, r, g, false })
 	s.observers.Resumed(snap.Txid)
 	s.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", s.cfg.Dir)
+	s.reloads.resumed()
 	err = t.process(leased, x, r)
+	if err == nil && isClosed(t.retrier.reloading) {
+		t.suspend()
+	}
 	caughtUp := err == nil && s.open.Load() != nil
 	if err = cmp.Or(err, t.settle(leased, x, caughtUp)); t.master != nil && caughtUp && err == nil {
 		t.master.Finish()
@@ -178,6 +190,10 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Delivery: s.cfg.Delivery,
 	}
 	cfg.Delivery.Deliver = true
+	if t.connected { // the flags for a start have had their effect
+		at, _ := s.progress.get()
+		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
+	}
 	cfg.Notices = s.notices
 	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
@@ -199,17 +215,17 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		if !guarded {
 			g := guard{
 				mirrors: ms, dir: s.cfg.Dir, entries: s.store.Entries,
-				pipeline: s.cfg.Plan.Name, fresh: s.cfg.Fresh, log: s.log,
+				pipeline: s.cfg.Plan.Name, fresh: cfg.Delivery.Fresh, log: s.log,
 			}
 			if err := g.check(ctx, db); err != nil {
 				return err
 			}
 			guarded = true
 		}
-		if err := definition.CheckQueries(ctx, db, s.cfg.Plan); err != nil {
+		if err := definition.CheckQueries(ctx, db, PlanOf(s)); err != nil {
 			return err
 		}
-		if cfg.Plan, err = definition.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
+		if cfg.Plan, err = definition.PlanOn(ctx, db, PlanOf(s), s.log); err != nil {
 			return err
 		}
 		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {
@@ -306,6 +322,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	stopped := make(chan struct{})
 	defer close(stopped)
 	go t.forwardDrain(r, stopped)
+	go when(t.retrier.reloading, stopped, r.Drain)
 	if isClosed(t.abandoned) { // before abandon could see the runner
 		r.Stop()
 	}
@@ -444,7 +461,9 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 	s.health.setClosing(err)
 	db := s.store.detach() // first, so that Status does not take the term for one that is starting
 	profile := ProfileOf(s)
-	t.update(func(st *termState) { st.exec, st.runner, st.gates, st.profile = nil, nil, nil, &profile })
+	t.update(func(st *termState) {
+		st.exec, st.runner, st.gates, st.profile, st.reloading = nil, nil, nil, &profile, false
+	})
 	s.beforeClose()
 	if db == nil {
 		return err

@@ -17,7 +17,7 @@ const trimEvery = 5 * time.Second
 
 // trimmer applies the ledger's retention in a goroutine of the current term. No commit does any of this work.
 type trimmer struct {
-	plan   *plan.Plan
+	plan   func() *plan.Plan // returns the current one
 	store  *Store
 	log    hclog.Logger
 	status atomic.Pointer[LedgerStatus] // nil until a pass has seen an entry
@@ -49,8 +49,8 @@ func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(f
 // run makes passes until last is closed or ctx ends.
 func (t *trimmer) run(ctx context.Context, last <-chan struct{}) {
 	r := &retention{
-		limits: ledgerBounds(t.plan.Ledger), log: t.log, now: time.Now, every: baseEvery,
-		held: newHoldings(t.plan, t.store.Dir(), t.log).needing,
+		limits: ledgerBounds(t.plan().Ledger), log: t.log, now: time.Now, every: baseEvery,
+		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing,
 	}
 	tick := time.NewTicker(trimEvery)
 	defer tick.Stop()

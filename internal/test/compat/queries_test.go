@@ -83,12 +83,11 @@ func TestOutdatedViewIsReadFromItsStoredRows(t *testing.T) {
 		  SELECT min(total) AS total FROM of_events;
 		CREATE MATERIALIZED VIEW of_latest`)
 	log, err := w.command(strings.Fields(runLine)...).CombinedOutput()
-	remedy := regexp.MustCompile("run `tridentd migrate \\S+ ([^`]+)`;").FindSubmatch(log)
-	if err == nil || remedy == nil || strings.Contains(string(remedy[1]), "--rebuild") {
-		t.Fatalf("want a remedy that reads no input and rebuilds nothing: %v\n%s", err, log)
+	if err == nil || !strings.Contains(string(log), "`, which fills what is new or changed") {
+		t.Fatalf("want a remedy without any decision: %v\n%s", err, log)
 	}
 	// Computing of_events from the input would fail, because it overflows.
-	w.do("migrate PIPELINE " + string(remedy[1]))
+	w.do("migrate PIPELINE")
 	_, warning := w.exits(0, runLine)
 	w.expectTexts(warning, `queries="least, of_events, of_latest, report"`, "which reads all recorded input again")
 	w.expectView("least", `[{"k":"small"}]`)

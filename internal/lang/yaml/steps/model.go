@@ -65,6 +65,10 @@ func Read(r *decl.ExprReader, d *decl.Declaration) pipeline.Computation {
 	b.resolve()
 	d.CheckDeadLetters(r.Reporter, m.firstDead(), len(b.broken) > 0)
 	b.checkStates()
+	if auto := d.AutoMigration; auto != nil {
+		r.Add(auto.KeyAt, "declare what happens to the states: rebuild, backfill, accept, rename or drop",
+			"migration.auto is only for SQL, where a change has only one meaning")
+	}
 
 	d.SortByName()
 	slices.SortFunc(m.streams, func(a, b *streamDecl) int { return strings.Compare(a.name, b.name) })

@@ -1,0 +1,109 @@
+package backend
+
+import (
+	"crypto/sha256"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/server"
+)
+
+// File is the file that a running pipeline was read from. It is safe for concurrent use.
+type File struct {
+	path string // absolute
+	load func() (*plan.Plan, error)
+
+	reloading sync.Mutex // held during a reload; taken before mu
+
+	mu       sync.Mutex // guards the fields below; held while the file is read
+	running  Content    // that the running version was read from
+	seen     Content    // as of info
+	info     os.FileInfo
+	progress string // of the reload in progress
+	failure  *server.ErrorStatus
+}
+
+// Content identifies what a file holds. It is zero for one that cannot be read.
+type Content [sha256.Size]byte
+
+// OpenFile notes what a file holds. Call it before the pipeline is read from there, so that an edit in between counts as a
+// difference. load reads the pipeline again. OpenFile returns nil unless the path names a regular file.
+func OpenFile(path string, load func() (*plan.Plan, error)) *File {
+	abs, err := filepath.Abs(path)
+	if info, serr := os.Stat(path); err != nil || serr != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	f := &File{path: abs, load: load}
+	f.running = f.Content()
+	return f
+}
+
+// racyTime is for how long after a modification a further one may leave the file's size and time as they are.
+const racyTime = 2 * time.Second
+
+// Content returns what the file holds now. It reads the file only if that may have changed.
+func (f *File) Content() Content {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	info, err := os.Stat(f.path)
+	if err != nil || !info.Mode().IsRegular() {
+		return Content{}
+	}
+	if was := f.info; was != nil && os.SameFile(was, info) && was.Size() == info.Size() && was.ModTime().Equal(info.ModTime()) {
+		return f.seen
+	}
+	settled := time.Since(info.ModTime()) > racyTime
+	text, err := os.ReadFile(f.path)
+	if err != nil {
+		return Content{}
+	}
+	f.seen, f.info = sha256.Sum256(text), nil
+	if settled {
+		f.info = info
+	}
+	return f.seen
+}
+
+// Running returns what the file held when the running version was read from it.
+func (f *File) Running() Content {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.running
+}
+
+// status returns nil for a nil File.
+func (f *File) status() *server.FileStatus {
+	if f == nil {
+		return nil
+	}
+	now := f.Content()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	st := &server.FileStatus{Path: f.path, Differs: now != f.running, Reloading: f.progress}
+	if st.Differs {
+		st.Error = f.failure
+	}
+	return st
+}
+
+func (f *File) setProgress(text string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.progress = text
+}
+
+// reloaded notes the end of a reload of some content. adopted says that the run now has that version.
+func (f *File) reloaded(content Content, adopted bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.progress, f.failure = "", nil
+	if adopted {
+		f.running = content
+	}
+	if err != nil {
+		f.failure = server.ErrorStatusOf(err, time.Now())
+	}
+}

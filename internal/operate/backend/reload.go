@@ -1,0 +1,98 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/server"
+)
+
+// Follow makes the backend reload the pipeline from f, and log each reload. It must be called before the backend serves.
+func (b *Backend) Follow(f *File, log hclog.Logger) { b.file, b.log = f, log }
+
+// File implements server.Reloader.
+func (b *Backend) File() *server.FileStatus { return b.file.status() }
+
+// withWarning adds the warning about an edited file to the error of a read that names something unknown, because that may be
+// in the file.
+func withWarning(err error, warning string) error {
+	e, ok := err.(*batch.Error) //nolint:errorlint // a wrapper would be lost
+	if !ok || warning == "" || e.Code != batch.CodeConfiguration {
+		return err
+	}
+	warned := *e
+	warned.Remedy = strings.TrimPrefix(e.Remedy+"; "+warning, "; ")
+	return &warned
+}
+
+// Reload implements server.Reloader. Concurrent calls take turns.
+func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
+	f := b.file
+	if f == nil {
+		return server.Reload{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload",
+			errors.New("the pipeline was not read from a regular file"), "restart it with the new version")
+	}
+	f.reloading.Lock()
+	defer f.reloading.Unlock()
+	content, was := f.Content(), run.PlanOf(b.h.Supervisor())
+	result, err := b.reload(context.WithoutCancel(ctx), content)
+	adopted := run.PlanOf(b.h.Supervisor()) != was
+	f.reloaded(content, adopted, err)
+	if err != nil && !adopted {
+		b.log.Error("the reload has failed, and has changed nothing", "file", f.path, "error", remedy.Fill(err.Error(), f.path, ""))
+	}
+	if err != nil {
+		return result, forClient(err)
+	}
+	for _, change := range result.Changes {
+		b.log.Info(change)
+	}
+	b.log.Info("reloaded", "file", f.path, "changes", len(result.Changes), "txid", uint64(result.Txid))
+	return result, nil
+}
+
+// checkTimeout bounds the checks of the sources and sinks that a reload adds or changes.
+const checkTimeout = 20 * time.Second
+
+func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, error) {
+	f, s := b.file, b.h.Supervisor()
+	f.setProgress("checking the file")
+	was := run.PlanOf(s)
+	p, err := f.load()
+	if err != nil {
+		return server.Reload{}, err
+	}
+	if err := run.CheckReload(ctx, s, p); err != nil {
+		return server.Reload{}, err
+	}
+	if content == f.Running() && p.Sum() == was.Sum() && len(p.Statics) == 0 { // static tables are read again
+		return server.Reload{}, nil
+	}
+	settings := run.ChangedSettings(was, p)
+	if err := datadir.CheckConnectors(ctx, b.targetOf(p), new(b.Status(ctx)), settings, checkTimeout); err != nil {
+		return server.Reload{}, err
+	}
+	done, err := run.Reload(s, p, f.setProgress)
+	result := server.Reload{Txid: done.Txid, Changes: done.Changes}
+	for _, path := range settings {
+		if section, _, _ := strings.Cut(path, "."); !slices.Contains(describedSections, section) {
+			result.Changes = append(result.Changes, "setting "+path+": changed")
+		}
+	}
+	if done.Stalled != nil {
+		result.Stalled = server.ErrorStatusOf(done.Stalled, time.Now())
+	}
+	return result, err
+}
+
+// describedSections are those of a pipeline file whose changes a migration describes, or that change nothing that runs.
+var describedSections = []string{"sources", "states", "streams", "sinks", "migration", "tests"}

@@ -1,0 +1,87 @@
+package backend
+
+import (
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// version is what the backend derives from one plan of the run. A reload gives the run another plan.
+type version struct {
+	target  *datadir.Target
+	replays *datadir.Target // the same pipeline, with less memory
+	answers *query.Answers
+	queries *datadir.Queries
+	sql     query.SQL
+}
+
+// versions holds the two latest, because readers use both while a reload takes effect.
+type versions struct {
+	creating sync.Mutex
+	latest   atomic.Pointer[[2]*version] // the newest first; the other one may be nil
+}
+
+// find returns nil if there is none of the plan.
+func (vs *versions) find(p *plan.Plan) *version {
+	if latest := vs.latest.Load(); latest != nil {
+		for _, v := range latest {
+			if v != nil && v.target.Plan == p {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// current returns the version of the run's plan, for work that reads no snapshot.
+func (b *Backend) current() *version { return b.versionOf(run.PlanOf(b.h.Supervisor())) }
+
+// read returns a snapshot as of the last commit, and the version that its states belong to. The caller closes the snapshot.
+func (b *Backend) read() (*version, *pebblestate.Snapshot, error) {
+	p, snap, err := run.Read(b.h.Supervisor())
+	if err != nil {
+		return nil, nil, err
+	}
+	return b.versionOf(p), snap, nil
+}
+
+// replayShare divides the run's memory limit for a replay in the same process.
+const replayShare = 8
+
+func (b *Backend) versionOf(p *plan.Plan) *version {
+	vs, h := &b.versions, b.h
+	if v := vs.find(p); v != nil {
+		return v
+	}
+	vs.creating.Lock()
+	defer vs.creating.Unlock()
+	if v := vs.find(p); v != nil {
+		return v
+	}
+	target := b.targetOf(p)
+	small, replays := *p, *target
+	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
+	replays.Plan, replays.MemoryLimit = &small, small.Memory
+	queries := datadir.NewQueries(p)
+	v := &version{target: target, replays: &replays, answers: queries.Answers(), queries: queries}
+	var previous *version
+	if latest := vs.latest.Load(); latest != nil {
+		previous = latest[0]
+		v.sql = previous.sql.WithAnswers(v.answers) // the limits of queries are those of the process
+	} else {
+		v.sql = newSQL(h, v.answers)
+	}
+	vs.latest.Store(&[2]*version{v, previous})
+	return v
+}
+
+func (b *Backend) targetOf(p *plan.Plan) *datadir.Target {
+	return &datadir.Target{Plan: p, Root: filepath.Dir(b.h.Dir()), Dir: b.h.Dir(), Live: ownStore{b.h}}
+}

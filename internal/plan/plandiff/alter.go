@@ -1,0 +1,160 @@
+package plandiff
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// A table in SQL can gain, lose, reorder and widen columns outside its key without its input, because its rows can be
+// rewritten. The resolver then compares the pipeline with one that has always had the new columns. The views that read a
+// column which is new or has another type differ from that, and the others do not.
+
+// Alteration is a table whose stored rows get other columns. A new column is null.
+type Alteration struct {
+	Was, Is state.Schema // both have the table's new name
+}
+
+// IsTable reports whether a state holds the rows of a table in SQL, or is a companion of such a state.
+func IsTable(d *plan.Definition, name string) bool {
+	s := stateOf(d.States, Owner(name))
+	return s != nil && s.NeedsAllInput && part(d.Sources, Owner(name)) != nil
+}
+
+// alterTables settles the changes of the tables' columns, as far as the decisions allow.
+func (r *resolver) alterTables() {
+	for _, source := range r.is.Sources {
+		name := source.Name
+		if !IsTable(&r.is, name) || !IsTable(&r.was, name) || r.remade(name) {
+			continue
+		}
+		a := Alteration{Was: stateOf(r.was.States, name).Schema, Is: stateOf(r.is.States, name).Schema}
+		changes, onlyGains, possible := a.changes(&source)
+		resent := onlyGains && slices.Contains(r.d.Extend, name)
+		allowed := resent || r.d.Accept && !isKeyedByRow(&a.Is)
+		if len(changes) == 0 || !possible || !allowed || !r.differsOnlyInColumns(name) {
+			continue
+		}
+		r.adoptColumns(&a, &source)
+		r.out.Alterations = append(r.out.Alterations, a)
+		r.step(Step{Action: ActionAlter, What: "table " + name, Name: name, Means: strings.Join(changes, "; ")})
+	}
+}
+
+// isKeyedByRow reports whether a table has no primary key. Its rows are then stored under a digest of all their columns.
+func isKeyedByRow(table *state.Schema) bool { return len(table.Key) > 0 && table.Key[0].Name == "_row" }
+
+// changes describes what happens to the columns. possible is false if the stored rows cannot be given the new ones.
+func (a *Alteration) changes(source *plan.Part) (all []string, onlyGains, possible bool) {
+	if !slices.Equal(a.Was.Key, a.Is.Key) {
+		return nil, false, false
+	}
+	onlyGains = true
+	for _, c := range a.Is.Values {
+		switch i := ColumnIndex(a.Was.Values, c.Name); {
+		case i < 0:
+			all = append(all, "the stored rows have null in the new column "+c.Name)
+		case a.Was.Values[i] == c:
+		case widens(a.Was.Values[i], c, source):
+			all, onlyGains = append(all, "the values of column "+c.Name+" are converted"), false
+		default:
+			return nil, false, false
+		}
+	}
+	for _, c := range a.Was.Values {
+		if ColumnIndex(a.Is.Values, c.Name) < 0 {
+			all, onlyGains = append(all, "the values of column "+c.Name+" are deleted"), false
+		}
+	}
+	if all == nil && !slices.Equal(a.Was.Values, a.Is.Values) {
+		all = []string{"its columns have another order"}
+	}
+	return all, onlyGains, true
+}
+
+// ColumnIndex returns the index of the column with a name, or -1.
+func ColumnIndex(columns []state.Column, name string) int {
+	return slices.IndexFunc(columns, func(c state.Column) bool { return c.Name == name })
+}
+
+// typeSetting begins the name of a source's setting that has the type in SQL of one column.
+const typeSetting = "type of column "
+
+// widens reports whether an integer column becomes a numeric or a double precision. Other wider types are stored as the
+// narrower ones are.
+func widens(was, is state.Column, source *plan.Part) bool {
+	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(typeSetting+is.Name) != "real")
+}
+
+// listedFields matches the columns in the description of a table's step.
+var listedFields = regexp.MustCompile(`; fields [^;]*`)
+
+// differsOnlyInColumns reports whether a table has the same steps and the same companions as before, and whether it has
+// none whose rows an alteration could not rewrite.
+func (r *resolver) differsOnlyInColumns(table string) bool {
+	for _, name := range companions(table) {
+		was, is := stateOf(r.was.States, name), stateOf(r.is.States, name)
+		if (was == nil) != (is == nil) || is != nil && name == table+plan.HistorySuffix {
+			return false
+		}
+	}
+	sameStep := func(a, b string) bool {
+		return listedFields.ReplaceAllString(a, "") == listedFields.ReplaceAllString(b, "")
+	}
+	return slices.EqualFunc(stateOf(r.was.States, table).Paths, stateOf(r.is.States, table).Paths, func(a, b plan.Path) bool {
+		return a.Source == b.Source && slices.EqualFunc(a.Steps, b.Steps, sameStep)
+	})
+}
+
+// adoptColumns gives the previous definition the new columns of a table. renames has made its lists the resolver's own.
+func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
+	for i := range r.was.States {
+		name := r.was.States[i].Schema.Name
+		if is := stateOf(r.is.States, name); is != nil && Owner(name) == source.Name {
+			r.was.States[i] = *is
+		}
+	}
+	was := part(r.was.Sources, source.Name)
+	was.Settings = slices.Clone(was.Settings)
+	for i := range was.Settings {
+		s := &was.Settings[i]
+		now := source.Setting(s.Name)
+		column, isType := strings.CutPrefix(s.Name, typeSetting)
+		if isType && a.alters(column) || s.Name == "decode" && a.withoutAltered(s.Value) == a.withoutAltered(now) {
+			s.Value = now
+		}
+	}
+}
+
+// alters reports whether a column is added, dropped or converted.
+func (a *Alteration) alters(column string) bool {
+	was, is := ColumnIndex(a.Was.Values, column), ColumnIndex(a.Is.Values, column)
+	if was < 0 || is < 0 {
+		return was != is
+	}
+	return a.Was.Values[was] != a.Is.Values[is]
+}
+
+// listedDates matches the columns of type date in the setting decode. Each has a setting for its type too.
+var listedDates = regexp.MustCompile(` dates \[[^]]*]`)
+
+// withoutAltered returns the value of the setting decode without the types of the altered columns.
+func (a *Alteration) withoutAltered(decode string) string {
+	format, types, _ := strings.Cut(listedDates.ReplaceAllString(decode, ""), " types ")
+	columns := slices.Concat(a.Is.Key, a.Is.Values, a.Was.Values)
+	var kept []string
+	altered := false
+	for piece := range strings.SplitSeq(types, ", ") { // a type can have several pieces
+		begins := func(c state.Column) bool { return strings.HasPrefix(piece, c.Name+" ") }
+		if i := slices.IndexFunc(columns, begins); i >= 0 {
+			altered = a.alters(columns[i].Name)
+		}
+		if !altered {
+			kept = append(kept, piece)
+		}
+	}
+	return format + " types " + strings.Join(kept, ", ")
+}

@@ -1,0 +1,128 @@
+package definition
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+)
+
+// In SQL, a view or a sink has only one right content: the rows of its query. This file makes the decisions that follow
+// from that, and leaves open those that would lose rows or leave a destination wrong.
+
+// WithFills adds to the given decisions those that fill the views and sinks of a pipeline in SQL that are new or changed.
+func (c *Change) WithFills(given plandiff.Decisions) plandiff.Decisions {
+	for _, s := range c.Plan.Sources {
+		if s.Received != nil { // it copies a table again that has gained a column
+			given.Extend = append(slices.Clip(given.Extend), s.ID)
+		}
+	}
+	stored := c.WithAbsentCopies()
+	filled := plandiff.Complete(c.Was, c.Is, stored, given, false, c.mayFill)
+	if r := c.settled(filled); r != nil && !c.NeedsInput(r) {
+		return filled
+	}
+	// A view that has only another name keeps its rows, if that spares reading the input again.
+	renamed := plandiff.Complete(c.Was, c.Is, stored, given, true, c.mayFill)
+	if r := c.settled(renamed); r != nil && !c.NeedsInput(r) {
+		return renamed
+	}
+	return filled
+}
+
+// settled returns the resolution of some decisions, or nil if they do not settle the change.
+func (c *Change) settled(d plandiff.Decisions) *plandiff.Resolution {
+	r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), d)
+	if err != nil || len(r.Open) > 0 {
+		return nil
+	}
+	return r
+}
+
+// isAutomatic reports whether the command migrate settles the change without any flag.
+func (c *Change) isAutomatic(given plandiff.Decisions) bool {
+	if !c.Plan.IsSQL() || given.Any() {
+		return false
+	}
+	own := *c
+	own.Is = Of(c.Plan)
+	r := own.settled(own.WithFills(given))
+	return r != nil && (!c.Trimmed || !own.NeedsInput(r))
+}
+
+// mayFill reports whether the state of an open difference can be filled without losing anything. A table may be the only
+// copy of its rows. So may a view of a stream that the new query no longer reads.
+func (c *Change) mayFill(d *plandiff.Difference) bool {
+	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) {
+		return false
+	}
+	was, is := stateIn(&c.Was, d.Name), stateIn(&c.Is, d.Name)
+	if was == nil || is == nil || d.Sink != "" {
+		return true
+	}
+	return !slices.ContainsFunc(plan.SourcesOf(was.Paths), func(source string) bool {
+		return !plandiff.IsTable(&c.Was, source) && !slices.Contains(plan.SourcesOf(is.Paths), source)
+	})
+}
+
+// operatorName matches the name of the state of a query's operator, which ends in a digest of what it computes.
+var operatorName = regexp.MustCompile(`^[a-z_]+\.[0-9a-f]{16}$`)
+
+// IsOperator reports whether a state of a pipeline in SQL belongs to an operator inside a query.
+func IsOperator(name string) bool { return operatorName.MatchString(plandiff.Owner(name)) }
+
+// WithDrops adds to the given decisions those that delete the states which a pipeline in SQL no longer has, and whose
+// loss costs nothing: the operators of earlier queries, which would be filled again if they returned, and the views that
+// can be computed from the stored tables.
+func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
+	r := c.settled(d)
+	if r == nil {
+		return d
+	}
+	d.Drop = slices.Clone(d.Drop)
+	for _, s := range c.Stored {
+		name := s.Name
+		leaves := r.OldName(name) != name
+		if ours(name) || leaves || name != plandiff.Owner(name) || stateIn(&c.Is, name) != nil {
+			continue
+		}
+		renamed := func(o plandiff.Difference) bool { return o.Kind == plandiff.State && o.Like == name }
+		if IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
+			d.Drop = append(d.Drop, name)
+		}
+	}
+	return d
+}
+
+// isRemovedView reports whether a state that the pipeline no longer has was a view or an index of the previous one. The state
+// of a sink is not: it says what the destination holds, which matters if the sink returns.
+func (c *Change) isRemovedView(name string) bool {
+	ofSink := func(s plan.QuerySink) bool { return strings.HasPrefix(name, s.Name+".changes.") }
+	return stateIn(&c.Was, name) != nil && !plandiff.IsTable(&c.Was, name) && !slices.ContainsFunc(c.Was.Sinks, ofSink)
+}
+
+// isRecomputable reports whether the previous pipeline could compute one of its views from its stored tables alone.
+func (c *Change) isRecomputable(view string) bool {
+	was := stateIn(&c.Was, view)
+	if len(was.Paths) > 0 && len(plan.SourcesOf(was.Paths)) == 0 { // it reads no table
+		return true
+	}
+	states := slices.Clone(was.Joins)
+	for _, s := range c.Was.States {
+		if plandiff.Owner(s.Schema.Name) == view {
+			states = append(states, s.Schema.Name)
+		}
+	}
+	inputs, ok := c.Plan.Deriver.Inputs(c.Was.Logical, states)
+	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !plandiff.IsTable(&c.Was, name) })
+}
+
+// stateIn returns nil if a definition has no such state.
+func stateIn(d *plan.Definition, name string) *plan.StateDefinition {
+	if i := slices.IndexFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == name }); i >= 0 {
+		return &d.States[i]
+	}
+	return nil
+}

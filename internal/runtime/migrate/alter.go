@@ -1,0 +1,71 @@
+package migrate
+
+import (
+	"strings"
+
+	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Altered is a table that keeps its rows under other columns.
+type Altered struct {
+	plandiff.Alteration
+	// States are the schemas of the table and its companions, as they are from now on.
+	States []state.Schema
+}
+
+// alter rewrites the states that hold rows of an altered table.
+func (f *filler) alter(a Altered) {
+	convert := alterationOf(a.Alteration)
+	for _, s := range a.States {
+		switch strings.TrimPrefix(s.Name, a.Is.Name) {
+		case "", plan.MirrorSuffix:
+			f.rewrite(s, func(_, row []byte) ([]byte, error) { return convert.Row(row) })
+		case plan.PositionsSuffix:
+			f.rewrite(s, convert.Position)
+		case plan.MovesSuffix:
+			f.rewrite(s, convert.Move)
+		}
+	}
+}
+
+// alterationOf returns the conversion of a table's rows. It is not safe for concurrent use.
+func alterationOf(a plandiff.Alteration) cdc.Alteration {
+	var from []int
+	for _, c := range a.Is.Values {
+		from = append(from, plandiff.ColumnIndex(a.Was.Values, c.Name))
+	}
+	values := make([]value.Value, len(a.Was.Values))
+	return cdc.Alteration{From: from, Row: func(row []byte) (_ []byte, err error) {
+		converted := make([]byte, 0, len(row)+len(from))
+		for i := range values {
+			if values[i], row, err = value.ViewBinary(row); err != nil {
+				return nil, err
+			}
+		}
+		for column, old := range from {
+			v := value.NullValue()
+			if old >= 0 {
+				v = widened(values[old], a.Is.Values[column].Type)
+			}
+			converted = value.AppendBinary(converted, v)
+		}
+		return converted, nil
+	}}
+}
+
+// widened returns a stored value as a column of the given type stores it.
+func widened(v value.Value, typ string) value.Value {
+	switch {
+	case v.Kind() != value.Int:
+	case typ == "decimal":
+		return value.DecimalOf(decimal.FromInt(v.Int()))
+	case typ == "float":
+		return value.FloatOf(float64(v.Int()))
+	}
+	return v
+}

@@ -1,0 +1,187 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/convert"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// inPlaceNote begins the ledger entry of a migration that has changed the store itself.
+const inPlaceNote = "in place"
+
+// keptBases is how many base snapshots a migration in place leaves. Each pins the files of its time.
+const keptBases = 3
+
+// FitsInPlace reports whether the command migrate or a start can do without a savepoint and a copy of the store. That is
+// so if all decisions are automatic, and the store is whole and needs no conversion.
+func FitsInPlace(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o Options) (bool, error) {
+	if !p.IsSQL() || o.Decides() || p.Cluster != nil || db.Placement().Seeded {
+		return false, nil
+	}
+	if declared, err := definition.Pending(ctx, db, p); declared || err != nil {
+		return false, err
+	}
+	c, err := convert.Prepare(db, p, nil)
+	return err == nil && !c.Needed(), err
+}
+
+// InPlace makes the automatic changes to db, which is the store of t. It writes nothing if no step needs a migration.
+func InPlace(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Result, error) {
+	m := &migration{Target: t, o: o, db: db, step: func(string) {}}
+	return m.inPlace(ctx)
+}
+
+// InPlace is like the function InPlace, for the migration at a start.
+func (d Run) InPlace(ctx context.Context) (Result, error) {
+	result, err := d.migration(Options{Automatic: true}).inPlace(ctx)
+	return result, misfit(d.Plan, err)
+}
+
+var reloading = Options{Automatic: true, reloading: true}
+
+// CheckReload returns the reason why a running pipeline cannot change to p, as far as that is known without reading any
+// record. It writes nothing, so batches may run meanwhile.
+func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
+	if _, last := db.Ledger(); last == 0 { // a change has nothing to invalidate
+		return definition.CheckQueries(ctx, db, p)
+	}
+	_, err := reloading.check(ctx, p, db)
+	return err
+}
+
+// Reload changes the store of a run whose batches wait, so that the run's new plan continues it. It makes the automatic
+// changes and the declared migration. Any change of what the pipeline computes gets one ledger entry.
+func (d Run) Reload(ctx context.Context) (Result, error) {
+	head, err := d.DB.Store().Load(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	if head.Txid == 0 {
+		return Result{}, checkSettled(&head)
+	}
+	result, err := d.migration(reloading).inPlace(ctx)
+	return result, misfit(d.Plan, err)
+}
+
+// inPlace applies the migration to the store itself. Only a user's decisions get a savepoint.
+func (m *migration) inPlace(ctx context.Context) (Result, error) {
+	result, r, e, err := m.decide(ctx)
+	if err != nil {
+		return result, err
+	}
+	stored, _, err := m.db.Plan(ctx)
+	if err != nil {
+		return result, err
+	}
+	recordsReload := m.o.reloading && stored.Sum != e.Plan.Sum
+	if len(e.Did) == 0 && !recordsReload {
+		return result, nil
+	}
+	if err := m.refuseConversion(r); err != nil {
+		return result, err
+	}
+	if err := m.addCompatibleSteps(&e, r); err != nil {
+		return result, err
+	}
+	if r.declared {
+		if err := m.keepSavepoint(ctx); err != nil {
+			return result, err
+		}
+	}
+	m.reportSinks(r.Resolution)
+	m.step("computing the new rows")
+	if err := m.apply(ctx, m.db, &e, r); err != nil {
+		_, _ = m.db.DiscardStaged() // otherwise the next start does it
+		return result, err
+	}
+	_, result.Txid = m.db.Ledger()
+	if err := makeBase(context.WithoutCancel(ctx), m.db); err != nil {
+		m.notef("warning: %v", err)
+	}
+	return result, nil
+}
+
+// refuseConversion refuses a store that would have to be converted first, which needs a savepoint for the earlier release.
+func (m *migration) refuseConversion(r *resolution) error {
+	c, err := convert.Prepare(m.db, m.Plan, func(name string) bool { return r.Keeps(plandiff.Owner(name)) })
+	if err != nil || !c.Needed() {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload",
+		errors.New("the store has the format of an earlier release, and must be converted for this change"),
+		"stop the pipeline, run `tridentd migrate FILE`, and start it again")
+}
+
+// addCompatibleSteps adds what a start would do without a migration: it lists those steps, and creates the new states.
+func (m *migration) addCompatibleSteps(e *Edits, r *resolution) error {
+	e.Did = slices.Insert(e.Did, 0, inPlaceNote)
+	continuing, err := definition.CopiesOn(m.db, m.Plan) // a new operator may need a copy from its beginning on
+	if err != nil {
+		return err
+	}
+	schemas := compute.SchemasOf(continuing)
+	for _, s := range r.Steps {
+		if s.ByItself() && s.Name == plandiff.Owner(s.Name) && !slices.Contains(e.Did, s.String()) {
+			e.Did = append(e.Did, s.String())
+		}
+		begins := s.Action == plandiff.ActionBegin && s.Difference.Kind == plandiff.State
+		if i := slices.IndexFunc(schemas, func(o state.Schema) bool { return o.Name == s.Name }); begins && i >= 0 {
+			e.Begin = append(e.Begin, schemas[i])
+		}
+	}
+	return nil
+}
+
+// makeBase creates the base snapshot from which the batches after a migration are replayed, and removes the oldest ones.
+func makeBase(ctx context.Context, db *pebblestate.DB) error {
+	if _, err := db.MakeBase(ctx, time.Now()); err != nil { // clock: only the base's description has it
+		return fmt.Errorf("the batches after the change cannot be replayed until the next base snapshot is created: %w", err)
+	}
+	bases, err := db.Bases()
+	if err == nil && len(bases) > keptBases {
+		err = db.RemoveBases(bases[len(bases)-keptBases].Txid)
+	}
+	if err != nil {
+		return fmt.Errorf("earlier base snapshots cannot be removed: %w", err)
+	}
+	return nil
+}
+
+// Recover cleans up after a migration in place that was killed, and logs what it finds. One that had not decided has left
+// rows without a name, and one that had may have left no base snapshot.
+func Recover(ctx context.Context, db *pebblestate.DB, log hclog.Logger) error {
+	found, err := db.DiscardStaged()
+	if err != nil {
+		return err
+	}
+	if found {
+		log.Info("a change of the store was interrupted before it took effect; what it had written is removed")
+	}
+	_, last := db.Ledger()
+	if last == 0 {
+		return nil
+	}
+	for e, err := range db.Store().Entries(ctx, last, last) {
+		if err != nil || len(e.Migrated) == 0 || e.Migrated[0] != inPlaceNote {
+			return err
+		}
+		log.Info("the store's last entry is a change of the pipeline, which has taken effect", "txid", uint64(last))
+		if err := makeBase(ctx, db); err != nil {
+			log.Warn(err.Error())
+		}
+	}
+	return nil
+}

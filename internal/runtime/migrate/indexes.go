@@ -1,0 +1,112 @@
+package migrate
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// indexes returns the engine's states whose keys begin with the name of another state. Their rows follow that state.
+func indexes() []state.Schema { return []state.Schema{compute.WindowsSchema(), compute.TimersSchema()} }
+
+// maxIndexWrites bounds the bytes of an index that the last write of a migration changes.
+const maxIndexWrites = 2 << 20
+
+// updateIndex brings an index in line with the states. If few of its rows change, it returns those writes, so that the
+// rows of other states cost nothing. Otherwise it fills the whole index.
+func (f *filler) updateIndex(index state.Schema) (writes []state.Write, _ error) {
+	stored, err := f.was.Schemas()
+	if err != nil {
+		return nil, err
+	}
+	errMany, size := errors.New("too many writes"), 0
+	add := func(op state.Op) putRow {
+		return func(key, val []byte) error {
+			writes, size = append(writes, state.Write{Op: op, Key: key, Value: val}), size+len(key)+len(val)
+			if size > maxIndexWrites || !definition.Holds(stored)(index.Name) {
+				return errMany
+			}
+			return nil
+		}
+	}
+	var leaving, renamed []rows
+	for _, name := range f.leaving() {
+		leaving = append(leaving, f.indexRows(f.was, index.Name, name))
+	}
+	for _, old := range slices.Sorted(maps.Keys(f.Rename)) {
+		if name := f.Rename[old]; !f.refills(name) {
+			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
+		}
+	}
+	entering := concat(concat(renamed...), f.refilledIndexRows(index.Name))
+	err = eachRow(concat(leaving...), add(state.Delete))
+	if err == nil {
+		err = eachRow(entering, add(state.Set))
+	}
+	if !errors.Is(err, errMany) {
+		return writes, err
+	}
+	f.fill(index, concat(f.stayingIndexRows(index.Name), entering))
+	return nil, nil
+}
+
+// leaving lists the names under which an index keeps none of the rows that it has.
+func (f *filler) leaving() []string {
+	names := slices.Concat(f.Drop, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
+	for _, s := range f.Refill {
+		names = append(names, s.Name)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+// indexRows yields the rows that an index has for one state.
+func (f *filler) indexRows(snap *pebblestate.Snapshot, index, name string) rows {
+	prefix := value.AppendKeyString(nil, name)
+	return snap.Scan(f.ctx, index, prefix, enc.PrefixEnd(prefix))
+}
+
+func underName(source rows, old, name string) rows {
+	lead := len(value.AppendKeyString(nil, old))
+	return mapped(source, func(row pebblestate.Row) (pebblestate.Row, error) {
+		row.Key = append(value.AppendKeyString(nil, name), row.Key[lead:]...)
+		return row, nil
+	})
+}
+
+// refilledIndexRows yields the rows that an index has for the refilled states.
+func (f *filler) refilledIndexRows(index string) rows {
+	var parts []rows
+	for _, s := range f.Refill {
+		parts = append(parts, f.indexRows(f.from, index, s.Name))
+		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
+			parts = append(parts, timersAtOnce(s.Name, f.refilled(s.Name)))
+		}
+	}
+	return concat(parts...)
+}
+
+// stayingIndexRows yields the rows of an index that the migration does not change.
+func (f *filler) stayingIndexRows(index string) rows {
+	leaving := f.leaving()
+	return func(yield func(pebblestate.Row, error) bool) {
+		for row, err := range f.scan(f.was, index) {
+			var name value.Value
+			if err == nil {
+				name, _, err = value.ViewKey(row.Key)
+			}
+			if err == nil && slices.Contains(leaving, name.Str()) {
+				continue
+			}
+			if !yield(row, err) {
+				return
+			}
+		}
+	}
+}

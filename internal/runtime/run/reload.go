@@ -1,0 +1,265 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// A reload gives a run another plan within its term. Reload checks the plan while batches run. The term then drains its
+// runner, closes sources, sinks and mirrors, migrates the store in place, and opens them again. The store stays open, so
+// readers notice only that Read returns another plan from some txid on.
+
+// Reloaded describes a reload that has taken effect.
+type Reloaded struct {
+	Txid    batch.Txid // of its ledger entry; 0 if the pipeline computes the same as before, or has not committed yet
+	Changes []string   // in a line each
+	// Stalled is why the new plan's sources or sinks could not be opened at the first attempt. The run keeps trying.
+	Stalled error
+}
+
+// needsRestart lists the settings that a reload cannot change, because the lock, the store, the memory budget and the
+// schedule of savepoints outlive it.
+var needsRestart = []string{
+	"pipeline", "memory_limit", "batch.max_bytes", "savepoints", "zookeeper", "ledger.postgres", "ledger.kafka", "cluster",
+}
+
+// ChangedSettings returns the paths of the settings that differ between the files of two plans, sorted.
+func ChangedSettings(was, is *plan.Plan) []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(was.Declared)), maps.Keys(is.Declared)) // order: sorted below
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(path string) bool { return was.Declared[path] == is.Declared[path] })
+}
+
+// settingsToRestart returns those of the changed settings that need a restart.
+func settingsToRestart(was, is *plan.Plan) []string {
+	changed := ChangedSettings(was, is)
+	shared := map[string]bool{ // the connections that the lock may use
+		"connections.zookeeper": was.Coordination != nil,
+		"connections.postgres":  was.Declared["ledger.postgres"] != 0,
+		"connections.kafka":     was.Declared["ledger.kafka"] != 0,
+	}
+	return slices.DeleteFunc(changed, func(path string) bool {
+		section, _, _ := strings.Cut(path, ".")
+		return !shared[path] && !slices.Contains(needsRestart, path) && !slices.Contains(needsRestart, section)
+	})
+}
+
+func errCannotReload(cause, remedy string) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload", errors.New(cause), remedy)
+}
+
+// CheckReload returns the reason why a run cannot change to the plan p, as far as that is known while its batches run.
+func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
+	const rollOut = "start the new version next to the old one and then stop the old processes, as a rolling update does; " +
+		"in SQL, `SET migration.auto = true;` lets it fill its views when it takes over"
+	restart := settingsToRestart(PlanOf(s), p)
+	switch {
+	case s.member != nil:
+		return errCannotReload("the workers of a cluster change their pipeline together", rollOut)
+	case s.cfg.Standby:
+		return errCannotReload("the pipeline runs with standbys, which would keep the old version", rollOut)
+	case s.cfg.UntilCaughtUp:
+		return errCannotReload("the run ends when it has caught up", "run the new version after that")
+	case isClosed(s.Done()) || isClosed(s.shutdown.draining.c):
+		return errCannotReload("the pipeline has stopped, or is stopping", "start it again")
+	case len(restart) > 0:
+		return errCannotReload("a change of "+strings.Join(restart, ", ")+" needs a restart", "undo that change, or restart the pipeline")
+	}
+	_, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, migrate.CheckReload(ctx, p, db) })
+	return err
+}
+
+// Reload makes a run continue with the plan p, which has passed CheckReload, and waits for that. It calls progress,
+// which does not block, with a short description of each step. After an error, the run still has its previous plan, unless
+// it has ended. Calls must not overlap.
+func Reload(s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
+	if db, err := s.store.current(); err == nil {
+		// The base snapshot at the change flushes the memtables, and batches need not wait for most of that.
+		_ = db.Flush(context.Background()) // the store logs its failure
+	}
+	progress("waiting for the batches in flight")
+	r := &reloadRequest{plan: p, progress: progress, decided: make(chan struct{}), resumed: newEvent()}
+	s.reloads.post(r)
+	select {
+	case <-r.decided:
+	case <-s.Done():
+	}
+	if !isClosed(r.decided) {
+		return Reloaded{}, cmp.Or(s.Wait(), errCannotReload("the pipeline has stopped", "start it again"))
+	}
+	if r.err != nil {
+		return Reloaded{}, r.err
+	}
+	progress("opening the sources and sinks")
+	for r.result.Stalled == nil && expires(stalledPoll, r.resumed.c) && !isClosed(s.Done()) {
+		r.result.Stalled = s.health.get().retrying.err
+	}
+	if !isClosed(r.resumed.c) && isClosed(s.Done()) && s.Wait() != nil {
+		return r.result, fmt.Errorf("the change has taken effect, but the new version has stopped: %w", s.Wait())
+	}
+	return r.result, nil
+}
+
+// stalledPoll is how often a reload checks whether the new plan has failed to open.
+const stalledPoll = 20 * time.Millisecond
+
+// reloadRequest is one call of Reload.
+type reloadRequest struct {
+	plan     *plan.Plan
+	progress func(text string)
+
+	decided chan struct{} // closed when result and err are set
+	result  Reloaded
+	err     error
+	resumed *event // fires when batches run again
+}
+
+// reloads passes requests to the term.
+type reloads struct {
+	mu      sync.Mutex // guards the fields below; a leaf
+	waiting *reloadRequest
+	asked   *event         // fires when one is waiting
+	taken   *reloadRequest // the last one, until batches run again
+}
+
+func newReloads() *reloads { return &reloads{asked: newEvent()} }
+
+func (q *reloads) post(r *reloadRequest) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = r
+	q.asked.fire()
+}
+
+// signal returns a channel that is closed once a request is waiting.
+func (q *reloads) signal() <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.asked.c
+}
+
+// take returns the waiting request, or nil.
+func (q *reloads) take() *reloadRequest {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.taken, q.waiting, q.asked = q.waiting, nil, newEvent()
+	return q.taken
+}
+
+// resumed is called when batches begin to run.
+func (q *reloads) resumed() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.taken != nil {
+		q.taken.resumed.fire()
+	}
+	q.taken = nil
+}
+
+// connectAndReload calls connect, and again after each reload, until the term ends.
+func (t *term) connectAndReload(ctx, leased context.Context) error {
+	s := t.s
+	ending := func() bool { return leased.Err() != nil || isClosed(s.shutdown.draining.c) || isClosed(t.abandoned) }
+	for {
+		t.retrier.reloading = s.reloads.signal()
+		if err := t.connect(ctx, leased); err != nil || ending() {
+			return err
+		}
+		r := s.reloads.take()
+		if r == nil {
+			return nil
+		}
+		t.retrier.reloading = nil
+		if ok, err := t.reload(leased, r); !ok || ending() {
+			return err
+		}
+	}
+}
+
+// suspend shows that batches wait for a reload.
+func (t *term) suspend() {
+	t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, true })
+}
+
+// reload migrates the store for a request, and makes its plan the current one if that succeeds. A failure belongs to the
+// request. reload returns false only if it cannot find out what the store holds, which ends the term.
+func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error) {
+	s, old := t.s, PlanOf(t.s)
+	t.suspend()
+	s.health.setRetrying(nil)
+	closed := t.get().mirrors.status()
+	t.update(func(st *termState) { st.mirrors = nil })
+	left := addFailures(s.health.get().left, closed)
+	s.health.update(func(c *condition) { c.left = left })
+
+	db, ok, err := t.writableStore(ctx)
+	if !ok {
+		return false, err
+	}
+	_, before := db.Ledger()
+	s.version.Store(&version{plan: old, next: r.plan, nextFrom: before + 1})
+	result, failed := t.migrateFor(ctx, db, r)
+	if db, ok, err = t.writableStore(ctx); !ok { // which resolves a write of unknown outcome
+		return false, err
+	}
+	_, after := db.Ledger()
+	if failed != nil && after == before {
+		s.version.Store(&version{plan: old})
+		r.err = failed
+		close(r.decided)
+		return true, nil
+	}
+	s.notices.Follow(r.plan)
+	s.version.Store(&version{plan: r.plan})
+	r.result.Changes = result.Changes
+	if after > before {
+		r.result.Txid, err = after, s.publishMigration(ctx, db)
+	}
+	close(r.decided)
+	return err == nil, err
+}
+
+// writableStore returns the database, and reopens it if a write has failed. ok is false if the term must end instead.
+func (t *term) writableStore(ctx context.Context) (db *pebblestate.DB, ok bool, err error) {
+	ok, err = t.retrier.do(ctx, "reopening the store", coordinator.DefaultRetryMax, func(ctx context.Context) (err error) {
+		db, err = t.s.store.writable(ctx)
+		return err
+	})
+	return db, ok, err
+}
+
+// migrateFor adapts the store to the plan of a request. A shutdown interrupts it.
+func (t *term) migrateFor(ctx context.Context, db *pebblestate.DB, r *reloadRequest) (migrate.Result, error) {
+	s := t.s
+	ctx, cancel := t.retrier.interruptible(ctx)
+	defer cancel()
+	if !t.connected {
+		if err := t.checkRecord(ctx, db); err != nil {
+			return migrate.Result{}, err
+		}
+	}
+	// The run keeps its caches meanwhile, so the computation gets half of the limit.
+	halved := *r.plan
+	if limit := s.cfg.Memory.Limit; limit > 0 {
+		halved.Memory = max(limit/2, plan.MinMemoryLimit)
+	}
+	run := migrate.Run{Plan: &halved, DB: db, Dir: s.cfg.Dir, Logger: s.log, Progress: r.progress}
+	result, err := run.Reload(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = errCannotReload("the pipeline is stopping", "start it again")
+	}
+	return result, err
+}
