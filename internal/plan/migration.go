@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
-
-	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
 // EveryState stands for all states in a list of states to rebuild.
@@ -48,30 +45,16 @@ func ParseRename(text string) (Rename, error) {
 	if m == nil {
 		return Rename{}, fmt.Errorf("%q: expected OLD=NEW, state:OLD=NEW or source:OLD=NEW", text)
 	}
-	return Rename{Kind: m[1], Old: unquoted(m[2]), New: unquoted(m[3])}, nil
+	return Rename{Kind: m[1], Old: m[2], New: m[3]}, nil
 }
 
-// renaming matches a Rename. A name of SQL that has an equals sign or a colon needs its double quotes.
+// renaming matches a Rename. In a name, an equals sign or a colon is in double quotes.
 var renaming = regexp.MustCompile(`^(?:(state|source):)?((?:"[^"]*"|[^"=:])+)=((?:"[^"]*"|[^":])+)$`)
-
-func unquoted(name string) string {
-	if strings.Contains(name, `"`) {
-		return relname.Canonical(name)
-	}
-	return name
-}
-
-func quoted(name string) string {
-	if n, ok := relname.Parse(name); ok && strings.ContainsAny(name, "=:") {
-		return n.SQL()
-	}
-	return name
-}
 
 // String returns the form that the flag --rename takes.
 func (r Rename) String() string {
 	if r.Kind == "" {
-		return quoted(r.Old) + "=" + quoted(r.New)
+		return r.Old + "=" + r.New
 	}
-	return r.Kind + ":" + quoted(r.Old) + "=" + quoted(r.New)
+	return r.Kind + ":" + r.Old + "=" + r.New
 }

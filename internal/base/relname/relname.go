@@ -17,8 +17,8 @@ const Public = "public"
 type Name struct{ Schema, Name string }
 
 // String returns the state name, such as orders, sales.orders or sales.Order Items. It leaves out the schema Public,
-// and quotes a part only if Parse could not read it otherwise. It never begins with an underscore, which is reserved
-// for the engine's own states.
+// and quotes a part only if it has a character that separates names: in the result, in a list or in a renaming. It never
+// begins with an underscore, which is reserved for the engine's own states.
 func (n Name) String() string {
 	schema := cmp.Or(n.Schema, Public)
 	switch {
@@ -37,7 +37,7 @@ func (n Name) SQL() string { return Quote(cmp.Or(n.Schema, Public)) + "." + Quot
 func Quote(identifier string) string { return `"` + strings.ReplaceAll(identifier, `"`, `""`) + `"` }
 
 func quoteIfNeeded(identifier string) string {
-	if strings.ContainsAny(identifier, `."`) {
+	if strings.ContainsAny(identifier, `.",=:`) {
 		return Quote(identifier)
 	}
 	return identifier

@@ -12,6 +12,7 @@ func TestStateNames(t *testing.T) {
 		"sales.Order Items":  {"sales", "Order Items"},
 		"public._migrations": {Public, "_migrations"},
 		`"_cache"._rows`:     {"_cache", "_rows"},
+		`s."a, b"`:           {"s", "a, b"},
 		`"a.b"`:              {Public, "a.b"},
 		`"a.b"."say ""hi"""`: {"a.b", `say "hi"`},
 	} {

@@ -134,8 +134,8 @@ func (d *Declaration) SortByName() {
 // ReadFiles reads the schemas that the declaration names, and samples its input files. src is the pipeline file.
 func (d *Declaration) ReadFiles(r *ExprReader, src []byte, spelling *ColumnSpelling) {
 	b := &reader{ExprReader: r, d: d}
-	b.checkChangeColumns()
 	b.readSchemas(d.Dir)
+	b.checkChangeColumns()
 	d.readHeaders(d.Dir, src, spelling)
 }
 

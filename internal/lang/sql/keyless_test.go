@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +14,8 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 const keylessFile = `
@@ -191,5 +194,37 @@ func TestTableWithoutKeyFollowsItsDatabase(t *testing.T) {
 			keyed[p] = append(keyed[p], enginetest.Record(batch.Record{Key: []byte(`{"post":1}`), Value: []byte(e)}))
 		}
 		check("records with keys", l, keyed...)
+	}
+}
+
+func TestTableWithoutKeyRunsOnSlots(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	pl, err := released.Unwrap(pipelineOf(t, keylessFile).Plan())
+	check(err)
+	rng := rand.New(rand.NewPCG(1, 0))
+	var steps []scripted.Step
+	for events := range slices.Chunk(newKeylessLog(rng, 30, true, false).events, 12) {
+		step := scripted.Step{Records: map[batch.Partition][]batch.Record{}}
+		for _, e := range events {
+			p := batch.Partition{Source: "tags", Topic: "tags", Number: rng.Int32N(2)}
+			step.Records[p] = append(step.Records[p], batch.Record{Value: []byte(e)})
+		}
+		steps = append(steps, step)
+	}
+	script, err := scripted.NewScript(pl, "slots", nil, append(steps, scripted.Step{Clock: enginetest.Clock.Add(26 * time.Hour)}))
+	check(err)
+	db, err := scripted.OpenMemory(t.Context(), pl)
+	check(err)
+	c := scripted.Circumstances{Procs: 2, Pending: 3}
+	check(script.Input().Run(t.Context(), pl, db, c))
+	diff, err := script.Input().OnSlots(t.Context(), pl, db, 3, c)
+	check(errors.Join(err, db.Close()))
+	if diff != "" {
+		t.Error(diff)
 	}
 }

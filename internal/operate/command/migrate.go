@@ -52,11 +52,11 @@ func migrateCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &f.format)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")
 	cmd.Flags().BoolVar(&f.accept, "accept", false, "accept changed steps: downstream states keep their rows, and anything that looks renamed is treated as new")
-	cmd.Flags().StringSliceVar(&f.rename, "rename", nil, "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
-	cmd.Flags().StringSliceVar(&f.rebuild, "rebuild", nil, "recompute an existing state from the recorded batches (all: every state)")
-	cmd.Flags().StringSliceVar(&f.backfill, "backfill", nil, "fill a new state from the recorded batches")
+	cmd.Flags().Var(nameList{&f.rename}, "rename", "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
+	cmd.Flags().Var(nameList{&f.rebuild}, "rebuild", "recompute an existing state from the recorded batches (all: every state)")
+	cmd.Flags().Var(nameList{&f.backfill}, "backfill", "fill a new state from the recorded batches")
 	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
-	cmd.Flags().StringSliceVar(&f.drop, "drop", nil, "delete a state that was removed from the pipeline, with its rows")
+	cmd.Flags().Var(nameList{&f.drop}, "drop", "delete a state that was removed from the pipeline, with its rows")
 	return cmd
 }
 
