@@ -1,6 +1,9 @@
 package sql
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -214,5 +217,21 @@ func TestLargeDump(t *testing.T) {
 	_, err = Parse("p.sql", []byte(comments+comments+" "), pipeline.Options{})
 	if err == nil || !strings.Contains(err.Error(), "limit of 4 MiB") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestNameOfSinkStaysInItsDirectory(t *testing.T) {
+	dir := t.TempDir()
+	pl := compileSQL(t, `CREATE TABLE "a/b"."c d" WITH (connector = 'file', dir = '`+dir+`') AS SELECT url FROM clicks;`)
+	out, err := pl.Sinks[0].Open(plan.Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = out.Claim(t.Context(), 1)
+	if err := errors.Join(err, out.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, ".tridentd", "p.a%2Fb.c%20d")); err != nil {
+		t.Error(err)
 	}
 }
