@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -170,32 +171,61 @@ func (c *indexedCase) condition(q *read, rel *indexedRelation, column string, pi
 	if pins {
 		forms = forms[:6]
 	}
-	text, values := forms[c.IntN(len(forms))], rel.values[column]
-	if values == nil {
+	text := forms[c.IntN(len(forms))]
+	if rel.values[column] == nil {
 		text = "# IS NULL"
 	}
 	for strings.Contains(text, "?") {
-		q.args = append(q.args, values[c.IntN(len(values))])
-		text = strings.Replace(text, "?", fmt.Sprint("$", len(q.args)), 1)
+		text = strings.Replace(text, "?", c.parameter(q, rel, column), 1)
 	}
 	return strings.ReplaceAll(text, "#", "r."+column)
+}
+
+// rowCondition is condition for a comparison of two columns at once, by which clients ask for the next page.
+func (c *indexedCase) rowCondition(q *read, rel *indexedRelation, first, second string) string {
+	if rel.values[first] == nil || rel.values[second] == nil {
+		return "true"
+	}
+	op := []string{"<", "<=", ">", ">="}[c.IntN(4)]
+	return fmt.Sprintf("(r.%s, r.%s) %s (%s, %s)", first, second, op, c.parameter(q, rel, first), c.parameter(q, rel, second))
+}
+
+// parameter adds one with a value of a column to a query.
+func (c *indexedCase) parameter(q *read, rel *indexedRelation, column string) string {
+	q.args = append(q.args, rel.values[column][c.IntN(len(rel.values[column]))])
+	return fmt.Sprint("$", len(q.args))
 }
 
 // read returns a query that a key or an index can probably serve.
 func (c *indexedCase) read() (q read) {
 	rel := c.relations[c.IntN(len(c.relations))]
 	path, from, conditions := c.path(rel), rel.name+" r", []string{"true"}
-	if c.IntN(4) == 0 {
-		from, path = c.joined(rel, path[0].column), append(path[1:], path[0])
+	switch column := path[0].column; c.IntN(8) {
+	case 0, 1:
+		other, match := c.matching(rel, column)
+		from = fmt.Sprintf("%s o %s JOIN %s ON r.%s = o.%s", other.name, []string{"", "LEFT"}[c.IntN(2)], from, column, match)
+		path = append(path[1:], path[0])
+	case 2:
+		other, match := c.matching(rel, column)
+		condition := c.condition(&q, other, c.path(other)[0].column, true)
+		conditions = append(conditions, fmt.Sprintf("r.%s IN (SELECT r.%s FROM %s r WHERE %s)", column, match, other.name, condition))
+		path = append(path[1:], path[0])
 	}
 	pinned := c.IntN(len(path))
 	for _, k := range path[:pinned] {
 		conditions = append(conditions, c.condition(&q, rel, k.column, true))
 	}
-	if c.IntN(3) > 0 {
-		conditions = append(conditions, c.condition(&q, rel, path[pinned].column, false))
+	switch next := path[pinned].column; c.IntN(6) {
+	case 0, 1, 2:
+		conditions = append(conditions, c.condition(&q, rel, next, false))
+	case 3:
+		conditions = append(conditions, c.rowCondition(&q, rel, next, path[len(path)-1].column))
 	}
 	from += " WHERE " + strings.Join(conditions, " AND ")
+	if next := path[pinned].column; c.IntN(6) == 0 && !slices.Contains(withoutExtremes, rel.types[next]) {
+		q.columns, q.rest = []string{[]string{"min", "max"}[c.IntN(2)] + "(r." + next + ")"}, from
+		return q
+	}
 	q.ordered = c.IntN(2) == 0
 	if !q.ordered {
 		q.rest = from
@@ -215,18 +245,17 @@ func (c *indexedCase) read() (q read) {
 	return q
 }
 
-// joined returns a join in which a column of a relation is looked up.
-func (c *indexedCase) joined(rel *indexedRelation, column string) string {
-	var joins []string
-	for _, other := range c.relations {
-		for _, candidate := range other.columns {
-			if other.types[candidate] == rel.types[column] {
-				kind := []string{"", "LEFT"}[c.IntN(2)]
-				joins = append(joins, fmt.Sprintf("%s o %s JOIN %s r ON r.%s = o.%s", other.name, kind, rel.name, column, candidate))
-			}
+// withoutExtremes are the types for which PostgreSQL has no min and no max.
+var withoutExtremes = []uint32{pgtype.BoolOID, pgtype.ByteaOID, pgtype.JSONBOID, pgtype.UUIDOID}
+
+// matching returns a column that has the type of a given one.
+func (c *indexedCase) matching(rel *indexedRelation, column string) (*indexedRelation, string) {
+	for {
+		other := c.relations[c.IntN(len(c.relations))]
+		if match := other.columns[c.IntN(len(other.columns))]; other.types[match] == rel.types[column] {
+			return other, match
 		}
 	}
-	return joins[c.IntN(len(joins))]
 }
 
 // Queries that use keys and indexes give PostgreSQL's rows after each batch.

@@ -259,9 +259,22 @@ func (m *matcher) boundsOf(i int) (all []bound) {
 			all = append(all, bound{">=", operand}, bound{"<=", operand})
 		case mirrored[op] != "":
 			all = append(all, bound{op, operand})
+		case term.Op == scalar.If:
+			all = append(all, m.rowBound(i, term)...)
 		}
 	}
 	return all
+}
+
+// rowBound returns the bound, if any, that a comparison of rows sets to its first column. (a, b) > (x, y) has become
+// if(a = x, b > y, a > x), so a is at least x.
+func (m *matcher) rowBound(i int, term *expr) []bound {
+	op, operand := m.comparison(m.stored(i), term.Args[2])
+	tie, tied := m.comparison(m.stored(i), term.Args[0])
+	if mirrored[op] == "" || tie != "=" || !tied.Equal(operand) {
+		return nil
+	}
+	return []bound{{op[:1] + "=", operand}}
 }
 
 // orderItem is an item of ORDER BY.

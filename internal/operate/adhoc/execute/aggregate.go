@@ -3,6 +3,7 @@ package execute
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math"
 	"slices"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/op/accum"
 )
 
@@ -88,12 +91,50 @@ type group struct {
 
 func (c *compiler) aggregate(n *node, w want) *rows {
 	a := &aggregate{total: n.Total, memory: account{run: c.run}, sorter: c.newSorter()}
-	a.in, a.calls = c.calls(n, c.input(n, nil, w))
+	if extreme, ok := wantedForExtreme(n); ok {
+		a.in, a.calls = c.calls(n, untilValue(c.build(n.In[0], n.Uses(), extreme), extreme.order[0].Column))
+	} else {
+		a.in, a.calls = c.calls(n, c.input(n, nil, w))
+	}
 	keys := algebra.Distinct(n.Keys...)
 	a.keys, a.out = a.in.all(keys), c.newBuffer(n, slices.Concat(keys, algebra.IDs(n.Into)))
 	a.current = group{distinct: make([]int64, len(a.calls)), lists: make([][]value.Value, len(a.calls)), memory: a.memory}
 	a.newAccumulators()
 	return &rows{frame: a.out.frame, run: a.run}
+}
+
+// wantedForExtreme returns the order in which the first value is the result, if an aggregate is only the min or the max of
+// a column.
+func wantedForExtreme(n *node) (_ want, ok bool) {
+	if !n.Total || len(n.Calls) != 1 || len(n.Calls[0].Args) != 1 || n.Calls[0].Args[0].Op != scalar.Column {
+		return want{}, false
+	}
+	fn, column := aggfunc.Named(n.Calls[0].Fn), n.Calls[0].Args[0]
+	w := want{order: []algebra.Sort{{Column: column.Column, Descending: fn == aggfunc.Max}}, limited: true}
+	if fn == aggfunc.Min { // the order begins with the nulls, but they may be anywhere
+		w.terms = []*expr{sqlfunc.NotNull(column)}
+	}
+	return w, fn == aggfunc.Min || fn == aggfunc.Max
+}
+
+// untilValue ends rows that are sorted by a column after the first block that has a value in it.
+func untilValue(in *rows, c id) *rows {
+	if in.sorted == 0 {
+		return in
+	}
+	column, errFound := in.columns[c], errors.New("the first value has been found")
+	return &rows{frame: in.frame, run: func(emit consumer) error {
+		err := in.run(func(sel []int32) error {
+			if err := emit(sel); err != nil || !slices.ContainsFunc(sel, func(i int32) bool { return !column.IsNull(int(i)) }) {
+				return err
+			}
+			return errFound
+		})
+		if errors.Is(err, errFound) {
+			return nil
+		}
+		return err
+	}}
 }
 
 func (a *aggregate) newAccumulators() {

@@ -107,15 +107,22 @@ func (p *Plan) keepsOrder(n *node) bool {
 	return a != nil && a.isPoint() && (len(n.Exprs) == 0 || !n.Kind.Pairs())
 }
 
-// orientJoin exchanges the sides of an inner join if that is cheaper. A join streams its left side. It looks up its right
-// side if it can, and otherwise holds it in memory.
+// orientJoin exchanges the sides of a join if that is cheaper. A join streams its left side. It looks up its right side if
+// it can, and otherwise holds it in memory.
 func (p *Plan) orientJoin(n *node) *node {
-	if n.Op != algebra.Join || n.Kind != algebra.Inner {
+	isPlainSemi := n.Kind == algebra.Semi && len(n.Exprs) == 0
+	if n.Op != algebra.Join || n.Kind != algebra.Inner && !isPlainSemi {
 		return n
 	}
 	left, right := p.lookupOf(n, 0) != nil, p.lookupOf(n, 1) != nil
 	narrower := p.narrowness(n.In[0]) - p.narrowness(n.In[1])
 	switch {
+	case isPlainSemi && left && (narrower < 0 || narrower == 0 && !right): // look up the distinct keys of the right side
+		x := exchanged(n)
+		x.Kind = algebra.Inner
+		x.In[0] = &node{Op: algebra.Aggregate, In: []*node{n.In[1]}, Keys: algebra.Distinct(n.Columns[1]...)}
+		return x
+	case isPlainSemi:
 	case left && right && narrower < 0, left && !right, !left && !right && narrower > 0:
 		return exchanged(n)
 	}
