@@ -19,8 +19,8 @@ import (
 // layouts numbers the layouts of all databases of the process.
 var layouts atomic.Uint64
 
-// LayoutOf returns a number that two snapshots share only if they have the same states, with the same schemas and in the
-// same place.
+// LayoutOf returns a number that two snapshots share only if they have the same states, with the same schemas and in
+// the same place.
 func LayoutOf(s *Snapshot) uint64 { return s.v.layout }
 
 // layoutAfter returns the layout of a version. old is the one before it, or nil.

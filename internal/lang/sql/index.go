@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
@@ -22,7 +23,7 @@ func (s *script) indexesOf(q *query) (all []view.Index) {
 			all = append(all, newIndex(q, declared))
 		}
 	}
-	slices.SortFunc(all, func(a, b view.Index) int { return strings.Compare(a.Name, b.Name) })
+	sorting.Sort(all, func(a, b view.Index) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 

@@ -81,11 +81,12 @@ func (noRows) Begin(*plan.TaskContext) error { return nil }
 func (noRows) Row(_, _ []byte) error         { return nil }
 func (noRows) End() error                    { return nil }
 
-// keyLengthSize is the size of the number that ends the row of a change to an index. The row begins with the key, so that
-// the changes are applied in key order. Then comes the value, and then the length of the key.
+// keyLengthSize is the size of the number that ends the row of a change to an index. The row begins with the key, so
+// that the changes are applied in key order. Then comes the value, and then the length of the key.
 const keyLengthSize = 4
 
-// indexFeed sends the changes of a view to the exchange of one index. A batch has at most one for each key of the index.
+// indexFeed sends the changes of a view to the exchange of one index. A batch has at most one for each key of the
+// index.
 type indexFeed struct {
 	slot           int
 	encoder        *indexEncoder

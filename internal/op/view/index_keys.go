@@ -63,8 +63,8 @@ type IndexColumn struct {
 	plan.IndexColumn
 	// Position is that among the view's columns.
 	Position int
-	// Key computes what the index is sorted by from the stored value, which has the type Stored and is its only column. It
-	// is nil if that is the stored value itself.
+	// Key computes what the index is sorted by from the stored value, which has the type Stored and is its only column.
+	// It is nil if that is the stored value itself.
 	Key    *scalar.Expr
 	Stored vec.Type
 }

@@ -3,8 +3,8 @@
 // # Stored layout
 //
 // The output state has the kind "rows". If all columns belong to its key, a row can occur several times. The key of the
-// second and each further copy is then followed by the copy's number, which readers ignore, and the operator's own state
-// has the number of copies as a uvarint. It has nothing for a row that occurs once.
+// second and each further copy is then followed by the copy's number, which readers ignore, and the operator's own
+// state has the number of copies as a uvarint. It has nothing for a row that occurs once.
 //
 // An index is a state of its own with a row for each row of the view. All of them are in one shard, so that a reader
 // finds a range with one seek. The key has IndexPrefix, the value of each indexed column (see AppendIndexValue) and the

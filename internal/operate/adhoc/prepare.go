@@ -25,8 +25,8 @@ type Env struct {
 	// Key is equal for sessions that bind equally. They share their plans.
 	Key       string
 	Relations []*Supplied
-	// Configure, if set, is called before each binding. If it returns a function, that is called afterwards, and reports
-	// whether values of the session have become constants. Such a statement is bound again for each run.
+	// Configure, if set, is called before each binding. If it returns a function, that is called afterwards, and
+	// reports whether values of the session have become constants. Such a statement is bound again for each run.
 	Configure func(*sqlexpr.Binder) (volatile func() bool)
 }
 
@@ -74,8 +74,8 @@ const (
 	shown
 )
 
-// Prepare compiles a SELECT or an EXPLAIN of a file. given has the types of the first parameters, where they are not zero;
-// the others are inferred. env may be nil. The error for a mistake in the statement wraps a *parse.Error.
+// Prepare compiles a SELECT or an EXPLAIN of a file. given has the types of the first parameters, where they are not
+// zero; the others are inferred. env may be nil. The error for a mistake in the statement wraps a *parse.Error.
 func (e *Engine) Prepare(
 	ctx context.Context, snap *pebblestate.Snapshot, file *parse.File, stmt *ast.Node, given []sqlfunc.Type, env *Env,
 ) (*Prepared, error) {
@@ -150,8 +150,8 @@ func (s *statement) read(stmt *ast.Node) error {
 	return nil
 }
 
-// compileGeneric compiles a statement for any values of its parameters. If it needs those to be constants, the result has
-// the types but no plan.
+// compileGeneric compiles a statement for any values of its parameters. If it needs those to be constants, the result
+// has the types but no plan.
 func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, given []sqlfunc.Type) (q *compiled, err error) {
 	err = e.compiling(ctx, s, func(limit *scalar.Limit) error {
 		b := binding{statement: s, catalog: c, limit: limit, now: time.Now()}
@@ -213,8 +213,8 @@ func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scal
 	return cmp.Or(context.Cause(ctx), err) // a plan is incomplete if the limit was reached
 }
 
-// ErrResultChanged is wrapped by the error of a prepared statement whose tables have changed so that its result has other
-// types.
+// ErrResultChanged is wrapped by the error of a prepared statement whose tables have changed so that its result has
+// other types.
 var ErrResultChanged = errors.New("cached plan must not change result type")
 
 // compiledFor returns the plan for one run of a statement.

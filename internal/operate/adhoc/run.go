@@ -17,7 +17,8 @@ import (
 // constants of the types in p.Params, and now is the value of now().
 //
 // Each value has the representation of its type, except that a numeric is a string with PostgreSQL's text. Run returns
-// the error of emit as it is, and the cause of ctx if that ends. The statement may have been prepared by another engine.
+// the error of emit as it is, and the cause of ctx if that ends. The statement may have been prepared by another
+// engine.
 func (e *Engine) Run(
 	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
 	emit func(row []value.Value) error,

@@ -118,7 +118,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 	return true
 }
 
-// noteIndex skips an index on a table. It remembers a unique one, which a later statement may turn into the primary key.
+// noteIndex skips an index on a table. It remembers a unique one, which may become the primary key later.
 func (r *reader) noteIndex(s *ast.IndexStmt) (onTable bool) {
 	t := r.findTable(s.Relation)
 	if t == nil {

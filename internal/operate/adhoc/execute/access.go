@@ -176,8 +176,8 @@ func (m *matcher) matchConditions() {
 	}
 }
 
-// equalityOf returns the values that a part must have. An enum and a char(n) are compared either as they are or by their
-// keys, depending on the other operand.
+// equalityOf returns the values that a part must have. An enum and a char(n) are compared either as they are or by
+// their keys, depending on the other operand.
 func (m *matcher) equalityOf(i int) (equality, bool) {
 	p := &m.parts[i]
 	if p.form == unrounded {
@@ -196,7 +196,8 @@ func (m *matcher) equalityOf(i int) (equality, bool) {
 	return e, ok
 }
 
-// equalityWith returns the values of an expression of a part. It prefers a single value to a join's key, and that to a list.
+// equalityWith returns the values of an expression of a part. It prefers a single value to a join's key, and that to a
+// list.
 func (m *matcher) equalityWith(i int, stored *expr) (best equality, ok bool) {
 	for _, term := range m.want.terms {
 		e := equality{term: term, choices: m.choicesOf(i, stored, term)}

@@ -103,8 +103,8 @@ func (c *compiler) aggregate(n *node, w want) *rows {
 	return &rows{frame: a.out.frame, run: a.run}
 }
 
-// wantedForExtreme returns the order in which the first value is the result, if an aggregate is only the min or the max of
-// a column.
+// wantedForExtreme returns the order in which the first value is the result, if an aggregate is only the min or the max
+// of a column.
 func wantedForExtreme(n *node) (_ want, ok bool) {
 	if !n.Total || len(n.Calls) != 1 || len(n.Calls[0].Args) != 1 || n.Calls[0].Args[0].Op != scalar.Column {
 		return want{}, false

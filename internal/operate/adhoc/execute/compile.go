@@ -51,7 +51,7 @@ func (c *compiler) build(n *node, need []id, w want) *rows {
 		return c.union(n)
 	case algebra.Shared:
 		return c.reference(n)
-	case algebra.Window, algebra.Session, algebra.Lookup:
+	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track:
 	}
 	panic("execute: the planner has left a " + string(n.Op))
 }

@@ -14,8 +14,8 @@ import (
 // join streams its left side through a hash table of its right side.
 //
 // If the right side can be read by its key, the table has only the rows that the current left block needs. That is the
-// cheaper way for a few rows, but not for many, and there are no statistics. So whenever the lookups have cost four times
-// as much as at the last attempt, the join tries to read the whole right side for that cost.
+// cheaper way for a few rows, but not for many, and there are no statistics. So whenever the lookups have cost four
+// times as much as at the last attempt, the join tries to read the whole right side for that cost.
 type join struct {
 	*frame // of the pairs
 	run    *run

@@ -9,8 +9,8 @@ import (
 )
 
 // A join whose right side does not fit in memory divides both sides into parts by the hash of their keys. It loads each
-// right part in as many pieces as it takes, and reads the left part once for each piece. So one key may have any number of
-// rows.
+// right part in as many pieces as it takes, and reads the left part once for each piece. So one key may have any number
+// of rows.
 
 const (
 	joinParts = 64

@@ -23,8 +23,8 @@ const (
 
 // Limits are the memory, the disk space and the processor time that the queries of one process share.
 //
-// A short query never waits. One that has done more than shortWork continues in turns, which are few, and which it gives
-// up after each workSlice and whenever its reader takes rows.
+// A short query never waits. One that has done more than shortWork continues in turns, which are few, and which it
+// gives up after each workSlice and whenever its reader takes rows.
 type Limits struct {
 	memory int64
 	used   atomic.Int64 // of the memory

@@ -1,8 +1,8 @@
 // Package execute runs a planned query directly on a snapshot.
 //
-// Each node of the query's tree becomes an operator that pushes blocks of columns to its consumer, and computes with the
-// expressions and accumulators of pipelines. A table is read by its key or by an index where the conditions, the order
-// or a join allow that. Sorts, groups and joins spill to disk when they exceed the memory that [Limits] has left.
+// Each node of the query's tree becomes an operator that pushes blocks of columns to its consumer, and computes with
+// the expressions and accumulators of pipelines. A table is read by its key or by an index where the conditions, the
+// order or a join allow that. Sorts, groups and joins spill to disk when they exceed the memory that [Limits] has left.
 //
 // The operators of a plan are kept from one short run to the next, so a lookup allocates almost nothing.
 package execute

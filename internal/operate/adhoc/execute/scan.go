@@ -187,8 +187,8 @@ func (s *scan) readIndex(shard int, spans []query.Span) error {
 	return nil
 }
 
-// fill reads spans of an index until the block is full. It returns how many it has finished, and leaves the next one with
-// the keys that remain.
+// fill reads spans of an index until the block is full. It returns how many it has finished, and leaves the next one
+// with the keys that remain.
 func (s *scan) fill(cursor *pebblestate.Cursor, shard int, spans []query.Span) (done int, err error) {
 	var position []byte
 	for ; done < len(spans); done++ {
@@ -240,7 +240,8 @@ func (s *scan) add(key, val []byte) bool {
 	case schema.Kind == "rows":
 		s.valueData = append(s.valueData, val...)
 	default:
-		if s.decoded, s.failure = query.Decode(s.decoded[:0], *schema, key, val); s.failure != nil {
+		s.decoded, s.failure = query.Decode(s.decoded[:0], *schema, key, val)
+		if s.failure != nil {
 			return false
 		}
 		for _, v := range s.decoded[len(schema.Key):] {

@@ -12,8 +12,8 @@ import (
 type want struct {
 	// terms are conditions. Rows for which one is not true may be left out.
 	terms []*expr
-	// keys are the key of a join, which looks up the values in seek. Other rows may be left out. An element is 0 if that
-	// does not hold for its column.
+	// keys are the key of a join, which looks up the values in seek. Other rows may be left out. An element is 0 if
+	// that does not hold for its column.
 	keys []id
 	seek *seek
 
@@ -107,8 +107,8 @@ func (p *Plan) keepsOrder(n *node) bool {
 	return a != nil && a.isPoint() && (len(n.Exprs) == 0 || !n.Kind.Pairs())
 }
 
-// orientJoin exchanges the sides of a join if that is cheaper. A join streams its left side. It looks up its right side if
-// it can, and otherwise holds it in memory.
+// orientJoin exchanges the sides of a join if that is cheaper. A join streams its left side. It looks up its right side
+// if it can, and otherwise holds it in memory.
 func (p *Plan) orientJoin(n *node) *node {
 	isPlainSemi := n.Kind == algebra.Semi && len(n.Exprs) == 0
 	if n.Op != algebra.Join || n.Kind != algebra.Inner && !isPlainSemi {
