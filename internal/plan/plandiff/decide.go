@@ -45,6 +45,7 @@ const (
 	ActionDrop         = "drop"
 	ActionRebuild      = "rebuild"
 	ActionBackfill     = "backfill"
+	ActionReindex      = "reindex"
 	ActionAlter        = "alter" // see Alteration
 	ActionCopy         = "copy"  // see plan.Copy
 	ActionCheck        = "check" // a failure state is empty
@@ -91,6 +92,8 @@ type Resolution struct {
 	Schemas []state.Schema
 	// Refill lists the states to be made from the recorded batches: rebuilt and backfilled ones, by name.
 	Refill []string
+	// Reindex lists the states of the indexes to be filled from their views. They are not in Refill.
+	Reindex []string
 	// Retimed lists the sources that continue with the event times that the refill computes.
 	Retimed []string
 	// Resends lists the sinks whose states are refilled.
@@ -399,6 +402,10 @@ func (r *resolver) refill() {
 		name := r.is.States[i].Schema.Name
 		switch {
 		case !r.remade(name):
+		case r.is.States[i].IndexOf != "":
+			r.out.Reindex = append(r.out.Reindex, name)
+			means := "filled from the rows of view " + r.is.States[i].IndexOf
+			r.step(Step{Action: ActionReindex, What: "state " + name, Name: name, Means: means})
 		case stateOf(r.was.States, name) != nil:
 			r.out.Refill = append(r.out.Refill, name)
 			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "rebuilt from " + from})

@@ -97,7 +97,7 @@ func (r *resolver) filled(name string) bool {
 }
 
 // remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
-// existing downstream states are rebuilt.
+// existing downstream states are rebuilt. An index is rebuilt with its view, and any migration fills a new one.
 func (r *resolver) remade(name string) bool {
 	if r.asked(name) || r.filled(name) {
 		return true
@@ -106,6 +106,9 @@ func (r *resolver) remade(name string) bool {
 		return r.remade(Owner(name))
 	}
 	fresh, follows := stateOf(r.was.States, name) == nil, false
+	if s := stateOf(r.is.States, name); s != nil && s.IndexOf != "" {
+		return fresh && r.d.Any() || r.remade(s.IndexOf) || r.leaves(s.IndexOf)
+	}
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		switch behind := s.Schema.Name; {
@@ -119,15 +122,15 @@ func (r *resolver) remade(name string) bool {
 	return follows
 }
 
-// hideFollowers removes the open differences of whole states that are remade with another open one: its companions, and
-// the new states before it.
+// hideFollowers removes the open differences of whole states that are remade with another open one: its companions, its
+// indexes and the new states before it.
 func (r *resolver) hideFollowers() {
 	open := slices.Clone(r.out.Open)
 	r.out.Open = slices.DeleteFunc(r.out.Open, func(d Difference) bool {
 		s := stateOf(r.is.States, d.Name)
 		return d.Kind == State && s != nil && s.NeedsAllInput && slices.ContainsFunc(open, func(o Difference) bool {
 			before := stateOf(r.was.States, d.Name) == nil && slices.Contains(joinsOf(&r.is, o.Name), d.Name)
-			return o.Kind == State && o.Name != d.Name && (before || Owner(d.Name) == o.Name)
+			return o.Kind == State && o.Name != d.Name && (before || Owner(d.Name) == o.Name || s.IndexOf == o.Name)
 		})
 	})
 }

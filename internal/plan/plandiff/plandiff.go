@@ -182,6 +182,9 @@ func (c *comparison) states() {
 			if wouldMiss(&c.was, i) {
 				d.Need, d.Means = Rebuild, "it must cover the input that has been read so far"
 			}
+			if i.IndexOf != "" {
+				d.Is = "an index of view " + i.IndexOf
+			}
 			if like := c.removedLike(i); like != "" && sinkWith(&c.is, Owner(name)) == nil { // the destination may be another one
 				d.Need, d.Like = Rename, like
 				d.Means = fmt.Sprintf("it looks like state %s, which is gone", like)

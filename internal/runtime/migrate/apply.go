@@ -43,6 +43,8 @@ type Edits struct {
 	// Copies lists the copies of operators' inputs that are taken from CopiesFrom, as they are before the migration.
 	Copies     []state.Schema
 	CopiesFrom *pebblestate.DB
+	// Reindex lists the indexes that are filled from the rows that their views have afterwards.
+	Reindex []Reindexed
 	// Begin lists the new states that are created without rows, so that they can be read before the next batch.
 	Begin []state.Schema
 	Build string
@@ -53,6 +55,13 @@ type Edits struct {
 type Reordered struct {
 	Schema state.Schema // as it is from now on
 	Order  []int
+}
+
+// Reindexed is an index of a view.
+type Reindexed struct {
+	plan.Index
+	View   string
+	Schema state.Schema // of its state
 }
 
 // Apply applies a migration and returns its ledger entry. It writes the new rows where no reader sees them, and one last

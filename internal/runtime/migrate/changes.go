@@ -20,7 +20,8 @@ func (r *resolution) changes() (all []string) {
 		}
 	}
 	for _, d := range plandiff.CompareFlows(c.Was, c.Is) {
-		implied := c.Plan.IsSQL() && !strings.HasPrefix(d.Name, plandiff.Sink+" ")
+		kind, _, _ := strings.Cut(d.Name, " ")
+		implied := c.Plan.IsSQL() && kind != plandiff.Sink && kind != "index"
 		if !implied && !said[d.Name] {
 			all = append(all, d.Name+": "+d.Aspect)
 		}

@@ -91,6 +91,9 @@ func (f *filler) complete(m *pebblestate.Migration) error {
 	for _, a := range f.Alter {
 		f.alter(a)
 	}
+	for _, x := range f.Reindex {
+		f.reindex(x)
+	}
 	for _, s := range f.Begin {
 		f.fill(s, concat())
 	}
@@ -118,6 +121,18 @@ func (f *filler) rewrite(s state.Schema, convert func(key, val []byte) ([]byte, 
 	f.fill(s, mapped(f.scan(f.was, f.oldName(s.Name)), func(row pebblestate.Row) (_ pebblestate.Row, err error) {
 		row.Value, err = convert(row.Key, row.Value)
 		return row, err
+	}))
+}
+
+// reindex fills an index from its view.
+func (f *filler) reindex(x Reindexed) {
+	view, encode := f.scan(f.was, f.oldName(x.View)), x.NewEncoder(f.was.Shards())
+	if f.refills(x.View) {
+		view = f.refilled(x.View)
+	}
+	f.fill(x.Schema, mapped(view, func(row pebblestate.Row) (pebblestate.Row, error) {
+		key, val, err := encode(row.Key, row.Value)
+		return pebblestate.Row{Key: slices.Clone(key), Value: slices.Clone(val)}, err
 	}))
 }
 

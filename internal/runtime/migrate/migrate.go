@@ -476,6 +476,13 @@ func (m *migration) edits(r *resolution) Edits {
 			e.Refill = append(e.Refill, s)
 		}
 	}
+	for _, s := range is.States {
+		if slices.Contains(r.Reindex, s.Schema.Name) {
+			indexes := m.Plan.Indexes[s.IndexOf]
+			i := slices.IndexFunc(indexes, func(x plan.Index) bool { return x.State == s.Schema.Name })
+			e.Reindex = append(e.Reindex, Reindexed{Index: indexes[i], View: s.IndexOf, Schema: s.Schema})
+		}
+	}
 	for _, a := range r.Alterations {
 		ofTable := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool { return plandiff.Owner(s.Name) != a.Is.Name })
 		e.Alter = append(e.Alter, Altered{a, ofTable})
