@@ -35,7 +35,7 @@ func (k *classifier) track(n *algebra.Node) *class {
 	c := k.class(own, in, k.text(own.Exprs...))
 	c.node.Into = nil
 	for i, column := range n.Into {
-		column.ID = k.define(c, column, "outcome", definition{}, i)
+		column.ID = k.define(c, column, rel.OutcomeName, definition{}, i)
 		c.node.Into = append(c.node.Into, column)
 		_, args := splitTest(own, len(in), own.Exprs[i])
 		for side, input := range in {
@@ -53,7 +53,7 @@ func (o *building) track() rel.Operator {
 	for i, condition := range o.n.Exprs {
 		test, own := splitTest(o.n, len(o.c.in), condition)
 		t.Tests, args[0], args[1] = append(t.Tests, test), append(args[0], own[0]), append(args[1], own[1])
-		t.Results = append(t.Results, o.result(o.n.Into[i].ID, o.ownField(o.n.Into[i].ID)))
+		t.Results = append(t.Results, o.result(o.n.Into[i].ID, o.field(o.n.Into[i].ID)))
 	}
 	for side := range o.c.in {
 		o.send(&t.Exchange, side, func(p *path, in *rel.Input) {

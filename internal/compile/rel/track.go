@@ -17,6 +17,9 @@ type Track struct {
 	ByTimer bool `json:",omitempty"`
 }
 
+// OutcomeName is the name of each of the Results of a Track.
+const OutcomeName = "#outcome"
+
 // FollowsClock reports whether the moving value is the batch timestamp.
 func (t *Track) FollowsClock() bool {
 	return !slices.ContainsFunc(t.Inputs, func(in *Input) bool { return in.Side == 1 })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -180,8 +181,8 @@ func asDifference(e *scalar.Expr) (a, b *scalar.Expr, length time.Duration, ok b
 	difference, limit := e.Args[0], e.Args[1].Value.Value
 	var span interval
 	switch {
-	case difference.Func == keyOf.scalar && difference.Name == Interval.code():
-		difference, span, ok = difference.Args[0], decodeInterval(string(limit.Bytes())+"0000000000000000"), true
+	case isIntervalKey(difference):
+		difference, span, ok = difference.Args[0], lengthOfKey(limit), true
 	case difference.Func == intervalField.scalar && difference.Name == "epoch":
 		difference = difference.Args[0]
 		span.Micros, ok = wholeMicros(limit.Decimal())
@@ -196,6 +197,13 @@ func asDifference(e *scalar.Expr) (a, b *scalar.Expr, length time.Duration, ok b
 		return nil, nil, 0, false
 	}
 	return difference.Args[0], difference.Args[1], time.Duration(span.Days*pgtext.Day+span.Micros) * time.Microsecond, true
+}
+
+func isIntervalKey(e *scalar.Expr) bool { return e.Func == keyOf.scalar && e.Name == Interval.code() }
+
+// lengthOfKey returns an interval without months and days that has the given Key.
+func lengthOfKey(key value.Value) interval {
+	return decodeInterval(string(key.Bytes()) + "0000000000000000")
 }
 
 // wholeMicros converts seconds to microseconds. ok is false if that is not exact.

@@ -79,7 +79,7 @@ const milli = int64(time.Millisecond)
 
 // Until returns the first whole millisecond after now at which holds is false, or Never. holds gets known ranges, and
 // must be true only if it is for each result in the range. If the search takes too long, Until returns an earlier time,
-// up to which holds is true. guess may be the answer, and is tried first.
+// up to which holds is true. A guess at or shortly before the answer makes it faster.
 func (f *Forecast) Until(now, guess int64, holds func(Range) bool) int64 {
 	f.steps = maxSearchSteps
 	throughout := func(from, to int64) bool {
@@ -88,18 +88,39 @@ func (f *Forecast) Until(now, guess int64, holds func(Range) bool) int64 {
 		return r.Known && holds(r)
 	}
 	from, end := now/milli+1, EndOfTime/milli
-	if g := guess / milli; g > from && g <= end && throughout(from, g-1) && !throughout(g, g) {
-		return g * milli
-	}
-	if from > end || throughout(from, end) {
+	length := int64(64)
+	if g := guess / milli; g > from && g <= end && throughout(from, g-1) {
+		from, length = g, 1
+	} else if from > end || throughout(from, end) {
 		return Never
 	}
-	for length := int64(64); from <= end; from, length = from+length, 8*length {
+	for ; from <= end; from, length = from+length, 8*length {
 		if at, found := f.bisect(from, min(from+length-1, end), throughout); found {
 			return at * milli
 		}
 	}
 	return Never
+}
+
+// Guess returns when the operands of a comparison of times or intervals meet, if one of them moves with the clock. It must
+// follow At(now). It returns 0 for any other expression.
+func (f *Forecast) Guess(now int64) int64 {
+	n := f.root
+	if n.e.Op != scalar.Compare || !n.ranges[0].Least.isValue() || !n.ranges[1].Least.isValue() {
+		return 0
+	}
+	var micros [2]float64
+	for i := range micros {
+		switch v := n.ranges[i].Least.Value; {
+		case v.Kind() == value.Time:
+			micros[i] = float64(stampOf(v.Instant()))
+		case isIntervalKey(n.e.Args[0]):
+			micros[i] = float64(lengthOfKey(v).Micros)
+		default:
+			return 0
+		}
+	}
+	return int64(min(float64(now)+1000*math.Abs(micros[0]-micros[1]), float64(EndOfTime)))
 }
 
 // bisect returns the first millisecond of a closed interval that is not known to satisfy a condition.

@@ -137,7 +137,7 @@ func trendOf(e *scalar.Expr) trend {
 	case "to_char":
 		return templateTrend(e)
 	case "key":
-		if e.Name == Interval.code() {
+		if isIntervalKey(e) {
 			return always(monotonic)
 		}
 	case "cast", "convert", "fit", "narrow", "to_timestamp":

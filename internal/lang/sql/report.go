@@ -77,8 +77,8 @@ func (s *script) reportStreams() {
 	}
 }
 
-// reportQueries adds the queries to what validate reports. Operators that go by event time are the only ones whose
-// results can differ from PostgreSQL's.
+// reportQueries adds the queries to what validate reports. Operators that go by event time or by the clock are the only
+// ones whose results can differ from PostgreSQL's.
 func (s *script) reportQueries() {
 	for _, q := range s.queries {
 		kind, operators := "append-only", s.operatorsOf(q)
@@ -89,6 +89,9 @@ func (s *script) reportQueries() {
 		s.warnOfLostZeros(q)
 		s.warnOfTolerated(q)
 		s.warnOfMergedKeys(q)
+		if q.computes(sqlfunc.ReadsClock) {
+			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
+		}
 		for _, op := range operators {
 			if q.sink {
 				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)

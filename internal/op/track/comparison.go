@@ -23,6 +23,7 @@ type comparison struct {
 	was, is  []byte   // the cells of the bound, before the batch and after it
 	unstable interval // has the cells whose outcomes may still change, if the operator forgets the others
 	rises    bool     // the bound never goes below its present value
+	nearest  [][]byte // the stored cells that the bound can cross first
 
 	least, greatest []byte
 }
@@ -144,47 +145,47 @@ func (c *comparison) settle(now int64) (settled []interval) {
 // mayChange reports whether the outcome of a cell is not settled.
 func (c *comparison) mayChange(cell []byte) bool { return isValue(cell) && c.unstable.has(cell) }
 
-// nextCrossing returns the time at which the bound next crosses a stored row, or sqlfunc.Never. guess may be that time.
-func (c *comparison) nextCrossing(now, guess int64) int64 {
-	nearest := c.nearest()
-	if len(nearest) == 0 {
+// nextCrossing returns the time at which the bound next crosses a stored row, or sqlfunc.Never. It must follow
+// findNearest.
+func (c *comparison) nextCrossing(now int64) int64 {
+	if len(c.nearest) == 0 {
 		return sqlfunc.Never
 	}
-	return c.forecast.Until(now, guess, func(r sqlfunc.Range) bool {
+	return c.forecast.Until(now, 0, func(r sqlfunc.Range) bool {
 		c.least, c.greatest = appendCell(c.least[:0], r.Least), appendCell(c.greatest[:0], r.Greatest)
 		if !isValue(c.is) || !isValue(c.least) {
 			return bytes.Equal(c.is, c.least)
 		}
-		return !slices.ContainsFunc(nearest, func(cell []byte) bool {
+		return !slices.ContainsFunc(c.nearest, func(cell []byte) bool {
 			side := c.side(cell, c.is)
 			return c.side(cell, c.least) != side || c.side(cell, c.greatest) != side
 		})
 	})
 }
 
-// nearest returns the stored values next to the bound, and at it. If the bound is no value, it returns any.
-func (c *comparison) nearest() (cells [][]byte) {
+// findNearest finds the stored values next to the bound, and at it. If the bound is no value, it takes any.
+func (c *comparison) findNearest() {
+	c.nearest = c.nearest[:0]
 	addFirst := func(entries func(yield func(entry, weight []byte) bool)) {
 		for entry := range entries {
 			cell, _, err := splitEntry(entry)
 			if err != nil {
 				c.rows.Index().Fail(opstate.Corrupt(err))
 			} else if isValue(cell) {
-				cells = append(cells, bytes.Clone(cell))
+				c.nearest = append(c.nearest, bytes.Clone(cell))
 			}
 			break
 		}
 	}
 	if !isValue(c.is) {
 		addFirst(c.rows.Scan(nil, values.from))
-		return cells
+		return
 	}
 	addFirst(c.rows.Scan(nil, c.is))
-	if len(cells) > 0 && bytes.Equal(cells[0], c.is) {
+	if len(c.nearest) > 0 && bytes.Equal(c.nearest[0], c.is) {
 		addFirst(c.rows.Scan(nil, enc.PrefixEnd(c.is)))
 	}
 	if !c.rises {
 		addFirst(c.rows.Backward(nil, c.is))
 	}
-	return cells
 }

@@ -16,9 +16,9 @@
 //
 // With ordered rows, part i of the index has the cell that condition i compares, followed by the row, with the number of
 // copies as the weight. Rows that follow the clock are spread over 16 keys. The value of a key is the varint timer, the
-// varint sum of the weights, and for each condition three times bytes: the cell of the bound, and the first and the end of
-// the cells whose outcomes may still change.
+// cells that it waits for as bytes, the varint sum of the weights, and for each condition three times bytes: the cell of
+// the bound, and the first and the end of the cells whose outcomes may still change.
 //
 // With a timer for each row, the key is a digest of the row. The value is the varint timer, the varint number of copies,
-// the uvarint number of the first, the outcomes as bytes, and the row as bytes.
+// the outcomes as bytes, and the row as bytes.
 package track

@@ -1,6 +1,7 @@
 package track
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -21,11 +22,12 @@ type ordered struct {
 
 	// These belong to the current key.
 	wake    int64
+	awaited []byte // the nearest cells of all tests, for which wake has been computed
 	entries int64  // the sum of the weights in the index
 	unused  uint64 // the next number for a row that is not stored
 
 	cells                [][]byte // of the current row
-	entry, val           []byte
+	entry, nearest, val  []byte
 	outcomes, oldOutcome []byte
 }
 
@@ -48,21 +50,17 @@ func (o *ordered) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, 
 		}
 	}
 	if o.FollowsClock {
-		guess := o.wake
-		o.wake = sqlfunc.Never
-		for _, t := range o.tests {
-			o.wake = min(o.wake, t.nextCrossing(c.Now, guess))
-		}
+		o.setTimer()
 	}
 	// The numbers of results stay unique only if a settled cell is never stored again.
 	return o.save(), o.entries > 0 || !o.FollowsClock || o.Forgets && o.Identifies, nil
 }
 
 func (o *ordered) load(c *plan.KeyContext, val []byte) error {
-	o.c, o.wake, o.entries, o.unused = c, sqlfunc.Never, 0, 0
+	o.c, o.wake, o.awaited, o.entries, o.unused = c, sqlfunc.Never, nil, 0, 0
 	r := enc.NewReader(val)
 	if val != nil {
-		o.wake, o.entries = r.Varint(), r.Varint()
+		o.wake, o.awaited, o.entries = r.Varint(), r.Bytes(), r.Varint()
 	}
 	for i, t := range o.tests {
 		t.rows, t.was, t.unstable, t.rises = c.Index.Part(i), nullCell, interval{}, false
@@ -78,7 +76,7 @@ func (o *ordered) load(c *plan.KeyContext, val []byte) error {
 }
 
 func (o *ordered) save() []byte {
-	o.val = enc.AppendVarint(enc.AppendVarint(o.val[:0], o.wake), o.entries)
+	o.val = enc.AppendVarint(enc.AppendBytes(enc.AppendVarint(o.val[:0], o.wake), o.awaited), o.entries)
 	for _, t := range o.tests {
 		o.val = enc.AppendBytes(enc.AppendBytes(enc.AppendBytes(o.val, t.is), t.unstable.from), t.unstable.to)
 	}
@@ -280,6 +278,22 @@ func (o *ordered) add(rows copies) error {
 		return err
 	}
 	return o.announce(Final, rows)
+}
+
+// setTimer finds the next crossing. A timer that has not fired is still right if the nearest rows are the same.
+func (o *ordered) setTimer() {
+	o.nearest = o.nearest[:0]
+	for _, t := range o.tests {
+		t.findNearest()
+		o.nearest = enc.AppendList(o.nearest, t.nearest, func(dst, cell []byte) []byte { return append(dst, cell...) })
+	}
+	if o.wake > o.c.Now && bytes.Equal(o.nearest, o.awaited) {
+		return
+	}
+	o.wake, o.awaited = sqlfunc.Never, o.nearest
+	for _, t := range o.tests {
+		o.wake = min(o.wake, t.nextCrossing(o.c.Now))
+	}
 }
 
 // Wake implements plan.Operator.

@@ -39,7 +39,7 @@ func newTimed(s Settings) *timed {
 
 func readTimedRow(val []byte) (t timedRow, _ error) {
 	r := enc.NewReader(val)
-	t.wake, t.n, t.first, t.outcomes, t.row = r.Varint(), r.Varint(), r.Uvarint(), r.Bytes(), r.Bytes()
+	t.wake, t.n, t.first, t.outcomes, t.row = r.Varint(), r.Varint(), 1, r.Bytes(), r.Bytes()
 	if err := r.Done(); err != nil {
 		return t, opstate.Corrupt(err)
 	}
@@ -47,7 +47,7 @@ func readTimedRow(val []byte) (t timedRow, _ error) {
 }
 
 func (t *timedRow) append(dst []byte) []byte {
-	dst = enc.AppendUvarint(enc.AppendVarint(enc.AppendVarint(dst, t.wake), t.n), t.first)
+	dst = enc.AppendVarint(enc.AppendVarint(dst, t.wake), t.n)
 	return enc.AppendBytes(enc.AppendBytes(dst, t.outcomes), t.row)
 }
 
@@ -59,8 +59,6 @@ func (o *timed) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, ke
 		if was, err = readTimedRow(old); err != nil {
 			return nil, false, err
 		}
-	} else if o.Forgets {
-		was.first = o.unusedNumber()
 	}
 	is := was
 	for change := range c.Changes.All() {
@@ -75,10 +73,14 @@ func (o *timed) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, ke
 			return nil, false, err
 		}
 	}
+	settled := o.Forgets && is.wake == sqlfunc.Never
+	if settled && old == nil {
+		is.first = o.unusedNumber()
+	}
 	if err := o.emitChanges(was, is); err != nil {
 		return nil, false, err
 	}
-	if o.Forgets && is.wake == sqlfunc.Never {
+	if settled {
 		return nil, false, o.announce(Final, is.copies)
 	}
 	o.val = is.append(o.val[:0])
@@ -102,7 +104,7 @@ func (o *timed) evaluate(t *timedRow) (err error) {
 		present := f.At(o.c.Now)
 		o.outcomes = appendOutcome(o.outcomes, present)
 		stays := func(r sqlfunc.Range) bool { return r.Constant() && r.Least.Equal(present) }
-		t.wake = min(t.wake, f.Until(o.c.Now, 0, stays))
+		t.wake = min(t.wake, f.Until(o.c.Now, f.Guess(o.c.Now), stays))
 	}
 	t.outcomes = o.outcomes
 	return nil

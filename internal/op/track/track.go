@@ -174,11 +174,11 @@ func (e *emitter) send(to func([]byte) error, event Event, rows copies, outcomes
 	return nil
 }
 
-// unusedNumber returns the first of many numbers that no other batch gives to a row. An operator that forgets rows cannot
-// count their earlier copies. A state that is filled by a migration has txids of its own, so the time counts too.
+// unusedNumber returns the first of many numbers that no other batch gives to a row. They are for rows that are never
+// stored, whose earlier copies cannot be counted. A migration has txids of its own, so the time counts too.
 func (e *emitter) unusedNumber() uint64 {
 	var id [16]byte
 	binary.BigEndian.PutUint64(id[:], uint64(e.c.Batch.Txid))
-	binary.BigEndian.PutUint64(id[8:], uint64(e.c.Now))
+	binary.BigEndian.PutUint64(id[8:], uint64(e.c.Batch.Time.UnixNano()))
 	return xxhash.Sum64(id[:])>>2 | 1<<62
 }

@@ -211,6 +211,9 @@ func (n namedColumns) describe(key []byte, i int) string {
 		parts = append(parts, "key "+value.KeyText(key))
 	}
 	for k, c := range n.columns {
+		if n.names[k] == rel.OutcomeName {
+			continue
+		}
 		fields = append(fields, cmp.Or(n.names[k], "?")+" = "+string(value.AppendJSON(nil, c.Value(i))))
 	}
 	if len(fields) > 0 {

@@ -23,6 +23,8 @@ type Program struct {
 	// OnBad is the policy of later stages, whose rows may come from several sources. It is Stop if any source stops,
 	// otherwise DeadLetter if any source uses that, otherwise Skip.
 	OnBad plan.OnBad
+	// FixedClocks replaces the batch timestamp for some operators, by the names of their states.
+	FixedClocks map[string]int64
 }
 
 // NewProgram panics if the plan is inconsistent, which is a bug in the front end that compiled it.

@@ -47,6 +47,9 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) *Step {
 	}
 	if e.Process() != nil {
 		step.Now = j.clockOf(st, prior.Times)
+		if fixed, ok := p.FixedClocks[st.Schema.Name]; ok {
+			step.Now = fixed
+		}
 		step.Horizon = packing.Horizon(j.Legacy(), step.Now, j.clockOf(st, out.times))
 		wake, known := prior.Wakes[st.Schema.Name]
 		out.wakes[st.Schema.Name], step.TimersDue = wake, !known || wake <= step.Now

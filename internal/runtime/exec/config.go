@@ -117,6 +117,8 @@ type Overrides struct {
 	Mark func(source string) bool
 	// Watermark overrides the watermark that a batch leaves for a source. It must never lower one.
 	Watermark func(txid batch.Txid, source string, own int64) int64
+	// Clocks is compute.Program.FixedClocks.
+	Clocks map[string]int64
 }
 
 func (c *Config) replaying() bool { return c.Overrides.Tables != nil }
@@ -132,8 +134,10 @@ func (c *Config) prepare() compute.Config {
 	if c.Exchange == nil {
 		c.Exchange = new(exchange.Memory)
 	}
+	program := compute.NewProgram(c.Plan, c.Shards)
+	program.FixedClocks = c.Overrides.Clocks
 	return compute.Config{
-		Program: compute.NewProgram(c.Plan, c.Shards), Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
+		Program: program, Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
 		Watermark: c.Overrides.Watermark, WholeRows: c.replaying() && c.Hooks.OnWrites != nil,
 	}
 }

@@ -44,7 +44,7 @@ func (p *planner) nextDue() time.Time {
 			return atOnce
 		}
 		if st.Clock == plan.ClockBatch {
-			first = min(first, wake)
+			first = min(first, p.paced(st, wake, head.Clock))
 		}
 	}
 	at := p.idleDue(head.Carry)
@@ -55,6 +55,19 @@ func (p *planner) nextDue() time.Time {
 		return at
 	}
 	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
+}
+
+// clockPause is the least time between a batch and the next one that only lets rows cross a bound of the clock. Rows that
+// are a millisecond apart would otherwise take a commit each, and push the batches with input out of the ledger.
+const clockPause = 500 * time.Millisecond
+
+// paced returns when a timer of a state starts a batch without data, given the timestamp of the last batch. A bounded run
+// that waits for the timer has no pause. The caller holds p.mu.
+func (p *planner) paced(st *plan.State, wake int64, last time.Time) int64 {
+	if !st.FollowsClock || last.IsZero() || !p.reachedWhen.IsZero() && wake <= p.reachedWhen.UnixNano() {
+		return wake
+	}
+	return max(wake, last.Add(clockPause).UnixNano())
 }
 
 // needsFirstBatch reports whether the pipeline has results even without input, and has not committed them yet.
@@ -107,7 +120,9 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 		if wakes[name], err = p.firstTimer(ctx, name); err != nil {
 			return false, err
 		}
-		due = due || wakes[name] <= clock
+		p.mu.Lock()
+		due = due || p.paced(st, wakes[name], head.Clock) <= clock
+		p.mu.Unlock()
 	}
 	p.line.refineWakes(wakes)
 	return due, nil

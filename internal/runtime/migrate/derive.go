@@ -65,6 +65,10 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 	if err != nil {
 		return nil, err
 	}
+	clocks, err := m.clocks(ctx, from)
+	if err != nil {
+		return nil, err
+	}
 	snap, err := from.Snapshot()
 	if err != nil {
 		return nil, err
@@ -74,7 +78,10 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 	if err != nil {
 		return nil, err
 	}
-	r := &deriver{plan: d, at: entryTime(m.now, &head), altered: altered, progress: m.step, sources: map[string]*memsource.Source{}}
+	r := &deriver{
+		plan: d, at: entryTime(m.now, &head), clocks: clocks, altered: altered, progress: m.step,
+		sources: map[string]*memsource.Source{},
+	}
 	if err := r.run(ctx, snap, db, m.memory()); err != nil {
 		return nil, errors.Join(withoutScratchLocation(err), db.Close())
 	}
@@ -106,7 +113,8 @@ func (m *migration) openScratch(ctx context.Context, dir string, shards int) (*p
 // deriver runs a derivation. It reads the records of the next batch while it computes the current one.
 type deriver struct {
 	plan     *plan.Plan
-	at       time.Time // the timestamp of each batch: that of the migration's ledger entry
+	at       time.Time        // the timestamp of each batch: that of the migration's ledger entry
+	clocks   map[string]int64 // see migration.clocks
 	altered  []Altered
 	progress func(text string)
 	sources  map[string]*memsource.Source // by ID
@@ -134,8 +142,11 @@ func (r *deriver) run(ctx context.Context, snap *pebblestate.Snapshot, db *pebbl
 	}
 	cfg := exec.Config{
 		Plan: r.plan, PlanSum: r.plan.Sum(), Build: exec.Build(), DB: db, Shards: db.Shards(),
-		Now:       func() time.Time { return r.at },
-		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return r.sources[id].Open(), nil }},
+		Now: func() time.Time { return r.at },
+		Overrides: exec.Overrides{
+			Sources: func(id string) (emitter.Emitter, error) { return r.sources[id].Open(), nil },
+			Clocks:  r.clocks,
+		},
 	}
 	memory.Bound(&cfg)
 	r.x = exec.New(cfg)

@@ -578,9 +578,13 @@ const refilledCache = 8 << 20
 
 // refill replays the ledger with the changed pipeline into dir, and opens the result.
 func (m *migration) refill(ctx context.Context, dir string, e *Edits) (*pebblestate.DB, error) {
+	clocks, err := m.clocks(ctx, m.db)
+	if err != nil {
+		return nil, err
+	}
 	o := replay.Options{Store: m.db, Dir: dir, MemoryLimit: m.MemoryLimit}
 	stop := m.o.Progress.Watch(&o)
-	err := replay.Refill(ctx, m.Plan, o, replay.Refilling{
+	err = replay.RefillAt(ctx, m.Plan, o, clocks, replay.Refilling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: m.o.FromInput,
 		Note: func(text string) { m.notef("%s", text) },
 	})

@@ -33,8 +33,14 @@ type Refilling struct {
 // seeds. The input must match the recording; the results are not compared.
 //
 // Removed sources are skipped, and no batch reads sources that were added.
-func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) (err error) {
+func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) error {
+	return RefillAt(ctx, p, o, nil, how)
+}
+
+// RefillAt is Refill with the given exec.Overrides.Clocks.
+func RefillAt(ctx context.Context, p *plan.Plan, o Options, clocks map[string]int64, how Refilling) (err error) {
 	r := newRun(p, o)
+	r.clocks = clocks
 	if err := r.choose(ctx); err != nil {
 		return err
 	}

@@ -144,8 +144,9 @@ type run struct {
 	outline outline
 	// allCopies makes every operator keep a copy, so that a migration can combine the new states with kept ones.
 	allCopies bool
-	pace      *pace  // of a refill; may be nil
-	input     *input // nil: the ledger alone says what is read
+	pace      *pace            // of a refill; may be nil
+	clocks    map[string]int64 // of a refill; may be nil
+	input     *input           // nil: the ledger alone says what is read
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.
@@ -329,7 +330,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
 		Build: exec.Build(), PlanSum: r.sum, Now: time.Now, // clock: no result depends on it
 		Hooks:     exec.Hooks{OnWrites: r.wrote, OnCommit: r.o.Committed},
-		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table},
+		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table, Clocks: r.clocks},
 	}
 	if r.pace != nil {
 		cfg.Overrides.Watermark = r.pace.watermark

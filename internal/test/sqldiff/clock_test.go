@@ -5,13 +5,17 @@ package sqldiff
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -160,6 +164,102 @@ func TestCopiesOfSettledRowsAreForgotten(t *testing.T) {
 	if after, _ := l.state(); before["groups"] < 98 || before["groups"] > 102 || after["groups"] > 4 {
 		t.Errorf("the aggregate has %d rows while 98 can change, and %d after that", before["groups"], after["groups"])
 	}
+}
+
+// expiring writes the files of a stream and of a table whose rows leave at the given times, and returns their statements.
+func expiring(t *testing.T, dir string, times ...time.Time) string {
+	var lines []byte
+	for id, at := range times {
+		lines = append(append(lines, login(id, at).Value...), '\n')
+	}
+	if err := os.WriteFile(filepath.Join(dir, "logins.jsonl"), lines, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const options = " WITH (connector = 'file', paths = 'logins.jsonl', format = 'json');\n"
+	return "CREATE TABLE logins (id int, at timestamptz)" + options + "CREATE TABLE last_logins (id int PRIMARY KEY, at timestamptz)" + options
+}
+
+func viewOfFuture(name, table string) string {
+	return "CREATE MATERIALIZED VIEW " + name + " AS SELECT id FROM " + table + " WHERE at > now();\n"
+}
+
+func TestRowsLeaveAnIdlePipelineInFewBatches(t *testing.T) {
+	t.Parallel()
+	dir, start := t.TempDir(), time.Now().Add(time.Second)
+	var times []time.Time
+	for i := range 600 {
+		times = append(times, start.Add(time.Duration(i)*time.Millisecond))
+	}
+	h, err := engine.Start(t.Context(), pipelineIn(t, expiring(t, dir, times...)+viewOfFuture("v", "logins"), dir), engine.Options{DataDir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		h.Drain()
+		if err := h.Wait(); err != nil {
+			t.Error(err)
+		}
+	}()
+	var last time.Time
+	for txid := batch.Txid(1); last.Before(times[len(times)-1]); txid++ {
+		if err := h.WaitFor(t.Context(), txid); err != nil {
+			t.Fatal(err)
+		}
+		for e, err := range h.Entries(t.Context(), txid, txid) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(e.Ranges) == 0 && (e.Time.Before(start) || e.Time.Sub(last) < 500*time.Millisecond) {
+				t.Errorf("a batch without input at %s follows one at %s, and the first row leaves at %s", e.Time, last, start)
+			}
+			last = e.Time
+		}
+	}
+	snap, err := h.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
+	if _, rows := stored(t, snap, "v"); len(rows) > 0 {
+		t.Errorf("%d rows have not left", len(rows))
+	}
+}
+
+// A row leaves while the pipeline is stopped.
+func TestBoundedRunsAndAddedViewsAreAtThePresent(t *testing.T) {
+	t.Parallel()
+	dir, soon := t.TempDir(), time.Now().Add(1500*time.Millisecond)
+	text := expiring(t, dir, soon, soon.Add(time.Hour)) + viewOfFuture("old", "logins")
+	expect := func(views ...string) {
+		t.Helper()
+		withStore(t, dir, func(snap *pebblestate.Snapshot) {
+			for _, name := range views {
+				if _, rows := stored(t, snap, name); !maps.Equal(rows, map[string]int{"[1]": 1}) {
+					t.Errorf("%s has %v", name, rows)
+				}
+			}
+		})
+	}
+	catchUp(t, text, dir)
+	<-time.After(time.Until(soon) + time.Millisecond)
+
+	text += viewOfFuture("of_table", "last_logins")
+	migrate(t, text, dir, []string{"of_table"}, true)
+	expect("of_table")
+
+	text += strings.Replace(viewOfFuture("of_stream", "logins"), ">", ">=", 1)
+	migrate(t, text, dir, []string{"of_stream"}, true)
+	expect("of_stream")
+
+	// This one shares the operator of the old view, which is still at the last batch.
+	text += "CREATE MATERIALIZED VIEW of_view AS SELECT max(id) FROM old HAVING count(*) = 1;\n"
+	migrate(t, text, dir, []string{"of_view"}, true)
+	// And this one shares an operator that is ahead of the last batch.
+	text += "CREATE MATERIALIZED VIEW of_both AS SELECT min(id) FROM of_table JOIN logins USING (id);\n"
+	migrate(t, text, dir, []string{"of_both"}, true)
+	migrate(t, text, dir, []string{"old"}, false)
+	catchUp(t, text, dir)
+	expect("old", "of_table", "of_stream", "of_view", "of_both")
 }
 
 // BenchmarkMovingBound lets the same number of rows cross a bound while 100,000 and then 1,000,000 are stored. The metric

@@ -179,7 +179,8 @@ func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
 
 // alternatives has what to write for functions and operators of PostgreSQL and of other systems that are missing.
 var alternatives = [][2]string{
-	{"random gen_random_uuid uuid_generate_v4 clock_timestamp timeofday nextval", "a result must depend only on the rows, so hash a key with md5"},
+	{"clock_timestamp timeofday getdate sysdate", "write now()"},
+	{"random gen_random_uuid uuid_generate_v4 nextval", "a result must depend only on the rows, so hash a key with md5"},
 	{"ifnull nvl isnull", "write coalesce(a, b)"},
 	{"if iif", "write CASE WHEN condition THEN a ELSE b END"},
 	{"year month day hour minute second dayofweek", "write extract(year FROM x), and so on"},

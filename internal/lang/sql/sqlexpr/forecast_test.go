@@ -56,7 +56,7 @@ func TestForecastFindsEachChange(t *testing.T) {
 			end, changes, early := now.AddDate(0, 0, 40), 0, 0
 			for now.Before(end) {
 				present, want := f.At(now.UnixNano()), valueAt(now)
-				next := time.Unix(0, f.Until(now.UnixNano(), 0, func(r sqlfunc.Range) bool {
+				next := time.Unix(0, f.Until(now.UnixNano(), f.Guess(now.UnixNano()), func(r sqlfunc.Range) bool {
 					return r.Constant() && r.Least.Equal(present)
 				}))
 				if next.After(end) {
