@@ -210,7 +210,7 @@ func refusesKeys[T any](t *testing.T, table *connector.Table[T], section string,
 }
 
 func TestEveryExistingKeyIsRefusedAsName(t *testing.T) {
-	refusesKeys(t, connector.Sources, "sources", "kafka", "file", "generate")
+	refusesKeys(t, connector.Sources, "sources", "kafka", "file", "generate", "postgres")
 	refusesKeys(t, connector.Sinks, "sinks", "kafka", "file", "postgres", "sqlite", "http")
 	refusesKeys(t, connector.States, "states", "postgres", "sqlite", "redis")
 	refusesKeys(t, connector.DeadLetters, "dead_letters", "kafka", "file", "postgres", "sqlite")

@@ -57,11 +57,12 @@ func CheckSameServer(a, b *Received) error {
 	if a.Server.Name() != b.Server.Name() || a.Server.Same(b.Server) {
 		return nil
 	}
-	return batch.WithRemedy(
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 		fmt.Errorf("%s and %s are read through one connection, and have different settings for it", a.Table.Source, b.Table.Source),
 		"make the settings equal or, for another database, give its tables a connection name of their own")
 }
 
 // ErrReceivedInCluster is why a cluster cannot have a source that is received.
-var ErrReceivedInCluster = batch.WithRemedy(errors.New("a cluster cannot read PostgreSQL directly"),
+var ErrReceivedInCluster = batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+	errors.New("a cluster cannot read PostgreSQL directly"),
 	"run one process, with standbys if needed, or read the table from Kafka as Debezium's change events")

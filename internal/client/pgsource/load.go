@@ -27,7 +27,11 @@ func (s *session) load(ctx context.Context) error {
 	}
 	defer c.close()
 	defer s.update(func(st *receiver.Status) { st.Copy = nil })
-	point, cat, err := s.snapshot(ctx, c, tables)
+	point, err := s.beginSnapshot(ctx, c)
+	if err != nil {
+		return err
+	}
+	cat, err := s.lock(ctx, c, tables)
 	if err != nil {
 		return err
 	}
@@ -62,26 +66,16 @@ func (s *session) load(ctx context.Context) error {
 var errChangedSinceSnapshot = batch.NewError(batch.Transient, batch.CodeUnavailable, "copy",
 	errors.New("a table was truncated, rewritten or replaced just when its copy began"), "")
 
-// snapshot begins a transaction on c that sees exactly what has committed before the returned point, and locks some
-// tables against DDL. It returns their definitions at that point.
-func (s *session) snapshot(ctx context.Context, c *conn, tables []receiver.Table) (pgoutput.LSN, *catalog, error) {
-	const op = "take a snapshot"
-	if err := c.exec(ctx, op, "BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ"); err != nil {
-		return 0, nil, err
+// beginSnapshot begins a transaction on c that sees exactly what has committed before the returned point.
+func (s *session) beginSnapshot(ctx context.Context, c *conn) (pgoutput.LSN, error) {
+	if err := c.exec(ctx, "take a snapshot", "BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ"); err != nil {
+		return 0, err
 	}
-	point, err := s.awaitSlot(ctx, c, s.state.Slot+"_"+randomID(4), "TEMPORARY LOGICAL pgoutput USE_SNAPSHOT")
-	if err != nil {
-		return 0, nil, err
-	}
-	cat, err := s.lock(ctx, c, tables)
-	if err != nil {
-		return 0, nil, err
-	}
-	return point, cat, nil
+	return s.awaitSlot(ctx, c, s.state.Slot+"_"+randomID(4), "TEMPORARY LOGICAL pgoutput USE_SNAPSHOT")
 }
 
-// lock locks the tables in c's transaction, and returns their definitions in its snapshot. It fails if that cannot be
-// read any more: a table that has been truncated or rewritten since would look empty.
+// lock locks the tables against DDL in c's transaction, and returns their definitions in its snapshot. It fails if that
+// cannot be read any more: a table that has been truncated or rewritten since would look empty.
 func (s *session) lock(ctx context.Context, c *conn, tables []receiver.Table) (*catalog, error) {
 	cat, err := readCatalog(ctx, c, s.publicationName(), tables)
 	if err != nil {

@@ -64,7 +64,7 @@ func (d Database) IsTable(qualified, url, table string) bool {
 func Qualified(name string) (string, error) {
 	n, ok := relname.Parse(name)
 	if !ok {
-		return "", batch.WithRemedy(fmt.Errorf("%q is not the name of a table", name), "write it as table or schema.table")
+		return "", refusal(fmt.Errorf("%q is not the name of a table", name), "write it as table or schema.table")
 	}
 	spell := func(part string) string {
 		if strings.ContainsAny(part, `."`) {

@@ -134,7 +134,8 @@ func (t *task) take(r *batch.Record) (err error) {
 func (t *task) reject(r *batch.Record, shown []byte, cause error) error {
 	const step = "decode"
 	if t.tc.Policy(plan.RejectBad, step) == plan.Stop {
-		const remedy = "declare the column with a type that takes the value, such as text, or set on_bad_record to skip"
+		const remedy = "correct the value in the database and run `tridentd resync FILE`, " +
+			"or declare the column with a type that takes it, such as text, or set on_bad_record to skip"
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause, remedy).At(t.tc.Partition, r.Offset)
 	}
 	t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{

@@ -67,8 +67,8 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	return ranges, true
 }
 
-// extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out records that
-// have former columns, because a load follows them.
+// extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out those before
+// lane.since.
 func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
 	for i := range c.parts {
 		p := &c.parts[i]

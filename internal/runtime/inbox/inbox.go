@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,7 +79,8 @@ type Inbox struct {
 // lane is one table's share of the log.
 type lane struct {
 	source *plan.Received
-	// since is the offset at which the table got its present columns. The first record from there on is a load.
+	// since is the offset at which the table got its present columns, or was last to be copied again. No batch reads the
+	// records before it any more, and the first from there on is a load.
 	since int64
 	// These are offsets: of the next batch after the committed ones, and of the ends of the segments that are counted by
 	// Inbox.consistent, Inbox.whole and Inbox.segments.
@@ -183,8 +185,10 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		}
 		was := in.note.Tables[table.Source]
 		emptied := len(unloaded) > 0 && l.committed > was.Since // by a migration
+		// The user may have asked for the copy to get past a pending record on which a batch fails.
+		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.committed
 		l.since = was.Since
-		if was.Layout != layout || emptied {
+		if was.Layout != layout || emptied || superseded {
 			l.since = l.end
 		}
 		tables[table.Source] = declared{Layout: layout, Since: l.since}

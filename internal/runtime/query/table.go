@@ -128,10 +128,13 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 }
 
 // awaitsInput reports whether t is a table or a view in SQL that has no rows because its pipeline has had no input. A
-// pipeline with totals runs its first batch without input, and has no results before that. Any state awaits the first load
-// of a database's tables, which Check reports.
+// pipeline with totals runs its first batch without input, and has no results before that. A state may also await the
+// load of a database's table, which Check reports.
 func (t *Table) awaitsInput() bool {
-	if t.Txid() == 0 && len(t.answers.plan.ReceivedByServer()) > 0 {
+	awaitsLoad := func(s *plan.Source) bool {
+		return s.Received != nil && (t.Txid() == 0 || s.Received.State == t.Schema.Name)
+	}
+	if slices.ContainsFunc(t.answers.plan.Sources, awaitsLoad) {
 		return true
 	}
 	return t.SQL != nil && t.Txid() == 0 && !t.answers.plan.StartsWithoutInput()

@@ -13,6 +13,9 @@ type process struct {
 	dir    string // empty: shared, and not ours to stop
 }
 
+// Dir returns the directory with the server's files and its log. It is empty for a shared server.
+func (p process) Dir() string { return p.dir }
+
 // Start starts the server if it doesn't run.
 func (p process) Start(tb testing.TB) { tb.Helper(); p.control(tb, "start") }
 
