@@ -180,8 +180,16 @@ func Pretty(choice, withBreaks, without Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	return Case([]*scalar.Expr{choice.X, Not(choice.X)}, []Value{withBreaks, without, Null(JSON)}), nil
+	return Value{X: eitherForm.node(choice.X, withBreaks.X, without.X), Type: JSON}, nil
 }
+
+// eitherForm differs from a CASE in that it is null if the choice is, and fails even then if the JSON does.
+var eitherForm = helper("either(bool,json,json) json", fn3(func(first bool, a, b rawJSON) (rawJSON, error) {
+	if first {
+		return a, nil
+	}
+	return b, nil
+}))
 
 func buildRawObject(layout string, args []Value) (Value, error) {
 	if len(args)%2 != 0 {

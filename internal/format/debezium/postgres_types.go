@@ -15,12 +15,12 @@ import (
 
 // This file reads the values of PostgreSQL that only SQL's columns take.
 
-// The connector sends an infinite timestamp as the milliseconds that its JDBC driver has for it, whatever the column's
-// unit. For a date it sends the low 32 bits of a number of days.
+// The numbers that the connector sends for infinite times. A timestamp is either the milliseconds that the JDBC driver has
+// for it, or the greatest or least integer. All are far outside the years 1 to 9999, in any unit but nanoseconds.
 const (
 	infiniteTimestamp         = 9223372036825200000
 	negativeInfiniteTimestamp = -9223372036832400000
-	infiniteDate              = -2147472692
+	infiniteDate              = 2146033979
 	negativeInfiniteDate      = -2147472691
 )
 
@@ -55,7 +55,8 @@ func infinitySign(v value.Value, t *Type) (positive, negative bool) {
 	case t.unit == day:
 		return v.Int() == infiniteDate, v.Int() == negativeInfiniteDate
 	}
-	return v.Int() == infiniteTimestamp, v.Int() == negativeInfiniteTimestamp
+	n := v.Int()
+	return n == infiniteTimestamp || n == math.MaxInt64, n == negativeInfiniteTimestamp || n == math.MinInt64
 }
 
 // opaqueText converts a value to PostgreSQL's text, where the connector sends another form. The caller takes bytes for

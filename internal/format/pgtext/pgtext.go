@@ -55,6 +55,9 @@ func ParseInt(s string, bits int) (int64, error) {
 // ParseFloat reads a float of the given width in bits.
 func ParseFloat(s string, bits int) (float64, error) {
 	t := strings.Trim(s, Spaces)
+	if strings.EqualFold(t, "+nan") || strings.EqualFold(t, "-nan") {
+		return math.NaN(), nil
+	}
 	f, err := strconv.ParseFloat(t, bits)
 	mantissa, _, _ := strings.Cut(strings.ToLower(t), "e")
 	switch {

@@ -25,7 +25,9 @@ import (
 // typedView has a column of each type that a view stores in another form than SQL computes with.
 const typedView = `SELECT id, date '2025-01-30' + id::int AS day, id * interval '36 hours' AS span, id::text::bytea AS raw,
   to_jsonb(ARRAY[id, 1]) AS doc, ARRAY[date '2025-01-01' + id::int] AS days, (id / 4.0)::real AS part, (id / 3.0)::numeric(6,2) AS third,
-  id::smallint AS small, ('00000000-0000-0000-0000-00000000000' || id)::uuid AS uid FROM (SELECT generate_series(0, 6)::bigint AS id) s`
+  id::smallint AS small, ('00000000-0000-0000-0000-00000000000' || id)::uuid AS uid,
+  id::char(3) AS code, time '22:00' + id * interval '1 hour' AS clock, json_build_object('b', id, 'a', 1.50) AS verbatim,
+  (ARRAY['infinity', '-infinity']::date[])[id] AS due FROM (SELECT generate_series(0, 6)::bigint AS id) s`
 
 // orderedQueries have only one right order of rows.
 var orderedQueries = []string{
@@ -43,6 +45,9 @@ var orderedQueries = []string{
 	`SELECT count(*) AS n, sum(id) AS total FROM typed WHERE id > 6`,
 	`SELECT id FROM typed ORDER BY id LIMIT 0`,
 	`SELECT id FROM (SELECT * FROM typed ORDER BY day DESC) s WHERE id <> 2 LIMIT 5`,
+	`SELECT verbatim::text AS v, concat(code, '|') AS c FROM typed WHERE due IS NULL OR due > '2025-01-01' ORDER BY clock DESC`,
+	`SELECT id, mood, until FROM b WHERE mood >= 'ok'::mood ORDER BY mood DESC, until, id`,
+	`SELECT code, sum(odd) AS odd FROM c WHERE code <> 'a' GROUP BY code ORDER BY 2, 1`,
 	`SELECT * FROM generate_series(12, 1, -5) n`,
 	`VALUES (1), (3), (2) ORDER BY 1 DESC`,
 }

@@ -42,12 +42,16 @@ var tables = []table{
 		{"ok", "boolean", kBool},
 		{"born", "date", kDate},
 		{"doc", "jsonb", kJSON},
+		{"mood", "mood", kEnum},
+		{"until", "timestamptz", kEndless},
 	}},
 	{name: "c", keys: 2, columns: []tableColumn{
 		{"p", "integer", kInt}, {"q", "smallint", kInt}, {"x", "integer", kInt}, {"n", "numeric(6,1)", kNumber}, {"weight", "float8", kFloat},
+		{"code", "char(3)", kChar}, {"odd", "price", kOdd},
 	}},
 	{name: "e", columns: []tableColumn{
 		{"k", "integer", kInt}, {"x", "bigint", kInt}, {"s", "text", kText}, {"at", "timestamptz", kTime}, {"list", "integer[]", kList},
+		{"clock", "time", kClock},
 	}},
 	{name: "t", timed: true, columns: []tableColumn{{"k", "integer", kInt}, {"x", "integer", kInt}, {"at", "timestamptz", kTime}}},
 	{name: "u", timed: true, columns: []tableColumn{{"k", "integer", kInt}, {"s", "text", kText}, {"at", "timestamptz", kTime}}},
@@ -56,7 +60,12 @@ var tables = []table{
 // untimed are the tables whose views are right after every commit. Rows of the others can wait for the watermark.
 var untimed = tables[:4]
 
-// definition returns the table's statement in PostgreSQL.
+// declaredTypes replaces the types that the tables use.
+const declaredTypes = `DROP TYPE IF EXISTS mood CASCADE; CREATE TYPE mood AS ENUM ('sad', 'ok', 'happy');
+DROP DOMAIN IF EXISTS price CASCADE; CREATE DOMAIN price AS numeric(6,1);
+`
+
+// definition returns the table's statement in PostgreSQL. That of the first table follows declaredTypes.
 func (t table) definition() string {
 	var parts, key []string
 	for i, c := range t.columns {
@@ -68,7 +77,11 @@ func (t table) definition() string {
 	if key != nil {
 		parts = append(parts, "PRIMARY KEY ("+strings.Join(key, ", ")+")")
 	}
-	return "CREATE TABLE " + t.name + " (" + strings.Join(parts, ", ") + ")"
+	text := "CREATE TABLE " + t.name + " (" + strings.Join(parts, ", ") + ")"
+	if t.name == tables[0].name {
+		return declaredTypes + text
+	}
+	return text
 }
 
 func (t table) options() string {
@@ -186,6 +199,16 @@ func (g *dataGenerator) value(c tableColumn, key bool) any {
 		return float64(g.IntN(5)) / 4
 	case kDate:
 		return time.Date(2024, 2, 27+g.IntN(5), 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+	case kEnum:
+		return []string{"sad", "ok", "happy"}[g.IntN(3)]
+	case kChar:
+		return []string{"", "a", "a ", "aa", "B"}[g.IntN(5)]
+	case kClock:
+		return []string{"00:00", "01:00:00.5", "02:00", "24:00"}[g.IntN(4)]
+	case kOdd:
+		return []any{"NaN", 0, 1, 1.5}[g.IntN(4)]
+	case kEndless:
+		return []any{"infinity", "-infinity", epoch, epoch.Add(time.Hour)}[g.IntN(4)]
 	case kJSON:
 		return row{"k": g.IntN(5)}
 	default:

@@ -22,6 +22,11 @@ const (
 	kJSON
 	kUUID
 	kBytes
+	kEnum
+	kChar
+	kClock
+	kOdd     // numbers that may be NaN
+	kEndless // timestamps that may be infinite
 )
 
 // kindInfo has expressions for a kind, in which %s is the operand. Package sqlexpr tests all functions; these only make
@@ -49,10 +54,23 @@ var ofKind = [...]kindInfo{
 	kJSON:     {"jsonb_build_object('k', %s)", "(%s ->> 'k')::integer", []string{`(%s || '{"z": [true]}')`}, false},
 	kUUID:     {"md5((%s)::text)::uuid", "(ascii((%s)::text) %% 5)", []string{"(%s)::text::uuid"}, false},
 	kBytes:    {"convert_to((%s)::text, 'UTF8')", "length(%s)", []string{`(%s || '\x00'::bytea)`}, false},
+	kEnum:     {"(enum_range(NULL::mood))[(abs(%s) %% 3)::integer + 1]", "length((%s)::text)", []string{"least(%s, 'ok')"}, true},
+	kChar:     {"repeat('a', (%s %% 3)::integer)::char(3)", "length(%s)", []string{"(%s)::char(3)", "upper(%s)::char(3)"}, true},
+	kClock:    {"(time '23:00' + %s %% 9 * interval '1 hour')", "extract(hour FROM %s)::integer", []string{"(%s + interval '1 hour')"}, true},
+	kOdd: {
+		"(ARRAY[0, 1, 1.5, 'NaN']::numeric(6,1)[])[(abs(%s) %% 4)::integer + 1]", "coalesce(nullif(%s, 'NaN'), 3)::integer",
+		[]string{"(%s * 2)", "(- %s)"},
+		true,
+	},
+	kEndless: {
+		"(ARRAY['infinity', '2025-06-01Z', '-infinity']::timestamptz[])[(abs(%s) %% 3)::integer + 1]", "isfinite(%s)::integer",
+		[]string{"(%s + interval '1 hour')", "date_trunc('day', %s)"},
+		true,
+	},
 }
 
 func (g *generator) kind() kind {
-	if g.chance(5) {
+	if g.chance(4) {
 		return kind(g.IntN(len(ofKind)))
 	}
 	return oneOf(g, kInt, kInt, kInt, kInt, kNumber, kText, kText, kBool, kTime)
@@ -155,7 +173,7 @@ func (g *generator) aggregate(k kind, own []column, tail string) string {
 	case k == kNumber && n < 3: // a constant scale avoids the documented differences in later quotients
 		function := oneOf(g, "avg("+distinct, "avg(", "sum("+distinct, "var_pop(", "stddev(")
 		return function + arg(oneOf(g, kInt, kNumber)) + ")" + tail + "::numeric(20,4)"
-	case (k == kNumber || k == kFloat || k == kInterval) && n < 4:
+	case (k == kNumber || k == kFloat || k == kInterval || k == kOdd) && n < 4:
 		return "sum(" + distinct + arg(k) + ")" + tail
 	case k == kBool:
 		return oneOf(g, "bool_and(", "bool_or(") + arg(kBool) + ")" + tail

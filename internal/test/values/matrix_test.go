@@ -38,7 +38,7 @@ func newTrip(t *testing.T, without ...string) trip {
 // copyRows runs a pipeline that copies a source to a sink. Each has the given options.
 func (r trip) copyRows(p project, source, sink string) {
 	r.t.Helper()
-	p.run(0, fmt.Sprintf("CREATE TABLE awkward %s WITH (%s);\nCREATE TABLE copied WITH (%s) AS SELECT * FROM awkward;",
+	p.run(0, declarations+fmt.Sprintf("CREATE TABLE awkward %s WITH (%s);\nCREATE TABLE copied WITH (%s) AS SELECT * FROM awkward;",
 		definition(r.columns), source, sink))
 }
 
@@ -68,14 +68,16 @@ func (r trip) fromCopy(p project) string {
 func (r trip) writeTo(p project, sink string) {
 	r.t.Helper()
 	stream := strings.Replace(definition(r.columns), "PRIMARY KEY", "NOT NULL", 1)
-	p.run(0, fmt.Sprintf("CREATE TABLE awkward %s WITH (%s);\nCREATE TABLE copied WITH (%s) AS SELECT * FROM awkward;",
+	p.run(0, declarations+fmt.Sprintf("CREATE TABLE awkward %s WITH (%s);\nCREATE TABLE copied WITH (%s) AS SELECT * FROM awkward;",
 		stream, r.fromCopy(p), sink))
 }
 
-// JSON has a single null, so SQL's takes the place of a document that is null.
+// JSON has a single null, so SQL's takes the place of a document that is null. A json within JSON is on one line.
+const inlined = `nullif(translate(v::text, E'\n', ' '), 'null')`
+
 var (
-	nullsOfLists = losses{"doc_list": "nullif(v, 'null')"}
-	nullsOfJSON  = losses{"doc_list": "nullif(v, 'null')", "doc": "nullif(v, 'null')"}
+	nullsOfLists = losses{"doc_list": inlined, "verbatim_list": inlined}
+	nullsOfJSON  = losses{"doc_list": inlined, "verbatim_list": inlined, "doc": inlined, "verbatim": inlined}
 )
 
 func TestCopy(t *testing.T) {
@@ -83,16 +85,17 @@ func TestCopy(t *testing.T) {
 	r.expectBack(p, r.fromCopy(p), nil)
 }
 
-// The PostgreSQL sink has a faster path for a table without arrays, intervals and limits on length.
+// The PostgreSQL sink has a faster path for a table of the most common types.
 func TestCopyOfPlainColumns(t *testing.T) {
-	r, p := newTrip(t, "span", "short"), newProject(t)
+	r, p := newTrip(t, "span", "short", "code", "verbatim", "clock", "tick", "feeling", "address", "period", "lexemes", "bits", "tags",
+		"spot"), newProject(t)
 	r.columns = slices.DeleteFunc(r.columns, func(c column) bool { return c.array })
 	r.expectBack(p, r.fromCopy(p), nil)
 }
 
 func TestToJSON(t *testing.T) {
-	r := newTrip(t)
-	r.expectLinesBack(r.lines("SELECT to_json(awkward)::text FROM awkward"), nullsOfJSON)
+	r := newTrip(t, "tags", "tags_list") // to_json makes an object of an hstore
+	r.expectLinesBack(r.lines(`SELECT translate(to_json(awkward)::text, E'\n', ' ') FROM awkward`), nullsOfJSON)
 }
 
 func TestParquet(t *testing.T) {
@@ -110,24 +113,29 @@ func TestDebezium(t *testing.T) {
 		recordDebezium(t, dirs["live"])
 	}
 	// By default an interval is sent in microseconds, with 365.25 / 12 days to a month, and 24 hours to a day.
-	inMicroseconds := losses{"span": `(extract(year FROM v) * 12 + extract(month FROM v)) * interval '730.5 hours' +
+	// NaN is sent as null.
+	byDefault := losses{"odd": "nullif(v, 'NaN')", "span": `(extract(year FROM v) * 12 + extract(month FROM v)) * interval '730.5 hours' +
 		extract(day FROM v) * interval '24 hours' + (v - date_trunc('day', v))`}
 	const units = `, types.wall = 'timestamp_us', types.wall_list = 'timestamp_us',
-		types.coarse = 'timestamp_ms', types.coarse_list = 'timestamp_ms'`
+		types.coarse = 'timestamp_ms', types.coarse_list = 'timestamp_ms',
+		types.clock = 'timestamp_us', types.clock_list = 'timestamp_us', types.tick = 'timestamp_ms', types.tick_list = 'timestamp_ms',
+		types.last_wall = 'timestamp_us', types.last_wall_list = 'timestamp_us'`
+	// Debezium leaves out these arrays, or sends null for some or all of their values.
+	unsent := []string{"span_list", "spot_list", "cost_list", "odd_list", "feeling_list", "lexemes_list", "bits_list"}
 	for _, c := range []struct {
 		connector, format, options string
 		lost                       losses
 	}{
-		{"default", "schemas", "", inMicroseconds},
-		{"default", "avro", "", inMicroseconds},
-		{"default", "plain", units + ", types.span = 'timestamp_us', scales.money = 2, scales.money_list = 2", inMicroseconds},
+		{"default", "schemas", "", byDefault},
+		{"default", "avro", "", byDefault},
+		{"default", "plain", units + ", types.span = 'timestamp_us', scales.money = 2, scales.money_list = 2, scales.cost = 2", byDefault},
 		{"strings", "schemas", "", nil},
 		{"strings", "avro", "", nil},
 		{"strings", "plain", units + ", decimals = 'string'", nil},
 	} {
 		for _, how := range slices.Sorted(maps.Keys(dirs)) {
 			t.Run(how+" "+c.connector+" "+c.format, func(t *testing.T) {
-				r, p := newTrip(t, "span_list"), newProject(t) // Debezium leaves out an array of intervals
+				r, p := newTrip(t, unsent...), newProject(t)
 				source := newEvents(p, c.format)
 				source.add(recorded(t, dirs[how], c.connector, c.format, "awkward")...)
 				r.expectBack(p, source.options+c.options, c.lost)
@@ -141,13 +149,14 @@ func TestFileSink(t *testing.T) {
 	for _, c := range []struct {
 		format, extension, writing, reading string
 		lost                                losses
+		without                             []string
 	}{
-		{"json", "jsonl", "", "", nullsOfJSON},
-		{"csv", "csv", "", ", nulls = 'unquoted'", nullsOfLists},
-		{"parquet", "parquet", ", time_unit = 'us', scale = 12", "", nil},
+		{"json", "jsonl", "", "", nullsOfJSON, nil},
+		{"csv", "csv", "", ", nulls = 'unquoted'", nullsOfLists, nil},
+		{"parquet", "parquet", ", time_unit = 'us', scale = 12", "", nil, []string{"odd", "odd_list"}},
 	} {
 		t.Run(c.format, func(t *testing.T) {
-			r, p := newTrip(t), newProject(t)
+			r, p := newTrip(t, c.without...), newProject(t)
 			files := "connector = 'file', format = '" + c.format + "'"
 			r.writeTo(p, files+", dir = 'out'"+c.writing)
 			r.expectBack(newProject(t), files+", paths = '"+p.path("out/*."+c.extension)+"'"+c.reading, c.lost)
@@ -284,8 +293,8 @@ func TestSQLiteSink(t *testing.T) {
 			return fmt.Sprintf("(SELECT %s FROM (SELECT $%d::text) s (v))", parse, n)
 		}
 		elements := fmt.Sprintf("json_array_elements_text($%d::text::json)", n)
-		if c.sql == "jsonb" {
-			elements, parse = fmt.Sprintf("json_array_elements($%d::text::json)", n), "nullif(v::jsonb, 'null')"
+		if c.sql == "jsonb" || c.sql == "json" {
+			elements, parse = fmt.Sprintf("json_array_elements($%d::text::json)", n), "nullif(v::text, 'null')::"+c.sql
 		}
 		return fmt.Sprintf("CASE WHEN $%d::text IS NOT NULL THEN ARRAY(SELECT %s FROM %s s (v)) END", n, parse, elements)
 	}) + ")"
@@ -302,5 +311,8 @@ func TestSQLiteSink(t *testing.T) {
 	}
 	check(t, stored.Err())
 	// JSON writes -0 without a fraction, which makes it an integer for SQLite.
-	r.expectEqual("back", r.columns, losses{"doc_list": nullsOfLists["doc_list"], "single": "v + real '0'", "wide": "v + 0"})
+	// It also removes the spaces from a JSON array.
+	r.expectEqual("back", r.columns, losses{
+		"doc_list": inlined, "verbatim_list": "replace(" + inlined + ", ' ', '')", "single": "v + real '0'", "wide": "v + 0",
+	})
 }

@@ -39,14 +39,18 @@ func recordDebezium(t *testing.T, dir string) {
 }
 
 // duckTypes has the types of DuckDB that differ from PostgreSQL's. Parquet's own interval has neither a sign nor
-// microseconds, so an interval is text.
-var duckTypes = map[string]string{"numeric": "DECIMAL(38,12)", "bytea": "BLOB", "jsonb": "JSON", "interval": "VARCHAR"}
+// microseconds, so an interval is text. A decimal cannot be NaN, so the column odd is a double.
+var duckTypes = map[string]string{
+	"numeric": "DECIMAL(38,12)", "bytea": "BLOB", "jsonb": "JSON", "interval": "VARCHAR", "time(3)": "TIME", "odd": "DOUBLE",
+	"price": "DECIMAL(4,2)", "mood": `ENUM('sad', 'a "b", c', 'NULL')`, "inet": "VARCHAR", "daterange": "VARCHAR",
+	"tsvector": "VARCHAR", "bit(10)": "VARCHAR", "hstore": "VARCHAR", "point": "VARCHAR",
+}
 
 func recordParquet(t *testing.T, file string) {
 	d := newDatabase(t, testenv.Postgres(t), createAwkward()+doubleAwkward())
 	types := map[string]string{"id": "INTEGER"}
 	texts := each(columns(), func(c column) string {
-		types[c.id()] = cmp.Or(duckTypes[c.sql], c.sql)
+		types[c.id()] = cmp.Or(duckTypes[c.name], duckTypes[c.sql], c.sql)
 		if c.array {
 			types[c.id()] += "[]"
 			return c.id() + "::text[]"

@@ -53,7 +53,27 @@ var kinds = []kind{
 		`{"a": [1, {"b": null}], "é\n": "\"x\"", "n": 12345678901234567890.123456789012345678901}`, `null`, `"null"`, `"1"`, `1.10`,
 		`[[1, 2], [3, 4]]`, `[]`, `true`, `""`, `"{\"a\": 1}"`,
 	}},
+	{"code", "char(3)", []string{"", "a", " é", "abc"}},
+	{"verbatim", "json", []string{`{"b" : 1e2,"a":[ ], "b":"\u00e9"}`, "[1,\n2]", `null`, `"null"`, `1.10`, `[[1], [2]]`, `""`}},
+	{"clock", "time", []string{"00:00", "24:00", "23:59:59.999999", "04:05:06.07"}},
+	{"tick", "time(3)", []string{"00:00:00.001", "23:59:59.999"}},
+	{"feeling", "mood", []string{"sad", `a "b", c`, "NULL"}},
+	{"cost", "price", []string{"0.01", "99.5"}},
+	{"odd", "numeric", []string{"NaN", "1.5"}},
+	{"last_day", "date", []string{"infinity", "-infinity", "2024-02-29"}},
+	{"last_wall", "timestamp", []string{"infinity", "-infinity", "2024-02-29 12:00"}},
+	{"last_instant", "timestamptz", []string{"infinity", "-infinity", "2024-02-29 12:00Z"}},
+	{"address", "inet", []string{"10.0.0.1", "10.0.0.0/8", "::1"}},
+	{"period", "daterange", []string{"[2024-01-01,2024-02-01)", "empty", "(,)"}},
+	{"lexemes", "tsvector", []string{"a:1 b:2", ""}},
+	{"bits", "bit(10)", []string{"0000000001", "1100000000", "0000000000"}},
+	{"tags", "hstore", []string{`b=>1, aa=>NULL, "\"" => "\\"`, ""}},
+	{"spot", "point", []string{"(1.5,-2)", "(0,1e+20)"}},
 }
+
+// declarations has the types of kinds that are not built in. Both PostgreSQL and a pipeline read it.
+const declarations = `CREATE EXTENSION hstore; CREATE TYPE mood AS ENUM ('sad', 'a "b", c', 'NULL');
+	CREATE DOMAIN price AS numeric(4,2) CHECK (VALUE > 0);`
 
 // column is a column of the table awkward, other than its id.
 type column struct {
@@ -122,7 +142,7 @@ func definition(all []column) string {
 }
 
 func createAwkward() string {
-	text := "CREATE TABLE awkward " + definition(columns()) + ";"
+	text := declarations + "CREATE TABLE awkward " + definition(columns()) + ";"
 	for row := range rows {
 		text += fmt.Sprintf("INSERT INTO awkward VALUES (%d, %s);", row, each(columns(), func(c column) string { return c.literal(row) }))
 	}

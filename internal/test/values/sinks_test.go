@@ -72,6 +72,7 @@ func TestKeysOfArraysDocumentsAndIntervals(t *testing.T) {
 		"text[]":   {`{a,b}`, `{"a","b"}`, `{"a,b"}`, `{}`, `{NULL}`},
 		"interval": {`1 day`, `24:00:00`, `1 mon`, `0`, `-1 day`},
 		"jsonb":    {`{"a": 1}`, `{"a": 1.0}`, `null`, `"null"`, `[1]`},
+		"bpchar[]": {`{a}`, `{"a "}`, `{""}`, `{}`, `{NULL}`},
 		"jsonb[]":  {`{1.0}`, `{1}`, `{"null"}`, `{NULL}`, `{"[1]"}`},
 	}
 	for sqlType, values := range keys {

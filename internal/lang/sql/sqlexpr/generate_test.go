@@ -202,7 +202,7 @@ func (g generator) expression(class string, depth int) string {
 	switch {
 	case all == nil || depth == 0 || g.IntN(5) == 0:
 		return g.oneOf(leaves[class])
-	case g.IntN(6) == 0:
+	case g.IntN(6) == 0 && class != "rawjson": // which cannot be compared
 		return "(" + g.fill(anyForms[g.IntN(len(anyForms))], class, depth-1) + ")"
 	}
 	return "(" + g.fill(all[g.IntN(len(all))], g.oneOf(unions["any"]), depth-1) + ")"

@@ -366,7 +366,7 @@ power(0.0, 0.5) ; 1.1 ^ 2000 ; 1.0 ^ 1e10 ; ln(1e-500)
 array_prepend(i, ai) ; character_length(t) ; pow(j, 2) ; log10(100::real) ; timezone('UTC', d) ; make_timestamptz(2024, j, 1, 0, 0, 0) ; jsonb_extract_path(js, 'c', 'd') ; substr(t, j, j)
 jt = jt ; greatest(jt, jt) ; nullif(jt, jt) ; jt IN ('1', '2') ; ARRAY[jt] @> ARRAY[jt] ; e = t ; e = 'nope' ; e + 1 ; d::time ; '{"a":'::json
 '"\u0000"'::jsonb ; js = '"\u0000"' ; ('"\u000' || j || '"')::jsonb ; '"\\u0000"'::jsonb ; '"\u0000"'::json ; '"\u0000"'::json::jsonb ; '"\u0000"'::json #>> '{}' ; ARRAY['"\u000' || j || '"']::text[]::jsonb[]
-'12:00 AM'::time ; '13:00 PM'::time ; '2024-02-29 04:05:06+02'::time ; '04:05Z'::time ; '23:59:60'::time ; '24:00:01'::time ; '4'::time ; ''::time ; extract(month FROM date 'infinity')
+'12:00 AM'::time ; '13:00 PM'::time ; '2024-02-29 04:05:06+02'::time ; '04:05Z'::time ; '23:59:60'::time ; '24:00:01'::time ; '4'::time ; ''::time ; '+NaN'::real ; extract(month FROM date 'infinity')
 t LIKE 'a\' ; t ~ '(' ; t ~ 'a**' ; t ~ '[b-a]' ; t ~ 'a{2,1}' ; t ~ 'a{' ; t ~ '\.' ; t ~* '[^A]' ; E'a\nb' ~ 'a.b' ; E'a\n' ~ 'a$' ; encode(repeat('a', 57)::bytea, 'base64')`
 
 // subject is a different text of a, b and c for each row.
@@ -401,7 +401,7 @@ var aggregateForms = []string{
 	"«min¦max»(«c¦e¦tm¦nn¦nm¦di¦tzi¦ae»)", "«sum¦avg»(«¦DISTINCT» «nn¦nm¦tm»)", "«variance¦stddev_pop»(«nn¦nm»)", "count(DISTINCT «c¦e¦nn¦tsi¦coalesce(c, c2)»)",
 	"array_agg(id ORDER BY «c¦e¦tm¦nn¦di» «¦DESC», id)", "array_agg(DISTINCT «e¦c»)", "mode() WITHIN GROUP (ORDER BY «e¦c¦nm»)",
 	"json_agg(«<any>¦jt¦nn¦ai¦ROW(i, t)» ORDER BY id)", "json_object_agg(coalesce(<text>, ''), «<any>¦jt» ORDER BY id)",
-	"jsonb_agg(«nn¦jt¦ROW(i, tz)» ORDER BY id)", "array_to_json(array_agg(ROW(i, tz) ORDER BY id))",
+	"jsonb_agg(«nn¦jt¦ROW(i, tz)» ORDER BY id)",
 	"«bit_and¦bit_or¦bit_xor»(«s¦i¦j¦l»)", "jsonb_agg(DISTINCT tz)",
 }
 

@@ -56,7 +56,8 @@ public class RecordEvents {
     static void record(Path dir, URI database, String statements, int changes) throws Exception {
         var connectors = List.of(
             start("default", database, Map.of()),
-            start("strings", database, Map.of("decimal.handling.mode", "string", "interval.handling.mode", "string")));
+            start("strings", database, Map.of(
+                "decimal.handling.mode", "string", "interval.handling.mode", "string", "hstore.handling.mode", "map")));
         for (var c : connectors) {
             while (!"last".equals(((Struct) c.next().value()).getStruct("source").getString("snapshot"))) {
                 // The snapshot continues.
