@@ -45,8 +45,8 @@ func TestPrimaryKeysOfEachType(t *testing.T) {
 			expectText(t, p.exits(0, "query", "src", "--format", "csv", "--", shownKey(sqlType, values[0])), ",6\n")
 			if sqlType != "inet" {
 				sorted := strings.Join(d.lines("SELECT n::text FROM src ORDER BY k"), "\n")
-				expectText(t, p.exits(0, "query", "SELECT n FROM src ORDER BY k", "--format", "csv"), "n\n"+sorted+"\n")
-				expectText(t, p.exits(0, "query", "SELECT n FROM src WHERE k = '"+values[0]+"'", "--format", "csv"), "n\n6\n")
+				expectText(t, p.exits(0, "query", "--sql", "SELECT n FROM src ORDER BY k", "--format", "csv"), "n\n"+sorted+"\n")
+				expectText(t, p.exits(0, "query", "--sql", "SELECT n FROM src WHERE k = '"+values[0]+"'", "--format", "csv"), "n\n6\n")
 			}
 			p.exits(0, "replay", "--verify")
 		})

@@ -144,6 +144,18 @@ func TestDebezium(t *testing.T) {
 	}
 }
 
+// The first rows come from the load, and the others from the log.
+func TestPostgresSource(t *testing.T) {
+	t.Parallel()
+	server := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
+	r, p := trip{newDatabase(t, server, createAwkward()), columns()}, newProject(t)
+	source := "connector = 'postgres', url = '" + r.url + "'"
+	r.expectBack(p, source, nil)
+	r.exec(doubleAwkward())
+	r.copyRows(p, source, r.sink("back"))
+	r.expectEqual("back", r.columns, nil)
+}
+
 func TestFileSink(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

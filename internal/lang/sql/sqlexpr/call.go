@@ -195,7 +195,6 @@ var alternatives = [][2]string{
 	{"printf", "write format('%s', x)"},
 	{"to_number", "cast the text, as in x::numeric"},
 	{"regexp_extract regexp_substr", "write substring(x FROM 'pattern'), or regexp_match"},
-	{"json_populate_record json_populate_recordset json_to_record json_to_recordset", "read each member with ->>, and cast it"},
 	{"json_extract get_json_object jsonb_path_query jsonb_path_query_first jsonb_path_exists @? @@", "use the operators ->, ->>, #> and @>"},
 	{"jsonb_insert #-", "use jsonb_set, || and -"},
 	{"group_concat listagg", "write string_agg(x, ',' ORDER BY x)"},
@@ -214,6 +213,9 @@ var alternatives = [][2]string{
 }
 
 func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
+	if _, ok := RecordFunctionNamed(name); ok {
+		return b.Errorf(at, "call it in FROM", "%s returns several columns, which is not allowed here", name)
+	}
 	all := slices.Concat(sqlfunc.Names(), sqlfunc.AggregateNames(), sqlfunc.SetNames())
 	for _, own := range b.Functions.Names() {
 		if b.Functions.Custom(own) != nil {

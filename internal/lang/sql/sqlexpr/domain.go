@@ -17,6 +17,15 @@ func (d *DeclaredType) isConstrained() bool {
 	return d != nil && (d.NotNull || len(d.Checks) > 0 || d.Base.isConstrained())
 }
 
+// asDeclared completes a cast to the named type: if that is a domain, the value fails where it violates a constraint.
+func (b *Binder) asDeclared(v sqlfunc.Value, n *ast.TypeName, s Scope) sqlfunc.Value {
+	_, declared := b.FindType(n.Names)
+	if !v.Bad() && declared.isConstrained() && n.ArrayBounds != nil {
+		return b.Errorf(int(n.Location), "cast to "+v.Type.String(), "a cast to an array of a domain that has constraints is not supported")
+	}
+	return b.inDomain(v, declared, s)
+}
+
 // inDomain returns a value that fails where it violates a constraint of d, which may be nil.
 func (b *Binder) inDomain(v sqlfunc.Value, d *DeclaredType, s Scope) sqlfunc.Value {
 	if v.Bad() || !d.isConstrained() {

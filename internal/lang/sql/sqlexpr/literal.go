@@ -67,18 +67,14 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 		return b.at(at)(sqlfunc.IntervalOf(v), err)
 	}
 	t, ok := b.Type(c.TypeName)
-	_, declared := b.FindType(c.TypeName.Names)
-	if declared.isConstrained() && c.TypeName.ArrayBounds != nil {
-		return b.Errorf(at, "cast to "+t.String(), "a cast to an array of a domain that has constraints is not supported")
-	}
 	if array := c.Arg.GetAArrayExpr(); array != nil && ok && t.Array {
-		return b.inDomain(b.typedArray(array, t, s), declared, s)
+		return b.asDeclared(b.typedArray(array, t, s), c.TypeName, s)
 	}
 	v := b.bind(c.Arg, s)
 	if !ok {
 		return sqlfunc.Value{}
 	}
-	return b.inDomain(b.Cast(v, t, sqlfunc.Explicit, at), declared, s)
+	return b.asDeclared(b.Cast(v, t, sqlfunc.Explicit, at), c.TypeName, s)
 }
 
 func (b *Binder) array(a *ast.A_ArrayExpr, s Scope) sqlfunc.Value {

@@ -115,11 +115,14 @@ func (b *Binder) nullIf(l, r sqlfunc.Value, at int) sqlfunc.Value {
 	if anyBad(l, r) {
 		return sqlfunc.Value{}
 	}
-	l, r, err := b.Locale.Comparable("NULLIF", l, r)
+	first, second, err := b.Locale.Comparable("NULLIF", l, r)
 	if b.report(at, err) {
 		return sqlfunc.Value{}
 	}
-	return IfValue(sqlfunc.Compare("=", sqlfunc.Key(l), sqlfunc.Key(r)), sqlfunc.Null(l.Type), l)
+	if !l.Type.Is(sqlfunc.Date) && !l.Type.Is(sqlfunc.Timestamp) { // PostgreSQL compares those without converting them
+		l = first
+	}
+	return IfValue(sqlfunc.Compare("=", sqlfunc.Key(first), sqlfunc.Key(second)), sqlfunc.Null(l.Type), l)
 }
 
 func (b *Binder) between(e *ast.A_Expr, symmetric bool, s Scope) sqlfunc.Value {

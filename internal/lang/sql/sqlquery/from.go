@@ -253,7 +253,10 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	}
 	name := sqlexpr.ColumnName(n)
 	r := relation{}
+	record, makesRecords := sqlexpr.RecordFunctionNamed(name)
 	switch {
+	case makesRecords && call != nil && len(f.Functions) == 1 && !f.Ordinality:
+		r = s.records(record, call, f.Coldeflist)
 	case len(f.Functions) > 1 || len(f.Coldeflist) > 0 || name == "unnest" && len(call.GetArgs()) > 1:
 		k.Errorf(at, "call each WITH ORDINALITY, and join them on it", "ROWS FROM, unnest of several arrays and column definitions are not supported")
 	case call != nil && (name == "tumble" || name == "hop") && !f.Ordinality:
@@ -275,7 +278,7 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 		r.columns[0].name = f.Alias.Aliasname
 	}
 	result := k.item(k.computed(r), name, f.Alias, at)
-	result.items[0].scalar = len(r.columns) == 1
+	result.items[0].scalar = len(r.columns) == 1 && !makesRecords
 	return result
 }
 
