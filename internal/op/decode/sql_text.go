@@ -3,6 +3,7 @@ package decode
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -130,6 +131,9 @@ func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) 
 
 // hasEmptyValue reports whether the empty text is a value of a type.
 func hasEmptyValue(t sqlfunc.Type) bool {
+	if _, builtIn := sqlfunc.BuiltIn(t.Name()); builtIn && t.IsOpaque() {
+		return slices.Contains([]string{"char", "name", "tsquery", "tsvector", "varbit", "xml"}, t.Name())
+	}
 	_, err := sqlfunc.ParseText("", t)
 	return err == nil
 }
