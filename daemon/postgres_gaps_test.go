@@ -182,6 +182,33 @@ func TestRemedyForChangesMissedByASavepoint(t *testing.T) {
 	}
 }
 
+// The batches that a restore replays keep their input, so the restored ledger verifies.
+func TestPostgresRestoreToALaterTxid(t *testing.T) {
+	t.Parallel()
+	r := loadedShop(t, "")
+	r.does("savepoint create", "--name", "first")
+	for range 2 {
+		r.sql("UPDATE orders SET amount = amount + 1")
+		r.catchesUp()
+	}
+	r.does("savepoint restore", "first", "--replace", "--to-txid", "2")
+	r.resyncs("restored from a savepoint")
+	r.tells(r.does("replay", "--verify", "--from", "1"), "final state equal")
+}
+
+// The command repairs what no check can see, without stopping the pipeline.
+func TestPostgresResyncWhileRunning(t *testing.T) {
+	t.Parallel()
+	r := loadedShop(t, "SET connections.postgres.check_every = '1h';")
+	r.start()
+	r.sql("DELETE FROM orders WHERE id = 1")
+	r.follows()
+	r.sql("ALTER TABLE orders ALTER customer TYPE text USING upper(customer)")
+	r.failsWith(batch.CodeConfiguration, "resync", "absent").says("it reads orders")
+	r.tells(r.does("resync", "public.orders"), "is copying these tables again: orders")
+	r.follows()
+}
+
 // A renamed column stops the run before any of the later changes apply, and the run continues once it is back.
 func TestPostgresColumnIsRenamed(t *testing.T) {
 	t.Parallel()

@@ -180,14 +180,17 @@ func TestPostgresAStoreOwnsItsSlot(t *testing.T) {
 	r.sql("DELETE FROM orders WHERE id < 9")
 	laptop := *r
 	laptop.job = r.elsewhere()
-	laptop.catchesUp()
+	laptop.tells(laptop.catchesUp(), "a replication slot that nothing reads", slot)
 	laptop.tells(laptop.does("detach"), "dropped the replication slot shop_", "dropped the publication")
 	r.does("replay", "--verify")
 	r.rows("revenue")
 	if r.slot() != slot || confirmed() != before {
 		t.Errorf("slot %s was at %s, and is at %s", slot, before, confirmed())
 	}
-	r.catchesUp()
+	r.run(0, "--start-over")
+	if r.slot() == slot {
+		t.Errorf("starting over has kept the slot %s", slot)
+	}
 	r.does("detach")
 	r.leavesNothing()
 	if d := r.difference(); d != "" {

@@ -162,22 +162,49 @@ func TestPostgresReadsWaitForTheLoad(t *testing.T) {
 	loading("revenue")
 	proxy.Accept(t)
 	r.follows()
-	stop()
 
-	// A new table holds back only the views that read it.
-	r.sql("CREATE TABLE people (name text PRIMARY KEY); INSERT INTO people VALUES ('c1')")
-	r.declare("", []string{ordersTable, "people (name text PRIMARY KEY)"},
-		"revenue", revenueByCustomer, "strangers", "SELECT id FROM orders WHERE customer NOT IN (SELECT name FROM people)")
-	r.does("migrate", "--backfill", "strangers")
+	// A new table or column holds back only what reads it.
+	const people = "people (name text PRIMARY KEY)"
+	r.sql("CREATE TABLE " + people + "; INSERT INTO people VALUES ('c1'); ALTER TABLE orders ADD note text DEFAULT 'x'")
+	views := []string{
+		"revenue", revenueByCustomer, "strangers", "SELECT id FROM orders WHERE customer NOT IN (SELECT name FROM people)",
+		"notes", "SELECT id FROM orders WHERE note IS NULL",
+	}
+	const wider = "orders (id int PRIMARY KEY, customer text, amount int, note text)"
+	r.declare("", []string{wider, people}, views...)
+	stop()
+	r.does("migrate")
 	proxy.Refuse()
 	r.start()
-	loading("strangers")
-	loading("people")
+	for _, name := range []string{"strangers", "people", "notes", "orders"} {
+		loading(name)
+	}
 	if rows := r.rows("revenue"); len(rows) != 3 {
 		t.Errorf("revenue has %q", rows)
 	}
 	proxy.Accept(t)
 	r.follows()
+}
+
+// A reload copies what it adds. A sink that it adds gets no row of the time before that.
+func TestPostgresReloadAddsTablesAndColumns(t *testing.T) {
+	t.Parallel()
+	const people = "people (name text PRIMARY KEY)"
+	r := newReplicated(t, createShop+"; CREATE TABLE "+people+`; INSERT INTO people VALUES ('c0'), ('c1');
+		ALTER TABLE orders ADD note text DEFAULT 'x'; CREATE TABLE events (op text, id int, note text)`)
+	r.declareShop("")
+	r.start()
+	r.follows()
+	r.declare(`CREATE TABLE events WITH (connector = 'postgres', table = 'events', changes.op = 'op') AS
+		SELECT id, note FROM orders WHERE customer NOT IN (SELECT name FROM people) AND id < 7;`,
+		[]string{"orders (id int PRIMARY KEY, customer text, amount int, note text)", people},
+		"revenue", revenueByCustomer, "notes", "SELECT id, note FROM orders JOIN people ON name = customer")
+	r.does("reload")
+	r.sql("UPDATE orders SET note = 'y' WHERE id > 20")
+	r.follows()
+	if got := r.sql("SELECT string_agg(concat(op, id, note), ' ' ORDER BY id) FROM events"); got != "insert2x insert5x" {
+		t.Errorf("the sink has %q", got)
+	}
 }
 
 // The settings of the database, the role and the URL must not change the text of values.

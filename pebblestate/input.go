@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -81,6 +82,52 @@ func (db *DB) WriteInput(ctx context.Context, in Input) error {
 		}
 		return func() {}, w.set(inputPrefix(inputNote, in.Log), in.Note)
 	})
+}
+
+// CopyInput gives a store whose last batches have been replayed the kept input of those, from the store that has recorded
+// them. It is for this module's own use.
+func (db *DB) CopyInput(ctx context.Context, from *Snapshot) error {
+	own, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer own.Close() //nolint:errcheck // it only reads
+	ownNotes, errOwn := own.InputNotes(ctx)
+	notes, errFrom := from.InputNotes(ctx)
+	if err := cmp.Or(errOwn, errFrom); err != nil {
+		return err
+	}
+	for log := range notes { // order: the logs are independent
+		if ownNotes[log] == nil {
+			continue // it was begun later, and a run begins it again
+		}
+		if err := db.copyLog(ctx, log, own, from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (db *DB) copyLog(ctx context.Context, log string, own, from *Snapshot) error {
+	const writeBytes = 4 << 20
+	next, errOwn := own.InputRead(ctx, log)
+	last, read, errFrom := from.inputReadBefore(ctx, log, own.Txid()+1)
+	err := cmp.Or(errOwn, errFrom)
+	for err == nil && next < read {
+		err = store{db}.write(ctx, func(w *writer) (func(), error) {
+			for ; next < read && w.b.Len() < writeBytes; next++ {
+				data, ok, err := from.InputSegment(log, next)
+				if err == nil && ok { // otherwise it has been trimmed
+					err = w.set(inputKey(inputSegment, log, next), data)
+				}
+				if err != nil {
+					return nil, err
+				}
+			}
+			return func() {}, w.set(inputKey(inputRead, log, uint64(last)), enc.AppendUint64(nil, next))
+		})
+	}
+	return err
 }
 
 // InputNotes returns the note of each log of kept input, by the log's name. It is for this module's own use.

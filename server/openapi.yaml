@@ -481,6 +481,26 @@ paths:
                   changes: {type: array, items: {type: string}}
                   stalled: {$ref: "#/components/schemas/Error"}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/resync:
+    post:
+      summary: Copy tables from PostgreSQL again
+      description: >-
+        Returns once the request is stored, and does not wait for the copy. Reads are answered from the last txid
+        meanwhile, and views and sinks then get only the differences.
+      x-role: operator
+      parameters:
+        - {name: table, in: query, description: A table to copy; all by default, schema: {type: array, items: {type: string}}}
+      responses:
+        "202":
+          description: Accepted
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [sources]
+                properties:
+                  sources: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/stop:
     post:
       summary: Start a graceful shutdown

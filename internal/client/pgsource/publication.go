@@ -63,6 +63,10 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	if s.db.Publication == "" && cat.Publication != nil {
 		s.unpublishOthers(ctx, cat)
 	}
+	if s.db.Publication != "" && s.db.Publication != s.state.Slot && !s.state.Started { // we may have had our own
+		_, err := dropPublication(ctx, s.control, s.state.Slot)
+		return err
+	}
 	return nil
 }
 

@@ -129,7 +129,23 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 	if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(start)}); err != nil {
 		return err
 	}
-	return s.save(ctx)
+	if err := s.save(ctx); err != nil {
+		return err
+	}
+	return s.warnOfUnusedSlots(ctx)
+}
+
+// warnOfUnusedSlots logs the slots of other stores of the pipeline that no process reads. A data directory that was deleted
+// leaves one behind.
+func (s *session) warnOfUnusedSlots(ctx context.Context) error {
+	pattern := fmt.Sprintf("^%s[0-9a-f]{%d}$", slotPrefix(s.env.Pipeline), 2*slotIDBytes)
+	row, err := s.control.row(ctx, "list the replication slots", fmt.Sprintf(`SELECT slot_name FROM pg_replication_slots
+	WHERE database = current_database() AND NOT active AND slot_name ~ '%s' AND slot_name <> '%s' ORDER BY restart_lsn`, pattern, s.state.Slot))
+	if row != nil {
+		s.env.Logger.Warn("another store of this pipeline has a replication slot that nothing reads; "+
+			"if that store is gone, drop the slot, or the server keeps its log indefinitely", "slot", row[0], "remedy", removalOf(row[0]))
+	}
+	return err
 }
 
 // awaitSlot creates a slot, and returns its consistent point. That waits for all transactions of the server that have

@@ -72,7 +72,11 @@ func (s *state) lastPoint() (last pgoutput.LSN) {
 
 // newSlotName returns the pipeline's name in the characters that slots allow, and a random id. Slots are shared by all
 // databases of a server, and no two stores may use one.
-func newSlotName(pipeline string) string {
+func newSlotName(pipeline string) string { return slotPrefix(pipeline) + randomID(slotIDBytes) }
+
+const slotIDBytes = 6
+
+func slotPrefix(pipeline string) string {
 	const maxPrefix = 40 // leaves room for the id and a suffix within 63 bytes
 	prefix := strings.Map(func(r rune) rune {
 		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
@@ -80,7 +84,7 @@ func newSlotName(pipeline string) string {
 		}
 		return '_'
 	}, strings.ToLower(pipeline))
-	return prefix[:min(len(prefix), maxPrefix)] + "_" + randomID(6)
+	return prefix[:min(len(prefix), maxPrefix)] + "_"
 }
 
 func randomID(bytes int) string {

@@ -229,6 +229,7 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 200 POST pause
 200 POST resume
 400 POST reload
+400 POST resync
 404 POST checkpoint?dir=/copy
 202 POST stop`) {
 		want, request, _ := strings.Cut(strings.TrimSpace(line), " ")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,6 +22,16 @@ func (b *Backend) Pause() { b.h.Pause() }
 
 // Resume implements server.Operator.
 func (b *Backend) Resume() { b.h.Resume() }
+
+// Resync implements server.Resyncer.
+func (b *Backend) Resync(ctx context.Context, tables []string) ([]string, error) {
+	s := b.h.Supervisor()
+	sources, err := datadir.ReplicatedSources(run.PlanOf(s), tables)
+	if err != nil {
+		return nil, forClient(err)
+	}
+	return sources, run.Resync(ctx, s, sources)
+}
 
 // PauseMaster implements server.Worker.
 func (b *Backend) PauseMaster(ctx context.Context, paused bool) error {

@@ -1,12 +1,15 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/server"
 )
 
 func resyncCommand(a *app) *cobra.Command {
@@ -14,8 +17,9 @@ func resyncCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resync FILE [TABLE...]",
 		Short: "Copy tables from PostgreSQL again, after changes were missed",
-		Long: "resync makes the next run of a stopped pipeline copy the named tables again, or all of them. The copy replaces\n" +
-			"the stored rows in one batch, so views and sinks get only the differences. Reads are answered meanwhile.",
+		Long: "resync has the named tables copied again, or all of them: at once if the pipeline is running, and otherwise by its\n" +
+			"next run. The copy replaces the stored rows in one batch, so views and sinks get only the differences. Reads are\n" +
+			"answered meanwhile.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, tables, err := a.resolve(args, data)
 			if err != nil {
@@ -29,7 +33,32 @@ func resyncCommand(a *app) *cobra.Command {
 		},
 	}
 	dataFlag(cmd, &data)
+	offline := a.changes(cmd).RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if a.client != nil {
+			return a.resync(cmd.Context(), a.client, args)
+		}
+		t, tables, err := a.resolve(args, data)
+		if err != nil {
+			return err
+		}
+		client, err := server.Dial(t.Dir)
+		if err != nil {
+			return offline(cmd, args)
+		}
+		defer client.Close()
+		return a.resync(cmd.Context(), client, tables)
+	}
 	return cmd
+}
+
+// resync passes the request to a running daemon.
+func (c console) resync(ctx context.Context, client *server.Client, tables []string) error {
+	sources, err := client.Resync(ctx, tables)
+	if err == nil {
+		fmt.Fprintf(c.err, "the pipeline is copying these tables again: %s\n", strings.Join(sources, ", "))
+	}
+	return usage.IfConfiguration(err)
 }
 
 func detachCommand(a *app) *cobra.Command {

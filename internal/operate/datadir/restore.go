@@ -168,8 +168,21 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
+	if err := r.replayInto(ctx, dir, db, to); err != nil || len(r.Plan.ReceivedByServer()) == 0 {
+		return err
+	}
+	restored, err := r.open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	err = withSnapshot(db, func(old *pebblestate.Snapshot) error { return restored.CopyInput(ctx, old) })
+	return errors.Join(err, restored.Close())
+}
+
+// replayInto replays the batches of the old store db up to a txid, into the restored store in dir.
+func (r *restore) replayInto(ctx context.Context, dir string, db *pebblestate.DB, to batch.Txid) error {
 	// The rows of a cluster may be what was lost, so only the digests of its batches are compared.
-	_, err = replay.Verify(ctx, r.Plan, replay.Options{
+	_, err := replay.Verify(ctx, r.Plan, replay.Options{
 		Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit, SkipStates: db.Placement().Seeded,
 	})
 	if batch.CodeOf(err) != batch.CodePlanChanged {

@@ -87,6 +87,16 @@ func (all inboxes) inputOf(b *batch.Batch, before map[string]uint64) (input []pe
 	return input
 }
 
+// RequestLoad makes the receivers copy the tables of some sources again. It returns once the request is durable.
+func (x *Executor) RequestLoad(ctx context.Context, sources []string) error {
+	for _, in := range x.sources.inboxes {
+		if err := in.RequestLoad(ctx, sources); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Receivers returns the status of the receivers of sources that cannot reread, by the names of their servers.
 func (x *Executor) Receivers() map[string]receiver.Status {
 	all := map[string]receiver.Status{}

@@ -47,8 +47,9 @@ type Inbox struct {
 	lanes    []*lane // as Config.Sources
 	byPart   map[batch.Partition]*lane
 
-	stop    context.CancelFunc
-	stopped chan struct{}
+	stop     context.CancelFunc
+	stopped  chan struct{}
+	requests chan *loadRequest
 
 	// open has the latest records of the current transaction. Only the receiver's writing goroutine uses it.
 	open draft
@@ -104,6 +105,7 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	in := &Inbox{
 		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
 		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),
+		requests: make(chan *loadRequest),
 	}
 	in.open.tables, in.tail.tables = make([]draftPart, len(cfg.Sources)), make([]draftPart, len(cfg.Sources))
 	for _, s := range cfg.Sources {

@@ -121,15 +121,18 @@ func editNotes(ctx context.Context, db *pebblestate.DB, edit func(server string,
 
 // RequestLoad makes the next run copy the tables of some sources again. The pipeline must be stopped.
 func RequestLoad(ctx context.Context, db *pebblestate.DB, sources []string) error {
-	return editNotes(ctx, db, func(_ string, n *note) bool {
-		before := len(n.Load)
-		for _, source := range sources {
-			if _, has := n.Tables[source]; has && !slices.Contains(n.Load, source) {
-				n.Load = append(n.Load, source)
-			}
+	return editNotes(ctx, db, func(_ string, n *note) bool { return n.requestLoad(sources) })
+}
+
+// requestLoad adds those of some sources that the inbox has to n.Load, and reports whether that has changed.
+func (n *note) requestLoad(sources []string) bool {
+	before := len(n.Load)
+	for _, source := range sources {
+		if _, has := n.Tables[source]; has && !slices.Contains(n.Load, source) {
+			n.Load = append(slices.Clip(n.Load), source)
 		}
-		return len(n.Load) > before
-	})
+	}
+	return len(n.Load) > before
 }
 
 // MarkRestored notes that a store comes from a savepoint: see receiver.Saved.Restored.

@@ -32,7 +32,7 @@ func (in *Inbox) Start() {
 func (in *Inbox) receive(ctx context.Context) {
 	pause := minRetry
 	for {
-		err := in.receiver.Run(ctx, writer{in})
+		err := in.interruptibly(ctx, func(ctx context.Context) error { return in.receiver.Run(ctx, writer{in}) })
 		if ctx.Err() != nil {
 			return
 		}
@@ -50,7 +50,7 @@ func (in *Inbox) receive(ctx context.Context) {
 		if previous == nil || previous.Error() != err.Error() {
 			in.cfg.Logger.Warn("the source cannot be read, and is retried", "error", err)
 		}
-		if sleep(ctx, pause) != nil {
+		if err := in.interruptibly(ctx, func(ctx context.Context) error { return sleep(ctx, pause) }); err != nil {
 			return
 		}
 		pause = min(2*pause, maxRetry)
