@@ -149,6 +149,8 @@ type Settings struct {
 	Closes *time.Duration `json:",omitempty"`
 	// ByTimer says that a Track cannot order its rows by compared values.
 	ByTimer bool `json:",omitempty"`
+	// Required is the number of leading conditions of a Track without which a filter above it drops the row.
+	Required int `json:",omitempty"`
 	// Appends is AppendOnly for the subtree of a Shared, once that is planned.
 	Appends bool `json:",omitempty"`
 	// Fails says that the subtree of a Shared reads an enclosing query, and that a node of it CanFail.

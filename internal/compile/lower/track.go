@@ -46,7 +46,8 @@ func (k *classifier) track(n *algebra.Node) *class {
 }
 
 func (o *building) track() rel.Operator {
-	t, carried := &rel.Track{Shuffle: rel.Shuffle{Exchange: o.exchange("track", nil)}, ByTimer: o.n.ByTimer}, o.carried(o.c)
+	t := &rel.Track{Shuffle: rel.Shuffle{Exchange: o.exchange("track", nil)}, ByTimer: o.n.ByTimer, Required: o.n.Required}
+	carried := o.carried(o.c)
 	t.Key = []types.Field{{Name: "#part", Type: types.Bytes}}
 	o.carry(&t.Shuffle, carried)
 	var args [2][][]*scalar.Expr

@@ -18,6 +18,9 @@ func (used pruner) prune(n *node) *node {
 		return !slices.ContainsFunc(columns, func(c algebra.Column) bool { return used[c.ID] })
 	}
 	n = n.Copy()
+	for _, c := range n.Into[:n.Required] { // they are counted by their positions
+		used[c.ID] = true
+	}
 	switch n.Op {
 	case algebra.Project, algebra.Over, algebra.Track:
 		if unused(n.Into) {

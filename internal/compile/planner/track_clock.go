@@ -106,8 +106,28 @@ func (t clockTracker) filter(in *node, conditions []*expr) *node {
 	in = algebra.Where(in, before...)
 	for i, c := range after {
 		after[i] = t.tracked(&in, c)
+		if outcome := sqlfunc.OutcomeColumn(after[i]); outcome != 0 {
+			in = required(in, outcome)
+		}
 	}
 	return algebra.Where(in, after...)
+}
+
+// required notes that only the rows of n matter for which an outcome is true.
+func required(n *node, outcome id) *node {
+	if n.Op == algebra.Filter || n.Op == algebra.Project {
+		return n.On(required(n.In[0], outcome))
+	}
+	i := slices.Index(algebra.IDs(n.Into), outcome)
+	if n.Op != algebra.Track || i < n.Required {
+		return n
+	}
+	n = n.Copy()
+	n.Exprs, n.Into = slices.Clone(n.Exprs), slices.Clone(n.Into)
+	n.Exprs[i], n.Exprs[n.Required] = n.Exprs[n.Required], n.Exprs[i]
+	n.Into[i], n.Into[n.Required] = n.Into[n.Required], n.Into[i]
+	n.Required++
+	return n
 }
 
 // isClockCondition reports whether a part of an expression is a condition on the clock.

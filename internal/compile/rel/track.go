@@ -15,6 +15,8 @@ type Track struct {
 	Tests []*scalar.Expr
 	// ByTimer gives each row a timer for its next change, instead of ordering the rows by their compared values.
 	ByTimer bool `json:",omitempty"`
+	// Required is the number of leading Tests without which all readers drop the row.
+	Required int `json:",omitempty"`
 }
 
 // OutcomeName is the name of each of the Results of a Track.

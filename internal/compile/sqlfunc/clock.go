@@ -47,6 +47,14 @@ func Outcome(column, condition *scalar.Expr) *scalar.Expr {
 	return e
 }
 
+// OutcomeColumn returns the column that an Outcome reads, and 0 for any other expression.
+func OutcomeColumn(e *scalar.Expr) scalar.ColumnID {
+	if e.Func != outcomeOf.scalar {
+		return 0
+	}
+	return e.Args[0].Column
+}
+
 // Clock returns the timestamp of the batch. at is the offset of its spelling in the file.
 func Clock(spelling string, at int) Value {
 	e := clockLeaf.node()

@@ -37,6 +37,9 @@ func (r Result) Equal(o Result) bool {
 	return r.Failure == o.Failure && value.Compare(r.Value, o.Value) == 0
 }
 
+// IsTrue reports whether the result of a condition is true.
+func (r Result) IsTrue() bool { return r.isValue() && r.Value.Bool() }
+
 // isValue reports whether the result is neither null nor a failure.
 func (r Result) isValue() bool { return r.Failure == "" && !r.Value.IsNull() }
 
@@ -70,6 +73,26 @@ func (f *Forecast) Over(from, to int64) Range {
 	at := func(t int64) Result { return Result{Value: value.TimeOf(t - t%int64(time.Microsecond))} }
 	f.clock = Range{at(from), at(to), true}
 	return f.root.over(f)
+}
+
+// LastValid returns the time before the expression begins to fail permanently, as the seconds since 1970 do in an integer
+// in 2038. It returns EndOfTime, or now if that is later, for one that does not fail then.
+func (f *Forecast) LastValid(now int64) int64 {
+	valid, invalid := now/milli, EndOfTime/milli
+	if valid >= invalid || f.At(EndOfTime).Failure == "" {
+		return max(now, EndOfTime)
+	}
+	for invalid-valid > 1 {
+		if middle := valid + (invalid-valid)/2; f.At(middle*milli).Failure == "" {
+			valid = middle
+		} else {
+			invalid = middle
+		}
+	}
+	if rest := f.Over(invalid*milli, EndOfTime); !rest.Constant() {
+		return EndOfTime
+	}
+	return max(now, valid*milli)
 }
 
 // maxSearchSteps limits the ranges that Until evaluates.
@@ -226,7 +249,7 @@ func (n *forecastNode) chosen(f *Forecast) Range {
 		return n.operands[1].over(f)
 	case !first.Constant():
 		return Range{}
-	case first.Least.isValue() && first.Least.Value.Bool():
+	case first.Least.IsTrue():
 		return n.operands[1].over(f)
 	}
 	return n.operands[2].over(f)

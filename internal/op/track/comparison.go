@@ -16,6 +16,7 @@ import (
 type comparison struct {
 	op          string
 	nullIsValue bool              // it is IS [NOT] DISTINCT FROM, and the bound is never null
+	forgets     bool              // see Settings.Forgets
 	forecast    *sqlfunc.Forecast // of the bound; nil for a subquery
 
 	// These belong to the current key.
@@ -38,9 +39,9 @@ func (r interval) endsAfter(cell []byte) bool { return len(r.to) == 0 || bytes.C
 // values has the cells that are neither null nor failures.
 var values = interval{enc.PrefixEnd(nullCell), []byte{failureMark}}
 
-func newComparison(test *scalar.Expr, followsClock bool) *comparison {
-	c := &comparison{op: test.Name, nullIsValue: test.N == scalar.NullIsValue}
-	if followsClock {
+func newComparison(test *scalar.Expr, s Settings) *comparison {
+	c := &comparison{op: test.Name, nullIsValue: test.N == scalar.NullIsValue, forgets: s.Forgets}
+	if s.FollowsClock {
 		c.forecast = sqlfunc.NewForecast(test.Args[1])
 	}
 	return c
@@ -63,13 +64,17 @@ func (c *comparison) holds(order int) bool {
 	return (order == 0) == (c.op == "==")
 }
 
-// result compares a cell with a bound. For a cell that is no value, it does not depend on the bound.
+// result compares a cell with a bound. For a cell that is no value or is settled, it does not depend on the bound.
 func (c *comparison) result(cell, bound []byte) (sqlfunc.Result, error) {
 	switch {
 	case isFailure(cell), !isValue(cell) && !c.nullIsValue:
 		return decodeCell(cell)
 	case !isValue(cell):
 		return sqlfunc.Result{Value: value.BoolOf(c.op == "!=")}, nil
+	case c.isSettled(cell) && bytes.Compare(cell, c.unstable.from) < 0:
+		return sqlfunc.Result{Value: value.BoolOf(c.holds(-1))}, nil
+	case c.isSettled(cell):
+		return sqlfunc.Result{Value: value.BoolOf(c.holds(1))}, nil
 	case !isValue(bound):
 		return decodeCell(bound)
 	}
@@ -90,7 +95,7 @@ func (c *comparison) side(cell, bound []byte) int {
 
 // flipped reports whether the move of the bound changes the outcome of a cell.
 func (c *comparison) flipped(cell []byte) bool {
-	if !isValue(cell) || bytes.Equal(c.was, c.is) {
+	if !isValue(cell) || c.isSettled(cell) || bytes.Equal(c.was, c.is) {
 		return false
 	}
 	return !isValue(c.was) || !isValue(c.is) || c.holds(bytes.Compare(cell, c.was)) != c.holds(bytes.Compare(cell, c.is))
@@ -124,7 +129,7 @@ func (c *comparison) crossed() []interval {
 
 // settle narrows the unstable cells to those that the bound can still reach, and returns the ranges that it has removed.
 func (c *comparison) settle(now int64) (settled []interval) {
-	future := c.forecast.Over(now, max(now, sqlfunc.EndOfTime))
+	future := c.forecast.Over(now, c.forecast.LastValid(now))
 	least, greatest := appendCell(nil, future.Least), appendCell(nil, future.Greatest)
 	if !future.Known || !isValue(least) {
 		return nil
@@ -142,8 +147,19 @@ func (c *comparison) settle(now int64) (settled []interval) {
 	return settled
 }
 
-// mayChange reports whether the outcome of a cell is not settled.
-func (c *comparison) mayChange(cell []byte) bool { return isValue(cell) && c.unstable.has(cell) }
+// isSettled reports whether the operator no longer follows a cell, because its outcome is final.
+func (c *comparison) isSettled(cell []byte) bool {
+	return c.forgets && (!isValue(cell) || !c.unstable.has(cell))
+}
+
+// neverHolds reports whether the outcome of a cell is final, and is not true.
+func (c *comparison) neverHolds(cell []byte) bool {
+	if !c.isSettled(cell) {
+		return false
+	}
+	r, err := c.result(cell, c.is)
+	return err == nil && !r.IsTrue()
+}
 
 // nextCrossing returns the time at which the bound next crosses a stored row, or sqlfunc.Never. It must follow
 // findNearest.

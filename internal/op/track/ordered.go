@@ -34,7 +34,7 @@ type ordered struct {
 func newOrdered(s Settings) *ordered {
 	o := &ordered{emitter: emitter{Settings: s}}
 	for _, test := range s.Tests {
-		o.tests = append(o.tests, newComparison(test, s.FollowsClock))
+		o.tests = append(o.tests, newComparison(test, s))
 	}
 	return o
 }
@@ -164,7 +164,7 @@ func (o *ordered) findBounds() error {
 func (o *ordered) moveBounds() error {
 	for i, t := range o.tests {
 		for _, crossed := range t.crossed() {
-			if err := o.scan(t, crossed, func(_ []byte, rows copies) error { return o.cross(i, rows) }); err != nil {
+			if err := o.scan(t, crossed, func(rows copies) error { return o.cross(i, rows) }); err != nil {
 				return err
 			}
 		}
@@ -186,7 +186,7 @@ func (o *ordered) cross(i int, rows copies) (err error) {
 }
 
 // scan opens each row whose cell for a test is in a range, and calls f with it.
-func (o *ordered) scan(t *comparison, cells interval, f func(entry []byte, rows copies) error) error {
+func (o *ordered) scan(t *comparison, cells interval, f func(copies) error) error {
 	for entry, weight := range t.rows.Scan(nil, cells.from) {
 		if !cells.endsAfter(entry) {
 			break
@@ -198,7 +198,7 @@ func (o *ordered) scan(t *comparison, cells interval, f func(entry []byte, rows 
 		if err := o.open(row); err != nil {
 			return err
 		}
-		if err := f(entry, copies{row, 1, index.Weight(weight)}); err != nil {
+		if err := f(copies{row, 1, index.Weight(weight)}); err != nil {
 			return err
 		}
 	}
@@ -216,7 +216,7 @@ func (o *ordered) settle() error {
 			continue
 		}
 		for _, cells := range settled {
-			if err := o.scan(t, cells, func(entry []byte, rows copies) error { return o.forget(t, entry, rows) }); err != nil {
+			if err := o.scan(t, cells, func(rows copies) error { return o.forget(t, rows) }); err != nil {
 				return err
 			}
 		}
@@ -224,20 +224,33 @@ func (o *ordered) settle() error {
 	return nil
 }
 
-// forget deletes one entry of the current row.
-func (o *ordered) forget(t *comparison, entry []byte, rows copies) error {
-	t.rows.Delete(entry)
-	o.entries -= rows.n
-	for i := range o.tests {
-		if o.stores(i) {
-			return nil
+// forget deletes the entry of the current row for a test that has settled, and its other entries if it can never match.
+func (o *ordered) forget(settled *comparison, rows copies) error {
+	hopeless, final := o.neverMatches(), true
+	for i, t := range o.tests {
+		followed := !t.isSettled(o.cells[i])
+		if t == settled || followed && hopeless {
+			t.rows.Delete(o.entryOf(i, rows.row))
+			o.entries -= rows.n
+		} else if followed {
+			final = false
 		}
+	}
+	if !final {
+		return nil
 	}
 	return o.announce(Final, rows)
 }
 
-// stores reports whether the current row belongs in the part of test i.
-func (o *ordered) stores(i int) bool { return !o.Forgets || o.tests[i].mayChange(o.cells[i]) }
+// neverMatches reports whether the current row fails a required test permanently.
+func (o *ordered) neverMatches() bool {
+	for i, t := range o.tests[:o.Required] {
+		if t.neverHolds(o.cells[i]) {
+			return true
+		}
+	}
+	return false
+}
 
 func (o *ordered) insertAll() error {
 	for change := range o.c.Changes.All() {
@@ -255,9 +268,9 @@ func (o *ordered) add(rows copies) error {
 	if err := o.open(rows.row); err != nil {
 		return err
 	}
-	stored := false
+	stored, hopeless := false, o.neverMatches()
 	for i, t := range o.tests {
-		if !o.stores(i) {
+		if hopeless || t.isSettled(o.cells[i]) {
 			continue
 		}
 		entry := o.entryOf(i, rows.row)
@@ -304,5 +317,5 @@ func (o *ordered) Results(c *plan.KeyContext, _, val []byte) error {
 	if err := o.load(c, val); err != nil {
 		return err
 	}
-	return o.scan(o.tests[0], interval{}, func(_ []byte, rows copies) error { return o.insert(rows, o.outcomes) })
+	return o.scan(o.tests[0], interval{}, func(rows copies) error { return o.insert(rows, o.outcomes) })
 }

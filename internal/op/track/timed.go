@@ -94,7 +94,8 @@ func (o *timed) evaluate(t *timedRow) (err error) {
 	}
 	cells := o.cells
 	t.wake, o.outcomes = sqlfunc.Never, o.outcomes[:0]
-	for _, f := range o.tests {
+	hopeless := false
+	for n, f := range o.tests {
 		for i := range f.Args {
 			if f.Args[i], err = decodeCell(cells[i]); err != nil {
 				return opstate.Corrupt(err)
@@ -104,7 +105,15 @@ func (o *timed) evaluate(t *timedRow) (err error) {
 		present := f.At(o.c.Now)
 		o.outcomes = appendOutcome(o.outcomes, present)
 		stays := func(r sqlfunc.Range) bool { return r.Constant() && r.Least.Equal(present) }
-		t.wake = min(t.wake, f.Until(o.c.Now, f.Guess(o.c.Now), stays))
+		change := f.Until(o.c.Now, f.Guess(o.c.Now), stays)
+		if o.Forgets && change != sqlfunc.Never && present.Failure == "" && change > f.LastValid(o.c.Now) {
+			change = sqlfunc.Never // the row is not kept only for an overflow of the clock
+		}
+		t.wake = min(t.wake, change)
+		hopeless = hopeless || n < o.Required && change == sqlfunc.Never && !present.IsTrue()
+	}
+	if o.Forgets && hopeless {
+		t.wake = sqlfunc.Never
 	}
 	t.outcomes = o.outcomes
 	return nil

@@ -17,9 +17,10 @@ import (
 
 // Settings describe an operator.
 type Settings struct {
-	// Tests and ByTimer are those of rel.Track.
-	Tests   []*scalar.Expr
-	ByTimer bool
+	// Tests, ByTimer and Required are those of rel.Track.
+	Tests    []*scalar.Expr
+	ByTimer  bool
+	Required int
 	// Arguments has the number of cells that a row of side 0 has for each test.
 	Arguments []int
 	// FollowsClock says that there is no side 1.

@@ -119,6 +119,11 @@ func TestTimersAreTheCrossingsAndStreamsAreForgotten(t *testing.T) {
 		{"", "at <= now() AND at + ttl > now()", []time.Duration{
 			30 * time.Minute, time.Hour, 5 * time.Hour, 6 * time.Hour, 24 * time.Hour, 25 * time.Hour,
 		}},
+		{"", "extract(epoch FROM at) > floor(extract(epoch FROM now()))::int - 3600", hourly},
+		{"", "floor(extract(epoch FROM now()))::int - extract(epoch FROM at) < 3600", hourly},
+		// It cannot be foreseen that the second condition never changes.
+		{"", "at > now() - interval '1 hour' AND extract(hour FROM now()) < 24", hourly},
+		{"", "at > now() - ttl AND extract(hour FROM now()) < 24", hourly},
 		{"", "at::date = current_date", []time.Duration{12 * time.Hour, 36 * time.Hour}},
 		{"SET timezone = 'Europe/Oslo';", "at >= date_trunc('day', now())", []time.Duration{11 * time.Hour, 34 * time.Hour}},
 	} {

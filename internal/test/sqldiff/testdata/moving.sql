@@ -11,6 +11,8 @@ SELECT id FROM b WHERE born >= current_date - interval '1 year 3 months 3 days' 
 SELECT id FROM a WHERE to_char(at, 'MI') = to_char(now(), 'MI');
 SELECT id FROM a WHERE abs(extract(epoch FROM now() - at)) / 20 <= x;
 SELECT id FROM a WHERE date_trunc('minute', now()) = ANY (ARRAY[at, at + interval '20 seconds']);
+SELECT k, at + x * interval '20 seconds' > now() AS open FROM e WHERE at > now() - interval '40 seconds' AND at + k * interval '1 minute' >= now();
+SELECT k, now() - x * interval '20 seconds' < at AS open FROM e WHERE at > now() - interval '40 seconds';
 -- A condition that fails matters only where it is reached.
 SELECT id, CASE WHEN x <> 0 THEN at + 4 / x * interval '20 seconds' > now() END AS due FROM a;
 SELECT id, CASE WHEN x <> 0 THEN at > now() - interval '1 minute' / x END AS due FROM a;
