@@ -93,6 +93,9 @@ func (s *sampler) add(now reading, st *engine.Status, master *summary) {
 		}
 	}
 	s.samples = append(s.samples[max(0, len(s.samples)+1-keptSamples):], sample)
+	if last := s.readings[len(s.readings)-1]; last.Plan != now.Plan { // the readings would keep earlier plans in memory
+		s.readings = []reading{{at: last.at, Profile: last.baseline(now)}}
+	}
 	s.readings = append(s.readings[max(0, len(s.readings)-rateSamples):], now)
 }
 

@@ -129,7 +129,7 @@ func compareStore(t *testing.T, pg *pgx.Conn, dir string, views []view, content 
 			t.Errorf("%s\n%s", v.query, difference(got, want))
 		}
 		got = written(t, filepath.Join(dir, "of_"+v.name), columns)
-		if !maps.Equal(got, want) {
+		if !v.sinkless && !maps.Equal(got, want) {
 			t.Errorf("the sink of %s\n%s", v.query, difference(got, want))
 		}
 	}

@@ -8,4 +8,5 @@
 //	go test -tags realsql ./internal/test/sqldiff -run Generated -first 1234 -seeds 1       # one case
 //	go test -tags realsql ./internal/test/sqldiff -run Logic -v -logic '/dir/select*.test'  # files of sqllogictest
 //	go test -tags realsql ./internal/test/sqldiff -run MovingBounds -seeds 500              # the clock and subqueries as bounds
+//	go test -tags realsql ./internal/test/sqldiff -run Reloads -seeds 100                   # edits of a running pipeline, and kills
 package sqldiff

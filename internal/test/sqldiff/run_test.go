@@ -91,7 +91,7 @@ func viewsIn(t *testing.T, file string) (views []view) {
 	}
 	for q := range strings.SplitSeq(strings.TrimSuffix(string(text), ";\n"), ";\n") {
 		own, oracle, _ := strings.Cut(q, "-- in PostgreSQL")
-		views = append(views, view{fmt.Sprint("v", len(views)), own, oracle, strings.Contains(q, "-- waits")})
+		views = append(views, view{name: fmt.Sprint("v", len(views)), query: own, oracle: oracle, waits: strings.Contains(q, "-- waits")})
 	}
 	return views
 }

@@ -17,6 +17,8 @@ type view struct {
 	oracle      string // the query for PostgreSQL, if it is another one
 	// waits says that rows wait for the watermark, so that the view is complete only after the last batch.
 	waits bool
+	// sinkless says that compareStore finds no sink of it.
+	sinkless bool
 }
 
 // pipelineFile returns a file with the views, and a sink of the changes to the first one.
