@@ -3,6 +3,7 @@ import { useContext, useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { useAction } from "../api/hooks";
 import { followStatus, live } from "../api/live";
 import { actions } from "../api/routes";
+import type { Status } from "../api/schema";
 import { SessionContext, useReadOnlyReason } from "../api/session";
 import { compact, sentence, sum } from "../lib/format";
 import { healthOf } from "../lib/health";
@@ -87,6 +88,7 @@ export function Shell({ signOut }: { signOut: () => void }) {
         )}
         <Failure error={pausing.error} />
         {health && !lost && (id === "overview" || health.tone === "error") && <HealthNotice health={health} />}
+        {status?.file && !lost && <FileNotice file={status.file} />}
         {!section && <Empty title="There is no such page" />}
         {section && !status && !lost && <Loading />}
         {section && status && (
@@ -96,6 +98,27 @@ export function Shell({ signOut }: { signOut: () => void }) {
         )}
       </main>
     </div>
+  );
+}
+
+/** Says that the pipeline's file is not what runs. */
+function FileNotice({ file }: { file: NonNullable<Status["file"]> }) {
+  if (file.reloading) {
+    return (
+      <Notice tone="warn" title="The pipeline is being reloaded">
+        {sentence(file.reloading)} Until then, you see the previous version.
+      </Notice>
+    );
+  }
+  if (!file.differs) return null;
+  return (
+    <Notice
+      tone="warn"
+      title={`${file.path} differs from what runs`}
+      remedy={file.error?.remedy || `run \`tridentd reload ${file.path}\``}
+    >
+      {file.error && `The last reload has failed: ${file.error.message}`}
+    </Notice>
   );
 }
 
