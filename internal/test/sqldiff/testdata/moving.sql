@@ -39,3 +39,8 @@ SELECT id FROM a WHERE s < (SELECT s FROM b WHERE id = 1) OR x = 1;
 SELECT id FROM a WHERE x >= ALL (SELECT x FROM c) OR id = 0;
 SELECT id FROM a WHERE x > ALL (SELECT x FROM b WHERE ok) AND y < ANY (SELECT x FROM e);
 SELECT id, CASE WHEN (SELECT count(*) FROM c) > 0 THEN x > (SELECT 12 / count(*) FROM c) END AS high FROM a;
+-- An infinite time never crosses a boundary.
+SELECT id, until > now() AS valid, until + interval '1 minute' <= now() AS over, until::date >= current_date AS today FROM b;
+SELECT mood, count(*) FROM b WHERE until > now() - interval '1 minute' GROUP BY mood;
+SELECT id FROM b WHERE until < (SELECT max(until) FROM b) AND mood > (SELECT min(mood) FROM b);
+SELECT p, q FROM c WHERE odd < (SELECT sum(odd) FROM c) AND code >= (SELECT min(code) FROM c WHERE x > 1);
