@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -162,7 +163,7 @@ func (t *task) sendFailure(to *stages.Operator, r *rejection) (err error) {
 // columns are left out, because which of them are decoded changes when views are added.
 func (s *stage) describe(to *stages.Operator, record int32) failing.Row {
 	read, key := s.readFor(to), s.records[record].Key
-	content := vec.AppendRow([]byte(s.exchange.Name), read.columns, int(record))
+	content := read.appendSorted([]byte(s.exchange.Name), int(record))
 	row := failing.Row{ID: failing.AppendID(nil, key, content)}
 	switch table, isTable := s.exchange.Node.(*rel.Latest); {
 	case !isTable:
@@ -202,6 +203,17 @@ func (s *stage) readFor(to *stages.Operator) namedColumns {
 type namedColumns struct {
 	names   []string
 	columns []*vec.Column
+}
+
+// appendSorted appends the encoded values of row i in the order of their bytes, because a migration can reorder the
+// columns of a table while one of its rows is failing.
+func (n namedColumns) appendSorted(dst []byte, i int) []byte {
+	values := make([][]byte, len(n.columns))
+	for k := range values {
+		values[k] = vec.AppendRow(nil, n.columns[k:k+1], i)
+	}
+	slices.SortFunc(values, bytes.Compare)
+	return append(dst, bytes.Join(values, nil)...)
 }
 
 // describe returns the failing.Row.Where of row i, which has the given key in the operator that has produced it.
