@@ -18,8 +18,7 @@ func (r *reader) alterTable(s *ast.AlterTableStmt) (applied bool) {
 		return false
 	}
 	t, at := r.findTable(s.Relation), int(s.Relation.Location)
-	for _, n := range s.Cmds {
-		cmd := n.GetAlterTableCmd()
+	for _, cmd := range dropsFirst(s.Cmds) {
 		if t != nil {
 			applied = r.alter(t, cmd, at, s.Relation.Inh) || applied
 		} else if cmd.Def.GetConstraint().GetContype() == ast.ConstrType_CONSTR_PRIMARY && !s.MissingOk {
@@ -29,6 +28,21 @@ func (r *reader) alterTable(s *ast.AlterTableStmt) (applied bool) {
 		}
 	}
 	return applied
+}
+
+// dropsFirst returns the commands of an ALTER TABLE with those that drop a column or a constraint first, as PostgreSQL
+// applies them.
+func dropsFirst(list []*ast.Node) []*ast.AlterTableCmd {
+	var drops, others []*ast.AlterTableCmd
+	for _, n := range list {
+		cmd := n.GetAlterTableCmd()
+		if cmd.Subtype == ast.AlterTableType_AT_DropColumn || cmd.Subtype == ast.AlterTableType_AT_DropConstraint {
+			drops = append(drops, cmd)
+		} else {
+			others = append(others, cmd)
+		}
+	}
+	return append(drops, others...)
 }
 
 // alter applies one command of ALTER TABLE. recurse is false for ALTER TABLE ONLY.
@@ -137,10 +151,12 @@ func (r *reader) noteIndex(s *ast.IndexStmt) (onTable bool) {
 }
 
 func (r *reader) rename(s *ast.RenameStmt) (applied bool) {
-	if s.Relation == nil || r.findTable(s.Relation) == nil {
+	if s.Relation == nil {
 		return false
 	}
 	switch t := r.findTable(s.Relation); {
+	case t == nil:
+		return r.renameKeyIndex(s)
 	case s.RenameType == ast.ObjectType_OBJECT_TABLE:
 		old, _ := relname.Parse(t.Name)
 		t.Name = relname.Name{Schema: old.Schema, Name: s.Newname}.String()
@@ -154,6 +170,25 @@ func (r *reader) rename(s *ast.RenameStmt) (applied bool) {
 		return false
 	}
 	return true
+}
+
+// renameKeyIndex applies a statement that renames the index of a primary key, which also renames the constraint.
+func (r *reader) renameKeyIndex(s *ast.RenameStmt) (applied bool) {
+	if s.RenameType != ast.ObjectType_OBJECT_INDEX && s.RenameType != ast.ObjectType_OBJECT_TABLE {
+		return false
+	}
+	for _, rel := range r.catalog {
+		t := r.tableOf[rel]
+		if t == nil || t.Key == nil || t.keyName != s.Relation.Relname {
+			continue
+		}
+		name, _ := relname.Parse(t.Name)
+		if r.findTable(&ast.RangeVar{Schemaname: s.Relation.Schemaname, Relname: name.Name}) == t {
+			t.keyName = s.Newname
+			return true
+		}
+	}
+	return false
 }
 
 func (r *reader) renameColumn(t *Table, old, name string, at int) {

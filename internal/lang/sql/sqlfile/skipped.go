@@ -13,15 +13,16 @@ import (
 
 // The kinds of skipped statements that are counted in several places.
 const (
-	skippedConstraints = "constraints and defaults"
-	skippedData        = "data"
-	skippedIndexes     = "indexes on tables"
-	skippedOther       = "other definitions"
-	skippedOwners      = "owners"
-	skippedPartitions  = "partitions"
-	skippedSchemas     = "schemas and extensions"
-	skippedSequences   = "sequences"
-	skippedSettings    = "session settings"
+	skippedConstraints  = "constraints and defaults"
+	skippedData         = "data"
+	skippedIndexes      = "indexes on tables"
+	skippedOther        = "other definitions"
+	skippedOwners       = "owners"
+	skippedPartitions   = "partitions"
+	skippedSchemas      = "schemas and extensions"
+	skippedSequences    = "sequences"
+	skippedSettings     = "session settings"
+	skippedTransactions = "transaction control"
 )
 
 // other skips a statement that has no meaning for a pipeline. It refuses one that would have, and is not supported.
@@ -87,7 +88,9 @@ func skippedKind(n *ast.Node) string {
 	case *ast.Node_CopyStmt:
 		return kindIf(s.CopyStmt.IsFrom && s.CopyStmt.Filename == "", skippedData)
 	case *ast.Node_TransactionStmt:
-		return kindIf(!isRollback(s.TransactionStmt), "transaction control")
+		return kindIf(!isRollback(s.TransactionStmt), skippedTransactions)
+	case *ast.Node_LockStmt:
+		return skippedTransactions
 	case *ast.Node_SelectStmt:
 		return dumpCalls[dumpCall(n)]
 	case *ast.Node_AlterTableStmt: // it changes no column and no key, or the first pass would have taken it

@@ -3,6 +3,7 @@ package sqlfile
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -81,7 +82,7 @@ func (r *reader) copyColumns(t *Table, v *ast.RangeVar, withKey bool) *Table {
 		}
 	}
 	if withKey && from.Key != nil {
-		t.Key, t.keyName, t.keyAt = slices.Clone(from.Key), defaultKeyName(t), from.keyAt
+		t.Key, t.keyName, t.keyAt = slices.Clone(from.Key), r.defaultKeyName(t), from.keyAt
 	}
 	t.Broken = t.Broken || from.Broken
 	return from
@@ -168,7 +169,7 @@ func (r *reader) primaryKey(t *Table, c *ast.Constraint, columns []string) {
 		r.errorf(at, "write PRIMARY KEY (columns)", "%s has no unique index %s", t.Name, c.Indexname)
 		return
 	}
-	t.keyName, t.keyAt = cmp.Or(c.Conname, c.Indexname, defaultKeyName(t)), at
+	t.keyName, t.keyAt = cmp.Or(c.Conname, c.Indexname, r.defaultKeyName(t)), at
 	for _, name := range columns {
 		if slices.Contains(t.Key, name) {
 			r.errorf(at, "", "a primary key has each column once")
@@ -178,10 +179,21 @@ func (r *reader) primaryKey(t *Table, c *ast.Constraint, columns []string) {
 	}
 }
 
-// defaultKeyName returns the name that PostgreSQL gives to a primary key.
-func defaultKeyName(t *Table) string {
-	n, _ := relname.Parse(t.Name)
-	return n.Name + "_pkey"
+// defaultKeyName returns the name that PostgreSQL gives to a primary key. It is shortened to fit an identifier, and gets
+// a number if another key has it, such as that of a table that was renamed.
+func (r *reader) defaultKeyName(t *Table) string {
+	const maxIdentifier = 63
+	table, _ := relname.Parse(t.Name)
+	for n, suffix := 1, "_pkey"; ; n, suffix = n+1, "_pkey"+strconv.Itoa(n) {
+		name := strings.ToValidUTF8(table.Name[:min(len(table.Name), maxIdentifier-len(suffix))], "") + suffix
+		hasName := func(rel *sqlquery.Relation) bool {
+			other := r.tableOf[rel]
+			return other != nil && other.Key != nil && other.keyName == name
+		}
+		if !slices.ContainsFunc(r.relationsIn(table.Schema), hasName) {
+			return name
+		}
+	}
 }
 
 // setNotNull sets whether a column is NOT NULL. It returns false if the table has no such column.
