@@ -110,6 +110,39 @@ func TestTableWithoutKey(t *testing.T) {
 	}
 }
 
+func TestTableWithoutKeyOrdersSnapshotsAndChanges(t *testing.T) {
+	at := func(ms int, event string) string {
+		return fmt.Sprintf(`%s"ts_ms":%d}}`, event[:strings.Index(event, `"ts_ms"`)], ms)
+	}
+	insert := func(lsn int) string { return change("c", "", "a", lsn) }
+	read := func(lsn int) string { return change("r", "", "a", lsn) }
+	binlog := func(op string, pos int) string {
+		return fmt.Sprintf(`{"op":%q,"after":{"tag":"a"},"source":{"file":"bin.000001","pos":%d,"ts_ms":%[2]d}}`, op, pos)
+	}
+	first := strings.Replace(insert(290), `[\"200\"`, "[null", 1) // has no commit position
+	second := strings.ReplaceAll(insert(301), "301", "280")       // has begun before it
+	for name, tc := range map[string]struct {
+		partitions [][]string // each is a batch
+		want       int
+	}{
+		"a change overtakes a snapshot that has a later time": {[][]string{{insert(201)}, {at(9, read(150))}}, 2},
+		"a snapshot of a restored database":                   {[][]string{{insert(501), insert(601), at(9, read(150))}}, 1},
+		"a repeated snapshot":                                 {[][]string{{read(150), insert(201), read(150), insert(201)}}, 2},
+		"a snapshot overtakes a change that it has seen":      {[][]string{{read(350), insert(201), insert(401)}}, 2},
+		"the same in a binlog":                                {[][]string{{binlog("r", 30)}, {binlog("c", 20), binlog("c", 30)}}, 2},
+		"a transaction that was open during a snapshot":       {[][]string{{read(350), at(4, insert(301))}}, 2},
+		"a repeated first transaction":                        {[][]string{{first, second, first, second}}, 2},
+	} {
+		var in []enginetest.Input
+		for i, events := range tc.partitions {
+			in = append(in, enginetest.Input{fmt.Sprint("tags/", i): events})
+		}
+		if got, want := usesAfter(t, in...), fmt.Sprintf("map[a:%d]", tc.want); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}
+
 // keylessLog is the log of a database table with random changes.
 type keylessLog struct {
 	rows   map[string]int64

@@ -106,11 +106,12 @@ func (o *counter) apply(deltas [][]byte) error {
 func (o *counter) take(h *horizon, e *Event) error {
 	switch {
 	case e.arrival == debezium.Behind, e.arrival != debezium.Reread && h.isTruncated(e.Table, e.Position):
-	case e.Op == debezium.OpDelete:
-		return o.delete(h, e)
 	case e.Op == debezium.OpSnapshot:
 		o.row = e.Row
 		o.tally.read(h, e)
+	case o.tally.isInSnapshot(h, e.Position):
+	case e.Op == debezium.OpDelete:
+		return o.delete(h, e)
 	default:
 		o.row = e.Row
 		o.tally.insert(h, e)

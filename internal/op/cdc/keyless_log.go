@@ -100,7 +100,9 @@ func (o *keylessLog) receive(e *Event) error {
 			return err
 		}
 	}
-	if e.Op != debezium.OpSnapshot {
+	if e.Op == debezium.OpSnapshot {
+		e.arrival = l.arrivalOfSnapshot(e)
+	} else {
 		e.arrival = o.arrivalOfChange(l, e)
 	}
 	if e.Op == debezium.OpTruncate && e.arrival != debezium.Behind {
@@ -115,6 +117,19 @@ func (o *keylessLog) receive(e *Event) error {
 		e.arrival = mayBeEarly
 	}
 	return o.mark(oldID, e)
+}
+
+// arrivalOfSnapshot returns the arrival of a row that a snapshot has read. Those of PostgreSQL usually have only an LSN,
+// which debezium.Progress does not follow.
+func (l *keylessLane) arrivalOfSnapshot(e *Event) debezium.Arrival {
+	switch p := e.Position; {
+	case p.HasCommit() || p.LSN == 0 || p.LSN >= l.highest.LSN:
+		return e.arrival
+	case p.Time > l.highest.Time:
+		return debezium.Reread
+	}
+	l.repeating, l.repeated = true, 0
+	return debezium.Behind
 }
 
 // arrivalOfChange advances a lane by an event that is not part of a snapshot. It returns Behind if the lane has had the
@@ -159,6 +174,10 @@ func (o *keylessLog) arrivalAtHighest(l *keylessLane, e *Event) debezium.Arrival
 // Transactions that commit in the same millisecond can have their changes in any order.
 func (l *keylessLane) isPast(p debezium.Position) bool {
 	q := l.highest
+	// The first transaction that PostgreSQL's connector sends has no commit position, and may have the higher LSNs.
+	if p.LSN != 0 && !p.HasCommit() && p.LSN < q.Commit[0] && p.Time < q.Time {
+		return true
+	}
 	ordered := l.repeating || p.Time != q.Time || p.Time == 0 || p.Tx != 0 && p.Tx == q.Tx
 	return l.taken > 0 && (!p.HasCommit() || !q.HasCommit()) && ordered && debezium.Precedes(p, q, 0)
 }

@@ -93,8 +93,32 @@ func (t *tally) read(h *horizon, e *Event) {
 	case known && e.arrival != debezium.Reread && h.precedes(p, t.snapshot.first): // it is that of an earlier snapshot
 	default:
 		t.snapshot = span{first: p, last: p, table: e.Table, added: 1}
-		// A transaction that was open during the snapshot has lower LSNs, but a later time.
-		t.changes = slices.DeleteFunc(t.changes, func(s span) bool { return !h.precedes(p, s.first) && s.first.Time <= p.Time })
+		t.changes = slices.DeleteFunc(t.changes, func(s span) bool { return !followsSnapshot(h, s.first, e) })
+	}
+}
+
+// followsSnapshot reports whether a change that has arrived earlier was committed after the snapshot of an event.
+func followsSnapshot(h *horizon, change debezium.Position, e *Event) bool {
+	p := e.Position
+	// A transaction that was open during the snapshot has lower LSNs, but a later time.
+	if h.precedes(p, change) || change.Time > p.Time {
+		return true
+	}
+	// A snapshot's time is taken after its LSN, so it can also be later than that of a change which follows it.
+	sameLog := e.arrival != debezium.Reread && change.Time >= h.logStart
+	return sameLog && p.LSN != 0 && max(change.LSN, change.Commit[0]) >= p.LSN
+}
+
+// isInSnapshot reports whether the latest snapshot has seen a change that arrives after it. A connector that pauses for
+// a snapshot sends such changes when it resumes.
+func (t *tally) isInSnapshot(h *horizon, change debezium.Position) bool {
+	switch p := t.snapshot.first; {
+	case t.snapshot.added == 0 || !change.HasCommit():
+		return false
+	case p.LSN != 0:
+		return max(change.LSN, change.Commit[0]) < p.LSN && change.Time < p.Time
+	default:
+		return p.File != 0 && h.precedes(change, p)
 	}
 }
 

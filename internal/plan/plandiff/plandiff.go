@@ -140,11 +140,20 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 			d.Means = "it counts from now on"
 		case kind == Source && sameList(w, i):
 			d.Means = "added entries begin at the start setting; the positions of removed entries are kept"
+		case strings.HasPrefix(name, typeSetting) && c.keepsKeylessTable(was.Name):
+			d.Need, d.States = Rebuild, feeds
+			d.Means = "the table has no primary key, so updates and deletes would no longer find its stored rows"
 		case len(feeds) > 0:
 			d.Need, d.States = Accept, feeds
 		}
 		c.add(d)
 	}
+}
+
+// keepsKeylessTable reports whether both definitions have the named table, and it has no primary key.
+func (c *comparison) keepsKeylessTable(name string) bool {
+	was, is := stateOf(c.was.States, name), stateOf(c.is.States, name)
+	return was != nil && is != nil && isKeyedByRow(&is.Schema)
 }
 
 // sameList tells whether of two settings nothing but the list of items differs, and that is the same list, longer or shorter.
