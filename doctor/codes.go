@@ -20,5 +20,6 @@ const (
 	CodeNotChecked  batch.Code = "not_checked"      // no response before the timeout
 	CodeSpace       batch.Code = "disk_space"       // the device is low on space
 	CodeMemory      batch.Code = "memory"           // memory is low for what the pipeline may use
+	CodeCollation   batch.Code = "collation"        // a database compares texts differently than the pipeline
 	CodeNotWritable batch.Code = "not_writable"     // a directory cannot be created or written to
 )

@@ -21,6 +21,7 @@ import (
 //	Reasons      []string           why batches cannot be processed; empty if the pipeline is ready
 //	InFlight     []InFlight
 //	Partitions   []PartitionStatus  in batch.Partition order
+//	Databases    []DatabaseStatus   those whose tables are replicated
 //	Mirrors      []MirrorStatus     in the order of their sources
 //	Sinks        []SinkStatus       by name
 //	Watermarks   []txstate.Watermark  of the sources that have one, by name, as of the last committed batch
@@ -98,6 +99,20 @@ type InFlight = run.InFlight
 //	Err       error            why the partition cannot be read
 //	Lag()     int64            End minus Committed, at least 0; -1 if either is unknown
 type PartitionStatus = run.PartitionStatus
+
+// DatabaseStatus describes a database whose tables are read with [Replicate].
+//
+//	Name          string         postgres, followed by the name of the connection if that has one
+//	Sources       []string       the sources that read its tables
+//	Slot          string         the replication slot; empty until there is one
+//	Loading       string         the progress of a load in words; empty if there is none
+//	CopiedRows    int64          of the table that is being copied
+//	ExpectedRows  int64          the server's estimate for that table; 0 if it has none
+//	Measured      time.Time      when the server was last asked for the following; zero if they are not known
+//	LagBytes      int64          the size of the server's log that has not been received
+//	Lag           time.Duration  the age of the oldest log that has not been received or committed
+//	RetainedBytes int64          the size of the log that the server keeps for the slot
+type DatabaseStatus = run.DatabaseStatus
 
 // SinkStatus is the output that committed batches have delivered to one sink.
 //

@@ -89,6 +89,9 @@ type Status struct {
 
 	Partitions []PartitionStatus `json:"partitions"` // in batch.Partition order
 
+	// Databases lists those whose tables the pipeline replicates. Only the process that runs the batches has them.
+	Databases []DatabaseStatus `json:"databases,omitempty"`
+
 	// Mirrors are the external copies of the committed positions. Only a mirror that stalls blocks batches, and Reasons
 	// then says so.
 	Mirrors []MirrorStatus `json:"mirrors,omitempty"`

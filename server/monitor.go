@@ -82,6 +82,7 @@ type Edge struct {
 type Offsets struct {
 	Txid       batch.Txid         `json:"txid"`
 	Partitions []PartitionOffsets `json:"partitions"`
+	Databases  []DatabaseStatus   `json:"databases,omitempty"`
 	Errors     []*ErrorStatus     `json:"errors"`
 }
 

@@ -670,6 +670,7 @@ components:
               location: {type: string}
               remedy: {type: string}
         warnings: {type: array, items: {type: string}}
+        databases: {type: array, items: {$ref: "#/components/schemas/Database"}}
         failed_views:
           description: The views that cannot be read, because their query fails on a row. Reading one gives 409.
           type: array
@@ -684,6 +685,21 @@ components:
         last_error: {$ref: "#/components/schemas/Error"}
         failing: {type: boolean, description: last_error persists}
         batch_seconds: {$ref: "#/components/schemas/Phases"}
+    Database:
+      description: A database whose tables the pipeline replicates. An unknown size or lag is -1
+      type: object
+      required: [name, sources, lag_bytes, lag_seconds, retained_bytes]
+      properties:
+        name: {type: string}
+        sources: {type: array, items: {type: string}}
+        slot: {type: string, description: The replication slot}
+        loading: {type: string, description: The progress of a load; absent if there is none}
+        copied_rows: {type: integer, description: Of the table that is being copied}
+        expected_rows: {type: integer, description: The server's estimate for that table}
+        measured: {type: string, format: date-time, description: When the server was last asked for the following}
+        lag_bytes: {type: integer, description: The size of the log that has not been received}
+        lag_seconds: {type: number, description: The age of the oldest log that has not been received or committed}
+        retained_bytes: {type: integer, description: The size of the log that the server keeps for the slot}
     Cluster:
       description: The cluster as this worker knows it
       type: object
@@ -825,6 +841,7 @@ components:
       required: [txid, partitions, errors]
       properties:
         txid: {type: integer}
+        databases: {type: array, items: {$ref: "#/components/schemas/Database"}}
         partitions:
           type: array
           items:

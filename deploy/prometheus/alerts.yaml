@@ -106,6 +106,14 @@ groups:
           summary: "View {{ $labels.view }} of pipeline {{ $labels.pipeline }} cannot be read, because it fails on a row."
           runbook: runbook.md#tridentdviewfailed
 
+      - alert: TridentdSlotRetainsLog
+        expr: max by (namespace, job, pipeline, database) (tridentd_database_retained_bytes) > 5 * 1024^3
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The server of {{ $labels.database }} keeps {{ $value | humanize1024 }}B of log for pipeline {{ $labels.pipeline }}."
+          runbook: runbook.md#tridentdslotretainslog
+
       - alert: TridentdRowsRejected
         expr: sum by (namespace, job, pipeline, reason) (increase(tridentd_rows_rejected_total[15m])) > 0
         labels: {severity: warning}

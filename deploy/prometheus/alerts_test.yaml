@@ -208,6 +208,18 @@ tests:
           - {labels: '{alertname="TridentdViewFailed", pipeline="p", view="prices"}', value: 1}
       - {expr: *firing, eval_time: 13m, exp_samples: []}
 
+  - name: a replication slot that retains much log
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_database_retained_bytes{pipeline="p", instance="a", database="postgres"}', values: 5e9x5 6e9x20 1e6x5}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 18m, exp_samples: []}
+      - expr: *firing
+        eval_time: 24m
+        exp_samples:
+          - {labels: '{alertname="TridentdSlotRetainsLog", pipeline="p", database="postgres"}', value: 1}
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+
   - name: rejected rows
     interval: 1m
     input_series:

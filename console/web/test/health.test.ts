@@ -120,6 +120,15 @@ test("a worker shows the failure of its master, unless it has one itself", () =>
   assert.match(healthOf(withMaster({ ...worker, ...failing("timeout") }), []).title, /timeout/);
 });
 
+test("a load shows its progress", () => {
+  const idle = { name: "postgres", sources: ["orders"], lag_bytes: 0, lag_seconds: 0, retained_bytes: 0 };
+  const samples = history(() => ({}));
+  const health = healthOf({ ...running, databases: [{ ...idle, loading: "copying orders, 10 rows" }] }, samples);
+  assert.equal(health.label, "Loading");
+  assert.equal(health.detail, "Copying orders, 10 rows.");
+  assert.equal(healthOf({ ...running, databases: [idle] }, samples).label, "Healthy");
+});
+
 test("a failed view is a warning that names its row", () => {
   const failed_views = [{ name: "prices", rows: 3, row: "table orders, key 7", cause: "division by zero" }];
   const health = healthOf(

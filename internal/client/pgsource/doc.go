@@ -11,5 +11,7 @@
 //   - stream.go decodes the slot's changes. Next to it, feedback.go confirms what is durable, and watch.go repeats the
 //     checks of the catalog and serves Sync.
 //
+// check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
+//
 // Whatever calls for a new copy of a table ends the session. The next one then does what a first one does.
 package pgsource

@@ -15,11 +15,16 @@ import (
 // faults lists all that is wrong with the tables. needsCopy says which of them are about to be copied.
 func (cat *catalog) faults(tables []receiver.Table, version int, needsCopy func(receiver.Table) bool) (all []error) {
 	for i, t := range tables {
-		c := tableCheck{table: t, relation: cat.Tables[i], version: version}
-		c.check(cat.Publication, needsCopy(t))
-		all = append(all, c.faults...)
+		all = append(all, faultsOf(t, cat.Tables[i], cat.Publication, version, needsCopy(t))...)
 	}
 	return all
+}
+
+// faultsOf lists all that is wrong with one table. r and p may be nil.
+func faultsOf(t receiver.Table, r *relation, p *publication, version int, needsCopy bool) []error {
+	c := tableCheck{table: t, relation: r, version: version}
+	c.check(p, needsCopy)
+	return c.faults
 }
 
 // tableCheck collects the faults of one table.

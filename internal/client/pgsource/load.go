@@ -105,6 +105,9 @@ func (s *session) copyTable(ctx context.Context, c *conn, t receiver.Table, r *r
 	logged := time.Now()
 	report := func() {
 		s.update(func(st *receiver.Status) { st.Copy = new(*progress) })
+		if time.Since(s.Status().Measured) >= s.db.Poll {
+			_ = s.measureSlot(ctx) // the copy has a connection of its own, and the next check reports a failure of this one
+		}
 		if time.Since(logged) >= logEvery {
 			s.env.Logger.Info(progress.String())
 			logged = time.Now()

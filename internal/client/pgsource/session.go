@@ -23,6 +23,8 @@ type Receiver struct {
 	tables []receiver.Table
 	syncs  *syncs
 
+	warnedOfCollations bool // only Run uses it
+
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status
 	unread   []sample // of the log that has not been received, oldest first
@@ -121,6 +123,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		err = s.publish(ctx, cat)
+	}
+	if err == nil {
+		err = s.warnOfCollations(ctx, cat)
 	}
 	if err != nil || s.state.Started {
 		return err

@@ -51,6 +51,11 @@ func (s *session) check(ctx context.Context) error {
 	if len(s.state.Tables) < len(s.tables) { // another goroutine has found a gap
 		return errStartAgain
 	}
+	return s.measureSlot(ctx)
+}
+
+// measureSlot reads our slot, and updates the status. The caller holds s.mu if the session streams.
+func (s *session) measureSlot(ctx context.Context) error {
 	found, err := readSlot(ctx, s.control, s.state.Slot)
 	if found != nil {
 		s.measure(found, time.Now())
@@ -91,12 +96,9 @@ func (s *session) measure(found *slot, now time.Time) {
 		if found.logEnd > position && len(s.unread) < maxSamples {
 			s.unread = append(s.unread, sample{found.logEnd, now})
 		}
-		st.Measured, st.Lag, st.LagBytes, st.RetainedBytes = now, 0, max(int64(found.logEnd-position), 0), 0
+		st.Measured, st.Lag, st.LagBytes, st.RetainedBytes = now, 0, max(int64(found.logEnd-position), 0), found.retained()
 		if len(s.unread) > 0 {
 			st.Lag = now.Sub(s.unread[0].at)
-		}
-		if found.restart != 0 {
-			st.RetainedBytes = max(int64(found.logEnd-found.restart), 0)
 		}
 	})
 }

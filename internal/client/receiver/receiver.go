@@ -53,6 +53,8 @@ type Table struct {
 	Name    string   // its name on the server
 	Columns []string // in the order of the cells of its records
 	Key     []string // empty if rows can occur several times
+	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
+	OrderedBy []string
 }
 
 // Receiver reads the transactions of one server.

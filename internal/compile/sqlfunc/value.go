@@ -21,6 +21,8 @@ type Value struct {
 	Text *scalar.Expr
 	// Inferred is set for a parameter whose type is still Unknown. Cast stores there the first type that it is given.
 	Inferred *Type
+	// Collated says that the query names a collation for the value, so that a database would order it by code point too.
+	Collated bool
 }
 
 // Bad reports whether the value stands for a mistake. The zero Value does.

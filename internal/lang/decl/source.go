@@ -76,6 +76,8 @@ type Source struct {
 	Named []string
 	// SQLColumns are read by their SQL types. Only SQL sets them.
 	SQLColumns []catalog.SQLColumn
+	// OrderedBy describes the queries that read it and whose rows depend on the order of texts. Only SQL sets it.
+	OrderedBy []string
 	// Input is set by Declaration.Connect.
 	Input Input
 }

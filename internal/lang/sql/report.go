@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
@@ -92,6 +93,7 @@ func (s *script) reportQueries() {
 		if q.computes(sqlfunc.ReadsClock) {
 			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
 		}
+		s.noteOrderOfText(q)
 		for _, op := range operators {
 			if q.sink {
 				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)
@@ -102,6 +104,16 @@ func (s *script) reportQueries() {
 					Says: "rows wait for the watermark in " + op.Base().Name + ", and " + pipeline.LateByBatches,
 				})
 			}
+		}
+	}
+}
+
+// noteOrderOfText notes a query that orders texts with the sources that it reads, for a comparison with their collations.
+func (s *script) noteOrderOfText(q *query) {
+	for _, d := range s.binder.Decl.Sources {
+		isSource := func(n *algebra.Node) bool { return n.Op == algebra.Table && n.Name == d.Name }
+		if q.Bound.OrdersText && q.root.Contains(isSource) {
+			d.OrderedBy = append(d.OrderedBy, q.label())
 		}
 	}
 }

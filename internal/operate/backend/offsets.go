@@ -32,7 +32,7 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 		st.Partitions, errEnds = b.surveyEnds(ctx, &snap)
 	}
 	o := OffsetsOf(snap.Positions, groups, keeper, st.Partitions)
-	o.Txid = snap.Txid
+	o.Txid, o.Databases = snap.Txid, st.Databases
 	errs := []error{errStore, errMirrors}
 	if joined, ok := errMirrors.(interface{ Unwrap() []error }); ok {
 		errs = append(errs[:1], joined.Unwrap()...)

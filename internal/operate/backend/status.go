@@ -41,6 +41,9 @@ func StatusOf(s engine.Status) server.Status {
 		}
 		st.Partitions = append(st.Partitions, ps)
 	}
+	for _, d := range s.Databases {
+		st.Databases = append(st.Databases, databaseOf(d))
+	}
 	for _, m := range s.Mirrors {
 		ms := server.MirrorStatus{Name: m.Name, Txid: m.Txid, Pending: m.Pending, Written: m.Written, Failures: m.Failures}
 		if m.Err != nil {
@@ -65,6 +68,17 @@ func StatusOf(s engine.Status) server.Status {
 	}
 	if s.Failure != nil {
 		st.LastError = server.ErrorStatusOf(s.Failure, s.FailureSince)
+	}
+	return st
+}
+
+func databaseOf(d engine.DatabaseStatus) server.DatabaseStatus {
+	st := server.DatabaseStatus{
+		Name: d.Name, Sources: d.Sources, Slot: d.Slot, Loading: d.Loading, CopiedRows: d.CopiedRows, ExpectedRows: d.ExpectedRows,
+		LagBytes: server.Unknown, LagSeconds: float64(server.Unknown), RetainedBytes: server.Unknown,
+	}
+	if !d.Measured.IsZero() {
+		st.Measured, st.LagBytes, st.LagSeconds, st.RetainedBytes = d.Measured.UTC(), d.LagBytes, d.Lag.Seconds(), d.RetainedBytes
 	}
 	return st
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -25,6 +25,7 @@ func lagCommand(a *app) *cobra.Command {
 		Short: "Show the lag of each partition",
 		Long: "lag compares the end offset of each partition with its committed offset, whether or not the pipeline is\n" +
 			"running. Deleted records are not counted, and those behind an open transaction have their own column.\n" +
+			"For PostgreSQL it also shows the log that has not been read, and the log that the replication slot retains.\n" +
 			"With --server it shows the offsets that the daemon last saw.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -40,10 +41,11 @@ func lagCommand(a *app) *cobra.Command {
 				return err
 			}
 			lags, failed := datadir.Lags(ctx, t, head)
-			if err := printLag(a.out, lags, failed == nil, format, time.Now()); err != nil {
+			databases, unmeasured := datadir.Databases(ctx, t, head)
+			if err := printLag(a.out, lags, databases, failed == nil, format, time.Now()); err != nil {
 				return err
 			}
-			return failed
+			return errors.Join(failed, unmeasured)
 		},
 	}
 	dataFlag(cmd, &data)
@@ -63,16 +65,9 @@ func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format s
 	}
 	var lags []datadir.Lag
 	for _, p := range st.Partitions {
-		l := datadir.Lag{
-			Partition: batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition},
-			Committed: p.Committed, End: p.End, Lag: p.Lag, HeldBack: -1, Oldest: p.Oldest, Note: p.Error,
-		}
-		if p.End >= 0 {
-			l.HeldBack = max(0, p.LogEnd-p.End)
-		}
-		lags = append(lags, l)
+		lags = append(lags, datadir.LagOfStatus(p))
 	}
-	return printLag(w, lags, true, format, time.Now())
+	return printLag(w, lags, st.Databases, true, format, time.Now())
 }
 
 var lagColumns = []state.Column{
@@ -89,7 +84,7 @@ var lagColumns = []state.Column{
 }
 
 // printLag prints the partitions and, below a table, the totals. complete says that every source has answered.
-func printLag(w io.Writer, lags []datadir.Lag, complete bool, format string, now time.Time) error {
+func printLag(w io.Writer, lags []datadir.Lag, databases []server.DatabaseStatus, complete bool, format string, now time.Time) error {
 	var table [][]value.Value
 	var total, held int64
 	var oldest time.Time
@@ -109,7 +104,7 @@ func printLag(w io.Writer, lags []datadir.Lag, complete bool, format string, now
 			known(l.Committed), known(l.End), known(l.Lag), known(l.HeldBack), when, age, noted(l.Note),
 		})
 	}
-	if err := printRows(NewPrinter(format, w), lagColumns, table); err != nil || format != FormatTable {
+	if err := printPartitions(w, format, lagColumns, table, databases); err != nil || format != FormatTable {
 		return err
 	}
 	line := fmt.Sprintf("total: lag %s, held back %s", humanize.Int(total), humanize.Int(held))

@@ -43,7 +43,10 @@ func offsetsShowCommand(a *app) *cobra.Command {
 				return err
 			}
 			groups, keeper, err := datadir.Mirrored(ctx, t)
-			return errors.Join(printOffsets(a.out, backend.OffsetsOf(head.Positions, groups, keeper, nil), format), err)
+			o := backend.OffsetsOf(head.Positions, groups, keeper, nil)
+			var unmeasured error
+			o.Databases, unmeasured = datadir.Databases(ctx, t, head)
+			return errors.Join(printOffsets(a.out, o, format), err, unmeasured)
 		},
 	}
 	dataFlag(cmd, &data)
@@ -77,7 +80,7 @@ func printOffsets(w io.Writer, o server.Offsets, format string) error {
 		row := []value.Value{value.StringOf(p.Source), value.StringOf(p.Topic), value.IntOf(int64(p.Partition)), known(p.Committed), txid}
 		table = append(table, slices.Concat(row, mirroredValues(p.Group), mirroredValues(p.ZooKeeper)))
 	}
-	err := printRows(NewPrinter(format, w), offsetsColumns, table)
+	err := printPartitions(w, format, offsetsColumns, table, o.Databases)
 	for _, e := range o.Errors {
 		err = errors.Join(err, e.Err())
 	}

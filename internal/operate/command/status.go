@@ -153,7 +153,7 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 			known(s.Committed), known(s.End), known(s.Lag), noted(note),
 		})
 	}
-	return printRows(NewPrinter(format, w), statusColumns, table)
+	return printPartitions(w, format, statusColumns, table, st.Databases)
 }
 
 func printSavepointStatus(w io.Writer, s *server.SavepointStatus) {

@@ -60,6 +60,7 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 		env.Positions = positionsOf(s.positions, src.ID)
 		checks = append(checks, begin(ctx, "source "+src.ID, func(ctx context.Context) []doctor.Finding { return src.Check(ctx, env) }))
 	}
+	checks = append(checks, checkDatabases(ctx, pl, s)...)
 	for _, table := range pl.Statics {
 		if table.Check != nil {
 			checks = append(checks, begin(ctx, "table "+table.Name, func(ctx context.Context) []doctor.Finding { return table.Check(ctx, env) }))

@@ -15,9 +15,11 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -36,6 +38,10 @@ type store struct {
 	empty     bool             // the pipeline has not run here
 	running   bool
 	standing  *txstate.Standing // to compare with ZooKeeper; nil if it is unknown or changing
+
+	// The databases whose tables are replicated: what a stopped pipeline has saved for them, or how a running one sees them.
+	saved     map[string]receiver.Saved
+	databases []server.DatabaseStatus
 }
 
 // checkStore checks a data directory, through the process that runs in it if there is one.
@@ -89,6 +95,9 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	for _, p := range snap.Positions {
 		s.positions = append(s.positions, p.Position)
 	}
+	if s.saved, err = inbox.SavedBy(ctx, db); err != nil {
+		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+	}
 	s.empty = s.standing.Empty
 	if s.empty { // as a refused start leaves it
 		s.positions = nil
@@ -119,7 +128,7 @@ func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok
 
 // runningStore derives findings from the status of a running process.
 func runningStore(subject string, st *server.Status) store {
-	s := store{running: true, positions: []batch.Position{}}
+	s := store{running: true, positions: []batch.Position{}, databases: st.Databases}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("process %d is using it, committed txid %d", st.PID, st.Committed)}
 	if !st.Ready {
 		f.Level, f.Code = doctor.Warn, batch.CodeUnavailable

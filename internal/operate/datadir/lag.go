@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/server"
 )
 
 // Lag is the unprocessed input of one partition. Unknown offsets and counts are -1.
@@ -46,6 +49,18 @@ func lagOf(s *emitter.Survey, committed int64) Lag {
 	return l
 }
 
+// LagOfStatus returns the lag of a partition as a running process has last seen it.
+func LagOfStatus(p server.PartitionStatus) Lag {
+	l := Lag{
+		Partition: batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition},
+		Committed: p.Committed, End: p.End, Lag: p.Lag, HeldBack: -1, Oldest: p.Oldest, Note: p.Error,
+	}
+	if p.End >= 0 {
+		l.HeldBack = max(0, p.LogEnd-p.End)
+	}
+	return l
+}
+
 // checkPosition returns an error if the saved position is not an offset in what the source holds now, so that no lag
 // follows from it. The position must be older than the survey.
 func checkPosition(s *emitter.Survey, p batch.Position) error {
@@ -67,7 +82,8 @@ func checkPosition(s *emitter.Survey, p batch.Position) error {
 // Lags queries the sources and returns the lag of every partition. If some lag is unknown because a query fails or a
 // position is invalid, it also returns those errors.
 func Lags(ctx context.Context, t *Target, st *Head) ([]Lag, error) {
-	all := exec.Survey(ctx, t.Plan.Sources, st.Positions, emitter.SurveyQuery{Oldest: true})
+	surveyed := slices.DeleteFunc(slices.Clone(t.Plan.Sources), func(s *plan.Source) bool { return s.Received != nil })
+	all := exec.Survey(ctx, surveyed, st.Positions, emitter.SurveyQuery{Oldest: true})
 	saved := map[batch.Partition]batch.Position{}
 	for _, p := range st.Positions {
 		saved[p.Partition] = p.Position
@@ -92,6 +108,9 @@ func Lags(ctx context.Context, t *Target, st *Head) ([]Lag, error) {
 			s := emitter.Unasked(p.Partition, all[i].Err)
 			ls = append(ls, lagOf(&s, p.Next))
 		}
+	}
+	for _, r := range slices.Concat(t.Plan.ReceivedByServer()...) {
+		ls = append(ls, receivedLag(r, st))
 	}
 	return ls, failures(all)
 }

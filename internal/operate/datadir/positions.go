@@ -8,7 +8,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -24,6 +26,11 @@ type Head struct {
 	Txid      batch.Txid
 	Epoch     batch.Epoch
 	Positions []txstate.SavedPosition // in partition order; empty if the pipeline has never run
+
+	// Status is that of the process, if one is running. Otherwise Saved has what the store holds for the databases whose
+	// tables are replicated, by their names.
+	Status server.Status
+	Saved  map[string]receiver.Saved
 }
 
 // ReadHead reads the head from the running process or the data directory. It is zero if the pipeline has never run.
@@ -32,6 +39,9 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 	read := func(db *pebblestate.DB) error {
 		snap, err := db.Store().Load(ctx)
 		s = Head{Txid: snap.Txid, Epoch: snap.Epoch, Positions: snap.Positions}
+		if err == nil && t.Plan.ReceivedByServer() != nil {
+			s.Saved, err = inbox.SavedBy(ctx, db)
+		}
 		return err
 	}
 	ask := func(c *server.Client) error {
@@ -48,7 +58,7 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 			return err
 		}
 		st, err := c.Status(ctx)
-		s = Head{Running: true, PID: st.PID, Txid: ps.Txid, Epoch: ps.Epoch}
+		s = Head{Running: true, PID: st.PID, Txid: ps.Txid, Epoch: ps.Epoch, Status: st}
 		for i := range ps.Positions {
 			s.Positions = append(s.Positions, ps.Positions[i].Saved())
 		}

@@ -97,11 +97,5 @@ func (x *Executor) RequestLoad(ctx context.Context, sources []string) error {
 	return nil
 }
 
-// Receivers returns the status of the receivers of sources that cannot reread, by the names of their servers.
-func (x *Executor) Receivers() map[string]receiver.Status {
-	all := map[string]receiver.Status{}
-	for _, in := range x.sources.inboxes {
-		all[in.Name()] = in.Status()
-	}
-	return all
-}
+// Inboxes returns the inbox of each server whose sources cannot reread, for reading its status.
+func (x *Executor) Inboxes() []*inbox.Inbox { return x.sources.inboxes }

@@ -151,8 +151,9 @@ func (e *live) Status() []emitter.Status {
 	}
 	s.AtEnd = s.Err == nil && s.End == l.committed && l.committed > l.since
 	oldest := in.tail.first
-	if len(in.pending) > 0 {
-		oldest = in.pending[0].first
+	// Of the segments of a large transaction, only the last has its time.
+	if i := slices.IndexFunc(in.pending, func(c *closed) bool { return !c.first.IsZero() }); i >= 0 {
+		oldest = in.pending[i].first
 	}
 	if s.End > l.committed && !oldest.IsZero() {
 		s.Oldest = oldest.UnixMilli()

@@ -248,6 +248,29 @@ func (in *Inbox) Name() string { return in.name }
 // Status describes the receiver.
 func (in *Inbox) Status() receiver.Status { return in.receiver.Status() }
 
+// Sources names the sources of the server's tables.
+func (in *Inbox) Sources() (all []string) {
+	for _, l := range in.lanes {
+		all = append(all, l.source.Table.Source)
+	}
+	return all
+}
+
+// Unloaded names the sources that wait for the batch that loads them: those that have been copied, and the others.
+func (in *Inbox) Unloaded() (copied, waiting []string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, l := range in.lanes {
+		switch {
+		case l.whole <= l.since:
+			waiting = append(waiting, l.source.Table.Source)
+		case l.committed <= l.since:
+			copied = append(copied, l.source.Table.Source)
+		}
+	}
+	return copied, waiting
+}
+
 // Close stops the receiver. It returns when that has stopped or ctx is done.
 func (in *Inbox) Close(ctx context.Context) error {
 	if in.stop == nil {

@@ -24,6 +24,7 @@ type statusMetrics struct {
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
 	view      struct{ failed, rows *prometheus.Desc }
+	database  databaseMetrics
 	cluster   clusterMetrics
 	operators operatorMetrics
 }
@@ -90,6 +91,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.savepoint.failing = desc("savepoint_failing", "1 while a savepoint that is due can't be made.")
 	m.savepoint.failures = desc("savepoint_failures_total",
 		"Failed attempts to create a scheduled savepoint since the process started.")
+	m.database = newDatabaseMetrics(desc)
 	m.cluster, m.operators = newClusterMetrics(desc), newOperatorMetrics(desc)
 	return m
 }
@@ -142,6 +144,7 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 		}
 		out.gauge(m.partition.unavailable, truth(p.Err != nil), labels...)
 	}
+	m.database.collect(out, st.Databases)
 	for _, w := range st.Watermarks {
 		at := float64(w.Time) / 1e9
 		out.gauge(m.watermark.time, at, w.Source)

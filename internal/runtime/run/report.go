@@ -48,6 +48,7 @@ func (s *Supervisor) Status() Status {
 		}
 		st.addDelays(t.gates, c.retrying.err)
 		st.addPartitions(t.exec)
+		st.addDatabases(t.exec)
 		st.addSinks(t.exec, t.plan)
 		st.Watermarks = t.exec.Watermarks()
 	case fatal.err != nil:

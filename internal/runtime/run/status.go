@@ -24,6 +24,7 @@ type Status struct {
 	Reasons      []string // why batches cannot be processed; empty if the pipeline is ready
 	InFlight     []InFlight
 	Partitions   []PartitionStatus
+	Databases    []DatabaseStatus
 	Mirrors      []MirrorStatus
 	Sinks        []SinkStatus
 	Left         []MirrorFailures // of earlier terms

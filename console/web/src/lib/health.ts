@@ -96,7 +96,13 @@ export function healthOf(status: Status, samples: Sample[]): Health {
     const detail = `This is a worker. The master, ${status.cluster?.master}, shows whether the cluster keeps up.`;
     return failedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
   }
-  return stall(status, samples) ?? failedViews(status) ?? pace(samples);
+  return loading(status) ?? stall(status, samples) ?? failedViews(status) ?? pace(samples);
+}
+
+function loading({ databases = [] }: Status): Health | undefined {
+  const lines = databases.flatMap((d) => (d.loading ? [sentence(d.loading)] : []));
+  if (lines.length === 0) return undefined;
+  return { tone: "info", label: "Loading", title: "Loading tables", detail: lines.join("\n"), see: "offsets" };
 }
 
 function failedViews({ failed_views: views = [] }: Status): Health | undefined {

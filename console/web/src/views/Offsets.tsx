@@ -9,6 +9,7 @@ import { Badge, Empty, Loaded, Meter, Notice } from "../ui/feedback";
 import { Icon } from "../ui/Icon";
 import { Card, Page, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/Table";
+import { Databases } from "./Databases";
 
 type Partition = OffsetsAnswer["partitions"][number];
 
@@ -72,6 +73,7 @@ function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
         />
         <Stat label="As of txid" value={txid} />
       </Stats>
+      <Databases databases={offsets.databases} />
       <Card title="Partitions" actions={<Filter label="Filter partitions" value={filter} onChange={setFilter} />}>
         {partitions.length > PAGE_SIZE && <Heatmap partitions={partitions} maxLag={maxLag} onPick={setFilter} />}
         {rows.length === 0 ? (

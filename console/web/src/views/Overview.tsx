@@ -24,6 +24,7 @@ import { Badge, Empty, Notice } from "../ui/feedback";
 import { Card, Facts, Page, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/Table";
 import { Cluster } from "./Cluster";
+import { Databases } from "./Databases";
 import type { ViewProps } from "./props";
 
 const SPANS = [
@@ -65,6 +66,7 @@ export function Overview({ status }: ViewProps) {
       <Page title="Overview" actions={<Segments label="Time span" value={span} options={SPANS} onChange={setSpan} />}>
         <Figures status={status} samples={samples} memoryLimit={memoryLimit} />
         {status.cluster && <Cluster cluster={status.cluster} />}
+        <Databases databases={status.databases} />
         {charts}
         <div class="columns">
           <Process status={status} />

@@ -58,6 +58,7 @@ type Binder struct {
 
 	uncorrected bool // see WithoutCorrections
 	corrections []string
+	ordersText  bool // see OrdersText
 
 	allNodes, constantBytes int // of all expressions so far
 }

@@ -83,6 +83,7 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	case anyBad(args...):
 		return sqlfunc.Value{}
 	}
+	b.noteOperator(name, args...)
 	return b.at(at)(b.Locale.Call(name, args...))
 }
 
@@ -280,6 +281,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 	if ListsRows(call) && !slices.ContainsFunc(order, sqlfunc.SortKey.Bad) {
 		c.Order = append(c.Order, order...)
 	}
+	b.noteAggregate(c, strings.HasSuffix(c.Name, "_agg"))
 	c.ChecksOverflow = func() bool { return b.Corrects(FloatOverflow) }
 	a, err := b.Locale.NewAggregate(c)
 	b.report(at, err)

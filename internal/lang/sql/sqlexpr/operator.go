@@ -183,6 +183,7 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 	if !array.Type.Array {
 		return b.Errorf(at, "write x IN (a, b), or ANY (ARRAY[a, b])", "ANY and ALL need an array or a subquery, not %s", array.Type)
 	}
+	b.noteOperator(op, x, array)
 	return b.at(at)(b.Locale.Quantified(op, all, x, array))
 }
 
@@ -268,6 +269,7 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 		word = "GREATEST"
 	}
 	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value {
+		b.NoteOrder(all...)
 		return b.Ordered(sqlfunc.Extreme(word == "GREATEST", all...), int(e.Location))
 	})
 }

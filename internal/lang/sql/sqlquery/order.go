@@ -191,6 +191,7 @@ func (b *binder) sorted(n *algebra.Node, order []sortKey) (_ *algebra.Node, all 
 		if o.X.Type.Nullable && o.nullsFirst == o.descending { // null is the least value of an algebra.Sort
 			add("is_null", sqlfunc.IsNull(o.X), o.nullsFirst)
 		}
+		b.NoteOrder(o.Value)
 		add("key", sqlfunc.Key(o.Value), o.descending)
 	}
 	return n, all

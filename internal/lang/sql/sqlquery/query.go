@@ -69,6 +69,8 @@ type Query struct {
 
 	// Views names the views that it reads, also through other views. They are sorted.
 	Views []string
+	// OrdersText says that its rows can depend on a collation: see sqlexpr.Binder.OrdersText.
+	OrdersText bool
 
 	// Uncorrected is the query as it was before the named Corrections. It is nil if none applies.
 	Uncorrected *Query
@@ -108,6 +110,7 @@ func bind(b *binder, r *Relation) *Query {
 		q.Views = append(q.Views, view.Name)
 	}
 	slices.Sort(q.Views)
+	q.OrdersText = b.OrdersText()
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
 		q.Columns = append(q.Columns, Column{Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at})

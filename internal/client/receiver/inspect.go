@@ -1,0 +1,28 @@
+package receiver
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/doctor"
+)
+
+// Inspector is a Server that can be examined without a receiver. Its methods change nothing on the server, and may be
+// called while a receiver runs in any process.
+type Inspector interface {
+	// Check reports everything that would keep the next run from reading the tables, or that can harm the server.
+	Check(ctx context.Context, tables []Table, known Known) []doctor.Finding
+	// Measure returns the status of a receiver that is not running. Its Lag is zero, because only a running receiver
+	// knows when the log was written. The status is zero if the receiver has never run.
+	Measure(ctx context.Context, saved Saved) (Status, error)
+}
+
+// Known is what the caller of Inspector.Check knows about the receiver.
+type Known struct {
+	// Saved is what the store of a stopped pipeline holds. It is zero if there is no store.
+	Saved Saved
+	// Outdated says that a run may have advanced since Saved, as one that uses the same journal can.
+	Outdated bool
+	// Running says that a process runs the pipeline. Subscription then replaces Saved, and is empty in a standby.
+	Running      bool
+	Subscription string
+}

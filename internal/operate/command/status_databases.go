@@ -1,0 +1,79 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+// printDatabases prints a line for each database whose tables are replicated, and another for a load.
+func printDatabases(w io.Writer, all []server.DatabaseStatus) {
+	w = safetext.NewWriter(w)
+	for _, d := range all {
+		fmt.Fprintf(w, "%s: %s\n", d.Name, databaseText(d))
+		if d.Loading != "" {
+			fmt.Fprintf(w, "  loading: %s\n", d.Loading)
+		}
+	}
+}
+
+func databaseText(d server.DatabaseStatus) string {
+	const staleAfter = time.Minute
+	switch {
+	case d.Slot == "":
+		return "no replication slot yet"
+	case d.Measured.IsZero():
+		return "lag unknown, slot " + d.Slot
+	}
+	lag := "lag " + doctor.Bytes(d.LagBytes)
+	if d.LagSeconds >= 0 {
+		lag += " and " + time.Duration(d.LagSeconds*float64(time.Second)).Round(time.Millisecond).String()
+	}
+	parts := []string{lag, fmt.Sprintf("slot %s retains %s of log", d.Slot, doctor.Bytes(d.RetainedBytes))}
+	if age := time.Since(d.Measured); age > staleAfter {
+		parts = append(parts, "as measured "+doctor.Duration(age)+" ago")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// databaseColumns stand in CSV and JSON for the lines of printDatabases, if the pipeline has any.
+var databaseColumns = []state.Column{
+	{Name: "slot", Type: "string"},
+	{Name: "lag_bytes", Type: "int"},
+	{Name: "lag_seconds", Type: "float"},
+	{Name: "retained_bytes", Type: "int"},
+	{Name: "loading", Type: "string"},
+}
+
+// printPartitions prints rows that begin with the name of a source, and the databases of those sources.
+func printPartitions(w io.Writer, format string, columns []state.Column, rows [][]value.Value, databases []server.DatabaseStatus) error {
+	if format == FormatTable || len(databases) == 0 {
+		printDatabases(w, databases)
+		return printRows(NewPrinter(format, w), columns, rows)
+	}
+	for i, row := range rows {
+		rows[i] = append(row, databaseValues(databases, row[0].Str())...)
+	}
+	return printRows(NewPrinter(format, w), slices.Concat(columns, databaseColumns), rows)
+}
+
+// databaseValues returns the cells of databaseColumns for a source.
+func databaseValues(all []server.DatabaseStatus, source string) []value.Value {
+	i := slices.IndexFunc(all, func(d server.DatabaseStatus) bool { return slices.Contains(d.Sources, source) })
+	if i < 0 {
+		return nulls(len(databaseColumns))
+	}
+	d, lag := all[i], value.NullValue()
+	if d.LagSeconds >= 0 {
+		lag = value.FloatOf(d.LagSeconds)
+	}
+	return []value.Value{noted(d.Slot), known(d.LagBytes), lag, known(d.RetainedBytes), noted(d.Loading)}
+}

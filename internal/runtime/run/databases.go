@@ -1,0 +1,88 @@
+package run
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+)
+
+// DatabaseStatus describes a database whose tables are replicated. It is public API, like Status.
+type DatabaseStatus struct {
+	Name          string
+	Sources       []string
+	Slot          string
+	Loading       string // empty unless a load is in progress
+	CopiedRows    int64
+	ExpectedRows  int64
+	Measured      time.Time // zero if the following are not known
+	LagBytes      int64
+	Lag           time.Duration
+	RetainedBytes int64
+}
+
+// addDatabases needs st.Partitions.
+func (st *Status) addDatabases(x *exec.Executor) {
+	for _, in := range x.Inboxes() {
+		r := in.Status()
+		d := DatabaseStatus{
+			Name: in.Name(), Sources: in.Sources(), Slot: r.Subscription,
+			Measured: r.Measured, LagBytes: r.LagBytes, Lag: r.Lag, RetainedBytes: r.RetainedBytes,
+		}
+		copied, waiting := in.Unloaded()
+		switch {
+		case r.Blocked != "":
+			d.Loading = r.Blocked
+		case r.Copy != nil:
+			d.Loading, d.CopiedRows, d.ExpectedRows = r.Copy.String(), r.Copy.Rows, r.Copy.Expected
+		case waiting != nil:
+			d.Loading = "preparing to copy " + strings.Join(waiting, ", ")
+		case copied != nil:
+			d.Loading = "applying the copied rows of " + strings.Join(copied, ", ")
+		}
+		// Changes that have been received and not committed are older than any that have not been received.
+		for _, p := range st.Partitions {
+			if !p.Oldest.IsZero() && slices.Contains(d.Sources, p.Source) {
+				d.Lag = max(d.Lag, time.Since(p.Oldest))
+			}
+		}
+		st.Databases = append(st.Databases, d)
+	}
+}
+
+// databaseMetrics are the metrics of Status.Databases.
+type databaseMetrics struct {
+	loading, copied, expected, lagBytes, lag, retained, measured *prometheus.Desc
+}
+
+func newDatabaseMetrics(desc func(name, help string, variable ...string) *prometheus.Desc) databaseMetrics {
+	const label = "database"
+	return databaseMetrics{
+		loading:  desc("database_loading", "1 while tables of a database are being loaded.", label),
+		copied:   desc("database_copied_rows", "Rows so far of the table that is being copied.", label),
+		expected: desc("database_expected_rows", "The server's estimate of the rows of that table.", label),
+		lagBytes: desc("database_lag_bytes", "The size of the database's log that has not been received.", label),
+		lag:      desc("database_lag_seconds", "The age of the oldest log that has not been received or committed.", label),
+		retained: desc("database_retained_bytes", "The size of the log that the server keeps for the replication slot.", label),
+		measured: desc("database_measured_timestamp_seconds", "When the lag and the retained log were last measured.", label),
+	}
+}
+
+func (m *databaseMetrics) collect(out samples, all []DatabaseStatus) {
+	for _, d := range all {
+		out.gauge(m.loading, truth(d.Loading != ""), d.Name)
+		if d.CopiedRows > 0 || d.ExpectedRows > 0 {
+			out.gauge(m.copied, float64(d.CopiedRows), d.Name)
+			out.gauge(m.expected, float64(d.ExpectedRows), d.Name)
+		}
+		if !d.Measured.IsZero() {
+			out.gauge(m.lagBytes, float64(d.LagBytes), d.Name)
+			out.gauge(m.lag, d.Lag.Seconds(), d.Name)
+			out.gauge(m.retained, float64(d.RetainedBytes), d.Name)
+			out.gauge(m.measured, float64(d.Measured.UnixMilli())/1e3, d.Name)
+		}
+	}
+}

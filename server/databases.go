@@ -1,0 +1,26 @@
+package server
+
+import "time"
+
+// DatabaseStatus describes a database whose tables the pipeline replicates.
+type DatabaseStatus struct {
+	// Name is postgres, followed by the name of the connection if that has one.
+	Name string `json:"name"`
+	// Sources names the sources that read its tables.
+	Sources []string `json:"sources"`
+	// Slot is the replication slot. It is empty until the pipeline has one.
+	Slot string `json:"slot,omitempty"`
+	// Loading describes the progress of a load, and is empty if there is none. While a table is being copied, CopiedRows
+	// counts its rows, and ExpectedRows is the server's estimate of them.
+	Loading      string `json:"loading,omitempty"`
+	CopiedRows   int64  `json:"copied_rows,omitempty"`
+	ExpectedRows int64  `json:"expected_rows,omitempty"`
+	// Measured is when the server was last asked for the following. Until then they are Unknown.
+	Measured time.Time `json:"measured,omitzero"`
+	// LagBytes is the size of the server's log that has not been received. It includes that of other tables and databases.
+	LagBytes int64 `json:"lag_bytes"`
+	// LagSeconds is the age of the oldest log that has not been received or committed. It is Unknown unless the pipeline runs.
+	LagSeconds float64 `json:"lag_seconds"`
+	// RetainedBytes is the size of the log that the server keeps for the slot.
+	RetainedBytes int64 `json:"retained_bytes"`
+}
