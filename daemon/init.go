@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,47 +20,59 @@ import (
 )
 
 type initFlags struct {
-	output, name    string
-	topic, registry string
-	brokers         []string
-	timeout         time.Duration
-	sql             bool
+	output, name     string
+	topic, registry  string
+	brokers          []string
+	tables, excluded []string
+	timeout          time.Duration
+	sql              bool
 }
 
 func initCommand() *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
-		Use:   "init DATA... | init --topic TOPIC",
-		Short: "Write a first pipeline for a file or a topic",
+		Use:   "init DATA... | init --topic TOPIC | init --sql URL",
+		Short: "Write a first pipeline for a file, a topic or a PostgreSQL database",
 		Long: "init samples files or a Kafka topic, and writes a commented pipeline with the format and the types that it finds.\n" +
-			"DATA is a file, a directory or a quoted pattern. init never overwrites a file and changes nothing in Kafka.",
+			"DATA is a file, a directory or a quoted pattern. Given the URL of a PostgreSQL database, it declares its tables.\n" +
+			"init never overwrites a file, never writes a password, and changes nothing on a server.",
 		Example: "  tridentd init --sql orders.csv\n  tridentd init 'logs/*.jsonl.gz' -o logs.yaml\n" +
-			"  tridentd init --topic orders --brokers 127.0.0.1:9092",
+			"  tridentd init --topic orders --brokers 127.0.0.1:9092\n" +
+			`  tridentd init --sql "$DATABASE_URL" --table 'sales.*' -o shop.sql`,
 		RunE: func(cmd *cobra.Command, args []string) error { return usage.IfConfiguration(f.run(cmd, args)) },
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "", "the file to write, or - for standard output (default: NAME.yaml or NAME.sql)")
 	flags.BoolVar(&f.sql, "sql", false, "write SQL instead of YAML; an output that ends in .sql implies it")
-	flags.StringVar(&f.name, "name", "", "the pipeline's name (default: that of the output, the data or the topic)")
+	flags.StringVar(&f.name, "name", "", "the pipeline's name (default: that of the output, the data, the topic or the database)")
 	flags.StringVar(&f.topic, "topic", "", "sample this Kafka topic")
 	flags.StringSliceVar(&f.brokers, "brokers", nil,
 		"brokers without TLS or SASL (default: KAFKA_BROKERS, with the KAFKA_TLS and KAFKA_SASL variables)")
 	flags.StringVar(&f.registry, "registry", "", "the URL of the schema registry, for a topic in Avro or Protobuf")
+	flags.StringSliceVar(&f.tables, "table", nil, "declare only these tables of the database, such as orders or 'sales.*' (default: all)")
+	flags.StringSliceVar(&f.excluded, "exclude-table", nil, "leave out these tables of the database")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the servers")
 	return cmd
 }
 
 func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
-	named, inSQL := f.output != "" && f.output != "-", strings.EqualFold(filepath.Ext(f.output), ".sql")
+	named, inSQL := f.writesNamedFile(), strings.EqualFold(filepath.Ext(f.output), ".sql")
+	ofDatabase := slices.ContainsFunc(paths, isDatabaseURL)
 	switch {
-	case f.sql && named && !inSQL:
+	case (f.sql || ofDatabase) && named && !inSQL:
 		return usage.Errorf("--output %s: the name of a file in SQL must end in .sql", f.output)
 	case (len(paths) == 0) == (f.topic == ""):
-		return usage.Errorf("name the files to sample, or a topic with --topic")
+		return usage.Errorf("name the files to sample, or a topic with --topic, or the URL of a database")
+	case ofDatabase && len(paths) > 1:
+		return usage.Errorf("pass only the URL of the database, and select its tables with --table")
+	case !ofDatabase && len(f.tables)+len(f.excluded) > 0:
+		return usage.Errorf("--table and --exclude-table need a URL that begins with postgres://")
 	case f.topic == "" && (len(f.brokers) > 0 || f.registry != ""):
 		return usage.Errorf("--brokers and --registry need --topic")
 	case f.name != "" && pipelineName(f.name) != f.name:
 		return usage.Errorf("--name %q: use letters, digits, - and _, as in %s", f.name, pipelineName(f.name))
+	case ofDatabase:
+		return f.forDatabase(cmd, paths[0])
 	}
 	p := &starter.Pipeline{Name: f.name}
 	switch {
@@ -88,14 +101,21 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	if err != nil {
 		return err
 	}
+	return f.write(cmd, p.File, text(), p.Commands())
+}
+
+func (f *initFlags) writesNamedFile() bool { return f.output != "" && f.output != "-" }
+
+// write writes the text to standard output or to a new file, and then prints the commands that try that.
+func (f *initFlags) write(cmd *cobra.Command, file string, text []byte, commands []string) error {
 	if f.output == "-" {
-		_, err = cmd.OutOrStdout().Write(text())
+		_, err := cmd.OutOrStdout().Write(text)
 		return err
 	}
-	if err := writeNew(p.File, text()); err != nil {
+	if err := writeNew(file, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; to try it:\n  %s\n", p.File, strings.Join(p.Commands(), "\n  "))
+	fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; to try it:\n  %s\n", file, strings.Join(commands, "\n  "))
 	return nil
 }
 

@@ -145,11 +145,16 @@ func (p *Pipeline) Text() []byte {
 
 // Commands returns the commands that run the pipeline and show its result.
 func (p *Pipeline) Commands() []string {
-	file := p.File
-	if strings.ContainsFunc(file, func(r rune) bool { return r <= ' ' }) {
-		file = strconv.Quote(file)
-	}
+	file := argument(p.File)
 	return []string{"tridentd run " + file + " --until caught-up", "tridentd query " + file + " " + State}
+}
+
+// argument returns the name of a file for a command line.
+func argument(file string) string {
+	if strings.ContainsFunc(file, func(r rune) bool { return r <= ' ' }) {
+		return strconv.Quote(file)
+	}
+	return file
 }
 
 func (p *Pipeline) source(t *text, clock *Field) {

@@ -34,7 +34,7 @@ func option(name, value string) string {
 	if !lowerCaseName.MatchString(name) || strings.HasPrefix(name, "types.") && parse.IsReserved(name[len("types."):]) {
 		name = quoted(name)
 	}
-	return name + " = '" + strings.ReplaceAll(value, "'", "''") + "'"
+	return name + " = " + literal(value)
 }
 
 // column returns the type of the field's column, and the options that say how it is read.

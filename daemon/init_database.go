@@ -1,0 +1,96 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/lang/starter"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/spec"
+)
+
+func isDatabaseURL(arg string) bool {
+	return strings.HasPrefix(arg, "postgres://") || strings.HasPrefix(arg, "postgresql://")
+}
+
+// forDatabase writes the file for a PostgreSQL database. No message may repeat the URL, which can have a password.
+func (f *initFlags) forDatabase(cmd *cobra.Command, url string) error {
+	ctx, cancel := datadir.WithTimeout(cmd.Context(), f.timeout)
+	defer cancel()
+	schema, err := f.readSchema(ctx, url)
+	if err != nil {
+		return err
+	}
+	d := starter.Database{Name: cmp.Or(f.name, pipelineName(schema.Database)), Schema: schema, Validate: validateForDatabase}
+	d.File = d.Name + ".sql"
+	if f.writesNamedFile() {
+		d.Name, d.File = cmp.Or(f.name, pipelineName(stem(f.output))), f.output
+	}
+	written, err := d.SQL()
+	if err != nil {
+		return err
+	}
+	for _, note := range written.Notes {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", note)
+	}
+	return f.write(cmd, d.File, written.Text, written.Commands)
+}
+
+// readSchema describes the tables that the flags select.
+func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schema, error) {
+	for _, pattern := range slices.Concat(f.tables, f.excluded) {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return nil, usage.Errorf("%q is not a valid pattern of tables; write it as orders, sales.orders or 'sales.*'", pattern)
+		}
+	}
+	unused := slices.Clone(f.tables)
+	schema, err := pgsource.Database{URL: url}.ReadSchema(ctx, func(table relname.Name) bool {
+		matches := func(pattern string) bool { return matchesTable(pattern, table) }
+		unused = slices.DeleteFunc(unused, matches)
+		// Reading a pipeline's journal or the progress of its sinks would make each batch cause another.
+		if strings.HasPrefix(table.Name, "tridentd_") && !slices.Contains(f.tables, table.String()) {
+			return false
+		}
+		return (len(f.tables) == 0 || slices.ContainsFunc(f.tables, matches)) && !slices.ContainsFunc(f.excluded, matches)
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(unused) > 0:
+		return nil, usage.Errorf("--table %s matches no table of the database %s; names are case-sensitive, the default schema "+
+			"is public, and partitions are read through their parent", unused[0], schema.Database)
+	case len(schema.Tables) == 0:
+		return nil, usage.Errorf("the database %s has no table to read; check the URL and --exclude-table", schema.Database)
+	}
+	return schema, nil
+}
+
+// matchesTable reports whether a table has a name, or matches it as a valid pattern. The default schema is public.
+func matchesTable(pattern string, table relname.Name) bool {
+	wanted, ok := relname.Parse(pattern)
+	matches := func(pattern, name string) bool {
+		matched, _ := path.Match(pattern, strings.ReplaceAll(name, "/", "_")) // so that * matches a slash too
+		return matched || pattern == name
+	}
+	return ok && matches(wanted.Schema, table.Schema) && matches(wanted.Name, table.Name)
+}
+
+// validateForDatabase implements starter.Database.Validate.
+func validateForDatabase(text []byte) error {
+	env := func(name string) (string, bool) { return "postgres://localhost/any", name == starter.URLVariable }
+	_, err := spec.Parse("init.sql", text, spec.Options{Env: env})
+	if problems, ok := errors.AsType[spec.Problems](err); ok {
+		return errors.New(strings.TrimSuffix(problems[0].Msg+"; "+problems[0].Hint, "; "))
+	}
+	return err
+}

@@ -1,0 +1,170 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/daemon"
+)
+
+// tryInit runs init with the pipeline's URL, and returns its exit code and its messages.
+func (r *replicated) tryInit(flags ...string) (code int, messages string) {
+	var out lockedBuffer
+	code = daemon.Execute(r.t.Context(), append([]string{"init", "--sql", r.as, "--output", r.file}, flags...), &out, &out)
+	return code, out.String()
+}
+
+// initialize lets init write the pipeline, and returns its text and the messages. It then puts the URL into the file,
+// because tests that run in parallel cannot have different variables.
+func (r *replicated) initialize(flags ...string) (text, messages string) {
+	r.t.Helper()
+	_ = os.Remove(r.file) // there is none the first time
+	code, messages := r.tryInit(flags...)
+	written, err := os.ReadFile(r.file)
+	if code != 0 || err != nil {
+		r.t.Fatalf("init: exit %d, %v\n%s", code, err, messages)
+	}
+	r.put("shop.sql", strings.Replace(string(written), "${DATABASE_URL}", r.as, 1))
+	r.views = map[string]string{}
+	return string(written), messages
+}
+
+// addView appends a view to the pipeline.
+func (r *replicated) addView(name, query string) {
+	r.t.Helper()
+	text, err := os.ReadFile(r.file)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.views[name] = query
+	r.put("shop.sql", string(text)+"CREATE MATERIALIZED VIEW "+name+" AS "+query+";\n")
+}
+
+func (j *job) lacks(got string, texts ...string) {
+	j.t.Helper()
+	for _, text := range texts {
+		if strings.Contains(got, text) {
+			j.t.Errorf("%q should not be in\n%s", text, got)
+		}
+	}
+}
+
+const awkwardSchema = `
+CREATE SCHEMA app; CREATE SCHEMA audit;
+CREATE TYPE app.mood AS ENUM ('sad', 'it''s ok', 'glad');
+CREATE DOMAIN cents AS bigint NOT NULL CHECK (VALUE >= 0);
+CREATE DOMAIN amounts AS cents[];
+CREATE DOMAIN a_mood AS app.mood;
+CREATE DOMAIN cash AS money;
+CREATE TYPE pair AS (a int, b text);
+CREATE TABLE app."Order" (
+  id serial PRIMARY KEY, "user" app.mood NOT NULL, due cents, "left" a_mood, parts amounts, moods app.mood[], paid cash,
+  twice bigint GENERATED ALWAYS AS (due * 2) STORED, _offset int, "a""b ${c}
+d" text);
+INSERT INTO app."Order" ("user", due, "left", parts, moods, paid) VALUES
+  ('sad', 5, 'glad', '{1,2}', '{sad}', 1.5), ('glad', 7, 'sad', NULL, NULL, NULL), ('it''s ok', 9, NULL, '{}', '{}', 0);
+CREATE TABLE kinds (
+  id int[] PRIMARY KEY, rounded numeric(5), huge numeric(1000,2), span interval day to second, at timetz, grid int[][], p pair,
+  ip inet, spot point, bits varbit(4), c "char", n name, doc xml, r int4range, code char(3), j json, v tsvector, o oid);
+INSERT INTO kinds VALUES ('{1}', 12, 3.5, '1 day', '12:00+02', '{{1,2},{3,4}}', '(1,x)', '10.0.0.1', '(1,2)', '101', 'x', 'n', '<a/>',
+  '[1,3)', 'ab', '{"a": 1}', 'a b', 7);
+CREATE TABLE visits (id int, region text, PRIMARY KEY (id, region)) PARTITION BY LIST (region);
+CREATE TABLE visits_north PARTITION OF visits FOR VALUES IN ('north');
+CREATE TABLE by_index (id int PRIMARY KEY, code text NOT NULL UNIQUE);
+ALTER TABLE by_index REPLICA IDENTITY USING INDEX by_index_code_key;
+CREATE TABLE whole (n int); ALTER TABLE whole REPLICA IDENTITY FULL; INSERT INTO whole VALUES (1), (1);
+CREATE TABLE totals (id int PRIMARY KEY);
+CREATE TABLE "no
+key" (n int);
+CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
+CREATE TABLE computed (n int, id int GENERATED ALWAYS AS (n + 1) STORED PRIMARY KEY);
+CREATE TABLE hollow (); ALTER TABLE hollow REPLICA IDENTITY FULL;
+CREATE TABLE tridentd_progress (id int PRIMARY KEY);
+CREATE VIEW plain AS SELECT 1 AS one`
+
+func TestPostgresInitWritesAFileThatRuns(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, awkwardSchema)
+	r.asUser("SUPERUSER")
+	text, messages := r.initialize()
+	r.tells(text, "'${DATABASE_URL}'", "CREATE TYPE app.mood AS ENUM ('sad', 'it''s ok', 'glad');", "PRIMARY KEY (code)",
+		"CREATE DOMAIN cents AS bigint NOT NULL CHECK", "twice is generated", "-- CREATE TABLE scratch", "\nCREATE TABLE kinds",
+		"-- CREATE TABLE computed", "-- CREATE TABLE hollow", "\nCREATE TABLE visits", "\nCREATE TABLE totals")
+	r.lacks(text+messages, "secret", r.server.Addr(t), "visits_north", "tridentd_progress", "plain")
+	r.tells(messages, "REPLICA IDENTITY FULL", "SET LOGGED", "tridentd query "+r.file+" totals_2")
+
+	r.views["totals_2"] = "SELECT count(*) AS records, sum(rounded) AS total FROM kinds"
+	r.addView("moody", `SELECT id, "left"::text, parts::text, moods::text, due + 1 AS more FROM app."Order" WHERE "user" > 'sad'`)
+	r.addView("texts", "SELECT id::text, rounded::text, huge::text, span::text, at::text, grid::text, p::text, bits::text, c::text, "+
+		"n::text, doc::text, r::text, code::text, j::text, v::text, o::text FROM kinds")
+	r.addView("copies", "SELECT count(*) AS n FROM whole")
+	r.catchesUp()
+	r.sql(`UPDATE app."Order" SET "user" = 'glad'; UPDATE kinds SET id = '{2}'; UPDATE by_index SET id = 1`)
+	r.sql("UPDATE \"no\nkey\" SET n = 1") // it would fail if the table were published
+	r.catchesUp()
+}
+
+func TestPostgresInitTakesOverTheLocale(t *testing.T) {
+	t.Parallel()
+	r := new(*newReplicated(t, "")) // a copy, for a database with another locale
+	r.url = r.server.Database(t, "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
+	r.as = r.url
+	t.Cleanup(r.dropSlots)
+	r.sql("CREATE TABLE events (id int PRIMARY KEY, at timestamptz, who text); INSERT INTO events VALUES (1, '2026-07-01 23:30+00', 'åse')",
+		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET timezone = ''Europe/Oslo''', current_database()); END $$")
+	text, _ := r.initialize()
+	r.tells(text, "SET timezone = 'Europe/Oslo';", "SET lc_ctype = 'C.UTF-8';")
+	r.addView("local", "SELECT at::date::text AS day, upper(who) AS who FROM events")
+	r.catchesUp()
+	r.holds("local", "2026-07-02,ÅSE")
+}
+
+func TestPostgresInitSelectsTables(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+`; CREATE SCHEMA sales; CREATE TABLE sales.a (id int PRIMARY KEY);
+		CREATE TABLE sales.b (id int PRIMARY KEY); CREATE TABLE log (n int)`)
+	text, _ := r.initialize("--table", "sales.*,orders", "--exclude-table", "sales.b")
+	r.tells(text, "CREATE TABLE sales.a", "SET lc_ctype = 'C';", "SELECT customer, count(*) AS records, sum(amount) AS total FROM orders")
+	r.lacks(text, "sales.b", "CREATE TABLE log")
+
+	wrong, err := url.Parse(r.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wrong.User = url.UserPassword("nobody_at_all", "hunter2")
+	for _, c := range []struct{ url, flags, says string }{
+		{r.url, "", "already exists"},
+		{r.url, "--table Orders", "--table Orders matches no table"},
+		{r.url, "--table [", "not a valid pattern"},
+		{r.url, "--exclude-table *.*", "has no table to read"},
+		{r.url, "--table log", "REPLICA IDENTITY FULL"},
+		{wrong.String(), "", "authentication"},
+		{wrong.String(), "orders", "select its tables with --table"},
+		{wrong.String() + "&port=x", "", "cannot be parsed"},
+	} {
+		r.as = c.url
+		code, messages := r.tryInit(strings.Fields(c.flags)...)
+		if code == 0 {
+			t.Errorf("init %s has succeeded", c.flags)
+		}
+		r.tells(messages, c.says)
+		r.lacks(messages, "hunter2")
+	}
+}
+
+func TestPostgresInitForAUserWhoOnlyReads(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+"; CREATE TABLE hidden (id int PRIMARY KEY)")
+	r.sql("GRANT SELECT ON orders TO " + r.asUser("REPLICATION"))
+	_, messages := r.initialize()
+	r.tells(messages, "may not read public.hidden")
+	_, statement, _ := strings.Cut(messages, "have an administrator run: ")
+	statement, _, _ = strings.Cut(statement, "\n")
+	r.sql(statement)
+	r.views["totals"] = "SELECT customer, count(*) AS records, sum(amount) AS total FROM orders GROUP BY 1"
+	r.catchesUp()
+}

@@ -1,0 +1,166 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/server"
+)
+
+// examined runs doctor, which must end with the code, and returns its findings.
+func (r *replicated) examined(want int, texts ...string) string {
+	r.t.Helper()
+	code, out, errs := r.command("doctor", "--timeout", patience.String())
+	if code != want {
+		r.t.Fatalf("doctor: exit %d, want %d\n%s%s", code, want, out, errs)
+	}
+	r.tells(out, texts...)
+	return out
+}
+
+func TestPostgresDoctorFindsAllAtOnce(t *testing.T) {
+	t.Parallel()
+	own := testenv.OwnPostgres(t, testenv.Set("max_replication_slots", "1"), testenv.Set("max_wal_senders", "1"),
+		testenv.Set("synchronous_commit", "local"), testenv.Set("synchronous_standby_names", "*"))
+	r := replicatedOn(t, own, createShop+"; CREATE TABLE log (n int)")
+	user := r.asUser("")
+	r.declare("", []string{ordersTable, "log (n int, gone int)", "missing (id int PRIMARY KEY)"}, "revenue", revenueByCustomer)
+	r.examined(1, "wal_level = replica", "may not replicate", "synchronous_standby_names", "needs 2 replication slots",
+		"needs 2 WAL senders", "max_slot_wal_keep_size", "may not read public.orders", "has no column gone", "has no replica identity",
+		"no table public.missing", `CREATE PUBLICATION "tridentd" FOR TABLE ONLY public.orders;`)
+	if n := r.sql("SELECT (SELECT count(*) FROM pg_publication) + (SELECT count(*) FROM pg_replication_slots)"); n != "0" {
+		t.Errorf("doctor has created %s things", n)
+	}
+
+	// With the remedies applied, it finds nothing, and the run works.
+	for _, setting := range []string{"max_replication_slots = 2", "max_wal_senders = 2", "wal_level = logical", "max_slot_wal_keep_size = '1GB'"} {
+		own.Exec(t, "ALTER SYSTEM SET "+setting)
+	}
+	own.Stop(t)
+	own.Start(t) // without the options of the first start
+	r.sql("ALTER ROLE " + user + " REPLICATION; GRANT SELECT ON orders TO " + user + "; CREATE PUBLICATION tridentd FOR TABLE ONLY orders")
+	r.declareShop("SET connections.postgres.publication = 'tridentd';")
+	r.lacks(r.examined(0, "public.orders can be published and copied"), "max_slot_wal_keep_size")
+	r.catchesUp()
+}
+
+func TestPostgresDoctorFindsMissedChanges(t *testing.T) {
+	t.Parallel()
+	r := loadedShop(t, "")
+	r.examined(0, "the replication slot "+r.slot()+" retains", "public.orders can be followed")
+	r.sql("ALTER TABLE orders ALTER customer TYPE text USING upper(customer)")
+	r.examined(1, "table orders: its column customer was rewritten", "tridentd resync")
+	r.does("resync", "orders")
+	r.examined(0, "can be published and copied")
+	r.catchesUp()
+
+	r.dropSlots()
+	r.examined(1, "no longer exists")
+	if code, _, errs := r.command("lag"); code == 0 || !strings.Contains(errs, "no longer exists") {
+		t.Errorf("lag: exit %d\n%s", code, errs)
+	}
+	r.declareShop(resyncOnGap)
+	r.examined(0, "no longer exists")
+}
+
+func TestPostgresNamesTheViewsThatACollationAffects(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+`; CREATE TABLE people (id int PRIMARY KEY, name text COLLATE "und-x-icu");
+		INSERT INTO people VALUES (1, 'ann'), (2, 'Bob'), (3, 'cy'), (4, 'Ann')`)
+	differ := []string{
+		"compared", "SELECT id FROM people WHERE name < 'a'",
+		"ranged", "SELECT id FROM people WHERE name BETWEEN 'a' AND 'c'",
+		"listed", "SELECT id FROM people WHERE name < ANY (ARRAY['a'])",
+		"extreme", "SELECT min(name) AS name FROM people",
+		"smaller", "SELECT least(name, 'a') AS name FROM people",
+		"joined", "SELECT string_agg(name, ',' ORDER BY name) AS names FROM people",
+		"unique_names", "SELECT string_agg(DISTINCT name, ',') AS names FROM people",
+		"top", "SELECT id FROM people ORDER BY name LIMIT 1",
+		"ranked", "SELECT id, rank() OVER (ORDER BY name) AS place FROM people",
+		"derived", "SELECT count(*) AS n FROM compared",
+	}
+	agree := []string{
+		"equal", "SELECT name, count(*) AS n FROM people WHERE name <> 'b' AND id > 0 GROUP BY name",
+		"bytes", `SELECT min(name COLLATE "C") AS name FROM people WHERE name COLLATE "C" > 'B'`,
+		"top_bytes", `SELECT id FROM people ORDER BY name COLLATE "C" LIMIT 1`,
+		"numbers", "SELECT name FROM people ORDER BY id LIMIT 1",
+		"elsewhere", "SELECT max(customer) AS customer FROM orders",
+	}
+	r.declare("", []string{ordersTable, "people (id int PRIMARY KEY, name text)"}, append(differ, agree...)...)
+	r.sql("CREATE VIEW compared AS " + r.views["compared"])
+	findings, log := r.examined(0, "column name of public.people has the collation und-x-icu"), r.run(0)
+	for view, query := range r.views {
+		_, out, _ := r.command("query", view, "--format", "json")
+		differs := strings.Join(sortedRows(t, out), "") != strings.Join(r.answer(query), "")
+		for _, text := range []string{findings, log} {
+			if named := regexp.MustCompile(`view ` + view + `\b`).MatchString(text); named != differs {
+				t.Errorf("view %s: its rows differ: %t, and it is named: %t\n%s", view, differs, named, text)
+			}
+		}
+	}
+}
+
+// database waits until the status of the only database is as wanted.
+func (p *process) database(what string, ok func(server.DatabaseStatus) bool) server.DatabaseStatus {
+	p.t.Helper()
+	st, _ := p.becomes(what, func(st *server.Status) bool { return len(st.Databases) == 1 && ok(st.Databases[0]) })
+	return st.Databases[0]
+}
+
+func TestPostgresShowsProgressAndLag(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, "CREATE TABLE "+ordersTable+
+		"; INSERT INTO orders SELECT i, repeat('c', 300), 1 FROM generate_series(1, 30000) i; ANALYZE orders")
+	proxy := testenv.NewProxy(t, r.server.Addr(t))
+	r.as = testenv.Through(t, r.url, proxy)
+	r.declareShop(checkOften)
+	r.tells(r.does("lag"), "postgres: no replication slot yet")
+
+	proxy.Delay(30 * time.Millisecond) // for each 64 KiB
+	p := r.spawn("run", "--listen", "127.0.0.1:0")
+	d := p.database("rows are copied", func(d server.DatabaseStatus) bool { return d.CopiedRows > 0 })
+	proxy.Delay(patience)
+	if d.ExpectedRows != 30000 || d.Measured.IsZero() || p.gauge("tridentd_database_loading") != 1 || p.gauge("tridentd_database_copied_rows") == 0 {
+		t.Errorf("during the copy: %+v", d)
+	}
+	r.tells(r.does("status"), "loading: copying orders (table 1 of 1)", "of about 30000 rows")
+	proxy.Delay(0)
+	p.database("the load ends", func(d server.DatabaseStatus) bool { return d.Loading == "" })
+	r.follows()
+
+	r.does("pause")
+	r.sql("UPDATE orders SET amount = 2 WHERE id <= 3000")
+	d = p.database("a lag", func(d server.DatabaseStatus) bool { return d.LagSeconds > 0.2 && d.RetainedBytes > 0 })
+	if p.gauge("tridentd_database_lag_seconds") < 0.2 || p.gauge("tridentd_database_retained_bytes") <= 0 {
+		t.Errorf("the metrics differ from %+v", d)
+	}
+	for _, command := range []string{"status", "lag", "offsets show", "doctor"} {
+		r.tells(r.does(command), "slot "+d.Slot+" retains ")
+	}
+	p.signal(syscall.SIGTERM)
+	p.exit(patience)
+
+	r.sql("UPDATE orders SET amount = 3 WHERE id <= 3000")
+	const written = 3000 * 300
+	for _, command := range []string{"lag", "offsets show"} {
+		var rows []struct {
+			Source, Slot  string
+			LagBytes      int64 `json:"lag_bytes"`
+			RetainedBytes int64 `json:"retained_bytes"`
+		}
+		out := r.does(command, "--format", "json")
+		if err := json.Unmarshal([]byte(out), &rows); err != nil || len(rows) != 1 {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+		if row := rows[0]; row.Source != "orders" || row.Slot != d.Slot || row.LagBytes < written || row.RetainedBytes < row.LagBytes {
+			t.Errorf("%s of the stopped pipeline: %s", command, out)
+		}
+	}
+}

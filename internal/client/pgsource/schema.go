@@ -1,0 +1,184 @@
+package pgsource
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+//go:embed schema.sql
+var schemaQuery string
+
+// Schema describes a database, for writing a pipeline that reads it.
+type Schema struct {
+	Database string `json:"database"`
+	// UnicodeCase says that letters beyond ASCII have a case. TurkishCase says that the capital of i is not I.
+	UnicodeCase bool `json:"unicode_case"`
+	TurkishCase bool `json:"turkish_case"`
+	// Types has the enums and domains that columns use. Each follows those that it uses.
+	Types  []SchemaType   `json:"types"`
+	Tables []*SchemaTable `json:"tables"`
+
+	// TimeZone is that of a new session.
+	TimeZone string `json:"-"`
+	// ByCodePoint says that the database's collation orders texts as a pipeline does.
+	ByCodePoint bool `json:"-"`
+	// MayPublish says that the user may create a publication of tables that it owns.
+	MayPublish bool `json:"-"`
+	// Faults lists what must be changed on the server before any table can be read.
+	Faults []error `json:"-"`
+}
+
+// SchemaType is an enum or a domain.
+type SchemaType struct {
+	relname.Name
+	OID    uint32   `json:"oid"`
+	Labels []string `json:"labels"`
+	// Base is nil for an enum. The fields after it are the constraints of a domain.
+	Base    *TypeName `json:"base"`
+	NotNull bool      `json:"not_null"`
+	Checks  []string  `json:"checks"` // as SQL
+}
+
+// TypeName names a type in SQL. One that is not built in has its schema.
+type TypeName struct {
+	Full       string `json:"full"`
+	Plain      string `json:"plain"`      // without modifiers
+	Dimensions int    `json:"dimensions"` // as an array was declared
+}
+
+// SchemaTable is a table that is not a partition.
+type SchemaTable struct {
+	relname.Name
+	Columns []SchemaColumn `json:"columns"`
+
+	// Key is the key to declare. It is empty if there is none.
+	Key []string `json:"-"`
+	// Faults lists what keeps the table from being published or read.
+	Faults []error `json:"-"`
+	// Member is the table as CREATE PUBLICATION must name it.
+	Member    string `json:"-"`
+	Owned     bool   `json:"-"`
+	Inherited bool   `json:"-"` // it has children that are not partitions
+}
+
+// SchemaColumn is a column of a table.
+type SchemaColumn struct {
+	Name        string   `json:"name"`
+	Type        TypeName `json:"type"`
+	Needs       []uint32 `json:"needs"` // the OIDs of the enums and domains in its type
+	NotNull     bool     `json:"not_null"`
+	IsEnum      bool     `json:"is_enum"`
+	IsGenerated bool     `json:"is_generated"`
+}
+
+// ReadSchema describes the database with those of its tables that wanted selects. It changes nothing.
+func (d Database) ReadSchema(ctx context.Context, wanted func(relname.Name) bool) (*Schema, error) {
+	const op = "read the schema"
+	c, err := d.connect(ctx, forQueries)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	row, err := c.values(ctx, op, schemaQuery, 1)
+	if err != nil {
+		return nil, err
+	}
+	s := new(Schema)
+	if err := json.Unmarshal([]byte(row[0]), s); err != nil {
+		return nil, failure(op, err)
+	}
+	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted(t.Name) })
+	if s.TimeZone, err = d.timeZone(ctx); err != nil {
+		return nil, err
+	}
+	if s.ByCodePoint, err = isByCodePoint(ctx, c, defaultCollation); err != nil {
+		return nil, err
+	}
+	if s.MayPublish, err = mayCreatePublication(ctx, c); err != nil {
+		return nil, err
+	}
+	for _, err := range []error{checkServer(ctx, c), checkMayReplicate(ctx, c)} {
+		if err != nil && batch.KindOf(err) == batch.Transient {
+			return nil, err
+		}
+		s.addFault(err)
+	}
+	if len(s.Tables) == 0 {
+		return s, nil
+	}
+	return s, s.examineTables(ctx, c)
+}
+
+func (s *Schema) addFault(err error) {
+	if err != nil {
+		s.Faults = append(s.Faults, err)
+	}
+}
+
+// timeZone asks a session of its own, because those of the source have UTC.
+func (d Database) timeZone(ctx context.Context) (string, error) {
+	cfg, err := sqldb.PostgresSession(d.URL, d.PasswordFile)
+	if err != nil {
+		return "", err
+	}
+	pg, err := pgconn.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return "", failure("connect", err)
+	}
+	defer (&conn{PgConn: pg}).close()
+	return pg.ParameterStatus("TimeZone"), nil
+}
+
+// examineTables finds the keys of the tables, and makes the checks that a first session would make.
+func (s *Schema) examineTables(ctx context.Context, c *conn) error {
+	declared := make([]receiver.Table, len(s.Tables))
+	for i, t := range s.Tables {
+		name, err := Qualified(t.SQL())
+		if err != nil {
+			return err
+		}
+		declared[i] = receiver.Table{Source: t.String(), Name: name}
+		for _, column := range t.Columns {
+			if !column.IsGenerated {
+				declared[i].Columns = append(declared[i].Columns, column.Name)
+			}
+		}
+	}
+	cat, err := readCatalog(ctx, c, "", declared)
+	if err != nil {
+		return err
+	}
+	s.addFault(checkSynchronous(cat.Synchronous, c.application))
+	for i, t := range s.Tables {
+		if r := cat.Tables[i]; r != nil { // or else it has just been dropped
+			t.Key, t.Member, t.Owned, t.Inherited = r.key(), r.only(), r.Owned, r.Inherited
+		}
+		declared[i].Key = t.Key
+		t.Faults = faultsOf(declared[i], cat.Tables[i], nil, c.version, true)
+	}
+	return nil
+}
+
+// key returns the key to declare: the replica identity if that is an index, or else a primary key that is not deferrable.
+func (r *relation) key() []string {
+	for _, leaf := range r.leaves() {
+		if identity, _ := identityOf(leaf); identity != nil {
+			return identity
+		}
+	}
+	for _, x := range r.Parts[0].Unique {
+		if x.Primary && x.Immediate {
+			return x.Columns
+		}
+	}
+	return nil
+}

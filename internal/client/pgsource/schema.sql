@@ -1,0 +1,48 @@
+-- Describes the tables and types of a database as one document: see the type Schema.
+WITH RECURSIVE tables AS (
+  SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
+    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+), uses (type, used, depth) AS (
+  -- Each type of a column uses itself, and the types of its elements and of its domain's values.
+  SELECT DISTINCT atttypid, atttypid, 0 FROM pg_attribute JOIN tables ON oid = attrelid WHERE attnum > 0 AND NOT attisdropped
+  UNION
+  SELECT type, inner_type, depth + 1
+  FROM uses JOIN pg_type y ON y.oid = used, unnest(ARRAY[y.typbasetype, y.typelem]) inner_type WHERE inner_type <> 0
+), needs AS (
+  SELECT type, json_agg(used::int8) AS types FROM uses JOIN pg_type y ON y.oid = used WHERE y.typtype IN ('e', 'd') GROUP BY type
+)
+SELECT json_build_object(
+  'database', current_database(),
+  -- 233 is a small letter in UTF-8 and in the usual encodings of one byte. The other encodings reject it.
+  'unicode_case', (
+    SELECT upper(letter) <> letter OR lower(letter) <> letter FROM chr(CASE
+      WHEN getdatabaseencoding() = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) = 1 THEN 233
+      ELSE 32 END) letter),
+  'turkish_case', upper('i') <> 'I',
+  'types', (
+    SELECT json_agg(json_build_object(
+      'oid', y.oid::int8, 'schema', n.nspname, 'name', y.typname,
+      'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid),
+      'base', CASE WHEN y.typtype = 'd' THEN json_build_object(
+        'full', format_type(y.typbasetype, y.typtypmod), 'plain', format_type(y.typbasetype, -1), 'dimensions', y.typndims) END,
+      'not_null', y.typnotnull,
+      'checks', (
+        SELECT json_agg('CHECK (' || pg_get_expr(conbin, 0) || ')' ORDER BY conname)
+        FROM pg_constraint WHERE contypid = y.oid AND contype = 'c')
+      ) ORDER BY u.depth DESC, n.nspname, y.typname)
+    FROM (SELECT used, max(depth) AS depth FROM uses GROUP BY used) u
+    JOIN pg_type y ON y.oid = u.used JOIN pg_namespace n ON n.oid = y.typnamespace WHERE y.typtype IN ('e', 'd')),
+  'tables', (
+    SELECT json_agg(json_build_object(
+      'schema', t.nspname, 'name', t.relname,
+      'columns', (
+        SELECT json_agg(json_build_object(
+          'name', a.attname, 'not_null', a.attnotnull, 'needs', needs.types, 'is_enum', y.typtype = 'e',
+          'type', json_build_object(
+            'full', format_type(a.atttypid, a.atttypmod), 'plain', format_type(a.atttypid, -1), 'dimensions', a.attndims),
+          'is_generated', a.attgenerated <> '') ORDER BY a.attnum)
+        FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid LEFT JOIN needs ON needs.type = a.atttypid
+        WHERE a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped)
+      ) ORDER BY t.nspname <> 'public', t.nspname, t.relname)
+    FROM tables t))

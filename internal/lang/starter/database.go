@@ -1,0 +1,196 @@
+package starter
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// URLVariable is the environment variable from which a file that was written for a database takes its URL.
+const URLVariable = "DATABASE_URL"
+
+// Database describes the file to write for a PostgreSQL database.
+type Database struct {
+	Name   string
+	File   string // the pipeline file, for the commands in its comments
+	Schema *pgsource.Schema
+	// Validate checks a whole file. Its error is one line without a position.
+	Validate func(text []byte) error
+}
+
+// Written is a file for a database.
+type Written struct {
+	Text []byte
+	// Commands try the file.
+	Commands []string
+	// Notes repeat those of its comments that ask the user to do something.
+	Notes []string
+}
+
+// SQL writes the file. A table that cannot be read yet is in comments, after the reason and the remedy. It fails if no
+// table can be read.
+func (d *Database) SQL() (Written, error) {
+	f := &databaseFile{Database: d, types: newTypes(d.Schema.Types)}
+	var candidates []*declaredTable
+	for _, t := range d.Schema.Tables {
+		table := f.types.declare(t)
+		f.tables = append(f.tables, table)
+		if table.obstacles == nil {
+			candidates = append(candidates, table)
+		}
+	}
+	f.admit(candidates)
+	if len(f.admitted) == 0 {
+		return Written{}, errors.New("no table can be read yet:\n  " + strings.Join(f.obstacles(), "\n  "))
+	}
+	return Written{Text: f.text(f.tables, f.admitted), Commands: f.commands(f.admitted), Notes: f.notes()}, nil
+}
+
+// databaseFile is one call of Database.SQL.
+type databaseFile struct {
+	*Database
+	types    *types
+	tables   []*declaredTable
+	admitted []*declaredTable // those that are valid together
+}
+
+// admit adds those of some tables with which the file stays valid. It searches for the others by halves.
+func (f *databaseFile) admit(tables []*declaredTable) {
+	if len(tables) == 0 {
+		return
+	}
+	all := slices.Concat(f.admitted, tables)
+	switch err := f.Validate(f.text(all, all)); {
+	case err == nil:
+		f.admitted = all
+	case len(tables) == 1:
+		tables[0].obstacles = []string{fmt.Sprintf("%s cannot be declared like this: %v", tables[0].Name, err)}
+	default:
+		f.admit(tables[:len(tables)/2])
+		f.admit(tables[len(tables)/2:])
+	}
+}
+
+func (f *databaseFile) obstacles() (all []string) {
+	for _, t := range f.tables {
+		all = append(all, t.obstacles...)
+	}
+	return all
+}
+
+func (f *databaseFile) notes() (all []string) {
+	for _, err := range f.Schema.Faults {
+		all = append(all, withRemedy(err))
+	}
+	if statement := f.publication(f.admitted); statement != "" {
+		all = append(all, "this user cannot publish the tables; have an administrator run: "+statement)
+	}
+	for _, obstacle := range f.obstacles() {
+		all = append(all, "left out: "+obstacle)
+	}
+	return all
+}
+
+func withRemedy(err error) string {
+	found := doctor.Of("", err)
+	return found.Text + "; " + found.Remedy
+}
+
+func (f *databaseFile) commands(tables []*declaredTable) []string {
+	file := argument(f.File)
+	return []string{
+		"export " + URLVariable + "=postgres://…",
+		"tridentd doctor " + file,
+		"tridentd run " + file + " --until caught-up",
+		"tridentd query " + file + " " + viewName(tables),
+	}
+}
+
+// publication returns the statement that an administrator must run, or "" if the pipeline can publish the tables.
+func (f *databaseFile) publication(tables []*declaredTable) string {
+	members, mayPublish := []string{}, f.Schema.MayPublish
+	for _, t := range tables {
+		members, mayPublish = append(members, t.Member), mayPublish && t.Owned
+	}
+	if mayPublish {
+		return ""
+	}
+	return "CREATE PUBLICATION " + quoted(f.publicationName()) + " FOR TABLE " + strings.Join(members, ", ") + ";"
+}
+
+func (f *databaseFile) publicationName() string { return f.Name[:min(len(f.Name), maxIdentifier)] }
+
+// text returns a file with some tables. Those that are not among the active ones are in comments.
+func (f *databaseFile) text(tables, active []*declaredTable) []byte {
+	t := new(text)
+	t.comment("Written by tridentd init. To try it:\n  " + strings.Join(f.commands(active), "\n  "))
+	t.comment("\nThe first run creates a publication and a replication slot. Both outlive a stopped pipeline, and the server\n" +
+		"keeps its log for the slot. To remove them:\n  tridentd detach " + argument(f.File))
+	for _, err := range f.Schema.Faults {
+		t.comment("\nBefore the first run: " + withRemedy(err))
+	}
+	t.line("SET pipeline = %s;", literal(f.Name))
+	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
+	if statement := f.publication(active); statement != "" {
+		t.line("")
+		t.comment("This user cannot publish the tables. Before the first run, have an administrator run:\n  " + statement)
+		t.line("SET connections.postgres.publication = %s;", literal(f.publicationName()))
+	}
+	f.locale(t)
+	f.types.write(t, tables)
+	for _, table := range tables {
+		t.line("")
+		if slices.Contains(active, table) {
+			t.WriteString(table.statement())
+			continue
+		}
+		t.comment("Left out: " + strings.Join(table.obstacles, "\nAlso, ") + "\n" + strings.TrimSuffix(table.statement(), "\n"))
+	}
+	exampleView(t, active)
+	return []byte(t.String())
+}
+
+// locale writes the settings that make expressions mean what they mean in the database.
+func (f *databaseFile) locale(t *text) {
+	s := f.Schema
+	t.line("\n-- The database's time zone and case rules.")
+	if _, err := (sqlfunc.Locale{}).WithZone(s.TimeZone); err == nil {
+		t.line("SET timezone = %s;", literal(s.TimeZone))
+	} else {
+		t.comment("Its time zone " + s.TimeZone + " is not supported, so queries use UTC. Name a zone, as in SET timezone = 'Europe/Paris'.")
+	}
+	if s.UnicodeCase {
+		t.line("SET lc_ctype = 'C.UTF-8';")
+	} else {
+		t.line("SET lc_ctype = 'C';")
+	}
+	if s.TurkishCase {
+		t.line("-- Unlike in the database, the capital of i is I.")
+	}
+	if !s.ByCodePoint {
+		t.line("-- Unlike in the database, texts are ordered by code point. doctor names the views whose rows can differ for that.")
+	}
+}
+
+// comment writes any text as comments.
+func (t *text) comment(s string) {
+	for line := range strings.SplitSeq(strings.ReplaceAll(s, "\r", "\n"), "\n") {
+		t.line("%s", strings.TrimRight("-- "+line, " "))
+	}
+}
+
+func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+
+// qualified returns the name of a table or a type for a statement.
+func qualified(n relname.Name) string {
+	if n.Schema == relname.Public {
+		return quoted(n.Name)
+	}
+	return quoted(n.Schema) + "." + quoted(n.Name)
+}
