@@ -10,11 +10,12 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: postgres.sh start|stop|status|address|kill|pause|resume|clean [options]
+usage: postgres.sh start|stop|status|address|psql|kill|pause|resume|clean [options]
   start       start the server, wait until it takes connections
   stop        a fast shutdown: clients are sent away; data stay
   status      one line; exit 0 if it is up, 3 if not
   address     print the URL of the database, with the password, which is "tridentd"
+  psql        run the statements of standard input in that database
   kill        SIGKILL (a crash)
   pause       SIGSTOP (a hang: connections stay open, nothing answers); resume lets it go on
   clean       stop, then remove the data directory
@@ -23,6 +24,7 @@ options:
   --dir D       data, logs, pid file (${TMPDIR:-/tmp}/tridentd-postgres-PORT)
   --set K=V     a setting of the server (at start; may be repeated)
 environment: PG_BIN where postgres and initdb lie (PATH, /usr/lib/postgresql/*/bin, else fetched with apt-get),
+  PG_VERSION a major version to use instead, which micromamba fetches from conda-forge once,
   PG_USER whom it runs as if root calls (postgres, else nobody), PG_WAIT seconds to wait for readiness (60)
 U
 }
@@ -31,9 +33,29 @@ options 15432 postgres "$@"
 conf_of() { echo "$DIR/data"; }
 up() { running "$PIDF" "$DIR/data"; }
 
+# conda_bin leaves in $BIN the folder of the programs of $PG_VERSION.
+conda_bin() {
+  local cache="${XDG_CACHE_HOME:-$HOME/.cache}/tridentd/postgres-$PG_VERSION"
+  [[ $PG_VERSION =~ ^[0-9]+$ ]] || die "PG_VERSION '$PG_VERSION' is not a major version, such as 18"
+  BIN=$cache/env/bin
+  mkdir -p "$cache"
+  exec 8>"$cache/lock"
+  flock 8
+  if [[ ! -f $cache/complete ]]; then
+    command -v micromamba >/dev/null 2>&1 || die "install micromamba, which fetches PostgreSQL $PG_VERSION from conda-forge"
+    say "fetching PostgreSQL $PG_VERSION from conda-forge (once)"
+    rm -rf "$cache/env"
+    micromamba create -y -p "$cache/env" --override-channels -c conda-forge "postgresql=$PG_VERSION" >"$cache/micromamba.log" 2>&1 ||
+      { tail -n 3 "$cache/micromamba.log" >&2; die "micromamba could not fetch PostgreSQL $PG_VERSION (log: $cache/micromamba.log)"; }
+    touch "$cache/complete"
+  fi
+  exec 8>&-
+}
+
 # find_bin leaves the folder of the server's programs in $BIN.
 find_bin() {
   local d
+  if [[ -n ${PG_VERSION:-} ]]; then conda_bin; return 0; fi
   for d in ${PG_BIN:+"$PG_BIN"} "$(dirname "$(readlink -f "$(command -v postgres || echo /none/postgres)")")" $(printf '%s\n' /usr/lib/postgresql/*/bin | sort -rV); do
     if [[ -x $d/postgres && -x $d/initdb && -x $d/pg_isready ]]; then BIN=$d; return 0; fi
   done
@@ -101,4 +123,9 @@ status() {
 
 address() { echo "postgres://tridentd:tridentd@127.0.0.1:$PORT/postgres?sslmode=disable"; }
 
+if [[ $CMD == psql ]]; then
+  find_bin
+  # Debian's packages, if only the server had to be unpacked, leave the client where it is installed.
+  exec "$(PATH=$BIN:$PATH command -v psql || echo psql)" -X -q -v ON_ERROR_STOP=1 "$(address)"
+fi
 obey
