@@ -29,6 +29,14 @@ const clusterSlots, clusterPartitions = 12, 12
 
 // prepareCluster starts the broker, and builds tridentd unless -tridentd names it.
 func (b *bench) prepareCluster(ctx context.Context) error {
+	if err := b.buildDaemon(ctx); err != nil {
+		return err
+	}
+	return b.startKafka(ctx)
+}
+
+// buildDaemon builds tridentd, unless -tridentd names a binary.
+func (b *bench) buildDaemon(ctx context.Context) error {
 	if b.nexmark.tridentd == "" {
 		b.say("building tridentd")
 		if err := b.compile(ctx, "../cmd/tridentd", b.bin("tridentd")); err != nil {
@@ -39,7 +47,7 @@ func (b *bench) prepareCluster(ctx context.Context) error {
 	if _, err := exec.LookPath(b.nexmark.tridentd); err != nil {
 		return fmt.Errorf("-tridentd: %w", err)
 	}
-	return b.startKafka(ctx)
+	return nil
 }
 
 // builds returns this build and, with -older, that one.

@@ -30,7 +30,7 @@ type bench struct {
 	records         int64
 	rounds, seconds int
 	rate            int
-	keys            int64
+	keys, limitMiB  int64
 	quiet           time.Duration
 	keepRuns        bool
 	heap, profiles  string
@@ -60,7 +60,9 @@ func usageText(w *flag.FlagSet) {
 	for _, s := range scenarios {
 		fmt.Fprintf(w.Output(), "  %-20s %s\n", s.name, s.about)
 	}
-	fmt.Fprintf(w.Output(), "  %-20s %s\n", "cluster", "all cluster scenarios")
+	for _, family := range families {
+		fmt.Fprintf(w.Output(), "  %-20s all %s scenarios\n", family, family)
+	}
 	fmt.Fprintf(w.Output(), "  %-20s %s\n\nflags:\n", "all", "all of these")
 	w.PrintDefaults()
 }
@@ -69,11 +71,12 @@ func run(ctx context.Context) (err error) {
 	b := &bench{loaded: map[string]workload.Expected{}, report: newReport()}
 	fs := flag.CommandLine
 	fs.Usage = func() { usageText(fs) }
-	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain")
+	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain; postgres-load: rows")
 	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs; a Nexmark query runs once")
-	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency and cluster-idle")
+	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency, cluster-idle and postgres-idle")
 	fs.IntVar(&b.rate, "rate", 1_000_000, "live: records a second")
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart, failover: how many distinct keys there are; as many records are drained")
+	fs.Int64Var(&b.limitMiB, "limit", 256, "postgres-memory: the memory limit in MiB")
 	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait for an idle machine before each run")
 	fs.StringVar(&b.heap, "heap", "4g", "peers, nexmark-flink: maximum JVM heap size")
 	fs.StringVar(&b.baseline, "baseline", "", "outside: a commit to build and compare with")
@@ -120,9 +123,9 @@ func run(ctx context.Context) (err error) {
 			err = errors.Join(err, b.kafka.end(keep))
 		}
 	}()
-	// The Nexmark and cluster scenarios build and start what they need.
+	// The Nexmark, cluster and postgres scenarios build and start what they need.
 	if slices.ContainsFunc(todo, func(s scenario) bool {
-		return !strings.HasPrefix(s.name, "nexmark") && !strings.HasPrefix(s.name, "cluster")
+		return !slices.Contains([]string{"nexmark", "cluster", "postgres"}, s.family())
 	}) {
 		if err := b.build(ctx); err != nil {
 			return err
@@ -162,6 +165,15 @@ func (b *bench) startKafka(ctx context.Context) (err error) {
 	return err
 }
 
+// families are the names that select all scenarios of a family.
+var families = []string{"cluster", "postgres"}
+
+// family returns the first word of the scenario's name.
+func (s scenario) family() string {
+	family, _, _ := strings.Cut(s.name, "-")
+	return family
+}
+
 // chosen are the scenarios asked for, in the order of the list.
 func chosen(names []string) ([]scenario, error) {
 	if len(names) == 0 {
@@ -173,13 +185,15 @@ func chosen(names []string) ([]scenario, error) {
 	}
 	var out []scenario
 	for _, s := range scenarios {
-		if want[s.name] || want["all"] || want["cluster"] && strings.HasPrefix(s.name, "cluster-") {
+		if want[s.name] || want["all"] || want[s.family()] && slices.Contains(families, s.family()) {
 			out = append(out, s)
 		}
 		delete(want, s.name)
 	}
 	delete(want, "all")
-	delete(want, "cluster")
+	for _, family := range families {
+		delete(want, family)
+	}
 	for n := range want { // order: any one will do
 		return nil, fmt.Errorf("no scenario %s; bench -h lists them", n)
 	}

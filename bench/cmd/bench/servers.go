@@ -30,9 +30,9 @@ type server struct {
 }
 
 // startServer starts a server on a free port, with its files in dir. A server that already runs there is reused.
-func startServer(ctx context.Context, root string, k *kind, dir string) (*server, error) {
+func startServer(ctx context.Context, root string, k *kind, dir string, options ...string) (*server, error) {
 	s := &server{script: filepath.Join(root, "scripts", "servers", k.script), dir: dir}
-	if out, err := s.call(ctx, "start", "--port", "auto"); err != nil {
+	if out, err := s.call(ctx, "start", append([]string{"--port", "auto"}, options...)...); err != nil {
 		return nil, fmt.Errorf("%s start: %w\n%s", k.script, err, out)
 	}
 	out, err := s.call(ctx, "address")
