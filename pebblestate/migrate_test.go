@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -169,4 +170,45 @@ func FuzzDecodePlan(f *testing.F) {
 			t.Errorf("%x is read as %+v", value, p)
 		}
 	})
+}
+
+// A fill is cut short by an error, as it would be by a crash, and then repeated.
+func TestMigrateShowsFilledStatesOnlyAtItsEnd(t *testing.T) {
+	fs := vfs.NewMem()
+	db := mustOpen(t, testOptions(fs))
+	mustCommit(t, db, commitOf(1, setOf("a", 4, set("k", "old"))))
+	before := model{"a": {"k": "old"}, "b": {}}
+	m, failure := migrationOf(2), errors.New("cut short")
+	m.Filled = []state.Schema{{Name: "a"}, {Name: "b"}}
+	m.Fill = func(put PutWrite) error {
+		err := errors.Join(put("a", set("lost", "1")), put("b", set("large", strings.Repeat("x", stagingBytes))))
+		mustHold(t, db, before)
+		return errors.Join(err, failure)
+	}
+	if err := db.Migrate(t.Context(), m); !errors.Is(err, failure) {
+		t.Fatal(err)
+	}
+	mustClose(t, db)
+
+	db = mustOpen(t, testOptions(fs))
+	defer mustClose(t, db)
+	mustHold(t, db, before)
+	for _, want := range []bool{true, false} {
+		if found, err := db.DiscardStaged(); found != want || err != nil {
+			t.Errorf("staged rows found: %t, %v; want %t", found, err, want)
+		}
+	}
+	earlier, err := db.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer earlier.Close()
+	m.Fill = func(put PutWrite) error { return errors.Join(put("a", set("j", "new")), put("b", set("k", "2"))) }
+	if err := db.Migrate(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	mustHold(t, db, model{"a": {"j": "new"}, "b": {"k": "2"}})
+	if got := scan(t, earlier, "a", nil, nil); !slices.Equal(got, before.rows("a", "", "")) {
+		t.Errorf("the earlier snapshot has %v", got)
+	}
 }
