@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/tridentd/tridentd/internal/operate/pgport"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tridentd/tridentd/internal/base/pgport"
 )
 
 // DefaultPostgresListen is the default address for PostgreSQL's protocol. If it is in use, the next free port below that
@@ -77,7 +79,7 @@ func (s *Server) servePostgres(cfg Config) error {
 		}
 	}
 	s.postgres = pgport.Start(l, port)
-	s.own.MustRegister(s.postgres)
+	s.own.MustRegister(s.postgres.(prometheus.Collector))
 	return nil
 }
 

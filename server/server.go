@@ -26,7 +26,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/pgport"
+	"github.com/tridentd/tridentd/internal/base/pgport"
 )
 
 // Config configures a Server.

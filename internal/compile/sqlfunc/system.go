@@ -27,6 +27,7 @@ var (
 	RegClass     = Type{Kind: systemPrefix + "regclass"}
 	RegType      = Type{Kind: systemPrefix + "regtype"}
 	RegProc      = Type{Kind: systemPrefix + "regproc"}
+	RegProcedure = Type{Kind: systemPrefix + "regprocedure"}
 	RegNamespace = Type{Kind: systemPrefix + "regnamespace"}
 	RegRole      = Type{Kind: systemPrefix + "regrole"}
 
@@ -61,7 +62,7 @@ func init() {
 			kinds[t.Kind] = info
 		}
 	}
-	add(Int8.info(), OID, RegClass, RegType, RegProc, RegNamespace, RegRole)
+	add(Int8.info(), OID, RegClass, RegType, RegProc, RegProcedure, RegNamespace, RegRole)
 	add(kindInfo{column: vec.Int, category: "number", bits: 64}, Int2Vector, OIDVector)
 	add(kindInfo{column: vec.String, category: "text", rank: -1}, Identifier, Letter)
 	add(kindInfo{column: vec.String, category: "void"}, Void)

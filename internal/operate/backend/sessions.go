@@ -38,7 +38,8 @@ func (b *Backend) CatchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if ends = unreached(ends, head.Positions); len(ends) == 0 {
+		ends = unreached(ends, head.Positions)
+		if len(ends) == 0 {
 			return nil
 		}
 		if err := b.h.WaitFor(ctx, head.Txid+1); err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/operate/pgport"
+	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/server"
 )
 

@@ -213,7 +213,7 @@ func collationOf(t sqlfunc.Type) uint32 {
 // cached returns the rows of a relation, and computes them only once.
 func (c *Catalog) cached(r *relation, compute func(*Catalog) []row) [][]value.Value {
 	if rows, ok := c.rows.Load(r); ok {
-		return rows.([][]value.Value) //nolint:errcheck // it holds nothing else
+		return rows.([][]value.Value)
 	}
 	rows := r.values(compute(c))
 	c.rows.Store(r, rows)

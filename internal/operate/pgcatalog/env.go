@@ -2,13 +2,14 @@ package pgcatalog
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
-	"github.com/tridentd/tridentd/internal/operate/pgport"
 )
 
 // Session is what queries can know of their session and its server. Its methods are called while a query runs.
@@ -23,23 +24,35 @@ type Session interface {
 	Sleep(time.Duration) error
 }
 
+// Options are the settings of a session that the binding of a query depends on.
+type Options struct {
+	Path         []string // search_path
+	Locale       sqlfunc.Locale
+	ISOIntervals bool
+}
+
+// Equal reports whether two Options are the same.
+func (o Options) Equal(other Options) bool {
+	return o.Locale == other.Locale && o.ISOIntervals == other.ISOIntervals && slices.Equal(o.Path, other.Path)
+}
+
 // env is the catalog with one session.
 type env struct {
 	scope
 	client  pgport.Client
-	locale  sqlfunc.Locale
+	options Options
 	session Session
 }
 
-// Env returns what a session adds to the binding of its queries. path is its search_path.
-func (c *Catalog) Env(client pgport.Client, path []string, locale sqlfunc.Locale, session Session) *adhoc.Env {
-	e := &env{scope{c, client.User, path}, client, locale, session}
+// Env returns what a session adds to the binding of its queries.
+func (c *Catalog) Env(client pgport.Client, o Options, session Session) *adhoc.Env {
+	e := &env{scope{c, client.User, o.Path}, client, o, session}
 	schemas := e.path(true)
 	result := &adhoc.Env{
-		Key: fmt.Sprintf("%q %v", schemas, locale),
+		Key: fmt.Sprintf("%q %v %t", schemas, o.Locale, o.ISOIntervals),
 		Configure: func(b *sqlexpr.Binder) (volatile func() bool) {
 			x := &extension{env: e}
-			b.SearchPath, b.Locale, b.Extension = schemas, locale, x
+			b.SearchPath, b.Locale, b.Extension = schemas, o.Locale, x
 			return func() bool { return x.used }
 		},
 	}

@@ -1,7 +1,9 @@
 package pgcatalog
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -35,9 +37,10 @@ func isName(t sqlfunc.Type) bool {
 	return t == sqlfunc.Unknown || t.Plain() == sqlfunc.Text || t == sqlfunc.Identifier
 }
 
-// Cast implements sqlexpr.Extension. It converts between a name and a type such as regclass.
+// Cast implements sqlexpr.Extension. It converts between a name and a type such as regclass, and writes an interval in
+// the session's style.
 func (x *extension) Cast(v sqlfunc.Value, to sqlfunc.Type) (sqlfunc.Value, error) {
-	codec := pgvalue.Codec{Zone: x.locale.Location(), Names: &x.scope}
+	codec := pgvalue.Codec{Names: &x.scope, ISOIntervals: x.options.ISOIntervals} // it gets no timestamp
 	constant := v.X.Op == scalar.Constant
 	switch {
 	case constant && v.X.Value.IsNull(): // which may be a parameter that gets its type from the cast
@@ -52,11 +55,17 @@ func (x *extension) Cast(v sqlfunc.Value, to sqlfunc.Type) (sqlfunc.Value, error
 			}
 			return found.X.Value.Value, nil
 		}), nil
-	case v.Type.IsReference() && isName(to):
+	case isName(to) && (v.Type.IsReference() || codec.ISOIntervals && v.Type.Elem() == sqlfunc.Interval):
 		text := x.closure("text", sqlfunc.Text, []sqlfunc.Value{v}, func(args []value.Value) (value.Value, error) {
 			name, err := codec.Encoder(v.Type, false)(nil, args[0])
 			return value.StringOf(string(name)), err
 		})
+		return sqlfunc.Cast(text, to, sqlfunc.Explicit)
+	case v.Type.IsReference() && v.Type.Array && to.Array && isName(to.Elem()):
+		text, err := x.Cast(v, sqlfunc.Text)
+		if err != nil {
+			return text, err
+		}
 		return sqlfunc.Cast(text, to, sqlfunc.Explicit)
 	}
 	return sqlfunc.Value{}, nil
@@ -93,13 +102,62 @@ func (x *extension) Call(name string, args []sqlfunc.Value) (sqlfunc.Value, erro
 			return bound, err
 		}
 		return sqlfunc.Call("-", bound, sqlfunc.Constant(sqlfunc.Int4, value.IntOf(1)))
+	case name == "format" && len(args) > 0 && args[0].X.Op == scalar.Constant && quoting.MatchString(args[0].X.Value.String()):
+		return x.formatQuoted(args)
 	case !sqlfunc.IsComparison(name) && sqlfunc.Exists(name) && slices.ContainsFunc(args, isReference):
 		return x.callWithNames(name, args)
 	}
 	return sqlfunc.Value{}, nil
 }
 
-func isReference(v sqlfunc.Value) bool { return v.Type.IsReference() && !v.Type.Array }
+var (
+	quoting    = regexp.MustCompile(`%[IL]`)
+	conversion = regexp.MustCompile(`%.`)
+)
+
+// formatQuoted is format with %I and %L, which become %s of a quoted argument.
+func (x *extension) formatQuoted(args []sqlfunc.Value) (_ sqlfunc.Value, err error) {
+	args = slices.Clone(args)
+	n := 0
+	plain := conversion.ReplaceAllStringFunc(args[0].X.Value.String(), func(c string) string {
+		if c != "%%" {
+			n++
+		}
+		if !quoting.MatchString(c) || n >= len(args) || err != nil {
+			return c
+		}
+		args[n], err = x.quoted(args[n], c == "%I")
+		return "%s"
+	})
+	if err != nil {
+		return sqlfunc.Value{}, err
+	}
+	args[0] = sqlfunc.Constant(sqlfunc.Text, value.StringOf(plain))
+	return x.callWithNames("format", args)
+}
+
+func (x *extension) quoted(v sqlfunc.Value, asIdentifier bool) (sqlfunc.Value, error) {
+	text, err := x.Cast(v, sqlfunc.Text)
+	if err == nil && text.Bad() {
+		text, err = x.options.Locale.Cast(v, sqlfunc.Text, sqlfunc.Explicit)
+	}
+	if err != nil {
+		return text, err
+	}
+	return sqlfunc.Closure("quote", sqlfunc.Text, []sqlfunc.Value{text}, func(args []value.Value) (value.Value, error) {
+		switch {
+		case asIdentifier && args[0].IsNull():
+			return args[0], errors.New("null values cannot be formatted as an SQL identifier")
+		case asIdentifier:
+			return value.StringOf(QuoteIdent(args[0].Str())), nil
+		case args[0].IsNull():
+			return value.StringOf("NULL"), nil
+		}
+		return value.StringOf(quoteLiteral(args[0].Str())), nil
+	}), nil
+}
+
+func isReference(v sqlfunc.Value) bool { return v.Type.IsReference() }
 
 // callWithNames calls a function such as || or format, which would write the OID of a regclass instead of its name.
 func (x *extension) callWithNames(name string, args []sqlfunc.Value) (sqlfunc.Value, error) {
@@ -108,11 +166,11 @@ func (x *extension) callWithNames(name string, args []sqlfunc.Value) (sqlfunc.Va
 		if !isReference(a) {
 			continue
 		}
-		if text, err := x.Cast(a, sqlfunc.Text); err == nil && !text.Bad() {
+		if text, err := x.Cast(a, sqlfunc.Type{Kind: sqlfunc.Text.Kind, Array: a.Type.Array}); err == nil && !text.Bad() {
 			args[i] = text
 		}
 	}
-	return x.locale.Call(name, args...)
+	return x.options.Locale.Call(name, args...)
 }
 
 // call applies the first overload that takes the arguments.

@@ -115,13 +115,7 @@ func (l library) addNames() {
 		})
 	}
 	l.add("quote_ident", "text", "text", func(_ *env, args []value.Value) (any, error) { return QuoteIdent(args[0].Str()), nil })
-	l.add("quote_literal", "text", "text", func(_ *env, args []value.Value) (any, error) {
-		quoted := "'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(args[0].Str()) + "'"
-		if strings.Contains(quoted, `\`) {
-			return "E" + quoted, nil
-		}
-		return quoted, nil
-	})
+	l.add("quote_literal", "text", "text", func(_ *env, args []value.Value) (any, error) { return quoteLiteral(args[0].Str()), nil })
 	l.add("parse_ident", "text", "text[]", func(_ *env, args []value.Value) (any, error) {
 		parts, err := SplitIdentifiers(args[0].Str(), '.')
 		if err != nil || len(parts) == 0 {

@@ -110,7 +110,7 @@ func (s *scope) plainNames(t sqlfunc.Type) ([]string, func(string) uint32) {
 		return []string{s.user}, func(string) uint32 { return ownerOID }
 	case sqlfunc.RegNamespace:
 		return s.schemas, schemaOID
-	case sqlfunc.RegProc:
+	case sqlfunc.RegProc, sqlfunc.RegProcedure:
 		return s.routines, routineOID
 	}
 	return nil, nil
@@ -118,7 +118,7 @@ func (s *scope) plainNames(t sqlfunc.Type) ([]string, func(string) uint32) {
 
 var nouns = map[sqlfunc.Type]string{
 	sqlfunc.RegClass: "relation", sqlfunc.RegType: "type", sqlfunc.RegRole: "role", sqlfunc.RegNamespace: "schema",
-	sqlfunc.RegProc: "function",
+	sqlfunc.RegProc: "function", sqlfunc.RegProcedure: "function",
 }
 
 // Find implements pgvalue.Names.
@@ -126,7 +126,11 @@ func (s *scope) Find(t sqlfunc.Type, text string) (uint32, error) {
 	if oid, err := strconv.ParseUint(text, 10, 32); err == nil || text == "-" {
 		return uint32(oid), nil
 	}
-	parts, _ := SplitIdentifiers(text, '.') // a malformed name names nothing
+	name := text
+	if t == sqlfunc.RegProcedure { // no two functions have the same name, so the parameters do not matter
+		name, _, _ = strings.Cut(text, "(")
+	}
+	parts, _ := SplitIdentifiers(name, '.') // a malformed name names nothing
 	var oid uint32
 	switch names, oidOf := s.plainNames(t); {
 	case t == sqlfunc.RegType:
@@ -177,6 +181,14 @@ func QuoteIdent(name string) string {
 	return relname.Quote(name)
 }
 
+func quoteLiteral(text string) string {
+	quoted := "'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(text) + "'"
+	if strings.Contains(quoted, `\`) {
+		return "E" + quoted
+	}
+	return quoted
+}
+
 var (
 	firstIdentifier = regexp.MustCompile(`^\s*(?:"((?:[^"]|"")*)"|([^\s",.]+))\s*`)
 	errNames        = errors.New("the text is not a list of names")
@@ -196,7 +208,8 @@ func SplitIdentifiers(text string, separator byte) (all []string, _ error) {
 			return r
 		}, m[2])
 		all = append(all, strings.ReplaceAll(m[1], `""`, `"`)+folded)
-		if text, more = strings.CutPrefix(text[len(m[0]):], string(separator)); !more && text != "" {
+		text, more = strings.CutPrefix(text[len(m[0]):], string(separator))
+		if !more && text != "" {
 			return nil, errNames
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/operate/pgport"
+	"github.com/tridentd/tridentd/internal/base/pgport"
 )
 
 // The states of a session, as pg_stat_activity names them.

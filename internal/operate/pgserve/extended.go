@@ -21,7 +21,8 @@ func (s *session) parse(m *pgproto3.Parse) error {
 	st := &statement{text: m.Query, oids: m.ParameterOIDs, given: make([]sqlfunc.Type, len(m.ParameterOIDs))}
 	for i, oid := range m.ParameterOIDs {
 		var known bool
-		if st.given[i], known = pgvalue.Declared(oid); !known {
+		st.given[i], known = pgvalue.Declared(oid)
+		if !known {
 			return failure(undefinedObject, "parameter $%d: there is no type with OID %d", i+1, oid).withHint("send it as text")
 		}
 	}

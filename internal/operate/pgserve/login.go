@@ -42,6 +42,8 @@ func (s *session) login() error {
 		s.server.refused.WithLabelValues(explain(err).code).Inc()
 		return err
 	}
+	s.mu.Lock() // other goroutines can find the session now
+	defer s.mu.Unlock()
 	s.send(&pgproto3.AuthenticationOk{})
 	s.reportSettings()
 	s.send(&pgproto3.BackendKeyData{ProcessID: uint32(s.activity.PID), SecretKey: s.secret[:]})
@@ -70,7 +72,7 @@ func (s *session) admit(parameters map[string]string) error {
 		return err
 	}
 	s.settings = s.defaults
-	rand.Read(s.secret[:]) //nolint:errcheck // it never fails
+	rand.Read(s.secret[:])
 	return s.server.register(s)
 }
 
@@ -130,7 +132,8 @@ func (s *session) startTLS() error {
 	config.NextProtos = []string{"postgresql"}
 	conn := tls.Server(peekedConn{s.conn, s.in}, config)
 	s.wire = newWire(conn, s.patience)
-	if s.broken = conn.HandshakeContext(s.ctx); s.broken != nil {
+	s.broken = conn.HandshakeContext(s.ctx)
+	if s.broken != nil {
 		s.server.refused.WithLabelValues(invalidAuthorization).Inc()
 		s.server.log.Debug("TLS handshake with a PostgreSQL client", "client", s.activity.Address, "error", s.broken)
 		return s.broken

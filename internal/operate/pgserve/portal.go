@@ -302,7 +302,7 @@ func sameTypes(a, b []adhoc.Column) bool {
 }
 
 func (s *session) codec(v *view) pgvalue.Codec {
-	c := pgvalue.Codec{Zone: s.settings.zone}
+	c := pgvalue.Codec{Zone: s.settings.zone, ISOIntervals: s.settings.isoIntervals}
 	if v != nil {
 		c.Names = v.catalog.Names(s.activity.User, s.settings.path)
 	}

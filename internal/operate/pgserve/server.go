@@ -18,9 +18,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
-	"github.com/tridentd/tridentd/internal/operate/pgport"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -106,7 +106,7 @@ func (s *server) accept() {
 			_ = sleep(s.ctx, 100*time.Millisecond) // Accept fails once the server is closed
 		default:
 			s.arrive(conn)
-			s.running.Go(func() { s.serve(conn) })
+			s.running.Go(func() { s.run(newSession(s, conn)) })
 		}
 	}
 }
@@ -129,13 +129,12 @@ func (s *server) arrived(conn net.Conn) {
 	s.arriving = slices.DeleteFunc(s.arriving, func(c net.Conn) bool { return c == conn })
 }
 
-// serve handles a connection from its first byte to its end.
-func (s *server) serve(conn net.Conn) {
-	defer conn.Close() //nolint:errcheck // the last answer has been written, or cannot be
-	ses := newSession(s, conn)
+// run handles a connection from its first byte to its end.
+func (s *server) run(ses *session) {
+	defer ses.disconnect()
 	defer ses.close()
 	err := ses.guarded(ses.login)
-	s.arrived(conn)
+	s.arrived(ses.raw)
 	if err == nil {
 		err = ses.guarded(ses.serve)
 	}

@@ -267,7 +267,8 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 	if kind == 'Q' || kind == 'F' {
 		return s.ready()
 	}
-	if s.skipping = err != nil; s.skipping {
+	if err != nil {
+		s.skipping = true
 		return s.flush() // the client may be waiting after a Flush
 	}
 	return nil

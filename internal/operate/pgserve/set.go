@@ -93,6 +93,7 @@ func settingText(n *ast.VariableSetStmt) (string, error) {
 	var parts []string
 	for _, arg := range n.Args {
 		c := arg.GetAConst()
+		offset := arg.GetTypeCast().GetArg().GetAConst().GetSval().GetSval() // as in INTERVAL '+02:00' HOUR TO MINUTE
 		switch {
 		case c.GetSval() != nil && canonicalName(n.Name) == "search_path":
 			parts = append(parts, pgcatalog.QuoteIdent(c.GetSval().Sval))
@@ -102,6 +103,8 @@ func settingText(n *ast.VariableSetStmt) (string, error) {
 			parts = append(parts, strconv.Itoa(int(c.GetIval().Ival)))
 		case c.GetFval() != nil:
 			parts = append(parts, c.GetFval().Fval)
+		case n.Name == "timezone" && strings.HasSuffix(offset, ":00"):
+			parts = append(parts, strings.TrimSuffix(offset, ":00"))
 		default:
 			return "", failure(featureNotSupported, "SET %s takes only names, numbers and strings", n.Name)
 		}
@@ -146,7 +149,7 @@ func (s *session) reportSettings() {
 		return
 	}
 	for _, p := range parameters {
-		if p.reported && (s.reported == nil || s.reported.values[p.name] != s.settings.values[p.name]) {
+		if p.reported && (s.reported == nil || s.reported.valueOf(&p) != s.settings.valueOf(&p)) {
 			text, _ := s.show(p.name) // it exists
 			s.send(&pgproto3.ParameterStatus{Name: p.name, Value: text})
 		}

@@ -34,12 +34,13 @@ const (
 type settings struct {
 	values map[string]string // those that have been set, by their canonical names
 
-	locale      sqlfunc.Locale
-	zone        *time.Location
-	path        []string
-	application string
-	isolation   string // of new transactions
-	readAfter   readAfter
+	locale       sqlfunc.Locale
+	zone         *time.Location
+	isoIntervals bool
+	path         []string
+	application  string
+	isolation    string // of new transactions
+	readAfter    readAfter
 
 	statementTimeout, idleInTransaction, idleSession time.Duration
 }
@@ -64,6 +65,11 @@ var parameters = []parameter{
 		return s.application, nil
 	}},
 	{name: "TimeZone", initial: "UTC", reported: true, apply: timeZone},
+	{name: "IntervalStyle", initial: "postgres", reported: true, apply: func(s *settings, text string) (string, error) {
+		style, err := oneOf("postgres", "iso_8601")(s, text)
+		s.isoIntervals = style == "iso_8601"
+		return style, err
+	}},
 	{name: "search_path", initial: `"$user", public`, apply: func(s *settings, text string) (_ string, err error) {
 		s.path, err = pgcatalog.SplitIdentifiers(text, ',')
 		return text, err
@@ -80,7 +86,6 @@ var parameters = []parameter{
 	// These would change how values are written or read, so they take only what this server does.
 	{name: "client_encoding", initial: "UTF8", reported: true, apply: encoding},
 	{name: "DateStyle", initial: "ISO, MDY", reported: true, apply: dateStyle},
-	{name: "IntervalStyle", initial: "postgres", reported: true, apply: oneOf("postgres")},
 	{name: "standard_conforming_strings", initial: "on", reported: true, apply: always(true)},
 	{name: "extra_float_digits", initial: "1", apply: oneOf("1", "2", "3")},
 	{name: "bytea_output", initial: "hex", apply: oneOf("hex")},
@@ -167,13 +172,20 @@ func invalidSetting(name, text string, cause error) error {
 var errTooManySettings = failure(limitExceeded, "a session can set at most %d parameters, of %d bytes each", maxSettings, maxSetting)
 
 func (s *settings) get(name string) (string, error) {
+	if p := findParameter(name); p != nil {
+		return s.valueOf(p), nil
+	}
 	if text, set := s.values[canonicalName(name)]; set {
 		return text, nil
 	}
-	if p := findParameter(name); p != nil {
-		return p.initial, nil
-	}
 	return "", unknownSetting(name)
+}
+
+func (s *settings) valueOf(p *parameter) string {
+	if text, set := s.values[p.name]; set {
+		return text
+	}
+	return p.initial
 }
 
 // with returns the settings with one changed. As in PostgreSQL, an application may use any name with a dot.
@@ -309,7 +321,7 @@ func encoding(_ *settings, text string) (string, error) {
 func dateStyle(_ *settings, text string) (string, error) {
 	order := "MDY"
 	for part := range strings.SplitSeq(strings.ToUpper(text), ",") {
-		switch part = strings.TrimSpace(part); part {
+		switch part := strings.TrimSpace(part); part {
 		case "ISO":
 		case "MDY", "DMY", "YMD":
 			order = part
@@ -374,7 +386,8 @@ func duration(field func(*settings) *time.Duration) func(*settings, string) (str
 }
 
 func parseReadAfter(s *settings, text string) (string, error) {
-	switch text = strings.ToLower(text); text {
+	text = strings.ToLower(text)
+	switch text {
 	case "", "off":
 		s.readAfter = readAfter{}
 		return "off", nil

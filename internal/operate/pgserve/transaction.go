@@ -81,11 +81,18 @@ func (s *session) endTransaction(commit bool) {
 
 // abort is called after an error.
 func (s *session) abort() {
-	if s.tx.explicit {
-		s.tx.failed = true
-	} else {
+	switch n := len(s.tx.savepoints); {
+	case !s.tx.explicit:
 		s.endTransaction(false)
+		return
+	case n > 0:
+		s.rollBackTo(s.tx.savepoints[n-1])
+	default: // nothing can be read any more
+		s.rollBackTo(s.tx.start)
+		s.tx.view.release()
+		s.tx.view = nil
 	}
+	s.tx.failed = true
 }
 
 func (s *session) transactionCommand(n *ast.TransactionStmt) (tag string, err error) {

@@ -7,10 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
-	"github.com/tridentd/tridentd/internal/operate/pgport"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -129,18 +128,16 @@ func (s *session) releaseSnapshots() {
 type binding struct {
 	env     *adhoc.Env
 	catalog *pgcatalog.Catalog
-	path    []string
-	locale  sqlfunc.Locale
+	options pgcatalog.Options
 }
 
 // environment returns what the session adds to the binding of a query.
 func (s *session) environment(v *view) *adhoc.Env {
-	b, now := &s.binding, s.settings
-	if b.catalog != v.catalog || b.locale != now.locale || !slices.Equal(b.path, now.path) {
-		env := v.catalog.Env(s.activity.Client, now.path, now.locale, catalogSession{s})
-		*b = binding{env: env, catalog: v.catalog, path: now.path, locale: now.locale}
+	o := pgcatalog.Options{Path: s.settings.path, Locale: s.settings.locale, ISOIntervals: s.settings.isoIntervals}
+	if s.binding.catalog != v.catalog || !s.binding.options.Equal(o) {
+		s.binding = binding{v.catalog.Env(s.activity.Client, o, catalogSession{s}), v.catalog, o}
 	}
-	return b.env
+	return s.binding.env
 }
 
 // catalogSession implements pgcatalog.Session. Its methods are called while a query of the session runs.

@@ -29,6 +29,8 @@ type Names interface {
 type Codec struct {
 	Zone  *time.Location
 	Names Names // may be nil unless NeedsNames
+	// ISOIntervals is IntervalStyle = iso_8601, which Rails sets.
+	ISOIntervals bool
 }
 
 // Encoder appends a value that is not null. It must not be called concurrently.
@@ -93,6 +95,10 @@ func (c Codec) textEncoder(t sqlfunc.Type) Encoder {
 			}
 			return sqlfunc.AppendText(dst, v, t)
 		})
+	case sqlfunc.Interval:
+		if c.ISOIntervals {
+			return infallible(appendISOInterval)
+		}
 	case sqlfunc.Numbered:
 		return infallible(func(dst []byte, v value.Value) []byte {
 			return fmt.Appendf(dst, "(%d,%d)", uint32(v.Int()), v.Int()>>32)
@@ -102,6 +108,33 @@ func (c Codec) textEncoder(t sqlfunc.Type) Encoder {
 		return infallible(func(dst []byte, v value.Value) []byte { return append(dst, c.Names.Name(t, uint32(v.Int()))...) })
 	}
 	return infallible(func(dst []byte, v value.Value) []byte { return sqlfunc.AppendText(dst, v, t) })
+}
+
+// appendISOInterval writes an interval such as P1Y2M-3DT4H5M6.7S.
+func appendISOInterval(dst []byte, v value.Value) []byte {
+	const minute, hour = 60 * pgtext.Second, 3600 * pgtext.Second
+	i := sqlfunc.IntervalIn(v)
+	if i == (pgtext.Interval{}) {
+		return append(dst, "PT0S"...)
+	}
+	field := func(n int64, unit byte) {
+		if n != 0 {
+			dst = append(strconv.AppendInt(dst, n, 10), unit)
+		}
+	}
+	dst = append(dst, 'P')
+	field(i.Months/12, 'Y')
+	field(i.Months%12, 'M')
+	field(i.Days, 'D')
+	if i.Micros != 0 {
+		dst = append(dst, 'T')
+	}
+	field(i.Micros/hour, 'H')
+	field(i.Micros%hour/minute, 'M')
+	if micros := i.Micros % minute; micros != 0 {
+		dst = append(strconv.AppendFloat(dst, float64(micros)/pgtext.Second, 'f', -1, 64), 'S')
+	}
+	return dst
 }
 
 func textArray(element Encoder) Encoder {

@@ -51,7 +51,7 @@ var owners = map[string][]string{
 	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
 	"github.com/jcmturner":      {"emitter/kafka"},
 	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},
-	"github.com/jackc/pgx":      {"internal/client/pgsource", "internal/client/sqldb"},
+	"github.com/jackc/pgx":      {"internal/client/pgsource", "internal/client/sqldb", "internal/operate/pgserve", "internal/operate/pgvalue"},
 	"modernc.org/sqlite":        {"internal/client/sqldb"},
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
 	"github.com/Azure":          {"connect/blob/azure"},
@@ -77,7 +77,7 @@ var owners = map[string][]string{
 
 	// PostgreSQL's parser is behind one package. The rest of the SQL front end uses only its syntax tree.
 	"github.com/sqlc-dev/oliphant/parser": {"internal/lang/sql/parse"},
-	"github.com/sqlc-dev/oliphant/ast":    {"internal/lang/sql"},
+	"github.com/sqlc-dev/oliphant/ast":    {"internal/lang/sql", "internal/operate/adhoc", "internal/operate/pgcatalog", "internal/operate/pgserve"},
 
 	// Commands and metrics.
 	prometheus:                   {"admin", "engine", "internal/operate", "internal/runtime/run", "server"},

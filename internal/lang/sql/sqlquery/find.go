@@ -65,7 +65,9 @@ func (b *binder) lookUp(v *ast.RangeVar) *Relation {
 		}
 	}
 	r := Find(b.catalog, b.SearchPath, v)
-	if r == nil && b.outermost.AdHoc != nil && cmp.Or(v.Schemaname, relname.Public) == relname.Public {
+	searchesPublic := b.SearchPath == nil || slices.Contains(b.SearchPath, relname.Public)
+	inPublic := v.Schemaname == relname.Public || v.Schemaname == "" && searchesPublic
+	if r == nil && b.outermost.AdHoc != nil && inPublic {
 		return withName(b.catalog, v.Relname) // a state of the engine or of an operator, such as _rejected
 	}
 	return r

@@ -257,6 +257,8 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	switch {
 	case makesRecords && call != nil && len(f.Functions) == 1 && !f.Ordinality:
 		r = s.records(record, call, f.Coldeflist)
+	case len(f.Functions) == 1 && name == "unnest" && len(call.GetArgs()) > 1 && k.outermost.AdHoc != nil:
+		r = s.unnestSeveral(call, f.Ordinality)
 	case len(f.Functions) > 1 || len(f.Coldeflist) > 0 || name == "unnest" && len(call.GetArgs()) > 1:
 		k.Errorf(at, "call each WITH ORDINALITY, and join them on it", "ROWS FROM, unnest of several arrays and column definitions are not supported")
 	case call != nil && (name == "tumble" || name == "hop") && !f.Ordinality:

@@ -53,6 +53,20 @@ func (s *scope) besideFirstSet(call *ast.FuncCall) (_ *sqlfunc.Set, element *exp
 	return set, set.At((*s.sets)[0].X)
 }
 
+// unnestSeveral binds unnest(a, b) in FROM, which is the SELECT list unnest(a), unnest(b). It leaves out the node.
+func (s *scope) unnestSeveral(call *ast.FuncCall, ordinality bool) (r relation) {
+	at := int(call.Location)
+	s.sets = &r.order
+	for _, array := range call.Args {
+		one := &ast.FuncCall{Funcname: call.Funcname, Args: []*ast.Node{array}, Location: call.Location}
+		r.columns = append(r.columns, column{s.setResult(one), "unnest", at})
+	}
+	if ordinality {
+		r.columns = append(r.columns, column{r.order[0].Value, "ordinality", at})
+	}
+	return r
+}
+
 // tableFunction returns the relation that stands for a call without arguments, such as pg_get_keywords(), or nil.
 func (k *block) tableFunction(f *ast.RangeFunction, call *ast.FuncCall) *ast.RangeVar {
 	if call == nil || len(call.Args) > 0 || f.Ordinality || k.Extension == nil {

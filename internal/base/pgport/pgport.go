@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Start serves the connections of a listener in the background. It is nil in a program that was built without SQL.
@@ -28,9 +27,8 @@ type Config struct {
 	Logger hclog.Logger
 }
 
-// Server serves sessions until Close.
+// Server serves sessions until Close. It is also a prometheus.Collector.
 type Server interface {
-	prometheus.Collector
 	Status() Status
 	// EndReads is called before the store closes. It makes the sessions release their snapshots, and does not block.
 	EndReads()
