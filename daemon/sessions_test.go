@@ -1,0 +1,86 @@
+package daemon_test
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/tridentd/tridentd/server"
+)
+
+const anyPostgresPort = "--pg-listen=127.0.0.1:0"
+
+// session connects to the job as a client of PostgreSQL.
+func (j *job) session() (conn *pgx.Conn) {
+	j.t.Helper()
+	j.await("a session", func(st *server.Status) bool {
+		conn, _ = pgx.Connect(j.t.Context(), "postgres://reader@"+st.Postgres.Listen+"/words?application_name=report")
+		return conn != nil
+	})
+	j.t.Cleanup(func() { _ = conn.PgConn().Conn().Close() })
+	return conn
+}
+
+// readAfter returns the only value of a query, or its error.
+func readAfter(t *testing.T, conn *pgx.Conn, after, query string) string {
+	results, err := conn.PgConn().Exec(t.Context(), "SET tridentd.read_after = '"+after+"'; "+query).ReadAll()
+	if err != nil {
+		return err.Error()
+	}
+	return string(results[1].Rows[0][0])
+}
+
+const countWords = "SELECT sum(n) FROM counts"
+
+func TestASessionOnAStandbyOutlivesItsPromotion(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	leader := newJob(t, b, wordsOnKafka)
+	standby := leader.replica()
+	stopLeader := leader.start(anyPostgresPort)
+	leader.awaitRole("leader", 0)
+	standby.start("--standby", anyPostgresPort)
+	b.produce("t", "a")
+	leader.awaitNext(1)
+	first, second := leader.session(), standby.session()
+
+	b.produce("t", "b", "a")
+	txid := readAfter(t, first, "now", "SHOW tridentd.txid")
+	if got := readAfter(t, second, txid, countWords); got != "3" {
+		t.Errorf("at txid %s the standby has %s", txid, got)
+	}
+	standby.tells(readAfter(t, second, "now", countWords), "not reading the sources")
+	_, out, _ := standby.command("status")
+	standby.tells(out, "1 of 256 sessions, 1 idle")
+
+	stopLeader()
+	b.produce("t", "a")
+	standby.awaitNext(4)
+	b.produce("t", "c")
+	if got := readAfter(t, second, "now", countWords); got != "5" {
+		t.Errorf("the new leader has %s", got)
+	}
+}
+
+func TestEveryWorkerOfAClusterReadsItsClientsWrites(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	b.produce("t", "a")
+	master := newJob(t, b, rankedOnCluster)
+	worker := master.replica()
+	master.start("--worker", "one", anyPostgresPort)
+	master.await("the first commit", func(st *server.Status) bool { return allSlotsReady(st) && st.Committed > 0 })
+	worker.start("--worker", "two", anyPostgresPort)
+	worker.await("the master's summary", func(st *server.Status) bool {
+		return st.Ready && st.Cluster.MasterStatus != nil && allSlotsReady(st)
+	})
+	for i, j := range []*job{worker, master} {
+		conn := j.session()
+		b.produce("t", "b", "c")
+		if got, want := readAfter(t, conn, "now", countWords), []string{"3", "5"}[i]; got != want {
+			t.Errorf("process %d has %s, want %s", i, got, want)
+		}
+	}
+}

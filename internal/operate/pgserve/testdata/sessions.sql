@@ -1,0 +1,153 @@
+-- Simple queries
+;
+SELECT id, customer, amount, at, tags, mood FROM orders WHERE id < 3 ORDER BY id; SELECT 1, 1
+SELECT n, total, total / n FROM revenue ORDER BY 2
+SELECT 1; SELEC 2
+SELECT 1; SELECT nope; SELECT 2
+VALUES (1, NULL); TABLE sales."Big Orders" ORDER BY id LIMIT 1
+
+-- SQLSTATEs
+SELECT * FROM nope
+SELECT * FROM nope.orders
+SELECT o.nope FROM orders o
+SELECT x.id FROM orders o
+SELECT id FROM orders a, orders b
+SELECT 1 FROM orders, orders
+SELECT nope(1)
+SELECT lower(1)
+SELECT 1 + true
+SELECT id = customer FROM orders
+SELECT 1::nope
+SELECT at::int FROM orders
+SELECT customer, id FROM orders GROUP BY customer
+SELECT id FROM orders WHERE count(*) > 1
+SELECT id FROM orders WHERE row_number() OVER () > 1
+SELECT id FROM orders WHERE id
+SELECT 1 UNION SELECT true
+SELECT id FROM orders ORDER BY 2
+SELECT $1
+SELECT id / 0 FROM orders
+SELECT customer::int FROM orders
+SELECT 'x'::int
+SELECT 'x'::uuid
+SELECT 'x'::date
+SELECT '{'::jsonb
+SELECT 'glad'::mood
+SELECT (id + 40000)::int2 FROM orders
+SELECT 1000::numeric(3,1)
+SELECT (SELECT id FROM orders)
+SELECT 1 LIMIT -1
+SELECT 'a' ~ '('
+SELECT 'nope'::regclass
+SELECT 'nope'::regtype
+SELECT 'nope'::regnamespace
+SELECT current_setting('nope')
+
+-- Settings
+SHOW TimeZone; SHOW search_path; SHOW DateStyle; SHOW transaction isolation level; SHOW standard_conforming_strings
+SET TIME ZONE 'asia/kolkata'; SELECT at, at::date, at::text, ARRAY[at] FROM orders WHERE id = 1
+SET application_name = a; SET statement_timeout = '1.5min'; SHOW statement_timeout
+SET statement_timeout = 2500; SHOW statement_timeout
+SET statement_timeout = 'long'
+SET statement_timeout = -1
+SET nope = 1
+SHOW nope
+SET server_version = 1
+SET TimeZone = 'Mars/Olympus'
+SET app.tenant = 'a'; SHOW app.tenant; SELECT current_setting('app.tenant'), current_setting('app.other', true)
+RESET app.tenant; SHOW app.tenant
+SELECT set_config('application_name', 'b', false)
+SELECT set_config('application_name', 'c', true)
+SET application_name = d; SELECT nope
+SET application_name TO DEFAULT
+SET search_path = sales, "No Such", public; SHOW search_path; SELECT current_schema, current_schemas(true), count(*) FROM "Big Orders"
+SET search_path = pg_catalog
+SELECT * FROM orders
+SELECT count(*) FROM sales."Big Orders"
+SELECT 'public.orders'::regclass, 'public.mood'::regtype
+BEGIN; SET LOCAL TIME ZONE INTERVAL '-02:00' HOUR TO MINUTE; SELECT at FROM public.orders WHERE id = 1; SET LOCAL TIME ZONE 9; SELECT at FROM public.orders WHERE id = 1; SET LOCAL TimeZone = 'GMT+03:00'; SELECT at FROM public.orders WHERE id = 1; END
+SET intervalstyle = iso_8601; SELECT i, i::text, ARRAY[i] FROM unnest('{0, 14 months -3 days, 25:00:00.000001, -00:01:00.5}'::interval[]) i
+SET NAMES 'utf8'; SET DateStyle = ISO; SET IntervalStyle = postgres; SET extra_float_digits = 3
+SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL
+SET application_name = e; PREPARE p AS SELECT 1
+DISCARD ALL
+EXECUTE p
+DISCARD PLANS
+
+-- Transactions
+COMMIT
+ROLLBACK
+SAVEPOINT a
+COMMIT AND CHAIN
+SET LOCAL application_name = a
+BEGIN; SET application_name = kept; SET LOCAL application_name = shown
+BEGIN
+SAVEPOINT a; SET application_name = undone; SAVEPOINT b; SELECT nope
+SELECT 1
+RELEASE a
+ROLLBACK TO nope
+ROLLBACK TO a
+ROLLBACK TO b
+ROLLBACK TO a; RELEASE a; DISCARD ALL
+COMMIT
+START TRANSACTION ISOLATION LEVEL SERIALIZABLE, READ ONLY; SET application_name = kept; SET LOCAL application_name = shown
+COMMIT AND CHAIN; SHOW transaction_isolation
+SELECT 1; SET TRANSACTION ISOLATION LEVEL READ COMMITTED
+ROLLBACK
+SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ
+SHOW transaction_isolation; BEGIN; SELECT now() = transaction_timestamp(); END; SELECT 1
+
+-- Cursors
+DECLARE c CURSOR FOR SELECT 1
+BEGIN; DECLARE c NO SCROLL CURSOR FOR SELECT id FROM orders WHERE id < 12 ORDER BY id
+FETCH 0 c; FETCH c; FETCH 2 FROM c; MOVE 2 c; FETCH RELATIVE 2 c; FETCH ABSOLUTE 9 c; MOVE FORWARD 1 IN c
+SAVEPOINT a; DECLARE d BINARY CURSOR FOR SELECT 1, 2.50; FETCH d; FETCH BACKWARD 1 c
+ROLLBACK TO a; FETCH d
+ROLLBACK TO a; DECLARE c CURSOR FOR SELECT 1
+ROLLBACK; BEGIN; DECLARE c CURSOR FOR SELECT 1; DECLARE h CURSOR WITH HOLD FOR SELECT id FROM orders ORDER BY id; FETCH h; COMMIT
+FETCH h; MOVE ALL h; FETCH ALL h
+FETCH c
+CLOSE h; CLOSE h
+BEGIN; DECLARE h CURSOR WITH HOLD FOR SELECT 1; ROLLBACK; FETCH h
+
+-- PREPARE
+PREPARE p (int) AS SELECT id, $2::numeric FROM orders WHERE id = $1; EXECUTE p (1 + 1, 1.50); EXECUTE p (NULL, '1')
+PREPARE p AS SELECT 1
+EXECUTE p (1)
+EXECUTE p ('x', 1)
+DEALLOCATE p; DEALLOCATE p
+DEALLOCATE ALL
+
+-- COPY
+COPY (SELECT * FROM orders WHERE id < 3 ORDER BY id) TO STDOUT
+COPY (SELECT id, customer, amount, at, tags FROM orders WHERE id < 3 ORDER BY id) TO STDOUT (FORMAT binary)
+COPY (SELECT 1 WHERE false) TO STDOUT BINARY
+COPY (SELECT E'a\tb\n\\\r\b\f|', NULL, '', '\N' AS "a|b") TO STDOUT (DELIMITER '|', NULL 'nil', HEADER)
+COPY (SELECT E'a\nb', 'a,b', 'a"b', NULL, '', '\.' AS "a,b") TO STDOUT CSV HEADER
+COPY (SELECT '\.') TO STDOUT CSV
+COPY (SELECT 'a''\' AS a, 'nil' AS b, 1 AS c, NULL AS d) TO STDOUT (FORMAT csv, QUOTE '''', ESCAPE '\', NULL 'nil', FORCE_QUOTE (c, d))
+COPY (SELECT 1) TO STDOUT (FORMAT nope)
+COPY (SELECT 1) TO STDOUT (DELIMITER 'ab')
+COPY (SELECT 1) TO STDOUT (DELIMITER 'a')
+COPY (SELECT 1) TO STDOUT (QUOTE 'a')
+COPY (SELECT 1) TO STDOUT (HEADER, HEADER)
+COPY orders (nope) TO STDOUT
+COPY nope TO STDOUT
+
+-- The catalog
+SELECT n.nspname, c.relname, c.relkind, c.relnatts, c.relhasindex, c.oid::regclass, c.oid::regclass || '!', pg_table_is_visible(c.oid) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE nspname IN ('public', 'sales') AND relname NOT IN ('revenue', 'by_total') ORDER BY 1, 2
+SELECT attname, attnum, attlen, atttypmod, attnotnull, attndims, attcollation, attstorage, attbyval, format_type(atttypid, atttypmod), atttypid::regtype FROM pg_attribute WHERE attrelid = 'orders'::regclass AND attnum > 0 ORDER BY attnum
+SELECT indkey, indkey[0], array_lower(indkey, 1), array_upper(indkey, 1), indkey::text, 1 = ANY (indkey), unnest(indkey), generate_subscripts(indkey, 1), (information_schema._pg_expandarray(indkey)).n, pg_get_indexdef(indexrelid), pg_get_indexdef(indexrelid, 1, true) FROM pg_index WHERE indrelid = to_regclass('public.orders')
+SELECT conname, contype, conkey, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'orders'::regclass AND contype = 'p'
+SELECT enumlabel, enumsortorder FROM pg_enum WHERE enumtypid = 'mood'::regtype ORDER BY 2
+SELECT concat_ws(' ', table_name, column_name, ordinal_position, is_nullable, data_type, udt_name, character_maximum_length, character_octet_length, numeric_precision, numeric_precision_radix, numeric_scale, datetime_precision) FROM information_schema.columns WHERE table_schema IN ('public', 'sales') ORDER BY 1
+SELECT concat_ws(' ', table_name, constraint_name, column_name, ordinal_position) FROM information_schema.key_column_usage WHERE table_schema = 'public'
+SELECT unnest(ARRAY[1, 2]), generate_series(1, 3), unnest(NULL::text[])
+SELECT * FROM unnest(ARRAY[1], ARRAY['a', 'b']) WITH ORDINALITY u (x, y, n)
+SELECT format('%I.%I %% %L %L %s', 'a', 'B'::name, 1, NULL, 'orders'::regclass), array_to_string(ARRAY['orders'::regclass], ','), 'array_in'::regproc = 'array_in(cstring,oid,integer)'::regprocedure
+SELECT format('%I', NULL)
+SELECT quote_ident(x), quote_literal(x) FROM unnest(ARRAY['a', 'A', 'user', 'name', 'a"b''\', '1a', '', NULL]) x
+SELECT parse_ident('"A.b".Cd'), to_regclass('nope'), to_regtype('varchar(3)[]'), pg_typeof(1.5), pg_typeof('a'), 0::regclass, 7::regclass
+SELECT pg_size_pretty(n) FROM unnest(ARRAY[0, 10239, 10240, -10752, 10485247, 10485248, 9223372036854775807]) n
+SELECT word, catcode FROM pg_get_keywords() WHERE word IN ('select', 'abort', 'between', 'left', 'nope') ORDER BY 1
+SELECT has_table_privilege('orders', 'SELECT'), has_schema_privilege('public', 'USAGE'), 'a'::name OPERATOR(pg_catalog.~) '^a' COLLATE pg_catalog.default
