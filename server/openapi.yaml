@@ -651,6 +651,43 @@ components:
             made: {type: integer}
             failures: {type: integer}
             error: {$ref: "#/components/schemas/Error"}
+        postgres:
+          description: The sessions of PostgreSQL's clients. Absent if the process does not listen for them.
+          type: object
+          required: [listen, max_sessions, sessions, slow_queries]
+          properties:
+            listen: {type: string}
+            max_sessions: {type: integer}
+            sessions:
+              description: Oldest first
+              type: array
+              items:
+                type: object
+                required: [pid, address, user, application, started, state, since, query]
+                properties:
+                  pid: {type: integer, description: The result of pg_backend_pid()}
+                  address: {type: string}
+                  user: {type: string}
+                  application: {type: string}
+                  started: {type: string, format: date-time}
+                  state: {enum: [active, idle, idle in transaction, idle in transaction (aborted)]}
+                  since: {type: string, format: date-time, description: When it entered the state}
+                  query: {type: string, description: The first 512 bytes of its current or last statement}
+            slow_queries:
+              description: The last 20 statements that took a second or more, newest first
+              type: array
+              items:
+                type: object
+                required: [pid, address, user, application, ended, seconds, query]
+                properties:
+                  pid: {type: integer}
+                  address: {type: string}
+                  user: {type: string}
+                  application: {type: string}
+                  ended: {type: string, format: date-time}
+                  seconds: {type: number}
+                  query: {type: string}
+                  sqlstate: {type: string, description: Present if it has failed}
         ledger:
           type: object
           required: [first_txid, base_txid, bytes]

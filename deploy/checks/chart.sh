@@ -63,7 +63,7 @@ run_pod() {
   done < <(jq -r '.spec | .containers[0].volumeMounts[] as $m | .volumes[] | select(.name == $m.name)
     | [$m.mountPath, if .secret then "secret" else "configmap" end, .secret.secretName // .configMap.name // ""]
     | join(" ")' <<<"$pod")
-  local relocate="s#(^|=)/#\\1$root/#; s#=:9642#=127.0.0.1:$2#; s#=:8642#=127.0.0.1:$(($2 + 1))#"
+  local relocate="s#(^|=)/#\\1$root/#; s#=:9642#=127.0.0.1:$2#; s#=:8642#=127.0.0.1:$(($2 + 1))#; s#=:8543#=127.0.0.1:0#"
   mapfile -t args < <(jq -r '.spec.containers[0].args[]' <<<"$pod" | sed -E "$relocate")
   mapfile -t environment < <(jq -r '.spec.containers[0].env[] | "\(.name)=\(.value)"' <<<"$pod" | sed -E "$relocate")
   for name in $(jq -r '.spec.containers[0].envFrom[]?.secretRef.name' <<<"$pod"); do
@@ -169,6 +169,7 @@ check_chart() {
   check_languages
   refuses api.tokenSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tlsAtProxy=true
   refuses api.tlsSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tokenSecret=t
+  refuses api.tlsSecret "${render[@]}" "${volume[@]}" --set postgresProtocol.enabled=true
   refuses replicaCount "${render[@]}" "${volume[@]}" --set replicaCount=2
 
   kubectl create secret generic tokens --from-literal "token=$TOKEN" --from-literal "read=read-$TOKEN"
@@ -199,7 +200,8 @@ check_chart() {
   run_pod secure $((PORT + 3))
   local status=(get --cacert "$TMP/tls.crt" "https://127.0.0.1:$((PORT + 4))/api/v1/status")
   refuses 401 "${status[@]}"
-  "${status[@]}" -H "Authorization: Bearer read-$TOKEN" | jq -e .ready
+  "${status[@]}" -H "Authorization: Bearer read-$TOKEN" | jq -e '.ready and .postgres.listen'
+  kubectl get service secure-sql
   eventually compgen -G "$TMP/secure-$((PORT + 3))/var/lib/tridentd/pipeline.output/archive/*.jsonl"
 
   install_chart replicated deployment "${postgres[@]}" --set 'storage.mode=postgres,replicas=2,secrets.env={database}' \

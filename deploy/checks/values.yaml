@@ -20,3 +20,4 @@ affinity:
   nodeAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:
       nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]
+postgresProtocol: {enabled: true}

@@ -48,6 +48,11 @@ api:
   tlsSecret: ""
   tlsAtProxy: false
 
+# Serves PostgreSQL's protocol on port 8543 of the Service NAME-sql, from every pod that is ready. It needs api.enabled and
+# api.tlsSecret, and takes the API's tokens as passwords. The certificate must name this Service too.
+postgresProtocol:
+  enabled: false
+
 # Needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

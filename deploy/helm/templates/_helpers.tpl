@@ -102,6 +102,9 @@ ledger: { {{- regexFind `(?i)\bset\s+ledger\.(postgres|kafka)` $statements | ext
     {{- fail "changing storage.mode would lose the state; the ledger must be on the same server before and after" -}}
   {{- end -}}
 {{- end -}}
+{{- if and (.Values.postgresProtocol).enabled (not (and .Values.api.enabled .Values.api.tlsSecret)) -}}
+  {{- fail "postgresProtocol.enabled needs api.enabled and api.tlsSecret" -}}
+{{- end -}}
 {{- with .Values.api }}{{ if .enabled -}}
   {{- if not (and .tokenSecret (or .tokenKey .readTokenKey)) -}}
     {{- fail "api.enabled needs api.tokenSecret, with api.tokenKey or api.readTokenKey" -}}

@@ -58,6 +58,9 @@ spec:
         - --tls-at-proxy
         {{- end }}
         {{- end }}
+        {{- if (.Values.postgresProtocol).enabled }}
+        - --pg-listen=:8543
+        {{- end }}
         {{- with .Values.extraArgs }}{{ toYaml . | nindent 8 }}{{ end }}
       env:
         # A variable, so that commands under kubectl exec find the data too.
@@ -82,6 +85,9 @@ spec:
         - {name: metrics, containerPort: 9642}
         {{- if $api.enabled }}
         - {name: api, containerPort: 8642}
+        {{- end }}
+        {{- if (.Values.postgresProtocol).enabled }}
+        - {name: sql, containerPort: 8543}
         {{- end }}
       # Opening a large store after a crash can take minutes.
       startupProbe:

@@ -26,6 +26,7 @@ import { Table } from "../ui/Table";
 import { Cluster } from "./Cluster";
 import { Databases } from "./Databases";
 import type { ViewProps } from "./props";
+import { Sessions } from "./Sessions";
 
 const SPANS = [
   ["60", "1 min"],
@@ -72,6 +73,7 @@ export function Overview({ status }: ViewProps) {
           <Process status={status} />
           <Outputs status={status} />
         </div>
+        <Sessions status={status} />
       </Page>
     </>
   );
@@ -222,7 +224,7 @@ function Charts({ samples }: { samples: Sample[] }) {
 }
 
 function Process({ status }: { status: Status }) {
-  const { last_error: error, ledger } = status;
+  const { last_error: error, ledger, postgres } = status;
   return (
     <Card title="Process">
       <Facts
@@ -232,6 +234,7 @@ function Process({ status }: { status: Status }) {
           Epoch: status.epoch,
           "In flight": status.in_flight.map((b) => `${b.txid} (${b.phase})`).join(", ") || "no batch",
           Ledger: ledger && `${bytes(ledger.bytes)} on disk, from txid ${ledger.first_txid}`,
+          "PostgreSQL clients": postgres && `${plural(postgres.sessions.length, "session")} on ${postgres.listen}`,
           "Data directory": <code>{status.data}</code>,
           "Last error": error && !status.failing && (
             <>
