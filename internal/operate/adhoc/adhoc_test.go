@@ -15,6 +15,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -105,6 +106,7 @@ func TestAdHoc(t *testing.T) {
 	for name, test := range map[string]func(*world){
 		"results": results, "keys": keys, "mistakes": mistakes, "spilling": spilling, "limits": limits, "turns": turns,
 		"costly": costly, "parameters": parameters, "supplied": supplied, "kept plans": keptPlans, "long texts": longTexts,
+		"key order": keyOrder,
 	} {
 		t.Run(name, func(t *testing.T) { test(&world{t, shared.db, shared.answers}) })
 	}
@@ -127,6 +129,40 @@ func results(w *world) {
 		if got, err := w.ask(r, text, time.Minute); err != nil || strings.Join(got, " ") != want {
 			w.Errorf("%s: got %q, %v; want %s", text, got, err, want)
 		}
+	}
+}
+
+// keyOrder checks that what SQL leaves open does not depend on the shards of the rows.
+func keyOrder(w *world) {
+	var sum float64
+	for g := range 10 {
+		for id := g; id < size; id += 10 {
+			sum += 1 / (float64(id) + 0.1)
+		}
+	}
+	r := New(w.answers, query.SQLOptions{})
+	for text, want := range map[string]string{
+		"SELECT id FROM t ORDER BY id % 2 DESC LIMIT 4":                     "1 11 21 31",
+		"SELECT id FROM t WHERE id < 6 ORDER BY id / 3 DESC":                "3 4 5 0 1 2",
+		"SELECT id FROM t WHERE id < 3 UNION ALL SELECT -id FROM t LIMIT 6": "0 1 2 0 -10 -20",
+		"SELECT sum(1 / (id::float8 + 0.1)) FROM t":                         fmt.Sprint(sum),
+	} {
+		if got := strings.Join(must(w.ask(r, text, time.Minute))[1:], " "); got != want {
+			w.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+// A join does not copy a list for each row that it is joined with. The test measures the process, so it runs alone.
+func TestJoinSharesLists(t *testing.T) {
+	w := newWorld(t)
+	const text = "SELECT count(ids) FROM t LEFT JOIN (SELECT array_agg(id) AS ids FROM t WHERE id < 1000) a ON true"
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	got := must(w.ask(New(w.answers, query.SQLOptions{}), text, time.Minute))
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; got[1] != "6000" || allocated > 32<<20 {
+		t.Errorf("got %s with %d MiB", got[1], allocated>>20)
 	}
 }
 
@@ -277,15 +313,18 @@ func turns(w *world) {
 		cancel()
 		return true
 	}})
-	taken := max(runtime.GOMAXPROCS(0)/2, 1)
-	for range taken {
-		if err := r.limits.TakeTurn(w.Context()); err != nil {
-			w.Fatal(err)
-		}
+	var leave func()
+	for range max(runtime.GOMAXPROCS(0)/2, 1) {
+		leave = must(r.limits.TakeTurn(w.Context(), time.Hour))
 	}
 	must(w.ask(r, "SELECT count(*) FROM t", time.Minute))
 	w.refuses(r, long, 100*time.Millisecond, batch.CodeTimeout, "no result within")
-	r.limits.LeaveTurn()
+	leave()
+
+	// Nor does a query that cannot give up its turn, as in pg_sleep.
+	leave = must(r.limits.TakeTurn(w.Context(), execute.LongestTurn))
+	must(r.limits.TakeTurn(w.Context(), time.Hour))()
+	leave()
 
 	// A reader that takes its rows slowly keeps no other query waiting.
 	snap := must(w.db.Snapshot())

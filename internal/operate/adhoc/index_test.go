@@ -59,7 +59,8 @@ func TestIndexes(t *testing.T) {
 	}
 	w := &world{T: t, db: openStore(t)}
 	const more = `CREATE INDEX ON balances (tier, id); CREATE INDEX ON balances (code); CREATE INDEX same ON balances (code);
-		CREATE MATERIALIZED VIEW codes AS SELECT code, count(*) FROM accounts GROUP BY code;`
+		CREATE MATERIALIZED VIEW codes AS SELECT code, count(*) FROM accounts GROUP BY code;
+		CREATE MATERIALIZED VIEW days AS SELECT date '2026-01-01' + branch AS day, count(*) FROM accounts GROUP BY 1;`
 	w.answers = runBank(t, bank+more, w.db, first, second)
 	e := New(w.answers, query.SQLOptions{})
 	for _, c := range []struct {
@@ -86,6 +87,8 @@ func TestIndexes(t *testing.T) {
 		{"SELECT sum(balance) FROM balances WHERE id IN (SELECT id / 10 FROM balances WHERE branch = 1)", "145", 110, "looked up by key (id)"},
 		{"SELECT count FROM codes WHERE code = 'c7'::text", "6", 1, "by key (code)"},
 		{"SELECT count FROM codes WHERE code = 'c7 '::text", "", 0, "by key (code)"},
+		{"SELECT count FROM days WHERE day = timestamp '2026-01-02 00:00'", "100", 1, "by key (day)"},
+		{"SELECT count FROM days WHERE day = timestamp '2026-01-02 12:00'", "", 1, "by key (day)"},
 		{"SELECT count(*) FROM balances WHERE region = 'r1'", "600", 3000, "all rows"},
 	} {
 		read, plan := w.analyze(e, c.text)

@@ -202,10 +202,11 @@ const longText = 16 << 10
 // compiling calls compile with a limit that ctx ends.
 func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scalar.Limit) error) error {
 	if len(s.file.Text) >= longText {
-		if err := e.limits.TakeTurn(ctx); err != nil {
+		leave, err := e.limits.TakeTurn(ctx, execute.LongestTurn)
+		if err != nil {
 			return err
 		}
-		defer e.limits.LeaveTurn()
+		defer leave()
 	}
 	limit := new(scalar.Limit)
 	defer context.AfterFunc(ctx, limit.Stop)()

@@ -48,7 +48,7 @@ func (c *compiler) build(n *node, need []id, w want) *rows {
 	case algebra.Over:
 		return c.over(n, need, w)
 	case algebra.Union:
-		return c.union(n)
+		return c.union(n, w)
 	case algebra.Shared:
 		return c.reference(n)
 	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track:
@@ -66,12 +66,12 @@ func among(n *node, lists ...[]id) []id {
 	return slices.DeleteFunc(algebra.Distinct(slices.Concat(lists...)...), func(c id) bool { return !n.Has(c) })
 }
 
-func (c *compiler) union(n *node) *rows {
+func (c *compiler) union(n *node, w want) *rows {
 	f, columns := newFrame(n, algebra.IDs(n.Into))
 	var parts []*rows
 	var from [][]*vec.Column
 	for i, in := range n.In {
-		parts = append(parts, c.build(in, algebra.Distinct(n.Columns[i]...), want{}))
+		parts = append(parts, c.build(in, algebra.Distinct(n.Columns[i]...), want{keyOrder: w.keyOrder}))
 		from = append(from, parts[i].all(n.Columns[i]))
 	}
 	return &rows{frame: f, run: func(emit consumer) error {

@@ -56,6 +56,8 @@ type rows struct {
 	sorted int
 	// satisfied are those of want.terms that are true for all rows.
 	satisfied []*expr
+	// storedKey returns the key that a row of the block has in its table. It may be set if want.tiesByKey is.
+	storedKey func(i int32) []byte
 }
 
 // buffer turns rows in the row encoding into blocks.

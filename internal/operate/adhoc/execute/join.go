@@ -44,9 +44,14 @@ type join struct {
 	matched         []bool        // by row of from
 	lefts, rights   []int32       // of the pairs; -1 for none
 	toLeft, toRight []*vec.Column
-	rightRows       [][]byte
-	nulls           []byte // the right row that stands for none
 	errFull         error
+
+	// Consecutive pairs with the same right row share it, because it may hold a long list.
+	rightRows    [][]byte
+	rightBytes   int
+	rightColumns []*vec.Column // of rightRows
+	rightPlaces  []int32       // of each pair, in rightRows
+	nulls        []byte        // the right row that stands for none
 }
 
 // firstAttempt is the work of lookups at which a join first tries to read its whole right side.
@@ -89,6 +94,7 @@ func (c *compiler) join(n *node, need []id, w want) *rows {
 	j.frame, j.toLeft = newFrame(n.In[0], carried[0])
 	for _, column := range carried[1] {
 		j.columns[column] = newColumn(n.In[1].Column(column).Type)
+		j.rightColumns = append(j.rightColumns, newColumn(j.columns[column].Type))
 		j.nulls = value.AppendBinary(j.nulls, value.NullValue())
 	}
 	j.toRight, j.conditions = j.all(carried[1]), c.newStep(j.frame, n.Exprs, true)
@@ -102,7 +108,8 @@ func (j *join) reset() {
 }
 
 func (j *join) read(emit consumer) error {
-	j.emit, j.lefts, j.rights = emit, j.lefts[:0], j.rights[:0]
+	j.emit = emit
+	j.clearPairs()
 	if j.spilled != nil {
 		j.spilled.left = nil
 	}
@@ -315,18 +322,32 @@ func (j *join) emitUnmatchedRights() error {
 
 // pair adds a row to the block, and passes that to take when it is full.
 func (j *join) pair(left, right int32, take consumer) error {
+	if n := len(j.rights); n == 0 || j.rights[n-1] != right {
+		row := j.nulls
+		if right >= 0 {
+			row = j.table.row(right)
+		}
+		j.rightRows, j.rightBytes = append(j.rightRows, row), j.rightBytes+len(row)
+	}
 	j.lefts, j.rights = append(j.lefts, left), append(j.rights, right)
-	if len(j.lefts) < blockRows {
+	j.rightPlaces = append(j.rightPlaces, int32(len(j.rightRows)-1))
+	if len(j.lefts) < blockRows && (j.rightBytes < blockBytes || len(j.rightRows) == 1) {
 		return nil
 	}
 	return j.flush(take)
+}
+
+func (j *join) clearPairs() {
+	j.lefts, j.rights = j.lefts[:0], j.rights[:0]
+	j.rightRows, j.rightPlaces, j.rightBytes = j.rightRows[:0], j.rightPlaces[:0], 0
 }
 
 func (j *join) flush(take consumer) error {
 	if len(j.lefts) == 0 {
 		return nil
 	}
-	j.n, j.rightRows = len(j.lefts), j.rightRows[:0]
+	defer j.clearPairs()
+	j.n = len(j.lefts)
 	for k, c := range j.toLeft {
 		if j.from == nil {
 			*c = *newColumn(c.Type) // it may share the elements of lists
@@ -336,22 +357,16 @@ func (j *join) flush(take consumer) error {
 			c.Share(j.from[k], j.lefts)
 		}
 	}
-	for _, right := range j.rights {
-		if right < 0 {
-			j.rightRows = append(j.rightRows, j.nulls)
-		} else {
-			j.rightRows = append(j.rightRows, j.table.row(right))
-		}
+	if err := decodeRows(j.rightColumns, j.rightRows); err != nil {
+		return err
 	}
-	err := decodeRows(j.toRight, j.rightRows)
-	if err == nil {
-		err = j.run.progress(j.n)
+	for k, c := range j.toRight {
+		c.Share(j.rightColumns[k], j.rightPlaces)
 	}
-	if err == nil {
-		err = take(allRows[:j.n])
+	if err := j.run.progress(j.n + j.rightBytes/bytesPerWork); err != nil {
+		return err
 	}
-	j.lefts, j.rights = j.lefts[:0], j.rights[:0]
-	return err
+	return take(allRows[:j.n])
 }
 
 // test applies the conditions to a block of pairs.

@@ -19,6 +19,8 @@ const (
 	busyShare = 8
 	// workSlice is for how long a long query keeps its turn.
 	workSlice = 10 * time.Millisecond
+	// LongestTurn is when a query loses a turn that it cannot give up, because it is within one call such as pg_sleep.
+	LongestTurn = 20 * workSlice
 )
 
 // Limits are the memory, the disk space and the processor time that the queries of one process share.
@@ -50,18 +52,20 @@ func (l *Limits) Memory() int64 { return l.memory }
 // NewFile returns a temporary file, which stays in memory while it is small.
 func (l *Limits) NewFile() spill.File { return &tempFile{disk: l.disk} }
 
-// TakeTurn waits until a long piece of work may begin. The caller ends it with LeaveTurn.
-func (l *Limits) TakeTurn(ctx context.Context) error {
+// TakeTurn waits until a long piece of work may begin. The turn ends when leave is called, or else after longest.
+func (l *Limits) TakeTurn(ctx context.Context, longest time.Duration) (leave func(), _ error) {
 	select {
 	case l.turns <- struct{}{}:
-		return nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
+	expiry := time.AfterFunc(longest, func() { <-l.turns })
+	return func() {
+		if expiry.Stop() {
+			<-l.turns
+		}
+	}, nil
 }
-
-// LeaveTurn ends a turn.
-func (l *Limits) LeaveTurn() { <-l.turns }
 
 // rest leaves the processor to batches after a workSlice. The caller has a turn.
 func (l *Limits) rest() {

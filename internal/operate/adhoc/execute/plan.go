@@ -68,7 +68,7 @@ func NewPlan(q Query) *Plan {
 
 // wanted returns what the reader wants of the root's rows.
 func (p *Plan) wanted() want {
-	return want{order: p.query.Order, limited: p.query.Limit != nil, keyOrder: len(p.query.Order) == 0}
+	return want{order: p.query.Order, limited: p.query.Limit != nil, keyOrder: len(p.query.Order) == 0, tiesByKey: true}
 }
 
 // Run passes the rows of the result to emit, which may keep a row until it returns. While emit runs, the query holds

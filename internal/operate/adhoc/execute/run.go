@@ -44,7 +44,7 @@ type run struct {
 	held      int     // by all accounts
 	pool      *spill.Pool
 	spilled   *spill.Space
-	hasTurn   bool
+	endTurn   func() // nil without a turn
 	turnBegan time.Time
 	worked    time.Duration // in earlier turns, since the last rest
 }
@@ -100,7 +100,7 @@ func (r *run) progress(work int) error {
 		return context.Cause(r.ctx)
 	case r.work >= r.allowance:
 		return errAllowance
-	case r.work < shortWork, r.hasTurn && r.worked+time.Since(r.turnBegan) < workSlice:
+	case r.work < shortWork, r.endTurn != nil && r.worked+time.Since(r.turnBegan) < workSlice:
 		return nil
 	}
 	return r.nextTurn()
@@ -112,10 +112,11 @@ func (r *run) nextTurn() error {
 	if err := r.blocks.pin(int(min(2*blockBytes, r.limits.memory/64)), "a further long query"); err != nil {
 		return err
 	}
-	if err := r.limits.TakeTurn(r.ctx); err != nil {
+	leave, err := r.limits.TakeTurn(r.ctx, LongestTurn)
+	if err != nil {
 		return err
 	}
-	r.hasTurn = true
+	r.endTurn = leave
 	if r.worked >= workSlice {
 		r.limits.rest()
 		r.worked = 0
@@ -125,8 +126,8 @@ func (r *run) nextTurn() error {
 }
 
 func (r *run) leaveTurn() {
-	if r.hasTurn {
-		r.hasTurn, r.worked = false, r.worked+time.Since(r.turnBegan)
-		r.limits.LeaveTurn()
+	if r.endTurn != nil {
+		r.endTurn()
+		r.endTurn, r.worked = nil, r.worked+time.Since(r.turnBegan)
 	}
 }

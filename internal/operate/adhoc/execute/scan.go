@@ -30,6 +30,8 @@ type scan struct {
 	*spanner
 	table    *query.Table
 	keyOrder bool
+	// keepsKeys says that storedKey may be called.
+	keepsKeys bool
 	// The columns of the key and of the value, up to the last that is needed. One that is not needed is nil.
 	keyColumns, valueColumns []*vec.Column
 
@@ -38,7 +40,8 @@ type scan struct {
 	// The rows of the block.
 	keyData, valueData []byte
 	keyEnds, valueEnds []int
-	keys, values       [][]byte
+	keys, values       [][]byte // what has not been decoded
+	wholeKeys          [][]byte
 	decoded            []value.Value
 	failure            error // of add
 }
@@ -63,8 +66,13 @@ func (c *compiler) table(n *node, need []id, w want) *rows {
 	}
 	s.keyColumns, s.valueColumns = trimmed(columns[:keys]), trimmed(columns[keys:])
 	out := &rows{frame: s.frame, run: s.read, sorted: a.sorted}
-	for _, e := range a.equal {
-		out.satisfied = append(out.satisfied, e.term)
+	for i, e := range a.equal {
+		if a.parts[i].form != asText { // all times of a day have the text of its date
+			out.satisfied = append(out.satisfied, e.term)
+		}
+	}
+	if w.tiesByKey && a.sorted < len(w.order) && t.stored.Stream == nil {
+		s.keepsKeys, out.storedKey = true, s.storedKey
 	}
 	if c.notes != nil {
 		c.note(n, a.describe())
@@ -231,7 +239,7 @@ func (s *scan) addIndexed(key, val []byte) bool {
 
 // add copies a stored row to the block. It returns false if the block must be flushed before the next call.
 func (s *scan) add(key, val []byte) bool {
-	if len(s.keyColumns) > 0 {
+	if len(s.keyColumns) > 0 || s.keepsKeys {
 		s.keyData = append(s.keyData, key...)
 		s.keyEnds = append(s.keyEnds, len(s.keyData))
 	}
@@ -262,6 +270,9 @@ func (s *scan) flush() error {
 	}
 	s.n, s.capacity = len(s.valueEnds), min(4*s.capacity, blockRows)
 	s.keys, s.values = cut(s.keys[:0], s.keyData, s.keyEnds), cut(s.values[:0], s.valueData, s.valueEnds)
+	if s.keepsKeys {
+		s.wholeKeys = append(s.wholeKeys[:0], s.keys...)
+	}
 	work := s.n + (len(s.keyData)+len(s.valueData))/bytesPerWork
 	s.run.read += int64(s.n)
 	s.clear()
@@ -280,6 +291,8 @@ func (s *scan) flush() error {
 	}
 	return s.emit(allRows[:s.n])
 }
+
+func (s *scan) storedKey(i int32) []byte { return s.wholeKeys[i] }
 
 // decode moves the first value of each row to a column, or skips it if c is nil. position is that among query.Columns.
 func (s *scan) decode(

@@ -196,6 +196,9 @@ func (s *sort) add(sel []int32) error {
 			s.leader = append(s.leader[:0], s.key...)
 		}
 		s.key, s.added = appendSortKey(s.key, s.by[sorted:], s.order[sorted:], i), s.added+1
+		if s.in.storedKey != nil {
+			s.key = append(s.key, s.in.storedKey(i)...)
+		}
 		if !s.sorter.wants(s.key) {
 			continue
 		}

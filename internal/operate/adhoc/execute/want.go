@@ -3,6 +3,8 @@ package execute
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
@@ -22,6 +24,8 @@ type want struct {
 	limited bool
 	// keyOrder asks for the order of the table's key, where no order is needed but a reader sees it.
 	keyOrder bool
+	// tiesByKey asks that rows which tie in order come in the order of the table's key.
+	tiesByKey bool
 }
 
 // below returns what is wanted of the first input of a node.
@@ -35,6 +39,8 @@ func (p *Plan) below(n *node, w want) want {
 		return w
 	case algebra.Unnest:
 		passed.keyOrder = w.keyOrder
+	case algebra.Aggregate:
+		passed.keyOrder = roundsInOrder(n)
 	case algebra.Join:
 		if n.Kind == algebra.Full {
 			return want{}
@@ -52,6 +58,16 @@ func (p *Plan) below(n *node, w want) want {
 	default:
 	}
 	return passed
+}
+
+// roundsInOrder reports whether the last digits of an aggregate's results depend on the order of its rows.
+func roundsInOrder(n *node) bool {
+	for _, c := range n.Calls {
+		if aggfunc.Named(c.Fn).Order == aggfunc.Rounding && c.Args[0].Type.Kind == vec.Float {
+			return true
+		}
+	}
+	return false
 }
 
 // accessOf returns how the table that a want reaches would be read; nil if it reaches no stored table.
