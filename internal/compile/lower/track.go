@@ -25,7 +25,8 @@ func splitTest(n *algebra.Node, sides int, condition *scalar.Expr) (test *scalar
 	return test, args
 }
 
-// track classifies an algebra.Track. The position of an operand says which side it reads, as both can have the same labels.
+// track classifies an algebra.Track. The position of an operand says which side it reads, as both can have the same
+// labels.
 func (k *classifier) track(n *algebra.Node) *class {
 	var in []*class
 	for _, input := range n.In {

@@ -38,8 +38,8 @@ func (t clockTracker) rewrite(n *node) *node {
 	return n.WithExpressions(func(e *expr) *expr { return t.tracked(&in, e) }).On(in)
 }
 
-// withDefinitions replaces the columns that are computed from the clock by their expressions. A subquery or a plain view
-// may therefore have such a column, as long as it is only compared.
+// withDefinitions replaces the columns that are computed from the clock by their expressions. A subquery or a plain
+// view may therefore have such a column, as long as it is only compared.
 func (t clockTracker) withDefinitions(n *node, e *expr) *expr {
 	definition := func(c id) *expr {
 		for _, in := range n.In {
@@ -80,8 +80,8 @@ func clockDefinition(n *node, c id) *expr {
 	return n.Exprs[i]
 }
 
-// passingInput returns the input that has a column, if each row of n has all values of a row of that input. Otherwise it
-// returns -1.
+// passingInput returns the input that has a column, if each row of n has all values of a row of that input. Otherwise
+// it returns -1.
 func passingInput(n *node, c id) int {
 	side := slices.IndexFunc(n.In, func(in *node) bool { return in.Has(c) })
 	switch {
@@ -151,8 +151,8 @@ func (t clockTracker) tracked(in **node, e *expr) *expr {
 	})
 }
 
-// extend adds a condition to a Track that only steps separate from n. It returns nil if there is none that can take it. A
-// second Track would get rows that change, and so could forget none.
+// extend adds a condition to a Track that only steps separate from n. It returns nil if there is none that can take it.
+// A second Track would get rows that change, and so could forget none.
 func (t clockTracker) extend(n *node, condition *expr) (_ *node, outcome algebra.Column) {
 	switch {
 	case n.Op == algebra.Track && len(n.In) == 1 && n.In[0].Computes(condition):

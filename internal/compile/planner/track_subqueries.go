@@ -10,9 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// trackSubqueries moves each comparison with a subquery of one row into a Track. A change of that row then reads only the
-// rows between its old and its new value, where a join would read all. pruneColumns drops the join if nothing else reads
-// the subquery.
+// trackSubqueries moves each comparison with a subquery of one row into a Track. A change of that row then reads only
+// the rows between its old and its new value, where a join would read all. pruneColumns drops the join if nothing else
+// reads the subquery.
 func trackSubqueries(root *node, columns *algebra.Columns) *node {
 	if columns.Once {
 		return root
@@ -108,12 +108,12 @@ func (t subqueryTracker) join(n *node) *node {
 
 // mayOnlyAppend reports whether the rows of a join may turn out to be append-only, which those of a Track are not.
 func mayOnlyAppend(n *node) bool {
-	return n.AppendOnly() || n.In[1].Contains(func(n *node) bool { return n.Op == algebra.Window || n.Op == algebra.Session }) &&
-		!n.In[1].Unique()
+	hasWindows := n.In[1].Contains(func(n *node) bool { return n.Op == algebra.Window || n.Op == algebra.Session })
+	return n.AppendOnly() || hasWindows && !n.In[1].Unique()
 }
 
-// extreme rewrites "some row is less than x" as "the least row is less than x". It returns its arguments for a semi or anti
-// join with other conditions.
+// extreme rewrites "some row is less than x" as "the least row is less than x". It returns its arguments for a semi or
+// anti join with other conditions.
 func (t subqueryTracker) extreme(left, right *node, on []*expr) (*node, []*expr) {
 	c := sqlfunc.AgainstBound(on[0], left.Computes, right.Computes)
 	if len(on) > 1 || c == nil || !c.Deterministic() {
@@ -132,8 +132,8 @@ func (t subqueryTracker) extreme(left, right *node, on []*expr) (*node, []*expr)
 	return total, []*expr{sqlfunc.Compare(op, x, into.Ref())}
 }
 
-// tracked replaces the comparisons with subqueries that are joined in below in, and makes in track them. Unless always is
-// set, it leaves those whose subquery is also needed as a value.
+// tracked replaces the comparisons with subqueries that are joined in below in, and makes in track them. Unless always
+// is set, it leaves those whose subquery is also needed as a value.
 func (t subqueryTracker) tracked(in **node, e *expr, always bool) *expr {
 	return e.Rewrite(func(x *expr) *expr {
 		if x.Op != scalar.Compare || !sqlfunc.StandsAlone(x) || !x.Deterministic() || sqlfunc.ReadsClock(x) {
@@ -153,8 +153,8 @@ func (t subqueryTracker) tracked(in **node, e *expr, always bool) *expr {
 	})
 }
 
-// extend finds the join below n that adds column c of a subquery, and tracks a comparison with that subquery on the other
-// side of the join. It returns nil if there is none.
+// extend finds the join below n that adds column c of a subquery, and tracks a comparison with that subquery on the
+// other side of the join. It returns nil if there is none.
 func (t subqueryTracker) extend(n *node, comparison *expr, c id) (_ *node, outcome algebra.Column) {
 	side := slices.IndexFunc(n.In, func(in *node) bool { return in.Has(c) })
 	if side < 0 {
@@ -180,8 +180,8 @@ func (t subqueryTracker) extend(n *node, comparison *expr, c id) (_ *node, outco
 	return n, outcome
 }
 
-// track returns rows with the outcome of a comparison with a subquery of at most one row. It returns nil if the comparison
-// has another form, or if nothing would be gained.
+// track returns rows with the outcome of a comparison with a subquery of at most one row. It returns nil if the
+// comparison has another form, or if nothing would be gained.
 func (t subqueryTracker) track(rows, subquery *node, comparison *expr) (_ *node, outcome algebra.Column) {
 	isValue := func(x *expr) bool { return rows.Computes(x) && len(x.Columns()) > 0 }
 	isBound := func(x *expr) bool { return subquery.Computes(x) && len(x.Columns()) > 0 }
@@ -192,8 +192,9 @@ func (t subqueryTracker) track(rows, subquery *node, comparison *expr) (_ *node,
 	// The bound of a Track is null while the subquery has no row.
 	needsRow := !hasOneRow(subquery) && !sqlfunc.Strict(comparison.Args[1], subquery.Has)
 	original := subquery.Output()[0].ID
-	if known := t.copies[original].Expr(comparison); rows.Op == algebra.Track && len(rows.In) == 2 && !needsRow &&
-		rows.In[1].Computes(known.Args[1]) && len(rows.Exprs) < maxOrdered && rows.In[0].Computes(known.Args[0]) {
+	known := t.copies[original].Expr(comparison)
+	tracksIt := rows.Op == algebra.Track && len(rows.In) == 2 && rows.In[1].Computes(known.Args[1])
+	if tracksIt && !needsRow && len(rows.Exprs) < maxOrdered && rows.In[0].Computes(known.Args[0]) {
 		return withTest(t.columns, rows, known)
 	}
 	bounds, renamed := t.columns.Clone(t.columns.ShareLarge(subquery))

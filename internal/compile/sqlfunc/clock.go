@@ -80,8 +80,8 @@ func ForecastArgument(i int, t vec.Type) *scalar.Expr {
 	return argumentLeaf.call(strconv.Itoa(i), t, nil)
 }
 
-// SplitArguments returns an expression with a ForecastArgument in place of each part that does not read the clock, and those
-// parts.
+// SplitArguments returns an expression with a ForecastArgument in place of each part that does not read the clock, and
+// those parts.
 func SplitArguments(e *scalar.Expr) (over *scalar.Expr, args []*scalar.Expr) {
 	over = replaceOperands(e, func(x *scalar.Expr) *scalar.Expr {
 		if isConstant(x) {
@@ -96,8 +96,8 @@ func SplitArguments(e *scalar.Expr) (over *scalar.Expr, args []*scalar.Expr) {
 	return over, args
 }
 
-// replaceOperands returns e with its operands replaced by what f returns for them. If that is nil, or if the operand has
-// no value outside the body of a lambda, the operands of the operand are replaced instead.
+// replaceOperands returns e with its operands replaced by what f returns for them. If that is nil, or if the operand
+// has no value outside the body of a lambda, the operands of the operand are replaced instead.
 func replaceOperands(e *scalar.Expr, f func(*scalar.Expr) *scalar.Expr) *scalar.Expr {
 	c := *e
 	c.Args = make([]*scalar.Expr, len(e.Args))
@@ -129,8 +129,8 @@ func readsElement(e *scalar.Expr, lambdas int) bool {
 // orderedKinds are the kinds of columns whose key encoding sorts as SQL compares them.
 var orderedKinds = []vec.Kind{vec.Bool, vec.Int, vec.Float, vec.Decimal, vec.String, vec.Bytes, vec.Time}
 
-// AgainstBound rewrites a comparison so that its second operand satisfies isBound, and its first one isValue. It returns
-// nil if it cannot, or if the operands cannot be compared by their key encoding.
+// AgainstBound rewrites a comparison so that its second operand satisfies isBound, and its first one isValue. It
+// returns nil if it cannot, or if the operands cannot be compared by their key encoding.
 func AgainstBound(e *scalar.Expr, isValue, isBound func(*scalar.Expr) bool) *scalar.Expr {
 	if e.Op != scalar.Compare || e.N == 0 {
 		return nil
@@ -156,8 +156,8 @@ func withOperands(e, l, r *scalar.Expr, mirror bool) *scalar.Expr {
 	return &c
 }
 
-// AgainstClock rewrites a condition on the clock as the comparison of a value of the row with a bound that depends only on
-// the clock. It returns nil if it cannot.
+// AgainstClock rewrites a condition on the clock as the comparison of a value of the row with a bound that depends only
+// on the clock. It returns nil if it cannot.
 func AgainstClock(e *scalar.Expr) *scalar.Expr {
 	isValue := func(x *scalar.Expr) bool { return !ReadsClock(x) }
 	isBound := func(x *scalar.Expr) bool { return ReadsClock(x) && len(x.Columns()) == 0 }

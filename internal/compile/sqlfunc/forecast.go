@@ -12,8 +12,8 @@ import (
 )
 
 // Forecast evaluates an expression over the Clock and over arguments, not only at one time but for a whole range of
-// times. It uses interval arithmetic: each function is evaluated for the extreme values of its operands, which gives its
-// own extremes wherever it is monotonic. forecast_trend.go says where that is.
+// times. It uses interval arithmetic: each function is evaluated for the extreme values of its operands, which gives
+// its own extremes wherever it is monotonic. forecast_trend.go says where that is.
 //
 // Times are nanoseconds since 1970. A Forecast is not safe for concurrent use.
 type Forecast struct {
@@ -43,8 +43,8 @@ func (r Result) IsTrue() bool { return r.isValue() && r.Value.Bool() }
 // isValue reports whether the result is neither null nor a failure.
 func (r Result) isValue() bool { return r.Failure == "" && !r.Value.IsNull() }
 
-// Range bounds the results of an expression. It may be wider than they are. If it has a null or a failure, that is its only
-// result.
+// Range bounds the results of an expression. It may be wider than they are. If it has a null or a failure, that is its
+// only result.
 type Range struct {
 	Least, Greatest Result
 	// Known is false if nothing can be said.
@@ -75,8 +75,8 @@ func (f *Forecast) Over(from, to int64) Range {
 	return f.root.over(f)
 }
 
-// LastValid returns the time before the expression begins to fail permanently, as the seconds since 1970 do in an integer
-// in 2038. It returns EndOfTime, or now if that is later, for one that does not fail then.
+// LastValid returns the time before the expression begins to fail permanently, as the seconds since 1970 do in an
+// integer in 2038. It returns EndOfTime, or now if that is later, for one that does not fail then.
 func (f *Forecast) LastValid(now int64) int64 {
 	valid, invalid := now/milli, EndOfTime/milli
 	if valid >= invalid || f.At(EndOfTime).Failure == "" {
@@ -125,8 +125,8 @@ func (f *Forecast) Until(now, guess int64, holds func(Range) bool) int64 {
 	return Never
 }
 
-// Guess returns when the operands of a comparison of times or intervals meet, if one of them moves with the clock. It must
-// follow At(now). It returns 0 for any other expression.
+// Guess returns when the operands of a comparison of times or intervals meet, if one of them moves with the clock. It
+// must follow At(now). It returns 0 for any other expression.
 func (f *Forecast) Guess(now int64) int64 {
 	n := f.root
 	if n.e.Op != scalar.Compare || !n.ranges[0].Least.isValue() || !n.ranges[1].Least.isValue() {

@@ -38,8 +38,8 @@ var (
 	inLocalMonths = shape{period: inZoneRules.period, disorder: inMonths.disorder}
 )
 
-// extremes appends the values of an operand at which the function has its extremes. It returns nil if it spans more than
-// two periods.
+// extremes appends the values of an operand at which the function has its extremes. It returns nil if it spans more
+// than two periods.
 func (s shape) extremes(dst []value.Value, r Range) []value.Value {
 	dst = append(dst, r.Least.Value, r.Greatest.Value)
 	if s.irregular {

@@ -127,7 +127,8 @@ func (c *comparison) crossed() []interval {
 	return []interval{c.between(c.is, c.was)}
 }
 
-// settle narrows the unstable cells to those that the bound can still reach, and returns the ranges that it has removed.
+// settle narrows the unstable cells to those that the bound can still reach, and returns the ranges that it has
+// removed.
 func (c *comparison) settle(now int64) (settled []interval) {
 	future := c.forecast.Over(now, c.forecast.LastValid(now))
 	least, greatest := appendCell(nil, future.Least), appendCell(nil, future.Greatest)

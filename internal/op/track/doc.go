@@ -1,7 +1,7 @@
 // Package track keeps the outcomes of conditions on a moving value up to date. That value is the batch timestamp, as in
-// at > now() - interval '1 hour', or the row of a subquery, as in price > (SELECT avg(price) FROM ...). A result is an input
-// row with the outcome of each condition, and it is replaced when an outcome changes. A later step filters or computes
-// with the outcomes, and raises their failures.
+// at > now() - interval '1 hour', or the row of a subquery, as in price > (SELECT avg(price) FROM ...). A result is an
+// input row with the outcome of each condition, and it is replaced when an outcome changes. A later step filters or
+// computes with the outcomes, and raises their failures.
 //
 // Most conditions compare a value of the row with a bound. Their rows are ordered by that value, so a move of the bound
 // reads only the rows between its old and its new position. For the clock, one timer waits until the bound reaches
@@ -12,14 +12,14 @@
 //
 // # Stored layout
 //
-// Below, "bytes" has its length in front. A cell is a value in the key encoding, or byte 0xfe and the message of a failure
-// as a key. A row is its side in one byte, its cells as bytes, each of which is bytes again, and its fields.
+// Below, "bytes" has its length in front. A cell is a value in the key encoding, or byte 0xfe and the message of a
+// failure as a key. A row is its side in one byte, its cells as bytes, each of which is bytes again, and its fields.
 //
-// With ordered rows, part i of the index has the cell that condition i compares, followed by the row, with the number of
-// copies as the weight. Rows that follow the clock are spread over 16 keys. The value of a key is the varint timer, the
-// cells that it waits for as bytes, the varint sum of the weights, and for each condition three times bytes: the cell of
-// the bound, and the first and the end of the cells whose outcomes may still change.
+// With ordered rows, part i of the index has the cell that condition i compares, followed by the row, with the number
+// of copies as the weight. Rows that follow the clock are spread over 16 keys. The value of a key is the varint timer,
+// the cells that it waits for as bytes, the varint sum of the weights, and for each condition three times bytes: the
+// cell of the bound, and the first and the end of the cells whose outcomes may still change.
 //
-// With a timer for each row, the key is a digest of the row. The value is the varint timer, the varint number of copies,
-// the outcomes as bytes, and the row as bytes.
+// With a timer for each row, the key is a digest of the row. The value is the varint timer, the varint number of
+// copies, the outcomes as bytes, and the row as bytes.
 package track

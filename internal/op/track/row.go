@@ -8,8 +8,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// A cell is the value of an argument or of a bound, or the failure to compute it. Cells sort as their values do, between
-// null and the failures.
+// A cell is the value of an argument or of a bound, or the failure to compute it. Cells sort as their values do,
+// between null and the failures.
 
 // failureMark begins the cell of a failure. No key begins with it.
 const failureMark = 0xfe

@@ -10,7 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// timed is the operator for any conditions on the clock. Each key is one row, whose timer is the next change of an outcome.
+// timed is the operator for any conditions on the clock. Each key is one row, whose timer is the next change of an
+// outcome.
 type timed struct {
 	emitter
 	tests []*sqlfunc.Forecast

@@ -31,7 +31,8 @@ type Settings struct {
 	Identifies bool
 }
 
-// Install makes e the exchange of an operator. Its keys are those of Settings.AppendKey, and its rows those of AppendRow.
+// Install makes e the exchange of an operator. Its keys are those of Settings.AppendKey, and its rows those of
+// AppendRow.
 func Install(e *plan.Exchange, rows state.Schema, s Settings) {
 	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
 		if s.ByTimer {
@@ -44,8 +45,8 @@ func Install(e *plan.Exchange, rows state.Schema, s Settings) {
 	}
 }
 
-// clockKeys is the number of keys over which the ordered rows that follow the clock are spread, so that several cores or
-// workers share them. The row of a subquery reaches only one key, which therefore has all rows.
+// clockKeys is the number of keys over which the ordered rows that follow the clock are spread, so that several cores
+// or workers share them. The row of a subquery reaches only one key, which therefore has all rows.
 const clockKeys = 16
 
 // AppendKey appends the operator's key for a row.

@@ -22,8 +22,8 @@ func (c compiler) track(e *plan.Exchange, x *stages.Operator, t *rel.Track, rows
 	e.Next = func() plan.StageTask { return c.newTrackStage(x, t) }
 }
 
-// trackStep evaluates the arguments of a rel.Track, and sends the rows. If an argument fails, the failure is sent in its
-// place, because the query may never evaluate the condition for that row.
+// trackStep evaluates the arguments of a rel.Track, and sends the rows. If an argument fails, the failure is sent in
+// its place, because the query may never evaluate the condition for that row.
 type trackStep struct {
 	*changeStep
 	settings track.Settings
@@ -69,8 +69,8 @@ func (s *trackStep) run(sel []int32) []int32 {
 	return nil
 }
 
-// evaluate computes an argument. It rejects only the rows whose failure does not follow from their values alone, such as
-// that of a Go function, and returns the others.
+// evaluate computes an argument. It rejects only the rows whose failure does not follow from their values alone, such
+// as that of a Go function, and returns the others.
 func (s *trackStep) evaluate(a *trackedArgument, sel []int32) []int32 {
 	ctx := s.t.evaluating(s.f, s.label)
 	a.program.Eval(ctx, &s.f.rows, sel, &a.values)

@@ -57,12 +57,12 @@ func (p *planner) nextDue() time.Time {
 	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
 }
 
-// clockPause is the least time between a batch and the next one that only lets rows cross a bound of the clock. Rows that
-// are a millisecond apart would otherwise take a commit each, and push the batches with input out of the ledger.
+// clockPause is the least time between a batch and the next one that only lets rows cross a bound of the clock. Rows
+// that are a millisecond apart would otherwise take a commit each, and push the batches with input out of the ledger.
 const clockPause = 500 * time.Millisecond
 
-// paced returns when a timer of a state starts a batch without data, given the timestamp of the last batch. A bounded run
-// that waits for the timer has no pause. The caller holds p.mu.
+// paced returns when a timer of a state starts a batch without data, given the timestamp of the last batch. A bounded
+// run that waits for the timer has no pause. The caller holds p.mu.
 func (p *planner) paced(st *plan.State, wake int64, last time.Time) int64 {
 	if !st.FollowsClock || last.IsZero() || !p.reachedWhen.IsZero() && wake <= p.reachedWhen.UnixNano() {
 		return wake
@@ -128,8 +128,8 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 	return due, nil
 }
 
-// compute.FirstTimer is the earliest committed timer of an operator's state. The master of a cluster assumes that it is due,
-// since a batch without data costs less than a scan of all slots, and renews the hint.
+// compute.FirstTimer is the earliest committed timer of an operator's state. The master of a cluster assumes that it is
+// due, since a batch without data costs less than a scan of all slots, and renews the hint.
 func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 	if p.remote != nil {
 		return txstate.NoTime, nil

@@ -11,8 +11,8 @@ import (
 // clocks returns the time for which each operator that follows the clock is computed, by the name of its state.
 //
 // For a new operator that is the present. One that db has already may be behind, and the states that are kept have seen
-// only what it has emitted so far. Its copy in a scratch store must agree with that, so it stays before its first timer.
-// The next batch then brings all of them to the present together.
+// only what it has emitted so far. Its copy in a scratch store must agree with that, so it stays before its first
+// timer. The next batch then brings all of them to the present together.
 func (m *migration) clocks(ctx context.Context, db *pebblestate.DB) (map[string]int64, error) {
 	head, err := db.Store().Load(ctx)
 	if err != nil {

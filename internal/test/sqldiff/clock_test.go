@@ -171,7 +171,8 @@ func TestCopiesOfSettledRowsAreForgotten(t *testing.T) {
 	}
 }
 
-// expiring writes the files of a stream and of a table whose rows leave at the given times, and returns their statements.
+// expiring writes the files of a stream and of a table whose rows leave at the given times, and returns their
+// statements.
 func expiring(t *testing.T, dir string, times ...time.Time) string {
 	var lines []byte
 	for id, at := range times {
@@ -267,8 +268,8 @@ func TestBoundedRunsAndAddedViewsAreAtThePresent(t *testing.T) {
 	expect("old", "of_table", "of_stream", "of_view", "of_both")
 }
 
-// BenchmarkMovingBound lets the same number of rows cross a bound while 100,000 and then 1,000,000 are stored. The metric
-// ratio compares the costs for each such row, and must stay below 2.
+// BenchmarkMovingBound lets the same number of rows cross a bound while 100,000 and then 1,000,000 are stored. The
+// metric ratio compares the costs for each such row, and must stay below 2.
 func BenchmarkMovingBound(b *testing.B) {
 	few := 100_000
 	if testing.Short() {

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// newClocks returns the timestamps of some batches. They pass through the times of the rows, and often equal one or miss
-// it by a millisecond. The last is much later.
+// newClocks returns the timestamps of some batches. They pass through the times of the rows, and often equal one or
+// miss it by a millisecond. The last is much later.
 func newClocks(r *rand.Rand, n int) (all []time.Time) {
 	const step = 20 * time.Second
 	last := epoch.Add(-time.Duration(r.IntN(3)) * step)

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
-// A forecast must find each change of a condition to the millisecond, and no other time. The judge is the condition as an
-// ad hoc query computes it, with a constant for the clock.
+// A forecast must find each change of a condition to the millisecond, and no other time. The judge is the condition as
+// an ad hoc query computes it, with a constant for the clock.
 func TestForecastFindsEachChange(t *testing.T) {
 	for _, c := range []struct {
 		zone, from, condition string

@@ -20,8 +20,8 @@ type Declarations struct {
 	Results map[string][]Column
 }
 
-// PlainViews returns the plain views for the catalog of ad hoc queries. They read the states in that catalog in place of
-// the file's tables and materialized views.
+// PlainViews returns the plain views for the catalog of ad hoc queries. They read the states in that catalog in place
+// of the file's tables and materialized views.
 func (d *Declarations) PlainViews(states []*Relation) (views []*Relation) {
 	own := *d
 	own.Relations = nil
