@@ -13,7 +13,8 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// This file checks that the source does no harm to its database, and refuses the tables that it could not read correctly.
+// This file checks that the source does no harm to its database, and refuses the tables that it could not read
+// correctly.
 
 func (r *replicated) version() int {
 	r.t.Helper()

@@ -22,8 +22,8 @@ import (
 //
 // V is a struct whose fields are the wanted columns, named as for [PartitionPersist]. Use a pointer or codec.Null for a
 // column that can be null, decimal.Decimal for numeric, time.Time for dates and timestamps, and a struct, map or slice
-// for json and jsonb. A string takes the text of any type, such as that of an array. K is the primary key. keyName names
-// its column, unless K is a struct, whose fields are then named like the columns.
+// for json and jsonb. A string takes the text of any type, such as that of an array. K is the primary key. keyName
+// names its column, unless K is a struct, whose fields are then named like the columns.
 //
 // The pipeline first copies the table, and processes nothing until it has. Reads fail with batch.CodeLoading meanwhile.
 // Each batch then applies whole transactions to all tables of the database. The table cannot have a TTL, a history or a

@@ -84,8 +84,8 @@ func (db *DB) WriteInput(ctx context.Context, in Input) error {
 	})
 }
 
-// CopyInput gives a store whose last batches have been replayed the kept input of those, from the store that has recorded
-// them. It is for this module's own use.
+// CopyInput gives a store whose last batches have been replayed the kept input of those, from the store that has
+// recorded them. It is for this module's own use.
 func (db *DB) CopyInput(ctx context.Context, from *Snapshot) error {
 	own, err := db.Snapshot()
 	if err != nil {
@@ -156,8 +156,8 @@ func (s *Snapshot) InputRead(ctx context.Context, log string) (uint64, error) {
 	return read, err
 }
 
-// inputReadBefore returns the last batch before a txid that has read from a log, and its Input.Read. Both are 0 if there
-// is none.
+// inputReadBefore returns the last batch before a txid that has read from a log, and its Input.Read. Both are 0 if
+// there is none.
 func (s *Snapshot) inputReadBefore(ctx context.Context, log string, txid batch.Txid) (last batch.Txid, read uint64, err error) {
 	prefix := inputPrefix(inputRead, log)
 	bounds := &pebble.IterOptions{LowerBound: prefix, UpperBound: inputKey(inputRead, log, uint64(txid))}

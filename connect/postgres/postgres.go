@@ -3,8 +3,8 @@
 //	db := postgres.Database{URL: os.Getenv("DATABASE_URL")}
 //	orders := engine.Replicate[int64, Order](p, "orders", db.Table("sales.orders"), "id")
 //
-// It needs PostgreSQL 14 or later with wal_level = logical. docs/reference/postgres.md describes the guarantees, and what
-// the pipeline creates on the server.
+// It needs PostgreSQL 14 or later with wal_level = logical. docs/reference/postgres.md describes the guarantees, and
+// what the pipeline creates on the server.
 package postgres
 
 import (
@@ -26,8 +26,8 @@ import (
 // Database is a database that is read. Its tables share a replication slot and a publication, and each batch applies
 // whole transactions to all of them.
 type Database struct {
-	// URL is postgres://user:password@host:port/database?sslmode=verify-full, or a connection string. The user needs the
-	// attribute REPLICATION.
+	// URL is postgres://user:password@host:port/database?sslmode=verify-full, or a connection string. The user needs
+	// the attribute REPLICATION.
 	URL string
 	// PasswordFile names a file with the password, which is read for each connection. It may be empty.
 	PasswordFile string
@@ -39,8 +39,8 @@ type Database struct {
 	// ResyncOnGap copies tables again if their changes may have been missed. By default the run stops with
 	// batch.CodeChangesMissed.
 	ResyncOnGap bool
-	// CheckEvery is the interval at which the tables' definitions are checked for changes that send no rows. The default
-	// is five seconds.
+	// CheckEvery is the interval at which the tables' definitions are checked for changes that send no rows. The
+	// default is five seconds.
 	CheckEvery time.Duration
 }
 

@@ -1,5 +1,5 @@
-// Package pgsource reads tables of a PostgreSQL database by logical replication. It implements the interfaces of package
-// receiver, for PostgreSQL 14 to 18. docs/reference/postgres.md describes it for users.
+// Package pgsource reads tables of a PostgreSQL database by logical replication. It implements the interfaces of
+// package receiver, for PostgreSQL 14 to 18. docs/reference/postgres.md describes it for users.
 //
 // A session is one call of Receiver.Run. It takes these steps, each in a file of its own:
 //

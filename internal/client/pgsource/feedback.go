@@ -28,14 +28,15 @@ type feedback struct {
 	// consistent is the position of the last consistent checkpoint, and advanced signals that it has changed.
 	consistent atomic.Uint64
 	advanced   chan struct{}
-	// awaited says that a Sync waits for the stream.
+	// awaited says that a Sync waits for the stream, and hurry signals that one has begun to.
 	awaited atomic.Bool
+	hurry   chan struct{}
 	// asked signals that the server wants a report at once.
 	asked chan struct{}
 }
 
 func newFeedback(s *session) *feedback {
-	return &feedback{s: s, advanced: make(chan struct{}, 1), asked: make(chan struct{}, 1)}
+	return &feedback{s: s, advanced: make(chan struct{}, 1), hurry: make(chan struct{}, 1), asked: make(chan struct{}, 1)}
 }
 
 func signal(c chan<- struct{}) {

@@ -12,8 +12,8 @@ import (
 // gap is a reason to copy a table again. The zero gap is none.
 type gap struct {
 	cause string
-	// doubtful says that routine work leaves the same traces. The table is then copied again without asking, which costs
-	// time but cannot be wrong.
+	// doubtful says that routine work leaves the same traces. The table is then copied again without asking, which
+	// costs time but cannot be wrong.
 	doubtful bool
 }
 
@@ -68,8 +68,8 @@ func columnGap(name string, was, is *relation) (g gap) {
 	if old.Version == now.Version {
 		return gap{}
 	}
-	// The column's definition has changed. ALTER TYPE changes its values only if it also rewrites the table, which gives
-	// that a new file and a new TOAST table. VACUUM FULL, CLUSTER and TRUNCATE keep the TOAST table.
+	// The column's definition has changed. ALTER TYPE changes its values only if it also rewrites the table, which
+	// gives that a new file and a new TOAST table. VACUUM FULL, CLUSTER and TRUNCATE keep the TOAST table.
 	for _, leaf := range is.leaves() {
 		before := was.part(leaf.OID)
 		if before == nil || before.File == leaf.File || before.Toast != 0 && before.Toast == leaf.Toast {

@@ -89,8 +89,8 @@ func (s *session) save(ctx context.Context) error {
 
 func (s *session) needsCopy(t receiver.Table) bool { return s.state.Tables[t.Source] == nil }
 
-// prepare connects and checks everything. When it returns, the slot and the publication exist, and the state has exactly
-// the tables that need no copy.
+// prepare connects and checks everything. When it returns, the slot and the publication exist, and the state has
+// exactly the tables that need no copy.
 func (s *session) prepare(ctx context.Context) (err error) {
 	saved := s.in.Saved()
 	if s.state, err = stateOf(saved); err != nil {
@@ -186,8 +186,8 @@ func missed(cause string, sources []string) error {
 		"copy the rows again with `"+command+"`, or set on_gap to resync for the connection to have that done automatically")
 }
 
-// review checks the catalog, and saves the tables' definitions if they have changed. If a table must be copied again, it
-// stops tracking that, and returns the catalog with errStartAgain. The caller holds s.mu if the session streams.
+// review checks the catalog, and saves the tables' definitions if they have changed. If a table must be copied again,
+// it stops tracking that, and returns the catalog with errStartAgain. The caller holds s.mu if the session streams.
 func (s *session) review(ctx context.Context) (*catalog, error) {
 	cat, err := readCatalog(ctx, s.control, s.publicationName(), s.tables)
 	if err != nil {

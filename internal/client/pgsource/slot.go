@@ -135,8 +135,8 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 	return s.warnOfUnusedSlots(ctx)
 }
 
-// warnOfUnusedSlots logs the slots of other stores of the pipeline that no process reads. A data directory that was deleted
-// leaves one behind.
+// warnOfUnusedSlots logs the slots of other stores of the pipeline that no process reads. A data directory that was
+// deleted leaves one behind.
 func (s *session) warnOfUnusedSlots(ctx context.Context) error {
 	pattern := fmt.Sprintf("^%s[0-9a-f]{%d}$", slotPrefix(s.env.Pipeline), 2*slotIDBytes)
 	row, err := s.control.row(ctx, "list the replication slots", fmt.Sprintf(`SELECT slot_name FROM pg_replication_slots

@@ -51,8 +51,8 @@ func (d Database) Source(table string) receiver.Source {
 	return source{db: d, table: qualified, err: cmp.Or(errURL, errName)}
 }
 
-// IsTable reports whether a table of d, by its Qualified name, is the one that a sink names with a URL. It does no I/O, and
-// so does not recognize another address of the server.
+// IsTable reports whether a table of d, by its Qualified name, is the one that a sink names with a URL. It does no I/O,
+// and so does not recognize another address of the server.
 func (d Database) IsTable(qualified, url, table string) bool {
 	own, errOwn := sqldb.ParsePostgres(d.URL, "")
 	other, errOther := sqldb.ParsePostgres(url, "")

@@ -18,13 +18,6 @@ import (
 
 const opStream = "read the replication stream"
 
-const (
-	// The server sends a frame for each commit, also for those of other tables. Once ours have not changed for quietAfter,
-	// the frames are read every quietPause, so that an idle pipeline next to a busy database costs next to nothing.
-	quietAfter = time.Second
-	quietPause = 20 * time.Millisecond
-)
-
 // decoder turns the stream into records. Only one goroutine uses it.
 type decoder struct {
 	*session
@@ -38,7 +31,8 @@ type decoder struct {
 	xid    uint32
 	wrote  bool
 
-	lastWrite time.Time
+	lastWrite time.Time // when a transaction last had a record
+	lastRead  time.Time // when all that had arrived was last read
 	change    rowchange.Change
 	record    []byte
 }
@@ -72,9 +66,7 @@ func (d *decoder) run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = d.stream.Conn().SetReadDeadline(time.Now()) })()
 	err := d.checkpoint(ctx, d.position(), time.Time{})
 	for err == nil {
-		if d.isQuiet() {
-			time.Sleep(quietPause)
-		}
+		d.rest()
 		var frame []byte
 		if frame, err = d.read(); err == nil && frame != nil {
 			err = d.take(ctx, frame)
@@ -83,9 +75,28 @@ func (d *decoder) run(ctx context.Context) error {
 	return err
 }
 
-func (d *decoder) isQuiet() bool {
-	drained := d.commit == 0 && d.stream.Frontend().ReadBufferLen() == 0
-	return drained && !d.feedback.awaited.Load() && d.position() >= d.lastPoint && time.Since(d.lastWrite) > quietAfter
+// rest waits before the next read if the stream has long had nothing for us. The server sends a frame for each commit,
+// also for those of other tables, and waking up for each would make an idle pipeline next to a busy database expensive.
+func (d *decoder) rest() {
+	const (
+		quietAfter = time.Second
+		quietShare = 40 // of the time since our tables last changed
+		maxPause   = 100 * time.Millisecond
+	)
+	if d.commit != 0 || d.stream.Frontend().ReadBufferLen() > 0 {
+		return
+	}
+	now, lastRead := time.Now(), d.lastRead
+	d.lastRead = now
+	quiet := now.Sub(d.lastWrite)
+	busy := now.Sub(lastRead) < 2*maxPause
+	if !busy || quiet < quietAfter || d.feedback.awaited.Load() || d.position() < d.lastPoint {
+		return
+	}
+	select {
+	case <-time.After(min(quiet/quietShare, maxPause)):
+	case <-d.feedback.hurry:
+	}
 }
 
 // read returns the next frame, or nil for a notice.

@@ -81,6 +81,7 @@ func (s *session) serveSyncs(ctx context.Context, f *feedback) error {
 func (s *session) catchUp(ctx context.Context, f *feedback) error {
 	f.awaited.Store(true)
 	defer f.awaited.Store(false)
+	signal(f.hurry)
 	message, err := s.emitMessage(ctx)
 	if err != nil {
 		return err

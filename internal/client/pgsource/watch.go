@@ -8,12 +8,12 @@ import (
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 )
 
-// ownLogBytes is more log than saving a position causes if the store's journal is on the same server, with the page images
-// and the bookkeeping that follow. Saving for less would keep an idle server writing indefinitely.
+// ownLogBytes is more log than saving a position causes if the store's journal is on the same server, with the page
+// images and the bookkeeping that follow. Saving for less would keep an idle server writing indefinitely.
 const ownLogBytes = 256 << 10
 
-// watch checks the catalog periodically, and saves the position if no batch does. It returns when ctx ends, or a reason to
-// end the session.
+// watch checks the catalog periodically, and saves the position if no batch does. It returns when ctx ends, or a reason
+// to end the session.
 func (s *session) watch(ctx context.Context) error {
 	ticker := time.NewTicker(s.db.Poll)
 	defer ticker.Stop()

@@ -59,8 +59,8 @@ type Table struct {
 
 // Receiver reads the transactions of one server.
 type Receiver interface {
-	// Run resumes from in.Saved, and writes to in until ctx ends or it fails. The caller then discards the records since
-	// the last Commit. It calls Run again unless the error is a permanent *batch.Error, and at once if it is nil.
+	// Run resumes from in.Saved, and writes to in until ctx ends or it fails. The caller then discards the records
+	// since the last Commit. It calls Run again unless the error is a permanent *batch.Error, and at once if it is nil.
 	Run(ctx context.Context, in Inbox) error
 	// Sync returns once the inbox has a consistent checkpoint that covers all that the server had committed when Sync
 	// was called. It lasts across calls of Run, and is safe for concurrent use.
@@ -84,7 +84,8 @@ type Inbox interface {
 	// Save makes all committed transactions durable, together with the receiver's own state. It acknowledges the
 	// requests in Saved, so the state must reflect them.
 	Save(ctx context.Context, state []byte) error
-	// Durable returns the position of the last checkpoint that survives a crash. The server may forget what precedes it.
+	// Durable returns the position of the last checkpoint that survives a crash. The server may forget what precedes
+	// it.
 	Durable() uint64
 }
 
@@ -105,7 +106,8 @@ type Saved struct {
 	State []byte
 	// Position is that of the last checkpoint.
 	Position uint64
-	// Load requests a new copy of the tables of these sources: they are new, or have new columns, or the user has asked.
+	// Load requests a new copy of the tables of these sources: they are new, or have new columns, or the user has
+	// asked.
 	Load []string
 	// Restored says that the store comes from a savepoint. Its original may still use what State names.
 	Restored bool
@@ -113,7 +115,8 @@ type Saved struct {
 
 // Status is the progress of a receiver.
 type Status struct {
-	// Subscription names what the receiver has on the server, such as a replication slot. It is empty until there is one.
+	// Subscription names what the receiver has on the server, such as a replication slot. It is empty until there is
+	// one.
 	Subscription string
 	// Copy is nil unless tables are being copied.
 	Copy *Copy

@@ -66,8 +66,8 @@ type Column struct {
 // Message is a decoded frame. Only the fields of its kind are set.
 type Message struct {
 	Kind Kind
-	// LSN is where the commit record begins for Begin, and where it ends for Commit. For Keepalive, it is the end of the
-	// log that the server has decoded.
+	// LSN is where the commit record begins for Begin, and where it ends for Commit. For Keepalive, it is the end of
+	// the log that the server has decoded.
 	LSN LSN
 	// Time is that of the commit, for Commit.
 	Time time.Time
@@ -141,8 +141,6 @@ func (m *Message) decodePlugin(r *reader) {
 		}
 	case 'O', 'Y', 'M':
 		m.Kind, r.rest = Other, nil
-	case Other, Keepalive:
-		fallthrough
 	default:
 		r.fail(fmt.Errorf("unknown message %q", byte(m.Kind)))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/rowchange"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
@@ -57,7 +58,7 @@ func (b *Backend) Records(
 		err = compute.Reread(ctx, em, txid, r, func(c *batch.Chunk) error {
 			for k := range c.Records {
 				if c.Records[k].Offset >= offset && !full() {
-					record := server.RecordOf(r.Partition, &c.Records[k])
+					record := server.RecordOf(r.Partition, sources.forPeople(r.Source, c, k))
 					out.Records, bytes = append(out.Records, record), bytes+record.Size()
 				}
 			}
@@ -92,6 +93,17 @@ func (s openSources) get(ctx context.Context, id string) (emitter.Emitter, error
 	s.open[id] = em
 	_, err = em.Open(ctx, nil, false)
 	return em, err
+}
+
+// forPeople returns a record of a chunk. The change of a replicated table is shown as JSON.
+func (s openSources) forPeople(source string, c *batch.Chunk, i int) *batch.Record {
+	var change rowchange.Change
+	record := c.Records[i]
+	replicated := slices.ContainsFunc(s.plan.Sources, func(s *plan.Source) bool { return s.ID == source && s.Received != nil })
+	if replicated && change.Decode(record.Value, len(c.Fields)) == nil {
+		record.Value = change.AppendJSON(nil, c.Fields)
+	}
+	return &record
 }
 
 func (s openSources) close(ctx context.Context) {

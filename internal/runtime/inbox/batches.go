@@ -67,8 +67,8 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	return ranges, true
 }
 
-// extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out those before
-// lane.since.
+// extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out those
+// before lane.since.
 func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
 	for i := range c.parts {
 		p := &c.parts[i]
@@ -101,7 +101,7 @@ func (in *Inbox) readBy(ranges []batch.Range) []*closed {
 }
 
 // InputOf returns what the store must write with the entry of a batch that has the given ranges. ok is false if that is
-// nothing. Segments that a batch in flight has read are included if that has not committed yet.
+// nothing. It includes the segments of earlier batches that have not been written yet.
 func (in *Inbox) InputOf(ranges []batch.Range) (_ pebblestate.Input, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -27,7 +27,8 @@ type Config struct {
 	Buffer int64
 	// MaxRecords is the number of records at which a batch should be able to end. Zero means any number.
 	MaxRecords int64
-	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not block.
+	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not
+	// block.
 	Wake func()
 }
 
@@ -57,7 +58,8 @@ type Inbox struct {
 	writing sync.Mutex
 
 	mu sync.Mutex // guards the fields below, and those of the lanes that change; a leaf
-	// pending has the closed segments that no committed batch has read. The log continues with tail, and then with open.
+	// pending has the closed segments that no committed batch has read. The log continues with tail, and then with
+	// open.
 	pending []*closed
 	// tail has whole transactions. If it has any, the last of them ends at the latest checkpoint.
 	tail draft
@@ -80,11 +82,11 @@ type Inbox struct {
 // lane is one table's share of the log.
 type lane struct {
 	source *plan.Received
-	// since is the offset at which the table got its present columns, or was last to be copied again. No batch reads the
-	// records before it any more, and the first from there on is a load.
+	// since is the offset at which the table got its present columns, or was last to be copied again. No batch reads
+	// the records before it any more, and the first from there on is a load.
 	since int64
-	// These are offsets: of the next batch after the committed ones, and of the ends of the segments that are counted by
-	// Inbox.consistent, Inbox.whole and Inbox.segments.
+	// These are offsets: of the next batch after the committed ones, and of the ends of the segments that are counted
+	// by Inbox.consistent, Inbox.whole and Inbox.segments.
 	committed, consistent, whole, end int64
 }
 

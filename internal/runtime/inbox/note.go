@@ -68,8 +68,8 @@ func Progress(ctx context.Context, snap *pebblestate.Snapshot) (progress string,
 	return progress, len(notes) > 0, err
 }
 
-// SavedBy returns what a store has for its receivers, by the names of their servers. Saved.Load has only the tables that
-// the user has asked for.
+// SavedBy returns what a store has for its receivers, by the names of their servers. Saved.Load has only the tables
+// that the user has asked for.
 func SavedBy(ctx context.Context, db *pebblestate.DB) (map[string]receiver.Saved, error) {
 	snap, err := db.Snapshot()
 	if err != nil {

@@ -269,8 +269,8 @@ func segmentsToWrite(all []*closed) (segments []pebblestate.InputSegment) {
 	return segments
 }
 
-// noteDurable notes that the store has a checkpoint that follows a number of segments. Among checkpoints that follow the
-// same segments, that of a note is the later. The caller holds in.mu.
+// noteDurable notes that the store has a checkpoint that follows a number of segments. Among checkpoints that follow
+// the same segments, that of a note is the later. The caller holds in.mu.
 func (in *Inbox) noteDurable(position, segments uint64, ofNote bool) {
 	if segments > in.durableAt || ofNote && segments == in.durableAt {
 		in.durable, in.durableAt = position, segments

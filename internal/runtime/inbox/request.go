@@ -37,8 +37,8 @@ func (in *Inbox) RequestLoad(ctx context.Context, sources []string) error {
 	}
 }
 
-// interruptibly calls f with a context that a request for a load ends. It saves the request after f has returned, so that
-// no earlier state of the receiver can acknowledge it. The result is then nil.
+// interruptibly calls f with a context that a request for a load ends. It saves the request after f has returned, so
+// that no earlier state of the receiver can acknowledge it. The result is then nil.
 func (in *Inbox) interruptibly(ctx context.Context, f func(context.Context) error) error {
 	running, interrupt := context.WithCancel(ctx)
 	taken := make(chan *loadRequest, 1)

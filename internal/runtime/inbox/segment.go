@@ -87,6 +87,7 @@ type draft struct {
 	bytes   int
 	records int64
 	first   time.Time // when its first transaction committed
+	spare   []byte    // a buffer beyond keptBytes, for the next table that gets records
 }
 
 type draftPart struct {
@@ -102,6 +103,9 @@ func (d *draft) grow(table int, records int64, bytes int) *draftPart {
 	p := &d.tables[table]
 	if p.count == 0 {
 		d.used = append(d.used, table)
+	}
+	if p.count == 0 && d.spare != nil {
+		p.records, d.spare = d.spare, nil
 	}
 	p.count, d.records, d.bytes = p.count+records, d.records+records, d.bytes+bytes
 	return p
@@ -126,9 +130,13 @@ func (d *draft) reset() {
 	for _, table := range d.used {
 		p := &d.tables[table]
 		p.count, p.records = 0, p.records[:0]
-		if cap(p.records) > keptBytes {
-			p.records = nil
+		if cap(p.records) <= keptBytes {
+			continue
 		}
+		if cap(p.records) <= 2*segmentBytes {
+			d.spare = p.records
+		}
+		p.records = nil
 	}
 	d.used, d.bytes, d.records, d.first = d.used[:0], 0, 0, time.Time{}
 }

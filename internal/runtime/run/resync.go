@@ -7,7 +7,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Resync makes a run copy the tables of some sources from their databases again. It returns once the request is durable.
+// Resync makes a run copy the tables of some sources from their databases again. It returns once the request is
+// durable.
 func Resync(ctx context.Context, s *Supervisor, sources []string) error {
 	x := s.health.get().term.get().exec
 	if x == nil {
