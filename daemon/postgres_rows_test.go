@@ -186,7 +186,8 @@ func TestPostgresReadsWaitForTheLoad(t *testing.T) {
 	r.follows()
 }
 
-// A reload copies what it adds. A sink that it adds gets no row of the time before that.
+// A reload refuses what the database lacks, and copies what it adds. A sink that it adds gets no row of the time
+// before that.
 func TestPostgresReloadAddsTablesAndColumns(t *testing.T) {
 	t.Parallel()
 	const people = "people (name text PRIMARY KEY)"
@@ -195,6 +196,10 @@ func TestPostgresReloadAddsTablesAndColumns(t *testing.T) {
 	r.declareShop("")
 	r.start()
 	r.follows()
+	for says, table := range map[string]string{"peple": "peple (name text PRIMARY KEY)", "nme": "people (nme text PRIMARY KEY)"} {
+		r.declareShop("CREATE TABLE " + table + " WITH (connector = 'postgres');")
+		r.tells(r.exitsWith(2, "reload"), says, "the previous version keeps running")
+	}
 	r.declare(`CREATE TABLE events WITH (connector = 'postgres', table = 'events', changes.op = 'op') AS
 		SELECT id, note FROM orders WHERE customer NOT IN (SELECT name FROM people) AND id < 7;`,
 		[]string{"orders (id int PRIMARY KEY, customer text, amount int, note text)", people},
