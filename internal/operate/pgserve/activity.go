@@ -33,6 +33,16 @@ type activity struct {
 	// ctx and cancel belong to the work that is running. They are nil if none is.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	// handling says that a message is being handled. An interruption then also ends the rest of its work, so that it is
+	// not lost between two statements of a query.
+	handling    bool
+	interrupted error
+}
+
+func (a *activity) setHandling(handling bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.handling, a.interrupted = handling, nil
 }
 
 func (a *activity) get() pgport.Session {
@@ -41,13 +51,15 @@ func (a *activity) get() pgport.Session {
 	return a.Session
 }
 
-func (a *activity) start(ctx context.Context, cancel context.CancelCauseFunc, text string) {
+// start notes work that begins. It returns the cause if that has been interrupted already.
+func (a *activity) start(ctx context.Context, cancel context.CancelCauseFunc, text string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.ctx, a.cancel, a.Query = ctx, cancel, clip(text, maxShownQuery)
 	if a.State != stateActive {
 		a.State, a.Since = stateActive, time.Now().UTC()
 	}
+	return a.interrupted
 }
 
 func (a *activity) finish() {
@@ -70,10 +82,13 @@ func clip(text string, n int) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// interrupt cancels the work that is running, if any is.
+// interrupt cancels the work for the current message, if there is one.
 func (s *session) interrupt(cause error) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
+	if s.activity.handling {
+		s.activity.interrupted = cause
+	}
 	if s.activity.cancel != nil {
 		s.activity.cancel(cause)
 	}
@@ -89,8 +104,10 @@ func (s *session) work(text string, f func(context.Context) error) error {
 	if timeout := s.settings.statementTimeout; timeout > 0 {
 		defer time.AfterFunc(timeout, func() { cancel(errStatementTimeout) }).Stop()
 	}
-	s.activity.start(ctx, cancel, text)
 	defer s.activity.finish()
+	if err := s.activity.start(ctx, cancel, text); err != nil {
+		return err
+	}
 	defer s.watchConnection()()
 	err := f(ctx)
 	if err != nil && ctx.Err() != nil {

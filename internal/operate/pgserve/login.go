@@ -73,6 +73,7 @@ func (s *session) admit(parameters map[string]string) error {
 	}
 	s.settings = s.defaults
 	rand.Read(s.secret[:])
+	s.server.arrived(s.raw)
 	return s.server.register(s)
 }
 

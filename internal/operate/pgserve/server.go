@@ -133,8 +133,8 @@ func (s *server) arrived(conn net.Conn) {
 func (s *server) run(ses *session) {
 	defer ses.disconnect()
 	defer ses.close()
+	defer s.arrived(ses.raw) // unless it logs in
 	err := ses.guarded(ses.login)
-	s.arrived(ses.raw)
 	if err == nil {
 		err = ses.guarded(ses.serve)
 	}

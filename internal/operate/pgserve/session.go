@@ -256,7 +256,9 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 	s.beginImplicitly()
 	err := refused
 	if err == nil {
+		s.activity.setHandling(true)
 		err = handler(s, body)
+		s.activity.setHandling(false)
 	}
 	if s.ctx.Err() != nil || s.broken != nil {
 		return errors.Join(context.Cause(s.ctx), s.broken)

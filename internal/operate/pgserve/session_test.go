@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,7 +17,9 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/spec"
 )
 
 const (
@@ -85,31 +88,28 @@ func TestEndingAStatement(t *testing.T) {
 	w := newWorld(t)
 	s := w.serve(func(l *limits) { l.slow = time.Millisecond })
 	c := connect(t, s.url()+"&application_name=report")
-	const fetch = "BEGIN; DECLARE c CURSOR FOR SELECT pg_sleep(1000); FETCH c"
-	for _, q := range [][2]string{{forever, "ERROR 57014; ready I"}, {fetch, "BEGIN; DECLARE CURSOR; ERROR 57014; ready E"}} {
-		c.send(&pgproto3.Query{String: q[0]})
-		w.await("the statement is slow", func() bool {
-			now := s.listSessions()[0]
-			return now.State == stateActive && time.Since(now.Since) > 200*time.Millisecond
-		})
+	c.expect("BEGIN; DECLARE c CURSOR FOR "+forever+"; SAVEPOINT a", "BEGIN; DECLARE CURSOR; SAVEPOINT; ready T")
+	for _, text := range []string{forever, "FETCH c"} {
+		c.send(&pgproto3.Query{String: text})
+		w.awaitRunning(s, text)
 		cancel(t, s, c.PID, []byte{c.SecretKey[0] + 1, c.SecretKey[1], c.SecretKey[2], c.SecretKey[3]})
-		ses := s.session(int32(c.PID))
-		ses.activity.mu.Lock()
-		if ses.activity.ctx == nil || ses.activity.ctx.Err() != nil {
+		a := &s.session(int32(c.PID)).activity
+		a.mu.Lock()
+		if !a.handling || a.interrupted != nil {
 			t.Error("a wrong key has cancelled the statement")
 		}
-		ses.activity.mu.Unlock()
+		a.mu.Unlock()
 		cancel(t, s, c.PID, c.SecretKey)
-		c.expectResult(q[1])
-	}
-	slow := s.Status().SlowQueries
-	if i := slices.IndexFunc(slow, func(q pgport.SlowQuery) bool { return q.Query == forever }); i < 0 ||
-		slow[i].SQLState != queryCanceled || slow[i].Application != "report" {
-		t.Errorf("the slow queries are %+v", slow)
+		c.expectResult("ERROR 57014; ready E")
+		c.expect("ROLLBACK TO a", "ROLLBACK; ready T")
 	}
 	cancel(t, s, c.PID, c.SecretKey) // nothing is running
 	c.expect("ROLLBACK; "+countOrders, "ROLLBACK; "+counted(firstOrders, "I"))
-	c.expect("SET statement_timeout = '50ms'; "+forever, "SET; ERROR 57014; ready I")
+	const timed = "SET statement_timeout = '50ms'; " + forever
+	c.expect(timed, "SET; ERROR 57014; ready I")
+	if q := s.Status().SlowQueries[0]; q.Query != timed || q.SQLState != queryCanceled || q.Application != "report" {
+		t.Errorf("the last slow query is %+v", q)
+	}
 
 	c.send(&pgproto3.Query{String: forever})
 	w.awaitRunning(s, forever)
@@ -173,6 +173,28 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 	held.expect("ROLLBACK; "+countOrders, "ROLLBACK; "+counted(firstOrders, "I"))
 	s.Close()
 	held.expectResult("FATAL 57P01; closed")
+}
+
+func TestSessionsFollowAReload(t *testing.T) {
+	w := newWorld(t)
+	s := w.serve(nil)
+	c, held := connect(t, s.url()), connect(t, s.url())
+	const listed = "SELECT count(*) FROM pg_views WHERE schemaname = 'public'"
+	c.expect("PREPARE same AS SELECT max(n) FROM revenue; "+listed, "PREPARE; "+counted(1, "I"))
+	c.send(&pgproto3.Parse{Name: "described", Query: "SELECT total FROM revenue"}, &pgproto3.Sync{})
+	c.answers()
+	held.expect("BEGIN ISOLATION LEVEL REPEATABLE READ; "+listed, "BEGIN; "+counted(1, "T"))
+
+	text := strings.Replace(shopFile, "count(*) AS n, sum(amount)", "2 * count(*) AS n, max(id)", 1) + "CREATE VIEW added AS SELECT 1;"
+	file := must(spec.Parse("shop.sql", []byte(text), spec.Options{Dir: filepath.Dir(w.orders.Name())}))
+	must(run.Reload(w.h.Supervisor(), must(released.Unwrap(file.Plan())), func(string) {}))
+
+	c.expect("EXECUTE same", counted(2*firstOrders/3, "I"))
+	c.expect(listed, counted(2, "I"))
+	c.send(&pgproto3.Bind{PreparedStatement: "described"}, &pgproto3.Execute{}, &pgproto3.Sync{})
+	c.expectResult("BindComplete&{}; ERROR 0A000; ready I")
+	held.expect("SELECT max(n) FROM revenue", counted(firstOrders/3, "T"))
+	held.expect(listed, counted(1, "T"))
 }
 
 func expectRefusal(t *testing.T, url, want string) {

@@ -195,8 +195,8 @@ func (s *settings) with(name, text string) (*settings, error) {
 	switch p := findParameter(name); {
 	case len(name) > maxSetting || len(text) > maxSetting:
 		return nil, errTooManySettings
-	case !utf8.ValidString(name + text):
-		return nil, failure(invalidEncoding, "a setting is not valid UTF-8")
+	case !utf8.ValidString(name+text) || strings.Contains(text, "\x00"):
+		return nil, failure(invalidEncoding, "a setting is not valid UTF-8, or has a zero byte")
 	case p == nil && (!strings.Contains(name, ".") || strings.HasPrefix(name, "tridentd.")):
 		return nil, unknownSetting(name)
 	case p == nil:

@@ -82,7 +82,7 @@ func worldOf(tb testing.TB, name, text string) *world {
 		w.h.Drain()
 		w.check(w.h.Wait())
 	})
-	w.await("the first orders have committed", func() bool { return w.h.Supervisor().Profile().Records == firstOrders })
+	w.check(w.backend.CatchUp(tb.Context())) // the sources may not be open yet
 	return w
 }
 

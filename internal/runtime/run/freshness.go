@@ -88,14 +88,15 @@ func (f *Freshness) query() (map[batch.Partition]int64, error) {
 	}
 }
 
-// running returns the state of a term whose sources are open. It waits for the end of a reload.
+// running returns the state of a term whose sources are open. It waits while they are being opened: at the start, after
+// a promotion, or in a reload.
 func (f *Freshness) running(ctx context.Context) (termState, error) {
 	for {
 		c := f.s.health.get()
 		switch st := c.term.get(); {
 		case st.exec != nil:
 			return st, nil
-		case !st.reloading || c.retrying.err != nil:
+		case c.ended || c.role == Standby || c.retrying.err != nil:
 			return st, errNoSources
 		case !expires(stalledPoll, ctx.Done()):
 			return st, ctx.Err()

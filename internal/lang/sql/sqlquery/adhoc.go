@@ -45,6 +45,9 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 func (b *binder) declareTypes() {
 	b.Types = sqlexpr.Types{}
 	for _, r := range b.catalog {
+		if r.System { // these have many columns, and only built-in types
+			continue
+		}
 		for _, c := range r.Columns {
 			b.Types.Add(c.Type)
 		}

@@ -50,6 +50,8 @@ type Relation struct {
 	// KeepsBytes is for a sink whose columns hold bytes. Otherwise a bytea is written as text.
 	KeepsBytes bool
 
+	// System marks a relation of a session's system catalog.
+	System bool
 	// Unreadable, if it is not empty, says why queries cannot read the relation.
 	Unreadable string
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
