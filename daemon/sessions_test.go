@@ -1,9 +1,13 @@
 package daemon_test
 
 import (
+	"errors"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/server"
 )
@@ -83,4 +87,41 @@ func TestEveryWorkerOfAClusterReadsItsClientsWrites(t *testing.T) {
 			t.Errorf("process %d has %s, want %s", i, got, want)
 		}
 	}
+}
+
+func TestASessionLearnsThatThePipelineHasChanged(t *testing.T) {
+	t.Parallel()
+	const (
+		kept = "pipeline: shop\nsources: {in: {file: {paths: [words]}, decode: string}}\nstreams:\n" +
+			"  counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}\n"
+		removed = "  total: {from: in, steps: [{group_by: value}, {aggregate: {last: max(value)}}]}\n"
+	)
+	j := sqlJob(t, "")
+	j.file = filepath.Join(j.dir, "shop.yaml")
+	j.put("words", "a\n")
+	j.put("shop.yaml", kept+removed)
+	j.run(0)
+	j.put("shop.yaml", kept)
+	j.start(anyPostgresPort)
+	config := j.session().Config()
+	var notices []string
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices = append(notices, n.Message) }
+	conn, err := pgx.ConnectConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	for range 2 {
+		j.tells(readAfter(t, conn, "off", "SELECT count(*) FROM total"), "1")
+	}
+	if len(notices) != 1 || !strings.Contains(notices[0], "total is no longer in the pipeline") {
+		t.Errorf("the warnings are %q", notices)
+	}
+
+	j.put("shop.yaml", kept+strings.Replace(removed, "total", "added", 1))
+	j.eventually(func() bool {
+		_, err := conn.Exec(t.Context(), "TABLE added")
+		e, ok := errors.AsType[*pgconn.PgError](err)
+		return ok && strings.Contains(e.Hint, "tridentd reload")
+	})
 }

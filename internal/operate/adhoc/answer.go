@@ -109,15 +109,9 @@ func (r *result) describe(q *compiled, txid batch.Txid) error {
 		}
 		r.columns = append(r.columns, state.Column{Name: name, Type: q.kinds[i].String()})
 	}
-	for _, t := range q.tables {
-		warnings, err := t.warnings()
-		if err != nil {
-			return err
-		}
-		r.warnings = append(r.warnings, warnings...)
-	}
-	slices.Sort(r.warnings)
-	return nil
+	var err error
+	r.warnings, err = q.warnings()
+	return err
 }
 
 var errFull = errors.New("the result has enough rows")

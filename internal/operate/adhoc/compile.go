@@ -139,3 +139,16 @@ func sizeOf(n *algebra.Node) int64 {
 	}
 	return int64(size)
 }
+
+// warnings returns those of the tables that q reads, sorted.
+func (q *compiled) warnings() (all []string, _ error) {
+	for _, t := range q.tables {
+		own, err := t.warnings()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, own...)
+	}
+	slices.Sort(all)
+	return all, nil
+}

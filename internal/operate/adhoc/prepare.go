@@ -98,6 +98,9 @@ func (e *Engine) Cached(snap *pebblestate.Snapshot, text string, given []sqlfunc
 // Explains reports whether the statement is an EXPLAIN.
 func (p *Prepared) Explains() bool { return p.explains }
 
+// Warnings says what a reader should know about the tables of the statement. It has none if it is bound for each run.
+func (p *Prepared) Warnings() ([]string, error) { return p.compiled.Load().warnings() }
+
 // in returns the same statement for another session. It takes nil.
 func (p *Prepared) in(env *Env) *Prepared {
 	if p == nil || p.env == env {

@@ -12,6 +12,9 @@ import (
 
 // This file has what the sessions of PostgreSQL's clients need: see pgserve.Pipeline.
 
+// FileWarning is empty unless the pipeline's file differs from what is running.
+func (b *Backend) FileWarning() string { return b.File().Warning() }
+
 // MemoryLimit returns that of the run, in bytes.
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 

@@ -19,6 +19,7 @@ import (
 
 // The SQLSTATEs that this package names, from the appendix "PostgreSQL Error Codes".
 const (
+	generalWarning           = "01000"
 	protocolViolation        = "08P01"
 	featureNotSupported      = "0A000"
 	dataException            = "22000"

@@ -248,11 +248,26 @@ func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value)
 	if err == nil && len(c.plan.Params) > len(args) {
 		err = failure("42P02", "there is no parameter $%d", len(c.plan.Params))
 	}
+	if err == nil {
+		err = s.warnAbout(c.plan)
+	}
 	if err != nil {
 		v.release()
 		return nil, err
 	}
 	return v, nil
+}
+
+// warnAbout sends the warnings about the tables of a query that the session has not had yet.
+func (s *session) warnAbout(plan *adhoc.Prepared) error {
+	warnings, err := plan.Warnings()
+	for _, text := range warnings {
+		if !slices.Contains(s.warned, text) {
+			s.warned = append(s.warned, text)
+			s.warn(failure(generalWarning, "%s", text))
+		}
+	}
+	return err
 }
 
 func (s *session) beginQuery(ctx context.Context, p *portal, limit int64) (done bool, err error) {

@@ -49,6 +49,7 @@ type session struct {
 	binding    binding
 	txid       batch.Txid // that the last query has read
 	deferred   deferredSettings
+	warned     []string // see warnAbout
 }
 
 // lastWrite is for how long a session that must end, or must release its snapshots, may still wait for its client.
@@ -279,6 +280,11 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 // report sends an error, and aborts the transaction.
 func (s *session) report(err error) {
 	e := explain(err)
+	if e.code == undefinedTable || e.code == undefinedColumn { // it may be in a file that has been edited
+		if warning := s.server.pipeline.FileWarning(); warning != "" {
+			e = e.withHint(warning)
+		}
+	}
 	s.server.failed.WithLabelValues(e.code[:2]).Inc()
 	s.send(e.response("ERROR"))
 	s.abort()

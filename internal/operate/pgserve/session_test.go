@@ -268,6 +268,13 @@ func TestWhatIsRefused(t *testing.T) {
 	}
 }
 
+func TestAFailedViewHasTheStateOfItsFailure(t *testing.T) {
+	w := worldOf(t, "shop.sql", "SET on_bad_record = 'fail_view';"+shopFile+"CREATE MATERIALIZED VIEW shares AS SELECT 1 / (id - 7) FROM orders;")
+	c := connect(t, w.serve(nil).url())
+	c.expect("TABLE shares", "ERROR 22012; ready I")
+	c.expect(countOrders, counted(firstOrders, "I"))
+}
+
 func TestAnErrorAfterTheFirstRows(t *testing.T) {
 	c := connect(t, newWorld(t).serve(nil).url())
 	const query = "SELECT 1 / (90 - a.id - b.id - c.id) FROM orders a, orders b, orders c"

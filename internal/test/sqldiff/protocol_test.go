@@ -34,7 +34,8 @@ func (s *servedStore) ReadSQL() (query.SQL, *pebblestate.Snapshot, error) {
 	return s.engine, snap, err
 }
 
-func (*servedStore) MemoryLimit() int64 { return 0 }
+func (*servedStore) MemoryLimit() int64  { return 0 }
+func (*servedStore) FileWarning() string { return "" }
 
 // serve runs the first batches of a pipeline, and returns a session that reads it.
 func serve(t *testing.T, text string, steps []scripted.Step) *pgconn.PgConn {
