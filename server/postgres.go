@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgport"
 )
 
-// DefaultPostgresListen is the default address for PostgreSQL's protocol. If it is in use, the next free port below that
-// of DefaultListen is taken.
+// DefaultPostgresListen is the default address for PostgreSQL's protocol. If it is in use, the next free port below
+// that of DefaultListen is taken.
 const DefaultPostgresListen = "127.0.0.1:8543"
 
 const postgresPortTries = 8642 - 8543
