@@ -103,7 +103,7 @@ func fieldExpression(name string) string {
 // which the options give a unit holds numbers, which need no zone.
 func declareZones(entry *option, t *sqlfile.Table, zone string) {
 	for _, c := range t.Columns {
-		if zone == "" || !c.Type.Is(sqlfunc.Timestamptz) || catalog.IsProperty(c.Name) {
+		if zone == "" || !c.Type.Elem().Is(sqlfunc.Timestamptz) || catalog.IsProperty(c.Name) {
 			continue
 		}
 		if declared := entry.below(c.At, "types", c.Name); declared.values == nil {

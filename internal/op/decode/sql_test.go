@@ -40,6 +40,7 @@ func must[T any](v T, err error) T {
 
 // input is what the table t reads, in one batch.
 type input struct {
+	setup   string   // statements before the table
 	options string   // of the table
 	header  []string // of a file
 	records []batch.Record
@@ -58,7 +59,7 @@ func texts(options string, values ...string) input {
 func (in input) rows(t *testing.T, columns, selected string) string {
 	t.Helper()
 	text := fmt.Sprintf("CREATE TABLE t (%s) WITH (%s);\nCREATE MATERIALIZED VIEW v AS SELECT %s FROM t;", columns, in.options, selected)
-	p, err := spec.Parse("p.sql", []byte(text), spec.Options{Dir: t.TempDir()})
+	p, err := spec.Parse("p.sql", []byte(in.setup+text), spec.Options{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,6 +156,22 @@ func TestSQLFromJSON(t *testing.T) {
 		{typ: "text", sent: `1`, want: "!a string"},
 	} {
 		texts(kafka+"format = 'json'"+c.options, `{"id":1,"c":`+c.sent+`}`).expect(t, c.typ, c.want)
+	}
+}
+
+func TestSQLInTheTimeZoneOfTheFile(t *testing.T) {
+	t.Parallel()
+	for _, c := range []valueCase{
+		{typ: "timestamptz", sent: `"2024-01-01 12:00"`, want: "2024-01-01 12:00:00+01"},
+		{typ: "timestamptz", sent: `"2024-01-01 24:00"`, want: "2024-01-02 00:00:00+01"},
+		{typ: "timestamptz[]", sent: `["2024-01-01 12:00","infinity"]`, want: `{"2024-01-01 12:00:00+01",infinity}`},
+		{typ: "timestamptz[]", sent: `"{2024-07-01,2024-07-01T00:00Z}"`, want: `{"2024-07-01 00:00:00+02","2024-07-01 02:00:00+02"}`},
+		{typ: "timestamptz[]", sent: `[1]`, want: `{"1970-01-01 01:00:01+01"}`, options: ", types.c = 'timestamp_s'"},
+		{typ: "timestamp[]", sent: `["2024-01-01 12:00"]`, want: `{"2024-01-01 12:00:00"}`},
+	} {
+		in := texts(kafka+"format = 'json'"+c.options, `{"id":1,"c":`+c.sent+`}`)
+		in.setup = "SET timezone = 'Europe/Paris';"
+		in.expect(t, c.typ, c.want)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/decimal"
@@ -114,19 +115,30 @@ func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) 
 		return value.Infinity.Value(), true
 	}
 	isNumber := errors.Is(refused, timefmt.ErrNeedsUnit)
-	if r.times != nil || isNumber && r.typ != sqlfunc.Date {
+	zone, ok := r.literalZone()
+	if !ok || isNumber && r.typ != sqlfunc.Date {
 		return value.Value{}, false
 	}
 	written, err := pgtext.ParseTimestamp(text)
 	if err != nil {
 		return value.Value{}, false
 	}
-	at := written.Instant()
+	at := written.InstantIn(zone)
 	if r.typ == sqlfunc.Date {
 		at = written.Date
 	}
 	v, err := value.FromTime(at.Time())
 	return v, err == nil
+}
+
+// literalZone returns the zone of a literal that names none. ok is false if the options allow no literal. A zone alone
+// allows one for a timestamptz, because SET timezone gives every such column that option.
+func (r *sqlReader) literalZone() (_ *time.Location, ok bool) {
+	if r.times == nil {
+		return time.UTC, true
+	}
+	onlyZone := r.times.Zone != nil && r.times.Unit == 0 && r.times.Layout == nil
+	return r.times.Zone, onlyZone && r.typ == sqlfunc.Timestamptz
 }
 
 // hasEmptyValue reports whether the empty text is a value of a type.
