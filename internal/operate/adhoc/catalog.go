@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -24,6 +25,7 @@ type Catalog struct {
 
 	relations []*sqlquery.Relation // of Tables
 	byName    map[string]*Table
+	types     sqlexpr.Types // those that the pipeline declares
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -79,6 +81,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.add(t)
 	}
 	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
+		c.types = declared.Types.Exported(declared.File, declared.Locale)
 		for _, view := range declared.PlainViews(c.relations) {
 			c.add(&Table{Relation: view})
 		}

@@ -17,6 +17,8 @@ import (
 const withPlainViews = `
 SET timezone = 'Asia/Tokyo';
 CREATE DOMAIN small AS integer CHECK (VALUE < 10);
+CREATE DOMAIN odd AS integer CHECK (is_odd(VALUE));
+CREATE TYPE size AS ENUM ('small', 'large');
 CREATE TABLE orders (id int PRIMARY KEY, at timestamptz) WITH (connector = 'file', paths = 'o', format = 'json');
 CREATE TABLE clicks (url text) WITH (connector = 'file', paths = 'c', format = 'json');
 CREATE MATERIALIZED VIEW visits AS SELECT url, count(*) AS n FROM clicks GROUP BY url;
@@ -60,6 +62,9 @@ func TestPlainViews(t *testing.T) {
 		{"SELECT number, age::text FROM ages ORDER BY 1", time.Minute, "1,02:01:00 2,00:31:00"},
 		{"SELECT number, n, today::text, current_date::text FROM old", 0, "1,2,2026-01-02,2026-01-01"},
 		{"SELECT count(*) FROM ages a JOIN ages b USING (number)", 0, "2"},
+		{"SELECT 3::small, 'small'::size < 'large'", 0, "3,true"},
+		{"SELECT (id * 10)::small FROM orders", 0, "violates the CHECK constraint"},
+		{"SELECT 1::odd", 0, "line 1, column 11: in a constraint of the domain: the function is_odd"},
 		{"SELECT * FROM first", 0, "1"},
 		{"SELECT sum(id) FROM shop.ids", 0, "3"}, // not shop.orders, which is declared after it
 		{"SELECT 1 FROM more_urls", 0, "line 1, column 15: in view more_urls: in view urls: clicks is a stream, whose rows are not stored"},

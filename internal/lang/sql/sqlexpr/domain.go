@@ -23,7 +23,14 @@ func (b *Binder) asDeclared(v sqlfunc.Value, n *ast.TypeName, s Scope) sqlfunc.V
 	if !v.Bad() && declared.isConstrained() && n.ArrayBounds != nil {
 		return b.Errorf(int(n.Location), "cast to "+v.Type.String(), "a cast to an array of a domain that has constraints is not supported")
 	}
-	return b.inDomain(v, declared, s)
+	if declared == nil || declared.origin == nil {
+		return b.inDomain(v, declared, s)
+	}
+	from := declared.origin
+	b.Within(from.file, from.locale, from.types, func() { v = b.inDomain(v, declared, s) }, func(m *parse.Error) {
+		m.Offset, m.Msg, m.Cause = int(n.Location), "in a constraint of the domain: "+m.Msg, nil
+	})
+	return v
 }
 
 // inDomain returns a value that fails where it violates a constraint of d, which may be nil.

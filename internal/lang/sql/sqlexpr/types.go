@@ -25,6 +25,26 @@ type DeclaredType struct {
 	NotNull bool
 	Checks  []*ast.Constraint
 	Base    *DeclaredType
+
+	origin *origin // nil if it is declared in the file that is being bound
+}
+
+// origin is the file in which the constraints of a domain are written.
+type origin struct {
+	file   *parse.File
+	locale sqlfunc.Locale
+	types  Types
+}
+
+// Exported returns the types of a file for use in other texts. Their constraints mean there what they do in the file.
+func (all Types) Exported(file *parse.File, locale sqlfunc.Locale) Types {
+	from, exported := &origin{file, locale, all}, Types{}
+	for name, t := range all { // order: each is copied by itself
+		own := *t
+		own.origin = from
+		exported[name] = &own
+	}
+	return exported
 }
 
 // Add declares the enum or the opaque type of a column, so that a cast can name it.

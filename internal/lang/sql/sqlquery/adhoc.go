@@ -41,8 +41,10 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 	return q
 }
 
-// declareTypes lets casts name the enums and the opaque types that the catalog's columns have.
+// declareTypes lets casts also name the enums and the opaque types that the catalog's columns have. They replace those of
+// the same name in the file, because they describe what is stored.
 func (b *binder) declareTypes() {
+	declared := b.Types
 	b.Types = sqlexpr.Types{}
 	for _, r := range b.catalog {
 		if r.System { // these have many columns, and only built-in types
@@ -50,6 +52,11 @@ func (b *binder) declareTypes() {
 		}
 		for _, c := range r.Columns {
 			b.Types.Add(c.Type)
+		}
+	}
+	for name, t := range declared { // order: each has its own entry
+		if b.Types[name] == nil {
+			b.Types[name] = t
 		}
 	}
 }
