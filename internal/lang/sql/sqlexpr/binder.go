@@ -232,6 +232,7 @@ func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 	if b.exhausted() { // which has been reported
 		return sqlfunc.Value{}
 	}
+	b.checkCaseRules(n)
 	v := b.node(n, s)
 	if v.Bad() || b.exhausted() || !b.affordable(v, position(n)) {
 		return sqlfunc.Value{}

@@ -141,16 +141,3 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value
 	}
 	return v
 }
-
-func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
-	v := b.bind(c.Arg, s)
-	if name := unqualified(c.Collname); name != "C" && name != "POSIX" && name != "default" {
-		return b.Errorf(int(c.Location), "leave it out: text is compared byte by byte", "the collation %s is not supported", name)
-	}
-	collatable := []sqlfunc.Kind{sqlfunc.Unknown.Kind, sqlfunc.Text.Kind, sqlfunc.Char.Kind, sqlfunc.Identifier.Kind}
-	if !v.Bad() && !slices.Contains(collatable, v.Type.Kind) {
-		return b.Errorf(int(c.Location), "", "%s has no collation", v.Type)
-	}
-	v.Collated = unqualified(c.Collname) != "default"
-	return v
-}

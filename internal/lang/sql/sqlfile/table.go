@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
@@ -127,6 +128,9 @@ var byCodePoint = []string{"C", "POSIX", "default", "ucs_basic", "C.UTF-8", "C.u
 func (r *reader) checkCollation(t *Table, column string, clause *ast.CollateClause) {
 	if clause == nil {
 		return
+	}
+	if r.Locale.Unicode && sqlexpr.IsCollationC(clause) {
+		r.warnf("column %s of %s has the case rules of lc_ctype, and not those of its collation", column, t.Name)
 	}
 	names := parse.Names(clause.Collname)
 	if name := names[len(names)-1]; !slices.Contains(byCodePoint, name) {
