@@ -12,26 +12,31 @@ import (
 )
 
 func init() {
-	for _, t := range []string{"timestamp", "timestamptz"} {
-		define("to_char("+t+",text) text?!", compiled(compileTemplate, func(compile func(string) (template, error)) kernel {
-			var page []byte // the results share it, and are never overwritten
-			return fn2(func(s stamp, text string) (string, error) {
-				parts, err := compile(text)
-				if err != nil {
-					return "", err
-				}
-				if cap(page) < 64 {
-					page = make([]byte, 0, 4<<10)
-				}
-				out, at := page, s.Time()
-				for _, write := range parts {
-					out = write(out, at)
-				}
-				page = out[len(out):]
-				return vec.Text(out), nullUnless(text != "")
-			})
-		})).check = checks(1, compileTemplate)
-	}
+	defineTimeToChar("timestamp", compileTemplate, stamp.Time)
+	defineTimeToChar("timestamptz", compileTemplate, stamp.Time)
+	defineTimeToChar("time", compileClockTemplate, func(t timeOfDay) time.Time { return stamp(t).Time() })
+}
+
+// defineTimeToChar defines to_char for a type.
+func defineTimeToChar[T any](typeName string, parse func(string) (template, error), asTime func(T) time.Time) {
+	define("to_char("+typeName+",text) text?!", compiled(parse, func(compile func(string) (template, error)) kernel {
+		var page []byte // the results share it, and are never overwritten
+		return fn2(func(v T, text string) (string, error) {
+			parts, err := compile(text)
+			if err != nil {
+				return "", err
+			}
+			if cap(page) < 64 {
+				page = make([]byte, 0, 4<<10)
+			}
+			out, at := page, asTime(v)
+			for _, write := range parts {
+				out = write(out, at)
+			}
+			page = out[len(out):]
+			return vec.Text(out), nullUnless(text != "")
+		})
+	})).check = checks(1, parse)
 }
 
 // template is the parts of a format of to_char.
@@ -89,7 +94,25 @@ func (p pattern) spelledAt(text string) bool {
 		len(p.layout) > 2 && strings.HasPrefix(text, initcap(p.name))
 }
 
-func compileTemplate(text string) (parts template, err error) {
+// clockPatterns are those of a time of day, which is given as a time since 1970. It has no date, and an hour 24.
+var clockPatterns = func() []pattern {
+	all := slices.Clone(patterns)
+	for i, p := range all {
+		switch p.name {
+		case "HH24":
+			all[i].number = func(t time.Time) int64 { return t.Unix() / 3600 }
+		case "HH12", "HH", "MI", "SS", "MS", "US", "AM", "PM":
+		default:
+			all[i] = pattern{name: p.name}
+		}
+	}
+	return all
+}()
+
+func compileTemplate(text string) (template, error)      { return templateOf(patterns, text) }
+func compileClockTemplate(text string) (template, error) { return templateOf(clockPatterns, text) }
+
+func templateOf(patterns []pattern, text string) (parts template, err error) {
 	for text != "" {
 		rest, unpadded := strings.CutPrefix(text, "FM")
 		i := slices.IndexFunc(patterns, func(p pattern) bool { return p.spelledAt(rest) })

@@ -1,6 +1,7 @@
 package sqlfunc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +17,9 @@ var errInfinite = errors.New("an infinite date or timestamp; test it with isfini
 
 // growingFields are the fields of extract that PostgreSQL makes an infinite numeric. The others are null.
 var growingFields = []string{"year", "isoyear", "decade", "century", "millennium", "epoch"}
+
+// writtenNames has the names by which users call the helpers that fail for an infinite time.
+var writtenNames = map[string]string{"local_age": "age", "local_series": "generate_series"}
 
 func init() {
 	finite := helper("isfinite(any) bool", pure1(func(s stamp) bool { return !s.IsInfinite() }))
@@ -76,5 +80,5 @@ func (f *function) atInfinity(call *scalar.Expr) error {
 	case isOperator(f.name):
 		return fmt.Errorf("the operator %s cannot take %w", f.name, errInfinite)
 	}
-	return fmt.Errorf("%s cannot take %w", f.name, errInfinite)
+	return fmt.Errorf("%s cannot take %w", cmp.Or(writtenNames[f.name], f.name), errInfinite)
 }

@@ -23,6 +23,12 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 		return variadics[name](args)
 	case name == "||" && len(args) == 2:
 		args = l.concatenands(args[0], args[1])
+	case name == "to_char" && len(args) == 2 && args[0].Type == Unknown: // ambiguous in PostgreSQL, but released files have it
+		at, err := l.Cast(args[0], Timestamptz, Implicit)
+		if err != nil {
+			return Value{}, err
+		}
+		args = []Value{at, args[1]}
 	}
 	f, args, element, err := l.resolve(name, byName[name], args)
 	if err != nil {

@@ -162,6 +162,30 @@ func TestSQLCallsGoFunctions(t *testing.T) {
 	}
 }
 
+// Programs had such functions before SQL had built-in ones with their names.
+func TestGoFunctionsHideNewerAggregatesAndSets(t *testing.T) {
+	options := pipeline.Options{Functions: []pipeline.Func{
+		pipeline.Function("regexp_matches", strings.Contains, scalar.Pure),
+		pipeline.Function("bit_or", func(a, b int64) int64 { return a | b }, scalar.Pure),
+		pipeline.Function("every", strings.ToUpper, scalar.Pure),
+	}}
+	const view = `CREATE TABLE found WITH (connector = 'file', dir = 'out') AS
+		SELECT regexp_matches(url, 'org') AS a, bit_or(length(url), 4) AS b, c FROM clicks, regexp_matches(url, 'com') AS c;
+		CREATE MATERIALIZED VIEW n AS SELECT every(url > '') FROM clicks;`
+	p, err := Parse("p.sql", []byte(sqlTables+view), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := enginetest.Run(t, engine.Wrap(pl), enginetest.Input{"clicks": {`{"url":"org","at":"2025-01-01T00:00:00Z"}`}})
+	if out := r.Output("found", 1); len(out) != 1 || string(out[0].Value) != `{"a":true,"b":7,"c":false}` {
+		t.Errorf("the sink has %v", out)
+	}
+}
+
 func TestSQLJoinNeedsPureFunctions(t *testing.T) {
 	near := pipeline.Function("near", func(a, b int64) bool { return a == b }, scalar.Outside)
 	text := sqlTables + "CREATE MATERIALIZED VIEW v AS SELECT o.id FROM orders o LEFT JOIN customers c ON near(o.id, c.id);"
@@ -205,6 +229,14 @@ CREATE MATERIALIZED VIEW zoned AS SELECT to_timestamp(amount)::date, count(*) FR
 	}
 	if after.TimeZone != "Asia/Tokyo" {
 		t.Errorf("ad hoc queries get the zone %q", after.TimeZone)
+	}
+}
+
+// PostgreSQL finds this call ambiguous, but the releases took it.
+func TestToCharReadsALiteralAsATime(t *testing.T) {
+	const view = "CREATE MATERIALIZED VIEW v AS SELECT to_char('2024-01-01', url) FROM clicks;"
+	if _, err := Parse("p.sql", []byte(sqlTables+view), pipeline.Options{}); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -19,15 +19,37 @@ func FuncName(call *ast.FuncCall) string {
 	return strings.TrimPrefix(unqualified(call.Funcname), "information_schema.")
 }
 
+// reserved are the built-in functions that a Go function of the same name does not hide. The list must not grow: a new
+// built-in function would then change the meaning of the programs that have their own.
+var reserved = strings.Fields(`
+	any_value array_agg avg bool_and bool_or corr count covar_pop covar_samp every jsonb_agg jsonb_object_agg max min mode
+	percentile_cont percentile_disc regr_count regr_intercept regr_slope stddev stddev_pop stddev_samp string_agg sum
+	var_pop var_samp variance
+	generate_series jsonb_array_elements jsonb_array_elements_text jsonb_each jsonb_each_text jsonb_object_keys
+	regexp_split_to_table string_to_table unnest`)
+
+// MeansGo reports whether a name refers to one of the program's functions.
+func (b *Binder) MeansGo(name string) bool {
+	return b.Functions.Custom(name) != nil && !slices.Contains(reserved, name)
+}
+
+// IsAggregate reports whether a name refers to an aggregate.
+func (b *Binder) IsAggregate(name string) bool { return sqlfunc.IsAggregate(name) && !b.MeansGo(name) }
+
+// IsSetReturning reports whether a name refers to a set-returning function.
+func (b *Binder) IsSetReturning(name string) bool {
+	return sqlfunc.IsSetReturning(name) && !b.MeansGo(name)
+}
+
 func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := n.GetFuncCall()
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.Functions.Custom(name) != nil; {
 	case call.Over != nil:
 		return s.Window(call)
-	case sqlfunc.IsAggregate(name):
+	case b.IsAggregate(name):
 		return s.Aggregate(call)
-	case sqlfunc.IsSetReturning(name):
+	case b.IsSetReturning(name):
 		if v, ok := s.Other(n); ok {
 			return v
 		}

@@ -255,7 +255,7 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	r := relation{}
 	record, makesRecords := sqlexpr.RecordFunctionNamed(name)
 	switch {
-	case makesRecords && call != nil && len(f.Functions) == 1 && !f.Ordinality:
+	case makesRecords && !k.MeansGo(name) && call != nil && len(f.Functions) == 1 && !f.Ordinality:
 		r = s.records(record, call, f.Coldeflist)
 	case len(f.Functions) == 1 && name == "unnest" && len(call.GetArgs()) > 1 && k.outermost.AdHoc != nil:
 		r = s.unnestSeveral(call, f.Ordinality)
@@ -263,7 +263,7 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 		k.Errorf(at, "call each WITH ORDINALITY, and join them on it", "ROWS FROM, unnest of several arrays and column definitions are not supported")
 	case call != nil && (name == "tumble" || name == "hop") && !f.Ordinality:
 		r.columns = s.timeWindows(call, name)
-	case call != nil && sqlfunc.IsSetReturning(name):
+	case call != nil && k.IsSetReturning(name):
 		var position algebra.Column
 		r.columns, position = s.unnest(call)
 		r.order = byPosition(position)

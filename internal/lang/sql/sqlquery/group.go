@@ -213,7 +213,7 @@ func (g *grouping) findTwins(targets []*target) map[*target]sqlfunc.Value {
 	values := make([]sqlfunc.Value, len(targets))
 	twins := map[*target]sqlfunc.Value{}
 	for i, t := range targets {
-		if !isOverOneRow(t.node) {
+		if !g.isOverOneRow(t.node) {
 			continue
 		}
 		values[i] = g.typed(t.bind(g.rows), t.at)

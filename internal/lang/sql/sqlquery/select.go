@@ -151,7 +151,7 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 // aggregates reports whether the query has groups.
 func (k *block) aggregates() bool {
 	return len(k.stmt.GroupClause) > 0 || k.stmt.HavingClause != nil || slices.ContainsFunc(k.functionCalls(), func(call *ast.FuncCall) bool {
-		return call.Over == nil && sqlfunc.IsAggregate(sqlexpr.FuncName(call))
+		return call.Over == nil && k.IsAggregate(sqlexpr.FuncName(call))
 	})
 }
 
@@ -225,7 +225,7 @@ func (s *scope) condition(n *ast.Node) (all []*expr) {
 // isGroupedWhole reports whether a conjunction in HAVING is a key of GROUP BY, and its terms are not.
 func (s *scope) isGroupedWhole(and *ast.Node) bool {
 	isCondition := func(k *groupKey) bool { return k.value.Type == sqlfunc.Bool }
-	if s.groups == nil || !slices.ContainsFunc(s.groups.keys, isCondition) || !isOverOneRow(and) {
+	if s.groups == nil || !slices.ContainsFunc(s.groups.keys, isCondition) || !s.isOverOneRow(and) {
 		return false
 	}
 	ungrouped := func(n *ast.Node) bool {
@@ -236,12 +236,12 @@ func (s *scope) isGroupedWhole(and *ast.Node) bool {
 
 // isOverOneRow reports whether an expression has no subquery, and calls only scalar functions. Binding it then adds
 // nothing to the query, so it may be bound more than once.
-func isOverOneRow(n *ast.Node) bool {
+func (b *binder) isOverOneRow(n *ast.Node) bool {
 	ok := true
 	parse.Walk(n, func(n *ast.Node) bool {
 		if call := n.GetFuncCall(); call != nil {
 			name := sqlexpr.FuncName(call)
-			ok = ok && call.Over == nil && !sqlfunc.IsAggregate(name) && !sqlfunc.IsSetReturning(name)
+			ok = ok && call.Over == nil && !b.IsAggregate(name) && !b.IsSetReturning(name)
 		}
 		ok = ok && n.GetSubLink() == nil && n.GetGroupingFunc() == nil
 		return ok
