@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/server"
 )
 
 // replicated is a job in SQL that reads a database of its own. The database is also the oracle of its views.
@@ -235,4 +236,13 @@ func loadedShop(t *testing.T, settings string) *replicated {
 	r.declareShop(settings)
 	r.catchesUp()
 	return r
+}
+
+func TestPostgresShowsRecordsAsJSON(t *testing.T) {
+	t.Parallel()
+	r := loadedShop(t, "")
+	p := r.spawn("run", "--listen", "127.0.0.1:0")
+	p.becomes("it runs", func(st *server.Status) bool { return len(st.Databases) == 1 })
+	_, records := p.get("/api/v1/batches/1/records")
+	r.tells(records, `\"op\":\"set\"`, `\"customer\":\"c1\"`)
 }
