@@ -138,6 +138,8 @@ type Event struct {
 	Table     string // the qualified name of the database table; empty if it is unknown
 	KeyChange bool   // marks the delete and the insert that stand for an update of the key
 	Flattened bool   // see Options
+	Mark      Mark   // of a row that a snapshot has read
+	Number    int64  // of the row among those at its position in a binlog, from 1; 0 if it is unknown
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -269,7 +271,10 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	if d.table != string(d.buf) {
 		d.table = string(d.buf)
 	}
-	e.Position, e.Table = source.position(e.Op), d.table
+	e.Position, e.Table, e.Number = source.position(e.Op), d.table, source.number()
+	if e.Op == OpSnapshot {
+		e.Mark = marks[source.text(srcSnapshot)]
+	}
 	e.KeyChange = slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
 		return h.Key == "__debezium.newkey" || h.Key == "__debezium.oldkey"
 	})

@@ -24,6 +24,8 @@ const (
 	srcTxSeq
 	srcOrd
 	srcWallTime
+	srcRow
+	srcSnapshot
 	srcDB // this and the rest name the table
 	srcSchema
 	srcTable
@@ -34,8 +36,8 @@ const (
 var SourceFields = [...]string{
 	srcConnector: "connector", srcTime: "ts_ms", srcLSN: "lsn", srcSequence: "sequence", srcTx: "txId", srcFile: "file",
 	srcPos: "pos", srcGTID: "gtid", srcCommitLSN: "commit_lsn", srcCommitSCN: "commit_scn", srcTxSeq: "txSeq",
-	srcOrd: "ord", srcWallTime: "wallTime", srcDB: "db", srcSchema: "schema", srcTable: "table",
-	srcCollection: "collection",
+	srcOrd: "ord", srcWallTime: "wallTime", srcRow: "row", srcSnapshot: "snapshot", srcDB: "db", srcSchema: "schema",
+	srcTable: "table", srcCollection: "collection",
 }
 
 // Source holds the values of SourceFields.
@@ -87,6 +89,31 @@ func (s *Source) position(op Op) Position {
 	}
 	p.Snapshot = op == OpSnapshot
 	return p
+}
+
+// Mark is the place of a row in its table's snapshot.
+type Mark uint8
+
+// The marks.
+const (
+	Unmarked Mark = iota
+	FirstRow
+	InnerRow // early versions of Debezium give the first row this mark too
+	LastRow  // also the only row
+	Incremental
+)
+
+var marks = map[string]Mark{
+	"first": FirstRow, "first_in_data_collection": FirstRow, "true": InnerRow, "last": LastRow,
+	"last_in_data_collection": LastRow, "incremental": Incremental,
+}
+
+// number returns Event.Number.
+func (s *Source) number() int64 {
+	if s[srcRow].Kind() != value.Int {
+		return 0
+	}
+	return 1 + s.int(srcRow)
 }
 
 // readBinlog reads the position of MySQL or MariaDB.

@@ -85,6 +85,7 @@ func TestTableWithoutKey(t *testing.T) {
 		"the last delete is repeated":   {append(copied[:2:2], remove("a", 301), remove("a", 301)), "map[a:1]"},
 		"a snapshot that starts again":  {[]string{read("a", 150), read("a", 250), read("a", 250), read("b", 250)}, "map[a:2 b:1]"},
 		"a snapshot after changes":      {append(copied[:2:2], read("a", 350), insert("a", 401)), "map[a:2]"},
+		"a row that a snapshot lacks":   {append(copied[:3:3], read("a", 350)), "map[a:1]"},
 		"a delete of an unknown row":    {[]string{remove("a", 101), insert("a", 201)}, "map[a:1]"},
 		"an update without its old row": {[]string{insert("a", 101), change("u", "", "b", 201)}, "REPLICA IDENTITY FULL"},
 		"a delete with only a key":      {[]string{insert("a", 101), remove("null", 201)}, "REPLICA IDENTITY FULL"},
@@ -119,27 +120,45 @@ func TestTableWithoutKeyOrdersSnapshotsAndChanges(t *testing.T) {
 	binlog := func(op string, pos int) string {
 		return fmt.Sprintf(`{"op":%q,"after":{"tag":"a"},"source":{"file":"bin.000001","pos":%d,"ts_ms":%[2]d}}`, op, pos)
 	}
+	row := func(n, pos int) string {
+		return strings.Replace(binlog("c", pos), `"pos"`, fmt.Sprintf(`"row":%d,"pos"`, n), 1)
+	}
+	marked := func(mark string) string { return strings.Replace(read(150), `"lsn"`, `"snapshot":"`+mark+`","lsn"`, 1) }
 	first := strings.Replace(insert(290), `[\"200\"`, "[null", 1) // has no commit position
 	second := strings.ReplaceAll(insert(301), "301", "280")       // has begun before it
 	for name, tc := range map[string]struct {
-		partitions [][]string // each is a batch
-		want       int
+		events []string
+		want   string
 	}{
-		"a change overtakes a snapshot that has a later time": {[][]string{{insert(201)}, {at(9, read(150))}}, 2},
-		"a snapshot of a restored database":                   {[][]string{{insert(501), insert(601), at(9, read(150))}}, 1},
-		"a repeated snapshot":                                 {[][]string{{read(150), insert(201), read(150), insert(201)}}, 2},
-		"a snapshot overtakes a change that it has seen":      {[][]string{{read(350), insert(201), insert(401)}}, 2},
-		"the same in a binlog":                                {[][]string{{binlog("r", 30)}, {binlog("c", 20), binlog("c", 30)}}, 2},
-		"a transaction that was open during a snapshot":       {[][]string{{read(350), at(4, insert(301))}}, 2},
-		"a repeated first transaction":                        {[][]string{{first, second, first, second}}, 2},
+		"a snapshot of a restored database":       {[]string{insert(501), insert(601), at(9, read(150))}, "map[a:1]"},
+		"a repeated snapshot":                     {[]string{read(150), insert(201), read(150), insert(201)}, "map[a:2]"},
+		"a snapshot starts again at its LSN":      {[]string{marked("first"), marked("true"), marked("first"), marked("last")}, "map[a:2]"},
+		"two snapshots of one row":                {[]string{marked("last"), marked("last")}, "map[a:1]"},
+		"a part of a snapshot is repeated":        {[]string{marked("first"), marked("last"), marked("true")}, "from its middle"},
+		"a snapshot has seen a later event":       {[]string{read(350), insert(201), insert(401)}, "map[a:2]"},
+		"the same in a binlog":                    {[]string{binlog("r", 30), binlog("c", 20), binlog("c", 30)}, "map[a:2]"},
+		"a transaction spans a snapshot":          {[]string{read(350), at(4, insert(301))}, "map[a:2]"},
+		"a repeated first transaction":            {[]string{first, second, first, second}, "map[a:2]"},
+		"a binlog is repeated from its last rows": {[]string{row(0, 20), row(1, 20), row(1, 20), row(2, 20), row(0, 20)}, "map[a:3]"},
+		"one row of a binlog has two values":      {[]string{row(0, 20), strings.Replace(row(0, 20), `"a"`, `"b"`, 1)}, "other values"},
 	} {
-		var in []enginetest.Input
-		for i, events := range tc.partitions {
-			in = append(in, enginetest.Input{fmt.Sprint("tags/", i): events})
+		var single []enginetest.Input
+		for _, e := range tc.events {
+			single = append(single, enginetest.Input{"tags": {e}})
 		}
-		if got, want := usesAfter(t, in...), fmt.Sprintf("map[a:%d]", tc.want); got != want {
-			t.Errorf("%s: %s, want %s", name, got, want)
+		if got := usesAfter(t, single...); !strings.Contains(got, tc.want) {
+			t.Errorf("%s: %s, want %s", name, got, tc.want)
 		}
+	}
+}
+
+func TestTableWithoutKeyNeedsOnePartition(t *testing.T) {
+	in := enginetest.Input{"tags/1": {change("c", "", "a", 101)}}
+	if got := usesAfter(t, in, in); got != "map[a:2]" { // as in a COPY
+		t.Errorf("one partition: %s", got)
+	}
+	if got := usesAfter(t, in, enginetest.Input{"tags/0": in["tags/1"]}); !strings.Contains(got, "another partition") {
+		t.Errorf("two partitions: %s", got)
 	}
 }
 
@@ -147,19 +166,17 @@ func TestTableWithoutKeyOrdersSnapshotsAndChanges(t *testing.T) {
 type keylessLog struct {
 	rows   map[string]int64
 	events []string
-	tags   []string // of each event's row; empty for a truncate
 }
 
 func (l *keylessLog) add(op, before, after string, lsn int) {
-	l.events, l.tags = append(l.events, change(op, before, after, lsn)), append(l.tags, before+after)
+	l.events = append(l.events, change(op, before, after, lsn))
 	l.rows[before]--
 	l.rows[after]++
 	maps.DeleteFunc(l.rows, func(tag string, n int64) bool { return tag == "" || n == 0 || op == "t" })
 }
 
-// newKeylessLog draws a snapshot and some transactions. With splitUpdates an update is a delete and an insert, as for a
-// column of the record's key.
-func newKeylessLog(rng *rand.Rand, transactions int, truncates, splitUpdates bool) *keylessLog {
+// newKeylessLog draws a snapshot and some transactions.
+func newKeylessLog(rng *rand.Rand, transactions int) *keylessLog {
 	l := &keylessLog{rows: map[string]int64{}}
 	draw := func() string { return []string{"a", "b", "c", "null"}[rng.IntN(4)] }
 	for range rng.IntN(8) {
@@ -167,16 +184,13 @@ func newKeylessLog(rng *rand.Rand, transactions int, truncates, splitUpdates boo
 	}
 	for lsn := 201; lsn < 200+100*transactions; lsn += []int{1, 100}[rng.IntN(2)] {
 		switch tag, kind := draw(), rng.IntN(20); {
-		case kind == 0 && truncates:
+		case kind == 0:
 			l.add("t", "", "", lsn)
 		case kind < 7 || l.rows[tag] == 0:
 			l.add("c", "", tag, lsn)
 			l.add("c", "", draw(), lsn)
 		case kind < 15:
 			l.add("d", tag, "", lsn)
-		case splitUpdates:
-			l.add("d", tag, "", lsn)
-			l.add("c", "", draw(), lsn)
 		default:
 			l.add("u", tag, draw(), lsn)
 		}
@@ -184,49 +198,18 @@ func newKeylessLog(rng *rand.Rand, transactions int, truncates, splitUpdates boo
 	return l
 }
 
-// deliver returns the batches in which the partitions arrive. Each advances at its own pace.
-func deliver(rng *rand.Rand, partitions [][]string) (batches []enginetest.Input) {
-	for slices.ContainsFunc(partitions, func(p []string) bool { return len(p) > 0 }) {
-		in := enginetest.Input{}
-		for i, p := range partitions {
-			n := min(len(p), rng.IntN(3+10*i)+max(1-len(batches), 0))
-			in[fmt.Sprint("tags/", i)], partitions[i] = p[:n], p[n:]
-		}
-		batches = append(batches, in)
-	}
-	return batches
-}
-
 func TestTableWithoutKeyFollowsItsDatabase(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(24) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		check := func(layout string, l *keylessLog, partitions ...[]string) {
-			if got, want := usesAfter(t, deliver(rng, partitions)...), fmt.Sprint(l.rows); got != want {
-				t.Errorf("seed %d, %s: %s, want %s", seed, layout, got, want)
-			}
-		}
-
-		l := newKeylessLog(rng, 30, true, false)
+		l := newKeylessLog(rng, 30)
 		stop := 20 + rng.IntN(len(l.events)-20)
-		check("one partition and a restart", l, slices.Concat(l.events[:stop], l.events[10+rng.IntN(7):]))
-
-		// A truncate is exact only if it is not overtaken by many changes of one row.
-		for _, l := range []*keylessLog{newKeylessLog(rng, 40, false, false), newKeylessLog(rng, 6, true, false)} {
-			scattered := make([][]string, 3)
-			for _, e := range l.events {
-				p := rng.IntN(len(scattered))
-				scattered[p] = append(scattered[p], e)
-			}
-			check("records without keys", l, scattered...)
+		var batches []enginetest.Input
+		for events := range slices.Chunk(slices.Concat(l.events[:stop], l.events[10+rng.IntN(7):]), 1+rng.IntN(30)) {
+			batches = append(batches, enginetest.Input{"tags": events})
 		}
-
-		l = newKeylessLog(rng, 30, false, true)
-		keyed := make([][]string, 2)
-		for i, e := range l.events {
-			p := int(l.tags[i][0]) % len(keyed)
-			keyed[p] = append(keyed[p], enginetest.Record(batch.Record{Key: []byte(`{"post":1}`), Value: []byte(e)}))
+		if got, want := usesAfter(t, batches...), fmt.Sprint(l.rows); got != want {
+			t.Errorf("seed %d: %s, want %s", seed, got, want)
 		}
-		check("records with keys", l, keyed...)
 	}
 }
 
@@ -241,10 +224,10 @@ func TestTableWithoutKeyRunsOnSlots(t *testing.T) {
 	check(err)
 	rng := rand.New(rand.NewPCG(1, 0))
 	var steps []scripted.Step
-	for events := range slices.Chunk(newKeylessLog(rng, 30, true, false).events, 12) {
+	for events := range slices.Chunk(newKeylessLog(rng, 30).events, 12) {
 		step := scripted.Step{Records: map[batch.Partition][]batch.Record{}}
 		for _, e := range events {
-			p := batch.Partition{Source: "tags", Topic: "tags", Number: rng.Int32N(2)}
+			p := batch.Partition{Source: "tags", Topic: "tags"}
 			step.Records[p] = append(step.Records[p], batch.Record{Value: []byte(e)})
 		}
 		steps = append(steps, step)

@@ -66,7 +66,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Bloc
 		}
 		var err error
 		if len(s.Keys) == 0 {
-			err = s.sendCopies(tc, d, i, &e, b.Records[i].Key != nil)
+			err = s.sendCopies(tc, d, i, &e, runOf(&b.Records[i]))
 		} else {
 			err = s.sendRow(tc, d, i, &e)
 		}

@@ -57,6 +57,12 @@ func (n *notice) append(b []byte) []byte {
 	return n.at.Append(enc.AppendString(enc.AppendBool(n.turn.append(append(b, kindNotice)), n.truncate), n.table))
 }
 
+func readNotice(delta []byte) (notice, error) {
+	r := enc.NewReader(delta[1:])
+	n := notice{turn: readTurn(r), truncate: r.Bool(), table: r.String(), at: debezium.ReadPosition(r)}
+	return n, r.Done()
+}
+
 // timeline is how the horizon moves during a batch.
 type timeline struct {
 	start   horizon
@@ -73,8 +79,8 @@ func (t *timeline) end() *horizon {
 
 // add adds the batch's next notice, and reports whether it is a truncate.
 func (t *timeline) add(delta []byte) (truncate bool, _ error) {
-	r := enc.NewReader(delta[1:])
-	n := notice{turn: readTurn(r), truncate: r.Bool(), table: r.String(), at: debezium.ReadPosition(r), after: *t.end()}
+	n, err := readNotice(delta)
+	n.after = *t.end()
 	switch h := &n.after; {
 	case !n.truncate:
 		h.logStart = n.at.Time
@@ -84,7 +90,7 @@ func (t *timeline) add(delta []byte) (truncate bool, _ error) {
 		truncated[n.table], h.truncated = n.at, truncated
 	}
 	t.notices = append(t.notices, n)
-	return n.truncate, r.Done()
+	return n.truncate, err
 }
 
 // apply deletes the row of a key if the notice is a truncate that covers it.

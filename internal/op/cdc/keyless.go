@@ -14,8 +14,9 @@ import (
 // so to all readers it is an ordinary plan.Table. Two exchanges come before that one:
 //
 //   - The log has a single key, and gets the positions of the events. Unlike a keyed table, this one would change if it
-//     applied an event twice, so the log follows each partition exactly and marks the events that are repeated.
-//   - The counter has a key for each ID. It keeps a tally of the row's inserts and deletes, and adds or removes copies.
+//     applied an event twice, so the log follows each database table exactly and marks the events to ignore. It refuses
+//     events that may be out of order, so the rest apply as they arrive.
+//   - The counter has a key for each ID. It keeps a tally of the row's copies, and adds or removes them.
 
 // AppendRowID appends the first key column of a table without a key, for an encoded row.
 func AppendRowID(dst, row []byte) []byte {
@@ -25,7 +26,7 @@ func AppendRowID(dst, row []byte) []byte {
 
 // keylessLayout is what the exchanges of a table without a key share.
 type keylessLayout struct {
-	layout  // only its name and the schemas Log and Positions are set
+	layout  // only its name and the schemas Log and Positions are set; Positions has no rows
 	tallies state.Schema
 }
 
@@ -59,8 +60,8 @@ func InstallKeyless(e *plan.Exchange, last int) []*plan.Exchange {
 	counts := plan.NewExchange(e.Name+plan.CopiesSuffix, nil)
 	counts.Next = func() plan.StageTask { return &forwarder{slot: last} }
 	counts.Kind = &plan.Process{
-		State: &plan.State{Schema: l.Positions, Clock: plan.ClockBatch}, Output: &plan.State{Schema: l.tallies},
-		NewOperator: func() plan.Operator { return &counter{shard: shard{layout: &l.layout}} },
+		State: &plan.State{Schema: l.Positions}, Output: &plan.State{Schema: l.tallies},
+		NewOperator: func() plan.Operator { return &counter{name: l.name} },
 	}
 	log.Helper, counts.Helper = true, true
 	return []*plan.Exchange{log, counts, e}

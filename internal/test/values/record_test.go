@@ -21,6 +21,7 @@ func TestRecord(t *testing.T) {
 		t.Skip("needs -record")
 	}
 	recordDebezium(t, "testdata")
+	recordKeyless(t, "testdata/keyless.gz")
 	recordParquet(t, "testdata/duckdb.parquet")
 }
 
@@ -35,7 +36,14 @@ func runProducer(t *testing.T, input, command string, args ...string) {
 // recordDebezium runs Debezium, in one JVM, and writes its events to a directory.
 func recordDebezium(t *testing.T, dir string) {
 	d := newDatabase(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical")), createAwkward()+createOrders)
-	runProducer(t, "", "testdata/producers/debezium.sh", dir, d.url, doubleAwkward()+alterOrders, strconv.Itoa(rows+orderChanges))
+	runProducer(t, "", "testdata/producers/debezium.sh", "RecordEvents.java", dir, d.url, doubleAwkward()+alterOrders,
+		strconv.Itoa(rows+orderChanges))
+}
+
+// recordKeyless runs Debezium on a table without a primary key.
+func recordKeyless(t *testing.T, file string) {
+	server := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
+	runProducer(t, "", "testdata/producers/debezium.sh", "RecordKeyless.java", file, server.Database(t, testenv.CollationC))
 }
 
 // duckTypes has the types of DuckDB that differ from PostgreSQL's. Parquet's own interval has neither a sign nor
