@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -33,9 +34,15 @@ type Board struct {
 	watches map[string]*watch // by source; only Follow replaces it
 
 	mu       sync.Mutex // guards the fields below; a leaf
-	warnings []plan.Warning
+	warnings []warning
 	causes   []*cause
 	byShape  map[shape]*cause
+}
+
+// warning is the first warning about a subject.
+type warning struct {
+	plan.Warning
+	reports int64 // of that subject; a task makes at most one for each batch
 }
 
 // New returns an empty board.
@@ -57,13 +64,16 @@ func (b *Board) Follow(p *plan.Plan) {
 	b.warnings = nil
 }
 
-// Warn logs a warning unless its subject has had one.
+// Warn counts a warning, and logs it unless its subject has had one.
 func (b *Board) Warn(w plan.Warning) {
 	w.Text = safetext.EscapeLine(w.Text)
 	b.mu.Lock()
-	known := slices.ContainsFunc(b.warnings, func(o plan.Warning) bool { return o.Subject == w.Subject })
-	if !known {
-		b.warnings = append(b.warnings, w)
+	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.Subject == w.Subject })
+	known := i >= 0
+	if known {
+		b.warnings[i].reports++
+	} else {
+		b.warnings = append(b.warnings, warning{w, 1})
 	}
 	b.mu.Unlock()
 	if !known {
@@ -113,6 +123,9 @@ func (b *Board) Report() (rejected []Rejections, warnings []string) {
 		line := w.Subject + ": " + w.Text
 		if w.Remedy != "" {
 			line += " (" + w.Remedy + ")"
+		}
+		if w.reports > 1 {
+			line += "; reported " + humanize.Count(w.reports, "time", "times")
 		}
 		warnings = append(warnings, line)
 	}

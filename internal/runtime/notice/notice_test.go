@@ -66,3 +66,13 @@ func TestOnlyAFieldThatNoRecordHasIsReported(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestWarningsAreCounted(t *testing.T) {
+	b, _ := newBoard(new(time.Time))
+	for _, subject := range []string{"a", "b", "a"} {
+		b.Warn(plan.Warning{Subject: subject, Text: "odd"})
+	}
+	if _, got := b.Report(); strings.Join(got, "|") != "a: odd; reported 2 times|b: odd" {
+		t.Errorf("%q", got)
+	}
+}
