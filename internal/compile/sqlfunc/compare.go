@@ -33,7 +33,7 @@ func compareNode(name string, meaning int, l, r *scalar.Expr) *scalar.Expr {
 	if isConstant(l) && !isConstant(r) { // the kernels are faster with a constant on the right
 		l, r, name = r, l, cmp.Or(mirrored[name], name)
 	}
-	e := node(scalar.Compare, Bool.Column(), l.Text+" "+strings.Replace(name, "==", "=", 1)+" "+r.Text, l, r)
+	e := node(scalar.Compare, Bool.Column(), infix(l.Text, strings.Replace(name, "==", "=", 1), r.Text), l, r)
 	e.Name, e.N = name, meaning
 	return finish(e)
 }

@@ -148,7 +148,7 @@ func (f *function) call(parameter string, result vec.Type, args []*scalar.Expr) 
 	var text string
 	switch {
 	case isOperator(f.name) && len(args) >= 2:
-		text = texts[0] + " " + f.name + " " + texts[1]
+		text = infix(texts[0], f.name, texts[1])
 	case strings.HasPrefix(f.name, "local_"): // the user wrote neither it nor its first argument, the zone
 		text = texts[1]
 	case !slices.Contains(byName[f.name], f) && len(args) > 0 && !isOperator(f.name): // the user did not write it

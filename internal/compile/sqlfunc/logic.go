@@ -170,7 +170,7 @@ func logic(op scalar.Op, all []*scalar.Expr) (e *scalar.Expr) {
 		case e == nil:
 			e = x
 		default:
-			e = node(op, Bool.Column(), e.Text+" "+string(op)+" "+x.Text, e, x)
+			e = node(op, Bool.Column(), infix(e.Text, string(op), x.Text), e, x)
 			e.N = scalar.ThreeValued
 			e = finish(e)
 		}

@@ -1,11 +1,15 @@
 package query
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
 )
@@ -28,20 +32,43 @@ func Warn(w RowWriter, warnings ...string) {
 
 // Warnings returns what a reader of the table must know about its rows.
 func (t *Table) Warnings() ([]string, error) {
+	if removed, err := t.isRemoved(); !removed {
+		return nil, err
+	}
+	return []string{t.Schema.Name + " is no longer in the pipeline, so its rows are not up to date; " + t.dropRemedy()}, nil
+}
+
+// explainRemoval returns the error of Readable. If the view has been removed while it was failing, it replaces the
+// remedy, because no correction of the row reaches that view.
+func (t *Table) explainRemoval(unreadable error) error {
+	failed, ok := errors.AsType[*failing.Error](unreadable)
+	if !ok {
+		return unreadable
+	}
+	if removed, err := t.isRemoved(); !removed {
+		return cmp.Or(err, unreadable)
+	}
+	return batch.NewError(batch.Permanent, batch.CodeViewFailed, "view "+t.Schema.Name, failed,
+		"the view is no longer in the pipeline, so its rows are not up to date; "+t.dropRemedy())
+}
+
+func (t *Table) dropRemedy() string {
+	return "to delete them, run tridentd migrate with --drop " + remedy.Quote(t.Schema.Name)
+}
+
+func (t *Table) isRemoved() (bool, error) {
 	name := t.Schema.Name
 	// The states of the engine and of operators differ between the plans of one pipeline.
 	_, hasSchema := relname.Parse(name)
 	ofOperator := strings.Contains(name, ".") && (!hasSchema || t.Schema.Kind != "rows")
 	if t.Stream != nil || strings.HasPrefix(name, "_") || ofOperator {
-		return nil, nil
+		return false, nil
 	}
 	declared, err := t.answers.declared()
-	if err != nil || declared == nil || slices.ContainsFunc(declared, func(s state.Schema) bool { return s.Name == name }) {
-		return nil, err
+	if err != nil || declared == nil {
+		return false, err
 	}
-	text := name + " is no longer in the pipeline, so its rows are not up to date; " +
-		"to delete them, run tridentd migrate with --drop " + remedy.Quote(name)
-	return []string{text}, nil
+	return !slices.ContainsFunc(declared, func(s state.Schema) bool { return s.Name == name }), nil
 }
 
 // declared returns the states of the pipeline, or nil if they are not known.

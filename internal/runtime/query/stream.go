@@ -31,7 +31,7 @@ func (t *Table) Check() error {
 		return err
 	}
 	if t.Stream == nil {
-		return Readable(context.Background(), t.snap, t.Schema.Name)
+		return t.explainRemoval(Readable(context.Background(), t.snap, t.Schema.Name))
 	}
 	if t.Stream.Unreadable != nil || t.snap.Txid() == 0 {
 		return t.Stream.Unreadable
