@@ -57,6 +57,9 @@ type AggregateCall struct {
 	// ChecksOverflow, if set, is called for a result in double precision that can overflow. If it returns false, that
 	// result becomes infinite instead of failing.
 	ChecksOverflow func() bool
+	// ChecksInfinity, if set, is called for the count of a value that only an infinite time can make null. If it returns
+	// false, every row is counted.
+	ChecksInfinity func() bool
 }
 
 // SortKey is an element of ORDER BY.
@@ -202,6 +205,11 @@ func (a *aggregation) buildCount() (Value, error) {
 	case 0:
 		return a.countIf(Truth(true)), nil
 	case 1:
+		x := a.Args[0].X
+		countsEveryRow := !a.Distinct && isTruth(present(x), true)
+		if countsEveryRow && hasField(x) && (a.ChecksInfinity == nil || a.ChecksInfinity()) {
+			return a.countIf(NotNull(x)), nil
+		}
 		return a.count(a.Args[0]), nil
 	}
 	return Value{}, mistake("", "count takes * or one argument")

@@ -82,3 +82,13 @@ func (f *function) atInfinity(call *scalar.Expr) error {
 	}
 	return fmt.Errorf("%s cannot take %w", cmp.Or(writtenNames[f.name], f.name), errInfinite)
 }
+
+// hasField reports whether an expression extracts a field of a time, which an infinite time lacks.
+func hasField(e *scalar.Expr) bool {
+	for n := range e.Nodes() {
+		if n.Func == timeField.scalar {
+			return true
+		}
+	}
+	return false
+}

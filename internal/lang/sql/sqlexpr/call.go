@@ -305,6 +305,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 	}
 	b.noteAggregate(c, strings.HasSuffix(c.Name, "_agg"))
 	c.ChecksOverflow = func() bool { return b.Corrects(FloatOverflow) }
+	c.ChecksInfinity = func() bool { return b.Corrects(InfiniteCount) }
 	a, err := b.Locale.NewAggregate(c)
 	b.report(at, err)
 	return a

@@ -11,6 +11,8 @@ const (
 	FloatOverflow = "float-overflow"
 	// GroupingAliases makes equal results of a SELECT separate keys of its grouping sets.
 	GroupingAliases = "grouping-aliases"
+	// InfiniteCount makes count(extract(...)) evaluate its argument, which can fail for an infinite time.
+	InfiniteCount = "infinite-count"
 	// JSONBZero makes a cast from text to jsonb fail for the escape \u0000.
 	JSONBZero = "jsonb-zero"
 )

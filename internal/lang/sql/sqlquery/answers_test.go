@@ -98,3 +98,19 @@ func TestKeysThatDifferOnlyInSpelling(t *testing.T) {
 		}
 	}
 }
+
+// PostgreSQL does not count the month of an infinite date. Ours fails if the date cannot be null, and so must its count.
+func TestCountOfAFieldOfAnInfiniteTime(t *testing.T) {
+	const query = "SELECT count(extract(month FROM d)) FROM (VALUES (date '2024-01-01'), (date 'infinity')) v(d)"
+	db := openTables(t)
+	if _, err := db.Query(query); err == nil || !strings.Contains(err.Error(), "infinite") {
+		t.Errorf("the error is %v", err)
+	}
+	q, err := db.Bind(query)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if q.Uncorrected == nil {
+		t.Error("a store that has the query from an earlier release would not recognize it")
+	}
+}
