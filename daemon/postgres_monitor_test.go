@@ -70,6 +70,20 @@ func TestPostgresDoctorFindsMissedChanges(t *testing.T) {
 	r.examined(0, "no longer exists")
 }
 
+// A reload makes the same checks, so that a table which cannot be published does not stop the pipeline.
+func TestPostgresDoctorChecksTheFirstTableOfARunningPipeline(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	r.sql("GRANT SELECT ON orders TO " + r.asUser("REPLICATION"))
+	r.put("in.jsonl", `{"n": 1}`+"\n")
+	r.put("shop.sql", `CREATE TABLE numbers (n int) WITH (connector = 'file', paths = 'in.jsonl', format = 'json');
+		CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM numbers;`)
+	r.start()
+	r.await("a commit", func(st *server.Status) bool { return st.Ready && st.Committed > 0 })
+	r.declareShop("")
+	r.examined(1, "must own them")
+}
+
 func TestPostgresNamesTheViewsThatACollationAffects(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, createShop+`; CREATE TABLE people (id int PRIMARY KEY, name text COLLATE "und-x-icu");

@@ -150,10 +150,15 @@ func checkMayReplicate(ctx context.Context, c *conn) error {
 		fmt.Errorf("user %s may not replicate", c.user), remedyReplication)
 }
 
+// isBlind reports whether a process runs whose slot and publication are not known, as in a standby.
+func (x *examination) isBlind() bool {
+	return x.known.Running && x.known.Outdated && x.state.Slot == ""
+}
+
 // needsCopy reports whether the next session would copy a table. r may be nil.
 func (x *examination) needsCopy(t receiver.Table, r *relation) bool {
 	if x.known.Running {
-		return x.state.Slot != "" && (r == nil || r.Published == "")
+		return !x.isBlind() && (r == nil || r.Published == "")
 	}
 	return x.state.Tables[t.Source] == nil
 }
@@ -219,12 +224,15 @@ func (x *examination) checkResources(ctx context.Context, cat *catalog) error {
 		x.warn(doctor.CodeRetention, "set max_slot_wal_keep_size to what the server's disk can spare",
 			"max_slot_wal_keep_size is unlimited, so a stopped pipeline can fill the server's disk with log")
 	}
-	if x.known.Running {
+	if x.isBlind() {
 		return nil
 	}
-	slots, senders := 0, 1
+	slots, senders := 0, 0
 	if row[3] != "t" {
 		slots++
+	}
+	if !x.known.Running || x.state.Slot == "" {
+		senders++
 	}
 	for i, t := range x.tables {
 		if x.needsCopy(t, cat.Tables[i]) {
@@ -247,7 +255,7 @@ func (x *examination) streamPID() string {
 
 func (x *examination) checkFree(freeText string, needed int, setting, what string) {
 	if free, _ := strconv.Atoi(freeText); free < needed { // the server has computed it as an integer
-		cause := fmt.Errorf("the next run needs %s, and the server has %d free", humanize.Count(int64(needed), what, what+"s"), free)
+		cause := fmt.Errorf("the pipeline needs %s, and the server has %d free", humanize.Count(int64(needed), what, what+"s"), free)
 		x.fail(batch.NewError(batch.Transient, batch.CodeUnavailable, "postgres", cause, "raise "+setting+", and restart the server"))
 	}
 }
@@ -269,7 +277,7 @@ func (x *examination) checkPublication(ctx context.Context, all *catalog) error 
 	if x.db.Publication != "" {
 		return refusal(fmt.Errorf("the publication %s does not publish all changes of the tables", name), remedy)
 	}
-	if x.known.Running && x.state.Slot == "" { // a standby does not know the publication
+	if x.isBlind() {
 		return nil
 	}
 	mayCreate, err := mayCreatePublication(ctx, x.control)

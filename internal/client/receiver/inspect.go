@@ -20,9 +20,10 @@ type Inspector interface {
 type Known struct {
 	// Saved is what the store of a stopped pipeline holds. It is zero if there is no store.
 	Saved Saved
-	// Outdated says that a run may have advanced since Saved, as one that uses the same journal can.
-	Outdated bool
-	// Running says that a process runs the pipeline. Subscription then replaces Saved, and is empty in a standby.
+	// Running says that a process runs the pipeline. Subscription then replaces Saved, and is empty if it has none.
 	Running      bool
 	Subscription string
+	// Outdated says that the receiver may be further than that: another process may use the same journal, or the one
+	// that runs is not ready.
+	Outdated bool
 }

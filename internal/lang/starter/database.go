@@ -133,7 +133,7 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 	t.comment("\nThe first run creates a publication and a replication slot. Both outlive a stopped pipeline, and the server\n" +
 		"keeps its log for the slot. To remove them:\n  tridentd detach " + argument(f.File))
 	for _, err := range f.Schema.Faults {
-		t.comment("\nBefore the first run: " + withRemedy(err))
+		t.comment("\n" + wrapped("Before the first run: "+withRemedy(err)))
 	}
 	t.line("SET pipeline = %s;", literal(f.Name))
 	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
@@ -150,7 +150,8 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 			t.WriteString(table.statement())
 			continue
 		}
-		t.comment("Left out: " + strings.Join(table.obstacles, "\nAlso, ") + "\n" + strings.TrimSuffix(table.statement(), "\n"))
+		t.comment(wrapped("Left out: " + strings.Join(table.obstacles, ". Also, ")))
+		t.comment(strings.TrimSuffix(table.statement(), "\n"))
 	}
 	exampleView(t, active)
 	return []byte(t.String())
@@ -183,6 +184,20 @@ func (t *text) comment(s string) {
 	for line := range strings.SplitSeq(strings.ReplaceAll(s, "\r", "\n"), "\n") {
 		t.line("%s", strings.TrimRight("-- "+line, " "))
 	}
+}
+
+// wrapped breaks a sentence into lines for comment.
+func wrapped(sentence string) string {
+	const width = 117
+	var lines []string
+	for word := range strings.SplitSeq(sentence, " ") {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

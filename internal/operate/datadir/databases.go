@@ -66,7 +66,10 @@ func checkDatabases(ctx context.Context, p *plan.Plan, s store) (checks []*check
 			continue
 		}
 		name := sources[0].Server.Name()
-		known := receiver.Known{Saved: s.saved[name], Outdated: p.Journal != nil, Running: s.running}
+		known := receiver.Known{Saved: s.saved[name], Running: s.running, Outdated: p.Journal != nil}
+		if s.running {
+			known.Outdated = !s.ready
+		}
 		for _, d := range s.databases {
 			if d.Name == name {
 				known.Subscription = d.Slot

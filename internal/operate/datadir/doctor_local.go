@@ -37,6 +37,7 @@ type store struct {
 	positions []batch.Position // nil: there is no store that can be read
 	empty     bool             // the pipeline has not run here
 	running   bool
+	ready     bool              // the process that runs is ready
 	standing  *txstate.Standing // to compare with ZooKeeper; nil if it is unknown or changing
 
 	// The databases whose tables are replicated: what a stopped pipeline has saved for them, or how a running one sees them.
@@ -128,7 +129,7 @@ func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok
 
 // runningStore derives findings from the status of a running process.
 func runningStore(subject string, st *server.Status) store {
-	s := store{running: true, positions: []batch.Position{}, databases: st.Databases}
+	s := store{running: true, ready: st.Ready, positions: []batch.Position{}, databases: st.Databases}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("process %d is using it, committed txid %d", st.PID, st.Committed)}
 	if !st.Ready {
 		f.Level, f.Code = doctor.Warn, batch.CodeUnavailable

@@ -25,10 +25,9 @@ func (b *Binder) NoteOrder(values ...sqlfunc.Value) {
 
 // noteOperator is NoteOrder for the operands of any operator or function.
 func (b *Binder) noteOperator(name string, operands ...sqlfunc.Value) {
-	if !slices.Contains([]string{"<", "<=", ">", ">="}, name) {
-		return
+	if name == "<" || name == "<=" || name == ">" || name == ">=" {
+		b.NoteOrder(operands...)
 	}
-	b.NoteOrder(operands...)
 }
 
 // noteAggregate is NoteOrder for a call of an aggregate. A list of distinct values is sorted by them.
