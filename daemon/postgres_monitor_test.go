@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"strings"
@@ -86,7 +87,11 @@ func TestPostgresDoctorChecksTheFirstTableOfARunningPipeline(t *testing.T) {
 
 func TestPostgresNamesTheViewsThatACollationAffects(t *testing.T) {
 	t.Parallel()
-	r := newReplicated(t, createShop+`; CREATE TABLE people (id int PRIMARY KEY, name text COLLATE "und-x-icu");
+	r := newReplicated(t, createShop)
+	// A server that was built without ICU may have no collation that differs. No view may be named then.
+	collation := cmp.Or(r.sql("SELECT collname FROM pg_collation WHERE collname = 'und-x-icu'"), "ucs_basic")
+	t.Logf("the collation is %s", collation)
+	r.sql(`CREATE TABLE people (id int PRIMARY KEY, name text COLLATE "` + collation + `");
 		INSERT INTO people VALUES (1, 'ann'), (2, 'Bob'), (3, 'cy'), (4, 'Ann')`)
 	differ := []string{
 		"compared", "SELECT id FROM people WHERE name < 'a'",
@@ -109,7 +114,10 @@ func TestPostgresNamesTheViewsThatACollationAffects(t *testing.T) {
 	}
 	r.declare("", []string{ordersTable, "people (id int PRIMARY KEY, name text)"}, append(differ, agree...)...)
 	r.sql("CREATE VIEW compared AS " + r.views["compared"])
-	findings, log := r.examined(0, "column name of public.people has the collation und-x-icu"), r.run(0)
+	findings, log := r.examined(0), r.run(0)
+	if collation != "ucs_basic" {
+		r.tells(findings, "column name of public.people has the collation "+collation)
+	}
 	for view, query := range r.views {
 		_, out, _ := r.command("query", view, "--format", "json")
 		differs := strings.Join(sortedRows(t, out), "") != strings.Join(r.answer(query), "")

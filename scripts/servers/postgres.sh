@@ -36,6 +36,8 @@ up() { running "$PIDF" "$DIR/data"; }
 # conda_bin leaves in $BIN the folder of the programs of $PG_VERSION.
 conda_bin() {
   local cache="${XDG_CACHE_HOME:-$HOME/.cache}/tridentd/postgres-$PG_VERSION"
+  # Under root the programs run as another user, and refuse to start from a folder that this user cannot reach.
+  if [[ $(id -u) == 0 ]]; then cache=/var/cache/tridentd/postgres-$PG_VERSION; fi
   [[ $PG_VERSION =~ ^[0-9]+$ ]] || die "PG_VERSION '$PG_VERSION' is not a major version, such as 18"
   BIN=$cache/env/bin
   mkdir -p "$cache"

@@ -189,7 +189,8 @@ func postgresMemory(ctx context.Context, s *shop) error {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		s.say("%s of %d MiB: %d MiB at the peak, %.1f s of CPU", what, 5*s.limitMiB, used.PeakMemory>>20, used.CPU)
-		s.atMost("postgres, memory: peak for "+what+" against the limit", float64(used.PeakMemory)/float64(limit), 1.5, "times", false)
+		ratio := float64(used.PeakMemory) / float64(limit)
+		s.atMost("postgres, memory: peak for "+what+" against the limit", ratio, 1.5, "times", false)
 		return nil
 	}
 	if err := s.startOver(ctx, settings, fromDatabase); err != nil {
