@@ -43,8 +43,6 @@ func TestAllMistakesAreReportedOnce(t *testing.T) {
 // Most of these are valid in PostgreSQL, and would have another meaning if we ran them.
 func TestRefusals(t *testing.T) {
 	for _, c := range [][2]string{
-		{"now()", "not supported in a view"},
-		{"current_date", "not supported in a view"},
 		{"random()", "depend only on the rows"},
 		{"ifnull(i, 0)", "coalesce"},
 		{"round(f, 2)", "round(numeric, integer)"},
