@@ -1,0 +1,85 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+// TestPagesWithPostgres follows the pages that need PostgreSQL or psql, and both ways through the tutorial.
+func TestPagesWithPostgres(t *testing.T) {
+	t.Parallel()
+	const readmeOrders = `CREATE TABLE orders (id bigint PRIMARY KEY, customer text, amount numeric(12,2));
+		INSERT INTO orders VALUES (1, 'ann', 19.95), (2, 'bob', 5), (3, 'ann', 10.10)`
+	for _, c := range []struct{ name, page, without, database string }{
+		{"README", "README.md", "", readmeOrders},
+		{"summary table", "docs/recipes/cdc-to-postgresql.md", "", readmeOrders},
+		{"tutorial with PostgreSQL", "docs/tutorial.md", `KAFKA_BROKERS|load\.sql`, ""},
+		{"tutorial with Kafka", "docs/tutorial.md", "DATABASE_URL", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(cluster.Close)
+			term := &pageTerminal{
+				session: &session{t: t, dir: t.TempDir()},
+				env:     []string{"DATABASE_URL=" + newReplicated(t, c.database).url, "KAFKA_BROKERS=" + cluster.ListenAddrs()[0]},
+			}
+			term.followPage(c.page, c.without, term.run)
+		})
+	}
+}
+
+// pageTerminal runs the commands of a page that starts a daemon in the background.
+type pageTerminal struct {
+	*session
+	env  []string
+	port string // on which that daemon serves PostgreSQL's clients
+}
+
+var (
+	backgroundRun = regexp.MustCompile(`^tridentd run (\S+)(?: 2> \S+)? &$`)
+	servedPort    = regexp.MustCompile(`serving PostgreSQL's clients.*address=127\.0\.0\.1:(\d+)\s`)
+)
+
+// run runs one command. The default port in it is replaced with the one that the daemon has reported.
+func (p *pageTerminal) run(command string) string {
+	p.t.Helper()
+	if m := backgroundRun.FindStringSubmatch(command); m != nil {
+		p.start(m[1])
+		return ""
+	}
+	const defaultPort = "-p 8543"
+	if strings.Contains(command, defaultPort) && p.port == "" {
+		p.t.Fatalf("%s: the page has not started a daemon", command)
+	}
+	return p.shell(p.env)(strings.ReplaceAll(command, defaultPort, "-p "+p.port))
+}
+
+// start runs a pipeline until the test ends, and waits until it is ready.
+func (p *pageTerminal) start(file string) {
+	p.t.Helper()
+	var log lockedBuffer
+	cmd := p.shellCommand("exec tridentd run "+file+" "+anyPostgresPort, p.env)
+	cmd.Stderr = &log
+	if err := cmd.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		m := servedPort.FindStringSubmatch(log.String())
+		if m != nil && p.shellCommand("tridentd status "+file+" | grep -x ready", p.env).Run() == nil {
+			p.port = m[1]
+			return
+		}
+	}
+	p.t.Fatalf("%s is not ready within %s:\n%s", file, patience, log.String())
+}
