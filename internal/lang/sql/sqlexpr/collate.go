@@ -27,6 +27,7 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	if !v.Bad() && !slices.Contains(collatable, v.Type.Kind) {
 		return b.Errorf(int(c.Location), "", "%s has no collation", v.Type)
 	}
+	v.Collated = IsCollationC(c)
 	return v
 }
 
