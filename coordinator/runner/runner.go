@@ -107,6 +107,8 @@ type Runner struct {
 	warned  *coordinator.Failure
 	err     error
 	done    bool
+	// clockBehind says that reportClock has warned, and the clock has not caught up since.
+	clockBehind bool
 }
 
 // flight is one attempt of a batch from its beginning to its commit or abort.
@@ -297,9 +299,31 @@ func (r *Runner) report(ev coordinator.Event, st coordinator.Stats) {
 	}
 }
 
+// clockTolerance is how far the clock may be behind the last batch without a warning.
+const clockTolerance = 5 * time.Second
+
+// reportClock warns when the timestamps of batches begin to stand still because the clock has been set back.
+func (r *Runner) reportClock(now, stamp time.Time) {
+	switch behind := stamp.Sub(now); {
+	case behind <= 0:
+		r.clockBehind = false
+	case behind > clockTolerance && !r.clockBehind:
+		r.clockBehind = true
+		r.log.Warn("the clock is behind the last batch, so now() stands still until the clock has caught up",
+			"last_batch", stamp.Format(time.RFC3339), "behind", behind.Round(time.Second).String())
+	}
+}
+
+// longestSleep limits a wait. Timers miss a step of the clock and the time that a machine is suspended, so the clock
+// must be read again. The coordinator repeats a request whose tick has come early.
+const longestSleep = time.Second
+
 func (r *Runner) perform(now time.Time, a coordinator.Action) {
 	switch a := a.(type) {
 	case coordinator.Begin:
+		if !a.Recorded {
+			r.reportClock(now, a.Batch.Time)
+		}
 		r.begin(a)
 	case coordinator.Process:
 		f := r.flight(a.ID)
@@ -333,7 +357,7 @@ func (r *Runner) perform(now time.Time, a coordinator.Action) {
 		if a.At.IsZero() {
 			r.tick.Stop()
 		} else {
-			r.tick.Reset(a.At.Sub(now))
+			r.tick.Reset(min(a.At.Sub(now), longestSleep))
 		}
 	case coordinator.Stopped:
 		r.done, r.err = true, a.Err

@@ -519,6 +519,62 @@ func TestDueBeginsABatch(t *testing.T) {
 	})
 }
 
+// A batch is due in an hour. After a minute the clock jumps there, as it does when a suspended machine resumes.
+func TestDueFollowsAStepOfTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		now := func() time.Time {
+			if time.Since(began) < time.Minute {
+				return time.Now()
+			}
+			return time.Now().Add(time.Hour)
+		}
+		f := &timed{fake: newFake(1), last: began}
+		<-f.ready
+		f.plan = func(_ context.Context, b *batch.Batch, _ bool) (bool, error) {
+			return b.Txid == 1 && !b.Time.Before(f.Due()), nil
+		}
+		r, err := runner.New(runner.Config{Coordinator: one, Snapshot: txstate.Snapshot{Epoch: 1}, Executor: f, Now: now})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.success = func(*batch.Batch) { r.Drain() }
+		if err := r.Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if late := time.Since(began) - time.Minute; late < 0 || late > 2*time.Second {
+			t.Errorf("the batch commits %s after the step", late)
+		}
+	})
+}
+
+func TestClockBehindTheLastBatchIsLoggedOnce(t *testing.T) {
+	for behind, want := range map[time.Duration]int{-time.Hour: 0, time.Second: 0, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var log bytes.Buffer
+			f := newFake(3)
+			r, err := runner.New(runner.Config{
+				Coordinator: one, Snapshot: txstate.Snapshot{Epoch: 1, Time: time.Now().Add(behind)}, Executor: f,
+				Logger: hclog.New(&hclog.LoggerOptions{Output: &log}),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.success = func(b *batch.Batch) {
+				if b.Txid == f.limit {
+					r.Drain()
+				}
+			}
+			if err := r.Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Count(log.String(), "the clock is behind"); got != want {
+				t.Errorf("%d warnings for a clock that is %s behind, want %d:\n%s", got, behind, want, &log)
+			}
+		})
+	}
+}
+
 func TestStatsWhileRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(9)
