@@ -149,6 +149,12 @@ func (f *function) call(parameter string, result vec.Type, args []*scalar.Expr) 
 	switch {
 	case isOperator(f.name) && len(args) >= 2:
 		text = infix(texts[0], f.name, texts[1])
+	case f.name == "local_add":
+		text = infix(texts[1], "+", texts[2])
+	case f.name == "local_trunc":
+		text = "date_trunc(" + texts[1] + ", " + texts[2] + ")"
+	case f.name == "local_age":
+		text = "age(" + texts[1] + ", " + texts[2] + ")"
 	case strings.HasPrefix(f.name, "local_"): // the user wrote neither it nor its first argument, the zone
 		text = texts[1]
 	case !slices.Contains(byName[f.name], f) && len(args) > 0 && !isOperator(f.name): // the user did not write it

@@ -173,6 +173,9 @@ func (b *Binder) keywordFunction(f *ast.SQLValueFunction) sqlfunc.Value {
 		"current_date": sqlfunc.Date, "current_timestamp": sqlfunc.Timestamptz, "localtimestamp": sqlfunc.Timestamp,
 		"localtime": sqlfunc.Time,
 	}[word]
+	if word == "current_time" {
+		return b.Errorf(at, "write localtime", "%s is not supported, because its type is time with time zone", word)
+	}
 	if !ok {
 		return b.Errorf(at, "put double quotes around the name if it is a column", "%s is not supported", word)
 	}

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -25,6 +26,16 @@ func TestEveryZoneOfPostgreSQLInLowerCase(t *testing.T) {
 		isUTC := locale.Zone == "" && strings.HasPrefix(name, "Etc/")
 		if err != nil || locale.Zone != name && !isUTC {
 			t.Errorf("%s in lower case is %q: %v", name, locale.Zone, err)
+		}
+	}
+}
+
+// Messages quote expressions, which must stay recognizable when a time zone replaces their functions.
+func TestTextOfExpressionsInAZone(t *testing.T) {
+	oslo := &sqlexpr.Binder{Locale: sqlfunc.Locale{Zone: "Europe/Oslo"}}
+	for _, text := range []string{"now() + j * interval '1 day'", "date_trunc('day', now())", "age(now(), now())"} {
+		if got, want := bindWith(oslo, text).X.Text, bindWith(new(sqlexpr.Binder), text).X.Text; got != want {
+			t.Errorf("%s is quoted as %q, and in UTC as %q", text, got, want)
 		}
 	}
 }
