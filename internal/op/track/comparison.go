@@ -153,13 +153,13 @@ func (c *comparison) isSettled(cell []byte) bool {
 	return c.forgets && (!isValue(cell) || !c.unstable.has(cell))
 }
 
-// neverHolds reports whether the outcome of a cell is final, and is not true.
+// neverHolds reports whether the outcome of a cell is final, and is false or null.
 func (c *comparison) neverHolds(cell []byte) bool {
 	if !c.isSettled(cell) {
 		return false
 	}
 	r, err := c.result(cell, c.is)
-	return err == nil && !r.IsTrue()
+	return err == nil && rejects(r)
 }
 
 // nextCrossing returns the time at which the bound next crosses a stored row, or sqlfunc.Never. It must follow

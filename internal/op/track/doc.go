@@ -7,8 +7,9 @@
 // reads only the rows between its old and its new position. For the clock, one timer waits until the bound reaches
 // the nearest row. If a condition has no such form, as in now() - ttl < at, each row has a timer of its own.
 //
-// The clock never goes back. An append-only row is therefore forgotten once its outcomes can no longer change, or
-// once a required condition can no longer hold.
+// The clock never goes back. An append-only row is therefore forgotten once its outcomes can no longer change. Once a
+// required condition can no longer hold, its result is deleted too. A failure that the row has caused in another
+// condition would otherwise stay for ever.
 //
 // # Stored layout
 //

@@ -224,7 +224,8 @@ func (o *ordered) settle() error {
 	return nil
 }
 
-// forget deletes the entry of the current row for a test that has settled, and its other entries if it can never match.
+// forget deletes the entry of the current row for a test that has settled. If the row can never match, it also deletes
+// its other entries and its results.
 func (o *ordered) forget(settled *comparison, rows copies) error {
 	hopeless, final := o.neverMatches(), true
 	for i, t := range o.tests {
@@ -236,13 +237,16 @@ func (o *ordered) forget(settled *comparison, rows copies) error {
 			final = false
 		}
 	}
-	if !final {
-		return nil
+	switch {
+	case hopeless:
+		return o.remove(rows, o.outcomes)
+	case final:
+		return o.announce(Final, rows)
 	}
-	return o.announce(Final, rows)
+	return nil
 }
 
-// neverMatches reports whether the current row fails a required test permanently.
+// neverMatches reports whether a required test can never hold for the current row.
 func (o *ordered) neverMatches() bool {
 	for i, t := range o.tests[:o.Required] {
 		if t.neverHolds(o.cells[i]) {
@@ -268,9 +272,12 @@ func (o *ordered) add(rows copies) error {
 	if err := o.open(rows.row); err != nil {
 		return err
 	}
-	stored, hopeless := false, o.neverMatches()
+	if o.neverMatches() {
+		return nil
+	}
+	stored := false
 	for i, t := range o.tests {
-		if hopeless || t.isSettled(o.cells[i]) {
+		if t.isSettled(o.cells[i]) {
 			continue
 		}
 		entry := o.entryOf(i, rows.row)

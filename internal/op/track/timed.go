@@ -70,8 +70,12 @@ func (o *timed) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, ke
 		return nil, false, index.ErrNotInserted
 	}
 	if is.n > 0 && (old == nil || was.wake <= c.Now) {
-		if err := o.evaluate(&is); err != nil {
+		hopeless, err := o.evaluate(&is)
+		if err != nil {
 			return nil, false, err
+		}
+		if hopeless && o.Forgets {
+			return nil, false, o.remove(was.copies, was.outcomes)
 		}
 	}
 	settled := o.Forgets && is.wake == sqlfunc.Never
@@ -88,18 +92,17 @@ func (o *timed) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, ke
 	return o.val, is.n > 0, nil
 }
 
-// evaluate sets the outcomes and the timer of a row.
-func (o *timed) evaluate(t *timedRow) (err error) {
+// evaluate sets the outcomes and the timer of a row. hopeless says that a required test can never hold for it.
+func (o *timed) evaluate(t *timedRow) (hopeless bool, err error) {
 	if o.cells, err = readCells(o.cells, t.row, o.width); err != nil {
-		return opstate.Corrupt(err)
+		return false, opstate.Corrupt(err)
 	}
 	cells := o.cells
 	t.wake, o.outcomes = sqlfunc.Never, o.outcomes[:0]
-	hopeless := false
 	for n, f := range o.tests {
 		for i := range f.Args {
 			if f.Args[i], err = decodeCell(cells[i]); err != nil {
-				return opstate.Corrupt(err)
+				return false, opstate.Corrupt(err)
 			}
 		}
 		cells = cells[len(f.Args):]
@@ -111,13 +114,10 @@ func (o *timed) evaluate(t *timedRow) (err error) {
 			change = sqlfunc.Never // the row is not kept only for an overflow of the clock
 		}
 		t.wake = min(t.wake, change)
-		hopeless = hopeless || n < o.Required && change == sqlfunc.Never && !present.IsTrue()
-	}
-	if o.Forgets && hopeless {
-		t.wake = sqlfunc.Never
+		hopeless = hopeless || n < o.Required && change == sqlfunc.Never && rejects(present)
 	}
 	t.outcomes = o.outcomes
-	return nil
+	return hopeless, nil
 }
 
 func (o *timed) emitChanges(was, is timedRow) error {

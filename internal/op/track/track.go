@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -79,6 +80,9 @@ func (s *Settings) Grows(bool) string {
 
 // wakeOf returns the timer that the value of either operator begins with.
 func wakeOf(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
+
+// rejects reports whether the result of a condition drops a row without an error.
+func rejects(r sqlfunc.Result) bool { return r.Failure == "" && !r.IsTrue() }
 
 // Result is what an operator emits and retracts.
 type Result struct {

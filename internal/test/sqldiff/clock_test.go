@@ -153,6 +153,46 @@ func TestTimersAreTheCrossingsAndStreamsAreForgotten(t *testing.T) {
 	}
 }
 
+// The row of a stream cannot be corrected, so its failure must end when it leaves the window.
+func TestViewRecoversWhenAFailingRowLeaves(t *testing.T) {
+	const window = "at > now() - interval '1 hour' AND "
+	for _, c := range []struct {
+		condition string
+		mustFail  bool // while the row is in the window
+	}{
+		{window + "at + ttl / id > now()", true},
+		{window + "at > now() - ttl / id", true},
+		{window + "8 / id > 0 AND at > now() - interval '1 minute'", false},
+		{window + "8 / id > 0 AND at > now() - ttl / 60", false},
+	} {
+		t.Run(c.condition, func(t *testing.T) {
+			l := newTimeline(t, "SET on_bad_record = 'fail_view';", "", "SELECT at FROM logins WHERE "+c.condition)
+			failsAfter := func(d time.Duration, records ...batch.Record) bool {
+				l.add(scripted.Clock.Add(d), records...)
+				l.run(scripted.Circumstances{})
+				snap, err := l.db.Snapshot()
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer snap.Close()
+				return failureOf(t, snap, "v") != nil
+			}
+			if !failsAfter(0, login(0, scripted.Clock)) {
+				t.Error("the view does not fail")
+			}
+			if !failsAfter(30*time.Minute) && c.mustFail {
+				t.Error("the view recovers too early")
+			}
+			if failsAfter(2 * time.Hour) {
+				t.Error("the view still fails after the row has left")
+			}
+			if rows, _ := l.state(); rows["track"] != 0 {
+				t.Errorf("rows are left: %v", rows)
+			}
+		})
+	}
+}
+
 // A step after the operator that depends on a zone's rules makes the aggregate keep a copy of its input.
 func TestCopiesOfSettledRowsAreForgotten(t *testing.T) {
 	l := newTimeline(t, "SET timezone = 'Europe/Oslo';", "",
