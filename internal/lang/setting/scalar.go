@@ -110,14 +110,14 @@ func parseScalar(n *Node) (err error) {
 			return err
 		}
 		if int64(n.Duration) < f.Min {
-			return errors.New("it must be more than 0")
+			return belowMinimum(f.Min, time.Duration(f.Min).String())
 		}
 	case Size:
 		if n.Int, err = parseSize(n.Text); err != nil {
 			return err
 		}
 		if n.Int < f.Min {
-			return errors.New("it must be more than 0")
+			return belowMinimum(f.Min, sizeText(f.Min))
 		}
 	case Share:
 		if n.Share, err = parseShare(n.Text); err != nil {
@@ -136,6 +136,14 @@ func parseScalar(n *Node) (err error) {
 	case String, List, Map, Object, Data:
 	}
 	return nil
+}
+
+// belowMinimum is the error for a duration or a size that is less than least, which the user would write as text.
+func belowMinimum(least int64, text string) error {
+	if least == 1 {
+		return errors.New("it must be more than 0")
+	}
+	return errors.New("it must be at least " + text)
 }
 
 // ParseDuration reads a duration as time.ParseDuration does, and also days, as in "7d" or "1.5d". It rejects
@@ -215,6 +223,17 @@ func parseSize(s string) (int64, error) {
 		return 0, fmt.Errorf("%s is too large", s)
 	}
 	return n * factor, nil
+}
+
+// sizeText is the inverse of parseSize. It uses the largest unit that keeps the number whole.
+func sizeText(n int64) string {
+	suffix, factor := "B", int64(1)
+	for _, u := range sizeUnits {
+		if n%u.factor == 0 && u.factor > factor {
+			suffix, factor = u.suffix, u.factor
+		}
+	}
+	return strconv.FormatInt(n/factor, 10) + suffix
 }
 
 // checkAs returns an error if s is not a name of the given kind.

@@ -33,3 +33,19 @@ func TestSizes(t *testing.T) {
 		}
 	}
 }
+
+func TestAValueBelowTheMinimumNamesIt(t *testing.T) {
+	for _, c := range []struct {
+		field      Field
+		text, want string
+	}{
+		{Field{Kind: Size, Min: 64 << 20}, "16MiB", "it must be at least 64MiB"},
+		{Field{Kind: Size, Min: 1500}, "1KiB", "it must be at least 1500B"},
+		{Field{Kind: Size, Min: 1}, "0", "it must be more than 0"},
+		{Field{Kind: Duration, Min: int64(time.Second)}, "5ms", "it must be at least 1s"},
+	} {
+		if err := parseScalar(&Node{Field: &c.field, Text: c.text}); err == nil || err.Error() != c.want {
+			t.Errorf("%s: got %v, want %s", c.text, err, c.want)
+		}
+	}
+}
