@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/starter"
+	"github.com/tridentd/tridentd/internal/operate/command"
 )
 
 type initFlags struct {
@@ -49,8 +50,8 @@ func initCommand() *cobra.Command {
 	flags.StringSliceVar(&f.brokers, "brokers", nil,
 		"brokers without TLS or SASL (default: KAFKA_BROKERS, with the KAFKA_TLS and KAFKA_SASL variables)")
 	flags.StringVar(&f.registry, "registry", "", "the URL of the schema registry, for a topic in Avro or Protobuf")
-	flags.StringSliceVar(&f.tables, "table", nil, "declare only these tables of the database, such as orders or 'sales.*' (default: all)")
-	flags.StringSliceVar(&f.excluded, "exclude-table", nil, "leave out these tables of the database")
+	command.NamesFlag(cmd, &f.tables, "table", "declare only these tables of the database, such as orders or 'sales.*' (default: all)")
+	command.NamesFlag(cmd, &f.excluded, "exclude-table", "leave out these tables of the database")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the servers")
 	return cmd
 }
@@ -59,6 +60,8 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	named, inSQL := f.writesNamedFile(), strings.EqualFold(filepath.Ext(f.output), ".sql")
 	ofDatabase := slices.ContainsFunc(paths, isDatabaseURL)
 	switch {
+	case slices.Contains(paths, ""):
+		return usage.Errorf("an argument is empty; if it is a variable such as $%s, set it first", starter.URLVariable)
 	case (f.sql || ofDatabase) && named && !inSQL:
 		return usage.Errorf("--output %s: the name of a file in SQL must end in .sql", f.output)
 	case (len(paths) == 0) == (f.topic == ""):

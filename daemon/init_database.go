@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/spec"
 )
+
+// resemblesDatabase matches the ways to name a database that init does not take, such as those of JDBC and SQLAlchemy.
+var resemblesDatabase = regexp.MustCompile(`(?i)postgres.*://|\b(host|dbname)=.* `)
 
 func isDatabaseURL(arg string) bool {
 	return strings.HasPrefix(arg, "postgres://") || strings.HasPrefix(arg, "postgresql://")
@@ -53,7 +57,7 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 			return nil, usage.Errorf("%q is not a valid pattern of tables; write it as orders, sales.orders or 'sales.*'", pattern)
 		}
 	}
-	unused := slices.Clone(f.tables)
+	unused := slices.Concat(f.tables, f.excluded)
 	schema, err := pgsource.Database{URL: url}.ReadSchema(ctx, func(table relname.Name) bool {
 		matches := func(pattern string) bool { return matchesTable(pattern, table) }
 		unused = slices.DeleteFunc(unused, matches)
@@ -67,8 +71,12 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 	case err != nil:
 		return nil, err
 	case len(unused) > 0:
-		return nil, usage.Errorf("--table %s matches no table of the database %s; names are case-sensitive, the default schema "+
-			"is public, and partitions are read through their parent", unused[0], schema.Database)
+		flag := "--exclude-table"
+		if slices.Contains(f.tables, unused[0]) {
+			flag = "--table"
+		}
+		return nil, usage.Errorf("%s %s matches no table of the database %s; names are case-sensitive, the default schema "+
+			"is public, and partitions are read through their parent", flag, unused[0], schema.Database)
 	case len(schema.Tables) == 0:
 		return nil, usage.Errorf("the database %s has no table to read; check the URL and --exclude-table", schema.Database)
 	}

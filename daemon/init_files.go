@@ -33,6 +33,9 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 			info, err := os.Stat(match)
 			return err == nil && info.IsDir()
 		})
+		if len(matches) == 0 && resemblesDatabase.MatchString(path) {
+			return usage.Errorf("%s: no such file; for a database, pass a URL that begins with postgres://", path)
+		}
 		if len(matches) == 0 {
 			return usage.Errorf("%s: no such file", path)
 		}

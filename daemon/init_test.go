@@ -123,3 +123,27 @@ func TestInitListsTheFieldsOfARegistrysSchema(t *testing.T) {
 		}
 	}
 }
+
+func TestAMisplacedDatabaseURLIsShownWithoutItsPassword(t *testing.T) {
+	const url, hint = "postgres://app:hunter2@127.0.0.1:1/shop", "a URL that begins with postgres://"
+	for _, c := range []struct {
+		args []string
+		says string
+	}{
+		{[]string{"init", "--sql", ""}, "$DATABASE_URL"},
+		{[]string{"init", "--sql", "postgresql+psycopg://app:hunter2@127.0.0.1:1/shop"}, hint},
+		{[]string{"init", "--sql", "jdbc:postgresql://127.0.0.1:1/shop?user=app&password=hunter2"}, hint},
+		{[]string{"init", "--sql", "host=127.0.0.1 port=1 password=hunter2"}, hint},
+		{[]string{"init", "--sql=" + url}, "postgres://app:*******@"},
+		{[]string{"init", `--sql=password="hunter2"`}, "invalid argument"},
+		{[]string{"init", "--sql", "-o", url}, "must end in .sql"},
+		{[]string{"doctor", url}, "no such file"},
+		{[]string{url}, "unknown command"},
+	} {
+		var out strings.Builder
+		code := daemon.Execute(t.Context(), c.args, &out, &out)
+		if got := out.String(); code != 2 || !strings.Contains(got, c.says) || strings.Contains(got, "hunter2") {
+			t.Errorf("%q: exit %d\n%s", c.args, code, got)
+		}
+	}
+}

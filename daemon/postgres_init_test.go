@@ -127,7 +127,7 @@ func TestPostgresInitSelectsTables(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, createShop+`; CREATE SCHEMA sales; CREATE TABLE sales.a (id int PRIMARY KEY);
 		CREATE TABLE sales.b (id int PRIMARY KEY); CREATE TABLE log (n int)`)
-	text, _ := r.initialize("--table", "sales.*,orders", "--exclude-table", "sales.b")
+	text, _ := r.initialize("--table", `"sales".*,orders`, "--exclude-table", "sales.b")
 	r.tells(text, "CREATE TABLE sales.a", "SET lc_ctype = 'C';", "SELECT customer, count(*) AS records, sum(amount) AS total FROM orders")
 	r.lacks(text, "sales.b", "CREATE TABLE log")
 
@@ -139,6 +139,7 @@ func TestPostgresInitSelectsTables(t *testing.T) {
 	for _, c := range []struct{ url, flags, says string }{
 		{r.url, "", "already exists"},
 		{r.url, "--table Orders", "--table Orders matches no table"},
+		{r.url, "--exclude-table b", "--exclude-table b matches no table"},
 		{r.url, "--table [", "not a valid pattern"},
 		{r.url, "--exclude-table *.*", "has no table to read"},
 		{r.url, "--table log", "REPLICA IDENTITY FULL"},

@@ -59,12 +59,14 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 	root.SetErr(stderr)
 	addCompletion(root)
 	cmd, err := root.ExecuteContextC(embedded.WithCommandLine(ctx))
-	switch {
-	case err == nil:
-	case logsJSON(cmd):
-		logLastError(stderr, a.complete(errorLine(err)), err)
-	default:
-		fmt.Fprintln(stderr, a.complete(errorLine(err)))
+	if err == nil {
+		return exitDone
+	}
+	text := maskArguments(a.complete(errorLine(err)), args)
+	if logsJSON(cmd) {
+		logLastError(stderr, text, err)
+	} else {
+		fmt.Fprintln(stderr, text)
 	}
 	return exitCode(err)
 }

@@ -3,9 +3,11 @@ package command
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/secret"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 )
@@ -51,6 +53,19 @@ func errorLine(err error) string {
 	text := strings.TrimRight(err.Error(), "\n")
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return fmt.Sprintf("%s [code=%s]", text, e.Code)
+	}
+	return text
+}
+
+// maskArguments masks the passwords of the arguments that a message repeats, such as a URL in the place of a file.
+func maskArguments(text string, args []string) string {
+	for _, arg := range args {
+		if strings.HasPrefix(arg, "-") {
+			_, arg, _ = strings.Cut(arg, "=")
+		}
+		if masked := secret.MaskPasswords(arg); masked != arg {
+			text = strings.NewReplacer(arg, masked, strconv.Quote(arg), strconv.Quote(masked)).Replace(text)
+		}
 	}
 	return text
 }

@@ -52,11 +52,11 @@ func migrateCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &f.format)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")
 	cmd.Flags().BoolVar(&f.accept, "accept", false, "accept changed steps: downstream states keep their rows, and anything that looks renamed is treated as new")
-	cmd.Flags().Var(nameList{&f.rename}, "rename", "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
-	cmd.Flags().Var(nameList{&f.rebuild}, "rebuild", "recompute an existing state from the recorded batches (all: every state)")
-	cmd.Flags().Var(nameList{&f.backfill}, "backfill", "fill a new state from the recorded batches")
+	NamesFlag(cmd, &f.rename, "rename", "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
+	NamesFlag(cmd, &f.rebuild, "rebuild", "recompute an existing state from the recorded batches (all: every state)")
+	NamesFlag(cmd, &f.backfill, "backfill", "fill a new state from the recorded batches")
 	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
-	cmd.Flags().Var(nameList{&f.drop}, "drop", "delete a state that was removed from the pipeline, with its rows")
+	NamesFlag(cmd, &f.drop, "drop", "delete a state that was removed from the pipeline, with its rows")
 	return cmd
 }
 

@@ -4,12 +4,19 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
 // nameList is the value of a flag that lists names. It splits each argument at the commas that are not in double quotes.
 // Unlike pflag's list of strings, it keeps the quotes that belong to the name of a table in SQL, as in sales."a.b".
 type nameList struct{ names *[]string }
+
+// NamesFlag adds a flag that lists names, which may be those of tables in SQL.
+func NamesFlag(cmd *cobra.Command, names *[]string, flag, help string) {
+	cmd.Flags().Var(nameList{names}, flag, help)
+}
 
 var listItem = regexp.MustCompile(`(?:"[^"]*"?|[^",])+`)
 

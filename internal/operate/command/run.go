@@ -97,7 +97,7 @@ func runCommand(a *app) *cobra.Command {
 // AddFlags declares the flags that all commands that run a pipeline share. logLevel is the default of --log-level.
 func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; empties the tables of external states")
-	cmd.Flags().Var(nameList{&r.refill}, "refill", "first overwrite the external tables of these states with the store's rows")
+	NamesFlag(cmd, &r.refill, "refill", "first overwrite the external tables of these states with the store's rows")
 	cmd.Flags().BoolVar(&r.yes, "yes", false, "let --fresh and --refill destroy rows that the store does not hold")
 	withVariables(cmd, func() {
 		r.listen.add(cmd)
