@@ -52,6 +52,32 @@ func TestPostgresDoctorFindsAllAtOnce(t *testing.T) {
 	r.catchesUp()
 }
 
+func TestPostgresDoctorTriesTheDeclaredTypes(t *testing.T) {
+	t.Parallel()
+	const createMood = "CREATE TYPE mood AS ENUM ('sad', 'so so');"
+	r := newReplicated(t, createMood+`CREATE TABLE people (id int PRIMARY KEY, zip text, mood mood, moods mood[]);
+		INSERT INTO people VALUES (1, NULL, 'sad', '{sad}'), (2, '10115', NULL, NULL), (3, 'N1 9GU', NULL, NULL)`)
+	declare := func(zipType string) {
+		r.put("shop.sql", createMood+"SET connections.postgres.url = '"+r.as+"'; CREATE TABLE people "+
+			"(id bigint PRIMARY KEY, zip "+zipType+", mood mood, moods mood[]) WITH (connector = 'postgres');")
+	}
+	declare("int")
+	r.lacks(r.examined(0, "column zip: ", "N1 9GU"), "column id", "column mood")
+
+	declare("text")
+	r.lacks(r.examined(0), "column ")
+	r.run(0)
+	r.sql("ALTER TYPE mood ADD VALUE 'glad'")
+	r.examined(0, `column mood: "glad" is not a label`, "column moods: ")
+}
+
+func TestPostgresDoctorSaysThatAPublicationIsMissing(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	r.declareShop("SET connections.postgres.publication = 'absent';")
+	r.examined(1, "the database has no publication absent", `CREATE PUBLICATION "absent"`)
+}
+
 func TestPostgresDoctorFindsMissedChanges(t *testing.T) {
 	t.Parallel()
 	r := loadedShop(t, "")

@@ -275,7 +275,7 @@ func (x *examination) checkPublication(ctx context.Context, all *catalog) error 
 	}
 	remedy := "have an administrator run: " + strings.Join(cat.toPublish(name), "; ") + ";"
 	if x.db.Publication != "" {
-		return refusal(fmt.Errorf("the publication %s does not publish all changes of the tables", name), remedy)
+		return refusal(cat.unpublished(name), remedy)
 	}
 	if x.isBlind() {
 		return nil
@@ -328,5 +328,6 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	} else {
 		x.ok(subject, "%s can be followed", t.Name)
 	}
+	x.checkValues(ctx, subject, t, r)
 	return nil
 }

@@ -40,6 +40,14 @@ func (cat *catalog) toPublish(name string) (statements []string) {
 	return statements
 }
 
+// unpublished says why toPublish returns statements.
+func (cat *catalog) unpublished(name string) error {
+	if cat.Publication == nil {
+		return fmt.Errorf("the database has no publication %s", name)
+	}
+	return fmt.Errorf("the publication %s does not publish all changes of the tables", name)
+}
+
 // publish makes the publication cover the tables, which have no faults.
 func (s *session) publish(ctx context.Context, cat *catalog) error {
 	name := s.publicationName()
@@ -48,7 +56,7 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	switch {
 	case statements == "":
 	case s.db.Publication != "":
-		return refusal(fmt.Errorf("the publication %s does not publish all changes of the tables", name), remedy)
+		return refusal(cat.unpublished(name), remedy)
 	default:
 		err := s.control.exec(ctx, "publish the tables", limitLocks+statements)
 		if sqlState(err) == insufficientPrivilege {

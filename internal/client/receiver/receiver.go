@@ -55,6 +55,8 @@ type Table struct {
 	Key     []string // empty if rows can occur several times
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
 	OrderedBy []string
+	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
+	CheckValue func(column string, text []byte) error
 }
 
 // Receiver reads the transactions of one server.

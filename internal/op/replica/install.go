@@ -61,7 +61,16 @@ func (t *Table) Install(e *plan.Exchange) []*plan.Exchange {
 func (t *Table) Describe(src *plan.Source) {
 	received := *src.Received
 	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
+	received.Table.CheckValue = t.checkValue
 	src.Received, src.NewTask = &received, func() plan.Task { return newTask(t) }
+}
+
+// checkValue implements receiver.Table.CheckValue.
+func (t *Table) checkValue(column string, text []byte) error {
+	all := slices.Concat(t.Key, t.Values)
+	i := slices.IndexFunc(all, func(c Column) bool { return c.Name == column })
+	_, err := all[i].NewParser(new(vec.Arena))(text)
+	return err
 }
 
 // columns lists the names of all columns, each once.
