@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -174,6 +175,90 @@ func TestARefusedReloadChangesNothing(t *testing.T) {
 	j.awaitState("revenue", "a,5", "b,6")
 	if st, _ := j.status(); st.File.Differs || st.File.Error != nil || j.migrations() != nil {
 		t.Errorf("the file is %+v, and the migrations are %q", st.File, j.migrations())
+	}
+}
+
+func TestCommandsReachTheDaemonWhileItsFileHasAMistake(t *testing.T) {
+	t.Parallel()
+	j := shopJob(t)
+	stop := j.start()
+	j.awaitNext(3)
+	j.add("CREATE MATERIALIZED VIEW v AS SELECT * FROM nowhere;")
+	j.holds("revenue", "a,4", "b,6")
+	j.tells(j.succeeds("query", "--sql", "TABLE revenue"), "differs from what runs")
+	j.tells(j.exitsWith(2, "reload"), "nowhere", "1 error, the file was not reloaded", "the previous version keeps running")
+	j.tells(j.succeeds("status"), "differs from what runs", "nowhere")
+	stop()
+	j.tells(j.exitsWith(2, "reload"), "1 error, the file was not reloaded")
+}
+
+func TestANewViewDoesNotReplaceKeptRows(t *testing.T) {
+	t.Parallel()
+	j := shopJob(t)
+	j.run(0)
+	const others = `SET pipeline = 'shop';
+		CREATE TABLE sales (id int PRIMARY KEY, shop text, amount int) WITH (connector = 'file', paths = 'sales*', format = 'json');
+		CREATE MATERIALIZED VIEW sold AS SELECT count(*) AS n FROM sales;`
+	j.put("shop.sql", others)
+	j.succeeds("migrate")
+	for name, views := range map[string]string{
+		"orders": "CREATE MATERIALIZED VIEW orders AS TABLE sales;",
+		"pages": `CREATE MATERIALIZED VIEW pages AS SELECT shop, count(*) AS n FROM sales GROUP BY shop;
+			CREATE MATERIALIZED VIEW most AS SELECT max(n) AS n FROM pages;
+			CREATE INDEX ON pages (n);`,
+	} {
+		j.put("shop.sql", others+views)
+		j.tells(j.exitsWith(2, "migrate"), "--rebuild "+name)
+	}
+	j.holds("orders", "1,a,4", "2,b,6")
+	j.holds("pages", "x,1")
+
+	j.put("shop.sql", shopTables+pagesView)
+	j.replace("CREATE TABLE orders", "-- ")
+	j.succeeds("migrate") // the same view returns
+}
+
+func TestReloadRemovesTheMetricsOfWhatItRemoves(t *testing.T) {
+	t.Parallel()
+	j := shopJob(t)
+	p := j.holding()
+	j.awaitState("pages", "x,1")
+	j.replace(pagesView, "")
+	j.replace("CREATE TABLE clicks", "-- ")
+	j.succeeds("reload")
+	_, metrics := p.get("/metrics")
+	const writes, records = `tridentd_state_writes_total{pipeline="shop",state=`, `tridentd_records_total{pipeline="shop",source=`
+	j.tells(metrics, writes+`"revenue"`, records+`"orders"`)
+	j.lacks(metrics, writes+`"pages"`, records+`"clicks"`)
+}
+
+func TestReloadRepairsTheSettingsOfAFailingSink(t *testing.T) {
+	t.Parallel()
+	var wanted atomic.Pointer[string]
+	wanted.Store(new("first"))
+	j, _ := receiving(t, "", func(r *http.Request, _ int) int {
+		if r.Header.Get("Authorization") != "Bearer "+*wanted.Load() {
+			return http.StatusServiceUnavailable
+		}
+		return http.StatusOK
+	})
+	j.start()
+	file := "token"
+	for i, token := range []string{"first", "second"} { // before and after the first commit
+		if i > 0 {
+			wanted.Store(&token)
+			j.appendLine("c")
+		}
+		j.await("a failing sink", func(st *server.Status) bool { return st.Failing })
+		j.replace("fields: [value]", "fields: [value, key]")
+		j.tells(j.exitsWith(2, "reload"), "the running version has to commit it first")
+		j.replace("fields: [value, key]", "fields: [value]")
+
+		j.put(token, token)
+		j.replace("token_file: "+file, "token_file: "+token)
+		file = token
+		j.succeeds("reload")
+		j.awaitNext(int64(3 + i))
 	}
 }
 

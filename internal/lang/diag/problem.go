@@ -76,15 +76,18 @@ func indentTo(line string, column int) string {
 // Problems lists all errors in one file, ordered by position.
 type Problems []Problem
 
-func (ps Problems) Error() string {
+func (ps Problems) Error() string { return Report(ps, "nothing was started") }
+
+// Report returns the problems, followed by their number and by what has come of them.
+func Report(ps Problems, outcome string) string {
 	var b strings.Builder
 	for i := range ps {
 		ps[i].write(&b)
 	}
 	if len(ps) == 1 {
-		b.WriteString("1 error, nothing was started")
+		b.WriteString("1 error, " + outcome)
 	} else {
-		fmt.Fprintf(&b, "%d errors, nothing was started", len(ps))
+		fmt.Fprintf(&b, "%d errors, %s", len(ps), outcome)
 	}
 	return b.String()
 }

@@ -46,7 +46,7 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := datadir.NewTarget(p, cmp.Or(data, os.Getenv("TRIDENTD_DATA_DIR"), filepath.Join(beside, "tridentd-data")))
+	t, err := datadir.NewTarget(p, dataRoot(data, beside))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,6 +59,11 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 		c.named = args[0]
 	}
 	return t, rest, nil
+}
+
+// dataRoot returns the parent of the data directories, for the value of --data and the directory of a pipeline's file.
+func dataRoot(data, beside string) string {
+	return cmp.Or(data, os.Getenv("TRIDENTD_DATA_DIR"), filepath.Join(beside, "tridentd-data"))
 }
 
 // target is like resolve for a command that takes no further arguments.
@@ -151,13 +156,23 @@ func (c *catalog) dataDir(args []string, data string) (dir string, rest []string
 	return t.Dir, rest, nil
 }
 
-// store is like dataDir, but returns a target. That has only its Dir if no pipeline is named.
+// store is like dataDir, but returns a target. That has only its Dir if no pipeline is named, or if the file has a
+// mistake and a daemon still runs an earlier version of it.
 func (c *catalog) store(args []string, data string) (t *datadir.Target, rest []string, err error) {
 	if data != "" && (len(args) == 0 || !namesFile(args[0])) && !c.holds(args) {
 		dir, err := datadir.FindDir(data)
 		return &datadir.Target{Dir: dir}, args, err
 	}
-	return c.resolve(args, data)
+	t, rest, err = c.resolve(args, data)
+	if err == nil || len(args) == 0 {
+		return t, rest, err
+	}
+	dir := datadir.FindEarlierVersion(dataRoot(data, filepath.Dir(args[0])), args[0])
+	if dir == "" {
+		return nil, nil, err
+	}
+	c.named, c.data = args[0], data
+	return &datadir.Target{Dir: dir}, args[1:], nil
 }
 
 // holds reports whether args select one of the program's own pipelines.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -27,18 +29,26 @@ func reloadCommand(a *app) *cobra.Command {
 			"version keeps running, and the exit status is 2. SIGHUP and run --watch do the same.",
 		Example: "  tridentd reload shop.sql",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withDaemon(args, data, func(client *server.Client) error {
+			return notReloaded(a.withDaemon(args, data, func(client *server.Client) error {
 				if len(args) > 0 && a.loaded[args[0]] != nil {
 					if err := checkRunsFile(cmd.Context(), client, args[0]); err != nil {
 						return err
 					}
 				}
 				return a.reload(cmd.Context(), client)
-			})
+			}))
 		},
 	}
 	dataFlag(cmd, &data)
 	return cmd
+}
+
+// notReloaded rewords the mistakes in a file for a reload, which starts nothing in any case. It leaves other errors.
+func notReloaded(err error) error {
+	if problems, ok := errors.AsType[diag.Problems](err); ok {
+		return usage.Errorf("%s", diag.Report(problems, "the file was not reloaded"))
+	}
+	return err
 }
 
 // checkRunsFile refuses a daemon that runs another file, because a reload would ignore the named one.

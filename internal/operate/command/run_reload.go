@@ -36,7 +36,7 @@ func (c *catalog) followFile(args []string, watch bool) *follower {
 	file := backend.OpenFile(args[0], func() (*plan.Plan, error) {
 		p, err := c.load(args[0])
 		if err != nil {
-			return nil, usage.Wrap(err)
+			return nil, usage.Wrap(notReloaded(err))
 		}
 		pl, err := released.Unwrap(p.Plan())
 		return pl, usage.Wrap(err)

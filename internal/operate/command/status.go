@@ -100,6 +100,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		if warning := st.File.Warning(); warning != "" {
 			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
+		if st.File != nil && st.File.Error != nil {
+			fmt.Fprintf(w, "last reload: %s\n", st.File.Error.Message)
+		}
 		if st.Cluster != nil {
 			printCluster(w, st.Cluster)
 		} else if st.Role != "" {

@@ -22,8 +22,8 @@ func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate
 
 // Migrate adapts the store of a stopped pipeline to the changed pipeline. If the pipeline declares a migration that the
 // store has not applied, its decisions are added to o. If o has none, so are those that SQL implies, and if these are
-// the only ones, it changes the store in place. Otherwise it creates a savepoint, migrates a copy of the store and then replaces the store
-// with the copy. No other process can open the store meanwhile.
+// the only ones, it changes the store in place. Otherwise it creates a savepoint, migrates a copy of the store and then
+// replaces the store with the copy. No other process can open the store meanwhile.
 func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
 	if err := t.refuseRunning(); err != nil {
 		return m, err

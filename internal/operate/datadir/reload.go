@@ -3,6 +3,8 @@ package datadir
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -44,4 +46,34 @@ func CheckConnectors(ctx context.Context, t *Target, st *server.Status, settings
 		}
 	}
 	return nil
+}
+
+// findTimeout bounds the wait for the daemons in FindEarlierVersion.
+const findTimeout = 10 * time.Second
+
+// FindEarlierVersion returns the data directory in root whose daemon runs an earlier version of a file. It does not read
+// the file, which may have a mistake. It returns "" unless there is exactly one such daemon.
+func FindEarlierVersion(root, file string) string {
+	named, err := os.Stat(file)
+	if err != nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), findTimeout)
+	defer cancel()
+	entries, _ := os.ReadDir(root) // no daemon can be reached in what cannot be listed
+	var found []string
+	for _, e := range entries {
+		dir := filepath.Join(root, e.Name())
+		st, err := statusIn(ctx, dir)
+		if err != nil || st.File == nil || !st.File.Differs {
+			continue
+		}
+		if running, err := os.Stat(st.File.Path); err == nil && os.SameFile(named, running) {
+			found = append(found, dir)
+		}
+	}
+	if len(found) != 1 {
+		return ""
+	}
+	return found[0]
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/state"
 )
 
 // In SQL, a view or a sink has only one right content: the rows of its query. This file makes the decisions that follow
@@ -58,6 +59,9 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) {
 		return false
 	}
+	if d.Sink == "" && c.replacesKeptRows(plandiff.Owner(d.Name)) {
+		return false
+	}
 	was, is := stateIn(&c.Was, d.Name), stateIn(&c.Is, d.Name)
 	if was == nil || is == nil || d.Sink != "" {
 		return true
@@ -65,6 +69,19 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	return !slices.ContainsFunc(plan.SourcesOf(was.Paths), func(source string) bool {
 		return !plandiff.IsTable(&c.Was, source) && !slices.Contains(plan.SourcesOf(is.Paths), source)
 	})
+}
+
+// replacesKeptRows reports whether a new view takes the name of a table or of another view that was removed earlier, and
+// whose rows are kept. A view with the same columns counts as the one that was removed.
+func (c *Change) replacesKeptRows(name string) bool {
+	is := stateIn(&c.Is, name)
+	at := slices.IndexFunc(c.Stored, func(s state.Schema) bool { return s.Name == name })
+	if at < 0 || is == nil || is.IndexOf != "" || IsOperator(name) || stateIn(&c.Was, name) != nil {
+		return false
+	}
+	kept := &c.Stored[at]
+	sameColumns := slices.Equal(kept.Key, is.Schema.Key) && slices.Equal(kept.Values, is.Schema.Values)
+	return !sameColumns || slices.Contains(c.sourcesRead, name)
 }
 
 // operatorName matches the name of the state of a query's operator, which ends in a digest of what it computes.

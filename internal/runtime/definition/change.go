@@ -31,6 +31,8 @@ type Change struct {
 	HasCommitted bool
 	// Misread lists the sources that are outdated by plan.ColumnTypes.
 	Misread []*plan.Misread
+
+	sourcesRead []string // by any version of a pipeline in SQL
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
@@ -43,30 +45,32 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 	if err := c.complete(ctx, db); err != nil {
 		return c, err
 	}
-	return c, c.addReturningSources(ctx, db)
-}
-
-// addReturningSources adds to c.Was the sources in SQL that were removed earlier, and continue at their positions. A view
-// of one would otherwise begin empty, and lack the rows before those.
-func (c *Change) addReturningSources(ctx context.Context, db Reader) error {
-	var added []plan.Part
-	for _, s := range c.Plan.Sources {
-		if old, _ := (stored{definition: c.Was}).Source(s.ID); old.Name == "" && c.Plan.IsSQL() && s.Received == nil {
-			now, _ := stored{definition: c.Is}.Source(s.ID)
-			added = append(added, now)
-		}
-	}
-	if added == nil {
-		return nil
+	if !p.IsSQL() {
+		return c, nil
 	}
 	head, err := db.Store().Load(ctx)
-	for _, s := range added {
-		hasMoved := func(at txstate.SavedPosition) bool { return at.Source == s.Name && at.Topic != "" && at.Txid > 0 }
-		if slices.ContainsFunc(head.Positions, hasMoved) {
-			c.Was.Sources = append(c.Was.Sources, s)
+	if err != nil {
+		return c, err
+	}
+	c.addReturningSources(head.Positions)
+	return c, nil
+}
+
+// addReturningSources sets c.sourcesRead, and adds to c.Was the sources in SQL that were removed earlier, and continue at
+// their positions. A view of one would otherwise begin empty, and lack the rows before those.
+func (c *Change) addReturningSources(positions []txstate.SavedPosition) {
+	for _, at := range positions {
+		if at.Topic != "" && at.Txid > 0 && !slices.Contains(c.sourcesRead, at.Source) {
+			c.sourcesRead = append(c.sourcesRead, at.Source)
 		}
 	}
-	return err
+	for _, s := range c.Plan.Sources {
+		old, _ := stored{definition: c.Was}.Source(s.ID)
+		if old.Name == "" && s.Received == nil && slices.Contains(c.sourcesRead, s.ID) {
+			now, _ := stored{definition: c.Is}.Source(s.ID)
+			c.Was.Sources = append(c.Was.Sources, now)
+		}
+	}
 }
 
 // Check returns the error with which a run of p would refuse the store, unless a migration comes first. It writes nothing.

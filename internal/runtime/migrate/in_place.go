@@ -65,15 +65,29 @@ func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
 // Reload changes the store of a run whose batches wait, so that the run's new plan continues it. It makes the automatic
 // changes and the declared migration. Any change of what the pipeline computes gets one ledger entry.
 func (d Run) Reload(ctx context.Context) (Result, error) {
-	head, err := d.DB.Store().Load(ctx)
-	if err != nil {
+	if _, last := d.DB.Ledger(); last > 0 {
+		result, err := d.migration(reloading).inPlace(ctx)
+		return result, misfit(d.Plan, err)
+	}
+	stored, _, err := d.DB.Plan(ctx)
+	if err != nil || stored.Sum == d.Plan.Sum() {
 		return Result{}, err
 	}
-	if head.Txid == 0 {
-		return Result{}, checkSettled(&head)
+	return Result{}, checkSettledForReload(ctx, d.DB)
+}
+
+// checkSettledForReload refuses to change what the pipeline computes while a batch is recorded but not committed. A reload
+// that changes only settings does not call it, because those may be what the batch needs to reach its sink.
+func checkSettledForReload(ctx context.Context, db *pebblestate.DB) error {
+	head, err := db.Store().Load(ctx)
+	if err != nil || len(head.Recorded) == 0 {
+		return err
 	}
-	result, err := d.migration(reloading).inPlace(ctx)
-	return result, misfit(d.Plan, err)
+	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload",
+		errors.New("the batch may be partly written to a sink, so the running version has to commit it first"),
+		"`tridentd status FILE` shows why it fails; until it has committed, a reload can change only settings")
+	e.Txid = head.Recorded[0].Txid
+	return e
 }
 
 // inPlace applies the migration to the store itself. Only a user's decisions get a savepoint.
@@ -89,6 +103,11 @@ func (m *migration) inPlace(ctx context.Context) (Result, error) {
 	recordsReload := m.o.reloading && stored.Sum != e.Plan.Sum
 	if len(e.Did) == 0 && !recordsReload {
 		return result, nil
+	}
+	if m.o.reloading {
+		if err := checkSettledForReload(ctx, m.db); err != nil {
+			return result, err
+		}
 	}
 	if err := m.refuseConversion(r); err != nil {
 		return result, err

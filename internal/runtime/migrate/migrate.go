@@ -380,7 +380,7 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 // decide resolves the change. The edits say nothing was done if no step needs a migration.
 func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, error) {
 	snap, err := m.db.Store().Load(ctx)
-	if err == nil {
+	if err == nil && !m.o.reloading { // see checkSettledForReload
 		err = checkSettled(&snap)
 	}
 	if err != nil {

@@ -3,10 +3,14 @@ package run
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -125,6 +129,23 @@ func (m *Metrics) Committed(e *txstate.Entry) {
 func (m *Metrics) written(sets []*state.WriteSet) {
 	for _, s := range sets {
 		m.writes.WithLabelValues(s.State).Add(float64(s.Writes))
+	}
+}
+
+// reloaded removes the series of the sources and states that a reload has removed. Each edit of a query gives its
+// operators new names, so they would pile up.
+func (m *Metrics) reloaded(was, is *plan.Plan) {
+	for _, old := range was.Sources {
+		if !slices.ContainsFunc(is.Sources, func(s *plan.Source) bool { return s.ID == old.ID }) {
+			m.records.DeleteLabelValues(old.ID)
+			m.bytes.DeleteLabelValues(old.ID)
+		}
+	}
+	stays := definition.Holds(compute.SchemasOf(is))
+	for _, old := range definition.Of(was).States {
+		if !stays(old.Schema.Name) {
+			m.writes.DeleteLabelValues(old.Schema.Name)
+		}
 	}
 }
 

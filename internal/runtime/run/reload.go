@@ -223,6 +223,9 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 		return true, nil
 	}
 	s.notices.Follow(r.plan)
+	if s.metrics != nil {
+		s.metrics.reloaded(old, r.plan)
+	}
 	s.version.Store(&version{plan: r.plan})
 	r.result.Changes = result.Changes
 	if after > before {
