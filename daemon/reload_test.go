@@ -497,6 +497,12 @@ func TestChangesInPlaceReachTheJournalWithoutAnImage(t *testing.T) {
 	fresh.holds("large", "2", "3")
 	fresh.holds("revenue", "a,12", "b,6")
 
+	late := j.replica() // the journal has no base snapshot, so it needs one of its own
+	late.run(0)
+	b.produce("t", `{"id":4,"shop":"a","amount":1}`)
+	late.run(0)
+	late.succeeds("replay", "--verify", "--min-batches", "1")
+
 	fresh.run(0, "--start-over")
 	if other := j.replica(); other.migrations() != nil {
 		t.Errorf("after starting over, the journal has the migrations %q", other.migrations())

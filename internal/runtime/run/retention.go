@@ -82,7 +82,7 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 			begin = append(begin, b.Txid)
 		}
 	}
-	lost := newest == 0 && (v.first > 1 || db.Placement().Seeded && v.hasChangedPlan())
+	lost := newest == 0 && (v.first > 1 || v.hasChangedPlan())
 	half, err := v.within(r.limits, 1, 2)
 	if err != nil {
 		return err
@@ -258,7 +258,7 @@ func (v *ledgerView) search(from batch.Txid, in func(batch.Txid) (bool, error)) 
 }
 
 // hasChangedPlan reports whether the ledger is known to begin and end with different plans. The base snapshot at the
-// change is then needed for replays, but in a cluster it may have left with an earlier master.
+// change is then needed for replays, but it may have left with an earlier leader, because a journal has no bases.
 func (v *ledgerView) hasChangedPlan() bool {
 	first, err := v.entry(v.first)
 	last, lerr := v.entry(v.last)
