@@ -83,7 +83,9 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
 		c.types = declared.Types.Exported(declared.File, declared.Locale)
 		for _, view := range declared.PlainViews(c.relations) {
-			c.add(&Table{Relation: view})
+			if c.byName[view.Name] == nil { // the kept rows of a view that was materialized have the name until they are dropped
+				c.add(&Table{Relation: view})
+			}
 		}
 	}
 	return c, nil
