@@ -42,12 +42,12 @@ func init() {
 			return f(s)
 		})).check = checks(0, truncation)
 	}
-	define("timezone(text,timestamptz) timestamp!", byText(pgtext.LoadZone, func(z *time.Location, s stamp) stamp {
+	define("timezone(text,timestamptz) timestamp!", byText(pgtext.LoadSessionZone, func(z *time.Location, s stamp) stamp {
 		return pgtext.WallAt(s, z)
-	})).check = checks(0, pgtext.LoadZone)
-	define("timezone(text,timestamp) timestamptz!", byText(pgtext.LoadZone, func(z *time.Location, s stamp) stamp {
+	})).check = checks(0, pgtext.LoadSessionZone)
+	define("timezone(text,timestamp) timestamptz!", byText(pgtext.LoadSessionZone, func(z *time.Location, s stamp) stamp {
 		return pgtext.AtWall(s, z)
-	})).check = checks(0, pgtext.LoadZone)
+	})).check = checks(0, pgtext.LoadSessionZone)
 
 	define("to_timestamp(float8) timestamptz!", fn1(func(seconds float64) (stamp, error) {
 		const origin = 946684800 // PostgreSQL rounds the seconds since 2000

@@ -29,11 +29,16 @@ func (l Locale) WithZone(name string) (Locale, error) {
 	if err != nil {
 		return l, err
 	}
-	l.Zone = zone.String()
-	if slices.Contains(namesOfUTC, strings.TrimPrefix(l.Zone, "Etc/")) {
+	return l.InZone(zone.String()), nil
+}
+
+// InZone returns the Locale with a zone whose name pgtext.LoadSessionZone takes.
+func (l Locale) InZone(name string) Locale {
+	l.Zone = name
+	if slices.Contains(namesOfUTC, strings.TrimPrefix(strings.TrimPrefix(name, ":"), "Etc/")) {
 		l.Zone = ""
 	}
-	return l, nil
+	return l
 }
 
 // WithCtype returns the Locale after SET lc_ctype.
@@ -51,8 +56,8 @@ func (l Locale) WithCtype(name string) (Locale, error) {
 
 // Location returns the time zone.
 func (l Locale) Location() *time.Location {
-	zone, err := pgtext.LoadZone(l.Zone)
-	if err != nil { // the name is empty, because WithZone has checked any other
+	zone, err := pgtext.LoadSessionZone(l.Zone)
+	if err != nil { // the name is empty, because any other has been checked
 		return time.UTC
 	}
 	return zone

@@ -16,7 +16,7 @@ import (
 //
 //go:noinline
 func zoneKernel[R any](f func(zone *time.Location, args list) (R, error)) kernel {
-	return compiled(pgtext.LoadZone, func(load func(string) (*time.Location, error)) kernel {
+	return compiled(pgtext.LoadSessionZone, func(load func(string) (*time.Location, error)) kernel {
 		return fnN(func(args list) (result R, _ error) {
 			zone, err := load(args[0].Str())
 			if err != nil {
@@ -250,7 +250,7 @@ func addIntervalIn(zone *time.Location, s stamp, v interval) (stamp, error) {
 
 func truncateIn(zone, unit, x Value) (Value, error) {
 	args := []Value{zone, unit, x}
-	if err := checks(0, pgtext.LoadZone)(args); err != nil {
+	if err := checks(0, pgtext.LoadSessionZone)(args); err != nil {
 		return Value{}, err
 	}
 	if err := checks(1, truncation)(args); err != nil {

@@ -34,7 +34,7 @@ var (
 
 // irregularWords are the words in the names of zones that are not simply capitalized.
 var irregularWords = strings.Fields(
-	"ACT GMT IN LHI NSW UCT US UTC au es of BajaNorte BajaSur ComodRivadavia DeNoronha DumontDUrville EasterIsland McMurdo")
+	"ACT GB GMT IN LHI NSW UCT US UTC au es of BajaNorte BajaSur ComodRivadavia DeNoronha DumontDUrville EasterIsland McMurdo")
 
 // usualSpelling returns the name of a zone in the case that the database of zones has it in.
 func usualSpelling(name string) string {

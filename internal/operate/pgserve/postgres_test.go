@@ -4,6 +4,7 @@ package pgserve
 
 import (
 	"fmt"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -76,6 +77,25 @@ func TestSessionsAgainstPostgreSQL(t *testing.T) {
 		}
 	}
 	newPair().compare("CR LF in a string", &pgproto3.Query{String: "SELECT 'a\r\nb'"})
+}
+
+func TestTimeZonesOfDrivers(t *testing.T) {
+	ours, theirs := newWorld(t).serve(nil).url(), sameShop(t)
+	const query = `SELECT at, at::text, at::date, at::timestamp, at + interval '6 months', date_trunc('day', at), to_json(at),
+		extract(hour FROM at), to_char(at, 'HH24:MI'), '2026-01-01 10:00'::timestamptz, '2026-07-01'::date::timestamptz,
+		to_timestamp('2026-07-01 10', 'YYYY-MM-DD HH24'), make_timestamptz(2026, 7, 1, 0, 0, 0), current_setting('TimeZone')
+		FROM orders WHERE id = 1`
+	for zone := range strings.FieldsSeq("CET cet EST EST5EDT GB-Eire NZ-CHAT W-SU PRC Japan Etc/UTC utc GMT GMT0 Etc/GMT-14 " +
+		"America/Port-au-Prince GMT+05:30 GMT-05:45 gmt+3 UTC-13:00 GMT-00:30 +05:30 -08:00 +00:00 5.5 -7 0 JST-9 <+0330>-3:30") {
+		option := "&TimeZone=" + url.QueryEscape(zone)
+		p := pair{connect(t, ours+option), connect(t, theirs+option)}
+		if got, want := p.ours.ParameterStatuses["TimeZone"], p.theirs.ParameterStatuses["TimeZone"]; got != want {
+			t.Errorf("%s is reported as %s, want %s", zone, got, want)
+		}
+		p.compare(zone, &pgproto3.Query{String: query})
+		p.compare(zone+" after RESET", &pgproto3.Query{String: "SET TimeZone = 'Asia/Tokyo'; RESET TimeZone; " + query})
+		_, _ = p.ours.Conn.Close(), p.theirs.Conn.Close()
+	}
 }
 
 func TestPositionsOfErrors(t *testing.T) {

@@ -103,8 +103,8 @@ func settingText(n *ast.VariableSetStmt) (string, error) {
 			parts = append(parts, strconv.Itoa(int(c.GetIval().Ival)))
 		case c.GetFval() != nil:
 			parts = append(parts, c.GetFval().Fval)
-		case n.Name == "timezone" && strings.HasSuffix(offset, ":00"):
-			parts = append(parts, strings.TrimSuffix(offset, ":00"))
+		case n.Name == "timezone" && offset != "":
+			parts = append(parts, "INTERVAL '"+offset+"'")
 		default:
 			return "", failure(featureNotSupported, "SET %s takes only names, numbers and strings", n.Name)
 		}

@@ -332,26 +332,14 @@ func dateStyle(_ *settings, text string) (string, error) {
 	return "ISO, " + order, nil
 }
 
-// wholeHours matches a number of hours east of Greenwich, or an offset in the style of POSIX, which counts to the west.
-var wholeHours = regexp.MustCompile(`^(?i)(UTC|GMT)?([+-]?\d{1,2})(:00)?$`)
-
-func timeZone(s *settings, text string) (_ string, err error) {
-	name := text
-	if m := wholeHours.FindStringSubmatch(text); m != nil {
-		west, _ := strconv.Atoi(m[2]) // it has at most two digits
-		if m[1] == "" && m[3] == "" {
-			west = -west
-		}
-		name = "UTC"
-		if west != 0 {
-			name = fmt.Sprintf("Etc/GMT%+d", west)
-		}
-	}
-	if s.locale, err = s.locale.WithZone(name); err != nil {
+func timeZone(s *settings, text string) (string, error) {
+	shown, name, err := pgtext.SessionZone(text)
+	if err != nil {
 		return "", err
 	}
+	s.locale = s.locale.InZone(name)
 	s.zone = s.locale.Location()
-	return cmp.Or(s.locale.Zone, "UTC"), nil
+	return shown, nil
 }
 
 var timeUnits = []struct {

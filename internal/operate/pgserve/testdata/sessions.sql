@@ -151,3 +151,10 @@ SELECT parse_ident('"A.b".Cd'), to_regclass('nope'), to_regtype('varchar(3)[]'),
 SELECT pg_size_pretty(n) FROM unnest(ARRAY[0, 10239, 10240, -10752, 10485247, 10485248, 9223372036854775807]) n
 SELECT word, catcode FROM pg_get_keywords() WHERE word IN ('select', 'abort', 'between', 'left', 'nope') ORDER BY 1
 SELECT has_table_privilege('orders', 'SELECT'), has_schema_privilege('public', 'USAGE'), 'a'::name OPERATOR(pg_catalog.~) '^a' COLLATE pg_catalog.default
+
+SET TIME ZONE INTERVAL '+05:45' HOUR TO MINUTE; SELECT at FROM orders WHERE id = 1
+SET TIME ZONE -3.5; SELECT at FROM orders WHERE id = 1
+SET TIME ZONE 200
+SET TIME ZONE 'IST'
+SET TIME ZONE '+05:60'
+SET TIME ZONE ''
