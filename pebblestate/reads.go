@@ -34,9 +34,10 @@ func layoutAfter(old, v *version) uint64 {
 // InSlots reports whether the slots of a cluster hold the rows of a state, so that each read is a request to them.
 func InSlots(s *Snapshot, name string) bool { return s.v.placement.remote(name) }
 
-// ScanDetached is Snapshot.Scan without an open iterator while it yields.
-func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte) iter.Seq2[Row, error] {
-	return s.scan(ctx, name, from, to, true)
+// ScanDetached is Snapshot.Scan without an open iterator while it yields. If ahead is not nil, the scan reads fewer rows
+// in advance, and keeps their size in bytes there.
+func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte, ahead *int) iter.Seq2[Row, error] {
+	return s.scan(ctx, name, from, to, true, ahead)
 }
 
 // ReadStored passes the rows of a state that is not InSlots to take, shard by shard, which is several times as fast as

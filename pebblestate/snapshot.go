@@ -85,11 +85,11 @@ func (s *Snapshot) Get(ctx context.Context, name string, key []byte) (value []by
 
 // Scan iterates over the rows of a state with from <= key < to, in key order over all shards; a nil bound is none.
 func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.Seq2[Row, error] {
-	return s.scan(ctx, name, from, to, false)
+	return s.scan(ctx, name, from, to, false, nil)
 }
 
 // scan is Scan. If detached is set, it has no open iterator while it yields.
-func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detached bool) iter.Seq2[Row, error] {
+func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detached bool, ahead *int) iter.Seq2[Row, error] {
 	if r, at := s.remote(name); r != nil {
 		return r.Scan(ctx, at, name, AllShards, from, to)
 	}
@@ -99,6 +99,11 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 			return
 		}
 		m := merge{ctx: ctx, snap: snapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
+		m.held, m.rowsAhead, m.bytesAhead = new(int), aheadMax, aheadBytes
+		if ahead != nil {
+			*ahead = 0
+			m.held, m.rowsAhead, m.bytesAhead = ahead, aheadMax/4, aheadBytes/4
+		}
 		err := m.open()
 		for err == nil && len(m.cursors) > 0 {
 			row := m.cursors[0].rows[0]
@@ -166,6 +171,9 @@ type merge struct {
 	shards   int
 	cursors  cursors
 	key      []byte
+
+	rowsAhead, bytesAhead int  // the most that it fetches of one shard
+	held                  *int // the sum of cursor.size
 }
 
 // cursor holds the next rows of a shard; it is never empty while it is in the heap.
@@ -173,6 +181,7 @@ type cursor struct {
 	shard int
 	ahead int   // rows to be fetched next
 	rows  []Row // fetched and not yet yielded
+	size  int   // of the last fetch, in bytes
 	ended bool  // nothing lies behind rows
 }
 
@@ -181,6 +190,7 @@ const (
 	aheadMax = 512
 	// aheadBytes bounds what is fetched of one shard, so that a scan of large rows holds only a few megabytes.
 	aheadBytes = 32 << 10
+	rowSize    = 48 // of a Row, without its key and value
 )
 
 type cursors []*cursor
@@ -255,16 +265,20 @@ func (m *merge) shardOfIter() int {
 func (m *merge) fetch(c *cursor) {
 	c.rows = make([]Row, 0, c.ahead)
 	lead, size := len(m.prefix)+2, 0
+	defer func() {
+		size += cap(c.rows) * rowSize
+		*m.held, c.size = *m.held+size-c.size, size
+	}()
 	for ; m.it.Valid(); m.it.Next() {
 		k := m.it.Key()
 		if m.shardOfIter() != c.shard || m.to != nil && bytes.Compare(k[lead:], m.to) >= 0 {
 			break
 		}
 		if len(c.rows) == c.ahead {
-			c.ahead = min(c.ahead*2, aheadMax)
+			c.ahead = min(c.ahead*2, m.rowsAhead)
 			return
 		}
-		if size >= aheadBytes {
+		if size >= m.bytesAhead {
 			return
 		}
 		size += len(k) + len(m.it.Value())

@@ -62,6 +62,9 @@ func NewPool(l Limits, procs int, create func() (File, error)) *Pool {
 	return &Pool{limits: l, piece: int(piece), create: create, spaces: map[*Space]bool{}}
 }
 
+// Held returns the bytes that the spaces have in memory.
+func (p *Pool) Held() int64 { return p.held.Load() }
+
 // NewSpace returns an empty space. It creates no file until something spills.
 func (p *Pool) NewSpace() *Space {
 	if p == nil {

@@ -58,7 +58,7 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err := r.describe(q, snap.Txid()); err != nil {
 		return err
 	}
-	if err := e.run(ctx, snap, &p.statement, q, nil, now, r.add); err != nil && !errors.Is(err, errFull) {
+	if err := e.run(ctx, snap, &p.statement, q, nil, now, nil, r.add); err != nil && !errors.Is(err, errFull) {
 		return err
 	}
 	return r.flush()

@@ -3,6 +3,7 @@ package adhoc
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -76,7 +77,8 @@ func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
 		return q
 	}
 	for _, r := range bound.Results {
-		q.columns, q.kinds = append(q.columns, Column{r.Name, r.Type}), append(q.kinds, b.result(r.Value).Type.Kind)
+		name := strings.Clone(r.Name) // a session keeps it for longer than the text
+		q.columns, q.kinds = append(q.columns, Column{name, r.Type}), append(q.kinds, b.result(r.Value).Type.Kind)
 	}
 	return q
 }

@@ -127,8 +127,7 @@ func (e *Engine) prepare(ctx context.Context, c *Catalog, s statement, stmt *ast
 	if err != nil {
 		return nil, err
 	}
-	const perByte = 100 // of the syntax tree
-	p := &Prepared{Params: q.params, Columns: q.columns, Size: q.size + perByte*int64(len(s.file.Text)), statement: s}
+	p := &Prepared{Params: q.params, Columns: q.columns, Size: q.size + s.file.Size(), statement: s}
 	p.compiled.Store(q)
 	if alone && !q.ofSession && q.plan != nil {
 		c.plans.put(key, p.in(nil))

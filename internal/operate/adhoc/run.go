@@ -22,6 +22,17 @@ import (
 func (e *Engine) Run(
 	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
 	emit func(row []value.Value) error,
+) error {
+	return e.runPrepared(ctx, snap, p, args, now, nil, emit)
+}
+
+// footprint is the memory that a run holds besides its statement and what the limits of queries count, in bytes.
+type footprint struct{ plan, buffers int64 }
+
+// runPrepared is Run. held may be nil.
+func (e *Engine) runPrepared(
+	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
+	held *footprint, emit func(row []value.Value) error,
 ) (err error) {
 	defer guard(&err)
 	if len(args) != len(p.Params) {
@@ -32,12 +43,18 @@ func (e *Engine) Run(
 	if err != nil {
 		return err
 	}
-	return e.run(ctx, snap, &p.statement, q, args, now, emit)
+	if held == nil {
+		return e.run(ctx, snap, &p.statement, q, args, now, nil, emit)
+	}
+	if q != p.compiled.Load() { // it has been compiled for this run
+		held.plan = q.size
+	}
+	return e.run(ctx, snap, &p.statement, q, args, now, &held.buffers, emit)
 }
 
 func (e *Engine) run(
 	ctx context.Context, snap *pebblestate.Snapshot, s *statement, q *compiled, args []sqlfunc.Value, now time.Time,
-	emit func(row []value.Value) error,
+	size *int64, emit func(row []value.Value) error,
 ) error {
 	if s.explains && !s.analyzes {
 		return emitLines(q.plan.Explain(), emit)
@@ -59,7 +76,7 @@ func (e *Engine) run(
 	if s.analyzes {
 		return e.analyze(ctx, snap, q, values, emit)
 	}
-	_, err = q.plan.Run(ctx, e.limits, snap, values, emit)
+	_, err = q.plan.Run(ctx, e.limits, snap, values, size, emit)
 	return err
 }
 
@@ -68,6 +85,7 @@ type Rows struct {
 	next func() ([]value.Value, bool)
 	stop func()
 	err  error
+	held footprint
 }
 
 var errClosed = errors.New("the rows have been closed")
@@ -76,7 +94,7 @@ var errClosed = errors.New("the rows have been closed")
 func (e *Engine) Open(ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time) *Rows {
 	r := new(Rows)
 	r.next, r.stop = iter.Pull(func(yield func([]value.Value) bool) {
-		r.err = e.Run(ctx, snap, p, args, now, func(row []value.Value) error {
+		r.err = e.runPrepared(ctx, snap, p, args, now, &r.held, func(row []value.Value) error {
 			if !yield(row) {
 				return errClosed
 			}
@@ -93,6 +111,10 @@ func (r *Rows) Next() ([]value.Value, error) {
 	}
 	return nil, r.err
 }
+
+// Size estimates the bytes that the rows hold since the last call of Next. It leaves out Prepared.Size, and what the
+// limits of queries count.
+func (r *Rows) Size() int64 { return r.held.plan + r.held.buffers }
 
 // Close releases what the statement holds.
 func (r *Rows) Close() { r.stop() }

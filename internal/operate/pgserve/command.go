@@ -22,6 +22,19 @@ type command struct {
 	plan  *adhoc.Prepared // of its query; nil until it is needed
 }
 
+// size estimates the memory of the syntax tree and the plan. It takes nil.
+func (c *command) size() int64 {
+	switch {
+	case c == nil:
+		return 0
+	case c.plan != nil:
+		return c.plan.Size
+	case c.file != nil:
+		return c.file.Size()
+	}
+	return 0
+}
+
 // commandsOf returns the statements of a text.
 func (s *session) commandsOf(ctx context.Context, text string, given []sqlfunc.Type) ([]*command, error) {
 	if plan := s.cachedPlan(text, given); plan != nil {

@@ -3,6 +3,7 @@ package pgserve
 import (
 	"context"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/sqlc-dev/oliphant/ast"
@@ -32,10 +33,11 @@ func (s *session) declare(ctx context.Context, p *portal, n *ast.DeclareCursorSt
 	}
 	defer v.release()
 	cursor := &portal{
-		command: &command{plan: p.plan}, text: p.source(), begun: true, tag: "SELECT", cost: p.cost,
+		command: &command{plan: p.plan}, text: strings.Clone(p.source()), begun: true, tag: "SELECT",
 		isCursor: true, holds: holds, binary: n.Options&cursorBinary != 0,
 	}
 	cursor.promised, _ = s.resultOf(cursor.command) // which cannot fail for a query
+	cursor.dropPlan()
 	if cursor.binary {
 		cursor.formats = []int16{pgproto3.BinaryFormat}
 	}
@@ -96,7 +98,9 @@ func (s *session) fetch(ctx context.Context, n *ast.FetchStmt) (*fetchedRows, er
 		return nil, failure(wrongState, "portal %q is not a query", n.Portalname)
 	case !c.begun: // a portal of the extended protocol
 		c.begun = true
-		if _, err := s.beginQuery(ctx, c, 1); err != nil {
+		_, err := s.beginQuery(ctx, c, 1)
+		c.dropPlan()
+		if err != nil {
 			c.failed = errPortalFailed
 			return nil, err
 		}

@@ -69,9 +69,6 @@ func (s *session) bind(m *pgproto3.Bind) error {
 		if p.args, err = s.arguments(st, m); err != nil {
 			return err
 		}
-		for _, data := range m.Parameters {
-			p.cost += int64(len(data)) * messageCopies
-		}
 		if err := s.addPortal(m.DestinationPortal, p); err != nil {
 			return err
 		}

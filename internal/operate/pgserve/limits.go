@@ -40,6 +40,8 @@ const (
 	memoryShare   = 16
 	minMemory     = 20 << 20
 	defaultMemory = 128 << 20 // without a memory limit
+	// ownMemory is what a session holds before it draws on the share, so that others cannot keep it from short queries.
+	ownMemory = 64 << 10
 )
 
 const (
@@ -49,7 +51,11 @@ const (
 	messageCopies = 8
 	// objectCost is what a statement, a portal or a savepoint takes besides its texts and values.
 	objectCost = 512
-	// cursorCost is for the goroutine and the buffered rows of a query that is suspended.
+	// columnCost is for the description of a column or a parameter.
+	columnCost = 128
+	// argumentCost is what a parameter's constant takes besides its value.
+	argumentCost = 384
+	// cursorCost is for the goroutine of a query that is suspended.
 	cursorCost = 128 << 10
 )
 
@@ -65,19 +71,35 @@ type account struct {
 	own int64
 }
 
+// shared returns the part of a session's bytes that comes from the budget.
+func shared(own int64) int64 { return max(own-ownMemory, 0) }
+
 func (a *account) take(n int64) error {
-	if a.own+n <= a.limit/2 {
-		if a.used.Add(n) <= a.limit {
+	if more := shared(a.own+n) - shared(a.own); a.own+n <= a.limit/2 {
+		if more == 0 || a.used.Add(more) <= a.limit {
 			a.own += n
 			return nil
 		}
-		a.used.Add(-n)
+		a.used.Add(-more)
 	}
 	return failure(outOfMemory, "out of memory: sessions may hold %d MiB, and one session half of that", a.limit>>20).
 		withHint("send shorter messages, close statements and cursors, or raise memory_limit")
 }
 
+// resize changes what is held for one object, unless it fails.
+func (a *account) resize(held *int64, size int64) error {
+	if size <= *held {
+		a.give(*held - size)
+	} else if err := a.take(size - *held); err != nil {
+		return err
+	}
+	*held = size
+	return nil
+}
+
 func (a *account) give(n int64) {
+	if less := shared(a.own) - shared(a.own-n); less > 0 {
+		a.used.Add(-less)
+	}
 	a.own -= n
-	a.used.Add(-n)
 }

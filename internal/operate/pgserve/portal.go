@@ -3,8 +3,10 @@ package pgserve
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -35,7 +37,29 @@ type portal struct {
 	isCursor, holds, binary bool
 	position                int64 // the rows that a cursor has returned
 	number                  int   // counts the portals of a session, for savepoints
-	cost                    int64
+	cost                    int64 // that is held for it
+}
+
+// size estimates the memory of a portal that has not begun.
+func (p *portal) size() int64 {
+	return int64(objectCost+len(p.text)+2*len(p.formats)+columnCost*len(p.promised)) + p.command.size() + sizeOf(p.args)
+}
+
+func sizeOf(args []sqlfunc.Value) (size int64) {
+	for _, a := range args {
+		n, _ := value.Measure(sqlfunc.Argument(a), math.MaxInt32)
+		size += int64(argumentCost + n)
+	}
+	return size
+}
+
+// dropPlan is called once a portal has begun. Its cost does not cover a plan that it has got since it was bound, and a
+// query that is suspended pays for its own.
+func (p *portal) dropPlan() {
+	if p.isQuery() {
+		p.command = new(command)
+	}
+	p.plan, p.args = nil, nil
 }
 
 // rowSource returns rows one by one.
@@ -65,16 +89,20 @@ type openQuery struct {
 	// linked is the context of the statement that is reading. Its end cancels the query, until unlink is called.
 	linked context.Context
 	unlink func() bool
+	// fixed is the memory that it needs besides its rows, and cost is all that is held for it.
+	fixed, cost int64
 }
 
 // open begins a query, and takes over a view.
 func (s *session) open(v *view, plan *adhoc.Prepared, args []sqlfunc.Value) (*openQuery, error) {
-	if err := s.memory.take(cursorCost); err != nil {
+	cost := cursorCost + plan.Size + sizeOf(args)
+	if err := s.memory.take(cost); err != nil {
 		v.release()
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(s.ctx)
-	return &openQuery{rows: v.engine.Open(ctx, v.snap, plan, args, s.tx.began), view: v, cancel: cancel}, nil
+	rows := v.engine.Open(ctx, v.snap, plan, args, s.tx.began)
+	return &openQuery{rows: rows, view: v, cancel: cancel, fixed: cost, cost: cost}, nil
 }
 
 func (q *openQuery) next(ctx context.Context) ([]value.Value, error) {
@@ -82,7 +110,14 @@ func (q *openQuery) next(ctx context.Context) ([]value.Value, error) {
 		q.pause()
 		q.linked, q.unlink = ctx, context.AfterFunc(ctx, func() { q.cancel(context.Cause(ctx)) })
 	}
-	return q.rows.Next()
+	row, err := q.rows.Next()
+	if row == nil {
+		return nil, err
+	}
+	if err := q.view.owner.memory.resize(&q.cost, q.fixed+q.rows.Size()); err != nil {
+		return nil, err
+	}
+	return row, nil
 }
 
 // pause is called when a statement has read what it needs.
@@ -97,7 +132,7 @@ func (q *openQuery) close() {
 	q.pause()
 	q.cancel(nil)
 	q.rows.Close()
-	q.view.owner.memory.give(cursorCost)
+	q.view.owner.memory.give(q.cost)
 	q.view.release()
 }
 
@@ -127,15 +162,12 @@ func (s *session) addPortal(name string, p *portal) error {
 	} else if most := s.server.limits.portals; len(s.portals) >= most {
 		return failure(limitExceeded, "a session can have at most %d cursors and portals", most).withHint("close some")
 	}
-	p.cost += objectCost + int64(len(name)+len(p.text))
-	if p.command != nil && p.file != nil {
-		p.cost += int64(len(p.file.Text)) * messageCopies
-	}
+	p.cost = int64(len(name)) + p.size()
 	if err := s.memory.take(p.cost); err != nil {
 		return err
 	}
 	s.created++
-	p.number, s.portals[name] = s.created, p
+	p.number, s.portals[strings.Clone(name)] = s.created, p
 	return nil
 }
 
@@ -187,7 +219,9 @@ var errPortalFailed = failure(wrongState, "the portal or cursor cannot continue 
 func (s *session) advance(ctx context.Context, p *portal, limit int64) error {
 	if !p.begun {
 		p.begun = true
-		if done, err := s.begin(ctx, p, limit); done || err != nil {
+		done, err := s.begin(ctx, p, limit)
+		p.dropPlan()
+		if done || err != nil {
 			return err
 		}
 	}
@@ -219,9 +253,11 @@ func (s *session) advance(ctx context.Context, p *portal, limit int64) error {
 // begin starts a portal. Unless it has run it to its end, it has set p.rows.
 func (s *session) begin(ctx context.Context, p *portal, limit int64) (done bool, err error) {
 	if n := p.node.GetExecuteStmt(); n != nil {
-		if p.command, p.args, err = s.executed(ctx, p.command, n); err != nil {
+		target, args, err := s.executed(ctx, p.command, n)
+		if err != nil {
 			return false, err
 		}
+		p.command, p.args = target, args
 	}
 	switch fetch := p.node.GetFetchStmt(); {
 	case p.isQuery():

@@ -323,6 +323,13 @@ func (s *session) simpleQuery(m *pgproto3.Query) error {
 	if err == nil && len(commands) == 0 {
 		s.send(&pgproto3.EmptyQueryResponse{})
 	}
+	if len(commands) > 0 && len(m.String) > smallMessage { // they share one syntax tree
+		size := commands[0].size()
+		if err := s.memory.take(size); err != nil {
+			return err
+		}
+		defer s.memory.give(size)
+	}
 	for i := 0; i < len(commands) && err == nil; i++ {
 		s.beginImplicitly()
 		s.tx.several = len(commands) > 1

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -236,10 +237,61 @@ func TestLimits(t *testing.T) {
 	other.expect("SELECT 1", counted(1, "I"))
 }
 
+func TestMemoryOfCursorsAndPortals(t *testing.T) {
+	w := newWorld(t)
+	wide := strings.Replace(orderRecord(0), "a b", strings.Repeat("x", 10_000), 1)
+	for id := 100; id < 400; id++ {
+		must(w.orders.WriteString(strings.Replace(wide, "0", fmt.Sprint(id), 1) + "\n"))
+	}
+	w.check(w.backend.CatchUp(t.Context()))
+	s := w.serve(nil)
+	s.memory.limit = 2 << 20
+	c := connect(t, s.url())
+	for _, query := range []string{
+		"TABLE orders", "SELECT generate_series(n, 100000) FROM revenue", "SELECT repeat(customer, 1000000) FROM revenue",
+	} {
+		c.expect("DECLARE c CURSOR FOR "+query+"; MOVE c", "DECLARE CURSOR; ERROR 53200; ready I")
+		c.send(&pgproto3.Parse{Query: query}, &pgproto3.Bind{}, &pgproto3.Execute{MaxRows: 1}, &pgproto3.Sync{})
+		c.expectResult("ParseComplete&{}; BindComplete&{}; ERROR 53200; ready I")
+	}
+	c.expect("SELECT 1 IN (1"+strings.Repeat(",1", 10_000)+")", "ERROR 53200; ready I")
+	c.send(&pgproto3.Parse{Query: "SELECT $4000::int"}, &pgproto3.Bind{Parameters: make([][]byte, 4000)}, &pgproto3.Sync{})
+	c.expectResult("ParseComplete&{}; ERROR 53200; ready I")
+
+	c.ask("") // which drops the statement
+	s.memory.used.Add(s.memory.limit)
+	defer s.memory.used.Add(-s.memory.limit)
+	c.send(&pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Bind{}, &pgproto3.Execute{}, &pgproto3.Sync{})
+	c.expectResult("ParseComplete&{}; BindComplete&{}; " + counted(1, "I"))
+}
+
+func TestNamesDoNotKeepTheirText(t *testing.T) {
+	c := connect(t, newWorld(t).serve(nil).url())
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	const n, padding = 30, 200_000
+	before := heap()
+	c.ask("BEGIN")
+	for i := range n {
+		text := fmt.Sprintf("SAVEPOINT a; PREPARE p%d AS SELECT 1 AS b; DECLARE c%[1]d CURSOR FOR SELECT 1 AS b; MOVE ALL c%[1]d; --", i)
+		c.expect(text+strings.Repeat("x", padding), "SAVEPOINT; PREPARE; DECLARE CURSOR; MOVE 1; ready T")
+	}
+	if grown := heap() - before; grown > n*padding/2 {
+		t.Errorf("the session keeps %d bytes", grown)
+	}
+}
+
 func TestMalformedInputEndsOnlyItsConnection(t *testing.T) {
 	s := newWorld(t).serve(nil)
 	other := connect(t, s.url())
-	for _, input := range []string{"?\x00\x00\x00\x04", "Q\x00\x00\x00\x03", "Q\x00\x00\x00\x05x", "B\x00\x00\x00\x07\x00\x00\xff", "p\x00\x00\x00\x04"} {
+	for _, input := range []string{
+		"?\x00\x00\x00\x04", "Q\x00\x00\x00\x03", "Q\x00\x00\x00\x05x", "B\x00\x00\x00\x07\x00\x00\xff", "p\x00\x00\x00\x04",
+		"B\x00\x00\x00\x10\x00\x00\x00\x00\x00\x01\xff\xff\xff\xfe\x00\x00", // a parameter of length -2
+	} {
 		c := connect(t, s.url())
 		must(c.Conn.Write([]byte(input)))
 		c.expectResult("FATAL 08P01; closed")

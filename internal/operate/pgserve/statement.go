@@ -27,8 +27,7 @@ type statement struct {
 }
 
 func (st *statement) cost(name string) int64 {
-	const perColumn = 128
-	return int64(objectCost + len(name) + len(st.text) + perColumn*(len(st.params)+len(st.columns)))
+	return int64(objectCost + len(name) + len(st.text) + columnCost*(len(st.params)+len(st.columns)))
 }
 
 func (s *session) statement(name string) (*statement, error) {
@@ -49,7 +48,7 @@ func (s *session) addStatement(name string, st *statement) error {
 	if err := s.memory.take(st.cost(name)); err != nil {
 		return err
 	}
-	s.statements[name] = st
+	s.statements[strings.Clone(name)] = st
 	return nil
 }
 

@@ -2,6 +2,7 @@ package pgserve
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -187,7 +188,7 @@ func (s *session) addSavepoint(name string) error {
 	if most := s.server.limits.savepoints; len(s.tx.savepoints) >= most {
 		return failure(limitExceeded, "a transaction can have at most %d savepoints", most).withHint("release some")
 	}
-	p := s.savepoint(name)
+	p := s.savepoint(strings.Clone(name)) // the name is part of a text that may be long
 	if err := s.memory.take(p.cost()); err != nil {
 		return err
 	}

@@ -35,6 +35,13 @@ type File struct {
 	Commands   int // how many commands of psql Script has skipped
 
 	lineEnds []int // the offsets of the line feeds
+	tokens   int
+}
+
+// Size estimates the memory of the text and its syntax tree, in bytes.
+func (f *File) Size() int64 {
+	const perToken, perLine = 200, 8
+	return int64(2*len(f.Text) + perToken*f.tokens + perLine*len(f.lineEnds))
 }
 
 // Parse returns the statements of a text that are valid, and one error for each of the others. The File is never nil.
@@ -79,6 +86,7 @@ func parse(name, text string, forPsql bool) (*File, []*Error) {
 	var errs []*Error
 	budget := maxWork
 	for _, s := range statements {
+		f.tokens += len(s.tokens)
 		if tree, err := s.parse(&budget); err != nil {
 			errs = append(errs, err)
 		} else {

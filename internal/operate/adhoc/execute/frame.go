@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/op/opstate"
@@ -11,6 +12,9 @@ const (
 	blockRows  = 2048
 	blockBytes = 256 << 10
 )
+
+// blockSize estimates the memory of a block whose rows take some bytes in their encoding.
+func blockSize(rows, columns, encoded int) int { return 2*encoded + rows*(columns+3)*value.Size }
 
 // allRows[:n] selects all rows of a block. It is never modified.
 var allRows = vec.Iota(nil, blockRows)
@@ -69,6 +73,7 @@ type buffer struct {
 	data []byte
 	ends []int
 	rows [][]byte
+	most int // for run.keep
 }
 
 func (c *compiler) newBuffer(n *node, ids []id) *buffer {
@@ -99,6 +104,7 @@ func (b *buffer) flush(emit consumer) error {
 	}
 	b.n, b.rows = len(b.ends), cut(b.rows[:0], b.data, b.ends)
 	work := b.n + len(b.data)/bytesPerWork
+	b.run.keep(&b.most, blockSize(b.n, len(b.columns), len(b.data)))
 	b.reset()
 	if err := decodeRows(b.columns, b.rows); err != nil {
 		return err

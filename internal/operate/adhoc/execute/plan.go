@@ -73,14 +73,18 @@ func (p *Plan) wanted() want {
 
 // Run passes the rows of the result to emit, which may keep a row until it returns. While emit runs, the query holds
 // only its memory and its temporary file. Run returns how many rows it has read from tables.
+//
+// A caller that suspends the run passes size. During emit, that has an estimate of the bytes that limits do not count.
 func (p *Plan) Run(
-	ctx context.Context, limits *Limits, snap *pebblestate.Snapshot, args []value.Value, emit func(row []value.Value) error,
+	ctx context.Context, limits *Limits, snap *pebblestate.Snapshot, args []value.Value, size *int64,
+	emit func(row []value.Value) error,
 ) (read int64, err error) {
 	x, _ := p.idle.Get().(*instance)
 	if x == nil {
 		x = p.newInstance(nil)
 	}
 	x.begin(ctx, limits, snap, args)
+	x.size = size
 	succeeded := false
 	defer func() {
 		if x.end() && succeeded {
@@ -185,6 +189,7 @@ func (x *instance) cut(sel []int32) error {
 
 func (x *instance) write(sel []int32) error {
 	x.leaveTurn() // the reader may be slow
+	x.reportSize()
 	for _, i := range sel {
 		for k, c := range x.columns {
 			x.row[k] = c.Value(int(i))

@@ -40,6 +40,12 @@ type run struct {
 	// large says that the run has been long or has had large buffers, so that its instance is not worth keeping.
 	large bool
 
+	// buffers estimates the bytes that the operators keep outside of accounts, and arguments is the part that computed
+	// has. They last as long as the instance.
+	buffers, arguments int
+	// size, if it is not nil, is told what the run holds outside of accounts.
+	size *int64
+
 	blocks    account // of a long run
 	held      int     // by all accounts
 	pool      *spill.Pool
@@ -70,8 +76,26 @@ func (r *run) end() bool {
 		r.limits.used.Add(-int64(r.held))
 	}
 	r.pool.Close()
-	r.ctx, r.snap = nil, nil
+	r.ctx, r.snap, r.size = nil, nil, nil
 	return r.unwatch() && !r.large
+}
+
+// keep notes that an operator has used size bytes of a buffer, which does not shrink. most is its largest size so far.
+func (r *run) keep(most *int, size int) {
+	if size > *most {
+		r.buffers, *most = r.buffers+size-*most, size
+	}
+}
+
+// reportSize is called before the reader gets rows, because it may pause then.
+func (r *run) reportSize() {
+	if r.size == nil {
+		return
+	}
+	*r.size = int64(r.buffers)
+	if r.pool != nil {
+		*r.size += r.pool.Held()
+	}
 }
 
 // space returns where the run spills.

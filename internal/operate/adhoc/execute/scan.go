@@ -44,6 +44,8 @@ type scan struct {
 	wholeKeys          [][]byte
 	decoded            []value.Value
 	failure            error // of add
+	ahead              int   // the bytes that the store has read in advance
+	most               int   // for run.keep
 }
 
 func (c *compiler) table(n *node, need []id, w want) *rows {
@@ -150,6 +152,9 @@ func (s *scan) readSpans(spans []query.Span) error {
 	r := s.run
 	t := s.table.At(r.snap)
 	t.Pace = func() { _ = r.progress(1) } // a later call reports the error again
+	if r.size != nil {
+		t.Ahead = &s.ahead
+	}
 	for _, span := range spans {
 		if err := s.readRows(t.Scan(r.ctx, span, nil), s.add); err != nil {
 			return err
@@ -275,6 +280,7 @@ func (s *scan) flush() error {
 	}
 	work := s.n + (len(s.keyData)+len(s.valueData))/bytesPerWork
 	s.run.read += int64(s.n)
+	s.run.keep(&s.most, s.ahead+blockSize(s.n, len(s.columns), len(s.keyData)+len(s.valueData)))
 	s.clear()
 	for i, c := range s.keyColumns {
 		if err := s.decode(c, i, s.keys, (*vec.Column).DecodeKeys, value.ViewKey); err != nil {
@@ -331,9 +337,11 @@ func (c *compiler) supplied(n *node, t *Table, need []id) *rows {
 		name := n.Column(needed).Name
 		positions = append(positions, slices.IndexFunc(t.columns, func(c sqlquery.Column) bool { return c.Name == name }))
 	}
-	r := c.run
+	r, most := c.run, 0
 	return &rows{frame: f, run: func(emit consumer) error {
-		for block := range slices.Chunk(t.supplied(), blockRows) {
+		all := t.supplied()
+		r.keep(&most, blockSize(len(all), len(t.columns)+len(columns), 0))
+		for block := range slices.Chunk(all, blockRows) {
 			f.n, r.read = len(block), r.read+int64(len(block))
 			for k, column := range columns {
 				column.Reset(column.Type, f.n)

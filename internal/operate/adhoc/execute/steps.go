@@ -86,6 +86,7 @@ func (r *run) computeArguments() error {
 		}
 		r.exprs.Parameters = append(r.exprs.Parameters, a)
 	}
+	r.keep(&r.arguments, builtCopies*r.built[0])
 	return r.progress(r.built[0] / bytesPerWork)
 }
 
@@ -100,6 +101,9 @@ func (r *run) valueOf(argument int) (value.Value, error) {
 // oneRecord is scalar.Context.Records. It makes all rows of a block share one limit on memory. It is never modified.
 var oneRecord [blockRows]int32
 
+// builtCopies is how often a value that an expression has built may be in memory: in its buffer, and in a column.
+const builtCopies = 2
+
 // pieceMemory is what the expressions of a step may build for several rows together.
 const pieceMemory = 4 << 20
 
@@ -111,6 +115,7 @@ type step struct {
 	filters    bool
 	kept       []int32
 	piece      int // how many rows it evaluates at once
+	most       int // for run.keep
 }
 
 func (c *compiler) newStep(f *frame, exprs []*expr, filters bool) *step {
@@ -143,6 +148,7 @@ func (s *step) apply(sel []int32, emit consumer) error {
 			s.piece = len(piece) / 2
 			continue
 		}
+		r.keep(&s.most, builtCopies*built+s.frame.n*len(s.evaluators)*value.Size)
 		sel, s.piece = sel[len(piece):], min(s.piece+s.piece/8+1, blockRows)
 		if len(kept) > 0 {
 			if err := emit(kept); err != nil {
