@@ -9,6 +9,8 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/sink/sqlsink"
+	"github.com/tridentd/tridentd/state/sqlstate"
 )
 
 // This file has the tests of the PostgreSQL source that need no server. Nothing connects to unusedDatabase.
@@ -21,6 +23,8 @@ func TestMistakesWithPostgresSources(t *testing.T) {
 		inSQL  = "SET connections.postgres.url = '" + unusedDatabase + "';\nCREATE TABLE orders (id int PRIMARY KEY, at timestamptz) WITH (connector = 'postgres'"
 		inYAML = "pipeline: shop\nconnections: {postgres: {url: '" + unusedDatabase + "'}}\nsources: {rows: {postgres: {}, types: {id: int}}}\n"
 		table  = "states: {orders: {latest: {from: rows, key: id}}}\n"
+		mirror = "states: {orders: {latest: {from: rows, key: id}}, counts: {postgres: {}}}\n" +
+			"streams: {counts: {from: orders, steps: [{group_by: id}, {aggregate: {n: count()}}]}}"
 	)
 	for _, c := range []struct{ file, text, says string }{
 		{"a.sql", inSQL + ");", ""},
@@ -34,6 +38,7 @@ func TestMistakesWithPostgresSources(t *testing.T) {
 		{"a.sql", inSQL + ");\nSET cluster.slots = 2; SET connections.kafka.brokers = '127.0.0.1:1';", "Debezium"},
 		{"a.sql", "CREATE TABLE t (n int) WITH (connector = 'postgres');", "names no url"},
 		{"a.yaml", inYAML + table, ""},
+		{"a.yaml", strings.Replace(inYAML, "postgres: {},", "postgres: {table: counts},", 1) + mirror, "state counts writes to the table that rows reads"},
 		{"a.yaml", inYAML + "streams: {n: {from: rows, steps: [{aggregate: {n: count()}}]}}", "exactly one latest table must read it"},
 		{"a.yaml", inYAML + "states: {orders: {latest: {from: rows, key: id + 1}}}", "consists of columns"},
 		{"a.yaml", inYAML + "states: {orders: {latest: {from: rows, key: id, fields: [other]}}}", "there is no field other"},
@@ -58,6 +63,14 @@ func TestMistakesWithReplicate(t *testing.T) {
 		"is not the name of a table": func(p *engine.Pipeline) { engine.Replicate[int64, row](p, "t", db.Table(""), "id") },
 		"is a copy of the database's": func(p *engine.Pipeline) {
 			engine.Replicate[int64, row](p, "t", db.Table("t"), "id").Remove(func(row) bool { return true })
+		},
+		"sink copy writes to the table that t reads": func(p *engine.Pipeline) {
+			rows := engine.FromTable(engine.Replicate[int64, row](p, "t", db.Table("t"), "id"))
+			engine.UpsertTo(rows, "copy", sqlsink.Postgres[row](unusedDatabase, "public.t", "id").Key("id"))
+		},
+		"state t writes to the table that t reads": func(p *engine.Pipeline) {
+			engine.Replicate[int64, row](p, "t", db.Table("t"), "id")
+			engine.WriteThrough(p, "t", sqlstate.Postgres(unusedDatabase))
 		},
 		"different settings": func(p *engine.Pipeline) {
 			engine.Replicate[int64, row](p, "t", db.Table("t"), "id")

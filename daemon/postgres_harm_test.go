@@ -246,3 +246,52 @@ func TestPostgresCoversAsynchronousCommits(t *testing.T) {
 		r.catchesUp()
 	}
 }
+
+func TestPostgresStopsForAWrongPassword(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	user := r.asUser("SUPERUSER")
+	r.declareShop("")
+	r.sql("ALTER ROLE " + user + " PASSWORD 'other'")
+	r.haltsWith(batch.CodeUnauthorized).says("check the user and the password")
+
+	// A run that has connected outlasts a rotation.
+	r.sql("ALTER ROLE " + user + " PASSWORD 'secret'")
+	r.start()
+	r.follows()
+	r.sql("ALTER ROLE "+user+" PASSWORD 'other'", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '"+user+"'")
+	r.await("a refused login", func(st *server.Status) bool { return strings.Contains(fmt.Sprint(st.Reasons), "password") })
+	r.sql("ALTER ROLE "+user+" PASSWORD 'secret'", "UPDATE orders SET amount = 0")
+	r.follows()
+}
+
+// With a wrong URL, detach would otherwise forget a slot without a word.
+func TestPostgresDetachNamesASlotThatItCannotFind(t *testing.T) {
+	t.Parallel()
+	r := loadedShop(t, "")
+	slot := r.slot()
+	r.dropSlots()
+	_, out, errs := r.command("detach")
+	r.tells(out+errs, "this server has no replication slot "+slot)
+}
+
+// An administrator's publication can hide the changes of a partition in two ways.
+func TestPostgresPublicationThatHidesAPartition(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, `CREATE TABLE whole (id int PRIMARY KEY) PARTITION BY RANGE (id);
+		CREATE TABLE low PARTITION OF whole FOR VALUES FROM (0) TO (10);
+		CREATE PUBLICATION theirs FOR TABLE whole, low WITH (publish_via_partition_root)`)
+	const theirs = "SET connections.postgres.publication = 'theirs';"
+	r.declare(theirs, []string{"low (id int PRIMARY KEY)"}, "v", "SELECT id FROM low")
+	r.sql(regexp.MustCompile(`ALTER PUBLICATION .*;`).FindString(r.haltsWith(batch.CodeConfiguration).line))
+	r.catchesUp()
+	r.sql("INSERT INTO whole VALUES (1)")
+	r.catchesUp()
+	if r.version() >= 15 {
+		r.does("detach")
+		r.job = r.elsewhere()
+		r.sql("ALTER PUBLICATION theirs SET TABLE whole, low WHERE (id > 5)")
+		r.declare(theirs, []string{"whole (id int PRIMARY KEY)"})
+		r.haltsWith(batch.CodeConfiguration).says("row filter for public.low")
+	}
+}

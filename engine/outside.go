@@ -33,6 +33,7 @@ func WriteThrough(p *Pipeline, name string, to Outside) {
 		return
 	}
 	p.noteTarget("state "+name, to)
+	p.noteWriter("state "+name, to, name)
 	p.outside = append(p.outside, outsideDef{name, to})
 }
 

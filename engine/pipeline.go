@@ -74,6 +74,9 @@ type Pipeline struct {
 	report report
 
 	compiled *released.Plan
+
+	replicated []readTable
+	written    []writtenTable
 }
 
 // sourceDef is a source under construction.
@@ -325,7 +328,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		s.index = i
 		pl.Sinks = append(pl.Sinks, s.plan)
 	}
-	errs = append(p.planOutside(pl), p.planDelivery()...)
+	errs = slices.Concat(p.planOutside(pl), p.planDelivery(), p.checkNotWritten())
 	if p.journal != nil {
 		if err := pl.SetJournal(p.journal, ""); err != nil {
 			errs = append(errs, err)

@@ -54,7 +54,7 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	def := &sourceDef{desc: src.Describe(), decode: received.Layout, plan: &plan.Source{ID: name, Received: received}}
 	def.plan.Open = func(env plan.Env) (emitter.Emitter, error) { return src.Open(name, emitter.Lines, env) }
 	table.Describe(def.plan)
-	p.sources = append(p.sources, def)
+	p.sources, p.replicated = append(p.sources, def), append(p.replicated, readTable{name, from})
 
 	x, start := plan.Table(name, schema), &trail{source: def}
 	t.moving = x.OwnState()
@@ -71,7 +71,45 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 // replicatedSource is a source of Replicate. It brings the parsers of its values, which other programs need not link.
 type replicatedSource interface {
 	receiver.Source
+	TypeOf(column state.Column) receiver.Type
 	NewParser(column state.Column, mem *vec.Arena) replica.Parser
+	IsWrittenAt(url, table string) bool
+}
+
+// postgresWriter is a target or an external store that may write to a PostgreSQL table.
+type postgresWriter interface {
+	PostgresTable() (url, table string)
+}
+
+// readTable is a call of Replicate.
+type readTable struct {
+	name string
+	from replicatedSource
+}
+
+// writtenTable is the table of a postgresWriter.
+type writtenTable struct{ subject, url, table string }
+
+// noteWriter notes the table that a target writes to, if it has one. defaultTable is that of one that names none.
+func (p *Pipeline) noteWriter(subject string, target any, defaultTable string) {
+	if w, ok := target.(postgresWriter); ok {
+		if url, table := w.PostgresTable(); url != "" {
+			p.written = append(p.written, writtenTable{subject, url, cmp.Or(table, defaultTable)})
+		}
+	}
+}
+
+// checkNotWritten reports what writes to a table that is read. Each change would cause another.
+func (p *Pipeline) checkNotWritten() (errs []error) {
+	for _, w := range p.written {
+		for _, r := range p.replicated {
+			if r.from.IsWrittenAt(w.url, w.table) {
+				errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+					fmt.Errorf("%s writes to the table that %s reads", w.subject, r.name), "write to another table"))
+			}
+		}
+	}
+	return errs
 }
 
 // receivedOf checks the source of Replicate, which may be nil, and describes it.
@@ -109,7 +147,9 @@ func columnTypes(columns []state.Column) string {
 
 func replicaColumns(from replicatedSource, columns []state.Column) (all []replica.Column) {
 	for _, c := range columns {
-		all = append(all, replica.Column{Name: c.Name, NewParser: func(mem *vec.Arena) replica.Parser { return from.NewParser(c, mem) }})
+		all = append(all, replica.Column{
+			Name: c.Name, Type: from.TypeOf(c), NewParser: func(mem *vec.Arena) replica.Parser { return from.NewParser(c, mem) },
+		})
 	}
 	return all
 }

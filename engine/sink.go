@@ -128,6 +128,7 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	def.indivisible = def.plan.Divide(target, open)
 	p.noteCodec("sink "+name, target)
 	p.noteTarget("sink "+name, target)
+	p.noteWriter("sink "+name, target, "")
 	if ch, ok := target.(doctor.Checker); ok {
 		def.plan.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
 			env.Upsert = def.upsert

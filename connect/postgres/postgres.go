@@ -56,6 +56,17 @@ func (d Database) Table(name string) emitter.Source {
 
 type table struct{ receiver.Source }
 
+// TypeOf returns the type of a field of a Go struct.
+func (table) TypeOf(column state.Column) receiver.Type {
+	return decode.PostgresType(nil, column.Name, vec.Type{Kind: types.Named(column.Type)})
+}
+
+// IsWrittenAt reports whether the table is the one that a sink names with a URL.
+func (t table) IsWrittenAt(url, name string) bool {
+	db, own := t.Received()
+	return db.(pgsource.Database).IsTable(own, url, name)
+}
+
 // NewParser returns the parser of a field of a Go struct.
 func (table) NewParser(column state.Column, mem *vec.Arena) replica.Parser {
 	if column.Type == "any" {

@@ -79,6 +79,9 @@ func (t Target[T]) PasswordFile(path string) Target[T] { t.cfg.PasswordFile = pa
 // Describe names the table and what is written to it.
 func (t Target[T]) Describe() string { return t.cfg.Describe() }
 
+// PostgresTable returns the URL, which is empty for another database, and the table. It is for this module's own use.
+func (t Target[T]) PostgresTable() (url, table string) { return t.cfg.URL, t.cfg.Table }
+
 // Encode converts a value to a record.
 func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	if t.err != nil {

@@ -48,6 +48,10 @@ func (s Store) DeleteExpired() Store { s.expires = true; return s }
 // Expires reports whether rows of windows are deleted when their retention ends.
 func (s Store) Expires() bool { return s.expires }
 
+// PostgresTable returns the URL, which is empty for another database, and the table if one is named. It is for this
+// module's own use.
+func (s Store) PostgresTable() (url, table string) { return s.cfg.URL, s.cfg.Table }
+
 // config returns the settings for a state.
 func (s Store) config(pipeline, dir string, schema state.Schema) (sqlsink.Config, error) {
 	cfg := s.cfg.In(dir)

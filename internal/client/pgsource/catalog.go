@@ -58,6 +58,11 @@ func (p *publication) member(oid uint32) *member {
 	return nil
 }
 
+// reroutes reports whether changes of a table may be published under another relation than the one that has the row.
+func (p *publication) reroutes(r *relation) bool {
+	return p.ViaRoot && (r.Kind == partitionedTable || r.IsPartition)
+}
+
 // The kinds of relations that can be read.
 const (
 	plainTable       = "r"
@@ -75,8 +80,11 @@ type relation struct {
 	// Parts has the table itself, and then its partitions at any depth.
 	Parts []part `json:"parts"`
 
+	// Types has the types of Columns.
+	Types map[string]columnType `json:"types,omitempty"`
 	// Current is false if the name has come to mean another table since the transaction's snapshot.
 	Current     bool `json:"current,omitempty"`
+	IsPartition bool `json:"is_partition,omitempty"`
 	Readable    bool `json:"readable,omitempty"`
 	Owned       bool `json:"owned,omitempty"`
 	RowSecurity bool `json:"row_security,omitempty"` // a policy applies to our user
@@ -173,7 +181,7 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 		if r == nil {
 			continue
 		}
-		if m := cat.Publication.member(r.OID); m != nil {
+		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
 			r.Published = fmt.Sprintf("%s/%d", cat.Publication.Version, m.Entry)
 		}
 	}

@@ -15,7 +15,7 @@ SELECT json_build_object(
   'tables', (
     SELECT json_agg((
       SELECT json_build_object(
-        'oid', c.oid::int8, 'kind', c.relkind,
+        'oid', c.oid::int8, 'kind', c.relkind, 'is_partition', c.relispartition,
         'current', CASE WHEN has_schema_privilege(n.oid, 'USAGE')
           THEN coalesce(to_regclass(format('%I.%I', n.nspname, c.relname)) = c.oid, false) END,
         'readable', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
@@ -33,6 +33,21 @@ SELECT json_build_object(
                 UNION
                 SELECT inner_type FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]) inner_type)
               SELECT json_object_agg(e.oid::text, e.enumlabel) FROM types JOIN pg_enum e ON e.enumtypid = types.oid) END))
+          FROM pg_attribute a
+          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
+        'types', (
+          SELECT json_object_agg(a.attname, (
+            WITH RECURSIVE chain (oid, modifier, depth) AS (
+              SELECT a.atttypid, a.atttypmod, 0
+              UNION ALL
+              SELECT CASE y.typtype WHEN 'd' THEN y.typbasetype ELSE y.typelem END,
+                CASE y.typtype WHEN 'd' THEN y.typtypmod ELSE modifier END, depth + 1
+              FROM chain JOIN pg_type y USING (oid) WHERE y.typtype = 'd' OR y.typcategory = 'A')
+            SELECT json_build_object(
+              'name', format_type(a.atttypid, a.atttypmod), 'kind', y.typname, 'modifier', modifier,
+              'is_text', y.typcategory = 'S',
+              'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid))
+            FROM chain JOIN pg_type y USING (oid) ORDER BY depth DESC LIMIT 1))
           FROM pg_attribute a
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
         'parts', (

@@ -304,11 +304,17 @@ func mayCreatePublication(ctx context.Context, c *conn) (bool, error) {
 func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relation, p *publication) error {
 	subject, needsCopy := "table "+t.Source, x.needsCopy(t, r)
 	faults := faultsOf(t, r, p, x.control.version, needsCopy)
+	if !needsCopy && r != nil { // a new declaration is copied too
+		faults = append(faults, typeFaults(t, r)...)
+	}
 	for _, err := range faults {
 		x.findings = append(x.findings, doctor.Of(subject, err))
 	}
 	if faults != nil {
 		return nil
+	}
+	for _, w := range typeWarnings(t, r) {
+		x.warn(batch.CodeBadRecord, w.remedy, "%s", w.text)
 	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.

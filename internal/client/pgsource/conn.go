@@ -135,6 +135,7 @@ const (
 	insufficientPrivilege = "42501"
 	objectInUse           = "55006"
 	limitExceeded         = "53400"
+	loginRefusedClass     = "28"
 )
 
 // sqlState returns the SQLSTATE of an error that the server has reported, or "".

@@ -5,7 +5,8 @@
 //
 //   - server.go checks that the server can be read without harm, and that it still has the log that we have followed.
 //   - catalog.go reads the definitions of the tables. faults.go says whether they can be published and read, and
-//     gaps.go whether something has changed their rows without sending changes.
+//     gaps.go whether something has changed their rows without sending changes. types.go compares the declared types
+//     with the database's.
 //   - slot.go and publication.go create what is missing. The store records their name first.
 //   - load.go copies the tables that need it, from the snapshot of a temporary slot.
 //   - stream.go decodes the slot's changes. Next to it, feedback.go confirms what is durable, and watch.go repeats the

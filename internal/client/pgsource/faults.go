@@ -61,6 +61,9 @@ func (c *tableCheck) check(p *publication, needsCopy bool) {
 			"row-level security would hide rows of %s from the copy, but not from its changes", name)
 	}
 	c.checkColumns()
+	if needsCopy { // a change of type that needs no copy must not stop a run, and gets a warning
+		c.faults = append(c.faults, typeFaults(c.table, r)...)
+	}
 	before := len(c.faults)
 	for _, leaf := range r.leaves() {
 		if len(c.faults) == before { // partitions tend to share a fault
@@ -70,8 +73,13 @@ func (c *tableCheck) check(p *publication, needsCopy bool) {
 	if len(c.faults) == before {
 		c.checkUnique()
 	}
-	if m := p.member(r.OID); m != nil {
-		c.checkMember(m)
+	for _, part := range r.Parts { // a partition can have an entry of its own
+		if m := p.member(part.OID); m != nil && m.Filtered {
+			c.refuse(remedyWhole, "the publication has a row filter for %s, which would leave out changes", part.Name)
+		}
+	}
+	if m := p.member(r.OID); m != nil && m.Columns != nil {
+		c.checkColumnList(m)
 	}
 }
 
@@ -148,20 +156,15 @@ func (c *tableCheck) checkUnique() {
 	}
 }
 
-func (c *tableCheck) checkMember(m *member) {
-	remedy := "add the table to the publication without WHERE and without a list of columns"
-	if m.Filtered {
-		c.refuse(remedy, "the publication has a row filter for %s, which would leave out changes", c.table.Name)
-	}
-	if m.Columns == nil {
-		return
-	}
+const remedyWhole = "add the table to the publication without WHERE and without a list of columns"
+
+func (c *tableCheck) checkColumnList(m *member) {
 	if slices.ContainsFunc(c.relation.leaves(), func(p part) bool { return p.Identity == "f" }) {
-		c.refuse(remedy, "the publication lists columns of %s, which has REPLICA IDENTITY FULL, %s", c.table.Name, c.harm())
+		c.refuse(remedyWhole, "the publication lists columns of %s, which has REPLICA IDENTITY FULL, %s", c.table.Name, c.harm())
 	}
 	for _, name := range c.table.Columns {
 		if column, exists := c.relation.Columns[name]; exists && !slices.Contains(m.Columns, column.Number) {
-			c.refuse(remedy, "the publication leaves out column %s of %s", name, c.table.Name)
+			c.refuse(remedyWhole, "the publication leaves out column %s of %s", name, c.table.Name)
 		}
 	}
 }

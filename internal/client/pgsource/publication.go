@@ -30,7 +30,7 @@ func (cat *catalog) toPublish(name string) (statements []string) {
 	if p == nil {
 		return []string{"CREATE PUBLICATION " + quoted + " FOR TABLE " + tables}
 	}
-	if !p.Complete || p.ViaRoot && slices.ContainsFunc(cat.Tables, func(r *relation) bool { return r.Kind == partitionedTable }) {
+	if !p.Complete || slices.ContainsFunc(cat.Tables, p.reroutes) {
 		statements = append(statements,
 			"ALTER PUBLICATION "+quoted+" SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = false)")
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -23,7 +24,10 @@ type Receiver struct {
 	tables []receiver.Table
 	syncs  *syncs
 
-	warnedOfCollations bool // only Run uses it
+	// Only Run uses these, with session.mu held if the session streams.
+	warnedOfCollations bool
+	warnedOfTypes      map[warning]bool
+	hasLoggedIn        bool
 
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status
@@ -102,8 +106,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	s.received.Store(saved.Position)
 	log, err := s.connect(ctx)
 	if err != nil {
-		return err
+		return s.loginFailure(err)
 	}
+	s.hasLoggedIn = true
 	found, sameLog, err := s.checkContinuity(ctx, log)
 	if err != nil {
 		return err
@@ -146,6 +151,16 @@ func (s *session) connect(ctx context.Context) (log serverLog, err error) {
 	return identify(ctx, s.stream)
 }
 
+// loginFailure makes a refused login permanent if none has succeeded in this run. A later one is retried,
+// because the password may be in the middle of a rotation, and the views stay readable meanwhile.
+func (s *session) loginFailure(err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || s.hasLoggedIn || !strings.HasPrefix(sqlState(err), loginRefusedClass) {
+		return err
+	}
+	return batch.NewError(batch.Permanent, e.Code, e.Op, e.Err, e.Remedy)
+}
+
 // checkContinuity checks that the server and the slot continue where we are. It returns the slot that has our name, or
 // nil, and whether the log is the one that we have read.
 //
@@ -163,7 +178,10 @@ func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *sl
 		cause = s.state.slotGap(found, s.position())
 	}
 	switch {
-	case cause == "" || len(s.state.Tables) == 0:
+	case cause == "":
+		s.update(func(st *receiver.Status) { st.Subscription = s.state.Slot })
+		s.measure(found, time.Now())
+	case len(s.state.Tables) == 0:
 	case s.db.Resync:
 		s.env.Logger.Warn("changes may have been missed, so all tables are copied again", "cause", cause)
 		clear(s.state.Tables)
@@ -206,6 +224,7 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 			continue
 		}
 		known, now := s.state.Tables[t.Source], cat.Tables[i].lasting()
+		s.warnOfTypes(t, cat.Tables[i])
 		g, err := s.gapOf(ctx, known, cat.Tables[i])
 		if err != nil {
 			return nil, err

@@ -216,6 +216,9 @@ func (d Database) Detach(ctx context.Context, _ receiver.Env, saved receiver.Sav
 			return nil, err
 		}
 		report = append(report, "dropped the replication slot "+s.Slot)
+	} else if s.Started {
+		report = append(report, fmt.Sprintf("this server has no replication slot %s; if the pipeline has read another one, run there: %s",
+			s.Slot, removalOf(s.Slot)))
 	}
 	dropped, err := dropPublication(ctx, c, s.Slot)
 	if dropped {

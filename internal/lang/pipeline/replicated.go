@@ -75,7 +75,7 @@ func (p *Pipeline) checkReplicated() {
 // checkNotWritten reports what writes to a table that is read. Each change would cause another.
 func (p *Pipeline) checkNotWritten(r *plan.Received) {
 	db, _ := r.Server.(pgsource.Database)
-	check := func(what string, settings *setting.Node) {
+	check := func(what, defaultTable string, settings *setting.Node) {
 		if settings == nil || settings.Field.Name != "postgres" {
 			return
 		}
@@ -83,17 +83,21 @@ func (p *Pipeline) checkNotWritten(r *plan.Received) {
 		if url == nil {
 			url = p.Decl.Settings.Get("connections").Get("postgres").Get("url")
 		}
-		if table := settings.Get("table"); table != nil && db.IsTable(r.Table.Name, url.Str(), table.Text) {
-			p.Binder.Add(table.At, "write to another table", "%s writes to the table that %s reads", what, r.Table.Source)
+		table, at := defaultTable, settings.At
+		if n := settings.Get("table"); n != nil {
+			table, at = n.Text, n.At
+		}
+		if db.IsTable(r.Table.Name, url.Str(), table) {
+			p.Binder.Add(at, "write to another table", "%s writes to the table that %s reads", what, r.Table.Source)
 		}
 	}
 	for _, s := range p.Decl.Sinks {
-		check("sink "+s.Name, s.Settings)
+		check("sink "+s.Name, "", s.Settings)
 	}
 	for _, s := range p.Decl.ExternalStates {
-		check("state "+s.Name, s.Settings)
+		check("state "+s.Name, s.Name, s.Settings)
 	}
 	if d := p.Decl.Dead; d != nil {
-		check("dead_letters", d.Sink.Settings)
+		check("dead_letters", "", d.Sink.Settings)
 	}
 }

@@ -3,6 +3,7 @@ package decode
 import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
@@ -11,6 +12,21 @@ import (
 var sqlTypes = map[vec.Kind]sqlfunc.Type{
 	vec.Bool: sqlfunc.Bool, vec.Int: sqlfunc.Int8, vec.Float: sqlfunc.Float8, vec.Decimal: sqlfunc.Numeric,
 	vec.String: sqlfunc.Text, vec.Bytes: sqlfunc.Bytea, vec.Time: sqlfunc.Timestamptz, vec.Any: sqlfunc.JSONB,
+}
+
+// PostgresType returns the type as which PostgresText reads a field. format may be nil.
+func PostgresType(format *catalog.Format, name string, t vec.Type) receiver.Type {
+	if format == nil || format.SQL[name] == nil {
+		return receiver.Type{Name: t.String(), Kind: string(sqlTypes[t.Kind].Kind)}
+	}
+	whole := format.SQL[name].Type
+	declared := receiver.Type{Name: whole.String(), InSQL: true, Precision: whole.Precision, Scale: whole.Scale}
+	if element := whole.Elem(); element.IsEnum() {
+		declared.Labels = element.Labels()
+	} else if !element.IsOpaque() {
+		declared.Kind = string(element.Kind)
+	}
+	return declared
 }
 
 // PostgresText returns a function that reads the values of a field from the text that PostgreSQL writes for them. A

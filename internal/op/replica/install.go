@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -27,6 +28,7 @@ type Table struct {
 // Column is a column of the database's table.
 type Column struct {
 	Name string
+	Type receiver.Type
 	// NewParser returns the Parser for one task. Its values may refer to mem.
 	NewParser func(mem *vec.Arena) Parser
 }
@@ -62,6 +64,10 @@ func (t *Table) Describe(src *plan.Source) {
 	received := *src.Received
 	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
 	received.Table.CheckValue = t.checkValue
+	received.Table.Types = map[string]receiver.Type{}
+	for _, c := range slices.Concat(t.Key, t.Values) {
+		received.Table.Types[c.Name] = c.Type
+	}
 	src.Received, src.NewTask = &received, func() plan.Task { return newTask(t) }
 }
 

@@ -15,12 +15,13 @@ import (
 
 // replicaOf describes the table of a rel.Latest that is replicated.
 func (c compiler) replicaOf(x *stages.Operator) *replica.Table {
-	l := x.Node.(*rel.Latest)
+	l, format := x.Node.(*rel.Latest), c.format(x.Feeders[0].Scan)
 	columns := func(fields []types.Field) (all []replica.Column) {
 		for _, f := range fields {
-			all = append(all, replica.Column{Name: f.Name, NewParser: func(mem *vec.Arena) replica.Parser {
-				return decode.PostgresText(c.format(x.Feeders[0].Scan), f.Name, f.Type.Type, mem)
-			}})
+			all = append(all, replica.Column{
+				Name: f.Name, Type: decode.PostgresType(format, f.Name, f.Type.Type),
+				NewParser: func(mem *vec.Arena) replica.Parser { return decode.PostgresText(format, f.Name, f.Type.Type, mem) },
+			})
 		}
 		return all
 	}

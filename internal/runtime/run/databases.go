@@ -53,6 +53,16 @@ func (st *Status) addDatabases(x *exec.Executor) {
 	}
 }
 
+// warnOfSlots says what a failure that ends the run does to the databases.
+func (s *Supervisor) warnOfSlots(x *exec.Executor) {
+	for _, in := range x.Inboxes() {
+		if r := in.Status(); !r.Measured.IsZero() {
+			s.log.Warn("while the pipeline is stopped, the server keeps its log for the replication slot, which can fill its disk",
+				"source", in.Name(), "slot", r.Subscription, "remedy", "correct the failure and start again soon, or run `tridentd detach`")
+		}
+	}
+}
+
 // databaseMetrics are the metrics of Status.Databases.
 type databaseMetrics struct {
 	loading, copied, expected, lagBytes, lag, retained, measured *prometheus.Desc

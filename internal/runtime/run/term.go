@@ -452,6 +452,9 @@ func (t *term) outcome(err error) error {
 			return lost // the other errors are its consequences
 		}
 	}
+	if x := t.get().exec; err != nil && x != nil && batch.KindOf(err) == batch.Permanent {
+		t.s.warnOfSlots(x)
+	}
 	return err
 }
 
