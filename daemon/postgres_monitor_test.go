@@ -68,7 +68,7 @@ func TestPostgresDoctorTriesTheDeclaredTypes(t *testing.T) {
 	r.lacks(r.examined(0), "column ")
 	r.run(0)
 	r.sql("ALTER TYPE mood ADD VALUE 'glad'")
-	r.examined(0, `column mood: "glad" is not a label`, "column moods: ")
+	r.examined(0, "column mood of", "column moods of", "lacks the label 'glad'")
 }
 
 func TestPostgresDoctorSaysThatAPublicationIsMissing(t *testing.T) {

@@ -313,9 +313,6 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	if faults != nil {
 		return nil
 	}
-	for _, w := range typeWarnings(t, r) {
-		x.warn(batch.CodeBadRecord, w.remedy, "%s", w.text)
-	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.
 		sameColumns := !slices.ContainsFunc(t.Columns, func(name string) bool { return known.Seen.Columns[name].Number == 0 })
