@@ -193,15 +193,15 @@ func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *sl
 
 // missed is the error for changes that may have been missed, of the given sources or else of all.
 func missed(cause string, sources []string) error {
-	command := "tridentd resync FILE"
+	command := []string{"tridentd resync FILE"}
 	for _, source := range sources {
 		if strings.ContainsAny(source, ` "$`) {
 			source = "'" + source + "'"
 		}
-		command += " " + source
+		command = append(command, source)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeChangesMissed, "postgres", errors.New("changes may have been missed: "+cause),
-		"copy the rows again with `"+command+"`, or set on_gap to resync for the connection to have that done automatically")
+		"copy the rows again with `"+strings.Join(command, " ")+"`, or set on_gap to resync for the connection to have that done automatically")
 }
 
 // review checks the catalog, and saves the tables' definitions if they have changed. If a table must be copied again,

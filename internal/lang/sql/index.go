@@ -31,7 +31,7 @@ func (s *script) indexesOf(q *query) (all []view.Index) {
 // under another name, and never holds rows in another order.
 func newIndex(q *query, declared *sqlfile.Index) view.Index {
 	x := view.Index{Name: declared.Name.Name}
-	stores := fmt.Sprintf("%q", q.Name)
+	stores := fmt.Appendf(nil, "%q", q.Name)
 	for _, c := range declared.Columns {
 		column := q.Bound.Columns[c.Position]
 		bare := sqlfunc.Column(1, column.Name, column.Type, true)
@@ -45,9 +45,9 @@ func newIndex(q *query, declared *sqlfile.Index) view.Index {
 			indexed.Key = sqlfunc.Key(sqlfunc.Value{X: sqlquery.Converted(column, 1), Type: column.Type})
 		}
 		x.Columns = append(x.Columns, indexed)
-		stores += fmt.Sprintf(", %d %s %t %t", c.Position, column.Type, c.Descending, c.NullsFirst)
+		stores = fmt.Appendf(stores, ", %d %s %t %t", c.Position, column.Type, c.Descending, c.NullsFirst)
 	}
-	x.State = fmt.Sprintf("index.%016x", xxhash.Sum64String(stores))
+	x.State = fmt.Sprintf("index.%016x", xxhash.Sum64(stores))
 	return x
 }
 
