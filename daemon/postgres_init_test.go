@@ -121,6 +121,10 @@ func TestPostgresInitTakesOverTheLocale(t *testing.T) {
 	r.addView("local", "SELECT at::date::text AS day, upper(who) AS who FROM events")
 	r.catchesUp()
 	r.holds("local", "2026-07-02,ÅSE")
+
+	r.addView("later", "SELECT count(*) AS n FROM events") // which needs no migrate
+	r.catchesUp()
+	r.holds("later", "1")
 }
 
 func TestPostgresInitSelectsTables(t *testing.T) {

@@ -135,7 +135,8 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 	for _, err := range f.Schema.Faults {
 		t.comment("\n" + wrapped("Before the first run: "+withRemedy(err)))
 	}
-	t.line("SET pipeline = %s;", literal(f.Name))
+	t.line("SET pipeline = %s;\n", literal(f.Name))
+	t.migratesAutomatically()
 	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
 	if statement := f.publication(active); statement != "" {
 		t.line("")

@@ -81,8 +81,7 @@ func (p *Pipeline) SQL() []byte {
 		t.line("--   %s", command)
 	}
 	t.line("SET pipeline = '%s';\n", p.Name)
-	t.line("-- A start fills the views that you have added or changed. So does each save, under run --watch.")
-	t.line("SET migration.auto = true;\n")
+	t.migratesAutomatically()
 	t.line("-- If a query fails on a row that can change, only its view fails, until the row is corrected. Any other record")
 	t.line("-- that does not fit stops the run. With 'skip', both are kept in the state _rejected instead.")
 	t.line("SET on_bad_record = 'fail_view';\n")
@@ -152,4 +151,10 @@ func (p *Pipeline) views(t *text) {
 		t.line("-- CREATE MATERIALIZED VIEW hourly AS")
 		t.line("--   SELECT date_trunc('hour', %s) AS hour, count(*) AS records FROM input GROUP BY 1;", quoted(clock.reference()))
 	}
+}
+
+// migratesAutomatically writes the setting with which a start takes up the edits of a file.
+func (t *text) migratesAutomatically() {
+	t.line("-- A start fills the views that you have added or changed. So does each save, under run --watch.")
+	t.line("SET migration.auto = true;\n")
 }

@@ -121,7 +121,7 @@ func writes(query *ast.Node) bool {
 
 func readOnly(verb string) error {
 	return failure(readOnlyTransaction, "cannot execute this %s: the server is read-only", verb).
-		withHint("rows come from the pipeline's sources, and its file defines its tables and views")
+		withHint("rows come from the pipeline's sources; to add or change a view, edit its file and run tridentd reload")
 }
 
 // source returns the text of a command that has been parsed.

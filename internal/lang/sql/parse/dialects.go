@@ -69,6 +69,8 @@ func (s statement) explain(e *Error) *Error {
 		e.Hint = "write the name of an option without quotes, as in connector = 'kafka'"
 	case s.tokens[at-1].word == ",":
 		e.Hint = "remove the comma before it, or put double quotes around a name that is a keyword"
+	case s.tokens[at-1].word == "." && s.tokens[0].word == "set":
+		e.Hint = `put double quotes around a part of the name that is a keyword, as in savepoints."to"`
 	case s.tokens[at-1].word == "interval":
 		e.Hint = "put the amount in quotes, as in interval '5 minutes'"
 	case s.tokens[at].word == "create" || s.tokens[at].word == "insert":

@@ -42,12 +42,13 @@ func TestLocationsAreOffsetsIntoTheFile(t *testing.T) {
 }
 
 func TestEachStatementReportsItsMistake(t *testing.T) {
-	got := mistakes("SELECT 'é' FROM;\nSELECT 1;\nSELECT (SELECT (SELECT a b c));\nSELECT a, FROM t;\nSELECT 'open")
+	got := mistakes("SELECT 'é' FROM;\nSELECT 1;\nSELECT (SELECT (SELECT a b c));\nSELECT a, FROM t;\nSET savepoints.to = 'x';\nSELECT 'open")
 	want := []string{
 		"1:16: syntax error at the end of the query ()",
 		`3:28: syntax error at "c" ()`,
 		`4:11: syntax error at "FROM" (remove the comma before it, or put double quotes around a name that is a keyword)`,
-		`5:8: unterminated quoted string at "'open" ()`,
+		`5:16: syntax error at "to" (put double quotes around a part of the name that is a keyword, as in savepoints."to")`,
+		`6:8: unterminated quoted string at "'open" ()`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
