@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -75,15 +77,6 @@ func (e *eventStream) write(text string) error {
 	return http.NewResponseController(e.w).Flush()
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	s.streamEvents(s.closing, w, r, func(ctx context.Context, out *eventStream) error {
 		p := paramsOf(r)
@@ -102,7 +95,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 				}
 			}
 			if err = out.send(text); err == nil {
-				err = sleep(ctx, statusEvery)
+				err = delay.Sleep(ctx, statusEvery)
 			}
 		}
 		return err
@@ -132,7 +125,7 @@ func (s *Server) changes(b Browser, w http.ResponseWriter, r *http.Request) {
 				err = out.send(":\n\n")
 			}
 			if err == nil {
-				err = sleep(ctx, changesEvery)
+				err = delay.Sleep(ctx, changesEvery)
 			}
 			if err != nil {
 				return err

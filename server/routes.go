@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 //go:embed openapi.yaml
@@ -179,7 +181,7 @@ func (s *Server) whileAuthorized(r *http.Request, needs Role) (_ context.Context
 	ctx, cancel := context.WithCancelCause(r.Context())
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for sleep(ctx, recheckEvery) == nil {
+		for delay.Sleep(ctx, recheckEvery) == nil {
 			if err := s.stillHas(r, needs); err != nil {
 				cancel(err)
 			}

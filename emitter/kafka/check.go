@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
@@ -261,7 +262,7 @@ func patiently(ctx context.Context, ask func() error) error {
 		if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
 			return err
 		}
-		if sleep(ctx, minBackoff) != nil {
+		if delay.Sleep(ctx, minBackoff) != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -46,7 +47,7 @@ type topicState struct {
 func (c *checker) topics(ctx context.Context) ([]doctor.Finding, map[int32]int) {
 	m, err := c.e.wanted(ctx, c.env.Positions)
 	// A broker may lag behind: what is missing is asked for once more.
-	if err == nil && slices.ContainsFunc(c.cfg.Topics, func(name string) bool { return m[name] == nil }) && sleep(ctx, 2*settleTime) == nil {
+	if err == nil && slices.ContainsFunc(c.cfg.Topics, func(name string) bool { return m[name] == nil }) && delay.Sleep(ctx, 2*settleTime) == nil {
 		m, err = c.e.wanted(ctx, c.env.Positions)
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // Special timestamps of ListOffsets.
@@ -170,7 +171,7 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 			return nil, fatal
 		}
 		e.askMetadata()
-		if serr := sleep(ctx, pause); serr != nil {
+		if serr := delay.Sleep(ctx, pause); serr != nil {
 			return nil, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
@@ -106,7 +107,7 @@ func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map
 				return nil, last
 			}
 		}
-		if err := sleep(ctx, settleTime); err != nil {
+		if err := delay.Sleep(ctx, settleTime); err != nil {
 			return nil, last
 		}
 	}
@@ -277,16 +278,4 @@ func (e *Emitter) settleAll(ctx context.Context) ([]batch.Position, error) {
 	}
 	sorting.Sort(starts, func(a, b batch.Position) int { return a.Compare(b.Partition) })
 	return starts, nil
-}
-
-// sleep waits, or returns the reason why ctx is done.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

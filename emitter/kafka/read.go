@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // scratch is the memory of one Read, used again by others.
@@ -359,7 +360,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 				return err
 			}
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := delay.Sleep(ctx, pause); err != nil {
 			return err
 		}
 		pause = min(2*pause, maxBackoff)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -55,7 +56,7 @@ func Survey(ctx context.Context, cfg Config, id string, env emitter.Env, q emitt
 		}
 		// A partition whose leader has moved is asked for once more.
 		moved := slices.ContainsFunc(s.parts, func(u *surveyed) bool { return u.Err != nil && movesLeader(u.Err) })
-		if !moved || tries == 2 || sleep(ctx, settleTime) != nil {
+		if !moved || tries == 2 || delay.Sleep(ctx, settleTime) != nil {
 			return s.results(), nil
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -246,7 +248,7 @@ func (in *inboxes) relocate(l *listener, cause error) {
 	}
 	for {
 		l.backoff = min(max(2*l.backoff, retryPause), maxBackoff)
-		if !pause(in.ctx, l.backoff) || l.stopped.Load() {
+		if delay.Sleep(in.ctx, l.backoff) != nil || l.stopped.Load() {
 			return
 		}
 		at, err := l.find(in.ctx)
@@ -274,7 +276,7 @@ func (in *inboxes) relocate(l *listener, cause error) {
 
 func (in *inboxes) keepTrimming() {
 	var marks map[*listener]trimMark
-	for warned := false; pause(in.ctx, trimEvery); {
+	for warned := false; delay.Sleep(in.ctx, trimEvery) == nil; {
 		var err error
 		if marks, err = in.trim(marks); err != nil && !warned && in.ctx.Err() == nil {
 			in.topic.log.Warn("the exchange topic could not be trimmed; only retention.ms bounds its size", "error", err)

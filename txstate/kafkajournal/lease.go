@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -125,7 +126,7 @@ func (l *lease) Pass(ctx context.Context) error {
 	}
 	for {
 		err := l.Confirm(ctx)
-		if err == nil || permanent(err) || time.Since(began) > l.j.group.session || !pause(ctx, retryPause) {
+		if err == nil || permanent(err) || time.Since(began) > l.j.group.session || delay.Sleep(ctx, retryPause) != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -82,7 +83,7 @@ func (r *reader) latest(ctx context.Context) (tip, error) { return r.find(ctx, t
 func (r *reader) find(ctx context.Context, settle bool) (tip, error) {
 	for {
 		// The range that is searched can be trimmed meanwhile, but only after a newer head was written.
-		if last, err := r.findOnce(ctx, settle); !errors.Is(err, kerr.OffsetOutOfRange) || !pause(ctx, retryPause) {
+		if last, err := r.findOnce(ctx, settle); !errors.Is(err, kerr.OffsetOutOfRange) || delay.Sleep(ctx, retryPause) != nil {
 			return last, err
 		}
 	}
@@ -136,7 +137,7 @@ func (r *reader) awaitStable(ctx context.Context, offset int64) (int64, error) {
 		if err != nil || stable >= offset {
 			return stable, err
 		}
-		if !pause(ctx, wait) {
+		if delay.Sleep(ctx, wait) != nil {
 			return 0, r.topic.unavailable("the transaction at offset %d is still open: %w", stable, ctx.Err())
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -91,22 +92,12 @@ type partition struct {
 	replicas      int
 }
 
-// pause waits for d, and returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // retry repeats a request for as long as a broker answers with a retriable error, up to the timeout.
 func (t *topic) retry(ctx context.Context, op string, request func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	for {
-		if err := request(ctx); !kerr.IsRetriable(err) || !pause(ctx, retryPause) {
+		if err := request(ctx); !kerr.IsRetriable(err) || delay.Sleep(ctx, retryPause) != nil {
 			return t.failure(op, err)
 		}
 	}
@@ -256,7 +247,7 @@ func (t *topic) end(ctx context.Context, reached int64) (int64, error) {
 			return end, err
 		case missing.persist():
 			return 0, t.corrupt("the topic was truncated: it reached offset %d, and now ends at %d", reached, end)
-		case !pause(ctx, retryPause):
+		case delay.Sleep(ctx, retryPause) != nil:
 			return 0, t.failure("listing offsets", ctx.Err())
 		}
 		if _, err := t.locate(ctx); err != nil {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
@@ -67,21 +68,9 @@ func dropSlot(ctx context.Context, c *conn, name string) error {
 	drop := "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = " + sqldb.Literal(name)
 	for attempt := 1; ; attempt++ {
 		err := c.exec(ctx, "drop the replication slot", drop)
-		if sqlState(err) != objectInUse || attempt == attempts || !sleep(ctx, pause) {
+		if sqlState(err) != objectInUse || attempt == attempts || delay.Sleep(ctx, pause) != nil {
 			return err
 		}
-	}
-}
-
-// sleep reports whether ctx has lasted for the duration.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
@@ -337,7 +338,7 @@ func (d *decoder) awaitVisible(ctx context.Context) error {
 		if err != nil || row == nil {
 			return err
 		}
-		if !sleep(ctx, 10*time.Millisecond) {
+		if delay.Sleep(ctx, 10*time.Millisecond) != nil {
 			return context.Cause(ctx)
 		}
 	}

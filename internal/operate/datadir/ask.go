@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -103,7 +104,7 @@ func whileHeld(ctx context.Context, try func() error) error {
 		if !errors.Is(err, errStarted) || time.Now().After(deadline) {
 			return err
 		}
-		if err := pause(ctx); err != nil {
+		if err := delay.Sleep(ctx, startEvery); err != nil {
 			return err
 		}
 	}
@@ -127,7 +128,7 @@ func openAfter(ctx context.Context, dir string, refusal error) (*pebblestate.DB,
 		case !closing || !errors.Is(err, errStarted):
 			return nil, refusal
 		}
-		if err := pause(ctx); err != nil {
+		if err := delay.Sleep(ctx, startEvery); err != nil {
 			return nil, err
 		}
 	}
@@ -145,13 +146,4 @@ func liveStatus(ctx context.Context, dir string) server.Status {
 		return server.Status{}
 	}
 	return st
-}
-
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(startEvery):
-		return nil
-	}
 }

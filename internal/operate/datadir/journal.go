@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -141,7 +142,7 @@ func awaitStandby(ctx context.Context, dir string, j txstate.Journal) error {
 			return fmt.Errorf("the process in %s has not reached txid %d; retry, or use another --data: %w",
 				dir, head.End.Txid, err)
 		}
-		if err := pause(ctx); err != nil {
+		if err := delay.Sleep(ctx, startEvery); err != nil {
 			return err
 		}
 	}

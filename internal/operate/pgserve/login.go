@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // The codes that a first message has in place of a protocol version.
@@ -197,7 +199,7 @@ func (s *session) authenticate() error {
 	}
 	// The delay comes before the answer to any proof, so that a client cannot learn the result from its absence.
 	if srv.failures.count(address, 0) >= srv.limits.freeLogins {
-		if err := sleep(s.ctx, srv.limits.loginDelay); err != nil {
+		if err := delay.Sleep(s.ctx, srv.limits.loginDelay); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
@@ -105,7 +106,7 @@ func (s *server) accept() {
 			return
 		case err != nil: // the process is out of file descriptors, for example
 			s.log.Debug("accepting a PostgreSQL client", "error", err)
-			_ = sleep(s.ctx, 100*time.Millisecond) // Accept fails once the server is closed
+			_ = delay.Sleep(s.ctx, 100*time.Millisecond) // Accept fails once the server is closed
 		default:
 			s.arrive(conn)
 			s.running.Go(func() { s.run(newSession(s, conn)) })
@@ -179,7 +180,7 @@ func (s *server) allSessions() []*session {
 
 // watchTokens ends the sessions whose token has been removed from its file.
 func (s *server) watchTokens() {
-	for sleep(s.ctx, s.limits.recheckTokens) == nil {
+	for delay.Sleep(s.ctx, s.limits.recheckTokens) == nil {
 		sessions := s.allSessions() // first, so that none has logged in with a token that is newer than the list
 		if len(sessions) == 0 {
 			continue
@@ -239,16 +240,4 @@ func (s *server) Close() {
 	s.close(failure(adminShutdown, "the pipeline is shutting down"))
 	s.listener.Close() //nolint:errcheck // it only stops accepting
 	s.running.Wait()
-}
-
-// sleep waits for a time, or returns the cause of ctx's end.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
@@ -198,7 +199,7 @@ func (c catalogSession) Sleep(d time.Duration) error {
 	if ctx == nil {
 		ctx = c.s.ctx
 	}
-	return sleep(ctx, d)
+	return delay.Sleep(ctx, d)
 }
 
 // show returns the value of a setting.

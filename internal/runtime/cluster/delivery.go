@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 )
@@ -51,7 +52,7 @@ func (t *tenure) keepDelivering(ctx context.Context, targets *deliver.Slot, txid
 		t.worker.cfg.Failed(err)
 		t.log.Warn("delivering committed output failed; trying again",
 			"txid", uint64(txid), "error", err, "backoff", d.Round(time.Millisecond))
-		pause(ctx, d)
+		_ = delay.Sleep(ctx, d) // the next attempt notices the end of ctx
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -20,7 +22,7 @@ func (w *Worker) Linger(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	asking.Go(func() {
-		if !pause(ctx, stopSkew) {
+		if delay.Sleep(ctx, stopSkew) != nil {
 			return
 		}
 		err := w.askView(ctx, askStatus, nil)
@@ -29,7 +31,7 @@ func (w *Worker) Linger(ctx context.Context) {
 		}
 	})
 	for w.hasSlots() {
-		if v, _ := w.bulletin.view(); v.Master == "" || !pause(ctx, lingerPoll) {
+		if v, _ := w.bulletin.view(); v.Master == "" || delay.Sleep(ctx, lingerPoll) != nil {
 			return
 		}
 	}

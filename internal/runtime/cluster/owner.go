@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/fabric"
 )
 
@@ -80,7 +81,7 @@ func (o *owner) run(previous *owner) {
 		d := wait.NextBackOff()
 		o.worker.cfg.Failed(err)
 		o.log.Warn("the slot is claimed again", "error", err, "backoff", d.Round(time.Millisecond))
-		pause(o.ctx, d)
+		_ = delay.Sleep(o.ctx, d) // the loop ends once the slot is released
 	}
 }
 

@@ -267,16 +267,6 @@ func (w *Worker) Close(ctx context.Context) error {
 	return err
 }
 
-// pause waits for d, and reports whether ctx has lasted that long.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // tick receives at the next multiple of d. Periodic work that waits for it shares one wake-up of the process.
 func tick(d time.Duration) <-chan time.Time {
 	now := time.Now()

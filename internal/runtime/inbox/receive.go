@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -50,21 +51,10 @@ func (in *Inbox) receive(ctx context.Context) {
 		if previous == nil || previous.Error() != err.Error() {
 			in.cfg.Logger.Warn("the source cannot be read, and is retried", "error", err)
 		}
-		if err := in.interruptibly(ctx, func(ctx context.Context) error { return sleep(ctx, pause) }); err != nil {
+		if err := in.interruptibly(ctx, func(ctx context.Context) error { return delay.Sleep(ctx, pause) }); err != nil {
 			return
 		}
 		pause = min(2*pause, maxRetry)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d) // clock: it only delays a retry
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }
 
@@ -286,7 +276,7 @@ func (in *Inbox) write(ctx context.Context, write pebblestate.Input) error {
 			return err
 		}
 		in.cfg.Wake()
-		if sleep(ctx, pause) != nil {
+		if delay.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}
