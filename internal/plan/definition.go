@@ -42,6 +42,16 @@ type Definition struct {
 	Migrations map[string]string `json:"migrations,omitempty"`
 }
 
+// State returns the element of States with a name, or nil.
+func (d *Definition) State(name string) *StateDefinition {
+	for i := range d.States {
+		if d.States[i].Schema.Name == name {
+			return &d.States[i]
+		}
+	}
+	return nil
+}
+
 // QuerySink describes a sink in SQL, whose destination should hold exactly the rows of its query.
 type QuerySink struct {
 	Name string `json:"name"`

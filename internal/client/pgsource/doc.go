@@ -9,8 +9,8 @@
 //     with the database's.
 //   - slot.go and publication.go create what is missing. The store records their name first.
 //   - load.go copies the tables that need it, from the snapshot of a temporary slot.
-//   - stream.go decodes the slot's changes. Next to it, feedback.go confirms what is durable, and watch.go repeats the
-//     checks of the catalog and serves Sync.
+//   - stream.go decodes the slot's changes. Next to it, feedback.go confirms what is durable, watch.go repeats the
+//     checks of the catalog, and sync.go serves Sync.
 //
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
 //

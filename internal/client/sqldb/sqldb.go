@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
 // Dialect is what differs between databases. Its methods are safe for concurrent use.
@@ -62,7 +63,7 @@ type DB struct {
 }
 
 // QuoteColumn writes a column's name, in which a dot is nothing special.
-func QuoteColumn(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+func QuoteColumn(name string) string { return relname.Quote(name) }
 
 // Literal writes a string as a constant.
 func Literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -17,6 +17,9 @@ var comparisons = map[string]string{"=": "==", "<>": "!=", "<": "<", "<=": "<=",
 
 var mirrored = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
+// Mirrored returns what one of < <= > >= becomes when its operands are exchanged, and "" for any other operator.
+func Mirrored(op string) string { return mirrored[op] }
+
 // IsComparison reports whether op is one of = <> < <= > >=.
 func IsComparison(op string) bool { return comparisons[op] != "" }
 

@@ -2,7 +2,6 @@ package sql
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -72,7 +71,7 @@ func (s *script) defineIndexes(d *plan.Definition) {
 		for _, x := range s.indexesOf(q) {
 			flow := plan.Flow{Name: "index " + x.Name + " on " + q.Name, Text: x.State, Sources: plan.SourcesOf(q.paths)}
 			d.Flows = append(d.Flows, flow)
-			if slices.ContainsFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == x.State }) {
+			if d.State(x.State) != nil {
 				continue
 			}
 			def := plan.StateDefinition{Schema: x.Schema(), IndexOf: q.Name}

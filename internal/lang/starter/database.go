@@ -9,7 +9,9 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
 // URLVariable is the environment variable from which a file that was written for a database takes its URL.
@@ -121,7 +123,7 @@ func (f *databaseFile) publication(tables []*declaredTable) string {
 	if mayPublish {
 		return ""
 	}
-	return "CREATE PUBLICATION " + quoted(f.publicationName()) + " FOR TABLE " + strings.Join(members, ", ") + ";"
+	return "CREATE PUBLICATION " + parse.Identifier(f.publicationName()) + " FOR TABLE " + strings.Join(members, ", ") + ";"
 }
 
 func (f *databaseFile) publicationName() string { return f.Name[:min(len(f.Name), maxIdentifier)] }
@@ -135,13 +137,13 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 	for _, err := range f.Schema.Faults {
 		t.comment("\n" + wrapped("Before the first run: "+withRemedy(err)))
 	}
-	t.line("SET pipeline = %s;\n", literal(f.Name))
+	t.line("SET pipeline = %s;\n", sqldb.Literal(f.Name))
 	t.migratesAutomatically()
 	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
 	if statement := f.publication(active); statement != "" {
 		t.line("")
 		t.comment("This user cannot publish the tables. Before the first run, have an administrator run:\n  " + statement)
-		t.line("SET connections.postgres.publication = %s;", literal(f.publicationName()))
+		t.line("SET connections.postgres.publication = %s;", sqldb.Literal(f.publicationName()))
 	}
 	f.locale(t)
 	f.types.write(t, tables)
@@ -163,7 +165,7 @@ func (f *databaseFile) locale(t *text) {
 	s := f.Schema
 	t.line("\n-- The database's time zone and case rules.")
 	if _, err := (sqlfunc.Locale{}).WithZone(s.TimeZone); err == nil {
-		t.line("SET timezone = %s;", literal(s.TimeZone))
+		t.line("SET timezone = %s;", sqldb.Literal(s.TimeZone))
 	} else {
 		t.comment("Its time zone " + s.TimeZone + " is not supported, so queries use UTC. Name a zone, as in SET timezone = 'Europe/Paris'.")
 	}
@@ -201,12 +203,10 @@ func wrapped(sentence string) string {
 	return strings.Join(lines, "\n")
 }
 
-func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
-
 // qualified returns the name of a table or a type for a statement.
 func qualified(n relname.Name) string {
 	if n.Schema == relname.Public {
-		return quoted(n.Name)
+		return parse.Identifier(n.Name)
 	}
-	return quoted(n.Schema) + "." + quoted(n.Name)
+	return parse.Identifier(n.Schema) + "." + parse.Identifier(n.Name)
 }

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -32,7 +34,7 @@ func (y *types) statement(t pgsource.SchemaType, earlier []uint32) string {
 	if t.Base == nil {
 		labels := make([]string, len(t.Labels))
 		for i, label := range t.Labels {
-			labels[i] = literal(label)
+			labels[i] = sqldb.Literal(label)
 		}
 		return "CREATE TYPE " + qualified(t.Name) + " AS ENUM (" + strings.Join(labels, ", ") + ");\n"
 	}
@@ -116,9 +118,9 @@ func (y *types) declare(t *pgsource.SchemaTable) *declaredTable {
 		}
 		switch {
 		case c.IsGenerated:
-			table.remarks = append(table.remarks, quoted(c.Name)+" is generated, so it is not replicated. Compute it in a view.")
+			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is generated, so it is not replicated. Compute it in a view.")
 		case catalog.IsProperty(c.Name) || c.Name == catalog.OpField:
-			table.remarks = append(table.remarks, quoted(c.Name)+" is left out, because its name is reserved.")
+			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is left out, because its name is reserved.")
 		default:
 			column.as = y.nearest(c.Type, c.Needs, constraint)
 			table.columns = append(table.columns, column)
@@ -134,7 +136,7 @@ func (d *declaredTable) statement() string {
 	}
 	t.line("CREATE TABLE %s (", qualified(d.Name))
 	for i, c := range d.columns {
-		line := quoted(c.Name) + " " + c.as
+		line := parse.Identifier(c.Name) + " " + c.as
 		if c.NotNull && !c.isKey {
 			line += " NOT NULL"
 		}
@@ -150,7 +152,7 @@ func (d *declaredTable) statement() string {
 	if len(d.Key) > 0 {
 		key := make([]string, len(d.Key))
 		for i, name := range d.Key {
-			key[i] = quoted(name)
+			key[i] = parse.Identifier(name)
 		}
 		t.line("  PRIMARY KEY (%s)", strings.Join(key, ", "))
 	}
@@ -171,9 +173,9 @@ func (d *declaredTable) example() (group, quantity string) {
 		switch {
 		case c.isKey || c.Name == "records" || c.Name == "total":
 		case c.IsEnum || c.as == "boolean" || textType.MatchString(c.as) && aCategory.MatchString(c.Name):
-			group = quoted(c.Name)
+			group = parse.Identifier(c.Name)
 		case numberType.MatchString(c.as) && !notAQuantity.MatchString(c.Name):
-			quantity = quoted(c.Name)
+			quantity = parse.Identifier(c.Name)
 		}
 	}
 	return group, quantity

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
@@ -22,19 +23,11 @@ var sqlTypes = map[string]string{
 
 var lowerCaseName = regexp.MustCompile(`^[a-z_][a-z0-9_]*(\.[a-z_][a-z0-9_]*)?$`)
 
-// quoted returns a name as an identifier.
-func quoted(name string) string {
-	if lowerCaseName.MatchString(name) && !strings.Contains(name, ".") && !parse.IsReserved(name) {
-		return name
-	}
-	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-}
-
 func option(name, value string) string {
 	if !lowerCaseName.MatchString(name) || strings.HasPrefix(name, "types.") && parse.IsReserved(name[len("types."):]) {
-		name = quoted(name)
+		name = parse.Identifier(name)
 	}
-	return name + " = " + literal(value)
+	return name + " = " + sqldb.Literal(value)
 }
 
 // column returns the type of the field's column, and the options that say how it is read.
@@ -119,7 +112,7 @@ func (p *Pipeline) table(t *text) {
 	t.line("CREATE TABLE input (")
 	for i, f := range p.Fields {
 		typ, own := f.column(p.Decode.Name)
-		line := quoted(f.reference()) + " " + typ
+		line := parse.Identifier(f.reference()) + " " + typ
 		options = append(options, own...)
 		if i < len(p.Fields)-1 {
 			line += ","
@@ -135,10 +128,10 @@ func (p *Pipeline) table(t *text) {
 func (p *Pipeline) views(t *text) {
 	results, groups := "count(*) AS records", ""
 	if f := p.quantity(); f != nil {
-		results += ", sum(" + quoted(f.reference()) + ") AS total"
+		results += ", sum(" + parse.Identifier(f.reference()) + ") AS total"
 	}
 	if f := p.group(); f != nil {
-		results, groups = quoted(f.Name)+", "+results, " GROUP BY "+quoted(f.Name)
+		results, groups = parse.Identifier(f.Name)+", "+results, " GROUP BY "+parse.Identifier(f.Name)
 	}
 	t.line("\n-- A materialized view always holds the rows of its query.")
 	t.line("CREATE MATERIALIZED VIEW %s AS\n  SELECT %s FROM input%s;", State, results, groups)
@@ -149,7 +142,7 @@ func (p *Pipeline) views(t *text) {
 	if clock != nil {
 		t.line("\n-- For a row per hour, uncomment this view.")
 		t.line("-- CREATE MATERIALIZED VIEW hourly AS")
-		t.line("--   SELECT date_trunc('hour', %s) AS hour, count(*) AS records FROM input GROUP BY 1;", quoted(clock.reference()))
+		t.line("--   SELECT date_trunc('hour', %s) AS hour, count(*) AS records FROM input GROUP BY 1;", parse.Identifier(clock.reference()))
 	}
 }
 

@@ -53,7 +53,7 @@ type Catalog struct {
 	typeOf   map[uint32]*dataType
 	routines []string // the functions that read and write the types
 
-	rows sync.Map // of each relation whose rows do not depend on the session, by its name
+	rows sync.Map // of each relation whose rows do not depend on the session, by *relation
 }
 
 // class is a table, a view or an index.

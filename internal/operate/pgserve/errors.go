@@ -85,7 +85,7 @@ func (e *sqlError) response(severity string) *pgproto3.ErrorResponse {
 		Position: int32(e.position),
 	}
 	if e.message == adhoc.ErrResultChanged.Error() { // drivers prepare a statement again when they see this routine
-		r.Message, r.Routine = "cached plan must not change result type", "RevalidateCachedQuery"
+		r.Routine = "RevalidateCachedQuery"
 	}
 	return r
 }

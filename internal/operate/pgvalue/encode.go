@@ -112,7 +112,6 @@ func (c Codec) textEncoder(t sqlfunc.Type) Encoder {
 
 // appendISOInterval writes an interval such as P1Y2M-3DT4H5M6.7S.
 func appendISOInterval(dst []byte, v value.Value) []byte {
-	const minute, hour = 60 * pgtext.Second, 3600 * pgtext.Second
 	i := sqlfunc.IntervalIn(v)
 	if i == (pgtext.Interval{}) {
 		return append(dst, "PT0S"...)
@@ -129,9 +128,9 @@ func appendISOInterval(dst []byte, v value.Value) []byte {
 	if i.Micros != 0 {
 		dst = append(dst, 'T')
 	}
-	field(i.Micros/hour, 'H')
-	field(i.Micros%hour/minute, 'M')
-	if micros := i.Micros % minute; micros != 0 {
+	field(i.Micros/pgtext.Hour, 'H')
+	field(i.Micros%pgtext.Hour/pgtext.Minute, 'M')
+	if micros := i.Micros % pgtext.Minute; micros != 0 {
 		dst = append(strconv.AppendFloat(dst, float64(micros)/pgtext.Second, 'f', -1, 64), 'S')
 	}
 	return dst

@@ -20,7 +20,7 @@ type Alteration struct {
 
 // IsTable reports whether a state holds the rows of a table in SQL, or is a companion of such a state.
 func IsTable(d *plan.Definition, name string) bool {
-	s := stateOf(d.States, Owner(name))
+	s := d.State(Owner(name))
 	return s != nil && s.NeedsAllInput && part(d.Sources, Owner(name)) != nil
 }
 
@@ -31,7 +31,7 @@ func (r *resolver) alterTables() {
 		if !IsTable(&r.is, name) || !IsTable(&r.was, name) || r.remade(name) {
 			continue
 		}
-		a := Alteration{Was: stateOf(r.was.States, name).Schema, Is: stateOf(r.is.States, name).Schema}
+		a := Alteration{Was: r.was.State(name).Schema, Is: r.is.State(name).Schema}
 		changes, onlyGains, possible := a.changes(&source)
 		resent := onlyGains && slices.Contains(r.d.Extend, name)
 		allowed := resent || r.d.Accept && !isKeyedByRow(&a.Is)
@@ -96,7 +96,7 @@ var listedFields = regexp.MustCompile(`; fields [^;]*`)
 // none whose rows an alteration could not rewrite.
 func (r *resolver) differsOnlyInColumns(table string) bool {
 	for _, name := range companions(table) {
-		was, is := stateOf(r.was.States, name), stateOf(r.is.States, name)
+		was, is := r.was.State(name), r.is.State(name)
 		if (was == nil) != (is == nil) || is != nil && name == table+plan.HistorySuffix {
 			return false
 		}
@@ -104,7 +104,7 @@ func (r *resolver) differsOnlyInColumns(table string) bool {
 	sameStep := func(a, b string) bool {
 		return listedFields.ReplaceAllString(a, "") == listedFields.ReplaceAllString(b, "")
 	}
-	return slices.EqualFunc(stateOf(r.was.States, table).Paths, stateOf(r.is.States, table).Paths, func(a, b plan.Path) bool {
+	return slices.EqualFunc(r.was.State(table).Paths, r.is.State(table).Paths, func(a, b plan.Path) bool {
 		return a.Source == b.Source && slices.EqualFunc(a.Steps, b.Steps, sameStep)
 	})
 }
@@ -113,7 +113,7 @@ func (r *resolver) differsOnlyInColumns(table string) bool {
 func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
 	for i := range r.was.States {
 		name := r.was.States[i].Schema.Name
-		if is := stateOf(r.is.States, name); is != nil && Owner(name) == source.Name {
+		if is := r.is.State(name); is != nil && Owner(name) == source.Name {
 			r.was.States[i] = *is
 		}
 	}

@@ -131,7 +131,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.out.Retimed = r.retimed()
 	for i := range r.is.States {
 		s := &r.is.States[i]
-		w := stateOf(r.was.States, s.Schema.Name)
+		w := r.was.State(s.Schema.Name)
 		if w == nil && !r.holds(s.Schema.Name) && len(s.Paths) > 0 && !slices.ContainsFunc(s.Paths, underWayIn(&r.was)) {
 			r.out.unread = append(r.out.unread, s.Schema.Name)
 		}
@@ -239,7 +239,7 @@ func (r *resolver) renames() error {
 			errs = append(errs, noSuch(State, old, "the store", r.storedNames()))
 		case strings.HasPrefix(old, "_"):
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", old))
-		case stateOf(r.is.States, name) == nil:
+		case r.is.State(name) == nil:
 			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
 		case r.holds(name) && !r.leaves(name):
 			errs = append(errs, fmt.Errorf("state %s can't become %s: the store holds a state of that name; drop it, or rename it, too", old, name))
@@ -275,7 +275,7 @@ func (r *resolver) left() {
 		}
 		d.Aspect, d.Need, d.Like, d.Was = "back again", Accept, "", schemaText(&r.stored[at])
 		d.Means = "the store holds rows of it that nothing has changed since it was taken out of the pipeline"
-		if is := stateOf(r.is.States, d.Name); is.NeedsAllInput || dropsLateChanges(&r.is, is) || !sameForm(&r.stored[at], &is.Schema) {
+		if is := r.is.State(d.Name); is.NeedsAllInput || dropsLateChanges(&r.is, is) || !sameForm(&r.stored[at], &is.Schema) {
 			d.Need = Rebuild
 		}
 	}
@@ -286,17 +286,17 @@ func (r *resolver) check() error {
 	var errs []error
 	for _, name := range r.d.Rebuild {
 		switch {
-		case stateOf(r.is.States, name) == nil:
+		case r.is.State(name) == nil:
 			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
-		case stateOf(r.was.States, name) == nil && !r.holds(name):
+		case r.was.State(name) == nil && !r.holds(name):
 			errs = append(errs, fmt.Errorf("state %s is new: backfill it", name))
 		}
 	}
 	for _, name := range r.d.Backfill {
 		switch {
-		case stateOf(r.is.States, name) == nil:
+		case r.is.State(name) == nil:
 			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
-		case stateOf(r.was.States, name) != nil:
+		case r.was.State(name) != nil:
 			errs = append(errs, fmt.Errorf("state %s isn't new: rebuild it", name))
 		}
 	}
@@ -307,7 +307,7 @@ func (r *resolver) check() error {
 			errs = append(errs, noSuch(State, name, "the store", r.storedNames()))
 		case strings.HasPrefix(name, "_"):
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
-		case stateOf(r.is.States, name) != nil && stateOf(r.was.States, name) != nil && !renamed:
+		case r.is.State(name) != nil && r.was.State(name) != nil && !renamed:
 			errs = append(errs, fmt.Errorf("state %s is still in the pipeline: remove it there first", name))
 		case r.holdsListsOfKeptOwner(name):
 			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, Owner(name)))
@@ -326,7 +326,7 @@ func (r *resolver) check() error {
 func (r *resolver) holdsListsOfKeptOwner(name string) bool {
 	owner, open := strings.CutSuffix(name, plan.OpenSuffix)
 	now := r.newName(owner)
-	if !open || slices.Contains(r.d.Drop, owner) || r.remade(now) && stateOf(r.is.States, now) != nil {
+	if !open || slices.Contains(r.d.Drop, owner) || r.remade(now) && r.is.State(now) != nil {
 		return false
 	}
 	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {
@@ -360,7 +360,7 @@ func (r *resolver) settle(d *Difference) {
 		if r.remade(d.Name) {
 			return // a step of its own
 		}
-		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) || wouldMiss(&r.was, stateOf(r.is.States, d.Name)) {
+		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) || wouldMiss(&r.was, r.is.State(d.Name)) {
 			r.out.Open = append(r.out.Open, *d)
 			return
 		}
@@ -406,7 +406,7 @@ func (r *resolver) refill() {
 			r.out.Reindex = append(r.out.Reindex, name)
 			means := "filled from the rows of view " + r.is.States[i].IndexOf
 			r.step(Step{Action: ActionReindex, What: "state " + name, Name: name, Means: means})
-		case stateOf(r.was.States, name) != nil:
+		case r.was.State(name) != nil:
 			r.out.Refill = append(r.out.Refill, name)
 			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "rebuilt from " + from})
 		default:

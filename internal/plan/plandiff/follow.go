@@ -33,7 +33,7 @@ func Owner(name string) string {
 }
 
 func joinsOf(d *plan.Definition, name string) []string {
-	if s := stateOf(d.States, name); s != nil {
+	if s := d.State(name); s != nil {
 		return s.Joins
 	}
 	return nil
@@ -61,7 +61,7 @@ func (r *resolver) followDrops() {
 		for _, name := range r.storedNames() {
 			// Of a state that the last plan didn't have any more, only the name tells the joins.
 			join := slices.Contains(joinsOf(&r.was, owner), name) || strings.HasPrefix(name+".", owner+".join.")
-			used := stateOf(r.is.States, name) != nil && stateOf(r.was.States, name) != nil
+			used := r.is.State(name) != nil && r.was.State(name) != nil
 			if !r.leaves(name) && (Owner(name) == owner && (!used || replaced) || join && !used) {
 				r.d.Drop = append(r.d.Drop, name)
 			}
@@ -79,7 +79,7 @@ func (r *resolver) followRenames() {
 			from, to = append(from, was...), append(to, is...)
 		}
 		for i, old := range from {
-			if old != to[i] && r.holds(old) && !r.leaves(old) && stateOf(r.is.States, to[i]) != nil && !r.goesOn(old) && !r.goesOn(to[i]) {
+			if old != to[i] && r.holds(old) && !r.leaves(old) && r.is.State(to[i]) != nil && !r.goesOn(old) && !r.goesOn(to[i]) {
 				r.d.Rename[old] = to[i]
 			}
 		}
@@ -105,14 +105,14 @@ func (r *resolver) remade(name string) bool {
 	if plan.HoldsFailures(name) { // it can be new while its owner is not
 		return r.remade(Owner(name))
 	}
-	fresh, follows := stateOf(r.was.States, name) == nil, false
-	if s := stateOf(r.is.States, name); s != nil && s.IndexOf != "" {
+	fresh, follows := r.was.State(name) == nil, false
+	if s := r.is.State(name); s != nil && s.IndexOf != "" {
 		return fresh && r.d.Any() || r.remade(s.IndexOf) || r.leaves(s.IndexOf)
 	}
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		switch behind := s.Schema.Name; {
-		case !slices.Contains(s.Joins, name), !fresh && stateOf(r.was.States, behind) == nil:
+		case !slices.Contains(s.Joins, name), !fresh && r.was.State(behind) == nil:
 		case r.asked(behind), fresh && r.filled(behind):
 			follows = true
 		case !fresh:
@@ -127,9 +127,9 @@ func (r *resolver) remade(name string) bool {
 func (r *resolver) hideFollowers() {
 	open := slices.Clone(r.out.Open)
 	r.out.Open = slices.DeleteFunc(r.out.Open, func(d Difference) bool {
-		s := stateOf(r.is.States, d.Name)
+		s := r.is.State(d.Name)
 		return d.Kind == State && s != nil && s.NeedsAllInput && slices.ContainsFunc(open, func(o Difference) bool {
-			before := stateOf(r.was.States, d.Name) == nil && slices.Contains(joinsOf(&r.is, o.Name), d.Name)
+			before := r.was.State(d.Name) == nil && slices.Contains(joinsOf(&r.is, o.Name), d.Name)
 			return o.Kind == State && o.Name != d.Name && (before || Owner(d.Name) == o.Name || s.IndexOf == o.Name)
 		})
 	})

@@ -152,7 +152,7 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 
 // keepsKeylessTable reports whether both definitions have the named table, and it has no primary key.
 func (c *comparison) keepsKeylessTable(name string) bool {
-	was, is := stateOf(c.was.States, name), stateOf(c.is.States, name)
+	was, is := c.was.State(name), c.is.State(name)
 	return was != nil && is != nil && isKeyedByRow(&is.Schema)
 }
 
@@ -174,7 +174,7 @@ func (c *comparison) fed(kind, name string) []string {
 	var all []string
 	for i := range c.is.States {
 		s := &c.is.States[i]
-		if w := stateOf(c.was.States, s.Schema.Name); w != nil && uses(w) && uses(s) && !plan.HoldsFailures(s.Schema.Name) {
+		if w := c.was.State(s.Schema.Name); w != nil && uses(w) && uses(s) && !plan.HoldsFailures(s.Schema.Name) {
 			all = append(all, s.Schema.Name)
 		}
 	}
@@ -183,7 +183,7 @@ func (c *comparison) fed(kind, name string) []string {
 
 func (c *comparison) states() {
 	for _, name := range namesOf(c.was.States, c.is.States, func(s plan.StateDefinition) string { return s.Schema.Name }) {
-		w, i := stateOf(c.was.States, name), stateOf(c.is.States, name)
+		w, i := c.was.State(name), c.is.State(name)
 		switch {
 		case plan.HoldsFailures(name): // it comes and goes with on_bad_record, and otherwise follows its owner
 		case w == nil:
@@ -212,7 +212,7 @@ func (c *comparison) states() {
 // wouldMiss reports whether a new state must be filled, because it needs all input and some has been read.
 func wouldMiss(was *plan.Definition, s *plan.StateDefinition) bool {
 	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWayIn(was)) ||
-		slices.ContainsFunc(s.Joins, func(name string) bool { return stateOf(was.States, name) != nil }))
+		slices.ContainsFunc(s.Joins, func(name string) bool { return was.State(name) != nil }))
 }
 
 // underWayIn returns a function that reports whether a pipeline has had the input at which a path begins.
@@ -223,7 +223,7 @@ func underWayIn(was *plan.Definition) func(plan.Path) bool {
 // retraction reports an aggregate that starts or stops taking retractions. Its results alone cannot be continued.
 func (c *comparison) retraction(name string) {
 	text := func(d *plan.Definition) string {
-		if stateOf(d.States, name+plan.GroupsSuffix) != nil {
+		if d.State(name+plan.GroupsSuffix) != nil {
 			return "the current rows"
 		}
 		return "all rows and updates"
@@ -257,7 +257,7 @@ func sameSetting(a, b plan.Setting) bool { return a.Name == b.Name && a.Value ==
 func (c *comparison) removedLike(s *plan.StateDefinition) string {
 	for i := range c.was.States {
 		w := &c.was.States[i]
-		if stateOf(c.is.States, w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) && slices.EqualFunc(w.Paths, s.Paths, c.samePath) && len(s.Paths) > 0 {
+		if c.is.State(w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) && slices.EqualFunc(w.Paths, s.Paths, c.samePath) && len(s.Paths) > 0 {
 			return w.Schema.Name
 		}
 	}
@@ -363,7 +363,7 @@ func sameCells(was, is []byte, order []int) bool {
 // keepsByPosition reports whether a companion of a state has data for each aggregate, which a migration cannot reorder.
 func (c *comparison) keepsByPosition(name string) bool {
 	return slices.ContainsFunc([]string{plan.OpenSuffix, plan.GroupsSuffix, plan.SeenSuffix}, func(suffix string) bool {
-		return stateOf(c.is.States, name+suffix) != nil
+		return c.is.State(name+suffix) != nil
 	})
 }
 
@@ -418,7 +418,7 @@ func addedSource(was, is *plan.StateDefinition) string {
 // not know which rows a closed window has, so its watermark must never fall.
 func dropsLateChanges(d *plan.Definition, s *plan.StateDefinition) bool {
 	w := s.Schema.Window
-	return w != nil && !w.ByBatch && stateOf(d.States, s.Schema.Name+plan.GroupsSuffix) != nil
+	return w != nil && !w.ByBatch && d.State(s.Schema.Name+plan.GroupsSuffix) != nil
 }
 
 // middle leaves out what two lists of steps begin and end with alike.
@@ -468,7 +468,7 @@ func SameResults(was, is plan.Definition) bool {
 		case d.Kind == Source && d.Aspect == "on_bad_record" && d.Was == "stop" && (d.Is == "skip" || d.Is == "fail_view"):
 			// no bad record has come so far
 		case d.Kind == State && d.Aspect == "added":
-			s := stateOf(is.States, d.Name)
+			s := is.State(d.Name)
 			if len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, func(w plan.Path) bool { return !fresh(w.Source) }) {
 				return false
 			}

@@ -106,7 +106,7 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	if at < 0 {
 		return nil, true
 	}
-	stored, is, was := &r.stored[at], &stateOf(r.is.States, s.State).Schema, sinkNamed(&r.was, s.Name)
+	stored, is, was := &r.stored[at], &r.is.State(s.State).Schema, sinkNamed(&r.was, s.Name)
 	sameType := func(a, b state.Column) bool { return a.Type == b.Type }
 	switch {
 	case was == nil: // it is back again, or renamed

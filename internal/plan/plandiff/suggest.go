@@ -98,7 +98,7 @@ func (s suggester) addRefills(d *Decisions, r *Resolution) (added bool) {
 			d.FromInput = true
 		}
 		for _, name := range open.States {
-			if owner := Owner(name); stateOf(s.is.States, owner) != nil {
+			if owner := Owner(name); s.is.State(owner) != nil {
 				name = owner
 			}
 			list := &d.Rebuild

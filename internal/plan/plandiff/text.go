@@ -39,15 +39,6 @@ func flow(all []plan.Flow, name string) *plan.Flow {
 	return nil
 }
 
-func stateOf(all []plan.StateDefinition, name string) *plan.StateDefinition {
-	for i := range all {
-		if all[i].Schema.Name == name {
-			return &all[i]
-		}
-	}
-	return nil
-}
-
 func setting(p *plan.Part, name string) plan.Setting {
 	for _, s := range p.Settings {
 		if s.Name == name {

@@ -62,7 +62,7 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	if d.Sink == "" && c.replacesKeptRows(plandiff.Owner(d.Name)) {
 		return false
 	}
-	was, is := stateIn(&c.Was, d.Name), stateIn(&c.Is, d.Name)
+	was, is := c.Was.State(d.Name), c.Is.State(d.Name)
 	if was == nil || is == nil || d.Sink != "" {
 		return true
 	}
@@ -74,9 +74,9 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 // replacesKeptRows reports whether a new view takes the name of a table or of another view that was removed earlier, and
 // whose rows are kept. A view with the same columns counts as the one that was removed.
 func (c *Change) replacesKeptRows(name string) bool {
-	is := stateIn(&c.Is, name)
+	is := c.Is.State(name)
 	at := slices.IndexFunc(c.Stored, func(s state.Schema) bool { return s.Name == name })
-	if at < 0 || is == nil || is.IndexOf != "" || IsOperator(name) || stateIn(&c.Was, name) != nil {
+	if at < 0 || is == nil || is.IndexOf != "" || IsOperator(name) || c.Was.State(name) != nil {
 		return false
 	}
 	kept := &c.Stored[at]
@@ -102,7 +102,7 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 	for _, s := range c.Stored {
 		name := s.Name
 		leaves := r.OldName(name) != name
-		if ours(name) || leaves || name != plandiff.Owner(name) || stateIn(&c.Is, name) != nil {
+		if ours(name) || leaves || name != plandiff.Owner(name) || c.Is.State(name) != nil {
 			continue
 		}
 		renamed := func(o plandiff.Difference) bool { return o.Kind == plandiff.State && o.Like == name }
@@ -117,12 +117,12 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 // of a sink is not: it says what the destination holds, which matters if the sink returns.
 func (c *Change) isRemovedView(name string) bool {
 	ofSink := func(s plan.QuerySink) bool { return strings.HasPrefix(name, s.Name+".changes.") }
-	return stateIn(&c.Was, name) != nil && !plandiff.IsTable(&c.Was, name) && !slices.ContainsFunc(c.Was.Sinks, ofSink)
+	return c.Was.State(name) != nil && !plandiff.IsTable(&c.Was, name) && !slices.ContainsFunc(c.Was.Sinks, ofSink)
 }
 
 // isRecomputable reports whether the previous pipeline could compute one of its views from its stored tables alone.
 func (c *Change) isRecomputable(view string) bool {
-	was := stateIn(&c.Was, view)
+	was := c.Was.State(view)
 	if len(was.Paths) > 0 && len(plan.SourcesOf(was.Paths)) == 0 { // it reads no table
 		return true
 	}
@@ -134,12 +134,4 @@ func (c *Change) isRecomputable(view string) bool {
 	}
 	inputs, ok := c.Plan.Deriver.Inputs(c.Was.Logical, states)
 	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !plandiff.IsTable(&c.Was, name) })
-}
-
-// stateIn returns nil if a definition has no such state.
-func stateIn(d *plan.Definition, name string) *plan.StateDefinition {
-	if i := slices.IndexFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == name }); i >= 0 {
-		return &d.States[i]
-	}
-	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/state"
 )
 
 // An operator lacks the rows that its failure state has. So a pipeline may stop failing views for these rows, by
@@ -25,8 +24,7 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 	}
 	for _, s := range c.Stored {
 		step := plandiff.Step{What: "state " + s.Name, Name: s.Name}
-		_, ownerStays := schemaIn(&c.Is, plandiff.Owner(s.Name))
-		_, stays := schemaIn(&c.Is, s.Name)
+		ownerStays, stays := c.Is.State(plandiff.Owner(s.Name)) != nil, c.Is.State(s.Name) != nil
 		decided := slices.ContainsFunc(r.Steps, func(o plandiff.Step) bool { return o.Name == s.Name })
 		switch {
 		case !plan.HoldsFailures(s.Name) || decided:
@@ -62,20 +60,12 @@ func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 			continue
 		}
 		owner := r.NewName(plandiff.Owner(was.Schema.Name))
-		is, stays := schemaIn(&c.Is, owner+plan.FailuresSuffix)
-		if r.Keeps(owner) && (!stays || failing.Stops(is) && !failing.Stops(was.Schema)) {
+		is := c.Is.State(owner + plan.FailuresSuffix)
+		if r.Keeps(owner) && (is == nil || failing.Stops(is.Schema) && !failing.Stops(was.Schema)) {
 			names = append(names, was.Schema.Name)
 		}
 	}
 	return names
-}
-
-func schemaIn(d *plan.Definition, name string) (_ state.Schema, ok bool) {
-	i := slices.IndexFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == name })
-	if i < 0 {
-		return state.Schema{}, false
-	}
-	return d.States[i].Schema, true
 }
 
 // checkNoFailingRows returns an error if one of the named failure states has a row. placed reports that it has left out

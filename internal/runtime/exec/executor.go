@@ -348,9 +348,6 @@ func (x *Executor) Ends(ctx context.Context) (map[batch.Partition]int64, error) 
 	return x.sources.ends(ctx)
 }
 
-// Oldest is the timestamp of the oldest record that is fetched but not planned, or the zero time.
-func (x *Executor) Oldest() time.Time { return x.sources.oldest() }
-
 // Reached reports whether every partition has committed up to its offset in ends, and every window and timer that was
 // due by the watermarks at that point has been processed.
 func (x *Executor) Reached(ends map[batch.Partition]int64) bool { return x.planner.reached(ends) }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"sync"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -91,21 +90,6 @@ func (s *sources) ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		maps.Copy(all, ends)
 	}
 	return all, nil
-}
-
-func (s *sources) oldest() time.Time {
-	var oldest int64
-	for _, em := range s.emitters {
-		for _, st := range em.Status() {
-			if st.Oldest != 0 && (oldest == 0 || st.Oldest < oldest) {
-				oldest = st.Oldest
-			}
-		}
-	}
-	if oldest == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(oldest).UTC()
 }
 
 func (s *sources) close(ctx context.Context) error {

@@ -67,9 +67,8 @@ func (a *Answers) checkLoaded(snap *pebblestate.Snapshot, states ...string) erro
 // needs reports whether a state depends on a table that is not loaded, or else on some of its columns.
 func (a *Answers) needs(state string, source *plan.Received, columns []string, loaded bool) bool {
 	if source.Readers == nil {
-		states := a.plan.Definition.States
-		i := slices.IndexFunc(states, func(d plan.StateDefinition) bool { return d.Schema.Name == state })
-		return i >= 0 && slices.Contains(plan.SourcesOf(states[i].Paths), source.Table.Source)
+		d := a.plan.Definition.State(state)
+		return d != nil && slices.Contains(plan.SourcesOf(d.Paths), source.Table.Source)
 	}
 	used, reads := source.Readers[state]
 	return reads && (!loaded || slices.ContainsFunc(used, func(c string) bool { return slices.Contains(columns, c) }))

@@ -233,14 +233,12 @@ func (m *matcher) choicesOf(i int, stored, term *expr) (all []choice) {
 	return all
 }
 
-var mirrored = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}
-
 // comparison reads a term as "stored op operand", with a fixed operand. op is empty for any other term.
 func (m *matcher) comparison(stored, term *expr) (op string, operand *expr) {
 	op, l, r, ok := sqlfunc.AsComparison(term)
 	if ok && isFixed(l) {
 		l, r = r, l
-		if opposite := mirrored[op]; opposite != "" {
+		if opposite := sqlfunc.Mirrored(op); opposite != "" {
 			op = opposite
 		}
 	}
@@ -258,7 +256,7 @@ func (m *matcher) boundsOf(i int) (all []bound) {
 		switch op, operand := m.comparison(m.stored(i), term); {
 		case op == "=":
 			all = append(all, bound{">=", operand}, bound{"<=", operand})
-		case mirrored[op] != "":
+		case sqlfunc.Mirrored(op) != "":
 			all = append(all, bound{op, operand})
 		case term.Op == scalar.If:
 			all = append(all, m.rowBound(i, term)...)
@@ -272,7 +270,7 @@ func (m *matcher) boundsOf(i int) (all []bound) {
 func (m *matcher) rowBound(i int, term *expr) []bound {
 	op, operand := m.comparison(m.stored(i), term.Args[2])
 	tie, tied := m.comparison(m.stored(i), term.Args[0])
-	if mirrored[op] == "" || tie != "=" || !tied.Equal(operand) {
+	if sqlfunc.Mirrored(op) == "" || tie != "=" || !tied.Equal(operand) {
 		return nil
 	}
 	return []bound{{op[:1] + "=", operand}}

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
@@ -154,7 +155,7 @@ func (p *part) narrow(span *query.Span, prefix []byte, op string, v value.Value)
 		v = moved
 	}
 	if p.Descending {
-		op = mirrored[op]
+		op = sqlfunc.Mirrored(op)
 	}
 	switch key := p.appendValue(prefix, v); op {
 	case ">=":
