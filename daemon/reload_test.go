@@ -218,6 +218,41 @@ func TestANewViewDoesNotReplaceKeptRows(t *testing.T) {
 	j.succeeds("migrate") // the same view returns
 }
 
+func TestAnotherQueryIsNotTheReturnOfARemovedView(t *testing.T) {
+	t.Parallel()
+	const taps = "CREATE TABLE taps (page text) WITH (connector = 'file', paths = 'taps*', format = 'json');"
+	removals := map[string]func(*job){
+		"by migrate": func(j *job) { j.succeeds("migrate") },
+		"by a start": func(j *job) { j.run(0) },
+	}
+	for name, remove := range removals {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := shopJob(t)
+			j.run(0)
+			j.replace(pagesView, "")
+			remove(j)
+			j.add(largeView) // the store must remember the query across other changes
+			j.succeeds("migrate")
+			j.start()
+			j.awaitNext(3)
+
+			for _, other := range []string{
+				"SELECT shop AS page, count(*) AS n FROM orders GROUP BY shop;",
+				"SELECT page, count(*) AS n FROM clicks WHERE page <> 'x' GROUP BY page;",
+				"SELECT page, count(*) AS n FROM taps GROUP BY page;",
+			} {
+				j.put("shop.sql", shopTables+taps+"CREATE MATERIALIZED VIEW pages AS "+other)
+				j.tells(j.exitsWith(2, "reload"), "--rebuild pages")
+				j.holds("pages", "x,1")
+			}
+			j.put("shop.sql", shopTables+pagesView)
+			j.succeeds("reload")
+			j.holds("pages", "x,1")
+		})
+	}
+}
+
 func TestReloadRemovesTheMetricsOfWhatItRemoves(t *testing.T) {
 	t.Parallel()
 	j := shopJob(t)

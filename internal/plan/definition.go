@@ -40,6 +40,9 @@ type Definition struct {
 	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its
 	// name. It belongs to the store, so each stored definition takes it over from the previous one.
 	Migrations map[string]string `json:"migrations,omitempty"`
+	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
+	// Migrations, it belongs to the store.
+	RemovedViews map[string]string `json:"removed_views,omitempty"`
 }
 
 // State returns the element of States with a name, or nil.

@@ -1,6 +1,7 @@
 package definition
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -72,7 +73,7 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 }
 
 // replacesKeptRows reports whether a new view takes the name of a table or of another view that was removed earlier, and
-// whose rows are kept. A view with the same columns counts as the one that was removed.
+// whose rows are kept. Only a view with the same query and columns is the one that was removed.
 func (c *Change) replacesKeptRows(name string) bool {
 	is := c.Is.State(name)
 	at := slices.IndexFunc(c.Stored, func(s state.Schema) bool { return s.Name == name })
@@ -81,7 +82,24 @@ func (c *Change) replacesKeptRows(name string) bool {
 	}
 	kept := &c.Stored[at]
 	sameColumns := slices.Equal(kept.Key, is.Schema.Key) && slices.Equal(kept.Values, is.Schema.Values)
-	return !sameColumns || slices.Contains(c.sourcesRead, name)
+	removed := plan.QueryPlan{Name: name, Query: c.Was.RemovedViews[name]}
+	sameQuery := slices.ContainsFunc(c.Plan.QueryHistory, func(h plan.QueryHistory) bool { return h.Matches(removed) })
+	return !sameColumns || !sameQuery
+}
+
+// RemovedViews returns plan.Definition.RemovedViews of the store after the change. stays reports whether the change leaves
+// the rows that are stored under a name.
+func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
+	removed := map[string]string{}
+	maps.Copy(removed, c.Was.RemovedViews)
+	for _, q := range c.Was.Queries {
+		if c.Was.State(q.Name) != nil { // it is not a sink
+			removed[q.Name] = q.Query
+		}
+	}
+	holds := Holds(c.Stored)
+	maps.DeleteFunc(removed, func(name, _ string) bool { return c.Is.State(name) != nil || !holds(name) || !stays(name) })
+	return removed
 }
 
 // operatorName matches the name of the state of a query's operator, which ends in a digest of what it computes.

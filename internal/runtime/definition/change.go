@@ -31,8 +31,6 @@ type Change struct {
 	HasCommitted bool
 	// Misread lists the sources that are outdated by plan.ColumnTypes.
 	Misread []*plan.Misread
-
-	sourcesRead []string // by any version of a pipeline in SQL
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
@@ -56,17 +54,18 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 	return c, nil
 }
 
-// addReturningSources sets c.sourcesRead, and adds to c.Was the sources in SQL that were removed earlier, and continue at
-// their positions. A view of one would otherwise begin empty, and lack the rows before those.
+// addReturningSources adds to c.Was the sources in SQL that were removed earlier, and continue at their positions.
+// A view of one would otherwise begin empty, and lack the rows before those.
 func (c *Change) addReturningSources(positions []txstate.SavedPosition) {
+	read := map[string]bool{}
 	for _, at := range positions {
-		if at.Topic != "" && at.Txid > 0 && !slices.Contains(c.sourcesRead, at.Source) {
-			c.sourcesRead = append(c.sourcesRead, at.Source)
+		if at.Topic != "" && at.Txid > 0 {
+			read[at.Source] = true
 		}
 	}
 	for _, s := range c.Plan.Sources {
 		old, _ := stored{definition: c.Was}.Source(s.ID)
-		if old.Name == "" && s.Received == nil && slices.Contains(c.sourcesRead, s.ID) {
+		if old.Name == "" && s.Received == nil && read[s.ID] {
 			now, _ := stored{definition: c.Is}.Source(s.ID)
 			c.Was.Sources = append(c.Was.Sources, now)
 		}

@@ -62,7 +62,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	}
 	d := Of(p)
 	d.Logical, d.Producers, d.Migrations = was.Logical, was.Producers, was.Migrations
-	d.TimeZone, d.UnicodeCase = was.TimeZone, was.UnicodeCase
+	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
@@ -176,7 +176,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 		return nil, err
 	}
 	txid := a.Txid
-	c.Is.Migrations = c.Was.Migrations
+	c.Is.Migrations, c.Is.RemovedViews = c.Was.Migrations, c.RemovedViews(func(string) bool { return true })
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()
 	}

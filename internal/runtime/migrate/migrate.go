@@ -439,6 +439,7 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 func (m *migration) edits(r *resolution) Edits {
 	is, copies := r.change.Is, &r.copies
 	is.Migrations = r.change.Applied()
+	is.RemovedViews = r.change.RemovedViews(func(name string) bool { return r.OldName(name) == name })
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
