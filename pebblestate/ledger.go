@@ -46,10 +46,14 @@ func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 	return total, err
 }
 
-// TrimLedger removes the ledger entries below keepFrom and their kept changes and input. keepFrom may be at most the
-// last committed txid. Removed batches can no longer be replayed or verified. The disk space is reclaimed later, or by
-// CompactLedger.
+// TrimLedger removes the ledger entries below keepFrom, their kept changes and input, and the plans that only they
+// name. keepFrom may be at most the last committed txid. Removed batches can no longer be replayed or verified. The disk
+// space is reclaimed later, or by CompactLedger.
 func (db *DB) TrimLedger(ctx context.Context, keepFrom batch.Txid) error {
+	unused, err := db.plansUnusedFrom(ctx, keepFrom)
+	if err != nil {
+		return err
+	}
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
 		rec := &db.rec
 		if keepFrom > rec.committed.txid {
@@ -68,6 +72,9 @@ func (db *DB) TrimLedger(ctx context.Context, keepFrom batch.Txid) error {
 			if err := w.b.DeleteRange(span[0], span[1], nil); err != nil {
 				return nil, err
 			}
+		}
+		if err := w.deletePlans(ctx, unused); err != nil {
+			return nil, err
 		}
 		return func() { rec.trimmed = trimmed }, w.set(keyTrimmed, enc.AppendUvarint(nil, uint64(trimmed)))
 	})

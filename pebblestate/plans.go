@@ -14,8 +14,8 @@ import (
 )
 
 // Plan is a stored pipeline definition: the hash by which ledger entries refer to it, and its description, a JSON
-// document that is opaque to the store. Descriptions of earlier plans are kept, so that the plan of every ledger entry
-// is known.
+// document that is opaque to the store. The description of an earlier plan is kept as long as a ledger entry names
+// it.
 type Plan struct {
 	Sum        uint64
 	Definition json.RawMessage
