@@ -212,6 +212,30 @@ func TestPostgresReloadAddsTablesAndColumns(t *testing.T) {
 	}
 }
 
+func TestPostgresRemovingTheLastTableWarnsOfTheSlot(t *testing.T) {
+	t.Parallel()
+	const other = `CREATE TABLE clicks (page text) WITH (connector = 'file', paths = 'clicks*', format = 'json');
+		CREATE MATERIALIZED VIEW clicked AS TABLE clicks;`
+	r := newReplicated(t, createShop)
+	r.declareShop(other)
+	stop := r.start()
+	r.follows()
+	r.lacks(r.succeeds("reload"), "replication slot")
+
+	says := []string{"warning: connection postgres", "replication slot remains", "`tridentd detach`"}
+	r.declare(other, nil)
+	r.tells(r.succeeds("reload"), says...)
+	stop()
+	r.tells(r.succeeds("migrate", "--dry-run"), says...)
+	r.tells(r.succeeds("migrate"), says...)
+	r.tells(r.succeeds("migrate", "--drop", "orders"), says...)
+
+	r.declareShop(other)
+	r.tells(r.succeeds("detach"), "dropped the replication slot")
+	r.declare(other, nil)
+	r.lacks(r.succeeds("migrate"), "replication slot")
+}
+
 // The settings of the database, the role and the URL must not change the text of values.
 func TestPostgresIgnoresSettingsOfText(t *testing.T) {
 	t.Parallel()

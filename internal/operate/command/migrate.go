@@ -85,6 +85,7 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 		if err != nil {
 			return err
 		}
+		c.printWarnings(&m)
 		if err := printMigration(c.out, f.format, &m); err != nil || m.Undecided() == nil {
 			return err
 		}
@@ -101,7 +102,14 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 	default:
 		fmt.Fprintf(c.err, "%s is migrated: txid %d\n", m.Dir, m.Txid)
 	}
+	c.printWarnings(&m)
 	return printMigration(c.out, f.format, &m)
+}
+
+func (c console) printWarnings(m *migrate.Result) {
+	for _, text := range m.Warnings {
+		fmt.Fprintln(c.err, "warning:", text)
+	}
 }
 
 var migrationColumns = []state.Column{

@@ -35,12 +35,9 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 		}
 		p.sources.inboxes = append(p.sources.inboxes, in)
 	}
-	attached, err := inbox.Attached(ctx, p.db())
-	for _, server := range attached {
-		if !slices.ContainsFunc(p.sources.inboxes, func(in *inbox.Inbox) bool { return in.Name() == server }) {
-			p.log.Warn("the pipeline no longer reads a database in which it has a replication slot, for which the server keeps its log",
-				"connection", server, "remedy", "stop the pipeline, and run `tridentd detach` with a file that has one of its tables")
-		}
+	warnings, err := inbox.SlotWarnings(ctx, p.db(), p.plan)
+	for _, text := range warnings {
+		p.log.Warn(text)
 	}
 	return err
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -103,6 +104,8 @@ type Result struct {
 	Txid  batch.Txid            // of the migration's ledger entry; 0 if nothing was written
 	// Changes says what happens to the user's tables, views, states and sinks, in a line each.
 	Changes []string
+	// Warnings says what is left outside the store, and how to remove it, in a line each.
+	Warnings []string
 
 	refusal error
 }
@@ -172,6 +175,7 @@ type resolution struct {
 	copies    copyEdits
 	rereading *definition.Rereading // nil unless outdated tables are corrected from their rows
 	refusal   error                 // nil unless a difference is open
+	warnings  []string              // about what the change leaves outside the store
 }
 
 // announce returns the result of a migration that has written nothing yet.
@@ -179,7 +183,7 @@ func (t *Target) announce(r *resolution) Result {
 	if r.declared {
 		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
 	}
-	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), refusal: r.refusal}
+	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), Warnings: r.warnings, refusal: r.refusal}
 }
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db.
@@ -260,6 +264,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	}
 	r, stored := &resolution{change: c, declared: declared, options: o}, c.WithAbsentCopies()
 	if r.decisions, err = o.decisions(c.Was, c.Is, stored); err != nil {
+		return nil, err
+	}
+	if r.warnings, err = inbox.SlotWarnings(ctx, db, pl); err != nil {
 		return nil, err
 	}
 	all := r.decisions

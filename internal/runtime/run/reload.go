@@ -228,6 +228,9 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 	}
 	s.version.Store(&version{plan: r.plan})
 	r.result.Changes = result.Changes
+	for _, text := range result.Warnings {
+		r.result.Changes = append(r.result.Changes, "warning: "+text)
+	}
 	if after > before {
 		r.result.Txid, err = after, s.publishMigration(ctx, db)
 	}

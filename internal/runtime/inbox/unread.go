@@ -1,0 +1,24 @@
+package inbox
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// SlotWarnings returns a line for people about each server that a store is attached to, and that p no longer reads.
+func SlotWarnings(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (warnings []string, _ error) {
+	attached, err := Attached(ctx, db)
+	for _, server := range attached {
+		reads := func(s *plan.Source) bool { return s.Received != nil && s.Received.Server.Name() == server }
+		if !slices.ContainsFunc(p.Sources, reads) {
+			warnings = append(warnings, fmt.Sprintf("connection %s is no longer read, but its replication slot remains, for which "+
+				"the server keeps its log; to remove the slot, stop the pipeline and run `tridentd detach` with a version of the "+
+				"file that reads only this connection", server))
+		}
+	}
+	return warnings, err
+}
