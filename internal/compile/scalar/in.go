@@ -30,12 +30,17 @@ func (b *Builder) In(s Source, x, list *Expr) *Expr {
 }
 
 // inKernel is x in list, or whether an object has a member named x. nil is in a list that holds nil; in a list that is nil is nothing.
+// If it is three-valued, the result is null where x is, and where x is not found in a list that holds a null.
 type inKernel struct {
 	x, list     kernel
 	bufX, bufL  vec.Column
 	threeValued bool
+	inSet       // of a list that is a constant or a parameter
+}
 
-	// Of a constant list of the type of x. A list of a few strings is searched from end to end.
+// inSet has the elements of a list of the type of x. It is zero for a list that must be searched for each row.
+type inSet struct {
+	// A list of a few strings is searched from end to end.
 	few     []string
 	strings map[string]struct{}
 	ints    map[int64]struct{}
@@ -45,8 +50,8 @@ type inKernel struct {
 // mostFew is up to where comparing is faster than hashing.
 const mostFew = 8
 
-// prepare makes a set of a constant list of strings, ints or times, for an operand of kind x.
-func (k *inKernel) prepare(x vec.Kind, list value.Value) {
+// prepare makes a set of a list of strings, bytes, ints or times, for an operand of kind x.
+func (k *inSet) prepare(x vec.Kind, list value.Value) {
 	if list.Kind() != value.List {
 		return
 	}
@@ -61,6 +66,8 @@ func (k *inKernel) prepare(x vec.Kind, list value.Value) {
 			return
 		case kind == vec.String:
 			strings[e.Str()] = struct{}{}
+		case kind == vec.Bytes:
+			strings[string(e.Bytes())] = struct{}{}
 		case kind == vec.Int:
 			ints[e.Int()] = struct{}{}
 		case kind == vec.Time && e.Instant().Era == 0:
@@ -71,7 +78,7 @@ func (k *inKernel) prepare(x vec.Kind, list value.Value) {
 	}
 	k.hasNull = hasNull
 	switch x {
-	case vec.String:
+	case vec.String, vec.Bytes:
 		k.strings = strings
 		if len(strings) <= mostFew {
 			k.few = slices.Sorted(maps.Keys(strings))
@@ -83,13 +90,26 @@ func (k *inKernel) prepare(x vec.Kind, list value.Value) {
 
 func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 	x := k.x.eval(m, sel, &k.bufX)
+	if list, ok := k.list.(*parameterKernel); ok {
+		k.inSet = m.ctx.Parameters[list.n].asSet(x.Type.Kind)
+	}
 	out.Reset(tBool, m.n)
-	if k.threeValued && x.HasNulls() {
-		out.MakeNulls()
+	if !k.lookUp(x, sel, out) {
+		k.search(m, x, sel, out)
+	}
+	if k.threeValued && (x.HasNulls() || k.hasNull) {
 		for _, r := range sel {
-			out.Null[r] = x.Null[r]
+			if x.IsNull(int(r)) || k.hasNull && !out.Bool[r] {
+				out.Bool[r] = false
+				out.SetNull(int(r))
+			}
 		}
 	}
+	return out
+}
+
+// lookUp computes the result for some rows, and reports whether the set allows that.
+func (k *inSet) lookUp(x *vec.Column, sel []int32, out *vec.Column) bool {
 	switch {
 	case k.few != nil:
 		for _, r := range sel {
@@ -103,7 +123,7 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 			}
 			out.Bool[r] = found
 		}
-		return out
+		return true
 	case k.strings != nil:
 		for _, r := range sel {
 			if x.IsNull(int(r)) {
@@ -112,7 +132,7 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 			}
 			_, out.Bool[r] = k.strings[string(x.Str[r])]
 		}
-		return out
+		return true
 	case k.ints != nil && len(x.Era) == 0:
 		for _, r := range sel {
 			if x.IsNull(int(r)) {
@@ -121,8 +141,13 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 			}
 			_, out.Bool[r] = k.ints[x.Int[r]]
 		}
-		return out
+		return true
 	}
+	return false
+}
+
+// search compares x with each element of the list.
+func (k *inKernel) search(m *machine, x *vec.Column, sel []int32, out *vec.Column) {
 	list := k.list.eval(m, sel, &k.bufL)
 	for _, r := range sel {
 		out.Bool[r] = false
@@ -132,9 +157,14 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 		v := x.Value(int(r))
 		switch list.Type.Kind {
 		case vec.List:
-			s := list.List[r]
+			s, metNull := list.List[r], false
 			for i := s.Start; i < s.Start+s.Len && !out.Bool[r]; i++ {
-				k.try(m, r, v, list.Elems.Value(int(i)), out)
+				element := list.Elems.Value(int(i))
+				metNull = metNull || element.IsNull()
+				k.try(m, r, v, element, out)
+			}
+			if k.threeValued && metNull && !out.Bool[r] {
+				out.SetNull(int(r))
 			}
 		case vec.Any:
 			l := list.Any[r]
@@ -154,7 +184,6 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 			}
 		}
 	}
-	return out
 }
 
 // try sets the result where v is equal to an element.

@@ -12,6 +12,17 @@ type Argument struct {
 	// Failure, if it is not empty, is the message with which each row fails that evaluates the parameter. Value is then
 	// null.
 	Failure string
+
+	set *inSet // once an In has needed it
+}
+
+// asSet returns the elements of a list, for an operand of kind x.
+func (a *Argument) asSet(x vec.Kind) inSet {
+	if a.set == nil {
+		a.set = new(inSet)
+		a.set.prepare(x, a.Value)
+	}
+	return *a.set
 }
 
 // NewParameter returns the node for Context.Parameters[n].

@@ -111,10 +111,7 @@ func Comparable(op string, l, r Value) (_, _ Value, err error) {
 // In reports whether x equals one of the constants, which have its column type. The result is null if x is null, or if
 // it equals none and one of them is null.
 func In(x Value, constants []Value) *scalar.Expr {
-	keyFor := Key
-	if x.Type.IsEnum() {
-		keyFor = EqualityKey
-	}
+	keyFor := keyForIn(x.Type)
 	key, null := keyFor(x), Truth(false)
 	var list []value.Value
 	var tests []*scalar.Expr
@@ -132,9 +129,40 @@ func In(x Value, constants []Value) *scalar.Expr {
 	}
 	set := scalar.NewConstant(scalar.Source{}, x.Type.ArrayOf().Column(), value.ListOf(list))
 	set.Type.Elem = key.Type.Kind
-	e := node(scalar.In, Bool.Column(), x.X.Text+" in (…)", key, set)
+	return Or(inNode(x, key, set), null)
+}
+
+// InParameters is In for values that are known only when the query runs. x is not an array.
+func InParameters(x Value, values []Value) (Value, error) {
+	if x.Type.isFloat() { // scalar's In would miss NaN
+		array, err := Array(values...)
+		if err != nil {
+			return Value{}, err
+		}
+		return Locale{}.Quantified("=", false, x, array)
+	}
+	keyFor := keyForIn(x.Type)
+	key, keys := keyFor(x), make([]*scalar.Expr, len(values))
+	for i, v := range values {
+		keys[i] = keyFor(v)
+	}
+	list := x.Type.ArrayOf().Column()
+	list.Elem = key.Type.Kind
+	return Value{X: inNode(x, key, arrayOf.call("", list, keys)), Type: Bool}, nil
+}
+
+// keyForIn returns the function for the keys by which In compares values of a type.
+func keyForIn(t Type) func(Value) *scalar.Expr {
+	if t.IsEnum() {
+		return EqualityKey
+	}
+	return Key
+}
+
+func inNode(x Value, key, list *scalar.Expr) *scalar.Expr {
+	e := node(scalar.In, Bool.Column(), x.X.Text+" in (…)", key, list)
 	e.N = scalar.ThreeValued
-	return Or(finish(e), null)
+	return finish(e)
 }
 
 // Quantified is x op ANY (array), or x op ALL (array).

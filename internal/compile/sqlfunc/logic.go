@@ -49,8 +49,10 @@ func nullable(e *scalar.Expr) bool {
 	switch e.Op {
 	case scalar.IsNull, scalar.NotNull, scalar.List:
 		return false
-	case scalar.Compare, scalar.In:
+	case scalar.Compare:
 		return some && e.N == scalar.ThreeValued
+	case scalar.In: // a constant list holds no null
+		return (some || !isConstant(e.Args[1])) && e.N == scalar.ThreeValued
 	case scalar.If:
 		return e.Args[1].Type.Nullable || e.Args[2].Type.Nullable
 	case scalar.Coalesce:

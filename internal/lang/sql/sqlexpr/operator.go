@@ -137,8 +137,8 @@ func (b *Binder) between(e *ast.A_Expr, symmetric bool, s Scope) sqlfunc.Value {
 	return within(low, high)
 }
 
-// in converts x and the constants of the list to their common type, if there are several and they have one. It compares
-// x with each of the other items separately.
+// in converts x and the constants and parameters of the list to their common type, if there are several and they have
+// one. It compares x with each of the other items separately.
 func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	x, at := b.operand(e.Lexpr, s), int(e.Location)
 	x[0] = b.Ordered(x[0], at)
@@ -147,7 +147,7 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	for _, n := range e.Rexpr.GetList().GetItems() {
 		item := b.operand(n, s)
 		items = append(items, item)
-		if len(item) == 1 && !item[0].Bad() && item[0].X.Op == scalar.Constant {
+		if len(item) == 1 && !item[0].Bad() && (item[0].X.Op == scalar.Constant || isOfParameters(item[0])) {
 			constants = append(constants, item[0])
 		} else {
 			others = append(others, item)
@@ -165,12 +165,31 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 		if anyBad(all...) {
 			return sqlfunc.Value{}
 		}
-		tests, items = []sqlfunc.Value{{X: sqlfunc.In(all[0], all[1:]), Type: sqlfunc.Bool}}, others
+		tests, items = []sqlfunc.Value{b.inList(all[0], all[1:], at)}, others
 	}
 	for _, item := range items {
 		tests = append(tests, b.compare("=", x, item, at))
 	}
 	return combine(sqlfunc.Or, tests...)
+}
+
+// inList tests x against constants and parameters that have its type.
+func (b *Binder) inList(x sqlfunc.Value, list []sqlfunc.Value, at int) sqlfunc.Value {
+	if slices.ContainsFunc(list, isOfParameters) {
+		return b.at(at)(sqlfunc.InParameters(x, list))
+	}
+	return sqlfunc.Value{X: sqlfunc.In(x, list), Type: sqlfunc.Bool}
+}
+
+// isOfParameters reports whether a value depends on parameters, and on nothing else.
+func isOfParameters(v sqlfunc.Value) (found bool) {
+	for n := range v.X.Nodes() {
+		if n.Op == scalar.Column || n.Op == scalar.Element {
+			return false
+		}
+		found = found || n.Op == scalar.Parameter
+	}
+	return found && v.X.Deterministic()
 }
 
 func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int) sqlfunc.Value {
