@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 )
@@ -195,10 +196,7 @@ func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *sl
 func missed(cause string, sources []string) error {
 	command := []string{"tridentd resync FILE"}
 	for _, source := range sources {
-		if strings.ContainsAny(source, ` "$`) {
-			source = "'" + source + "'"
-		}
-		command = append(command, source)
+		command = append(command, remedy.Quote(source))
 	}
 	return batch.NewError(batch.Permanent, batch.CodeChangesMissed, "postgres", errors.New("changes may have been missed: "+cause),
 		"copy the rows again with `"+strings.Join(command, " ")+"`, or set on_gap to resync for the connection to have that done automatically")

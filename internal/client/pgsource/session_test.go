@@ -278,3 +278,10 @@ func TestMessagesOfTheServer(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", strings.Join(got, " "), want)
 	}
 }
+
+func TestTheCommandForAResyncQuotesNames(t *testing.T) {
+	const want = `tridentd resync FILE sales.orders '"it'\''s"'`
+	if err := missed("a gap", []string{"sales.orders", `"it's"`}); !strings.Contains(err.Error(), want) {
+		t.Errorf("%v lacks %s", err, want)
+	}
+}
