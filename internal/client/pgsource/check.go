@@ -194,7 +194,8 @@ func (x *examination) checkSlot(ctx context.Context) error {
 	if x.known.Outdated && found != nil {
 		position = max(position, found.confirmed)
 	}
-	if cause = cmp.Or(cause, x.state.slotGap(found, position)); cause != "" {
+	cause = cmp.Or(cause, x.state.slotGap(found, position))
+	if cause != "" {
 		x.reportGap(gap{cause: cause}, nil)
 		clear(x.state.Tables)
 	}

@@ -157,7 +157,8 @@ func (f *Forecast) bisect(from, to int64, throughout func(from, to int64) bool) 
 		return from, true
 	}
 	middle := from + (to-from)/2
-	if at, found = f.bisect(from, middle, throughout); found {
+	at, found = f.bisect(from, middle, throughout)
+	if found {
 		return at, true
 	}
 	return f.bisect(middle+1, to, throughout)
@@ -227,7 +228,8 @@ func (n *forecastNode) over(f *Forecast) Range {
 		s = n.trend(n.ranges)
 	}
 	if n.setCorners(s.extremes) {
-		if r := n.evaluate(f); !s.sameMonths || n.hasSameMonths() {
+		r := n.evaluate(f)
+		if !s.sameMonths || n.hasSameMonths() {
 			return r
 		}
 	}

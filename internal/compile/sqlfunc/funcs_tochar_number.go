@@ -89,7 +89,8 @@ func numberKeywordAt(text string) (keyword string, length int) {
 	for length = min(2, len(text)); length > 0; length-- {
 		spelling := text[:length]
 		upper := flipCase(spelling, 'a')
-		if keyword = numberKeywords[upper]; keyword != "" && (spelling == upper || spelling == lower(spelling)) {
+		keyword = numberKeywords[upper]
+		if keyword != "" && (spelling == upper || spelling == lower(spelling)) {
 			break
 		}
 		keyword = ""

@@ -15,7 +15,8 @@ func (t TimeOfDay) String() string { return Interval{Micros: int64(t)}.String() 
 // and an offset after it.
 func ParseTimeOfDay(s string) (TimeOfDay, error) {
 	r := cursor{strings.ToUpper(strings.Trim(s, Spaces))}
-	if afterDate := r; strings.IndexByte(r.rest, '-') == len("2006") {
+	afterDate := r
+	if strings.IndexByte(r.rest, '-') == len("2006") {
 		if _, ok := afterDate.date(); ok && afterDate.skip(" ") {
 			r = afterDate
 		}

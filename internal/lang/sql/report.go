@@ -45,7 +45,8 @@ func (s *script) checkStateNames() {
 		}
 	}
 	check := func(name string, at int, isStored bool) {
-		if n, _ := relname.Parse(name); isStored && owners[name] > 1 || !isStored && owners[name] > 0 {
+		n, _ := relname.Parse(name)
+		if isStored && owners[name] > 1 || !isStored && owners[name] > 0 {
 			s.Add(s.pos(at), "declare one of them under another name",
 				"%s is also the name of a state that %s needs", name, n.Schema)
 		}

@@ -60,7 +60,8 @@ var Key = []byte{}
 
 // shorten removes the middle of a long text, because a message ends with its reason.
 func shorten(text string) []byte {
-	if half := maxTextBytes / 2; len(text) > maxTextBytes {
+	half := maxTextBytes / 2
+	if len(text) > maxTextBytes {
 		text = strings.ToValidUTF8(text[:half]+" ... "+text[len(text)-half:], "")
 	}
 	return []byte(text)

@@ -75,7 +75,8 @@ type account struct {
 func shared(own int64) int64 { return max(own-ownMemory, 0) }
 
 func (a *account) take(n int64) error {
-	if more := shared(a.own+n) - shared(a.own); a.own+n <= a.limit/2 {
+	more := shared(a.own+n) - shared(a.own)
+	if a.own+n <= a.limit/2 {
 		if more == 0 || a.used.Add(more) <= a.limit {
 			a.own += n
 			return nil

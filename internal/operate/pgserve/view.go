@@ -84,7 +84,8 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 	if after == (readAfter{}) {
 		return nil
 	}
-	if limit := s.server.limits.readAfter; s.settings.statementTimeout == 0 {
+	limit := s.server.limits.readAfter
+	if s.settings.statementTimeout == 0 {
 		late := failure(queryCanceled, "the pipeline has not reached tridentd.read_after within %s", limit).
 			withHint("see whether it is paused or lags; set statement_timeout to wait longer")
 		var cancel func()

@@ -222,7 +222,8 @@ func TestRandomInterruptions(t *testing.T) {
 			send(position+1, rng.IntN(2) == 0)
 			durable := r.Durable()
 			r.restart()
-			if position = r.Saved().Position; position < max(durable, applied) {
+			position = r.Saved().Position
+			if position < max(durable, applied) {
 				t.Fatalf("the position is %d after a crash; %d was durable, and %d applied", position, durable, applied)
 			}
 		case 1:

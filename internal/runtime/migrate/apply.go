@@ -124,7 +124,8 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 
 // entryTime returns the timestamp of a migration that follows a store's last commit.
 func entryTime(now time.Time, head *txstate.Snapshot) time.Time {
-	if now = now.UTC().Truncate(time.Millisecond); now.Before(head.Time) {
+	now = now.UTC().Truncate(time.Millisecond)
+	if now.Before(head.Time) {
 		return head.Time
 	}
 	return now

@@ -212,7 +212,8 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 	_, before := db.Ledger()
 	s.version.Store(&version{plan: old, next: r.plan, nextFrom: before + 1})
 	result, failed := t.migrateFor(ctx, db, r)
-	if db, ok, err = t.writableStore(ctx); !ok { // which resolves a write of unknown outcome
+	db, ok, err = t.writableStore(ctx)
+	if !ok { // which resolves a write of unknown outcome
 		return false, err
 	}
 	_, after := db.Ledger()
