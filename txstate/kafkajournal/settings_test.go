@@ -162,7 +162,11 @@ func TestJournalFindsALimitThatTheTopicDoesNotReport(t *testing.T) {
 	var limit atomic.Int64
 	c.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		asked := req.(*kmsg.ProduceRequest).Topics[0]
+		topics := req.(*kmsg.ProduceRequest).Topics
+		if len(topics) == 0 { // the client has given up on the records while the request waited
+			return nil, nil, false
+		}
+		asked := topics[0]
 		if int64(len(asked.Partitions[0].Records)) <= limit.Load() {
 			return nil, nil, false
 		}
