@@ -249,6 +249,16 @@ func (j *job) refused(code int, texts ...string) string {
 	return errs
 }
 
+// lacks checks that a text holds none of texts.
+func (j *job) lacks(got string, texts ...string) {
+	j.t.Helper()
+	for _, text := range texts {
+		if strings.Contains(got, text) {
+			j.t.Errorf("%q should not be in\n%s", text, got)
+		}
+	}
+}
+
 // tells checks that a text holds all of texts, and no panic.
 func (j *job) tells(got string, texts ...string) {
 	j.t.Helper()

@@ -44,15 +44,6 @@ func (r *replicated) addView(name, query string) {
 	r.put("shop.sql", string(text)+"CREATE MATERIALIZED VIEW "+name+" AS "+query+";\n")
 }
 
-func (j *job) lacks(got string, texts ...string) {
-	j.t.Helper()
-	for _, text := range texts {
-		if strings.Contains(got, text) {
-			j.t.Errorf("%q should not be in\n%s", text, got)
-		}
-	}
-}
-
 const awkwardSchema = `
 CREATE SCHEMA app; CREATE SCHEMA audit;
 CREATE TYPE app.mood AS ENUM ('sad', 'it''s ok', 'glad');

@@ -22,8 +22,9 @@ var elsewhere = map[string]string{
 	"engine.FlatMap":   "ExampleFlatMap", "engine.Merge": "TestOrderOfMergedSources", "Delete": "TestPartitionPersist",
 	"engine.MultiJoin": "TestMultiJoinAgainstModel", "engine.At": "TestWindowQuery",
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery",
-	"Remove":         "", // package yaml has TestLatestInGoRemovesRows
-	"engine.Capture": "", // package yaml compares it with a simulated database
+	"Remove":           "", // package yaml has TestLatestInGoRemovesRows
+	"engine.Capture":   "", // package yaml compares it with a simulated database
+	"engine.Replicate": "", // package daemon has TestPostgresInGo
 }
 
 // streamTypes are the types that make a function an operator, or a setting of one, if it takes or returns them.
