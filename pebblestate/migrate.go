@@ -31,6 +31,8 @@ type Migration struct {
 	// snapshot. Rows that it puts in the order of Snapshot.ScanShard are the cheapest to write.
 	Filled []state.Schema
 	Fill   func(PutWrite) error
+	// Complete, if set, finishes Entry after the rows are written, so that its digests can be computed meanwhile.
+	Complete func(*txstate.Entry) error
 	// Writes change a few rows of states that exist and are not filled, by their new names.
 	Writes map[string][]state.Write
 }
@@ -51,6 +53,11 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 			return err
 		}
 		if err := s.flush(); err != nil {
+			return err
+		}
+	}
+	if m.Complete != nil {
+		if err := m.Complete(&m.Entry); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -109,17 +110,27 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 		return e, err
 	}
 	defer f.close()
-	if e.States, err = f.digests(); err != nil {
-		return e, err
-	}
-	e.Chain = compute.Chain(snap.Chain, &e)
 	migration := pebblestate.Migration{
 		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 	}
 	if err := f.complete(&migration); err != nil {
 		return e, err
 	}
-	return e, db.Migrate(ctx, migration)
+	// The digests and the copy each read all new rows, so they run side by side.
+	var digesting sync.WaitGroup
+	var digestErr error
+	defer digesting.Wait() // before the snapshots are closed
+	var digests []txstate.StateDigest
+	digesting.Go(func() { digests, digestErr = f.digests() })
+	migration.Complete = func(written *txstate.Entry) error {
+		digesting.Wait()
+		e.States = digests
+		e.Chain = compute.Chain(snap.Chain, &e)
+		*written = e
+		return digestErr
+	}
+	err = db.Migrate(ctx, migration)
+	return e, err
 }
 
 // entryTime returns the timestamp of a migration that follows a store's last commit.

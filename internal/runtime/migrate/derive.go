@@ -203,7 +203,7 @@ func (r *deriver) read(ctx context.Context, snap *pebblestate.Snapshot, s *plan.
 		return data[len(data)-len(b) : len(data) : len(data)]
 	}
 	data = []byte{} // a nil value would be a tombstone
-	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{}, func(key, row []byte) (err error) {
+	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{ByShard: true}, func(key, row []byte) (err error) {
 		if convert != nil {
 			if row, err = convert(row); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"iter"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,6 +27,8 @@ type ResultKeys struct {
 	Start []byte
 	// Pace, if it is not nil, is called between small pieces of work. It may wait.
 	Pace func()
+	// ByShard lets the keys ascend only within each shard, which saves merging the shards.
+	ByShard bool
 }
 
 // EachResult calls yield with each current result of an exchange, as a plan.StageTask takes it. The results of a key
@@ -75,9 +78,21 @@ func eachRow(ctx context.Context, snap *pebblestate.Snapshot, name string, keys 
 	if keys.Start != nil {
 		keys.From = keys.Start
 	}
-	for row, err := range snap.Scan(ctx, name, keys.From, keys.To) {
-		if keys.Pace != nil {
-			keys.Pace()
+	if !keys.ByShard {
+		return yieldRows(snap.Scan(ctx, name, keys.From, keys.To), keys.Pace, yield)
+	}
+	for shard := range snap.Shards() {
+		if err := yieldRows(snap.ScanShard(ctx, name, shard, keys.From, keys.To), keys.Pace, yield); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func yieldRows(rows iter.Seq2[pebblestate.Row, error], pace func(), yield func(key, row []byte) error) error {
+	for row, err := range rows {
+		if pace != nil {
+			pace()
 		}
 		if err == nil {
 			err = yield(row.Key, row.Value)
