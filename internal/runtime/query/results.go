@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"iter"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
