@@ -1,0 +1,209 @@
+package migrate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// This file decides what a migration has to do, from the stored pipeline, the new one and the options.
+
+// resolution is what the decisions make of a change.
+type resolution struct {
+	*plandiff.Resolution
+	change    *definition.Change
+	declared  bool    // the pipeline declares a migration that the store has not applied
+	options   Options // with the decisions of that migration
+	decisions plandiff.Decisions
+	copies    copyEdits
+	rereading *definition.Rereading // nil unless outdated tables are corrected from their rows
+	refusal   error                 // nil unless a difference is open
+	warnings  []string              // about what the change leaves outside the store
+}
+
+// announce returns the result of a migration that has written nothing yet.
+func (t *Target) announce(r *resolution) Result {
+	if r.declared {
+		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
+	}
+	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), Warnings: r.warnings, refusal: r.refusal}
+}
+
+// resolve applies the decisions to the differences between pl and the pipeline that wrote db.
+func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	if err := definition.CheckQueries(ctx, db, pl); err != nil {
+		return nil, err
+	}
+	declared, err := definition.Pending(ctx, db, pl)
+	if err != nil {
+		return nil, err
+	}
+	o.Automatic = o.Automatic && pl.IsSQL() && !o.Decides()
+	if !declared && (o.Automatic || o.reloading) { // like a start, it applies no correction
+		if pl, err = definition.Continuing(ctx, db, pl, hclog.NewNullLogger()); err != nil {
+			return nil, err
+		}
+		return o.resolveFor(ctx, pl, db)
+	}
+	decided := o
+	decided.Automatic = false
+	r, err := decided.resolveDecided(ctx, pl, db, declared)
+	if err != nil || !o.Automatic {
+		return r, err
+	}
+	return o.resolveFor(ctx, r.change.Plan, db)
+}
+
+// resolveDecided is resolve for the user's own decisions. Unless they also correct all outdated queries, the plan of its
+// result keeps those that they do not rebuild. So it does with the sources whose values were misread.
+func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, declared bool) (*resolution, error) {
+	asked := o
+	if declared {
+		asked = o.With(pl.Migration)
+	}
+	// The decisions may name states that only the corrected queries have, or only the outdated ones. That is an error
+	// for the other plan.
+	full, fullErr := o.resolveKeepingMisread(ctx, pl, db)
+	if asked.RebuildAll || fullErr == nil && len(full.Open) == 0 {
+		return full, fullErr
+	}
+	kept, err := definition.KeepingOutdatedQueries(ctx, db, pl, asked.Rebuild)
+	if err != nil {
+		return nil, err
+	}
+	if kept != pl {
+		if partial, err := o.resolveKeepingMisread(ctx, kept, db); err == nil {
+			return partial, nil
+		}
+	}
+	return full, fullErr
+}
+
+// resolveKeepingMisread is resolveFor, with the misread sources that the decisions do not correct left as they are.
+func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	r, err := o.resolveFor(ctx, pl, db)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := r.change.KeepingMisread(r.Resolution)
+	if err != nil || kept == pl {
+		return r, err
+	}
+	return o.resolveFor(ctx, kept, db)
+}
+
+// resolveFor is resolve for the plan as it is.
+func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	c, err := definition.ChangeOf(ctx, db, pl)
+	if err != nil {
+		return nil, err
+	}
+	declared, err := definition.Pending(ctx, db, pl)
+	if err != nil {
+		return nil, err
+	}
+	if declared {
+		o = o.With(pl.Migration)
+	}
+	r, stored := &resolution{change: c, declared: declared, options: o}, c.WithAbsentCopies()
+	if r.decisions, err = o.decisions(c.Was, c.Is, stored); err != nil {
+		return nil, err
+	}
+	if r.warnings, err = inbox.SlotWarnings(ctx, db, pl); err != nil {
+		return nil, err
+	}
+	all := r.decisions
+	if o.Automatic && c.HasCommitted {
+		all = c.WithDrops(c.WithFills(all))
+	}
+	if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, all); err != nil {
+		return nil, usage.Wrap(err)
+	}
+	for _, e := range pl.Exchanges {
+		if e.OwnState() == nil || !r.Keeps(e.OwnState().Schema.Name) {
+			continue
+		}
+		for _, i := range e.OwnState().TimeSources {
+			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
+				return nil, usage.Errorf("the event time of source %s is recomputed, but the kept state %s "+
+					"depends on the previous event time: add --rebuild %[2]s", id, plandiff.Owner(e.OwnState().Schema.Name))
+			}
+		}
+	}
+	if err := checkCells(ctx, db, c.Is, r.Resolution); err != nil {
+		return nil, err
+	}
+	if !o.FromInput {
+		r.rereading = c.Rereading(r.Resolution)
+	}
+	copies := copyPlanner{
+		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
+		derived: r.rereading != nil || o.derivation(pl, r.Resolution) != nil,
+	}
+	if copies.derived {
+		for i, s := range r.Steps {
+			if s.Action == plandiff.ActionRebuild || s.Action == plandiff.ActionBackfill {
+				r.Steps[i].Means = r.derivedFrom(s.Name)
+			}
+		}
+	}
+	if len(r.Open) > 0 {
+		r.refusal = c.Refusal(r.Open, r.decisions)
+		return r, nil
+	}
+	if err := c.MigrateFailures(ctx, db, r.Resolution); err != nil {
+		return nil, err
+	}
+	if copies.imported, err = beginsWithImport(ctx, db); err != nil {
+		return nil, err
+	}
+	r.copies, err = copies.edits()
+	return r, err
+}
+
+// derivedFrom says where the rows of a state come from that is refilled without the input.
+func (r *resolution) derivedFrom(name string) string {
+	if r.rereading.Covers(name) {
+		return "corrected from its stored rows, or from the recorded batches if those leave a doubt"
+	}
+	return "computed from the stored states upstream"
+}
+
+// decisions converts the options, and determines whether each rename is of a state or of a source.
+func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plandiff.Decisions, error) {
+	d := plandiff.Decisions{
+		Accept: o.Accept, Rename: map[string]string{}, Sources: map[string]string{}, Rebuild: o.Rebuild,
+		RebuildAll: o.RebuildAll, Backfill: o.Backfill, Drop: o.Drop, FromInput: o.FromInput,
+	}
+	for _, r := range o.Rename {
+		isState := slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == r.Old }) &&
+			slices.ContainsFunc(is.States, func(s plan.StateDefinition) bool { return s.Schema.Name == r.New })
+		isSource := slices.ContainsFunc(was.Sources, func(p plan.Part) bool { return p.Name == r.Old }) &&
+			slices.ContainsFunc(is.Sources, func(p plan.Part) bool { return p.Name == r.New })
+		into := d.Rename
+		switch {
+		case r.Kind == plandiff.State, r.Kind == "" && isState && !isSource:
+		case r.Kind == plandiff.Source, r.Kind == "" && isSource && !isState:
+			into = d.Sources
+		case isState && isSource:
+			return d, usage.Errorf("--rename %s: both a state and a source have these names: pass state:%[1]s or source:%[1]s", r)
+		default:
+			return d, usage.Errorf("--rename %s: neither a state nor a source is called %s in the store and %s in the pipeline",
+				r, r.Old, r.New)
+		}
+		if had, ok := into[r.Old]; ok && had != r.New {
+			return d, usage.Errorf("--rename %s: it is also being renamed to %s", r, had)
+		}
+		into[r.Old] = r.New
+	}
+	return d, nil
+}
