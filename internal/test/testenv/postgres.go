@@ -31,7 +31,7 @@ func Postgres(tb testing.TB) *PostgresServer {
 	if at := os.Getenv(PostgresVar); at != "" {
 		return &PostgresServer{URL: at, process: process{script: postgresScript}}
 	}
-	return OwnPostgres(tb)
+	return OwnPostgres(tb, Set("wal_level", "logical")) // as scripts/test starts the shared one
 }
 
 // OwnPostgres starts a server for this test alone.
