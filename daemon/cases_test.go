@@ -370,7 +370,13 @@ type process struct {
 // spawn runs a command of tridentd in a process of its own.
 func (j *job) spawn(args ...string) *process {
 	j.t.Helper()
-	p := &process{t: j.t, cmd: exec.Command("tridentd", j.args(args...)...), done: make(chan struct{})}
+	return j.startProcess(exec.Command("tridentd", j.args(args...)...))
+}
+
+// startProcess starts a command, collects its output, and kills it when the test ends.
+func (j *job) startProcess(cmd *exec.Cmd) *process {
+	j.t.Helper()
+	p := &process{t: j.t, cmd: cmd, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = &p.errs, &p.errs
 	if err := p.cmd.Start(); err != nil {
 		j.t.Fatal(err)

@@ -32,21 +32,10 @@ func (j *job) inTerminal(name string, args ...string) (_ *process, hangUp func()
 		j.t.Fatal(err)
 	}
 	defer tty.Close()
-	p := &process{t: j.t, cmd: exec.Command(name, args...), done: make(chan struct{})}
-	p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = tty, &p.errs, &p.errs
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	if err := p.cmd.Start(); err != nil {
-		j.t.Fatal(err)
-	}
-	go func() {
-		defer close(p.done)
-		_ = p.cmd.Wait() // exit tells what came of it
-	}()
-	j.t.Cleanup(func() {
-		_ = p.cmd.Process.Kill() // it may have ended
-		<-p.done
-	})
-	return p, hangUp
+	cmd := exec.Command(name, args...)
+	cmd.Stdin = tty
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	return j.startProcess(cmd), hangUp
 }
 
 func TestSIGHUPReloadsUnlessTheTerminalIsClosed(t *testing.T) {
