@@ -146,7 +146,7 @@ func (s *session) startTLS() error {
 	return err
 }
 
-// negotiate decodes a startup message. A client that asks for more than version 3.0 is told what it gets.
+// negotiate decodes a startup message. If the client asks for more than version 3.0, it replies with what it supports.
 func (s *session) negotiate(version uint32, body []byte) (map[string]string, error) {
 	if version>>16 != 3 {
 		return nil, failure(featureNotSupported, "unsupported protocol %d.%d: this server speaks 3.0", version>>16, version&0xffff)

@@ -32,8 +32,8 @@ type ResultKeys struct {
 }
 
 // EachResult calls yield with each current result of an exchange, as a plan.StageTask takes it. The results of a key
-// follow each other. Keys ascend, but for an exchange that is IndexOnly they do so within each shard. The arguments are
-// valid only during the call.
+// follow each other. Keys ascend, but only within each shard with ResultKeys.ByShard or for an exchange that is
+// IndexOnly. The arguments are valid only during the call.
 //
 // The results of a plan.Enumerating are those that it emits. Those of any other exchange are the rows of its state.
 func EachResult(

@@ -43,7 +43,7 @@ type run struct {
 	// buffers estimates the bytes that the operators keep outside of accounts, and arguments is the part that computed
 	// has. They last as long as the instance.
 	buffers, arguments int
-	// size, if it is not nil, is told what the run holds outside of accounts.
+	// size, if it is not nil, receives the number of bytes that the run holds outside of accounts.
 	size *int64
 
 	blocks    account // of a long run
