@@ -270,6 +270,7 @@ func TestNamesDoNotKeepTheirText(t *testing.T) {
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
+		runtime.GC() // which empties the pools of the plans' idle instances
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
