@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -14,15 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -56,6 +53,7 @@ type demoOptions struct {
 	dir     string
 	rate    int
 	workers int
+	sql     bool
 }
 
 func demoCommand() *cobra.Command {
@@ -63,17 +61,33 @@ func demoCommand() *cobra.Command {
 	var length time.Duration
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "A complete pipeline on an embedded Kafka; nothing to install",
-		Long: "demo starts an embedded Kafka with the page views, orders and payments of a shop. It counts the views, and\n" +
-			"joins orders with payments to sum the revenue in windows. Watch it in the web console, or query it from\n" +
-			"another terminal. Stop it with Ctrl-C or crash it with kill -9: the next start resumes exactly once.",
-		Args: command.NoArgs,
+		Short: "Run live views over a simulated shop; needs no server",
+		Long: "demo --sql simulates a shop whose tables receive inserts, updates and deletes, and keeps views in SQL up to\n" +
+			"date. Read them with psql or in the web console, and edit their file to change them.\n\n" +
+			"Without --sql, the pipeline is in YAML. It counts page views, and joins orders with payments to sum the\n" +
+			"revenue in windows.\n\n" +
+			"Both read from an embedded Kafka. Stop the demo with Ctrl-C or crash it with kill -9: the next start resumes\n" +
+			"exactly once.",
+		Example: "  tridentd demo --sql",
+		Args:    command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.rate < 1 {
 				return usage.Errorf("--rate %d: at least one record a second", o.rate)
 			}
 			if o.workers < 1 || o.workers > demoSlots {
 				return usage.Errorf("--workers %d: expected 1 to %d", o.workers, demoSlots)
+			}
+			if o.sql && o.workers > 1 {
+				return usage.Errorf("--workers cannot be used with --sql, because a cluster does not reload its file")
+			}
+			if o.sql && !cmd.Flags().Changed("rate") {
+				o.rate = demoSQLRate
+			}
+			if err := o.runner.Check(); err != nil {
+				return err
+			}
+			if err := os.MkdirAll(o.dir, 0o755); err != nil {
+				return err
 			}
 			ctx := cmd.Context()
 			if length > 0 {
@@ -83,11 +97,15 @@ func demoCommand() *cobra.Command {
 			}
 			s, end := o.runner.Listen(ctx, cmd.ErrOrStderr())
 			defer end()
+			if o.sql {
+				return demoSQL(ctx, &o, s, cmd.ErrOrStderr())
+			}
 			return demo(ctx, &o, s, cmd.ErrOrStderr())
 		},
 	}
+	cmd.Flags().BoolVar(&o.sql, "sql", false, "run views in SQL over tables that change")
 	cmd.Flags().StringVar(&o.dir, "dir", "tridentd-demo", "directory for the embedded Kafka, the pipeline's file and its data")
-	cmd.Flags().IntVar(&o.rate, "rate", 1000, "page views a second")
+	cmd.Flags().IntVar(&o.rate, "rate", 1000, "page views a second; with --sql, changes a second, and 100 unless it is set")
 	cmd.Flags().IntVar(&o.workers, "workers", 1, "run a cluster of this many workers, whose data is not kept")
 	cmd.Flags().DurationVar(&length, "for", 0, "how long to run (default: until Ctrl-C)")
 	o.runner.AddFlags(cmd, "warn")
@@ -96,12 +114,6 @@ func demoCommand() *cobra.Command {
 
 func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Writer) error {
 	r, dir := &o.runner, o.dir
-	if err := r.Check(); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
 	if o.workers > 1 {
 		// A cluster is not resumed. After kill -9 the embedded Kafka writes no abort marker for an open transaction,
 		// which hides that producer's later writes.
@@ -112,24 +124,13 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 		defer os.RemoveAll(tmp) //nolint:errcheck // no later run reads it
 		dir = tmp
 	}
-	unlock, err := lockDemo(dir)
+	kafka, err := startDemoKafka(ctx, dir, o.workers, demoPartitions, demoTopic, demoOrdersTopic, demoPaymentsTopic)
 	if err != nil {
 		return err
 	}
-	defer unlock()
-	file := filepath.Join(dir, "demo.yaml")
-	cluster, err := demoKafka(filepath.Join(dir, "kafka"), o.workers)
-	if err != nil {
-		return fmt.Errorf("the embedded Kafka: %w", err)
-	}
-	defer cluster.Close()
-	brokers := cluster.ListenAddrs()[0]
-	producer, err := demoProducer(ctx, brokers)
-	if err != nil {
-		return fmt.Errorf("the embedded Kafka: %w", err)
-	}
-	defer producer.Close()
+	defer kafka.close()
 
+	file, brokers := filepath.Join(dir, "demo.yaml"), kafka.brokers
 	if err := os.WriteFile(file, demoText(brokers, o.workers), 0o644); err != nil {
 		return err
 	}
@@ -147,27 +148,18 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	} else {
 		fmt.Fprint(messages, "Ctrl-C stops it, and the next start resumes.\n\n")
 	}
-	r.Listening = func(url string) { fmt.Fprintf(messages, "The console is at %s\n\n", url) }
-
-	producing, stopProducing := context.WithCancel(ctx)
-	defer stopProducing()
-	failed := make(chan error, 1)
-	go func() {
-		err := produceDemo(producing, producer, o.rate)
-		if err != nil && producing.Err() == nil {
-			s.Stop()
-		} else {
-			err = nil
+	r.Listening = func(url, _ string) {
+		if url != "" {
+			fmt.Fprintf(messages, "The console is at %s\n\n", url)
 		}
-		failed <- err
-	}()
+	}
+
+	stopProducing := startProducing(ctx, s, func(ctx context.Context) error {
+		return produceDemo(ctx, kafka.producer, o.rate)
+	})
 	stopWorkers := startDemoWorkers(ctx, o, s, target, stderr)
 	err = r.Run(ctx, t, s, stderr)
-	err = errors.Join(err, stopWorkers())
-	stopProducing()
-	if perr := <-failed; perr != nil {
-		err = errors.Join(err, fmt.Errorf("producing records: %w", perr))
-	}
+	err = errors.Join(err, stopWorkers(), stopProducing())
 	if err != nil || o.workers > 1 {
 		return err
 	}
@@ -175,62 +167,23 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	return nil
 }
 
-// demoKafka starts the embedded Kafka on a free port.
-func demoKafka(dir string, workers int) (*kfake.Cluster, error) {
-	opts := []kfake.Opt{
-		kfake.NumBrokers(1), kfake.DataDir(dir), kfake.GroupMinSessionTimeout(demoLease),
-		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }),
-	}
-	// The broker syncs one write at a time, which is too slow for the messages of a cluster.
-	if workers == 1 {
-		opts = append(opts, kfake.SyncWrites())
-	}
-	return kfake.NewCluster(opts...)
-}
-
 // demoTarget loads the pipeline for a process whose data is in the directory data.
 func demoTarget(file, brokers, data string) (*datadir.Target, error) {
-	p, err := load(file, spec.Options{Env: func(name string) (string, bool) {
-		if name == demoBrokersVar {
-			return brokers, true
-		}
-		return os.LookupEnv(name)
-	}})
+	p, err := loadDemo(file, brokers)
 	if err != nil {
 		return nil, err
 	}
 	return datadir.NewTarget(p, data)
 }
 
-// lockDemo keeps a second demo out of the directory: the embedded Kafka has no lock of its own.
-func lockDemo(dir string) (unlock func(), err error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	if err := platform.TryLock(f); err != nil {
-		f.Close() //nolint:errcheck // nothing was written
-		return nil, fmt.Errorf("%s is in use by another demo; end it, or choose another --dir", dir)
-	}
-	return func() { f.Close() }, nil //nolint:errcheck // nothing was written
-}
-
-// demoProducer connects to the embedded Kafka, and creates the topics that its directory does not have yet.
-func demoProducer(ctx context.Context, brokers string) (*kgo.Client, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.DefaultProduceTopic(demoTopic),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
-	if err != nil {
-		return nil, err
-	}
-	for _, topic := range []string{demoTopic, demoOrdersTopic, demoPaymentsTopic} {
-		// A short --for may have ended ctx already, which is not an error.
-		_, err := kadm.NewClient(cl).CreateTopic(context.WithoutCancel(ctx), demoPartitions, 1, nil, topic)
-		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			cl.Close()
-			return nil, fmt.Errorf("creating topic %s: %w", topic, err)
+// loadDemo compiles a demo's file for the embedded Kafka at brokers.
+func loadDemo(file, brokers string) (*engine.Pipeline, error) {
+	return load(file, spec.Options{Env: func(name string) (string, bool) {
+		if name == demoBrokersVar {
+			return brokers, true
 		}
-	}
-	return cl, nil
+		return os.LookupEnv(name)
+	}})
 }
 
 // produceDemo appends page views at a rate, and the shop's orders and payments. The view at an offset is always the
@@ -291,7 +244,7 @@ func produceDemo(ctx context.Context, cl *kgo.Client, rate int) error {
 			r := batch.Range{Partition: starts[i].Partition, Identity: starts[i].Identity, Start: next[i], End: next[i] + n}
 			err := views.Read(ctx, r, func(c *batch.Chunk) error {
 				for j := range c.Records {
-					rec := &kgo.Record{Partition: int32(i), Value: append([]byte(nil), c.Records[j].Value...)}
+					rec := &kgo.Record{Topic: demoTopic, Partition: int32(i), Value: append([]byte(nil), c.Records[j].Value...)}
 					cl.Produce(ctx, rec, produced)
 				}
 				return nil

@@ -52,15 +52,15 @@ func (r *Runner) serve(
 	}
 	if url := srv.URL(); url != "" {
 		log.Info("listening", "url", url)
-		if r.Listening != nil {
-			r.Listening(url)
-		}
 	}
 	if addr := srv.PostgresAddr(); addr != "" {
 		log.Info("serving PostgreSQL's clients", "address", addr)
 	}
 	if addr := srv.MetricsAddr(); addr != "" {
 		log.Info("serving probes and metrics", "address", addr)
+	}
+	if r.Listening != nil {
+		r.Listening(srv.URL(), srv.PostgresAddr())
 	}
 	return srv, nil
 }

@@ -24,8 +24,9 @@ import (
 
 // Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
 type Runner struct {
-	// Listening, if set, is called with the URL of the API and the console once they are served.
-	Listening func(url string)
+	// Listening, if set, is called once the run serves, with the URL of the API and the console, and the address for
+	// PostgreSQL's clients. Each is empty if its listener is off.
+	Listening func(url, postgres string)
 	// Worker is the process's name in a cluster.
 	Worker string
 
@@ -221,7 +222,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	b, socketDir := backend.New(h, s.Stop), h.Dir()
 	defer b.Close()
 	if r.follower != nil {
-		b.Follow(r.follower.file, log)
+		b.Follow(r.follower.file, r.reloadLogger(log, logs))
 	}
 	running <- b
 	if h.OpensLate() {

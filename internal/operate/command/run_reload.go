@@ -2,11 +2,14 @@ package command
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/signal"
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/usage"
@@ -19,6 +22,8 @@ import (
 type follower struct {
 	file  *backend.File
 	watch bool
+	// verbose logs what each reload has changed, even if --log-level would hide it.
+	verbose bool
 
 	hangups chan os.Signal
 	// hasTerminal is nil if the process has no controlling terminal, or no longer has one.
@@ -50,6 +55,24 @@ func (c *catalog) followFile(args []string, watch bool) *follower {
 	}
 	signal.Notify(f.hangups, syscall.SIGHUP)
 	return f
+}
+
+// Watch makes the run reload its file whenever that is saved, and report what has changed. It must be called before the
+// file is loaded. The caller calls stop after the run.
+func (r *Runner) Watch(file string, load func(file string) (*engine.Pipeline, error)) (stop func()) {
+	r.follower = (&catalog{load: load}).followFile([]string{file}, true)
+	if r.follower != nil {
+		r.follower.verbose = true
+	}
+	return r.follower.close
+}
+
+// reloadLogger returns the logger for the outcome of reloads. log is the run's logger, which writes to w.
+func (r *Runner) reloadLogger(log hclog.Logger, w io.Writer) hclog.Logger {
+	if !r.follower.verbose || log.IsInfo() {
+		return log
+	}
+	return newLogger(w, hclog.Info, r.logFormat == FormatJSON)
 }
 
 // close does nothing for a nil follower.

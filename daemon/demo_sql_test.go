@@ -1,0 +1,87 @@
+package daemon_test
+
+import (
+	"context"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/server"
+)
+
+// startSQLDemo runs demo --sql in the job's directory, and waits until it has said what to try.
+func startSQLDemo(j *job) (log *lockedBuffer, stop func()) {
+	log = &lockedBuffer{}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(j.t.Context()))
+	var running sync.WaitGroup
+	running.Go(func() {
+		args := []string{"demo", "--sql", "--dir", j.dir, "--rate", "1000", "--listen", "127.0.0.1:0", anyPostgresPort}
+		if exit := daemon.Execute(ctx, args, log, log); exit != 0 || j.t.Failed() {
+			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	j.t.Cleanup(stop)
+	j.eventually(func() bool { return strings.Contains(log.String(), "the views follow") })
+	return log, stop
+}
+
+func TestSQLDemoFollowsEditsAndResumes(t *testing.T) {
+	t.Parallel()
+	j := demoJob(t)
+	j.name, j.file = "shop", filepath.Join(j.dir, "shop.sql")
+	log, stop := startSQLDemo(j)
+	j.await("the address", func(st *server.Status) bool {
+		host, port, _ := strings.Cut(st.Postgres.Listen, ":")
+		j.tells(log.String(), "psql -h "+host+" -p "+port+" ", "The console is at http://")
+		return true
+	})
+	j.eventually(func() bool { return len(j.rows("orders_by_status")) == 4 })
+
+	// Each query reads one txid, so a view must equal what is computed from the tables.
+	conn := j.session()
+	for _, query := range []string{
+		`SELECT (SELECT sum(revenue) FROM revenue_by_country) =
+			(SELECT sum(amount) FROM orders WHERE status IN ('paid', 'shipped'))`,
+		`SELECT (SELECT sum(orders) FROM last_5_minutes) = (SELECT count(*) FROM orders)`,
+		`SELECT count(*) = 5 FROM best_sellers`,
+	} {
+		if got := readAfter(t, conn, "now", query); got != "t" {
+			t.Errorf("%s: %s", query, got)
+		}
+	}
+	j.eventually(func() bool { // an order has been deleted
+		return readAfter(t, conn, "now", "SELECT count(*) < max(id) FROM orders") == "t"
+	})
+
+	text := files(t, j.file)[""]
+	j.put("shop.sql", regexp.MustCompile(`(?m)^-- (CREATE|  )`).ReplaceAllString(text, "$1"))
+	j.eventually(func() bool { return strings.Contains(log.String(), "top_customers: added") })
+	stop()
+	j.lacks(log.String(), "[WARN]", "[ERROR]")
+	earlier := j.rows("orders")
+
+	j.put("shop.sql", files(t, j.file)[""]+"CREATE MATERIALIZED VIEW names AS SELECT name FROM products;\n")
+	log, stop = startSQLDemo(j)
+	j.eventually(func() bool { return len(j.rows("orders")) > len(earlier)+100 })
+	stop()
+	j.lacks(log.String(), "[WARN]", "[ERROR]")
+	if got := j.rows("top_customers"); len(got) != 10 {
+		t.Errorf("the added view has the rows %q", got)
+	}
+	if got := j.rows("names"); len(got) != 10 {
+		t.Errorf("the view that was added between the runs has the rows %q", got)
+	}
+	orders := strings.Join(j.rows("orders"), "\n") + "\n"
+	for _, order := range earlier {
+		if strings.Contains(order, "shipped") && !strings.Contains(orders, order+"\n") {
+			t.Fatalf("the second run has changed the order %s", order)
+		}
+	}
+}
