@@ -17,8 +17,8 @@ import (
 	"github.com/tridentd/tridentd/emitter/emittertest"
 )
 
-// quick are figures at which blocks, read-ahead and polls all come into play.
-var quick = tuning{poll: 5 * time.Millisecond, block: 64, record: 1 << 20, ahead: 4096, files: 2, workers: 2}
+// quick are figures at which blocks, read-ahead, polls and notifications all come into play.
+var quick = tuning{poll: 5 * time.Millisecond, notify: true, block: 64, record: 1 << 20, ahead: 4096, files: 2, workers: 2}
 
 func open(t *testing.T, dir string, framing emitter.Framing, globs ...string) *Emitter {
 	t.Helper()

@@ -289,6 +289,7 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	e.bounded = true
 	order := slices.Clone(e.order)
 	for _, f := range order {
+		f.active = false
 		if f.ended && f.waits != forNothing {
 			e.wake(f)
 		}

@@ -18,9 +18,10 @@
 //
 // # Changes and damage
 //
-// Files and patterns are polled every second. A new file becomes a partition; a compressed one does so when it has
-// stopped growing. A damaged file stops the pipeline after all records before the damage have committed. Once the file
-// is repaired, the next start resumes there.
+// Appended lines and new files are noticed within milliseconds where the operating system reports them. Files and
+// patterns are also polled every second. A new file becomes a partition; a compressed one does so when it has stopped
+// growing. A damaged file stops the pipeline after all records before the damage have committed. Once the file is
+// repaired, the next start resumes there.
 package file
 
 import (
@@ -60,6 +61,7 @@ const (
 // tuning holds the sizes that tests make smaller.
 type tuning struct {
 	poll    time.Duration // between two checks of files and patterns
+	notify  bool          // use the operating system's notifications between polls
 	block   int           // bytes read at once
 	record  int           // bytes of the largest record
 	ahead   int64         // bytes read and not planned yet, of all files
@@ -69,6 +71,7 @@ type tuning struct {
 
 var defaults = tuning{
 	poll:    time.Second,
+	notify:  true,
 	block:   256 << 10,
 	record:  16 << 20,
 	ahead:   64 << 20,

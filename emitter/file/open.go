@@ -114,7 +114,9 @@ func (e *Emitter) add(id batch.Partition, at location, form *identity) *partitio
 		start.Identity = form.String()
 	}
 	e.fresh = append(e.fresh, start)
-	return e.newPartition(id, at, form)
+	f := e.newPartition(id, at, form)
+	f.active = true
+	return f
 }
 
 // restore creates the partition of a saved position.

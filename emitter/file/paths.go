@@ -60,11 +60,7 @@ func expand(dir string, globs []string) ([]found, error) {
 			add(found{location: location{filepath.ToSlash(filepath.Clean(g)), path}, named: true, info: info})
 			continue
 		}
-		pattern := filepath.Clean(g)
-		if !filepath.IsAbs(pattern) {
-			pattern = filepath.Join(quote(dir), pattern)
-		}
-		matches, err := filepath.Glob(pattern)
+		matches, err := filepath.Glob(patternOf(dir, g))
 		if err != nil {
 			return nil, err
 		}
@@ -106,6 +102,9 @@ func resolve(dir, path string) string {
 	}
 	return filepath.Join(dir, path)
 }
+
+// patternOf is resolve for a pattern.
+func patternOf(dir, glob string) string { return resolve(quote(dir), glob) }
 
 // quote makes dir a pattern that matches dir alone.
 func quote(dir string) string {

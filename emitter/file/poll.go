@@ -13,45 +13,68 @@ import (
 // patience is the number of polls for which an incomplete record may hold back what follows it.
 const patience = 5
 
-// poll looks for files that have grown, been replaced or appeared.
+// poll looks for files that have grown, been replaced or appeared: at fixed intervals, and after notifications.
 func (e *Emitter) poll() {
 	tick := time.NewTicker(e.source.poll)
 	defer tick.Stop()
+	n := newNotifier(e)
+	defer n.close()
 	for {
 		select {
 		case <-tick.C:
+			n.watch(e.pollOnce())
+		case <-n.changed():
+			n.schedule.notified = true
+		case <-n.timer.C:
 		case <-e.ctx.Done():
 			return
 		}
-		files, err := expand(e.dir, e.source.globs)
-		switch {
-		case err != nil:
-		case e.rotates():
-			files = e.withRotated(files)
-			_, err = e.follow(e.ctx, files, whileRunning)
-		default:
-			err = e.discover(files)
-		}
-		e.checkFiles(files)
-		switch {
-		case err == nil || e.ctx.Err() != nil:
-		case batch.KindOf(err) == batch.Permanent:
-			e.mu.Lock()
-			e.refused = cmp.Or(e.refused, err)
-			e.mu.Unlock()
-			e.signal()
-		default:
-			e.log.Warn("looking for files failed", "error", err)
-		}
+		n.act()
 	}
 }
 
-// checkFiles wakes the files that have changed since they were read to their end, and those that have waited too long.
-func (e *Emitter) checkFiles(files []found) {
+// pollOnce examines all files, and returns them.
+func (e *Emitter) pollOnce() []found {
+	files, err := e.look(whileRunning)
+	e.checkFiles(files)
+	switch {
+	case err == nil || e.ctx.Err() != nil:
+	case batch.KindOf(err) == batch.Permanent:
+		e.mu.Lock()
+		e.refused = cmp.Or(e.refused, err)
+		e.mu.Unlock()
+		e.signal()
+	default:
+		e.log.Warn("looking for files failed", "error", err)
+	}
+	return files
+}
+
+// look lists the files, and adds those that have appeared.
+func (e *Emitter) look(when occasion) ([]found, error) {
+	files, err := expand(e.dir, e.source.globs)
+	switch {
+	case err != nil:
+	case e.rotates():
+		files = e.withRotated(files)
+		_, err = e.follow(e.ctx, files, when)
+	default:
+		err = e.discover(files, when)
+	}
+	return files, err
+}
+
+func infosByPath(files []found) map[string]os.FileInfo {
 	infos := make(map[string]os.FileInfo, len(files))
 	for _, file := range files {
 		infos[file.path] = file.info
 	}
+	return infos
+}
+
+// checkFiles wakes the files that have changed since they were read to their end, and those that have waited too long.
+func (e *Emitter) checkFiles(files []found) {
+	infos := infosByPath(files)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, f := range e.order {
@@ -89,6 +112,12 @@ func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
 		e.wake(f)
 	case overdueQuote:
 		e.wake(f)
+	case f.active && f.quiet > 0:
+		f.active = false
+		f.quiet++
+		if e.bounded && f.waits != forNothing {
+			e.wake(f)
+		}
 	default:
 		f.quiet++
 	}
@@ -107,7 +136,7 @@ func (e *Emitter) vanished(f *partition) {
 }
 
 // discover adds the files that have appeared.
-func (e *Emitter) discover(files []found) error {
+func (e *Emitter) discover(files []found, when occasion) error {
 	e.mu.Lock()
 	files = slices.DeleteFunc(slices.Clone(files), func(file found) bool {
 		f := e.parts[e.partitionOf(file.name)]
@@ -115,19 +144,26 @@ func (e *Emitter) discover(files []found) error {
 	})
 	e.mu.Unlock()
 	seen := e.seen
-	e.seen = map[string]os.FileInfo{}
+	if when == whileRunning {
+		e.seen = map[string]os.FileInfo{}
+	}
 	var starts []batch.Position
 	for _, file := range files {
-		if !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path) {
-			e.seen[file.path] = file.info
-			if e.source.ordered {
-				break
-			}
-			continue
-		}
 		e.mu.Lock()
 		f := e.parts[e.partitionOf(file.name)]
 		e.mu.Unlock()
+		var waits bool
+		if when == whenNotified { // an empty file may turn out to be compressed, or a copy
+			waits = f != nil || file.info.Size() == 0 || temporary(file.path) || e.source.writtenWhole(file.path)
+		} else if !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path) {
+			e.seen[file.path], waits = file.info, true
+		}
+		if waits && e.source.ordered {
+			break
+		}
+		if waits {
+			continue
+		}
 		if f == nil {
 			starts = append(starts, batch.Position{Partition: e.partitionOf(file.name)})
 		} else if err := e.revive(e.ctx, f); err != nil {

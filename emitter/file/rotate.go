@@ -15,14 +15,17 @@ import (
 // fingerprints of its content, and is read from whichever file has that content now. A file that continues no
 // generation, and is not a copy of one, starts a new generation.
 
-// occasion says when the files of rotated logs are examined.
+// occasion says when files are examined.
 type occasion uint8
 
 const (
 	firstStart occasion = iota
 	laterStart
-	whileRunning
+	whileRunning // at a poll
+	whenNotified
 )
+
+func (o occasion) running() bool { return o == whileRunning || o == whenNotified }
 
 // logFile is a file that may hold a generation.
 type logFile struct {
@@ -83,10 +86,13 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 	}
 	slices.SortStableFunc(s.files, func(a, b *logFile) int { return cmp.Or(cmp.Compare(a.log, b.log), a.compareAge(b.logName)) })
 	s.assignByInode()
-	if !e.unsettled && when == whileRunning && s.explainsAll(e.seen) {
+	if !e.unsettled && when.running() && s.explainsAll(e.seen) {
 		return true, e.apply(ctx, s)
 	}
 	s.holdBackGrowing(e.seen)
+	if when == whenNotified && (e.unsettled || s.unsettled) { // only two polls show that a file has stopped growing
+		return false, nil
+	}
 	s.assignByContent(ctx)
 	err = s.findBirths(ctx)
 	if ctx.Err() != nil || !s.stillTrue(e) {
@@ -137,7 +143,7 @@ func (s *search) explainsAll(seen map[string]os.FileInfo) bool {
 func (s *search) holdBackGrowing(seen map[string]os.FileInfo) {
 	s.ignored = map[string]os.FileInfo{}
 	s.files = slices.DeleteFunc(s.files, func(file *logFile) bool {
-		if s.when != whileRunning || file.owner != nil || unchanged(file.info, seen[file.path]) || !s.writtenWhole(file.path) {
+		if !s.when.running() || file.owner != nil || unchanged(file.info, seen[file.path]) || !s.writtenWhole(file.path) {
 			return false
 		}
 		s.ignored[file.path], s.unsettled = file.info, true
@@ -251,7 +257,7 @@ func (s *search) findBirths(ctx context.Context) error {
 		case err != nil && displaced(err):
 		case err != nil:
 			return file.located("open", batch.Partition{Source: s.source, Topic: file.log}, batch.NoOffset, err)
-		case form != nil && (!waits || s.when != whileRunning || file.rotated()):
+		case form != nil && (!waits || !s.when.running() || file.rotated()):
 			s.born, byLog[file.log] = append(s.born, birth{file, form}), append(others, file)
 		}
 	}
@@ -268,7 +274,7 @@ func (s *search) isHistory(file *logFile, others []*logFile, known bool) bool {
 		return false
 	}
 	if !known {
-		return s.when == firstStart || s.when == whileRunning && slices.ContainsFunc(s.before, func(info os.FileInfo) bool {
+		return s.when == firstStart || s.when.running() && slices.ContainsFunc(s.before, func(info os.FileInfo) bool {
 			return !file.info.ModTime().After(info.ModTime())
 		})
 	}
@@ -323,10 +329,10 @@ func (e *Emitter) apply(ctx context.Context, s *search) error {
 		f, file := g.f, s.home[g]
 		numbers[g.id.Topic] = g.id.Number + 1
 		switch {
-		case file == nil && !g.gone && !s.unsettled:
+		case file == nil && !g.gone && !s.unsettled && s.when != whenNotified:
 			e.orphaned(f)
 		case file == nil:
-		case !f.admitted && g.gone && s.when == whileRunning:
+		case !f.admitted && g.gone && s.when.running():
 			f.location, f.found, back = file.location, file.info, append(back, f)
 		default:
 			moved := g.lost || g.gone || f.path != file.path

@@ -39,7 +39,7 @@ func (e *Emitter) read() {
 			continue
 		}
 		c, end := f.cut, f.end
-		if e.bounded {
+		if e.isFinal(f) {
 			end = final
 		}
 		f.busy, c.path = true, f.path
@@ -57,6 +57,10 @@ func (e *Emitter) read() {
 		}
 	}
 }
+
+// isFinal reports whether a file's last line is a record even without a line end. That holds once Ends has been called,
+// except while a writer has been at work since: a notification is likely to arrive in the middle of a line.
+func (e *Emitter) isFinal(f *partition) bool { return e.bounded && !f.active }
 
 // pick returns the file to read next: of the open ones, the one with the least read ahead, so that none starves.
 func (e *Emitter) pick() *partition {
@@ -150,8 +154,12 @@ func (e *Emitter) stopped(f *partition, err error, end ending) {
 }
 
 func (e *Emitter) reachedEnd(f *partition, end ending) {
+	grown := f.info != nil && f.grownTo > f.info.Size()
+	f.grownTo = 0
 	switch {
-	case f.waits != forNothing && e.bounded && end != final: // Ends was called while the worker read
+	case grown && !f.complete:
+		e.wake(f)
+	case f.waits != forNothing && e.isFinal(f) && end != final: // Ends was called while the worker read
 		e.wake(f)
 	case f.next < f.from && f.waits != forNothing && end != final: // a bounded run took the last line
 		f.end = final

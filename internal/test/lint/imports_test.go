@@ -60,6 +60,7 @@ var owners = map[string][]string{
 
 	// Formats.
 	compress:                        {"emitter/file", "internal/format", "pebblestate", "savepoint", "sink/filesink"},
+	"github.com/fsnotify":           {"internal/base/fswatch"},
 	"github.com/pierrec/lz4":        {"emitter/file"},
 	"github.com/andybalholm/brotli": {"emitter/file/container"},
 	"github.com/mikelolasagasti/xz": {"emitter/file/container"},
@@ -99,7 +100,7 @@ var light = map[string][]string{
 	"agg": nil, "batch": nil, "bucket": nil, "codec": nil, "connector": nil, "decimal": nil, "doctor": nil,
 	"emitter": nil, "emitter/gen": nil, "sink": nil, "sink/httpsink": nil, "state": nil, "txstate": nil, "window": nil,
 
-	"emitter/file": {compress, "github.com/pierrec/lz4"},
+	"emitter/file": {compress, "github.com/fsnotify", "github.com/pierrec/lz4"},
 	"engine":       {pebble, compress, prometheus},
 	"cli":          {pebble, compress, prometheus, "github.com/spf13", "github.com/mattn/go-isatty", "github.com/vbauerster/mpb"},
 }
