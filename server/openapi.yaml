@@ -789,7 +789,7 @@ components:
         A source or an operator, with the stateless steps that follow it. Totals count the batches that have committed
         since this process began to run them.
       type: object
-      required: [kind, name, rows_in, retractions, filtered, rejected, writes, seconds]
+      required: [kind, name, rows_in, retractions, filtered, rejected, reads, writes, seconds]
       properties:
         kind: {enum: [source, operator]}
         name: {type: string, description: Unique within the kind}
@@ -800,6 +800,7 @@ components:
           description: Records decoded or results emitted, before any filter. Absent if the results only go to a state.
         filtered: {type: integer, description: Rows that the filters after it dropped}
         rejected: {type: integer, description: Rows that it or the steps after it rejected}
+        reads: {type: integer, description: "Keys looked up and scans begun, whether a cache or the disk has answered"}
         states: {type: array, items: {type: string}, description: The states that it keeps}
         writes: {type: integer, description: Keys written to or deleted from those states}
         disk_bytes: {type: integer, description: Their estimated disk space without the writes that are still in memory}

@@ -23,6 +23,8 @@ type OperatorStats struct {
 	// Filtered and Rejected count the rows that the operator or its steps did not pass on.
 	Filtered int64 `json:"filtered"`
 	Rejected int64 `json:"rejected"`
+	// Reads is the number of keys looked up and of scans begun, whether a cache or the disk has answered.
+	Reads int64 `json:"reads"`
 	// States are the names of the states that it keeps, and Writes is the number of keys written to or deleted from them.
 	States []string `json:"states,omitempty"`
 	Writes int64    `json:"writes"`

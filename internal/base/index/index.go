@@ -51,6 +51,7 @@ type Index struct {
 	parts []*Rows
 	page  []byte // the memory of the pending writes
 	err   error
+	reads int64
 
 	account spill.Account
 	size    int // of the pending writes in memory
@@ -78,6 +79,13 @@ func (x *Index) Part(n int) *Rows {
 		}
 	}
 	return x.parts[n]
+}
+
+// TakeReads returns the number of lookups and scans since the last call. A scan counts once, however many rows it yields.
+func (x *Index) TakeReads() int64 {
+	n := x.reads
+	x.reads = 0
+	return n
 }
 
 // Err returns the first error. After one, the results of all reads are meaningless.
@@ -213,6 +221,7 @@ func (r *Rows) Get(row []byte) (value []byte, ok bool) {
 }
 
 func (r *Rows) get(row []byte, top int) (value []byte, ok bool) {
+	r.index.reads++
 	key := r.borrow(row)
 	defer r.release(key)
 	if first, stored := r.first(key); bytes.Equal(first, key) {

@@ -20,6 +20,7 @@ func (r *Rows) start(prefix, from []byte) scan {
 	if len(from) == 0 {
 		from = prefix
 	}
+	r.index.reads++
 	return scan{rows: r, key: r.borrow(from), common: len(r.prefix) + len(prefix)}
 }
 

@@ -21,7 +21,8 @@ func (b *Backend) Operators(ctx context.Context) []server.OperatorStats {
 func statsOf(op *run.Operator, sizes map[string]int64) server.OperatorStats {
 	s := server.OperatorStats{
 		Kind: op.Kind, Name: op.Name, RowsIn: op.RowsIn, Retractions: op.Retractions,
-		Filtered: op.Filtered, Rejected: op.Rejected, States: op.States, Writes: op.Writes, Seconds: op.Took.Seconds(),
+		Filtered: op.Filtered, Rejected: op.Rejected, States: op.States, Reads: op.Reads, Writes: op.Writes,
+		Seconds: op.Took.Seconds(),
 	}
 	if op.Emits {
 		s.RowsOut = new(op.RowsOut)

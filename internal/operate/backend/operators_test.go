@@ -98,6 +98,12 @@ func TestOperatorsCountRowsBeforeTheyAreCombined(t *testing.T) {
 		"operator firsts":  {common, 0, keys, 0, 0},
 		"operator amounts": {keys, 0, none, 0, 0},
 	}
+	reads := map[string]int64{
+		"in":      0,
+		"totals":  0,       // it writes merge operands
+		"counts":  updates, // each key that a batch changes
+		"amounts": 0,
+	}
 	var names []string
 	for _, op := range get[[]server.OperatorStats](w, "operators") {
 		names = append(names, op.Name)
@@ -113,6 +119,10 @@ func TestOperatorsCountRowsBeforeTheyAreCombined(t *testing.T) {
 		of := func(name string) int64 { return int64(w.metric("tridentd_operator_"+name, op.Kind, op.Name)) }
 		w.equal("the metrics of "+op.Name,
 			[]int64{of("rows_in_total"), max(of("retractions_total"), 0), of("rows_out_total"), of("rows_filtered_total"), of("rows_rejected_total")}, counts)
+		w.equal("the reads of "+op.Name, op.Reads, max(of("reads_total"), 0))
+		if n, known := reads[op.Name]; known {
+			w.equal("the number of reads of "+op.Name, op.Reads, n)
+		}
 
 		var writes int64
 		for _, name := range op.States {

@@ -21,6 +21,7 @@ var operatorColumns = []state.Column{
 	{Name: "rows out", Type: "int"},
 	{Name: "filtered", Type: "int"},
 	{Name: "rejected", Type: "int"},
+	{Name: "reads", Type: "int"},
 	{Name: "writes", Type: "int"},
 	{Name: "on disk", Type: "int"},
 	{Name: "time", Type: "int"},
@@ -30,6 +31,7 @@ var operatorColumns = []state.Column{
 const operatorLegend = `Counted since this process began to run batches. Each line includes the stateless steps that follow.
   retractions  rows received earlier that were then updated or deleted upstream
   rows out     results, before the filters; an aggregate or a table emits one for each key that a batch changes
+  reads        keys looked up and scans begun, whether a cache or the disk has answered
   writes       keys written to or deleted from the operator's states
   on disk      an estimate for those states, without the writes that are still in memory
 `
@@ -50,9 +52,9 @@ func printOperators(w io.Writer, all []server.OperatorStats) error {
 	var table [][]value.Value
 	for i := range all {
 		op := &all[i]
-		retractions, writes, fraction := "-", "-", "-"
+		retractions, reads, writes, fraction := "-", "-", "-", "-"
 		if op.Kind != "source" {
-			retractions = humanize.Int(op.Retractions)
+			retractions, reads = humanize.Int(op.Retractions), humanize.Int(op.Reads)
 		}
 		if len(op.States) > 0 {
 			writes = humanize.Int(op.Writes)
@@ -64,7 +66,7 @@ func printOperators(w io.Writer, all []server.OperatorStats) error {
 		var row []value.Value
 		for _, cell := range []string{
 			op.Kind, op.Name, humanize.Int(op.RowsIn), retractions, optional(op.RowsOut, humanize.Int),
-			humanize.Int(op.Filtered), humanize.Int(op.Rejected), writes, optional(op.DiskBytes, doctor.Bytes),
+			humanize.Int(op.Filtered), humanize.Int(op.Rejected), reads, writes, optional(op.DiskBytes, doctor.Bytes),
 			took.String(), fraction,
 		} {
 			row = append(row, value.StringOf(cell))

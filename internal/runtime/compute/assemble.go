@@ -18,6 +18,9 @@ import (
 type Span struct {
 	First, Tasks int
 	Took         time.Duration
+	// Reads counts the keys that it and the steps after it have looked up, and the scans of an index that they have
+	// begun. It does not matter whether a cache or the store has answered.
+	Reads int64
 }
 
 // Result is a processed batch: everything that its commit writes and delivers.

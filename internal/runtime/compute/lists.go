@@ -29,6 +29,7 @@ func (w *shardWorker) readUnlessLong(
 			return nil, true, nil
 		}
 	}
+	w.reads++
 	row, ok, err := rows.get(ctx, shard, key)
 	switch {
 	case !ok || err != nil:

@@ -47,9 +47,9 @@ func newKeyWorker(ctx context.Context, w *shardWorker, process *plan.Process) *k
 		Batch: w.job.Batch, Legacy: w.legacy, OnBad: w.stages.OnBad, Now: w.in.Now,
 		Index:   w.indexOf(cmp.Or(process.Index, process.State).Schema.Name),
 		Output:  &operatorOutput{ctx: ctx, keys: k, worker: w},
-		Node:    func(key []byte) ([]byte, bool, error) { return w.in.state.Get(ctx, key) },
+		Node:    func(key []byte) ([]byte, bool, error) { return w.readNode(ctx, key) },
 		PutNode: k.putNode,
-		State:   w.stages.readers(w.in.visible),
+		State:   w.stages.readers(w.in.visible, &w.reads),
 		Emit: func(row []byte) error {
 			if !w.sends {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")
@@ -110,12 +110,12 @@ func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
 	if directories == nil {
 		return k.eachKey(ctx, nil)
 	}
-	if err := k.runs.Load(ctx, w.in.state.Get, directories[shard]); err != nil {
+	if err := k.runs.Load(ctx, w.readNode, directories[shard]); err != nil {
 		return err
 	}
 	keys, err := k.runs.Note(&w.sorted)
 	if err == nil {
-		err = k.runs.Take(ctx, w.in.state.Get, w.in.Now)
+		err = k.runs.Take(ctx, w.readNode, w.in.Now)
 	}
 	if err != nil {
 		return err
@@ -261,6 +261,7 @@ func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (er
 	case from != nil:
 		old = from.Value
 	case !k.process.IndexOnly:
+		w.reads++
 		if old, hasRow, err = w.in.state.get(ctx, out.shard, key); err != nil {
 			return err
 		}

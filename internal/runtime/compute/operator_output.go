@@ -20,6 +20,7 @@ var (
 )
 
 func (o *operatorOutput) Get(key []byte) ([]byte, bool, error) {
+	o.worker.reads++
 	return o.worker.in.output.Get(o.ctx, key)
 }
 

@@ -135,8 +135,9 @@ func (v *view) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	return v.get(ctx, state.ShardOf(key, v.shards), key)
 }
 
-// readers returns a plan.TaskContext.State for one goroutine, which reads states through the given overlays.
-func (s *Stages) readers(batches []Overlays) func(name string) state.Reader {
+// readers returns a plan.TaskContext.State for one goroutine, which reads states through the given overlays. It
+// counts the keys that are read in reads.
+func (s *Stages) readers(batches []Overlays, reads *int64) func(name string) state.Reader {
 	readers := map[string]state.Reader{}
 	return func(name string) state.Reader {
 		if readers[name] != nil {
@@ -148,7 +149,7 @@ func (s *Stages) readers(batches []Overlays) func(name string) state.Reader {
 		if v, err := s.viewOf(name, batches); err != nil {
 			readers[name] = failedReader{err}
 		} else {
-			readers[name] = v
+			readers[name] = countingReader{v, reads}
 		}
 		return readers[name]
 	}

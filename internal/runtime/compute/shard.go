@@ -54,6 +54,7 @@ type shardOutput struct {
 	closed  []state.Write // rows of closing windows that are still to be emitted
 	next    Task          // of the next stage, with the rows that an operator rejected; zero if none ran
 	peeked  []plan.Peeked
+	reads   int64 // see Span.Reads
 
 	account   spill.Account
 	spilled   *spilledOutput // nil if all is in memory
@@ -114,6 +115,7 @@ type shardWorker struct {
 	pinned   spill.Account // for the deltas and the value of one key
 	growth   longlist.Watch
 	acc, tmp []byte
+	reads    int64 // of keys, since the last shard; the indexes count their own
 
 	// The next stage. stage is nil unless sends is true.
 	sends       bool
@@ -153,6 +155,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	out.digest, out.account, w.mem.size = seedChange, w.job.Space.Account(), w.sorted.PieceBytes()
 	w.growth.Begin(w.job.Space.Ceiling(), w.job.Txid, out.shard)
 	defer func() {
+		out.reads = w.takeReads()
 		if out.spilled != nil || !out.account.Keep(w.outputBytes(out)) {
 			w.spill(out)
 		}
@@ -240,7 +243,7 @@ func (w *shardWorker) withTask(out *shardOutput, work func() error) error {
 // beginStage starts the next stage for a shard. The worker creates its tasks for its first shard.
 func (w *shardWorker) beginStage(tc *plan.TaskContext) error {
 	if w.stage == nil {
-		w.stage, w.read, w.readIndex = w.exchange.Next(), w.stages.readers(w.in.visible), w.indexOfKey
+		w.stage, w.read, w.readIndex = w.exchange.Next(), w.stages.readers(w.in.visible, &w.reads), w.indexOfKey
 		if w.exchange.Retract != nil {
 			w.retractions.stage = w.exchange.Retract()
 		}

@@ -25,6 +25,7 @@ type ShareOutput struct {
 	Tasks   []Task
 	Changes []Change
 	Wake    int64 // of an operator: the hint for the share's timers
+	Reads   int64 // see Span.Reads
 }
 
 // NewShare returns an empty share.
@@ -100,7 +101,7 @@ func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (
 	}
 	e := in.exchange
 	out.Tasks = s.out.collect(e, shards, s.stages.Shards)
-	out.Changes = s.changesOf(e)
+	out.Changes, out.Reads = s.changesOf(e), s.out.takeReads()
 	if e.Process() != nil {
 		out.Wake = s.out.wakes[e.OwnState().Schema.Name]
 	}
@@ -154,7 +155,7 @@ func (s *Share) EmitClosed(ctx context.Context, exchange int, rows []state.Write
 
 // Reader reads the share's rows of a state, as the exchanges so far have left them.
 func (s *Share) Reader(name string) state.Reader {
-	return s.stages.readers(s.out.visible(s.prior))(name)
+	return s.stages.readers(s.out.visible(s.prior), new(int64))(name) // the slot that asks counts the read
 }
 
 // DropWindows removes the share's rows of the windows with the given encoded starts from a state.

@@ -12,6 +12,7 @@ import (
 type persistWriter struct {
 	RowWriter
 	before  *view
+	reads   *int64
 	emitted []any
 	account spill.Account
 	size    int
@@ -51,6 +52,7 @@ func (w *persistWriter) Get(ctx context.Context, key []byte) ([]byte, bool, erro
 	if err := w.account.Space().Err(); err != nil { // writes are being dropped
 		return nil, false, err
 	}
+	*w.reads++
 	shard := state.ShardOf(key, len(w.RowWriter))
 	if v, ok := w.RowWriter[shard][string(key)]; ok {
 		return v, v != nil, nil
@@ -72,7 +74,7 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 	if err != nil {
 		return nil, err
 	}
-	w := &persistWriter{RowWriter: NewRowWriter(s.Shards), before: before, account: j.Space.Account()}
+	w := &persistWriter{RowWriter: NewRowWriter(s.Shards), before: before, reads: &out.reads, account: j.Space.Account()}
 	w.content = spill.Content{Op: "persist " + p.Name, What: "what the function writes and emits in one batch", Remedy: spill.SmallerBatches}
 	var emitted [][]any // by task that had rows
 	for _, t := range out.tasks {
@@ -90,7 +92,7 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 	if p.Next == nil {
 		return nil, nil
 	}
-	states := s.readers(out.visible(prior))
+	states := s.readers(out.visible(prior), &out.reads)
 	for n, rows := range emitted {
 		if len(rows) == 0 {
 			continue

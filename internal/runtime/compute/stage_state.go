@@ -26,6 +26,7 @@ type stateOutput struct {
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
 	spans           []Span // as Plan.Exchanges, then Plan.Persists
+	reads           int64  // of the current span
 }
 
 // StateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
@@ -42,7 +43,7 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			err = s.transfer(ctx, j, stage, tasks)
 		}
 		now := s.cfg.Now()
-		*sp, began = Span{First: len(out.tasks), Tasks: len(tasks), Took: now.Sub(began)}, now
+		*sp, began = Span{First: len(out.tasks), Tasks: len(tasks), Took: now.Sub(began), Reads: out.takeReads()}, now
 		out.tasks = append(out.tasks, tasks...)
 		return err
 	}
@@ -243,6 +244,7 @@ func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (
 	case *plan.Shuffle, *plan.Lookup:
 	}
 	for i := range shards {
+		out.reads += shards[i].reads
 		if shards[i].next.TaskOutput != nil {
 			tasks = slices.Grow(tasks, len(shards)-i)
 			tasks = append(tasks, shards[i].next)

@@ -66,17 +66,18 @@ type Change struct {
 	Expired []string // see Writes.Expired; only with the rows
 }
 
-// AddChanges completes a step that ran in shares. wake is the least of their timer hints. Unless timers are due, shares
-// without deltas need not have run.
-func (p *Program) AddChanges(step *Step, changes []Change, wake int64) {
-	out := step.out
+// AddChanges completes a step that ran in shares, given their combined output, whose Wake is the least of their timer
+// hints. Unless timers are due, shares without deltas need not have run.
+func (p *Program) AddChanges(step *Step, shares ShareOutput) {
+	out, wake := step.out, shares.Wake
+	out.reads += shares.Reads
 	if e := p.plan.Exchanges[step.Number]; e.Process() != nil {
 		if !step.TimersDue {
 			wake = min(wake, out.wakes[e.OwnState().Schema.Name])
 		}
 		out.wakes[e.OwnState().Schema.Name] = wake
 	}
-	for _, c := range changes {
+	for _, c := range shares.Changes {
 		name := c.Set.State
 		if c.Set.Shards == nil {
 			c.Set.Shards = make([][]state.Write, p.Shards)

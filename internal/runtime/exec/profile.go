@@ -27,6 +27,7 @@ type StageProfile struct {
 	// Took is elapsed time. Sources run concurrently, so they share their stage's time in proportion to their tasks'.
 	Took    time.Duration
 	Records int64 // that a source has read
+	Reads   int64 // of keys: see compute.Span
 	// What the stage has sent: deltas as Plan.Exchanges, records as Plan.Sinks, and groups of rows as Plan.Persists.
 	Deltas, Output, Persisted []int64
 	// Sent is what the stage has sent before it was combined, as Plan.Exchanges and then Plan.Persists.
@@ -100,6 +101,7 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 	for i, sp := range res.Spans {
 		s := &t.Stages[len(p.Plan().Sources)+i]
 		s.Took += sp.Took
+		s.Reads += sp.Reads
 		for _, task := range res.Tasks[sp.First:][:sp.Tasks] {
 			s.addOutput(p, task)
 		}

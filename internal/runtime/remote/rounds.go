@@ -53,7 +53,7 @@ func (r *jobRun) RunExchange(ctx context.Context, step *compute.Step) ([]compute
 		}
 	}
 	if x.slots != nil {
-		r.master.program.AddChanges(step, x.out.Changes, x.out.Wake)
+		r.master.program.AddChanges(step, x.out.ShareOutput)
 	}
 	sorting.Sort(x.out.Tasks, inTaskOrder)
 	return x.out.Tasks, nil

@@ -180,6 +180,7 @@ type inboxID struct{ exchange, slot int }
 // add joins the reply of another slot.
 func (r *stepReply) add(o stepReply) {
 	r.Tasks, r.Changes = append(r.Tasks, o.Tasks...), append(r.Changes, o.Changes...)
+	r.Reads += o.Reads
 	r.Wake, r.closed, r.cuts, r.fed = min(r.Wake, o.Wake), r.closed+o.closed, append(r.cuts, o.cuts...), append(r.fed, o.fed...)
 }
 
@@ -211,6 +212,7 @@ func (r *stepReply) append(b []byte) []byte {
 	}
 	b = enc.AppendList(enc.AppendList(slices.Grow(b, size), r.Tasks, appendTask), r.Changes, appendChange)
 	b = enc.AppendList(b, r.fed, func(b []byte, to inboxID) []byte { return appendInt(appendInt(b, to.exchange), to.slot) })
+	b = enc.AppendVarint(b, r.Reads)
 	return enc.AppendList(appendInt(enc.AppendVarint(b, r.Wake), r.closed), r.cuts, func(b []byte, c cut) []byte {
 		return enc.AppendVarint(enc.AppendVarint(enc.AppendVarint(appendInt(b, c.index), c.offset), c.fitting), c.recordBytes)
 	})
@@ -222,7 +224,7 @@ func (r *Dispatcher) readReply(in *enc.Reader) (reply stepReply) {
 	for range in.Count(2) {
 		reply.fed = append(reply.fed, inboxID{readIndex(in, len(r.plan.Exchanges)), readIndex(in, r.plan.Cluster.Slots)})
 	}
-	reply.Wake, reply.closed = in.Varint(), int(in.Uint32())
+	reply.Reads, reply.Wake, reply.closed = in.Varint(), in.Varint(), int(in.Uint32())
 	for range in.Count(4) {
 		reply.cuts = append(reply.cuts, cut{int(in.Uint32()), in.Varint(), in.Varint(), in.Varint()})
 	}

@@ -8,7 +8,7 @@ import (
 
 // operatorMetrics are the metrics of each source and operator.
 type operatorMetrics struct {
-	rowsIn, retractions, rowsOut, filtered, rejected, writes, seconds, bytes *prometheus.Desc
+	rowsIn, retractions, rowsOut, filtered, rejected, reads, writes, seconds, bytes *prometheus.Desc
 }
 
 func newOperatorMetrics(desc func(name, help string, variable ...string) *prometheus.Desc) operatorMetrics {
@@ -19,6 +19,7 @@ func newOperatorMetrics(desc func(name, help string, variable ...string) *promet
 		rowsOut:     of("rows_out_total", "Records that a source has decoded, or results that an operator has emitted."),
 		filtered:    of("rows_filtered_total", "Rows dropped by the filters that follow a source or an operator."),
 		rejected:    of("rows_rejected_total", "Rows rejected by a source or an operator, or by the steps that follow it."),
+		reads:       of("reads_total", "Keys that an operator has looked up, and scans that it has begun, in a cache or on disk."),
 		writes:      of("writes_total", "Keys that an operator has written to or deleted from its states."),
 		seconds:     of("seconds_total", "Elapsed time in a source or an operator, and in the steps that follow it."),
 		bytes:       of("disk_bytes", "Estimated disk space of an operator's states."),
@@ -44,6 +45,7 @@ func (m *operatorMetrics) collect(out samples, s *Supervisor) {
 		}
 		if op.Kind == KindOperator {
 			count(m.retractions, op.Retractions)
+			count(m.reads, op.Reads)
 			count(m.writes, op.Writes)
 		}
 		if size, ok := op.DiskBytes(sizes); ok {

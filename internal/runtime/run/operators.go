@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -32,6 +34,7 @@ type Operator struct {
 	RowsOut     int64 // records decoded, or results emitted, before the steps that follow
 	Filtered    int64 // by those steps
 	Rejected    int64 // by it or by those steps
+	Reads       int64 // keys looked up and scans begun, by it or by those steps
 	Writes      int64 // keys written to or deleted from States
 	Took        time.Duration
 }
@@ -49,6 +52,7 @@ func OperatorsIn(p exec.Profile) []Operator {
 			op.Filtered += s.Filtered
 			op.Rejected += s.Rejected
 			op.Took += s.Took
+			op.Reads += s.Reads
 			for from := 0; n >= sources && from < len(p.Stages); from++ {
 				sent := p.Stages[from].Sent[n-sources]
 				op.RowsIn += sent.Rows
@@ -60,6 +64,24 @@ func OperatorsIn(p exec.Profile) []Operator {
 		}
 	}
 	return all
+}
+
+// logTotals logs what a term has read and written, for a run that ends before its metrics can be collected. The total of
+// the writes includes those of timers, which belong to no operator.
+func logTotals(log hclog.Logger, p exec.Profile) {
+	if !log.IsDebug() || p.Batches == 0 {
+		return
+	}
+	var reads, writes int64
+	for _, op := range OperatorsIn(p) {
+		reads += op.Reads
+		log.Debug("totals of a stage", "kind", op.Kind, "name", op.Name, "rows_in", op.RowsIn, "retractions", op.Retractions,
+			"reads", op.Reads, "writes", op.Writes, "seconds", op.Took.Seconds())
+	}
+	for _, n := range p.Writes { // order: they are added up
+		writes += n
+	}
+	log.Debug("totals", "batches", p.Batches, "records", p.Records, "reads", reads, "writes", writes)
 }
 
 // operatorsOf returns the operators of a plan, without counts.

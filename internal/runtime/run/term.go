@@ -464,6 +464,7 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 	s.health.setClosing(err)
 	db := s.store.detach() // first, so that Status does not take the term for one that is starting
 	profile := ProfileOf(s)
+	logTotals(s.log, profile)
 	t.update(func(st *termState) {
 		st.exec, st.runner, st.gates, st.profile, st.reloading = nil, nil, nil, &profile, false
 	})
