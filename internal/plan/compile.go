@@ -102,7 +102,7 @@ func (p *Plan) withStagesOf(other *Plan) *Plan {
 		}
 	}
 	q := p.WithExchanges(exchanges)
-	q.Copies, q.Logical = other.Copies, other.Logical
+	q.Copies, q.Logical, q.Outline = other.Copies, other.Logical, other.Outline
 	q.Sources = make([]*Source, len(p.Sources))
 	for i, s := range p.Sources {
 		q.Sources[i] = new(*s)

@@ -1,7 +1,10 @@
-// Package humanize formats numbers for messages.
+// Package humanize formats numbers and lists for messages.
 package humanize
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // Int formats n with a comma between groups of three digits.
 func Int(n int64) string {
@@ -22,3 +25,12 @@ func Count(n int64, one, many string) string {
 
 // Records formats a number of records.
 func Records(n int64) string { return Count(n, "record", "records") }
+
+// And joins words as in "a, b and c".
+func And(words []string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " and " + words[last]
+}

@@ -41,6 +41,7 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 		text.WriteString(q.label() + ": " + q.text() + "\n")
 	}
 	indexes := s.addIndexes(pl)
+	pl.Outline = s.outline(pl)
 	for _, line := range indexes {
 		text.WriteString(line + "\n")
 	}

@@ -25,6 +25,8 @@ type File struct {
 	Views    []*Query // the materialized ones
 	Sinks    []*Query
 	Indexes  []*Index
+	// Definitions has one for each view and sink, by name.
+	Definitions map[string]Definition
 	// Declarations lets ad hoc queries read the plain views.
 	Declarations sqlquery.Declarations
 	// Errors are the mistakes of all statements. The rest of the file is incomplete if there are any.
@@ -32,6 +34,12 @@ type File struct {
 	// Skipped counts the statements that have no meaning for a pipeline, by kind.
 	Skipped  map[string]int
 	Warnings []string
+}
+
+// Definition locates the query of a view or a sink.
+type Definition struct {
+	At    int      // of the name, in the statement that has the query
+	Reads []string // see sqlquery.Query
 }
 
 // Query is a materialized view or a sink.
@@ -55,7 +63,8 @@ type Query struct {
 func Read(name, text string, functions *scalar.Functions, keepsBytes func(connector string) bool) *File {
 	parsed, errs := parse.Script(name, []byte(text))
 	r := &reader{
-		File: &File{File: parsed, Errors: errs, Skipped: map[string]int{}}, functions: functions, keepsBytes: keepsBytes,
+		File:      &File{File: parsed, Errors: errs, Skipped: map[string]int{}, Definitions: map[string]Definition{}},
+		functions: functions, keepsBytes: keepsBytes,
 		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
 		plainViews: map[string][]sqlquery.Column{}, types: sqlexpr.Types{},
 		lifetimes: map[*sqlquery.Relation]lifetime{}, done: map[*ast.Node]bool{},
@@ -259,6 +268,9 @@ func (r *reader) declare(rel *sqlquery.Relation) (q *sqlquery.Query, ok bool) {
 func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	b := r.newBinder()
 	q := sqlquery.Bind(b, r.catalog, rel)
+	if q != nil {
+		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads}
+	}
 	for _, e := range b.Errors() {
 		// The statement that did not parse may be the one that declares the table.
 		if !r.incomplete || !errors.Is(e.Cause, sqlquery.ErrNoRelation) {

@@ -85,6 +85,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		}
 	}
 	r, found := unknownRelation(), k.lookUp(v)
+	if found != nil && k.reads != nil {
+		k.reads[k.defining] = append(k.reads[k.defining], found.Name)
+	}
 	var key []algebra.ID
 	switch {
 	case found == nil:

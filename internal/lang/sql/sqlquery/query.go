@@ -71,6 +71,8 @@ type Query struct {
 
 	// Views names the views that it reads, also through other views. They are sorted.
 	Views []string
+	// Reads names the tables and views that its own text refers to. They are sorted.
+	Reads []string
 	// OrdersText says that its rows can depend on a collation: see sqlexpr.Binder.OrdersText.
 	OrdersText bool
 
@@ -103,6 +105,7 @@ func BindForKeys(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query
 
 func bind(b *binder, r *Relation) *Query {
 	b.ids, b.views, b.at = new(algebra.Columns), map[*Relation]relation{}, r.At
+	b.reads = map[*Relation][]string{}
 	result := b.stored(r, b.named(r))
 	if b.failed() {
 		return nil
@@ -112,6 +115,7 @@ func bind(b *binder, r *Relation) *Query {
 		q.Views = append(q.Views, view.Name)
 	}
 	slices.Sort(q.Views)
+	q.Reads = slices.Compact(slices.Sorted(slices.Values(b.reads[r])))
 	q.OrdersText = b.OrdersText()
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
@@ -125,6 +129,7 @@ type binder struct {
 	ids     *algebra.Columns
 	catalog []*Relation
 	views   map[*Relation]relation // those that have been bound
+	reads   map[*Relation][]string // the names that each query refers to; nil for an ad hoc query
 	at      int                    // of the query's name
 	broken  bool                   // a broken relation has been read
 	copied  int                    // nodes, so far

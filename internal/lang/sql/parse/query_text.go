@@ -1,0 +1,47 @@
+package parse
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+)
+
+// QueryAfter returns the text of the query that defines the view or the sink whose name is at an offset. It leaves out
+// the options of a CREATE statement. An INSERT has none, and is returned whole.
+func (f *File) QueryAfter(name int) string {
+	i := slices.IndexFunc(f.Statements, func(s *ast.RawStmt) bool { return name < int(s.StmtLocation+s.StmtLen) })
+	if i < 0 {
+		return ""
+	}
+	s := f.Statements[i]
+	start, end := int(s.StmtLocation), int(s.StmtLocation+s.StmtLen)
+	if s.Stmt.GetInsertStmt() != nil {
+		return f.Text[start:end]
+	}
+	text := f.Text[name:end]
+	tokens, err := scan(text)
+	if err != nil { // the statement has a command of psql within it
+		return ""
+	}
+	query := afterWord(tokens, "as")
+	if next := afterWord(query, "create"); next != nil { // CREATE SCHEMA can hold several statements
+		query = query[:len(query)-len(next)-1]
+	}
+	if len(query) == 0 {
+		return ""
+	}
+	return statement{text, query}.source()
+}
+
+// afterWord returns the tokens that follow the first occurrence of a word outside parentheses, or nil.
+func afterWord(tokens []token, word string) []token {
+	for i := 0; i < len(tokens); i++ {
+		switch tokens[i].word {
+		case word:
+			return tokens[i+1:]
+		case "(":
+			i = statement{tokens: tokens}.closing(i)
+		}
+	}
+	return nil
+}

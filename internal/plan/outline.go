@@ -1,0 +1,162 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/humanize"
+)
+
+// Outline lists what a pipeline in SQL declares, and says which operators and states serve each declaration. Messages
+// and the console use it to name the user's tables and views in place of the plan's internals. No result depends on it.
+//
+// A pipeline in YAML or Go names its streams and states itself, and has no outline. All methods accept nil.
+type Outline struct {
+	// File is the name of the file, without its directory.
+	File string
+	// Relations are in the order of the file.
+	Relations []*Relation
+	// Internals lists each operator after its inputs, and then the indexes.
+	Internals []*Internal
+}
+
+// RelationKind says which statement declares a Relation.
+type RelationKind string
+
+// The kinds of relation.
+const (
+	KindTable            RelationKind = "table"
+	KindView             RelationKind = "view"
+	KindMaterializedView RelationKind = "materialized view"
+	KindSink             RelationKind = "sink"
+)
+
+// Relation is a table, a view or a sink.
+type Relation struct {
+	// Name is also the name of a table's Source, of a sink's Sink, and of the state of a relation that is Stored.
+	Name string
+	Kind RelationKind
+	Line int
+	// Connector is that of a table or a sink, such as "kafka".
+	Connector string
+	// Query is the text of the query as it is written, and empty for a table. It never includes a connector's options,
+	// which can hold secrets.
+	Query   string
+	Columns []RelationColumn
+	// Reads lists the tables and views that the query names, sorted.
+	Reads []string
+	// Stored says that a state holds its rows.
+	Stored bool
+	// Unreadable, if it is not empty, says why no query can read it, in words that follow its name. Remedy then says
+	// what to do.
+	Unreadable, Remedy string
+}
+
+// RelationColumn is a column of a Relation. Its Type is spelled as in SQL.
+type RelationColumn struct {
+	Name, Type string
+	PrimaryKey bool
+}
+
+// Label names the relation in a message, as in "view revenue".
+func (r *Relation) Label() string { return r.noun() + " " + r.Name }
+
+func (r *Relation) noun() string {
+	if r.Kind == KindMaterializedView {
+		return string(KindView)
+	}
+	return string(r.Kind)
+}
+
+// Internal is an operator or an index.
+type Internal struct {
+	// Name is that of its exchange.
+	Name string
+	// Role says what it computes in the words of SQL, such as "GROUP BY". It is empty for the operator that stores the
+	// rows of a table or a view, or that passes rows to a sink.
+	Role   string
+	States []string
+	// Serves names the relations that need it, in the order of the file. Queries share an operator if they have an equal
+	// part. A plain view has no operators: they serve the materialized views and the sinks that read it.
+	Serves []string
+}
+
+// Relation returns the relation with a name, or nil.
+func (o *Outline) Relation(name string) *Relation {
+	if o == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(o.Relations, func(r *Relation) bool { return r.Name == name }); i >= 0 {
+		return o.Relations[i]
+	}
+	return nil
+}
+
+// InternalOf returns the operator or the index that an exchange or a state belongs to. It returns nil for the engine's
+// own states, such as _rejected, and for those of another plan.
+func (o *Outline) InternalOf(name string) *Internal {
+	if o == nil {
+		return nil
+	}
+	for {
+		i := slices.IndexFunc(o.Internals, func(x *Internal) bool { return x.Name == name || slices.Contains(x.States, name) })
+		if i >= 0 {
+			return o.Internals[i]
+		}
+		// The name of a helper exchange extends that of its operator.
+		dot := strings.LastIndexByte(name, '.')
+		if dot < 0 || o.Relation(name) != nil {
+			return nil
+		}
+		name = name[:dot]
+	}
+}
+
+// InternalsOf returns the operators and the indexes that serve a relation.
+func (o *Outline) InternalsOf(relation string) (all []*Internal) {
+	if o == nil {
+		return nil
+	}
+	for _, x := range o.Internals {
+		if slices.Contains(x.Serves, relation) {
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+// Label describes a relation, an exchange or a state to users, as in "table orders" or "the GROUP BY in view revenue".
+// It returns any other name as it is.
+func (o *Outline) Label(name string) string {
+	if r := o.Relation(name); r != nil {
+		return r.Label()
+	}
+	switch x := o.InternalOf(name); {
+	case x == nil:
+		return name
+	case x.Role == "":
+		return o.List(x.Serves)
+	default:
+		return "the " + x.Role + " in " + o.List(x.Serves)
+	}
+}
+
+// List names some of the outline's relations, as in "table orders and views best and revenue".
+func (o *Outline) List(relations []string) string {
+	var groups []string
+	for _, kind := range []RelationKind{KindTable, KindView, KindSink} {
+		var names []string
+		for _, name := range relations {
+			if o.Relation(name).noun() == string(kind) {
+				names = append(names, name)
+			}
+		}
+		switch {
+		case len(names) == 1:
+			groups = append(groups, string(kind)+" "+names[0])
+		case len(names) > 1:
+			groups = append(groups, string(kind)+"s "+humanize.And(names))
+		}
+	}
+	return humanize.And(groups)
+}
