@@ -120,7 +120,7 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) {
 func acceptedRows(r *http.Request) func(*stream) rowEncoder {
 	return func(out *stream) rowEncoder {
 		if r.Header.Get("Accept") == rowsType {
-			return &binaryRows{stream: out}
+			return &binaryRows{stream: out, textRequest: textRequest{wanted: paramsOf(r).wantsText()}}
 		}
 		return &jsonRows{stream: out}
 	}

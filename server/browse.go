@@ -37,6 +37,8 @@ type Selection struct {
 	Contains         string   // in some key column, ignoring case
 	Windows          int      // only the newest windows
 	Cursor, Until    RowID    // Cursor <= id < Until
+	// Text makes Page and Watch return the values of a table or a view in SQL as strings, as psql shows them.
+	Text bool
 }
 
 // RowID is the encoded key of a row. Its text is hexadecimal.
@@ -88,6 +90,8 @@ type Page struct {
 	Rows       []Row          `json:"rows"`
 	Next       RowID          `json:"next,omitempty"`
 	Warnings   []string       `json:"warnings,omitempty"` // see Warner
+	// SQLTypes has the type of each column if Selection.Text has applied.
+	SQLTypes []string `json:"sql_types,omitempty"`
 }
 
 // ChangeFeed yields the changes to a selection.
@@ -110,7 +114,7 @@ func (p *params) selection() Selection {
 	return Selection{
 		State: p.text("name"), Keys: p.Values["key"], Prefix: p.Get("prefix"), From: p.Get("from"), To: p.Get("to"),
 		Match: p.Values["match"], Contains: p.Get("contains"), Windows: int(p.number("windows", 0, 1, MaxLimit)),
-		Cursor: p.id("cursor"), Until: p.id("until"),
+		Cursor: p.id("cursor"), Until: p.id("until"), Text: p.wantsText(),
 	}
 }
 

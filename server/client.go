@@ -121,7 +121,7 @@ func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWri
 	if len(keys) > 0 {
 		u += "?" + url.Values{"key": keys}.Encode()
 	}
-	resp, err := c.do(ctx, http.MethodGet, u, rowsType)
+	resp, err := c.getRows(ctx, u, w)
 	if err != nil {
 		return err
 	}
@@ -221,6 +221,17 @@ func (c *Client) do(ctx context.Context, method, path, accept string) (*http.Res
 	if accept != "" {
 		req.Header.Set("Accept", accept)
 	}
+	return c.send(req)
+}
+
+// getRows requests rows in the form that w takes.
+func (c *Client) getRows(ctx context.Context, path string, w RowWriter) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path, http.NoBody)
+	if err != nil {
+		return nil, fmt.Errorf("server: %w", err)
+	}
+	askForText(req, w)
+	req.Header.Set("Accept", rowsType)
 	return c.send(req)
 }
 

@@ -250,6 +250,7 @@ paths:
         - {$ref: "#/components/parameters/cursor"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/text"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -291,6 +292,7 @@ paths:
         - {$ref: "#/components/parameters/cursor"}
         - {$ref: "#/components/parameters/until"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {$ref: "#/components/parameters/text"}
       responses:
         "200": {description: OK, content: {text/event-stream: {}}}
         default: {$ref: "#/components/responses/Error"}
@@ -306,6 +308,7 @@ paths:
         - {name: from, in: query, required: true, description: 0 is before the first batch, schema: {type: integer}}
         - {name: to, in: query, description: By default the last txid, schema: {type: integer}}
         - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/text"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Diff"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -321,6 +324,7 @@ paths:
         - {name: from, in: query, description: The first txid of interest; by default 1000 before the last, schema: {type: integer}}
         - {name: timeout, in: query, description: When to return what was found; at most 5m, schema: {type: string, default: 30s}}
         - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/text"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -391,6 +395,7 @@ paths:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
+        - {$ref: "#/components/parameters/text"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Result"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -533,6 +538,11 @@ components:
     to: {name: to, in: query, description: The next key column is less than this value, schema: {type: string}}
     match: {name: match, in: query, description: COLUMN=TEXT for any key column, schema: {type: array, items: {type: string}}}
     contains: {name: contains, in: query, description: Some key column contains this text in any case, schema: {type: string}}
+    text:
+      name: text
+      in: query
+      description: Give the values that have SQL types as strings, as psql shows them
+      schema: {type: boolean, default: false}
     windows: {name: windows, in: query, description: Only this many of the newest windows, schema: {type: integer}}
     cursor: {name: cursor, in: query, description: Start at this row id or `next`, schema: {type: string}}
     until: {name: until, in: query, description: End before this row id or `next`, schema: {type: string}}
@@ -1089,6 +1099,7 @@ components:
       properties:
         txid: {type: integer}
         columns: {$ref: "#/components/schemas/Columns"}
+        sql_types: {type: array, items: {type: string}, description: The type of each column; present if the values are text}
         key_columns: {type: integer, description: How many of the columns form the key}
         rows: {type: array, items: {$ref: "#/components/schemas/Row"}}
         next: {type: string, description: The cursor of the next page; absent on the last}
@@ -1100,6 +1111,7 @@ components:
         txid: {type: integer}
         columns: {$ref: "#/components/schemas/Columns"}
         rows: {type: array, items: {type: array, items: {}}}
+        sql_types: {type: array, items: {type: string}, description: The type of each column; present if the values are text}
         more: {type: boolean, description: The result has further rows}
         warnings: {type: array, items: {type: string}, description: About the rows; absent if there is none}
     Changes:
@@ -1118,6 +1130,7 @@ components:
         from_txid: {type: integer}
         to_txid: {type: integer}
         columns: {$ref: "#/components/schemas/Columns"}
+        sql_types: {type: array, items: {type: string}, description: The type of each column; present if the values are text}
         rows: {type: array, items: {type: array}}
         more: {type: boolean}
     Explanation:
@@ -1129,6 +1142,7 @@ components:
         key: {type: array}
         columns: {$ref: "#/components/schemas/Columns", description: The value columns}
         txid: {type: integer, description: The last committed}
+        sql_types: {type: array, items: {type: string}, description: The types of the key and then of the values; present if the values are text}
         current: {type: [array, "null"], description: The values at txid; null if there is no row}
         method: {enum: [changes, replay], description: Read from kept changes or recomputed from the input}
         from_txid: {type: integer, description: The first batch examined; above to_txid if there was none}

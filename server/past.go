@@ -35,6 +35,7 @@ type ExplainQuery struct {
 	From    batch.Txid // the first txid of interest; 0 covers at least the last 1000
 	Limit   int        // how many of the newest changes are returned
 	Timeout time.Duration
+	Text    bool // as in Selection
 }
 
 // Explanation is the history of one row. openapi.yaml documents its fields.
@@ -50,6 +51,8 @@ type Explanation struct {
 	To         batch.Txid     `json:"to_txid"`
 	Total      int            `json:"total"`
 	Changes    []RowChange    `json:"changes"` // newest first
+	// SQLTypes has the types of KeyColumns and then of Columns, if ExplainQuery.Text has applied.
+	SQLTypes []string `json:"sql_types,omitempty"`
 }
 
 // RowChange is what one batch did to a row. Before or After is nil where there is no row.
@@ -65,7 +68,7 @@ type RowChange struct {
 func explain(ctx context.Context, h Historian, p *params) (any, error) {
 	q := ExplainQuery{
 		State: p.text("name"), Keys: p.Values["key"], ID: p.id("id"), From: p.txid("from"), Limit: p.limit(),
-		Timeout: DefaultExplainTimeout,
+		Timeout: DefaultExplainTimeout, Text: p.wantsText(),
 	}
 	if text := p.Get("timeout"); text != "" {
 		q.Timeout, _ = time.ParseDuration(text)
@@ -86,6 +89,7 @@ type diffTable struct {
 	Columns []state.Column `json:"columns"`
 	Rows    []Cells        `json:"rows"`
 	More    bool           `json:"more"`
+	textRequest
 
 	limit, bytes int
 }
@@ -110,7 +114,7 @@ func (t *diffTable) Row(values []value.Value) error {
 // diff sends a table in JSON, or all rows to a Client.
 func (s *Server) diff(h Historian, w http.ResponseWriter, r *http.Request) {
 	p := paramsOf(r)
-	table := &diffTable{From: p.txid("from"), limit: p.limit()}
+	table := &diffTable{From: p.txid("from"), limit: p.limit(), textRequest: textRequest{wanted: p.wantsText()}}
 	var to *batch.Txid
 	if p.Get("to") != "" {
 		to = new(p.txid("to"))
@@ -142,7 +146,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 	if to != nil {
 		q.Set("to", to.String())
 	}
-	resp, err := c.patient().do(ctx, http.MethodGet, statePath(name, "diff", q), rowsType)
+	resp, err := c.patient().getRows(ctx, statePath(name, "diff", q), w)
 	if err != nil {
 		return err
 	}
@@ -154,7 +158,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 func (c *Client) Explain(ctx context.Context, q ExplainQuery) (x Explanation, err error) {
 	err = c.patient().getJSON(ctx, statePath(q.State, "explain", url.Values{
 		"key": q.Keys, "id": {fmt.Sprintf("%x", []byte(q.ID))}, "from": {q.From.String()},
-		"limit": {strconv.Itoa(q.Limit)}, "timeout": {q.Timeout.String()},
+		"limit": {strconv.Itoa(q.Limit)}, "timeout": {q.Timeout.String()}, "text": {strconv.FormatBool(q.Text)},
 	}), &x)
 	return x, err
 }

@@ -37,6 +37,8 @@ const maxFrame = 256 << 20
 type rowsHead struct {
 	Txid    batch.Txid     `json:"txid"`
 	Columns []state.Column `json:"columns"`
+	// SQLTypes is set if the values are text. See textWriter.
+	SQLTypes []string `json:"sql_types,omitempty"`
 }
 
 // rowEncoder writes the answer to a query in one form.
@@ -97,6 +99,7 @@ func (j *jsonRows) fail(error) { j.abort() }
 // binaryRows writes frames: see rowsType.
 type binaryRows struct {
 	*stream
+	textRequest
 	columns int
 	buf     []byte
 }
@@ -104,7 +107,7 @@ type binaryRows struct {
 func (b *binaryRows) Begin(txid batch.Txid, columns []state.Column) error {
 	b.columns = len(columns)
 	b.begin(rowsType)
-	return b.frameJSON(frameHead, rowsHead{Txid: txid, Columns: columns})
+	return b.frameJSON(frameHead, rowsHead{Txid: txid, Columns: columns, SQLTypes: b.SQLTypes})
 }
 
 func (b *binaryRows) Row(values []value.Value) error {
@@ -165,6 +168,9 @@ func readRows(in io.Reader, w RowWriter) error {
 	var head rowsHead
 	if err := json.Unmarshal(body, &head); err != nil {
 		return fmt.Errorf("server: head of rows: %w", err)
+	}
+	if t, ok := w.(textWriter); ok && head.SQLTypes != nil {
+		t.TextFollows(head.SQLTypes)
 	}
 	if err := w.Begin(head.Txid, head.Columns); err != nil {
 		return err

@@ -93,6 +93,7 @@ type sqlPage struct {
 	Rows     []Cells        `json:"rows"`
 	More     bool           `json:"more"`
 	Warnings []string       `json:"warnings,omitempty"`
+	textRequest
 
 	limit, bytes int
 }
@@ -117,7 +118,7 @@ func (p *sqlPage) Row(values []value.Value) error {
 }
 
 func firstRows(ctx context.Context, b Computing, p *params) (any, error) {
-	page := &sqlPage{Rows: []Cells{}, limit: p.limit()}
+	page := &sqlPage{Rows: []Cells{}, limit: p.limit(), textRequest: textRequest{wanted: p.wantsText()}}
 	q, err := sqlOf(nil, p.request, p)
 	if err != nil {
 		return nil, err
@@ -141,6 +142,7 @@ func (c *Client) SQL(ctx context.Context, q SQLQuery, w RowWriter) error {
 
 // askRows sends a request for rows that may have to wait, and writes them to w.
 func (c *Client) askRows(req *http.Request, atLeast batch.Txid, timeout time.Duration, w RowWriter) error {
+	askForText(req, w)
 	req.Header.Set("Accept", rowsType)
 	req.Header.Set(AtLeastHeader, strconv.FormatUint(uint64(atLeast), 10))
 	req.Header.Set(TimeoutHeader, timeout.String())

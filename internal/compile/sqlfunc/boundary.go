@@ -33,6 +33,15 @@ func Input(x *scalar.Expr, t Type) Value {
 	return v
 }
 
+// InputValue is Input for one value that is not null.
+func InputValue(v value.Value, t Type) (value.Value, error) {
+	v, err := importValue(v, t)
+	if err != nil {
+		return v, err
+	}
+	return fitValue(v, t, false)
+}
+
 // Output returns a value in the form for states and sinks. Written as JSON, that is what to_json gives, except that
 // timestamps end in Z and a numeric is a string without trailing zeros.
 func Output(v Value) *scalar.Expr {
@@ -72,13 +81,7 @@ var (
 		return fn1(func(s string) (value.Value, error) { return ParseText(s, t) })
 	}))
 	inputAny = helper("input(any) any!", generically(func(t Type) kernel {
-		return fn1(func(v value.Value) (value.Value, error) {
-			v, err := importValue(v, t)
-			if err != nil {
-				return v, err
-			}
-			return fitValue(v, t, false)
-		})
+		return fn1(func(v value.Value) (value.Value, error) { return InputValue(v, t) })
 	}))
 	output = helper("output(any) any", generically(func(t Type) kernel {
 		if t == Date {

@@ -16,6 +16,7 @@ import (
 
 func init() {
 	query.NewSQL = func(a *query.Answers, o query.SQLOptions) query.SQL { return New(a, o) }
+	query.NewTexts = newStoredTexts
 }
 
 // Errors that a query's own error may wrap.

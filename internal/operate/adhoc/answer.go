@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -23,7 +24,10 @@ import (
 // Answer implements query.SQL. The result is complete before its first row is written, so a reader gets either all rows
 // or an error, and a slow one holds no snapshot.
 func (e *Engine) Answer(ctx context.Context, q query.SQLRequest, w query.RowWriter) error {
-	r := &result{file: e.limits.NewFile(), maxRows: q.MaxRows}
+	r := &result{file: e.limits.NewFile(), maxRows: q.MaxRows, form: shown}
+	if query.WantsText(w) {
+		r.form = typed
+	}
 	defer r.file.Close() //nolint:errcheck // its content is no longer needed
 	if err := e.compute(ctx, q, r); err != nil {
 		return err
@@ -46,7 +50,7 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err != nil {
 		return err
 	}
-	p, err := e.prepareText(ctx, c, request.Text)
+	p, err := e.prepareText(ctx, c, request.Text, r.form)
 	if err != nil {
 		return err
 	}
@@ -65,8 +69,8 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 }
 
 // prepareText prepares a text that must be one statement without parameters.
-func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string) (p *Prepared, err error) {
-	p = c.plans.get(keyOf(text, nil, nil, shown))
+func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string, f form) (p *Prepared, err error) {
+	p = c.plans.get(keyOf(text, nil, nil, f))
 	if p == nil {
 		file, mistakes := parse.Parse("query", []byte(text))
 		switch {
@@ -75,7 +79,7 @@ func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string) (p *P
 		case len(file.Statements) != 1:
 			return nil, errNoQuery
 		}
-		if p, err = e.prepare(ctx, c, statement{file: file, form: shown}, file.Statements[0].Stmt, nil); err != nil {
+		if p, err = e.prepare(ctx, c, statement{file: file, form: f}, file.Statements[0].Stmt, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -93,6 +97,8 @@ type result struct {
 	txid     batch.Txid
 	columns  []state.Column
 	warnings []string
+	form     form
+	texts    *texts // converts the values if they are typed; otherwise nil
 
 	file          spill.File
 	size          int64 // of the file
@@ -102,12 +108,17 @@ type result struct {
 
 func (r *result) describe(q *compiled, txid batch.Txid) error {
 	r.txid = txid
+	var types []sqlfunc.Type
 	for i, c := range q.columns {
+		types = append(types, c.Type)
 		name := c.Name
 		for n := 2; slices.ContainsFunc(r.columns, func(earlier state.Column) bool { return earlier.Name == name }); n++ {
 			name = c.Name + "_" + strconv.Itoa(n)
 		}
 		r.columns = append(r.columns, state.Column{Name: name, Type: q.kinds[i].String()})
+	}
+	if r.form == typed {
+		r.texts = newTexts(types, q.catalog.Locale)
 	}
 	var err error
 	r.warnings, err = q.warnings()
@@ -124,7 +135,10 @@ const (
 func (r *result) add(row []value.Value) error {
 	start := len(r.pending)
 	r.pending = append(r.pending, make([]byte, lengthBytes)...)
-	for _, v := range row {
+	for i, v := range row {
+		if r.texts != nil {
+			v = r.texts.textOf(i, v)
+		}
 		r.pending = value.AppendBinary(r.pending, v)
 	}
 	binary.BigEndian.PutUint32(r.pending[start:], uint32(len(r.pending)-start-lengthBytes))
@@ -146,6 +160,9 @@ func (r *result) flush() error {
 
 func (r *result) writeTo(w query.RowWriter) (err error) {
 	query.Warn(w, r.warnings...)
+	if r.texts != nil {
+		query.TextFollows(w, r.texts.Types())
+	}
 	if err := w.Begin(r.txid, r.columns); err != nil {
 		return err
 	}

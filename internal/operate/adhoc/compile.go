@@ -22,7 +22,7 @@ type compiled struct {
 	catalog *Catalog
 	params  []sqlfunc.Type // none if they have been bound as constants
 	columns []Column
-	kinds   []vec.Kind // of the values of each column, in the statement's form
+	kinds   []vec.Kind // of the values of each column in the form shown
 
 	// plan is nil if the statement must be compiled for each run. The other fields describe it.
 	plan   *execute.Plan
@@ -78,7 +78,7 @@ func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
 	}
 	for _, r := range bound.Results {
 		name := strings.Clone(r.Name) // a session keeps it for longer than the text
-		q.columns, q.kinds = append(q.columns, Column{name, r.Type}), append(q.kinds, b.result(r.Value).Type.Kind)
+		q.columns, q.kinds = append(q.columns, Column{name, r.Type}), append(q.kinds, sqlfunc.Output(r.Value).Type.Kind)
 	}
 	return q
 }

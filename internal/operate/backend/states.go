@@ -30,7 +30,16 @@ type view struct {
 	start  []byte // the row of a stream at which a page begins
 	// warnings are those of the table.
 	warnings []string
+	texts    query.Texts // nil unless the reader wants text and the table has SQL types
 	*query.Selection
+}
+
+// cells converts a row, which it may modify.
+func (v view) cells(row []value.Value) server.Cells {
+	if v.texts != nil {
+		v.texts.Convert(row)
+	}
+	return server.CellsOf(row)
 }
 
 // find returns a table. Before the first commit, that may be a state which the store does not have yet.
@@ -75,7 +84,10 @@ func (b *Backend) withView(
 		return err
 	}
 	v.schema = v.table.Schema
-	if v.Selection, err = query.Select(v.schema, sel.Keys); err != nil {
+	if sel.Text {
+		v.texts = v.table.Texts()
+	}
+	if v.Selection, err = query.Select(v.schema, v.table.Keys(sel.Keys)); err != nil {
 		return err
 	}
 	if err := v.Range(sel.Prefix, sel.From, sel.To); err != nil {
@@ -136,8 +148,11 @@ func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p 
 			Txid: v.table.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{},
 			Warnings: v.warnings,
 		}
+		if v.texts != nil {
+			p.SQLTypes = v.texts.Types()
+		}
 		p.Next, err = v.page(ctx, limit, func(key []byte, row []value.Value) int {
-			cells := server.CellsOf(row)
+			cells := v.cells(row)
 			p.Rows = append(p.Rows, server.Row{ID: key, Cells: cells})
 			return 1 + len(key) + cells.Size()
 		})
@@ -246,7 +261,7 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 		if err != nil {
 			return c, err
 		}
-		cells := server.CellsOf(row)
+		cells := f.view.cells(row)
 		c.Rows = append(c.Rows, server.Row{ID: key, Cells: cells})
 		bytes += cells.Size()
 		if bytes > server.MaxResultBytes {

@@ -60,6 +60,10 @@ type watchedRows struct {
 
 func (w *watchedRows) Warn(text string) { query.Warn(w.RowWriter, text) }
 
+func (w *watchedRows) WantsText() bool { return query.WantsText(w.RowWriter) }
+
+func (w *watchedRows) TextFollows(sqlTypes []string) { query.TextFollows(w.RowWriter, sqlTypes) }
+
 func (w *watchedRows) Begin(txid batch.Txid, columns []state.Column) error {
 	w.began = true
 	return w.RowWriter.Begin(txid, columns)

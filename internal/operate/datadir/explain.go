@@ -35,14 +35,19 @@ func Explain(ctx context.Context, t *Target, q server.ExplainQuery) (x server.Ex
 func (h *history) explain(
 	ctx context.Context, snap *pebblestate.Snapshot, q server.ExplainQuery,
 ) (x server.Explanation, _ error) {
-	schema, err := query.Schema(snap, q.State)
+	table, err := h.answers(ctx, h.db).StoredTable(snap, q.State)
 	if err != nil {
 		return x, server.NotFound(err)
+	}
+	schema, rows := table.Schema, rowCells{schema: table.Schema}
+	q.Keys = table.Keys(q.Keys)
+	if q.Text {
+		rows.texts = table.Texts()
 	}
 	if q.From > h.last {
 		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
 	}
-	if err := query.Readable(ctx, snap, q.State); err != nil {
+	if err := query.Readable(ctx, snap, schema.Name); err != nil {
 		return x, err
 	}
 	key, current, err := findRow(ctx, snap, schema, q)
@@ -53,11 +58,17 @@ func (h *history) explain(
 	if err != nil || len(keyValues) != len(schema.Key) {
 		return x, usage.Errorf("%x is not the id of a row of state %s", key, schema.Name)
 	}
+	if rows.texts != nil {
+		rows.texts.Convert(keyValues)
+	}
 	x = server.Explanation{
 		State: schema.Name, KeyColumns: schema.Key, Key: server.CellsOf(keyValues),
 		Columns: query.Columns(schema)[len(schema.Key):], Txid: h.last, Method: "replay", Changes: []server.RowChange{},
 	}
-	if x.Current, err = valueCells(schema, key, current); err != nil {
+	if rows.texts != nil {
+		x.SQLTypes = rows.texts.Types()
+	}
+	if x.Current, err = rows.values(key, current); err != nil {
 		return x, err
 	}
 	o := replay.Options{Store: h.db, From: q.From, MemoryLimit: h.MemoryLimit, Savepoint: h.restoreNewest}
@@ -90,7 +101,7 @@ func (h *history) explain(
 	}
 	size, sources := 0, plan.SourcesOf(h.Plan.Define([]state.Schema{schema}).States[0].Paths)
 	for _, s := range slices.Backward(steps) {
-		c, err := h.rowChange(ctx, schema, key, s)
+		c, err := h.rowChange(ctx, rows, key, s)
 		if err != nil {
 			return x, err
 		}
@@ -137,21 +148,28 @@ func findRow(
 	return keys[0], nil, nil
 }
 
-// valueCells decodes the value columns of a row. It returns nil for a nil value.
-func valueCells(s state.Schema, key, value []byte) (server.Cells, error) {
+// rowCells converts the stored rows of a state.
+type rowCells struct {
+	schema state.Schema
+	texts  query.Texts // nil unless text is wanted
+}
+
+// values decodes the value columns of a row. It returns nil for a nil value.
+func (c rowCells) values(key, value []byte) (server.Cells, error) {
 	if value == nil {
 		return nil, nil
 	}
-	row, err := query.Decode(nil, s, key, value)
+	row, err := query.Decode(nil, c.schema, key, value)
 	if err != nil {
 		return nil, err
 	}
-	return server.CellsOf(row[len(s.Key):]), nil
+	if c.texts != nil {
+		c.texts.Convert(row)
+	}
+	return server.CellsOf(row[len(c.schema.Key):]), nil
 }
 
-func (h *history) rowChange(
-	ctx context.Context, schema state.Schema, key []byte, s replay.RowStep,
-) (server.RowChange, error) {
+func (h *history) rowChange(ctx context.Context, rows rowCells, key []byte, s replay.RowStep) (server.RowChange, error) {
 	c := server.RowChange{Txid: s.Txid, Op: "update"}
 	switch {
 	case s.Expired:
@@ -168,8 +186,8 @@ func (h *history) rowChange(
 		c.Committed, c.Ranges = e.Committed.UTC(), server.LedgerEntryOf(&e).Ranges
 	}
 	var errBefore, errAfter error
-	c.Before, errBefore = valueCells(schema, key, s.Before)
-	c.After, errAfter = valueCells(schema, key, s.After)
+	c.Before, errBefore = rows.values(key, s.Before)
+	c.After, errAfter = rows.values(key, s.After)
 	return c, cmp.Or(errBefore, errAfter)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -68,14 +69,15 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 		if to < o.From {
 			return usage.Errorf("txid %d is after txid %d", o.From, to)
 		}
+		answers := t.answers(ctx, h.db)
 		err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
-			return writeChanges(ctx, was, now, o.State, w)
+			return writeChanges(ctx, answers, was, now, o.State, w)
 		})
 		if !errors.Is(err, errNotKept) {
 			return err
 		}
 		return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
-			write := func(now *pebblestate.Snapshot) error { return writeChanges(ctx, was, now, o.State, w) }
+			write := func(now *pebblestate.Snapshot) error { return writeChanges(ctx, answers, was, now, o.State, w) }
 			if to == o.From {
 				return write(was)
 			}
@@ -84,7 +86,9 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 	})
 }
 
-func writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w server.RowWriter) error {
+func writeChanges(
+	ctx context.Context, a *query.Answers, was, now *pebblestate.Snapshot, name string, w server.RowWriter,
+) error {
 	if err := cmp.Or(query.Readable(ctx, was, name), query.Readable(ctx, now, name)); err != nil {
 		return err
 	}
@@ -100,6 +104,12 @@ func writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name stri
 			c.Name = side + c.Name
 			head = append(head, c)
 		}
+	}
+	texts := []query.Texts{a.TextsOf(before), a.TextsOf(after)}
+	asText := texts[0] != nil && query.WantsText(w)
+	if asText {
+		types := texts[1].Types()
+		query.TextFollows(w, slices.Concat([]string{"text"}, types[:n], texts[0].Types()[n:], types[n:]))
 	}
 	if err := w.Begin(now.Txid(), head); err != nil {
 		return err
@@ -117,6 +127,12 @@ func writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name stri
 		}
 		row := append([]value.Value{value.StringOf(kind)}, c.Key...)
 		for s, side := range [][]value.Value{c.Was, c.Now} {
+			if asText && side != nil {
+				whole := slices.Concat(c.Key, side)
+				texts[s].Convert(whole)
+				copy(row[1:], whole[:n])
+				side = whole[n:]
+			}
 			for i := range values[s] {
 				if side == nil {
 					row = append(row, value.NullValue())

@@ -129,6 +129,14 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), hint)
 }
 
+// StoredTable is Table for a reader that needs stored rows, so it finds no stream.
+func (a *Answers) StoredTable(snap *pebblestate.Snapshot, name string) (*Table, error) {
+	if a.plan.Streams != nil {
+		a = NewAnswers(nil)
+	}
+	return a.Table(snap, name)
+}
+
 // awaitsInput reports whether t is a table or a view in SQL that has no rows because its pipeline has had no input. A
 // pipeline with totals runs its first batch without input, and has no results before that. A state may also await the
 // load of a database's table, which Check reports.
@@ -159,6 +167,9 @@ func (t *Table) IsSource() bool {
 	return slices.ContainsFunc(t.answers.plan.Sources, func(s *plan.Source) bool { return s.ID == t.Schema.Name })
 }
 
+// TimeZone returns that of a pipeline in SQL. It is empty for UTC.
+func (t *Table) TimeZone() string { return t.answers.Definition().TimeZone }
+
 // Txid is that of the table's snapshot.
 func (t *Table) Txid() batch.Txid { return t.snap.Txid() }
 
@@ -167,6 +178,7 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
+	keys = t.Keys(keys)
 	if _, err := Prefixes(t.Schema, keys); err != nil {
 		return err
 	}
@@ -178,10 +190,16 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 		return err
 	}
 	Warn(w, warnings...)
+	texts := t.TextsFor(w)
 	if err := w.Begin(t.Txid(), Columns(t.Schema)); err != nil {
 		return err
 	}
-	return t.Rows(ctx, keys, w.Row)
+	return t.Rows(ctx, keys, func(row []value.Value) error {
+		if texts != nil {
+			texts.Convert(row)
+		}
+		return w.Row(row)
+	})
 }
 
 // Rows passes the rows whose leading key columns equal keys (all rows if there are none) to emit. The row may be used

@@ -1,0 +1,85 @@
+package adhoc
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/operate/pgvalue"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+)
+
+// texts spells rows with the encoders of PostgreSQL's protocol, so that they look the same as in psql.
+type texts struct {
+	types    []sqlfunc.Type
+	encoders []pgvalue.Encoder
+	buf      []byte
+}
+
+func newTexts(types []sqlfunc.Type, locale sqlfunc.Locale) *texts {
+	t, codec := &texts{types: types}, pgvalue.Codec{Zone: locale.Location()}
+	for _, typ := range types {
+		t.encoders = append(t.encoders, codec.Encoder(typ, false))
+	}
+	return t
+}
+
+// Types implements query.Texts.
+func (t *texts) Types() (all []string) {
+	for _, typ := range t.types {
+		all = append(all, typ.String())
+	}
+	return all
+}
+
+// textOf returns the text of a value in the form typed.
+func (t *texts) textOf(column int, v value.Value) value.Value {
+	if v.IsNull() {
+		return v
+	}
+	text, err := t.encoders[column](t.buf[:0], v)
+	if err != nil { // the text is not UTF-8, which only the protocol demands
+		text = value.AppendText(t.buf[:0], v)
+	}
+	t.buf = text
+	return value.StringOf(string(text))
+}
+
+// storedTexts is the query.Texts of a table or a view.
+type storedTexts struct{ *texts }
+
+func newStoredTexts(t *query.Table) query.Texts {
+	declared := relationOf(t).Columns
+	var types []sqlfunc.Type
+	for _, c := range query.Columns(t.Schema) {
+		typ := sqlfunc.TypeOfColumn(storedType(c)) // a table with duplicate rows has a key that is not declared
+		if i := slices.IndexFunc(declared, func(d sqlquery.Column) bool { return d.Name == c.Name }); i >= 0 {
+			typ = declared[i].Type
+		}
+		types = append(types, typ)
+	}
+	return storedTexts{newTexts(types, sqlfunc.Locale{Zone: t.TimeZone()})}
+}
+
+// Convert implements query.Texts.
+func (t storedTexts) Convert(row []value.Value) {
+	for i, stored := range row {
+		if stored.IsNull() {
+			continue
+		}
+		switch v, err := sqlfunc.InputValue(stored, t.types[i]); {
+		case err != nil: // an earlier release has stored a value that the type cannot hold
+			row[i] = value.StringOf(string(value.AppendText(nil, stored)))
+		case t.types[i].Kind == sqlfunc.Numeric.Kind:
+			row[i] = value.StringOf(string(sqlfunc.AppendText(nil, v, t.types[i])))
+		default:
+			row[i] = t.textOf(i, v)
+		}
+	}
+}
+
+// Parse implements query.Texts.
+func (t storedTexts) Parse(column int, text string) (value.Value, error) {
+	return sqlfunc.ParseText(text, t.types[column])
+}

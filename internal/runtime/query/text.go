@@ -1,0 +1,82 @@
+package query
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// This file lets a reader ask for values as psql shows them: 5.00 for a numeric(12,2), and t for true. That applies to
+// the tables and views of a pipeline in SQL, and to the results of ad hoc queries. Other states have no SQL types.
+
+// TextWriter is a RowWriter that may want the text of each value in place of the value.
+type TextWriter interface {
+	WantsText() bool
+	// TextFollows is called before Begin if each value will be a string or null. It gets the SQL type of each column.
+	// The columns of Begin still have the types of the values.
+	TextFollows(sqlTypes []string)
+}
+
+// WantsText reports whether w is a TextWriter that wants text.
+func WantsText(w RowWriter) bool {
+	t, ok := w.(TextWriter)
+	return ok && t.WantsText()
+}
+
+// TextFollows calls that method of a writer for which WantsText is true.
+func TextFollows(w RowWriter, sqlTypes []string) { w.(TextWriter).TextFollows(sqlTypes) }
+
+// Texts converts between the stored values of a table and their text. It is for one goroutine at a time.
+type Texts interface {
+	// Types returns the SQL type of each of the table's Columns.
+	Types() []string
+	// Convert replaces each value of a row by its text, unless it is null.
+	Convert(row []value.Value)
+	// Parse returns the value that a text stands for in a column.
+	Parse(column int, text string) (value.Value, error)
+}
+
+// NewTexts returns the Texts of a table that has SQL types. Like NewSQL, package operate/adhoc registers it.
+var NewTexts func(*Table) Texts
+
+// Texts returns nil unless t is a table or a view in SQL.
+func (t *Table) Texts() Texts {
+	if t.SQL == nil || NewTexts == nil {
+		return nil
+	}
+	return NewTexts(t)
+}
+
+// TextsOf is Table.Texts for a state with the given schema.
+func (a *Answers) TextsOf(s state.Schema) Texts {
+	return (&Table{Schema: s, SQL: a.plan.SQLColumns[s.Name], answers: a}).Texts()
+}
+
+// Keys returns the values of leading key columns as Prefixes takes them. They may also be given as psql shows them.
+func (t *Table) Keys(given []string) []string {
+	keys := slices.Clone(given)
+	for i, text := range keys[:min(len(keys), len(t.Schema.Key))] {
+		if _, err := parse(t.Schema.Key[i].Type, text); err == nil {
+			continue
+		}
+		if texts := t.Texts(); texts != nil {
+			if v, err := texts.Parse(i, text); err == nil {
+				keys[i] = string(value.AppendText(nil, v))
+			}
+		}
+	}
+	return keys
+}
+
+// TextsFor returns the Texts of t if w wants text, and then notifies w. Otherwise it returns nil.
+func (t *Table) TextsFor(w RowWriter) Texts {
+	if !WantsText(w) {
+		return nil
+	}
+	texts := t.Texts()
+	if texts != nil {
+		TextFollows(w, texts.Types())
+	}
+	return texts
+}
