@@ -20,14 +20,27 @@ func (m *Machine) verify() {
 	check(m.inFlight <= m.cfg.MaxPending, "%d in flight, at most %d allowed", m.inFlight, m.cfg.MaxPending)
 	last, recorded, fixed := m.time, true, true
 	for i, s := range m.slots {
-		txid := s.batch.Txid
-		check(txid == m.committed+batch.Txid(i)+1, "txid %d at place %d after %d", txid, i, m.committed)
-		check((s.phase != PhaseWaiting) == (i < m.inFlight), "txid %d is %s with %d in flight", txid, s.phase, m.inFlight)
-		check((s.phase == PhaseCommitting || s.phase == PhaseUnknown) == (i < m.commit), "txid %d is %s with %d to commit", txid, s.phase, m.commit)
-		check(s.phase != PhasePlanning || i == m.inFlight-1, "txid %d is planned, a later one has been", txid)
-		check(!s.recorded || recorded && s.fixed, "txid %d is recorded, the one before is not", txid)
-		check(!s.fixed || fixed, "txid %d has settled ranges, the one before has not", txid)
-		check(!s.timed() || !s.batch.Time.Before(last), "the clock of txid %d falls behind the batch before", txid)
+		broken := ""
+		switch {
+		case s.batch.Txid != m.committed+batch.Txid(i)+1:
+			broken = "is out of order"
+		case (s.phase != PhaseWaiting) != (i < m.inFlight):
+			broken = "contradicts the number in flight"
+		case (s.phase == PhaseCommitting || s.phase == PhaseUnknown) != (i < m.commit):
+			broken = "contradicts the number to commit"
+		case s.phase == PhasePlanning && i != m.inFlight-1:
+			broken = "is being planned, and a later one has been"
+		case s.recorded && (!recorded || !s.fixed):
+			broken = "is recorded, but is not settled or follows one that is not recorded"
+		case s.fixed && !fixed:
+			broken = "has settled ranges, and the one before has not"
+		case s.timed() && s.batch.Time.Before(last):
+			broken = "has a timestamp before that of the previous batch"
+		}
+		if broken != "" { // formatted only now, because the arguments are allocated
+			panic(fmt.Sprintf("coordinator: txid %d (%s, in slot %d after txid %d, with %d in flight and %d to commit) %s",
+				s.batch.Txid, s.phase, i, m.committed, m.inFlight, m.commit, broken))
+		}
 		if s.timed() {
 			last = s.batch.Time
 		}

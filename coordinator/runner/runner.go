@@ -8,6 +8,9 @@
 // Run's goroutine determines the order of events. Each Executor call that can block runs in another goroutine, which
 // does nothing else meanwhile.
 //
+// Unless coordinator.Config.Interval is set, the runner reports a steady stream of input to the machine only every few
+// milliseconds, so that one batch takes several changes.
+//
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Run
 // pipelines with package engine.
 package runner
@@ -96,12 +99,16 @@ type Runner struct {
 	mu      sync.Mutex
 	machine *coordinator.Machine // guarded by mu
 	last    *coordinator.Failure // guarded by mu
-	calls   []*Call              // guarded by mu; those running, in the order they began
+	calls   []*call              // guarded by mu; those running, in the order they began
 
 	// The rest belongs to Run's goroutine.
 	flights map[batch.Txid]*flight
 	aborted chan struct{} // closed when the latest Abort is done; nil before the first
 	tick    *time.Timer
+	pacer   pacer
+	pause   *time.Timer // ends the wait of new input
+	paused  bool        // pause is running
+	busy    bool        // a planned batch is in flight
 	limit   *time.Timer // of the end, once bounded
 	bounded bool
 	warned  *coordinator.Failure
@@ -113,6 +120,7 @@ type Runner struct {
 
 // flight is one attempt of a batch from its beginning to its commit or abort.
 type flight struct {
+	id     coordinator.ID
 	b      *batch.Batch
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -164,8 +172,9 @@ func signal(c chan struct{}) {
 // returns. It may be called once.
 func (r *Runner) Run(ctx context.Context) error {
 	defer close(r.ended)
-	r.tick, r.limit = newTimer(), newTimer()
+	r.tick, r.pause, r.limit = newTimer(), newTimer(), newTimer()
 	defer r.tick.Stop()
+	defer r.pause.Stop()
 	defer r.limit.Stop()
 	defer func() {
 		for _, f := range r.flights { // all are released alike: the order doesn't matter
@@ -181,14 +190,20 @@ func (r *Runner) Run(ctx context.Context) error {
 	r.step(start)
 	r.askDue()
 	for stopping := false; !r.done; {
+		ready := r.exec.Ready()
+		if r.paused {
+			ready = nil // further input need not wake this goroutine
+		}
 		select {
 		case ev := <-r.events:
 			r.step(ev)
 			if asks(ev) {
 				r.askDue()
 			}
-		case <-r.exec.Ready():
-			r.step(coordinator.DataReady{})
+		case <-ready:
+			r.admit()
+		case <-r.pause.C:
+			r.resume()
 		case <-r.tick.C:
 			r.step(coordinator.Tick{})
 		case <-r.drain:
@@ -210,6 +225,27 @@ func (r *Runner) Run(ctx context.Context) error {
 		}
 	}
 	return r.err
+}
+
+// admit reports new input to the machine, at once or after a pause.
+func (r *Runner) admit() {
+	wait := r.pacer.arrived(r.cfg.Now(), r.busy)
+	if wait == 0 || r.cfg.Coordinator.Interval > 0 {
+		r.step(coordinator.DataReady{})
+		return
+	}
+	r.paused = true
+	r.pause.Reset(wait)
+}
+
+// resume ends a pause, and reports all input that has arrived during it.
+func (r *Runner) resume() {
+	r.paused = false
+	select {
+	case <-r.exec.Ready():
+	default:
+	}
+	r.step(coordinator.DataReady{})
 }
 
 // newTimer returns a timer that is not running.
@@ -261,6 +297,7 @@ func (r *Runner) step(ev coordinator.Event) {
 		r.cfg.Observe(now, ev, actions)
 	}
 	r.report(ev, stats)
+	r.busy = len(stats.InFlight) > 0 && stats.InFlight[0].Phase > coordinator.PhasePlanning
 	if stats.Cause != nil && !r.bounded {
 		r.bounded = true
 		r.limit.Reset(r.cfg.StopTimeout)
@@ -327,10 +364,13 @@ func (r *Runner) perform(now time.Time, a coordinator.Action) {
 		r.begin(a)
 	case coordinator.Process:
 		f := r.flight(a.ID)
+		r.pacer.started(now)
 		r.call("process", f, func() coordinator.Event {
+			began := r.cfg.Now()
 			if err := r.exec.Process(f.ctx, f.b); err != nil {
 				return coordinator.Failed{ID: a.ID, Err: err}
 			}
+			r.pacer.processed(r.cfg.Now().Sub(began))
 			return coordinator.Processed{ID: a.ID}
 		})
 	case coordinator.Record:
@@ -350,7 +390,9 @@ func (r *Runner) perform(now time.Time, a coordinator.Action) {
 		delete(r.flights, a.Txid)
 		f.cancel()
 		r.exec.Success(f.b)
-		r.log.Debug("batch committed", "txid", uint64(a.Txid), "attempt", a.Attempt.String())
+		if r.log.IsDebug() {
+			r.log.Debug("batch committed", "txid", uint64(a.Txid), "attempt", a.Attempt.String())
+		}
 	case coordinator.Reopen:
 		r.reopen(a)
 	case coordinator.SetTimer:
@@ -366,7 +408,7 @@ func (r *Runner) perform(now time.Time, a coordinator.Action) {
 
 func (r *Runner) flight(id coordinator.ID) *flight {
 	f := r.flights[id.Txid]
-	if f == nil || f.b.Attempt != id.Attempt {
+	if f == nil || f.id != id {
 		panic(fmt.Sprintf("runner: %s is not in flight", id))
 	}
 	return f
@@ -377,10 +419,10 @@ func (r *Runner) begin(a coordinator.Begin) {
 	if empty := r.flights[b.Txid]; empty != nil { // its planning found nothing
 		empty.cancel()
 	}
-	f := &flight{b: &b}
+	id := coordinator.ID{Txid: b.Txid, Attempt: b.Attempt}
+	f := &flight{id: id, b: &b}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	r.flights[b.Txid] = f
-	id := coordinator.ID{Txid: b.Txid, Attempt: b.Attempt}
 	r.call("plan", f, func() coordinator.Event {
 		ok, err := r.exec.Plan(f.ctx, f.b, a.Recorded)
 		if err != nil {
@@ -460,20 +502,17 @@ func (r *Runner) call(op string, f *flight, fn func() coordinator.Event) {
 
 // spawn runs fn in an idle goroutine or a new one, as a call for the flights, and sends the event that it returns.
 func (r *Runner) spawn(op string, fs []*flight, fn func() coordinator.Event) {
-	c := &Call{Op: op, Since: r.cfg.Now()}
-	var ids []string
+	c := &call{op: op, flights: fs, since: r.cfg.Now()}
 	for _, f := range fs {
 		f.calls.Add(1)
-		ids = append(ids, fmt.Sprintf("txid %d attempt %s", f.b.Txid, f.b.Attempt))
 	}
-	c.Batch = strings.Join(ids, ", ")
 	r.mu.Lock()
 	r.calls = append(r.calls, c)
 	r.mu.Unlock()
 	job := func() {
 		ev := fn()
 		r.mu.Lock()
-		r.calls = slices.DeleteFunc(r.calls, func(d *Call) bool { return d == c })
+		r.calls = slices.DeleteFunc(r.calls, func(d *call) bool { return d == c })
 		r.mu.Unlock()
 		for _, f := range fs {
 			f.calls.Done()
@@ -513,7 +552,7 @@ func (r *Runner) hangs() error {
 	defer r.mu.Unlock()
 	var calls []string
 	for _, c := range r.calls {
-		calls = append(calls, strings.TrimSpace(fmt.Sprintf("%s %s (for %s)", c.Op, c.Batch, now.Sub(c.Since).Round(time.Millisecond))))
+		calls = append(calls, strings.TrimSpace(fmt.Sprintf("%s %s (for %s)", c.op, c.batches(), now.Sub(c.since).Round(time.Millisecond))))
 	}
 	what := strings.Join(calls, "; ")
 	if what == "" {

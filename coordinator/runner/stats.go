@@ -1,6 +1,8 @@
 package runner
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/coordinator"
@@ -11,6 +13,22 @@ type Call struct {
 	Op    string // "plan", "process", "record", "commit" or "reopen"
 	Batch string // which batches, in words; empty for reopen
 	Since time.Time
+}
+
+// call is a Call whose description is made only on request.
+type call struct {
+	op      string
+	flights []*flight
+	since   time.Time
+}
+
+// batches returns Call.Batch.
+func (c *call) batches() string {
+	ids := make([]string, len(c.flights))
+	for i, f := range c.flights {
+		ids[i] = fmt.Sprintf("txid %d attempt %s", f.id.Txid, f.id.Attempt)
+	}
+	return strings.Join(ids, ", ")
 }
 
 // Stats describes the current state of a run.
@@ -33,7 +51,7 @@ func (r *Runner) Stats() Stats {
 		st.LastFailure = &f
 	}
 	for _, c := range r.calls {
-		st.Calls = append(st.Calls, *c)
+		st.Calls = append(st.Calls, Call{Op: c.op, Batch: c.batches(), Since: c.since})
 	}
 	return st
 }

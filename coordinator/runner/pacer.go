@@ -1,0 +1,56 @@
+package runner
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// A small batch costs nearly as much with one change as with ten. Under a steady stream it therefore pays to let input
+// collect for a moment, which databases call group commit. docs/adr/0045-group-commit.md gives the reasons for these
+// values.
+const (
+	// spacingFactor is the time from the start of a batch to that of the next, as a multiple of its processing time.
+	spacingFactor = 8
+	// maxSpacing limits that time, and so the wait of any input.
+	maxSpacing = 4 * time.Millisecond
+	// burst is how far batches may run ahead of their spacing.
+	burst = 4 * maxSpacing
+	// streamBatches is the number of batches for which input counts as a stream after some has arrived during a batch.
+	streamBatches = 16
+)
+
+// pacer decides how long new input waits before the machine hears of it. A backlog is not affected, because the
+// machine plans again after every batch that it finds.
+//
+// Only Run's goroutine uses a pacer, except for processed.
+type pacer struct {
+	processing atomic.Int64 // how long the latest call of Process took
+	// spacedUntil is when the next batch would start if all so far had kept their spacing.
+	spacedUntil time.Time
+	// streaming counts down from streamBatches. At zero, the writer may be waiting for each commit before it sends more,
+	// and a wait would collect nothing.
+	streaming int
+}
+
+// processed notes how long a call of Process took.
+func (p *pacer) processed(took time.Duration) { p.processing.Store(int64(took)) }
+
+// started notes that a batch has been planned. It is expected to take as long as the last one.
+func (p *pacer) started(now time.Time) {
+	spacing := min(spacingFactor*time.Duration(p.processing.Load()), maxSpacing)
+	ahead := max(p.spacedUntil.Sub(now), 0) + spacing
+	p.spacedUntil = now.Add(min(ahead, burst+spacing))
+	p.streaming = max(p.streaming-1, 0)
+}
+
+// arrived returns how long input that has just arrived should wait. busy says that a planned batch is in flight.
+func (p *pacer) arrived(now time.Time, busy bool) time.Duration {
+	if busy {
+		p.streaming = streamBatches
+	}
+	ahead := p.spacedUntil.Sub(now)
+	if p.streaming == 0 || ahead <= burst {
+		return 0
+	}
+	return min(ahead-burst, maxSpacing) // the clock may have been set back
+}
