@@ -28,6 +28,8 @@ const (
 	failedViewsTimeout = 2 * time.Second
 	// failedViewsDuty is how many times longer than a reading the pause after it is.
 	failedViewsDuty = 50
+	// failedViewsPause is the shortest pause. Waking up costs more than a quick reading does.
+	failedViewsPause = 100 * time.Millisecond
 )
 
 // failedViews holds the views that the store could not read when it was last asked, because Status does no I/O.
@@ -53,7 +55,7 @@ func (s *Supervisor) followFailedViews() (stop func()) {
 			began, pause := time.Now(), time.Second
 			tracks, err := s.refreshFailedViews(ctx)
 			if tracks && err == nil {
-				pause = min(failedViewsDuty*time.Since(began), pause)
+				pause = min(max(failedViewsDuty*time.Since(began), failedViewsPause), pause)
 			}
 			if err != nil { // the store is not open, or a slot is unavailable
 				select {

@@ -394,9 +394,11 @@ func (t *term) committed(e *txstate.Entry) {
 	t.s.observers.Committed(e)
 	t.s.notices.Committed()
 	t.s.progress.commit(e)
-	took := e.Took.Read + e.Took.Process + e.Took.Commit
-	t.s.log.Debug("committed", "txid", uint64(e.Txid), "attempt", e.Attempt.String(),
-		"records", e.Counts.Read, "took", took.Round(time.Microsecond))
+	if t.s.log.IsDebug() {
+		took := e.Took.Read + e.Took.Process + e.Took.Commit
+		t.s.log.Debug("committed", "txid", uint64(e.Txid), "attempt", e.Attempt.String(),
+			"records", e.Counts.Read, "took", took.Round(time.Microsecond))
+	}
 	t.drainIfCaughtUp()
 }
 
