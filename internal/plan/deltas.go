@@ -33,6 +33,10 @@ type Deltas struct {
 	account spill.Account
 	inOrder bool // see Bind
 	runs    []*spill.Run
+
+	// outbox is set while the deltas are an empty element of its TaskContext.Out. exchange is their index there.
+	outbox   *Outbox
+	exchange int
 }
 
 // deltaBytes is what an entry takes beyond its key and delta: a Delta in entries and one in sorted, and its place in
@@ -134,6 +138,9 @@ func (d *Deltas) Shards() int { return d.shards }
 // AddAt is Add with the shard chosen by the caller. It is for exchanges without a state, whose keys are never looked
 // up.
 func (d *Deltas) AddAt(shard int, key, value []byte) error {
+	if d.outbox != nil {
+		d.outbox.open(d.exchange)
+	}
 	off := len(d.arena)
 	if off+len(key)+len(value) > math.MaxUint32 {
 		return fmt.Errorf("more than 4 GiB of changes in one batch and partition; lower batch.max_records")
@@ -262,6 +269,25 @@ func (d *Deltas) Shard(i int) []Delta {
 		to++
 	}
 	return d.sorted[from:to]
+}
+
+// BusyShards yields the shards that have entries, in order.
+func (d *Deltas) BusyShards() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		if len(d.starts) > 0 && len(d.sorted) >= d.shards {
+			for shard := range d.shards {
+				if d.starts[shard] < d.starts[shard+1] && !yield(shard) {
+					return
+				}
+			}
+			return
+		}
+		for i, e := range d.sorted {
+			if (i == 0 || d.sorted[i-1].shard != e.shard) && !yield(e.Shard()) {
+				return
+			}
+		}
+	}
 }
 
 // prefetchedBytes is how much of an entry Prefetch loads. Beyond that, the processor notices a sequential read.

@@ -21,8 +21,11 @@ type Task interface {
 	End() error
 }
 
-// StageTask is the Task of a stage after an exchange. It takes the rows of one shard, in key order.
+// StageTask is the Task of a stage after an exchange. It takes the rows of one shard, in key order. After End it may
+// get another shard, of the same batch or a later one. It is not used again after an error or a panic.
 type StageTask interface {
+	// Begin starts a shard, and discards anything that an earlier one has left. The functions and the deltas of the
+	// context are valid until End.
 	Begin(tc *TaskContext) error
 	// Row takes a key and what the exchange has for it: the merged delta of a Shuffle, a row of a Fold's state, a row
 	// that an Operator has emitted, or one delta of a Lookup.
@@ -105,6 +108,9 @@ type TaskContext struct {
 	rejected rejectedSize
 	// Filtered counts the rows that filters have dropped.
 	Filtered int64
+	// Built counts the bytes that the steps have built beyond their input, if the task keeps buffers of that size. The
+	// executor does not keep a task that has needed much memory.
+	Built int
 	// Rows counts the rows that the task takes and sends.
 	Rows RowCounts
 	// Peeked receives the rows that reach a Peek, in order.

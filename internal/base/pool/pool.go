@@ -20,7 +20,9 @@ func (p *List[T]) Get() (v T, ok bool) {
 	if n == 0 {
 		return v, false
 	}
-	v, p.free = p.free[n-1], p.free[:n-1]
+	v = p.free[n-1]
+	clear(p.free[n-1:]) // the caller may never put it back
+	p.free = p.free[:n-1]
 	return v, true
 }
 

@@ -65,6 +65,7 @@ func (m *machine) charge(row int32, n int, out *vec.Column) bool {
 			b.built[record] += n
 		}
 		b.total += n
+		m.ctx.AllBuilt += n
 		return true
 	}
 	b.spent[record] = MaxMemory + 1

@@ -24,6 +24,8 @@ type Context struct {
 	// Built counts, by record, the bytes that all evaluations with this context have built, and limits them. The caller
 	// clears it for new records. If it is nil, only MaxMemory applies.
 	Built []int
+	// AllBuilt counts those bytes for all records together.
+	AllBuilt int
 	// Limit, if set, can end an evaluation early. All its rows then fail with ErrLimit.
 	Limit *Limit
 	// Parameters has the value of each Parameter node.

@@ -26,7 +26,7 @@ import (
 // Compile returns a new physical plan with the sources, exchanges, sinks, static tables and queries of a relational one.
 // The front end adds the name, the text, the definition and the settings.
 func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
-	g, c := stages.Cut(logical), compiler{catalog: names, tables: logical.Tables}
+	g, c := stages.Cut(logical), newCompiler(names, logical)
 	c.noteFailurePolicy(g)
 	p := &plan.Plan{Computation: plan.Computation{Exchanges: c.exchanges(g), Copies: stored.Copies(g)}}
 	for _, s := range g.Sources {
@@ -54,8 +54,8 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	if correction, applies := stored.NumberKeys(g); applies {
 		p.Correct(correction)
 	}
-	if slices.ContainsFunc(g.Sources, expandsRecords) ||
-		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && expandsRecords(x.Next) }) {
+	if slices.ContainsFunc(g.Sources, c.expandsRecords) ||
+		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && c.expandsRecords(x.Next) }) {
 		p.Correct(plan.Correction{Name: "record-limits", Since: txstate.SemanticsStableDigests})
 	}
 	return p
@@ -65,12 +65,17 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 type compiler struct {
 	catalog   *catalog.Catalog
 	tables    []*rel.Table
+	costs     *stageCosts
 	arguments *catalog.Format         // of a query; nil in a pipeline
 	needs     func(*stages.Step) bool // selects the steps that run; nil for all
 	retracts  bool                    // the tasks take the old rows of an operator, and send retractions
 
 	failsViews bool // see stages.Graph
 	blames     bool // what happens to a failing row can depend on the operators that it was going to
+}
+
+func newCompiler(names *catalog.Catalog, logical *rel.Plan) compiler {
+	return compiler{catalog: names, tables: logical.Tables, costs: new(stageCosts)}
 }
 
 // format returns the format of the records that a scan reads.

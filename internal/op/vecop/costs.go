@@ -2,6 +2,7 @@ package vecop
 
 import (
 	"math/bits"
+	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -47,8 +48,21 @@ func newBlockCosts(s *stages.Stage, widest map[rel.ColumnID]int) blockCosts {
 	return costs
 }
 
+// stageCosts remembers the costs of the stages of a plan, which take longer to estimate than a task takes to build. It is
+// safe for concurrent use.
+type stageCosts struct{ known sync.Map }
+
+// of returns the costs of a stage while no static table is known.
+func (c *stageCosts) of(s *stages.Stage) blockCosts {
+	costs, ok := c.known.Load(s)
+	if !ok {
+		costs, _ = c.known.LoadOrStore(s, newBlockCosts(s, nil))
+	}
+	return costs.(blockCosts)
+}
+
 // expandsRecords reports whether a stage can make much more of a record than it is, and so can meet the limits.
-func expandsRecords(s *stages.Stage) bool { return newBlockCosts(s, nil) != nil }
+func (c compiler) expandsRecords(s *stages.Stage) bool { return c.costs.of(s) != nil }
 
 // Of returns the cost of a record of the given size.
 func (c blockCosts) Of(size int) int { return c[min(bits.Len(uint(size)), len(c)-1)] }

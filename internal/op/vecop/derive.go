@@ -24,7 +24,7 @@ type Deriver struct {
 
 // States implements plan.Deriver.
 func (v Deriver) States(states []string) *plan.Plan {
-	g, c := stages.Cut(v.Logical), compiler{catalog: v.Catalog, tables: v.Logical.Tables}
+	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
 	d, ok := derive(g, states)
 	if !ok {
 		return nil
@@ -80,7 +80,7 @@ func (v Deriver) Copies(encoded json.RawMessage, copies []string) (*plan.Plan, e
 			x.TimeSources = []int{0}
 		}
 	}
-	p, _ := compiler{catalog: v.Catalog, tables: logical.Tables}.derivation(g, &d)
+	p, _ := newCompiler(v.Catalog, logical).derivation(g, &d)
 	for _, x := range d.Computed { // the operator's own exchange may be busy with its stored results
 		p.Exchanges[x.Retractor.Slot].Next = func() plan.StageTask { return discard{} }
 	}

@@ -54,7 +54,8 @@ func (c compiler) query(q *rel.Query, g *stages.Graph) *plan.Query {
 // Results returns the part of a stream that leads from an operator to an answer. No operator of the graph may have
 // Followers.
 func Results(logical *rel.Plan, names *catalog.Catalog, x *stages.Operator, to *rel.Answer) plan.StreamPart {
-	c := compiler{catalog: names, tables: logical.Tables, needs: func(s *stages.Step) bool { return s.Reaches(to) }}
+	c := newCompiler(names, logical)
+	c.needs = func(s *stages.Step) bool { return s.Reaches(to) }
 	all := c.exchangesOf(x, stored.Of(x))
 	e := all[len(all)-1]
 	return plan.StreamPart{Exchange: e, NewTask: c.afterResults(x, e)}

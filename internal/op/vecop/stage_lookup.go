@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -28,7 +29,9 @@ type lookupStage struct {
 	cached  []value.Value
 	decoded []value.Value
 	bytes   int // of all that
-	probes  int // of checkMiss
+
+	batch  *batch.Batch // the latest
+	probes int          // of checkMiss in that batch
 }
 
 func (c compiler) newLookupStage(x *stages.Operator, l *rel.StateLookup) *lookupStage {
@@ -45,6 +48,9 @@ func (c compiler) newLookupStage(x *stages.Operator, l *rel.StateLookup) *lookup
 func (s *lookupStage) Begin(tc *plan.TaskContext) error {
 	s.state = tc.State(s.lookup.In.Base().State.Name)
 	s.forget()
+	if s.batch != tc.Batch {
+		s.batch, s.probes = tc.Batch, 0
+	}
 	return s.stage.Begin(tc)
 }
 

@@ -63,7 +63,7 @@ func collectorOf[C collector](t *task, target any, create func() C) C {
 }
 
 func (c compiler) newTask(s *stages.Stage) *task {
-	t := &task{compiler: c, stage: s, root: newFrame(nil), costs: newBlockCosts(s, nil), blockRows: BlockRows, byTarget: map[any]collector{}}
+	t := &task{compiler: c, stage: s, root: newFrame(nil), costs: c.costs.of(s), blockRows: BlockRows, byTarget: map[any]collector{}}
 	t.expands, t.widest = t.costs != nil, map[rel.ColumnID]int{}
 	if s.Scan != nil {
 		t.times = t.root.column(s.Scan.Time)
@@ -175,6 +175,7 @@ func (t *task) End() error {
 			return err
 		}
 	}
+	t.tc.Built += t.ctx.AllBuilt
 	t.tc, t.records = nil, nil
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 
 // Span is one batch's run of an exchange or a persist: its duration, and where its tasks are in the batch's.
 type Span struct {
+	Stage        int // an index in Plan.Exchanges, followed by Plan.Persists
 	First, Tasks int
 	Took         time.Duration
 	// Reads counts the keys that it and the steps after it have looked up, and the scans of an index that they have
@@ -27,7 +28,7 @@ type Span struct {
 type Result struct {
 	Job     *Job
 	Tasks   []Task // in task order
-	Spans   []Span // as Plan.Exchanges, then Plan.Persists
+	Spans   []Span // of the stages that have run, in that order
 	Writes         // with the write sets sorted by state
 	Counts  txstate.Counts
 	Outputs []*sink.Output // as Plan.Sinks; nil where the batch has nothing
@@ -44,7 +45,8 @@ type Result struct {
 // assemble combines the output of all stages with the previous batch's carry. It reads only what has spilled.
 func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *stateOutput) (*Result, error) {
 	res := &Result{Job: j, Tasks: out.tasks, Spans: out.spans, Writes: out.Writes, Carry: before}
-	res.Carry.Times, res.Carry.Wakes = after, out.wakes
+	res.Carry.Times, res.Carry.Wakes = after, out.wakes.Finished()
+	res.Carry.hasTotals = !j.Legacy().OmitsEmptyTotal
 	for _, t := range res.Tasks {
 		res.Counts.Read += t.Input.Records
 		res.Counts.Filtered += t.Filtered

@@ -21,9 +21,10 @@ type Carry struct {
 	windows windowSet
 	Given   []Given   // as Plan.Sinks
 	tally   deadTally // of dead letters
-	// Wakes holds, by operator state, a time before which no timer is set. A hint that is missing or too early costs a
-	// scan of the timers, and one that is too late would lose a timer (AssertWakes).
-	Wakes map[string]int64
+	Wakes   Wakes
+	// hasTotals says that an earlier batch of the run has visited every plan.Total, so that their rows exist. It is not
+	// stored.
+	hasTotals bool
 	// Amendments counts those that the carry reflects. It is not stored. A batch in flight whose count differs from the
 	// committed one was computed from an outdated result (Stages.Rebase).
 	Amendments int
@@ -58,7 +59,7 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 		}
 	}
 	if len(p.Windowed) > 0 {
-		if c.windows, err = loadWindows(ctx, db); err != nil {
+		if c.windows, err = loadWindows(ctx, db, p.Windowed); err != nil {
 			return c, err
 		}
 	}
@@ -73,16 +74,10 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 
 // FirstEnd is the earliest end of an open window of st that will be emitted when it closes, or never.
 func (c Carry) FirstEnd(st *plan.State) int64 {
-	first := int64(Never)
 	if st.Emit&plan.EmitCloses == 0 {
-		return first
+		return Never
 	}
-	for start, closed := range c.windows[st.Schema.Name] { // order: a minimum
-		if closed == 0 {
-			first = min(first, endOf(st.Schema.Window, st.Schema.Name, start))
-		}
-	}
-	return first
+	return c.windows[st.Schema.Name].firstEnd()
 }
 
 // Closable reports whether an open window is due to be emitted, given the watermarks in t and the batch timestamp now.
@@ -106,8 +101,8 @@ func (c Carry) WaitsForWatermark(p *Program) bool {
 			return true
 		}
 	}
-	for _, st := range p.Operators {
-		if wake, known := c.Wakes[st.Schema.Name]; st.Clock == plan.ClockEvent && (!known || wake != Never) {
+	for st := range p.WithTimers(c.Wakes) {
+		if st.Clock == plan.ClockEvent {
 			return true
 		}
 	}
@@ -116,8 +111,8 @@ func (c Carry) WaitsForWatermark(p *Program) bool {
 
 // MayBeDue reports whether the watermarks in t would close a window or, going by the hints, fire a timer.
 func (c Carry) MayBeDue(p *Program, t *watermark.Times) bool {
-	for _, st := range p.Operators {
-		if st.Clock == plan.ClockEvent && c.Wakes[st.Schema.Name] <= t.Least(st.TimeSources) {
+	for st := range p.WithTimers(c.Wakes) {
+		if wake, _ := c.Wakes.Of(st.Schema.Name); st.Clock == plan.ClockEvent && wake <= t.Least(st.TimeSources) {
 			return true
 		}
 	}

@@ -236,10 +236,10 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 }
 
 func (w *shardWorker) sendClosed(all pieces) error {
-	w.task.Final = true
+	w.frame.context.Final = true
 	for rows, err := range all {
 		for i := 0; i < len(rows) && err == nil; i++ {
-			err = w.stage.Row(rows[i].Key, rows[i].Value)
+			err = w.emit(rows[i].Key, rows[i].Value)
 		}
 		if err != nil {
 			return err
@@ -270,7 +270,7 @@ func (s *Stages) emitClosed(ctx context.Context, in *shardInput, shards []shardO
 	if !emitsCloses(in.exchange) {
 		return nil, nil
 	}
-	pass := &shardInput{job: in.job, exchange: in.exchange, times: in.times, visible: in.visible}
+	pass := &shardInput{Bounds: Bounds{Number: in.Number}, job: in.job, exchange: in.exchange, times: in.times, visible: in.visible}
 	perTask := func(rows int) int { return max(minClosedRows, (rows-1)/s.Shards+1) }
 	if spillAll(in.exchange, shards, s.Shards) {
 		pass.closed = cutClosed(in.job.Space, shards, perTask)

@@ -25,12 +25,13 @@ const benchKeys, benchTasks = 20_000, 4
 func benchExchange(b *testing.B, st *plan.State, next func() plan.StageTask, db *pebblestate.DB, procs int) func([]Task, windowSet) *stateOutput {
 	e := &plan.Exchange{Name: "totals", Kind: &plan.Fold{Merge: agg.Merge, State: st}, Next: next}
 	p := NewProgram(&plan.Plan{Name: "bench", Computation: plan.Computation{Exchanges: []*plan.Exchange{e}}}, plan.DefaultShards)
-	s := NewStages(Config{Program: p, Procs: procs}, nil).On(db)
+	s := NewStages(Config{Program: p, Procs: procs, Now: time.Now}, nil).On(db)
 	j := &Job{Batch: &batch.Batch{Txid: 2, Time: time.Unix(3600, 0)}}
 	return func(tasks []Task, windows windowSet) *stateOutput {
 		out := &stateOutput{tasks: tasks, Writes: Writes{Overlays: Overlays{}}}
 		prior := Past{Carry: Carry{Times: &watermark.Times{}, windows: windows}}
-		if _, err := s.RunExchange(b.Context(), s.StepAhead(&Step{Job: j, prior: prior, out: out}, 0, tasks)); err != nil {
+		step := s.StepAhead(&Step{Job: j, prior: prior, out: out}, 0, tasks)
+		if _, err := s.RunExchange(b.Context(), &step); err != nil {
 			b.Fatal(err)
 		}
 		return out
@@ -56,7 +57,7 @@ func BenchmarkExchange(b *testing.B) {
 			}
 		}
 		d.Finish()
-		tasks = append(tasks, Task{TaskOutput: &exchange.TaskOutput{Deltas: []*plan.Deltas{d}}})
+		tasks = append(tasks, Task{TaskOutput: &exchange.TaskOutput{Deltas: plan.Outgoing{{Deltas: d}}}})
 	}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -111,7 +112,7 @@ func BenchmarkWindowClose(b *testing.B) {
 	n := 0
 	for b.Loop() {
 		n++
-		run(nil, windowSet{schema.Name: {string(closing): 0}})
+		run(nil, windowSet{schema.Name: newStateWindows(st, map[string]int64{string(closing): 0})})
 	}
 	if sent != n*benchKeys {
 		b.Fatalf("%d rows were sent, want %d", sent, n*benchKeys)

@@ -37,7 +37,7 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 		if st.Clock == plan.ClockBatch {
 			clock = h.Clock.UnixNano()
 		}
-		for start, closed := range h.windows[o.Name] { // order: a count and a maximum
+		for start, closed := range h.windows[o.Name].closedAt { // order: a count and a maximum
 			if end := endOf(st.Schema.Window, o.Name, start); closed == 0 && end > clock {
 				o.add(1, end)
 			}

@@ -21,8 +21,15 @@ type timerChange struct {
 
 // keyWorker runs the operator of a plan.Process over the keys of a shardWorker's shards.
 type keyWorker struct {
-	worker   *shardWorker
-	process  *plan.Process
+	keyBatch
+	worker  *shardWorker
+	process *plan.Process
+	lasting plan.KeyContext // the fields of the context that are the same in each batch
+}
+
+// keyBatch is the part of a keyWorker that belongs to one batch.
+type keyBatch struct {
+	// operator is created for each batch: its buffers grow with the state that it reads, however small the batch is.
 	operator plan.Operator
 	context  plan.KeyContext // serves all shards
 
@@ -41,37 +48,49 @@ type keyWorker struct {
 	deferred error
 }
 
-func newKeyWorker(ctx context.Context, w *shardWorker, process *plan.Process) *keyWorker {
-	k := &keyWorker{worker: w, process: process, operator: process.NewOperator()}
-	k.context = plan.KeyContext{
-		Batch: w.job.Batch, Legacy: w.legacy, OnBad: w.stages.OnBad, Now: w.in.Now,
-		Index:   w.indexOf(cmp.Or(process.Index, process.State).Schema.Name),
-		Output:  &operatorOutput{ctx: ctx, keys: k, worker: w},
-		Node:    func(key []byte) ([]byte, bool, error) { return w.readNode(ctx, key) },
+func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
+	k := &keyWorker{worker: w, process: process}
+	task := &w.frame.context
+	k.lasting = plan.KeyContext{
+		OnBad:   w.stages.OnBad,
+		Output:  &operatorOutput{keys: k, worker: w},
+		Node:    func(key []byte) ([]byte, bool, error) { return w.readNode(w.ctx, key) },
 		PutNode: k.putNode,
-		State:   w.stages.readers(w.in.visible, &w.reads),
 		Emit: func(row []byte) error {
 			if !w.sends {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")
 			}
-			return w.stage.Row(k.key, row)
+			return w.emit(k.key, row)
 		},
-		Send: func(exchange int, key, delta []byte) error { return w.task.Out[exchange].Add(key, delta) },
+		Send: func(exchange int, key, delta []byte) error { return task.Out[exchange].Add(key, delta) },
 		Reject: func(r plan.Rejected) {
-			w.task.Rejected = append(w.task.Rejected, r)
-			k.deferError(w.task.CheckRejected())
+			task.Rejected = append(task.Rejected, r)
+			k.deferError(task.CheckRejected())
 		},
-		Warn: func(warning plan.Warning) { w.task.Warn(warning) },
+		Warn: task.Warn,
 	}
-	c := &k.context
 	if pairs, ok := w.stage.(plan.PairTask); ok {
-		c.Pairs.Emit = func(left, right []byte, time int64) error { return pairs.Pair(k.key, left, right, time) }
+		k.lasting.Pairs.Emit = func(left, right []byte, time int64) error {
+			w.load += rowLoad + len(left) + len(right)
+			return pairs.Pair(k.key, left, right, time)
+		}
 	}
-	k.addRetractions(c)
-	c.Index.Bind(w.job.Space)
-	c.Index.Pin = func(size int) error { return w.pin(k.key, size) }
+	k.addRetractions(&k.lasting)
 	return k
 }
+
+// begin starts a batch.
+func (k *keyWorker) begin() {
+	w, c := k.worker, &k.context
+	k.operator, *c = k.process.NewOperator(), k.lasting
+	c.Batch, c.Legacy, c.Now, c.State = w.job.Batch, w.legacy, w.in.Now, w.read
+	c.Index = w.indexOf(cmp.Or(k.process.Index, k.process.State).Schema.Name)
+	c.Index.Bind(w.job.Space)
+	c.Index.Pin = func(size int) error { return w.pin(k.key, size) }
+}
+
+// finish forgets the batch.
+func (k *keyWorker) finish() { k.keyBatch = keyBatch{} }
 
 // deferError keeps an error, which may be nil, until the operator returns.
 func (k *keyWorker) deferError(err error) {
@@ -91,7 +110,10 @@ func (k *keyWorker) putNode(key, value []byte) {
 // runProcess gives the operator the keys of one shard that have deltas or are due, in key order.
 func (w *shardWorker) runProcess(ctx context.Context, process *plan.Process, out *shardOutput) error {
 	if w.keys == nil {
-		w.keys = newKeyWorker(ctx, w, process)
+		w.keys = newKeyWorker(w, process)
+	}
+	if w.keys.operator == nil {
+		w.keys.begin()
 	}
 	if err := w.keys.runShard(ctx, out); err != nil {
 		return err

@@ -1,15 +1,12 @@
 package compute
 
 import (
-	"context"
-
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
 // operatorOutput adds an operator's writes to the output of the current shard.
 type operatorOutput struct {
-	ctx    context.Context
 	keys   *keyWorker
 	worker *shardWorker
 }
@@ -21,7 +18,7 @@ var (
 
 func (o *operatorOutput) Get(key []byte) ([]byte, bool, error) {
 	o.worker.reads++
-	return o.worker.in.output.Get(o.ctx, key)
+	return o.worker.in.output.Get(o.worker.ctx, key)
 }
 
 func (o *operatorOutput) Put(key, value []byte) { o.write(key, o.worker.mem.copy(value)) }
@@ -50,7 +47,7 @@ func (o *operatorOutput) write(key, value []byte) {
 }
 
 func (o *operatorOutput) Extend(key []byte, deltas [][]byte) ([]byte, error) {
-	return o.worker.extend(o.ctx, key, deltas, o.keys.out)
+	return o.worker.extend(o.worker.ctx, key, deltas, o.keys.out)
 }
 
 func (o *operatorOutput) NeedsWholeRows() bool {
@@ -67,4 +64,4 @@ func (o *operatorOutput) Grew(added int, size func() (int, error)) error {
 	return o.worker.grew(o.keys.key, added, size)
 }
 
-func (o *operatorOutput) Sweep() error { return o.keys.beginSweep(o.ctx) }
+func (o *operatorOutput) Sweep() error { return o.keys.beginSweep(o.worker.ctx) }

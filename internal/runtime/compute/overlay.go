@@ -138,13 +138,16 @@ func (v *view) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 // readers returns a plan.TaskContext.State for one goroutine, which reads states through the given overlays. It
 // counts the keys that are read in reads.
 func (s *Stages) readers(batches []Overlays, reads *int64) func(name string) state.Reader {
-	readers := map[string]state.Reader{}
+	var readers map[string]state.Reader
 	return func(name string) state.Reader {
 		if readers[name] != nil {
 			return readers[name]
 		}
-		if !s.readable(name) {
+		if !s.readable[name] {
 			panic("exec: a stage reads state " + name + ", which doesn't exist or is written as merge operands")
+		}
+		if readers == nil {
+			readers = map[string]state.Reader{}
 		}
 		if v, err := s.viewOf(name, batches); err != nil {
 			readers[name] = failedReader{err}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/state"
 )
@@ -18,6 +19,9 @@ type Program struct {
 	Operators   []*plan.State            // the states that operators keep
 	directories map[*plan.State][][]byte // of the states whose keys may be packed: see packing.DirectoryKeys
 	visible     map[string]bool          // the states that are not private
+	exchangeOf  map[string]int           // index in Exchanges, by the name of its own state
+	readable    map[string]bool          // the states that later stages can read: batches in flight keep overlays of them
+	totals      map[int]exchange.Due     // the key of each plan.Total, by index in Exchanges
 	Timed       bool                     // a source has event time
 	Loads       bool                     // a source is loaded first
 	// OnBad is the policy of later stages, whose rows may come from several sources. It is Stop if any source stops,
@@ -40,11 +44,22 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 			p.OnBad = s.OnBad
 		}
 	}
-	for _, e := range pl.Exchanges {
+	p.exchangeOf, p.readable, p.totals = map[string]int{}, map[string]bool{}, map[int]exchange.Due{}
+	for _, q := range pl.Persists {
+		p.readable[q.Schema.Name] = true
+	}
+	for i, e := range pl.Exchanges {
 		for _, st := range StatesOf(e) {
+			p.readable[st.Schema.Name] = !st.Mergeable && !st.Appends
 			if st.Schema.Window != nil {
 				p.Windowed = append(p.Windowed, st)
 			}
+		}
+		if st := e.OwnState(); st != nil {
+			p.exchangeOf[st.Schema.Name] = i
+		}
+		if e.Total != nil {
+			p.totals[i] = dueOfTotal(e.Total, shards)
 		}
 		if e.Process() != nil {
 			p.Operators = append(p.Operators, e.OwnState())
@@ -65,27 +80,9 @@ func StatesOf(e *plan.Exchange) []*plan.State {
 	return slices.DeleteFunc(all, func(st *plan.State) bool { return st == nil })
 }
 
-// stageAfter returns plan.TaskContext.Stage for the stage after an exchange, or after all if e is nil. It leaves room
-// for the persists before the exchange.
-func (p *Program) stageAfter(e *plan.Exchange) int {
-	i := slices.Index(p.plan.Exchanges, e)
-	if i < 0 {
-		i = len(p.plan.Exchanges)
-	}
-	return (i + 1) * (len(p.plan.Persists) + 1)
-}
-
-// readable reports whether later stages can read a state, that is, whether batches in flight keep an overlay of it.
-func (p *Program) readable(name string) bool {
-	for _, e := range p.plan.Exchanges {
-		for _, st := range StatesOf(e) {
-			if st.Schema.Name == name {
-				return !st.Mergeable && !st.Appends
-			}
-		}
-	}
-	return slices.ContainsFunc(p.plan.Persists, func(q *plan.Persist) bool { return q.Schema.Name == name })
-}
+// stageAfter returns plan.TaskContext.Stage for the stage after exchange i, or after all if i is their number. It leaves
+// room for the persists before the exchange.
+func (p *Program) stageAfter(i int) int { return (i + 1) * (len(p.plan.Persists) + 1) }
 
 // Located adds the pipeline and txid to an error. It leaves a wrapped error alone, because the wrapper may carry
 // meaning, as pebblestate.ErrUnknownOutcome does.

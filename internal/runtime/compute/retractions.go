@@ -25,9 +25,10 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 
 // retract passes on the row that a key had before the batch.
 func (w *shardWorker) retract(key, row []byte) error {
-	if err := w.retractions.begin(w.task); err != nil {
+	if err := w.retractions.begin(&w.frame.context); err != nil {
 		return err
 	}
+	w.load += rowLoad + len(key) + len(row)
 	return w.retractions.stage.Row(key, row)
 }
 
@@ -41,9 +42,10 @@ func (k *keyWorker) addRetractions(c *plan.KeyContext) {
 	c.Retract = func(row []byte) error { return w.retract(k.key, row) }
 	if pairs, ok := r.stage.(plan.PairTask); ok {
 		c.Pairs.Retract = func(left, right []byte) error {
-			if err := r.begin(w.task); err != nil {
+			if err := r.begin(&w.frame.context); err != nil {
 				return err
 			}
+			w.load += rowLoad + len(left) + len(right)
 			return pairs.Pair(k.key, left, right, 0)
 		}
 	}
@@ -56,6 +58,7 @@ func (r *retractions) end() error {
 	}
 	err := r.stage.End()
 	r.own.Rows.AddRetracted(r.context.Rows)
+	r.own.Built += r.context.Built
 	r.own = nil
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -70,21 +69,31 @@ func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 		}
 		return shards
 	}
-	held := in.deltas
-	if in.spilled != nil {
-		held = nil
+	var fed []exchange.ShardSenders
+	if in.spilled == nil {
+		fed = exchange.Senders(in.deltas, n)
 	}
-	senders, busy := exchange.Senders(held, n), make([]int, 0, n)
-	for i := range n {
-		if len(senders(i)) > 0 || len(in.Closing) > 0 || in.due.Has(i) || exchange.InShard(in.spilled, i) {
-			busy = append(busy, i)
-		}
+	if in.spilled != nil || len(in.Closing) > 0 || in.due.Any() {
+		fed = in.withUnfed(fed, n)
 	}
-	shards = make([]shardOutput, len(busy))
-	for k, i := range busy {
-		shards[k].shard, shards[k].senders = i, senders(i)
+	shards = make([]shardOutput, len(fed))
+	for i, f := range fed {
+		shards[i].shard, shards[i].senders = f.Shard, f.Tasks
 	}
 	return shards
+}
+
+// withUnfed adds the shards that have work without deltas in memory to those that have such deltas.
+func (in *shardInput) withUnfed(fed []exchange.ShardSenders, n int) (all []exchange.ShardSenders) {
+	for i := range n {
+		switch {
+		case len(fed) > 0 && fed[0].Shard == i:
+			all, fed = append(all, fed[0]), fed[1:]
+		case len(in.Closing) > 0 || in.due.Has(i) || exchange.InShard(in.spilled, i):
+			all = append(all, exchange.ShardSenders{Shard: i})
+		}
+	}
+	return all
 }
 
 // sends reports whether rows may go to the next stage.
@@ -100,50 +109,78 @@ func (in *shardInput) sends() bool {
 	return fold.State.Emit&plan.EmitUpdates != 0 || sendsClosed
 }
 
-// shardWorker runs shards of one exchange in one goroutine. It holds only buffers. Its writes refer to the tasks'
-// deltas and to mem, which live until the batch has committed.
+// shardWorker runs shards of one exchange in one goroutine. Its writes refer to the tasks' deltas and to mem, which live
+// until the batch has committed. From one batch to the next it keeps only its tasks and buffers. The zero value is
+// ready for begin.
 type shardWorker struct {
+	shardBatch
+
+	// The current shard's deltas, and the memory for working on them.
+	sorted   exchange.Shard
+	acc, tmp []byte
+
+	// The next stage. stage is nil until sends has been true.
+	stage       plan.StageTask
+	frame       taskFrame
+	retractions retractions
+	readIndex   func(name string, key []byte) *index.Index
+
+	keys *keyWorker // nil unless the exchange is a plan.Process
+	load int        // about the bytes that have passed through the buffers in the last batch, besides the deltas
+}
+
+// shardBatch is the part of a shardWorker that belongs to one batch.
+type shardBatch struct {
+	ctx      context.Context
 	stages   *Stages
 	in       *shardInput
 	job      *Job           // in.job
 	exchange *plan.Exchange // in.exchange
 	legacy   plan.Legacy    // of the job
+	sends    bool           // see shardInput.sends
 
-	// The current shard's deltas, and the memory for working on them.
-	sorted   exchange.Shard
-	mem      arena
-	pinned   spill.Account // for the deltas and the value of one key
-	growth   longlist.Watch
-	acc, tmp []byte
-	reads    int64 // of keys, since the last shard; the indexes count their own
-
-	// The next stage. stage is nil unless sends is true.
-	sends       bool
-	stage       plan.StageTask
-	task        *plan.TaskContext
-	retractions retractions
-	unused      []*plan.Deltas // of the previous shard, which sent nothing on
-	read        func(string) state.Reader
-	readIndex   func(name string, key []byte) *index.Index
-	indexes     indexes
-
-	keys *keyWorker // nil unless the exchange is a plan.Process
+	mem     arena
+	pinned  spill.Account // for the deltas and the value of one key
+	growth  longlist.Watch
+	read    func(string) state.Reader
+	indexes indexes
+	reads   int64 // of keys, since the last shard; the indexes count their own
 }
 
-func (s *Stages) newShardWorker(in *shardInput) *shardWorker {
-	return &shardWorker{
-		stages: s, in: in, job: in.job, exchange: in.exchange, legacy: in.job.Legacy(),
-		pinned: in.job.Space.Account(), sends: in.sends(),
+// begin starts a batch.
+func (w *shardWorker) begin(ctx context.Context, s *Stages, from *pools, in *shardInput) {
+	w.shardBatch = shardBatch{
+		ctx: ctx, stages: s, in: in, job: in.job, exchange: in.exchange, legacy: in.job.Legacy(), sends: in.sends(),
+		pinned: in.job.Space.Account(), read: s.readers(in.visible, &w.reads),
+	}
+	w.load = 0
+	if w.sends {
+		w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.exchanges[in.Number].spares
 	}
 }
 
-// close releases what the worker holds.
+// finish prepares a worker whose shards have succeeded for another batch.
+func (w *shardWorker) finish(to *pools) {
+	w.load += cap(w.acc) + cap(w.tmp)
+	w.frame.release(to)
+	w.sorted.Release()
+	w.retractions.context = plan.TaskContext{}
+	if w.keys != nil {
+		w.keys.finish()
+	}
+}
+
+// close releases what the worker holds of the batch.
 func (w *shardWorker) close() {
 	w.pinned.Release()
 	w.indexes.close()
-	if w.unused != nil {
-		w.stages.deltas[w.exchange.Name].Put(w.unused)
-	}
+	w.shardBatch = shardBatch{}
+}
+
+// emit passes a row to the next stage.
+func (w *shardWorker) emit(key, row []byte) error {
+	w.load += rowLoad + len(key) + len(row)
+	return w.stage.Row(key, row)
 }
 
 // runShard applies the deltas of shard out.shard in key order and task order, and runs the next stage over the rows
@@ -218,7 +255,8 @@ func (w *shardWorker) withTask(out *shardOutput, work func() error) error {
 	if !w.sends && w.exchange.Process() == nil {
 		return work()
 	}
-	tc := w.beginTask(out.shard)
+	tc := w.stages.beginTask(&w.frame, w.job, w.in.times, out.shard)
+	tc.Stage = w.stages.stageAfter(w.in.Number)
 	if w.sends {
 		defer func() { out.peeked = tc.Peeked }()
 		if err := w.beginStage(tc); err != nil {
@@ -233,38 +271,34 @@ func (w *shardWorker) withTask(out *shardOutput, work func() error) error {
 			return err
 		}
 	}
-	if !slices.ContainsFunc(tc.Out, func(d *plan.Deltas) bool { return d.Len() > 0 }) {
-		w.unused, tc.Out = tc.Out, nil
-	}
-	out.next = finishTask(tc, stagePartition(w.exchange.Name, out.shard))
+	out.next = w.frame.finish(stagePartition(w.exchange.Name, out.shard))
+	w.load += tc.Built + out.next.outputBytes(w.stages.keptLoad(w.job.Space)-w.load)
 	return nil
+}
+
+// outputBytes is about the size of what a task has produced in memory. It stops counting records beyond a limit.
+func (t *Task) outputBytes(limit int) (n int) {
+	for _, d := range t.Deltas {
+		n += int(d.Bytes())
+	}
+	for _, records := range t.Sinks {
+		for i := 0; i < len(records) && n <= limit; i++ {
+			n += records[i].Size()
+		}
+	}
+	return n
 }
 
 // beginStage starts the next stage for a shard. The worker creates its tasks for its first shard.
 func (w *shardWorker) beginStage(tc *plan.TaskContext) error {
 	if w.stage == nil {
-		w.stage, w.read, w.readIndex = w.exchange.Next(), w.stages.readers(w.in.visible, &w.reads), w.indexOfKey
+		w.stage, w.readIndex = w.exchange.Next(), w.indexOfKey
 		if w.exchange.Retract != nil {
 			w.retractions.stage = w.exchange.Retract()
 		}
 	}
 	tc.State, tc.Index = w.read, w.readIndex
-	tc.Out, w.unused = w.unused, nil
-	if tc.Out == nil {
-		tc.Out = w.stages.newDeltas(w.job, w.exchange.Name)
-	}
 	return w.stage.Begin(tc)
-}
-
-// beginTask returns the context for a shard. A small batch has only a few rows for each, so one context serves all.
-func (w *shardWorker) beginTask(shard int) *plan.TaskContext {
-	if w.task == nil {
-		w.task = w.stages.taskContext(w.job, w.in.times, shard)
-	} else {
-		w.stages.resetContext(w.task, w.job, w.in.times, shard)
-	}
-	w.task.Stage = w.stages.stageAfter(w.exchange)
-	return w.task
 }
 
 // HandInOrder gives a stage the deltas of one task as they were added.
@@ -327,7 +361,7 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 			row = value
 		}
 		if emits && row != nil || deletes {
-			if err := w.stage.Row(key, row); err != nil {
+			if err := w.emit(key, row); err != nil {
 				return err
 			}
 		}
@@ -353,7 +387,7 @@ func (w *shardWorker) combine(m *merging, key []byte, i, j int) ([]byte, error) 
 	}
 	add := func(next []byte) (err error) {
 		if m.divisible && len(delta) >= w.job.Space.Piece() {
-			if err := w.stage.Row(key, delta); err != nil {
+			if err := w.emit(key, delta); err != nil {
 				return err
 			}
 			delta = delta[:0]
@@ -420,7 +454,7 @@ func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []b
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: w.mem.copy(key), Value: w.mem.copy(w.tmp)})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}
-	if old != nil && w.retractions.stage != nil {
+	if old != nil && w.sends && w.retractions.stage != nil {
 		if err := w.retract(key, old); err != nil {
 			return nil, err
 		}

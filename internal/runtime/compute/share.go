@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -38,15 +39,14 @@ func (s *Share) Begin(j *Job, before *watermark.Times) { s.job, s.prior.Times = 
 
 // Follow sets what the next step reads besides the store: the shares of the batches that the store does not hold yet,
 // oldest first. wakes are the timer hints of the store.
-func (s *Share) Follow(wakes map[string]int64, earlier []*Share) {
+func (s *Share) Follow(wakes Wakes, earlier []*Share) {
 	s.prior.Wakes, s.prior.Overlays = wakes, nil
 	for _, e := range earlier {
-		s.prior.Wakes, s.prior.Overlays = e.out.wakes, append(s.prior.Overlays, e.out.Overlays)
+		s.prior.Wakes, s.prior.Overlays = e.out.wakes.Wakes, append(s.prior.Overlays, e.out.Overlays)
 	}
 	slices.Reverse(s.prior.Overlays)
-	if s.out.wakes == nil { // exchanges without work leave their hints as they are
-		s.out.wakes = map[string]int64{}
-		maps.Copy(s.out.wakes, s.prior.Wakes)
+	if s.out.wakes.Wakes == nil { // exchanges without work leave their hints as they are
+		s.out.wakes = s.stages.EditWakes(s.prior.Wakes)
 	}
 }
 
@@ -83,7 +83,10 @@ func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Del
 }
 
 func (s *Share) input(exchange int) *shardInput {
-	return &shardInput{job: s.job, exchange: s.stages.plan.Exchanges[exchange], times: s.prior.Times, visible: s.out.visible(s.prior)}
+	return &shardInput{
+		Bounds: Bounds{Number: exchange}, job: s.job, exchange: s.stages.plan.Exchanges[exchange],
+		times: s.prior.Times, visible: s.out.visible(s.prior),
+	}
 }
 
 func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (out ShareOutput, _ error) {
@@ -103,7 +106,7 @@ func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (
 	out.Tasks = s.out.collect(e, shards, s.stages.Shards)
 	out.Changes, out.Reads = s.changesOf(e), s.out.takeReads()
 	if e.Process() != nil {
-		out.Wake = s.out.wakes[e.OwnState().Schema.Name]
+		out.Wake, _ = s.out.wakes.Of(e.OwnState().Schema.Name)
 	}
 	return out, nil
 }
@@ -165,20 +168,24 @@ func (s *Share) DropWindows(name string, starts [][]byte) {
 }
 
 // Finish returns the share's write sets, sorted by state, and the timer hints that it leaves.
-func (s *Share) Finish() (sets []*state.WriteSet, wakes map[string]int64) {
+func (s *Share) Finish() (sets []*state.WriteSet, wakes Wakes) {
 	slices.SortFunc(s.out.Sets, byState)
-	return s.out.Sets, s.out.wakes
+	return s.out.Sets, s.out.wakes.Finished()
 }
 
-// Summarize describes the deltas of a task for a process that does not get them.
+// Summarize describes the deltas of a task for a process that does not get them. That process expects an element for each
+// exchange and each sink.
 func (p *Program) Summarize(t *Task) {
+	if t.Sinks == nil {
+		t.Sinks = make([][]sink.Record, len(p.plan.Sinks))
+	}
 	t.Feeds = make([]DeltaSummary, len(p.plan.Exchanges))
-	for i, d := range t.Deltas {
-		t.Feeds[i] = DeltaSummary{Deltas: d.Len(), Bytes: d.Bytes()}
-		if e := p.plan.Exchanges[i]; emitsCloses(e) && d.Len() > 0 {
+	for _, d := range t.Deltas {
+		t.Feeds[d.To] = DeltaSummary{Deltas: d.Len(), Bytes: d.Bytes()}
+		if e := p.plan.Exchanges[d.To]; emitsCloses(e) {
 			starts := map[string]struct{}{}
-			addStarts(starts, e.OwnState().Schema.Name, d)
-			t.Feeds[i].Starts = slices.Sorted(maps.Keys(starts))
+			addStarts(starts, e.OwnState().Schema.Name, d.Deltas)
+			t.Feeds[d.To].Starts = slices.Sorted(maps.Keys(starts))
 		}
 	}
 }

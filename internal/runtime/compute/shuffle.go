@@ -48,15 +48,18 @@ func (s *Stages) Shuffled(b *batch.Batch) *Stages {
 	return other
 }
 
-// Traced runs range i of a job with tracing, and returns nil if it fails or its task cannot trace.
-func (s *Stages) Traced(ctx context.Context, j *Job, i int, before *watermark.Times) *plan.TaskContext {
+// Traced runs range i of a job with tracing, and returns the trace and the deltas. The trace is nil if the task fails or
+// cannot trace.
+func (s *Stages) Traced(ctx context.Context, j *Job, i int, before *watermark.Times) (*plan.Trace, plan.Outgoing) {
 	r := j.Ranges[i]
-	tc := s.sourceContext(j, r, before)
+	w := &sourceWorker{task: s.plan.Sources[s.SourceAt[r.Source]].NewTask()}
+	tc := s.beginSourceTask(w, s.pools(), j, r, before)
 	tc.Careful, tc.Trace = true, &plan.Trace{}
-	if _, err := s.readRange(ctx, s.plan.Sources[s.SourceAt[r.Source]].NewTask(), tc, r); err != nil || len(tc.Trace.Steps) == 0 {
-		return nil
+	t, err := s.readRange(ctx, w, r)
+	if err != nil || len(tc.Trace.Steps) == 0 {
+		return nil, nil
 	}
-	return tc
+	return tc.Trace, t.Deltas
 }
 
 // recut returns a reader that splits each chunk of read at a random point.

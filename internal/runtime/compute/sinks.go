@@ -95,7 +95,7 @@ func parseGiven(row []byte) (g Given, err error) {
 // RecordsFor counts the task's records for sink i.
 func (t *Task) RecordsFor(i int) int64 {
 	if t.spilled == nil || t.spilled[i] == nil {
-		return int64(len(t.Sinks[i])) + t.KeptFor(i).Records
+		return int64(len(t.RecordsOf(i))) + t.KeptFor(i).Records
 	}
 	n, _ := t.spilled[i].Size()
 	return n
@@ -107,7 +107,7 @@ func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
 	out, spilled := &sink.Output{Txid: r.Job.Txid, Time: r.Job.Time}, false
 	for k := range r.Tasks {
 		t := &r.Tasks[k]
-		if records := t.Sinks[i]; len(records) > 0 {
+		if records := t.RecordsOf(i); len(records) > 0 {
 			if nulls {
 				nullLeadingEmpties(records)
 			}
@@ -121,8 +121,8 @@ func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
 	out.Parts, out.Stream = nil, sink.NewStream(func(yield func(sink.Part) bool) (err error) {
 		for k, more := 0, true; k < len(r.Tasks) && more && err == nil; k++ {
 			t, leading := &r.Tasks[k], nulls
-			if len(t.Sinks[i]) > 0 {
-				more = yield(sink.Part{Partition: t.Partition, Records: t.Sinks[i]})
+			if len(t.RecordsOf(i)) > 0 {
+				more = yield(sink.Part{Partition: t.Partition, Records: t.RecordsOf(i)})
 			} else if t.RecordsFor(i) > 0 {
 				err = plan.SpilledRecords(t.spilled[i], func(records []sink.Record) bool {
 					leading = leading && nullLeadingEmpties(records)
@@ -137,14 +137,30 @@ func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
 	return out, kept
 }
 
+// fedSinks reports, for each of n sinks, whether a task has records for it.
+func (r *Result) fedSinks(n int) []bool {
+	fed := make([]bool, n)
+	for k := range r.Tasks {
+		t := &r.Tasks[k]
+		for i := range t.Sinks {
+			fed[i] = fed[i] || t.RecordsFor(i) > 0
+		}
+	}
+	return fed
+}
+
 // assembleSinks collects each sink's output in task order, extends the sink's chain and notes it in SinksState.
 func (p *Program) assembleSinks(res *Result, before []Given) error {
 	if len(p.plan.Sinks) == 0 {
 		return nil
 	}
-	res.Outputs, res.Carry.Given = make([]*sink.Output, len(p.plan.Sinks)), slices.Clone(before)
-	w, legacy := NewRowWriter(p.Shards), res.Job.Legacy()
+	res.Outputs, res.Carry.Given = make([]*sink.Output, len(p.plan.Sinks)), before
+	var changes rowLog
+	fed, legacy := res.fedSinks(len(p.plan.Sinks)), res.Job.Legacy()
 	for i, s := range p.plan.Sinks {
+		if !fed[i] && s.Name != plan.DeadLettersSink && res.Job.Record == nil {
+			continue
+		}
 		out, kept := res.outputFor(i, legacy.NullsEmptyOutput && !s.KeepsEmpty)
 		if s.Name == plan.DeadLettersSink {
 			if err := p.addLetters(res, out); err != nil {
@@ -166,9 +182,12 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 		}
 		out.Chain = res.adoptSinkChain(s.Name, out.Chain)
 		after := Given{Txid: out.Txid, Records: before[i].Records + records, Chain: out.Chain}
+		if changes == nil {
+			res.Carry.Given = slices.Clone(before)
+		}
 		res.Outputs[i], res.Carry.Given[i] = out, after
-		w.Set(sinkKey(s.Name), after.row())
+		changes.put(p.Shards, sinkKey(s.Name), after.row())
 	}
-	res.add(w.writeSet(SinksState, nil))
+	res.add(changes.writeSet(SinksState, false))
 	return res.Job.Space.Err()
 }

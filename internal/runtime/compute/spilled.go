@@ -119,7 +119,7 @@ func (out *stateOutput) collectSpilled(p *plan.Process, shards []shardOutput, n 
 	for i := range shards {
 		s := shards[i].spilled
 		rows, nodes, out.timerRuns = append(rows, s.rows...), append(nodes, s.nodes...), append(out.timerRuns, s.timers...)
-		out.wakes[name] = min(out.wakes[name], s.firstWake)
+		out.wakes.lower(name, s.firstWake)
 		for _, key := range s.expired {
 			out.expire(p.Output.Schema.Name, key)
 		}

@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/state"
@@ -68,7 +69,10 @@ func (w *persistWriter) Emit(row any) {
 
 // runPersist applies the rows that out.tasks have for persist i, one task after the other, and adds the writes to out.
 // It returns the tasks of the stage that follows the persist.
-func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out *stateOutput) (tasks []Task, _ error) {
+func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out *stateOutput) ([]Task, error) {
+	if !slices.ContainsFunc(out.tasks, func(t Task) bool { return t.Persist[i] != nil }) {
+		return nil, nil
+	}
 	p := s.plan.Persists[i]
 	before, err := s.viewOf(p.Schema.Name, prior.Overlays)
 	if err != nil {
@@ -92,14 +96,25 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 	if p.Next == nil {
 		return nil, nil
 	}
-	states := s.readers(out.visible(prior), &out.reads)
+	return s.runAfterPersist(j, prior, i, emitted, out)
+}
+
+// runAfterPersist runs a task of the stage after persist i for each group of rows that it has emitted.
+func (s *Stages) runAfterPersist(j *Job, prior Past, i int, emitted [][]any, out *stateOutput) (tasks []Task, _ error) {
+	p, pools := s.plan.Persists[i], s.pools()
+	own := &pools.persists[i]
+	next, ok := own.tasks.Get()
+	if !ok {
+		next = p.Next()
+	}
+	frame := &taskFrame{outbox: s.takeOutbox(pools), spares: &own.spares}
+	states, load, limit := s.readers(out.visible(prior), &out.reads), 0, s.keptLoad(j.Space)
 	for n, rows := range emitted {
 		if len(rows) == 0 {
 			continue
 		}
-		tc := s.taskContext(j, prior.Times, n)
-		tc.Out, tc.State, tc.Stage = s.newDeltas(j, p.Name), states, s.stageAfter(p.Before)-len(s.plan.Persists)+i
-		next := p.Next()
+		tc := s.beginTask(frame, j, prior.Times, n)
+		tc.State, tc.Stage = states, s.stageAfter(s.placeOf(p))-len(s.plan.Persists)+i
 		if err := next.Begin(tc); err != nil {
 			return nil, err
 		}
@@ -111,7 +126,12 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 		if err := next.End(); err != nil {
 			return nil, err
 		}
-		tasks = append(tasks, finishTask(tc, stagePartition(p.Name, n)))
+		t := frame.finish(stagePartition(p.Name, n))
+		tasks, load = append(tasks, t), load+rowLoad*len(rows)+t.outputBytes(limit)
+	}
+	frame.release(pools)
+	if load <= limit {
+		own.tasks.Put(next)
 	}
 	return tasks, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime/debug"
 	"sync"
 
@@ -38,6 +39,9 @@ func DeltaBytes(tasks []Task) (n int64) {
 
 // SourceStage reads every range of a batch through its source's task. before holds the previous batch's event times.
 func (s *Stages) SourceStage(ctx context.Context, j *Job, before *watermark.Times) (SourceOutput, error) {
+	if len(j.Contents) > 0 {
+		s.DropPools() // idle tasks refer to the previous versions of static tables
+	}
 	tasks, err := s.runnerOf(j).RunSources(ctx, j, before)
 	if err == nil {
 		err = s.transfer(ctx, j, 0, tasks)
@@ -71,52 +75,106 @@ func (s *Stages) RunSources(ctx context.Context, j *Job, before *watermark.Times
 	return s.runRanges(ctx, j, j.Ranges, before)
 }
 
-// RunRanges runs the tasks of ranges in parallel. If several fail, it reports the first in partition order.
+// rangeRun is the source stage of one batch in one process.
+type rangeRun struct {
+	stages *Stages
+	job    *Job
+	ranges []batch.Range
+	before *watermark.Times
+	tasks  []Task          // as ranges
+	peeked [][]plan.Peeked // likewise
+	failed *firstFailure
+}
+
+// runRanges runs the tasks of ranges, in parallel unless they are small. If several fail, it reports the first in
+// partition order.
 func (s *Stages) runRanges(ctx context.Context, j *Job, ranges []batch.Range, before *watermark.Times) ([]Task, error) {
 	n := len(ranges)
-	tasks, peeked := make([]Task, n), make([][]plan.Peeked, n)
-	failed := firstFailureOf(j.Batch)
+	r := &rangeRun{
+		stages: s, job: j, ranges: ranges, before: before,
+		tasks: make([]Task, n), peeked: make([][]plan.Peeked, n), failed: firstFailureOf(j.Batch),
+	}
+	at, stint := s.schedule(n), s.pools().reading.begin(s.cfg.Now, r.isSmall())
+	for k := range n {
+		if k < n-1 && !s.serial && !stint.staysAlone() {
+			r.runTogether(ctx, at, k)
+			break
+		}
+		r.run(ctx, at(k))
+	}
+	stint.end()
+	for _, rows := range r.peeked {
+		j.Peeks.Show(rows)
+	}
+	return r.tasks, r.failed.Err()
+}
+
+// isSmall reports whether the ranges are few records that the sources have at hand. Those of a retried or a recorded
+// batch may have to be fetched again.
+func (r *rangeRun) isSmall() bool {
+	var offsets int64
+	for i := range r.ranges {
+		offsets += r.ranges[i].End - r.ranges[i].Start
+	}
+	return offsets <= aloneOffsets && r.job.Attempt.N <= 1 && r.job.Record == nil
+}
+
+// runTogether runs the ranges from position first of the schedule on in parallel. A failure cancels those that no longer
+// matter.
+func (r *rangeRun) runTogether(ctx context.Context, at func(int) int, first int) {
+	n := len(r.ranges)
 	ctxs, cancels := make([]context.Context, n), make([]context.CancelFunc, n)
 	for i := range n {
 		ctxs[i], cancels[i] = context.WithCancel(ctx)
-	}
-	run := func(i int) (err error) {
-		for _, limit := range [...]pool.Permits{s.sourceSlots[s.SourceAt[ranges[i].Source]], s.taskSlots} {
-			if limit == nil {
-				continue
-			}
-			if err := limit.Acquire(ctxs[i]); err != nil {
-				return err
-			}
-			defer limit.Release()
-		}
-		began := s.cfg.Now()
-		tasks[i], peeked[i], err = s.runSource(ctxs[i], j, ranges[i], before)
-		tasks[i].Took = s.cfg.Now().Sub(began)
-		return err
+		defer cancels[i]()
 	}
 	work := func(i int) {
-		defer cancels[i]()
-		if err := run(i); err != nil {
-			for k := failed.Note(i, err); k < n; k++ {
-				cancels[k]()
-			}
+		for k := r.run(ctxs[i], i); k < n; k++ {
+			cancels[k]()
 		}
 	}
 	var wg sync.WaitGroup
-	at := s.schedule(n)
-	for k := range n {
-		if s.serial || k == n-1 { // for a small batch, a new goroutine costs more than the work
-			work(at(k))
-			continue
-		}
+	for k := first; k < n-1; k++ {
 		wg.Go(func() { RefuseGoexit(func() { work(at(k)) }) })
 	}
+	work(at(n - 1))
 	wg.Wait()
-	for _, rows := range peeked {
-		j.Peeks.Show(rows)
+}
+
+// run runs the task of range i, unless a failure has made that needless. It returns the first range that no longer
+// matters because the task has failed, or math.MaxInt.
+func (r *rangeRun) run(ctx context.Context, i int) (needless int) {
+	if !r.failed.Matters(i) {
+		return math.MaxInt
 	}
-	return tasks, failed.Err()
+	if err := r.runPermitted(ctx, i); err != nil {
+		return r.failed.Note(i, err)
+	}
+	return math.MaxInt
+}
+
+// runPermitted waits for the permits of range i, and runs its task.
+func (r *rangeRun) runPermitted(ctx context.Context, i int) (err error) {
+	s := r.stages
+	for _, limit := range [...]pool.Permits{s.sourceSlots[s.SourceAt[r.ranges[i].Source]], s.taskSlots} {
+		if limit == nil {
+			continue
+		}
+		if err := limit.Acquire(ctx); err != nil {
+			return err
+		}
+		defer limit.Release()
+	}
+	began := s.cfg.Now()
+	r.tasks[i], r.peeked[i], err = s.runSource(ctx, r.job, r.ranges[i], r.before)
+	r.tasks[i].Took = s.cfg.Now().Sub(began)
+	return err
+}
+
+// sourceWorker is the task of a source with its context.
+type sourceWorker struct {
+	task  plan.Task
+	frame taskFrame
 }
 
 // runSource reads one range through its source's task. It returns the rows of peeks even if the task fails.
@@ -124,34 +182,42 @@ func (s *Stages) runRanges(ctx context.Context, j *Job, ranges []batch.Range, be
 // The fast path does not know which record made a user's function panic, so after a panic the range runs again with
 // each function guarded. That changes nothing but the error.
 func (s *Stages) runSource(ctx context.Context, j *Job, r batch.Range, before *watermark.Times) (Task, []plan.Peeked, error) {
-	source := s.SourceAt[r.Source]
+	pools, source := s.pools(), s.SourceAt[r.Source]
+	idle := &pools.sources[source].workers
 	for careful := false; ; careful = true {
-		runner, ok := s.tasks[source].Get()
+		w, ok := idle.Get()
 		if !ok {
-			runner = s.plan.Sources[source].NewTask()
+			w = &sourceWorker{task: s.plan.Sources[source].NewTask()}
 		}
-		tc := s.sourceContext(j, r, before)
+		tc := s.beginSourceTask(w, pools, j, r, before)
 		tc.Careful = careful
-		t, err := s.readRange(ctx, runner, tc, r)
+		t, err := s.readRange(ctx, w, r)
+		peeked := tc.Peeked
+		if err == nil {
+			w.frame.release(pools)
+			idle.Put(w)
+		}
 		p, crashed := errors.AsType[*PanicError](err)
 		if !crashed {
-			s.tasks[source].Put(runner) // after a panic its state is unknown
 			if err = cmp.Or(j.Space.Err(), err); err == nil {
 				err = j.Record.CheckInput(r.Partition, t.Input)
 			}
-			return t, tc.Peeked, err
+			return t, peeked, err
 		}
 		if careful {
-			return t, tc.Peeked, batch.NewError(batch.Permanent, batch.CodeUserError, "process", p,
+			return t, peeked, batch.NewError(batch.Permanent, batch.CodeUserError, "process", p,
 				"fix the function; nothing of this batch was applied").At(r.Partition, batch.NoOffset)
 		}
 	}
 }
 
-func (s *Stages) sourceContext(j *Job, r batch.Range, before *watermark.Times) *plan.TaskContext {
-	src := s.plan.Sources[s.SourceAt[r.Source]]
-	tc := s.taskContext(j, before, 0)
-	tc.Partition, tc.OnBad, tc.Out = r.Partition, src.OnBad, s.newDeltas(j, r.Source)
+// beginSourceTask sets a worker up for a range, and returns its context.
+func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.Range, before *watermark.Times) *plan.TaskContext {
+	source := s.SourceAt[r.Source]
+	src := s.plan.Sources[source]
+	w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.sources[source].spares
+	tc := s.beginTask(&w.frame, j, before, 0)
+	tc.Partition, tc.OnBad = r.Partition, src.OnBad
 	if src.Time != nil {
 		tc.Future = src.Time.Future
 		if tc.Future == 0 {
@@ -170,7 +236,8 @@ type PanicError struct {
 
 func (p *PanicError) Error() string { return fmt.Sprintf("panic: %v\n%s", p.Value, p.Stack) }
 
-func (s *Stages) readRange(ctx context.Context, runner plan.Task, tc *plan.TaskContext, r batch.Range) (t Task, err error) {
+func (s *Stages) readRange(ctx context.Context, w *sourceWorker, r batch.Range) (t Task, err error) {
+	runner, tc := w.task, &w.frame.context
 	defer func() {
 		if v := recover(); v != nil {
 			err = &PanicError{Value: v, Stack: debug.Stack()}
@@ -193,7 +260,7 @@ func (s *Stages) readRange(ctx context.Context, runner plan.Task, tc *plan.TaskC
 	if err := runner.End(); err != nil {
 		return t, err
 	}
-	t = finishTask(tc, r.Partition)
+	t = w.frame.finish(r.Partition)
 	t.Input = in.result()
 	return t, nil
 }

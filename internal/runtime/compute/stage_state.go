@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -20,30 +18,34 @@ type stateOutput struct {
 	tasks []Task
 	times *watermark.Times // as the batch leaves them
 	Writes
-	timers    rowLog           // changes to _timers
-	timerRuns []*spill.Run     // further ones, on disk
-	wakes     map[string]int64 // see Carry.Wakes
+	timers    rowLog       // changes to _timers
+	timerRuns []*spill.Run // further ones, on disk
+	wakes     WakeEditor
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
-	spans           []Span // as Plan.Exchanges, then Plan.Persists
-	reads           int64  // of the current span
+	spans           []Span
+	reads           int64 // of the current span
 }
 
-// StateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
-// assembles the result. The previous batch has finished its own state stage.
+// StateStage runs the exchanges and persists that have work in the plan's order, each over the output of all tasks before
+// it, and assembles the result. The previous batch has finished its own state stage.
 func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read SourceOutput) (*Result, error) {
 	out := &stateOutput{tasks: read.Tasks, times: read.Times}
 	out.Writes = Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space}
-	out.wakes = make(map[string]int64, len(s.Operators))
-	out.spans = make([]Span, len(s.plan.Exchanges)+len(s.plan.Persists))
-	stage, began := 0, s.cfg.Now()
-	advance := func(sp *Span, tasks []Task, err error) error {
-		stage, err = stage+1, cmp.Or(j.Space.Err(), err)
-		if err == nil {
-			err = s.transfer(ctx, j, stage, tasks)
+	out.wakes = s.EditWakes(prior.Wakes)
+	agenda := s.newAgenda(j, &prior.Carry)
+	agenda.addFed(out.tasks)
+	began := s.cfg.Now()
+	advance := func(stage int, tasks []Task, err error) error {
+		if err = cmp.Or(j.Space.Err(), err); err == nil {
+			err = s.transfer(ctx, j, stage+1, tasks)
 		}
 		now := s.cfg.Now()
-		*sp, began = Span{First: len(out.tasks), Tasks: len(tasks), Took: now.Sub(began), Reads: out.takeReads()}, now
+		out.spans = append(out.spans, Span{
+			Stage: stage, First: len(out.tasks), Tasks: len(tasks), Took: now.Sub(began), Reads: out.takeReads(),
+		})
+		began = now
+		agenda.addFed(tasks)
 		out.tasks = append(out.tasks, tasks...)
 		return err
 	}
@@ -55,18 +57,20 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			}
 			seen[i] = len(out.tasks)
 			tasks, err := s.runPersist(ctx, j, prior, i, out)
-			if err := advance(&out.spans[len(s.plan.Exchanges)+i], tasks, err); err != nil {
+			if err := advance(len(s.plan.Exchanges)+i, tasks, err); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	for i, e := range s.plan.Exchanges {
-		if err := persistsBefore(e); err != nil {
+	step := &Step{Job: j, prior: prior, out: out}
+	for i := agenda.next(0); i >= 0; i = agenda.next(i + 1) {
+		if err := persistsBefore(s.plan.Exchanges[i]); err != nil {
 			return nil, err
 		}
-		tasks, err := s.runnerOf(j).RunExchange(ctx, s.StepAhead(&Step{Job: j, prior: prior, out: out}, i, out.tasks))
-		if err := advance(&out.spans[i], tasks, err); err != nil {
+		*step = s.StepAhead(step, i, out.tasks)
+		tasks, err := s.runnerOf(j).RunExchange(ctx, step)
+		if err := advance(i, tasks, err); err != nil {
 			return nil, err
 		}
 	}
@@ -94,10 +98,9 @@ func (p *Program) checkOrder(tasks []Task, seen []int, exchanged int) {
 				panic("exec: persist " + p.plan.Persists[i].Name + " comes before " + t.Partition.Source + ", which has rows for it")
 			}
 		}
-		for i, d := range t.Deltas {
-			if n >= exchanged && d.Len() > 0 {
-				panic("exec: exchange " + p.plan.Exchanges[i].Name + " comes before " + t.Partition.Source + ", which has deltas for it")
-			}
+		if n >= exchanged && len(t.Deltas) > 0 {
+			name := p.plan.Exchanges[t.Deltas[0].To].Name
+			panic("exec: exchange " + name + " comes before " + t.Partition.Source + ", which has deltas for it")
 		}
 	}
 }
@@ -136,8 +139,8 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 // deltasFor returns the deltas of the tasks that have any for an exchange.
 func deltasFor(tasks []Task, exchange int) (deltas []*plan.Deltas) {
 	for _, t := range tasks {
-		if len(t.Deltas) > 0 && t.Deltas[exchange].Len() > 0 {
-			deltas = append(deltas, t.Deltas[exchange])
+		if d := t.Deltas.For(exchange); d != nil {
+			deltas = append(deltas, d)
 		}
 	}
 	return deltas
@@ -149,12 +152,16 @@ func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas)
 	in.times, in.visible = step.prior.Times, step.out.visible(step.prior)
 	if in.exchange.Process() != nil {
 		name := in.exchange.OwnState().Schema.Name
-		in.due, step.out.wakes[name], err = s.dueTimers(ctx, step.Job.Space, step.prior, name, in.Now)
+		var wake int64
+		if in.due, wake, err = s.dueTimers(ctx, step.Job.Space, step.prior, name, in.Now); err != nil {
+			return nil, err
+		}
+		step.out.wakes.Set(name, wake)
 	}
-	if step.Job.visitsTotal(in.exchange) {
-		in.visit(in.exchange.Total.Key, s.Shards)
+	if in.exchange.Total != nil && !step.Job.Legacy().OmitsEmptyTotal {
+		in.due = s.totals[step.Number]
 	}
-	return in, err
+	return in, nil
 }
 
 // visible returns what the next stage reads: the batch's writes so far, then those of the batches before it.
@@ -185,49 +192,6 @@ func (s *Stages) openViews(in *shardInput, prior Past) (release func(), err erro
 	return func() { _ = in.committed.Close() }, nil // it only reads
 }
 
-// RunShards runs the given shards in parallel and fills in their outputs. If several fail, it reports the first.
-func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOutput) error {
-	at := s.schedule(len(shards))
-	failed := newFirstFailure()
-	var next atomic.Int64
-	work := func() {
-		if err := s.shardSlots.Acquire(ctx); err != nil {
-			failed.Note(len(shards), err)
-			return
-		}
-		defer s.shardSlots.Release()
-		w := s.newShardWorker(in)
-		defer w.close()
-		// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
-		for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
-			i := at(k)
-			if !failed.Matters(i) {
-				return
-			}
-			err := w.runShard(ctx, &shards[i])
-			if err = cmp.Or(in.job.Space.Err(), err); err == nil {
-				s.assertHomes(in.exchange, &shards[i])
-				err = context.Cause(ctx)
-			}
-			if err != nil {
-				failed.Note(i, err)
-				return
-			}
-		}
-	}
-	workers := min(s.cfg.Procs, len(shards))
-	if limit := in.exchange.Parallel; limit > 0 {
-		workers = min(workers, limit)
-	}
-	var wg sync.WaitGroup
-	for range workers - 1 {
-		wg.Go(func() { RefuseGoexit(work) })
-	}
-	work()
-	wg.Wait()
-	return failed.Err()
-}
-
 // collect adds the outputs of an exchange's shards to the batch, in shard order, and returns their tasks.
 func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (tasks []Task) {
 	switch kind := e.Kind.(type) {
@@ -254,6 +218,9 @@ func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (
 }
 
 func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int) {
+	if !slices.ContainsFunc(shards, func(s shardOutput) bool { return s.changes > 0 }) {
+		return // windows only closed, or an operator changed nothing
+	}
 	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, n)}
 	d := setDigest{summed: out.summed}
 	for i := range shards {
@@ -267,9 +234,6 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 		}
 		set.Writes += s.changes
 		d.addShard(s.shard, s.changes, s.digest)
-	}
-	if set.Writes == 0 {
-		return // windows only closed, or an operator changed nothing
 	}
 	set.Digest = d.sum()
 	if hasOverlays(st) {
@@ -314,7 +278,7 @@ func (out *stateOutput) collectTimers(name string, shards []shardOutput, n int) 
 	put := func(key, val []byte) { out.timers.put(n, key, val) }
 	for i := range shards {
 		if timers := shards[i].timers; len(timers) > 0 {
-			out.wakes[name] = min(out.wakes[name], timerRows(name, timers, &mem, put))
+			out.wakes.lower(name, timerRows(name, timers, &mem, put))
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/op/longlist"
@@ -17,8 +16,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Stages computes batches. It keeps nothing from one batch to the next except buffers and scheduling limits, so it is
-// safe for several batches at once.
+// Stages computes batches. It keeps nothing from one batch to the next except idle tasks, buffers and scheduling limits,
+// so it is safe for several batches at once.
 type Stages struct {
 	*Program
 	cfg   Config
@@ -28,9 +27,7 @@ type Stages struct {
 	// batch from finishing.
 	taskSlots, shardSlots pool.Permits
 	sourceSlots           []pool.Permits // by source; nil unless the source limits its parallelism
-	tasks                 []pool.List[plan.Task]
-	// deltas has a pool for each source and stage, by name. In a shared one, each buffer would grow to the needs of all.
-	deltas map[string]*pool.List[[]*plan.Deltas]
+	reuse                 *reuse
 
 	// The determinism check changes the schedule with these.
 	order  func(n int) []int // the order in which n ranges or shards start; nil is ascending
@@ -60,17 +57,10 @@ func NewStages(cfg Config, input RangeReader) *Stages {
 	s := &Stages{
 		Program: cfg.Program, cfg: cfg, input: input, long: new(longlist.Known),
 		taskSlots: make(pool.Permits, cfg.Procs), shardSlots: make(pool.Permits, cfg.Procs),
-		sourceSlots: make([]pool.Permits, len(pl.Sources)), tasks: make([]pool.List[plan.Task], len(pl.Sources)),
-		deltas: map[string]*pool.List[[]*plan.Deltas]{},
+		sourceSlots: make([]pool.Permits, len(pl.Sources)), reuse: new(reuse),
 	}
-	for _, x := range pl.Exchanges {
-		s.deltas[x.Name] = new(pool.List[[]*plan.Deltas])
-	}
-	for _, p := range pl.Persists {
-		s.deltas[p.Name] = new(pool.List[[]*plan.Deltas])
-	}
+	s.DropPools()
 	for i, src := range pl.Sources {
-		s.deltas[src.ID] = new(pool.List[[]*plan.Deltas])
 		if src.Parallel > 0 {
 			s.sourceSlots[i] = make(pool.Permits, src.Parallel)
 		}
@@ -120,7 +110,8 @@ type Task struct {
 	Persist []any
 	// buffers are the deltas as the task wrote them. Write sets may refer to their memory, so they belong to the batch
 	// until it has committed or has been aborted.
-	buffers []*plan.Deltas
+	buffers plan.Outgoing
+	spares  *plan.Spares  // where they go then
 	Took    time.Duration // of a source task
 	// spilled holds, as Plan.Sinks, the output that is on disk instead of in Sinks. It is nil if there is none.
 	spilled []*spill.Run
@@ -130,45 +121,74 @@ type Task struct {
 	Feeds []DeltaSummary
 }
 
-// taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.
-func (s *Stages) taskContext(j *Job, before *watermark.Times, shard int) *plan.TaskContext {
-	tc := &plan.TaskContext{Sinks: make([]*sink.Buffer, len(s.plan.Sinks))}
-	s.resetContext(tc, j, before, shard)
-	return tc
+// taskFrame holds the context of one task after another, and collects their output.
+type taskFrame struct {
+	context plan.TaskContext
+	outbox  *plan.Outbox // nil unless the tasks can send deltas
+	spares  *plan.Spares
 }
 
-// resetContext makes the context of a finished task that of another.
-func (s *Stages) resetContext(tc *plan.TaskContext, j *Job, before *watermark.Times, shard int) {
-	clear(tc.Sinks)
+// beginTask sets a frame up for a task of a later stage. before holds the previous batch's watermarks.
+func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard int) *plan.TaskContext {
+	tc := &f.context
+	if tc.Sinks == nil {
+		tc.Sinks = make([]*sink.Buffer, len(s.plan.Sinks))
+	}
 	*tc = plan.TaskContext{
 		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
 		Watermarks: before.Marks, Statics: j.Tables,
 		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: tc.Sinks, Space: j.Space,
 	}
 	tc.Refused = s.refusedIn(j, tc)
+	if f.outbox != nil {
+		tc.Out = f.outbox.Begin(j.Space, f.spares)
+	}
+	return tc
 }
 
-// finishTask collects what a task left in its context.
-func finishTask(tc *plan.TaskContext, p batch.Partition) Task {
-	for _, d := range tc.Out {
-		d.Finish()
-	}
+// finish collects what a task has left in the context. The frame of a task that has failed is not used again.
+func (f *taskFrame) finish(p batch.Partition) Task {
+	tc := &f.context
 	out := &exchange.TaskOutput{
-		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, Deltas: tc.Out, Sinks: make([][]sink.Record, len(tc.Sinks)),
-		Rejected: tc.Rejected, Filtered: tc.Filtered, Warnings: tc.Warnings,
+		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, Rejected: tc.Rejected, Filtered: tc.Filtered, Warnings: tc.Warnings,
 	}
-	t := Task{TaskOutput: out, Policy: tc.OnBad, Persist: tc.Persist, buffers: tc.Out}
-	for i := range tc.Sinks {
-		var run *spill.Run
-		out.Sinks[i], run = tc.FinishSink(i)
-		if run != nil {
-			if t.spilled == nil {
-				t.spilled = make([]*spill.Run, len(tc.Sinks))
-			}
-			t.spilled[i] = run
+	if f.outbox != nil {
+		out.Deltas = f.outbox.Finish()
+	}
+	t := Task{TaskOutput: out, Policy: tc.OnBad, Persist: tc.Persist, buffers: out.Deltas, spares: f.spares}
+	for i, buffer := range tc.Sinks {
+		if buffer != nil {
+			t.takeSink(tc, i)
 		}
 	}
 	return t
+}
+
+// takeSink moves the records for sink i from a task's context to its output.
+func (t *Task) takeSink(tc *plan.TaskContext, i int) {
+	records, run := tc.FinishSink(i)
+	tc.Sinks[i] = nil
+	if len(records) == 0 && run == nil {
+		return
+	}
+	if t.Sinks == nil {
+		t.Sinks = make([][]sink.Record, len(tc.Sinks))
+	}
+	t.Sinks[i] = records
+	if run != nil {
+		if t.spilled == nil {
+			t.spilled = make([]*spill.Run, len(tc.Sinks))
+		}
+		t.spilled[i] = run
+	}
+}
+
+// release returns the outbox to its pool, and forgets the batch.
+func (f *taskFrame) release(to *pools) {
+	if f.outbox != nil {
+		to.outboxes.Put(f.outbox)
+	}
+	*f = taskFrame{context: plan.TaskContext{Sinks: f.context.Sinks}}
 }
 
 // stagePartition names a shard of a later stage in the place of a source partition.
@@ -198,44 +218,6 @@ func (s *Stages) transfer(ctx context.Context, j *Job, n int, tasks []Task) (err
 		tasks[i].TaskOutput = out
 	}
 	return err
-}
-
-// newDeltas returns an empty Deltas for each exchange, for a task of the named source or stage.
-func (s *Stages) newDeltas(j *Job, producer string) []*plan.Deltas {
-	all, ok := s.deltas[producer].Get()
-	if !ok {
-		adjacent := make([]plan.Deltas, len(s.plan.Exchanges))
-		all = make([]*plan.Deltas, len(adjacent))
-		for i := range all {
-			all[i] = &adjacent[i]
-		}
-	}
-	for i, d := range all {
-		d.Reset(s.Shards)
-		d.Bind(j.Space, s.plan.Exchanges[i].IsLookup())
-	}
-	return all
-}
-
-// Recycle takes back the buffers of a batch that has committed or has been aborted.
-func (s *Stages) Recycle(tasks []Task) {
-	for _, t := range tasks {
-		if invariant.Enabled {
-			for _, d := range t.buffers {
-				d.Reset(s.Shards) // exposes anything that still refers to the memory
-			}
-		}
-		if t.buffers != nil {
-			s.deltas[t.Partition.Source].Put(t.buffers)
-		}
-	}
-}
-
-// DropBuffers frees the buffers that recycle has kept.
-func (s *Stages) DropBuffers() {
-	for _, p := range s.deltas { // order: the pools are independent
-		p.Clear()
-	}
 }
 
 // TaskID is the position of a task in task order.

@@ -1,7 +1,9 @@
 package compute
 
 import (
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -19,22 +21,22 @@ type Step struct {
 	Bounds
 	Job       *Job
 	Tasks     []Task // of all earlier stages, in task order
-	TimersDue bool   // the hints do not rule out that a timer fires, or the exchange has a total
+	TimersDue bool   // the hints do not rule out that a timer fires, or the batch creates the row of a total
 
 	prior Past
 	out   *stateOutput
 }
 
 // StepAhead returns the step of exchange i, which is not before the current one. tasks include all that have deltas for it.
-func (p *Program) StepAhead(current *Step, i int, tasks []Task) *Step {
+func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	j, prior, out := current.Job, current.prior, current.out
-	e, step := p.plan.Exchanges[i], &Step{Bounds: Bounds{Number: i}, Job: j, Tasks: tasks, prior: prior, out: out}
+	e, step := p.plan.Exchanges[i], Step{Bounds: Bounds{Number: i}, Job: j, Tasks: tasks, prior: prior, out: out}
 	st := e.OwnState()
 	if emitsCloses(e) {
 		name, written := st.Schema.Name, map[string]struct{}{}
 		for _, t := range tasks {
-			if len(t.Deltas) > 0 {
-				addStarts(written, name, t.Deltas[i])
+			if d := t.Deltas.For(i); d != nil {
+				addStarts(written, name, d)
 			}
 			if len(t.Feeds) > 0 {
 				for _, start := range t.Feeds[i].Starts {
@@ -42,20 +44,26 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) *Step {
 				}
 			}
 		}
-		step.Closing = closingWindows(st, j.clockOf(st, prior.Times), prior.windows[name], written)
-		step.ClosingSpans = closingSpans(step.Closing, prior.windows[name])
+		known := prior.windows[name].closedAt
+		step.Closing = closingWindows(st, j.clockOf(st, prior.Times), known, written)
+		step.ClosingSpans = closingSpans(step.Closing, known)
 	}
 	if e.Process() != nil {
-		step.Now = j.clockOf(st, prior.Times)
-		if fixed, ok := p.FixedClocks[st.Schema.Name]; ok {
-			step.Now = fixed
-		}
+		step.Now = p.operatorClock(j, st, prior.Times)
 		step.Horizon = packing.Horizon(j.Legacy(), step.Now, j.clockOf(st, out.times))
-		wake, known := prior.Wakes[st.Schema.Name]
-		out.wakes[st.Schema.Name], step.TimersDue = wake, !known || wake <= step.Now
+		wake, known := prior.Wakes.Of(st.Schema.Name)
+		step.TimersDue = !known || wake <= step.Now
 	}
-	step.TimersDue = step.TimersDue || j.visitsTotal(e)
+	step.TimersDue = step.TimersDue || e.Total != nil && j.createsTotals(&prior.Carry)
 	return step
+}
+
+// operatorClock returns the time up to which the timers of an operator's state fire.
+func (p *Program) operatorClock(j *Job, st *plan.State, before *watermark.Times) int64 {
+	if fixed, ok := p.FixedClocks[st.Schema.Name]; ok {
+		return fixed
+	}
+	return j.clockOf(st, before)
 }
 
 // Change is what a share of a batch has written to one state in one step.
@@ -72,10 +80,11 @@ func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 	out, wake := step.out, shares.Wake
 	out.reads += shares.Reads
 	if e := p.plan.Exchanges[step.Number]; e.Process() != nil {
-		if !step.TimersDue {
-			wake = min(wake, out.wakes[e.OwnState().Schema.Name])
+		if name := e.OwnState().Schema.Name; step.TimersDue {
+			out.wakes.Set(name, wake)
+		} else {
+			out.wakes.lower(name, wake)
 		}
-		out.wakes[e.OwnState().Schema.Name] = wake
 	}
 	for _, c := range shares.Changes {
 		name := c.Set.State

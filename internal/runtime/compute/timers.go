@@ -10,7 +10,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -88,12 +87,14 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 func (s *Stages) dueTimers(
 	ctx context.Context, space *spill.Space, prior Past, name string, now int64,
 ) (keys exchange.Due, next int64, _ error) {
+	hint, known := prior.Wakes.Of(name)
+	if known && hint > now {
+		return keys, hint, nil
+	}
 	lead := timersOf(name)
 	from, end := lead, enc.PrefixEnd(lead)
-	if first, known := prior.Wakes[name]; known && first > now {
-		return keys, first, nil
-	} else if known { // the scan need not step over the tombstones of earlier timers
-		from = value.AppendKeyTime(slices.Clone(lead), first)
+	if known { // the scan need not step over the tombstones of earlier timers
+		from = value.AppendKeyTime(slices.Clone(lead), hint)
 	}
 	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
 	// first is the earliest timer after now, which may have been deleted since.
@@ -209,12 +210,4 @@ func FirstTimer(ctx context.Context, db Store, name string) (int64, error) {
 		return wake, err
 	}
 	return Never, nil
-}
-
-// AssertWakes checks the hints of the last committed batch against the stored timers.
-func AssertWakes(ctx context.Context, db Store, wakes map[string]int64) {
-	for name, hint := range wakes { // order: only checks
-		first, err := FirstTimer(ctx, db, name)
-		invariant.Check(err != nil || hint <= first, "state %s has a timer at %d, before its hint %d", name, first, hint)
-	}
 }

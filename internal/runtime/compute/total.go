@@ -4,20 +4,22 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/state"
 )
 
 // This file keeps the row of a plan.Total in existence.
 
-// visitsTotal reports whether the job visits the key of an exchange's total even without deltas.
-func (j *Job) visitsTotal(e *plan.Exchange) bool {
-	return e.Total != nil && !j.Legacy().OmitsEmptyTotal
+// createsTotals reports whether the batch visits the keys of all totals, also of those for which it has no other work.
+func (j *Job) createsTotals(before *Carry) bool {
+	return !before.hasTotals && !j.Legacy().OmitsEmptyTotal
 }
 
-// visit makes the only key of an exchange due.
-func (in *shardInput) visit(key []byte, shards int) {
-	in.due.Shards = make([][][]byte, shards)
-	in.due.Shards[state.ShardOf(key, shards)] = [][]byte{key}
+// dueOfTotal returns the only key of a total, as if its timer fired.
+func dueOfTotal(t *plan.Total, shards int) exchange.Due {
+	due := exchange.Due{Shards: make([][][]byte, shards)}
+	due.Shards[state.ShardOf(t.Key, shards)] = [][]byte{t.Key}
+	return due
 }
 
 // createTotal writes and emits the vacant row of a total that has no operator, unless the row exists.
@@ -32,5 +34,5 @@ func (w *shardWorker) createTotal(ctx context.Context, st *plan.State, out *shar
 	if !w.sends {
 		return nil
 	}
-	return w.stage.Row(key, plan.AppendVacant(nil, zero))
+	return w.emit(key, plan.AppendVacant(nil, zero))
 }

@@ -28,12 +28,51 @@ func WindowsSchema() state.Schema {
 	}
 }
 
-// windowSet holds, for each windowed state, its windows by encoded start, and the batch time at which each closed
-// (milliseconds since 1970, 0 while open). It is a value: copied when it changes.
-type windowSet map[string]map[string]int64
+// windowSet holds the windows of each windowed state, by its name. It is a value: copied when it changes.
+type windowSet map[string]stateWindows
 
-func loadWindows(ctx context.Context, db Store) (windowSet, error) {
-	ws := windowSet{}
+// stateWindows are the windows of one state. The zero value has none.
+type stateWindows struct {
+	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 while it
+	// is open.
+	closedAt map[string]int64
+	// These spare a batch from reading closedAt. They are Never if there is no such window.
+	earliestEnd  int64 // of an open window
+	earliestDrop int64 // of a closed window, in milliseconds
+}
+
+func newStateWindows(st *plan.State, closedAt map[string]int64) stateWindows {
+	w := stateWindows{closedAt: closedAt, earliestEnd: Never, earliestDrop: Never}
+	for start, closed := range closedAt { // order: minima
+		if closed == 0 {
+			w.earliestEnd = min(w.earliestEnd, endOf(st.Schema.Window, st.Schema.Name, start))
+		} else {
+			w.earliestDrop = min(w.earliestDrop, dropTime(st.Schema.Window, closed))
+		}
+	}
+	return w
+}
+
+// dropTime returns when the retention of a closed window ends. Both times are in milliseconds.
+func dropTime(w *state.Window, closed int64) int64 {
+	return closed + w.Retention/int64(time.Millisecond)
+}
+
+// firstEnd returns the earliest end of an open window, or Never.
+func (w stateWindows) firstEnd() int64 {
+	if w.closedAt == nil {
+		return Never
+	}
+	return w.earliestEnd
+}
+
+// mayChange reports whether a window may close by the state's clock, or be dropped at the batch time now.
+func (w stateWindows) mayChange(clock, now int64) bool {
+	return w.closedAt != nil && (w.earliestEnd <= clock || w.earliestDrop <= now)
+}
+
+func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet, error) {
+	stored := map[string]map[string]int64{}
 	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
@@ -48,12 +87,14 @@ func loadWindows(ctx context.Context, db Store) (windowSet, error) {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
 				fmt.Errorf("state %s, key %x: %w", windowsState, row.Key, err), remedy.Restore)
 		}
-		m := ws[name]
-		if m == nil {
-			m = map[string]int64{}
-			ws[name] = m
+		if stored[name] == nil {
+			stored[name] = map[string]int64{}
 		}
-		m[start] = closed
+		stored[name][start] = closed
+	}
+	ws := windowSet{}
+	for _, st := range states {
+		ws[st.Schema.Name] = newStateWindows(st, stored[st.Schema.Name])
 	}
 	return ws, nil
 }
@@ -79,52 +120,72 @@ func decodeWindow(key, val []byte) (name, start string, closed int64, err error)
 // the previous batch's watermark has passed, and drops those whose retention has ended. A window that the batch writes
 // to is never dropped: its watermark may have gone back because another source now counts for it.
 func (p *Program) assembleWindows(res *Result, before Carry) {
-	ws := windowSet{}
-	maps.Copy(ws, before.windows)
-	w := NewRowWriter(p.Shards)
+	var changes rowLog
+	var after windowSet // nil until it differs from that before the batch
 	now := res.Job.Time.UnixMilli()
 	for _, st := range p.Windowed {
-		win := st.Schema.Window
 		name := st.Schema.Name
-		m := maps.Clone(ws[name])
-		if m == nil {
-			m = map[string]int64{}
+		was, clock := before.windows[name], res.Job.clockOf(st, before.Times)
+		if res.SetOf(name) == nil && len(res.starts[name]) == 0 && !was.mayChange(clock, now) {
+			continue
 		}
-		put := func(start string, closed int64) {
-			m[start] = closed
-			w.Set(append(value.AppendKey(nil, value.StringOf(name)), start...), binary.AppendUvarint(nil, uint64(closed)))
+		closedAt := p.advanceWindows(res, st, was.closedAt, clock, &changes)
+		if closedAt == nil {
+			continue
 		}
-		written := startsOf(res.SetOf(name))
-		for _, start := range res.starts[name] {
-			written[start] = struct{}{}
+		if after == nil {
+			after = windowSet{}
+			maps.Copy(after, before.windows)
+			res.Carry.windows = after
 		}
-		for start := range written { // order: each window by itself
-			if closed, ok := m[start]; !ok || closed != 0 && st.Emit&plan.EmitCloses != 0 {
-				put(start, 0)
-			}
-		}
-		mark := res.Job.clockOf(st, before.Times)
-		var drop [][]byte
-		for _, start := range slices.Sorted(maps.Keys(m)) {
-			closed := m[start]
-			_, used := written[start]
-			switch {
-			case closed == 0 && endOf(win, name, start) <= mark:
-				put(start, now)
-			case closed != 0 && !used && closed+win.Retention/int64(time.Millisecond) <= now:
-				drop = append(drop, []byte(start))
-				delete(m, start)
-				w.Delete(append(value.AppendKey(nil, value.StringOf(name)), start...))
-			}
-		}
-		ws[name] = m
-		if len(drop) > 0 {
-			res.dropWindows(name, drop, hasOverlays(st), p.Shards)
-			res.SetOf(name).DropSpans = closingSpans(drop, m)
+		after[name] = newStateWindows(st, closedAt)
+	}
+	res.add(changes.writeSet(windowsState, false))
+}
+
+// advanceWindows is assembleWindows for one state. It returns the new stateWindows.closedAt, or nil if that is as before.
+func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]int64, clock int64, changes *rowLog) map[string]int64 {
+	win, name, now := st.Schema.Window, st.Schema.Name, res.Job.Time.UnixMilli()
+	closedAt, changed := make(map[string]int64, len(before)), false
+	maps.Copy(closedAt, before)
+	write := func(start string, row []byte) {
+		changes.put(p.Shards, append(value.AppendKey(nil, value.StringOf(name)), start...), row)
+		changed = true
+	}
+	put := func(start string, closed int64) {
+		closedAt[start] = closed
+		write(start, binary.AppendUvarint(nil, uint64(closed)))
+	}
+	written := startsOf(res.SetOf(name))
+	for _, start := range res.starts[name] {
+		written[start] = struct{}{}
+	}
+	for start := range written { // order: each window by itself
+		if closed, ok := closedAt[start]; !ok || closed != 0 && st.Emit&plan.EmitCloses != 0 {
+			put(start, 0)
 		}
 	}
-	res.Carry.windows = ws
-	res.add(w.writeSet(windowsState, nil))
+	var drop [][]byte
+	for _, start := range slices.Sorted(maps.Keys(closedAt)) {
+		closed := closedAt[start]
+		_, used := written[start]
+		switch {
+		case closed == 0 && endOf(win, name, start) <= clock:
+			put(start, now)
+		case closed != 0 && !used && dropTime(win, closed) <= now:
+			drop = append(drop, []byte(start))
+			delete(closedAt, start)
+			write(start, nil)
+		}
+	}
+	if len(drop) > 0 {
+		res.dropWindows(name, drop, hasOverlays(st), p.Shards)
+		res.SetOf(name).DropSpans = closingSpans(drop, closedAt)
+	}
+	if !changed {
+		return nil
+	}
+	return closedAt
 }
 
 // startsOf lists the encoded window starts that lead the keys of a write set.

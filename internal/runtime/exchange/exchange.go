@@ -24,11 +24,11 @@ type TaskOutput struct {
 	Input batch.Input
 	// EventTime is the largest event time seen in the source partition so far, or txstate.NoTime.
 	EventTime int64
-	// Deltas holds the finished deltas for each of Plan.Exchanges. It is empty if the task feeds none.
-	Deltas []*plan.Deltas
+	// Deltas holds the deltas for the exchanges that the task feeds.
+	Deltas plan.Outgoing
 	// Kept is nil, or describes for each of Plan.Sinks the records that have stayed with the slots of a cluster.
 	Kept []Kept
-	// Sinks holds the records for each of Plan.Sinks.
+	// Sinks holds the records for each of Plan.Sinks. It may be empty if there are none.
 	Sinks    [][]sink.Record
 	Rejected []plan.Rejected
 	Filtered int64 // rows dropped by filters
@@ -61,6 +61,14 @@ type Kept struct {
 	Records int64
 	Digest  uint64 // their term in the sink's digest
 	Moves   bool   // some are for other slots than the task's
+}
+
+// RecordsOf returns Sinks[i], or nil.
+func (o *TaskOutput) RecordsOf(i int) []sink.Record {
+	if i >= len(o.Sinks) {
+		return nil
+	}
+	return o.Sinks[i]
 }
 
 // KeptFor returns Kept[i], or the zero value.

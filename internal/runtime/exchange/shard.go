@@ -80,38 +80,5 @@ func (g *Shard) Group(i int) (key []byte, end int) {
 	return key, end
 }
 
-// Senders returns a function that lists the tasks that have deltas for a shard, in order. After a stage of many
-// tasks, each has deltas for few shards, and asking every task about every shard would cost more than the deltas do.
-func Senders(tasks []*plan.Deltas, shards int) func(shard int) []*plan.Deltas {
-	latest := make([]*plan.Deltas, shards) // the task that was last listed for each shard
-	each := func(f func(shard int, d *plan.Deltas)) {
-		clear(latest)
-		for _, d := range tasks {
-			if d.Len() >= shards {
-				for shard := range shards {
-					if len(d.Shard(shard)) > 0 {
-						f(shard, d)
-					}
-				}
-				continue
-			}
-			for _, e := range d.InOrder() {
-				if shard := e.Shard(); latest[shard] != d {
-					latest[shard] = d
-					f(shard, d)
-				}
-			}
-		}
-	}
-	starts := make([]int32, shards+2)
-	each(func(shard int, _ *plan.Deltas) { starts[shard+2]++ })
-	for i := 1; i < len(starts); i++ {
-		starts[i] += starts[i-1]
-	}
-	all := make([]*plan.Deltas, starts[shards+1])
-	each(func(shard int, d *plan.Deltas) {
-		all[starts[shard+1]] = d
-		starts[shard+1]++
-	})
-	return func(shard int) []*plan.Deltas { return all[starts[shard]:starts[shard+1]] }
-}
+// Release forgets the deltas, and keeps the buffers.
+func (g *Shard) Release() { *g = Shard{refs: g.refs[:0], order: g.order[:0]} }

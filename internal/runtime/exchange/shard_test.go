@@ -50,7 +50,7 @@ func TestGatherIsAStableSortByKey(t *testing.T) {
 
 func TestSendersByShard(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		const shards = 5
+		shards := rapid.SampledFrom([]int{5, 64, 130}).Draw(t, "number")
 		var tasks []*plan.Deltas
 		for _, to := range rapid.SliceOf(rapid.SliceOfN(rapid.IntRange(0, shards-1), 0, 2*shards)).Draw(t, "shards") {
 			d := new(plan.Deltas)
@@ -63,12 +63,16 @@ func TestSendersByShard(t *testing.T) {
 			d.Finish()
 			tasks = append(tasks, d)
 		}
-		senders := Senders(tasks, shards)
+		var want []ShardSenders
 		for shard := range shards {
-			want := slices.DeleteFunc(slices.Clone(tasks), func(d *plan.Deltas) bool { return len(d.Shard(shard)) == 0 })
-			if got := senders(shard); !slices.Equal(got, want) {
-				t.Fatalf("shard %d has %d senders, want %d", shard, len(got), len(want))
+			from := slices.DeleteFunc(slices.Clone(tasks), func(d *plan.Deltas) bool { return len(d.Shard(shard)) == 0 })
+			if len(from) > 0 {
+				want = append(want, ShardSenders{Shard: shard, Tasks: from})
 			}
+		}
+		same := func(a, b ShardSenders) bool { return a.Shard == b.Shard && slices.Equal(a.Tasks, b.Tasks) }
+		if got := Senders(tasks, shards); !slices.EqualFunc(got, want, same) {
+			t.Fatalf("the senders are %v, want %v", got, want)
 		}
 	})
 }

@@ -74,7 +74,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 		Filtered:  r.Varint(),
 		Rows:      readRowCounts(r),
 	}
-	out.Deltas = enc.ReadList(r, func(r *enc.Reader) *plan.Deltas { return readDeltas(r, shards) })
+	out.Deltas = enc.ReadList(r, func(r *enc.Reader) plan.DeltasFor { return readDeltas(r, shards) })
 	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, plan.ReadRecord) })
 	out.Kept = enc.ReadList(r, readKept)
 	out.Warnings = enc.ReadList(r, readWarning)
@@ -105,14 +105,14 @@ func readRowCounts(r *enc.Reader) plan.RowCounts {
 }
 
 // appendDeltas keeps the order in which the deltas were added, which order-sensitive aggregates and lookups depend on.
-func appendDeltas(b []byte, d *plan.Deltas) []byte {
-	return enc.AppendList(b, d.InOrder(), func(b []byte, e plan.Delta) []byte {
+func appendDeltas(b []byte, d plan.DeltasFor) []byte {
+	return enc.AppendList(enc.AppendUvarint(b, uint64(d.To)), d.InOrder(), func(b []byte, e plan.Delta) []byte {
 		return enc.AppendBytes(enc.AppendBytes(enc.AppendUvarint(b, uint64(e.Shard())), d.Key(&e)), d.Value(&e))
 	})
 }
 
-func readDeltas(r *enc.Reader, shards int) *plan.Deltas {
-	d := new(plan.Deltas)
+func readDeltas(r *enc.Reader, shards int) plan.DeltasFor {
+	d := plan.DeltasFor{To: int(r.Uint32()), Deltas: new(plan.Deltas)}
 	d.Reset(shards)
 	for range r.Count(3) {
 		shard := r.Uvarint()

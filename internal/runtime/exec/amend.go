@@ -84,7 +84,7 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	}
 	x.log.Debug("the batch is amended, because rows were refused", "txid", uint64(j.Txid),
 		"destination", refused.Target, "rows", len(refused.Rows), "first", refused.Rows[0].Cause)
-	x.stages.Recycle(was.Tasks)
+	x.stages.Recycle(j.Txid, was.Tasks)
 	res.Carry.Amendments++
 	f.result = res
 	return nil

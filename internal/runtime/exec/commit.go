@@ -116,7 +116,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		c.assertPlanStored(ctx)
 	}
 	if invariant.Enabled && c.remote == nil {
-		compute.AssertWakes(ctx, c.db(), batches[len(batches)-1].Carry.Wakes)
+		c.program.AssertWakes(ctx, c.db(), batches[len(batches)-1].Carry.Wakes)
 	}
 	return entries, nil
 }

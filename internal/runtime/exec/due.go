@@ -2,7 +2,6 @@ package exec
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -38,8 +37,8 @@ func (p *planner) nextDue() time.Time {
 			first = min(first, head.FirstEnd(st))
 		}
 	}
-	for _, st := range p.program.Operators {
-		wake, known := head.Wakes[st.Schema.Name]
+	for st := range p.program.WithTimers(head.Wakes) {
+		wake, known := head.Wakes.Of(st.Schema.Name)
 		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Least(st.TimeSources) {
 			return atOnce
 		}
@@ -102,29 +101,30 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 
 // dueBy reports whether a window closes or a timer fires by the watermarks in t and the batch timestamp now. It
 // refreshes the timer hints that it has to check. No batch is in flight, and only its caller can start one.
-func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) (due bool, err error) {
+func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) (due bool, _ error) {
 	head, _ := p.line.state()
 	if head.Closable(p.program, t, now.UnixNano()) {
 		return true, nil
 	}
-	wakes := map[string]int64{}
-	maps.Copy(wakes, head.Wakes)
-	for _, st := range p.program.Operators {
+	wakes := p.program.EditWakes(head.Wakes)
+	for st := range p.program.WithTimers(head.Wakes) {
 		name, clock := st.Schema.Name, now.UnixNano()
 		if st.Clock == plan.ClockEvent {
 			clock = t.Least(st.TimeSources)
 		}
-		if wake, known := wakes[name]; known && wake > clock {
+		if wake, known := head.Wakes.Of(name); known && wake > clock {
 			continue
 		}
-		if wakes[name], err = p.firstTimer(ctx, name); err != nil {
+		first, err := p.firstTimer(ctx, name)
+		if err != nil {
 			return false, err
 		}
+		wakes.Set(name, first)
 		p.mu.Lock()
-		due = due || p.paced(st, wakes[name], head.Clock) <= clock
+		due = due || p.paced(st, first, head.Clock) <= clock
 		p.mu.Unlock()
 	}
-	p.line.refineWakes(wakes)
+	p.line.refineWakes(wakes.Finished())
 	return due, nil
 }
 
@@ -142,7 +142,7 @@ func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	last, _ := p.line.state()
 	wakesAtOnce := func(st *plan.State) bool {
-		if wake, known := last.Wakes[st.Schema.Name]; st.Clock != plan.ClockBatch || known && wake > plan.WakeAtOnce {
+		if wake, known := last.Wakes.Of(st.Schema.Name); st.Clock != plan.ClockBatch || known && wake > plan.WakeAtOnce {
 			return false
 		}
 		wake, err := p.firstTimer(context.Background(), st.Schema.Name)
@@ -167,14 +167,14 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	if !through || p.needsFirstBatch() || head.Closable(p.program, at, txstate.NoTime) {
 		return false
 	}
-	for _, st := range p.program.Operators {
+	for st := range p.program.WithTimers(head.Wakes) {
 		clock := at.Least(st.TimeSources)
 		if st.FollowsClock {
 			clock = when.UnixNano()
 		} else if st.Clock == plan.ClockBatch {
 			continue
 		}
-		if wake, known := head.Wakes[st.Schema.Name]; known && wake > clock {
+		if wake, known := head.Wakes.Of(st.Schema.Name); known && wake > clock {
 			continue
 		}
 		// A read error is left for the next batch to report.

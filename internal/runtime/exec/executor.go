@@ -285,7 +285,7 @@ func (x *Executor) Abort(bs []*batch.Batch) {
 // release recycles a batch's buffers. Its carry and overlays stay valid for later batches that still read them.
 func (x *Executor) release(f *flight) {
 	if f.result != nil {
-		x.stages.Recycle(f.result.Tasks)
+		x.stages.Recycle(f.job.Txid, f.result.Tasks)
 		f.result = nil
 	}
 	f.job.Space.Close()

@@ -98,8 +98,8 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 		t.Bytes += task.Input.Bytes
 		s.addOutput(p, task)
 	}
-	for i, sp := range res.Spans {
-		s := &t.Stages[len(p.Plan().Sources)+i]
+	for _, sp := range res.Spans {
+		s := &t.Stages[len(p.Plan().Sources)+sp.Stage]
 		s.Took += sp.Took
 		s.Reads += sp.Reads
 		for _, task := range res.Tasks[sp.First:][:sp.Tasks] {
@@ -114,8 +114,8 @@ func (s *StageProfile) addOutput(p *compute.Program, t compute.Task) {
 		s.Sent[sent.To].Rows += sent.Rows
 		s.Sent[sent.To].Retractions += sent.Retractions
 	}
-	for i, d := range t.Deltas {
-		s.Deltas[i] += int64(d.Len())
+	for _, d := range t.Deltas {
+		s.Deltas[d.To] += int64(d.Len())
 	}
 	for i, f := range t.Feeds {
 		s.Deltas[i] += int64(f.Deltas)

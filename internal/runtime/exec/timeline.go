@@ -141,7 +141,7 @@ func (l *timeline) advance(e *txstate.Entry, c compute.Carry, moved []txstate.Sa
 }
 
 // refineWakes replaces the head's timer hints. No batch is in flight.
-func (l *timeline) refineWakes(wakes map[string]int64) {
+func (l *timeline) refineWakes(wakes compute.Wakes) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.head.Wakes = wakes

@@ -23,7 +23,7 @@ type Worker struct {
 	variants variants
 	homes    map[string]func(key []byte) int
 	received pool.List[*plan.Deltas]
-	buffers  bufferUse
+	buffers  pool.Usage
 	memory   memory
 
 	opening pool.Permits // held while readers is read or filled
@@ -109,7 +109,7 @@ type Slot struct {
 	worker  *Worker
 	number  int
 	runs    map[protocol.Run]*slotRun
-	wakes   map[string]int64 // the timer hints of the store
+	wakes   compute.Wakes // the timer hints of the store
 }
 
 // Slot returns the executor of a slot whose rows are in db.

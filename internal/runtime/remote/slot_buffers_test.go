@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
@@ -22,9 +23,9 @@ func TestWorkerDropsItsBuffersAfterABacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 		j := &compute.Job{Batch: &batch.Batch{Txid: txid}}
-		return &slotRun{variant: plain, job: j, received: []*plan.Deltas{d}, generation: w.buffers.generation()}
+		return &slotRun{variant: plain, job: j, received: []*plan.Deltas{d}, generation: w.buffers.Generation()}
 	}
-	first := begin(2 * minPeak)
+	first := begin(2 * pool.MinPeak)
 	w.recycle(first)
 	reusesFirst := func(bytes, batches int) bool {
 		for range batches {
@@ -32,14 +33,14 @@ func TestWorkerDropsItsBuffersAfterABacklog(t *testing.T) {
 			w.recycle(begin(bytes))
 			w.recycle(begin(1)) // a slot with little to do
 		}
-		r := begin(2 * minPeak)
+		r := begin(2 * pool.MinPeak)
 		defer w.recycle(r)
 		return r.received[0] == first.received[0]
 	}
-	if !reusesFirst(minPeak, 2*quietBatches) || !reusesFirst(1, quietBatches-1) {
+	if !reusesFirst(pool.MinPeak, 2*pool.QuietBatches) || !reusesFirst(1, pool.QuietBatches-1) {
 		t.Error("a buffer that is needed was dropped")
 	}
-	if reusesFirst(1, quietBatches) {
+	if reusesFirst(1, pool.QuietBatches) {
 		t.Error("the buffer of the backlog was kept")
 	}
 }

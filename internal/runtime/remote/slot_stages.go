@@ -24,7 +24,7 @@ type slotRun struct {
 	share *compute.Share
 	// Once the run is prepared: its write sets, and the timer hints that it leaves.
 	sets   []*state.WriteSet
-	leaves map[string]int64
+	leaves compute.Wakes
 
 	generation int // of the worker's buffers, when the run began
 
@@ -61,7 +61,7 @@ type taskDeltas struct {
 }
 
 func newSlotRun(s *Slot) *slotRun {
-	r := &slotRun{Slot: s, variant: s.current, share: s.current.stages.NewShare(), generation: s.worker.buffers.generation()}
+	r := &slotRun{Slot: s, variant: s.current, share: s.current.stages.NewShare(), generation: s.worker.buffers.Generation()}
 	r.inputs, r.fed = make([]exchangeInbox, len(r.plan.Exchanges)), make([]bool, len(r.plan.Exchanges)*r.plan.Cluster.Slots)
 	for i, e := range r.plan.Exchanges {
 		if e.IsLookup() {
@@ -283,8 +283,8 @@ func (r *slotRun) dropWindows(in *enc.Reader) error {
 func (r *slotRun) route(exchange int, tasks []compute.Task) error {
 	var all []taskDeltas
 	for _, t := range tasks {
-		if len(t.Deltas) > 0 && t.Deltas[exchange].Len() > 0 {
-			all = append(all, taskDeltas{t.ID, t.Deltas[exchange]})
+		if d := t.Deltas.For(exchange); d != nil {
+			all = append(all, taskDeltas{t.ID, d})
 		}
 	}
 	if len(all) == 0 {

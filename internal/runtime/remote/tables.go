@@ -86,6 +86,7 @@ func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, erro
 		return nil, err
 	}
 	w.tables[index] = c
+	w.dropIdleTasks() // they refer to the previous version
 	return c.Built, nil
 }
 

@@ -68,6 +68,15 @@ func (w *Worker) variantFor(c plan.Choices) (variant, error) {
 	return w.variants.last, nil
 }
 
+// dropIdleTasks frees the tasks and the buffers that earlier runs have left.
+func (w *Worker) dropIdleTasks() {
+	w.variants.mu.Lock()
+	defer w.variants.mu.Unlock()
+	if stages := w.variants.last.stages; stages != nil {
+		stages.DropPools()
+	}
+}
+
 // follow makes the slot's next runs use the choices in the first call of a run.
 func (s *Slot) follow(call []byte) error {
 	var c plan.Choices

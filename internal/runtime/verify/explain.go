@@ -156,22 +156,22 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 // trace reruns the range in question a few times, and records what each step emits. A difference that does not recur is
 // not reported.
 func (c *comparison) trace(ctx context.Context, d *finding) {
-	first := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
+	first, firstSent := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
 	if first == nil {
 		return
 	}
 	const runs = 5
 	for range runs {
-		again := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
+		again, againSent := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
 		if again == nil {
 			return
 		}
-		if t, ok := first.Trace.Differ(again.Trace); ok {
+		if t, ok := first.Differ(again); ok {
 			d.step, d.offset = t.Step, t.Offset
 			d.detail = fmt.Sprintf(", which emitted %s, then %s", orNothing(t.First), orNothing(t.Second))
 			return
 		}
-		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, first.Out[d.fed]), merged(e, again.Out[d.fed])) != nil {
+		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, firstSent.For(d.fed)), merged(e, againSent.For(d.fed))) != nil {
 			d.step, d.detail = "group by or aggregate "+e.Name, ": its input was the same"
 			return
 		}

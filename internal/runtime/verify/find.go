@@ -30,8 +30,8 @@ func feeds(res *compute.Result, exchange int) (all []feed) {
 		if i >= len(res.Job.Ranges) {
 			i = -1
 		}
-		if len(t.Deltas) > 0 {
-			all = append(all, feed{t.Partition, i, t.Deltas[exchange]})
+		if d := t.Deltas.For(exchange); d != nil {
+			all = append(all, feed{t.Partition, i, d})
 		}
 	}
 	return all
@@ -51,7 +51,7 @@ func (c *comparison) fed(i int, e *plan.Exchange) *finding {
 		}
 		delete(left, fd.part)
 	}
-	for _, fd := range feeds(c.second, i) { // parts of a later stage that only the second run had
+	for _, fd := range feeds(c.second, i) { // tasks that fed the exchange only in the second run
 		if _, ok := left[fd.part]; !ok {
 			continue
 		}
@@ -62,9 +62,12 @@ func (c *comparison) fed(i int, e *plan.Exchange) *finding {
 	return nil
 }
 
-// merged returns the merged delta of each key that one task has for an exchange.
+// merged returns the merged delta of each key that one task has for an exchange. d is nil if it has none.
 func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 	all := map[string][]byte{}
+	if d == nil {
+		return all
+	}
 	for _, x := range d.InOrder() {
 		key := string(d.Key(&x))
 		old, ok := all[key]

@@ -195,8 +195,8 @@ func reach(p *plan.Plan, res *compute.Result, k *KeyDifference) []batch.Partitio
 			continue
 		}
 		for _, t := range res.SourceTasks() {
-			d := t.Deltas[i]
-			if d.Len() == 0 {
+			d := t.Deltas.For(i)
+			if d == nil {
 				continue
 			}
 			deltas := d.Shard(state.ShardOf(k.Key, d.Shards()))

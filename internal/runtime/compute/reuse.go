@@ -1,0 +1,104 @@
+package compute
+
+import (
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file holds what batches leave to later ones to save work: tasks, buffers and how long each stage took. No result
+// depends on any of it. Only work that has succeeded puts something back. See docs/adr/0044-small-batches.md.
+
+// reuse is what all copies of a Stages share.
+type reuse struct {
+	// pools is replaced to drop its content. What batches in flight still hold then returns to the old one.
+	pools atomic.Pointer[pools]
+	usage pool.Usage
+}
+
+// pools holds the idle tasks and buffers of a plan.
+type pools struct {
+	sources   []sourcePool   // as Plan.Sources
+	exchanges []exchangePool // as Plan.Exchanges
+	persists  []persistPool  // as Plan.Persists
+	outboxes  pool.List[*plan.Outbox]
+	reading   pace // of the source stage
+}
+
+type sourcePool struct {
+	workers pool.List[*sourceWorker]
+	spares  plan.Spares
+}
+
+type exchangePool struct {
+	workers pool.List[*shardWorker]
+	spares  plan.Spares
+	pace    pace
+}
+
+type persistPool struct {
+	tasks  pool.List[plan.RowTask]
+	spares plan.Spares
+}
+
+func (s *Stages) pools() *pools { return s.reuse.pools.Load() }
+
+// DropPools frees the tasks and the buffers that earlier batches have left.
+func (s *Stages) DropPools() {
+	s.reuse.pools.Store(&pools{
+		sources:   make([]sourcePool, len(s.plan.Sources)),
+		exchanges: make([]exchangePool, len(s.plan.Exchanges)),
+		persists:  make([]persistPool, len(s.plan.Persists)),
+	})
+}
+
+// takeOutbox returns an outbox that no task uses.
+func (s *Stages) takeOutbox(from *pools) *plan.Outbox {
+	if o, ok := from.outboxes.Get(); ok {
+		return o
+	}
+	return plan.NewOutbox(s.plan.Exchanges, s.Shards)
+}
+
+// Recycle takes back the buffers of a batch that has committed or has been aborted. Once the batches have become much
+// smaller than they were, it drops all that the large ones have left.
+func (s *Stages) Recycle(txid batch.Txid, tasks []Task) {
+	if len(tasks) == 0 {
+		return
+	}
+	var bytes int64
+	for _, t := range tasks {
+		bytes += t.Input.Bytes
+		for _, d := range t.buffers {
+			bytes += d.Bytes()
+			if invariant.Enabled {
+				d.Reset(s.Shards) // exposes anything that still refers to the memory
+			}
+		}
+		if len(t.buffers) > 0 {
+			t.spares.Put(t.buffers)
+		}
+	}
+	if s.reuse.usage.Note(uint64(txid), bytes) {
+		s.DropPools()
+	}
+}
+
+const (
+	// rowLoad is what a row counts towards shardWorker.load besides its bytes.
+	rowLoad = 64
+	// maxKeptLoad is the load beyond which building a worker's tasks takes little time compared with their work.
+	maxKeptLoad = 64 << 10
+	// bytesPerLoad is about how much memory the buffers of a task take for each byte of its load.
+	bytesPerLoad = 8
+)
+
+// keptLoad returns the greatest load after which the tasks of a stage are kept for the next batch. The buffers of an idle worker
+// are in no account, so those of all exchanges together get only a part of the memory budget.
+func (s *Stages) keptLoad(space *spill.Space) int {
+	return min(maxKeptLoad, space.Quarter()/bytesPerLoad/(len(s.plan.Exchanges)+len(s.plan.Persists)))
+}

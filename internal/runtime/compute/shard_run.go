@@ -1,0 +1,107 @@
+package compute
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// shardRun divides the shards of one exchange in one batch among goroutines.
+type shardRun struct {
+	stages *Stages
+	pools  *pools
+	in     *shardInput
+	shards []shardOutput
+	at     func(int) int // see Stages.schedule
+	next   atomic.Int64  // in the schedule
+	failed *firstFailure
+
+	// Only the calling goroutine uses these.
+	stint   stint
+	reserve int // how many further goroutines may still start
+	helpers sync.WaitGroup
+}
+
+// runShards runs the given shards, in parallel unless they are small, and fills in their outputs. If several fail, it
+// reports the first.
+func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOutput) error {
+	r := &shardRun{stages: s, pools: s.pools(), in: in, shards: shards, at: s.schedule(len(shards)), failed: newFirstFailure()}
+	r.reserve = min(s.cfg.Procs, len(shards), cmp.Or(in.exchange.Parallel, s.cfg.Procs)) - 1
+	own, bytes := &r.pools.exchanges[in.Number], deltaBytes(in.deltas)
+	if r.reserve > 0 {
+		r.stint = own.pace.begin(s.cfg.Now, bytes <= aloneBytes && len(in.Closing) == 0 && in.closed == nil)
+		defer r.stint.end()
+	}
+	// One idle worker serves a small batch, and one for each goroutine would multiply their memory.
+	w, ok := own.workers.Get()
+	if !ok {
+		w = new(shardWorker)
+	}
+	r.work(ctx, w, true)
+	r.helpers.Wait()
+	err := r.failed.Err()
+	if err == nil && in.job.Space.Written() == 0 && bytes+w.load <= s.keptLoad(in.job.Space) {
+		own.workers.Put(w)
+	}
+	return err
+}
+
+// deltaBytes returns the size of deltas, of which any may be nil.
+func deltaBytes(all []*plan.Deltas) (n int) {
+	for _, d := range all {
+		if d != nil {
+			n += int(d.Bytes())
+		}
+	}
+	return n
+}
+
+// recruit starts the further goroutines, unless the work is still small.
+func (r *shardRun) recruit(ctx context.Context) {
+	if r.reserve <= 0 || r.stint.staysAlone() {
+		return
+	}
+	for range min(r.reserve, len(r.shards)-int(r.next.Load())) {
+		r.helpers.Go(func() { RefuseGoexit(func() { r.work(ctx, new(shardWorker), false) }) })
+	}
+	r.reserve = 0
+}
+
+// work runs shards until none is left. leads says that this is the calling goroutine.
+func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
+	s := r.stages
+	if err := s.shardSlots.Acquire(ctx); err != nil {
+		r.failed.Note(len(r.shards), err)
+		return
+	}
+	defer s.shardSlots.Release()
+	w.begin(ctx, s, r.pools, r.in)
+	defer w.close()
+	// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
+	for k := int(r.next.Add(1)) - 1; k < len(r.shards); k = int(r.next.Add(1)) - 1 {
+		i := r.at(k)
+		if !r.failed.Matters(i) {
+			return
+		}
+		if leads {
+			r.recruit(ctx)
+		}
+		if err := r.runShard(ctx, w, &r.shards[i]); err != nil {
+			r.failed.Note(i, err)
+			return
+		}
+	}
+	w.finish(r.pools)
+}
+
+func (r *shardRun) runShard(ctx context.Context, w *shardWorker, out *shardOutput) error {
+	err := w.runShard(ctx, out)
+	if err = cmp.Or(r.in.job.Space.Err(), err); err != nil {
+		return err
+	}
+	r.stages.assertHomes(r.in.exchange, out)
+	return context.Cause(ctx)
+}
