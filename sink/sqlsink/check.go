@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
@@ -25,65 +26,77 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
 	server, table := cfg.dialect().Name()+" "+s.db.Place, cfg.dialect().Name()+" table "+cfg.Table
-	if cfg.Make != nil {
-		switch there, err := s.exists(ctx); {
-		case err != nil:
+	if cfg.noFile() {
+		p, err := s.checkSetup(ctx)
+		if err != nil {
 			return []doctor.Finding{doctor.Of(server, err)}
-		case !there:
-			if err := s.checkPermissions(ctx); err != nil {
-				return []doctor.Finding{doctor.Of(table, s.failure("checking permissions", err))}
-			}
-			return []doctor.Finding{{Subject: table, Text: "there is no table " + cfg.Table + " yet: the run creates it"}}
 		}
+		return []doctor.Finding{{Subject: table, Text: p.announcement()}}
 	}
-	version, err := s.version(ctx)
+	version, err := s.dialect.Version(ctx, s.db)
 	if err != nil {
 		return []doctor.Finding{doctor.Of(server, s.failure("querying the version", err))}
 	}
 	all := []doctor.Finding{{Subject: server, Text: version}}
-	columns, err := s.checkTable(ctx)
+	findings, err := s.checkTable(ctx, table)
 	if err != nil {
-		all = append(all, doctor.Of(table, s.failure("looking at the table", err)))
-	} else {
-		all = append(all, doctor.Finding{Subject: table, Text: written(&s.cfg, columns)})
+		findings = []doctor.Finding{doctor.Of(table, s.failure("looking at the table", err))}
 	}
-	if err == nil {
-		all = append(all, s.checkKeyLog(ctx, table, columns)...)
+	all = append(all, findings...)
+	p, readErr := s.read(ctx, s.db)
+	if readErr == nil {
+		return append(all, doctor.Finding{Subject: progress, Text: p.Text()})
 	}
-	p, err := s.read(ctx, s.db)
-	if err != nil {
-		return append(all, doctor.Of(progress, s.failure("reading the progress", err)))
+	failure := s.failure("reading the progress", readErr)
+	if err != nil && batch.CodeOf(failure) == batch.CodeUnauthorized { // the table's finding has the grants
+		return all
 	}
-	return append(all, doctor.Finding{Subject: progress, Text: p.Text()})
+	return append(all, doctor.Of(progress, failure))
 }
 
-// checkTable makes the checks of a claim, and returns the columns that are written.
-func (s *Sink) checkTable(ctx context.Context) ([]Column, error) {
-	if err := s.makeTable(ctx); err != nil { // the table exists, so this only validates it
+// checkSetup returns what a run will set up, or the error of one that cannot.
+func (s *Sink) checkSetup(ctx context.Context) (*setup, error) {
+	if g, ok := s.dialect.(guarded); ok {
+		if err := g.refusal(ctx, &s.cfg, s.db); err != nil {
+			return nil, err
+		}
+	}
+	p, err := s.planSetup(ctx)
+	if err != nil {
 		return nil, err
 	}
-	columns, err := inspect(ctx, &s.cfg, s.db)
-	if err == nil {
-		err = s.cfg.checkStateKey(columns)
+	if p.blocked() || len(p.denials) > 0 {
+		return nil, setupError(p)
 	}
-	if err == nil {
-		err = s.checkPermissions(ctx)
-	}
-	return columns, err
+	return p, nil
 }
 
-func (s *Sink) checkPermissions(ctx context.Context) error {
-	if g, ok := s.dialect.(guarded); ok {
-		return g.refusal(ctx, &s.cfg, s.db)
+// announcement says what a run will do about a table that does not fit.
+func (p *setup) announcement() string {
+	if p.missing {
+		return "there is no table " + p.cfg.Table + " yet: the run creates it"
 	}
-	return nil
+	return strings.Join(p.problems, "; ") + ": the run alters it"
 }
 
-func (s *Sink) version(ctx context.Context) (string, error) {
-	if err := s.cfg.present(); err != nil {
-		return "", err
+// checkTable makes the checks of a claim.
+func (s *Sink) checkTable(ctx context.Context, subject string) ([]doctor.Finding, error) {
+	p, err := s.checkSetup(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return s.dialect.Version(ctx, s.db)
+	if len(p.problems) > 0 {
+		return []doctor.Finding{{Subject: subject, Text: p.announcement()}}, nil
+	}
+	columns, err := s.inspect(ctx, s.db)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.cfg.checkStateKey(columns); err != nil {
+		return nil, err
+	}
+	fits := doctor.Finding{Subject: subject, Text: written(&s.cfg, columns)}
+	return append([]doctor.Finding{fits}, s.checkKeyLog(ctx, subject, columns)...), nil
 }
 
 // written says what goes to a table.

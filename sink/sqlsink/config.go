@@ -38,6 +38,12 @@ type Config struct {
 	// Make, if set, lists Columns with their types. A missing table is then created, and an existing one must be able
 	// to hold every value of these types.
 	Make []state.Column
+	// Types has the types of Columns, by name, for the statements that create them. A column without an entry takes any
+	// value. Make takes precedence.
+	Types map[string]FieldType
+	// Create lets the sink create a missing table, and add the columns and the key that an existing one lacks. Otherwise
+	// a claim fails, and its remedy has those statements.
+	Create bool
 	// Key lists the columns that identify a row. A record replaces the row with its key. Without Key, records are
 	// appended.
 	Key []string
@@ -54,8 +60,12 @@ type Config struct {
 	Timeout time.Duration
 	Logger  hclog.Logger
 
-	asks bool // the database is asked only, and isn't changed
+	asks   bool // the database is asked only, and isn't changed
+	fromGo bool // remedies name methods instead of options
 }
+
+// FieldType is the type of the values that are written to a column. Its Kind is named as in state.Column.
+type FieldType = sqldb.FieldType
 
 func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "sql sink", fmt.Errorf(format, args...), remedy)

@@ -93,10 +93,9 @@ const Deleted = "tridentd deleted"
 // Quote double-quotes a name of the form table or schema.table, whose parts may already be quoted.
 func Quote(table string) string { return sqldb.Quote(table) }
 
-// guarded is a Dialect that can check permissions without writing.
+// guarded is a Dialect that can tell without writing whether the database takes writes.
 type guarded interface {
-	// refusal returns an error that names a permission which the sink needs and the user lacks. The table exists, unless
-	// the sink would create it.
+	// refusal returns an error that says why it does not.
 	refusal(ctx context.Context, cfg *Config, q Queryer) error
 }
 

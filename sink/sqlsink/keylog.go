@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/state"
 )
 
 // keysTable is next to the progress table, and changes in the transactions of the sinks.
@@ -67,7 +66,7 @@ func (s *Sink) openKeyLog(ctx context.Context, t *shape) (l keyLog, err error) {
 	}
 	there, err := s.db.TableExists(ctx, s.db, l.name())
 	if err == nil && !there {
-		err = s.create(ctx, "creating "+keysTable, "run", l.definition())
+		err = s.create(ctx, "creating "+keysTable, l.definition())
 	}
 	if err == nil { // statements without records need the same permissions
 		err = s.in(ctx, func(tx *transaction) error { return tx.apply(ctx, l.statements(), true, "[]", 0) })
@@ -111,11 +110,7 @@ func (s *Sink) oftenMerges(columns []Column) bool {
 func (l *keyLog) name() string { return sqldb.Quote(l.table.Table) }
 
 func (l *keyLog) definition() string {
-	var columns []state.Column
-	for _, name := range keysColumns {
-		columns = append(columns, state.Column{Name: name, Type: "string"})
-	}
-	return l.sink.definition(l.name(), columns, l.table.Key, true)
+	return l.sink.keysDefinition().statement(l.name(), sqldb.QuoteColumn)
 }
 
 // remedy says how to make the log usable.

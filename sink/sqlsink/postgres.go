@@ -33,18 +33,14 @@ func (postgres) Type(c state.Column, _ bool) string {
 	return typ
 }
 
-func (postgres) Mend(c state.Column, key bool, have Column) (wrong, alter []string) {
+func (postgres) Mend(c state.Column, _ bool, have Column) (wrong, alter []string) {
 	typ, takes := postgresType(c)
-	column := "ALTER COLUMN " + sqldb.QuoteColumn(c.Name)
+	column := sqldb.QuoteColumn(c.Name)
 	base := have.BaseType()
 	bare, _, _ := strings.Cut(base, "(")
 	if base != typ && !slices.Contains(takes, strings.TrimRight(bare, " ")) || strings.HasPrefix(base, "numeric(") {
 		wrong = append(wrong, fmt.Sprintf("column %s is %s, which doesn't hold every value as it is", c.Name, have.Type))
-		alter = append(alter, column+" TYPE "+typ)
-	}
-	if key && !have.NotNull {
-		wrong = append(wrong, fmt.Sprintf("column %s is in the key, and may be null", c.Name))
-		alter = append(alter, column+" SET NOT NULL")
+		alter = append(alter, "ALTER COLUMN "+column+" TYPE "+typ+" USING "+column+"::"+typ)
 	}
 	return wrong, alter
 }

@@ -4,104 +4,163 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// privilege is a permission as GRANT spells it, and the expression that tests it.
-type privilege struct {
-	name, test string
-	args       []any
-}
-
-func (postgres) refusal(ctx context.Context, cfg *Config, q sqldb.Queryer) error {
-	var user, database, schema string
+func (postgres) refusal(ctx context.Context, _ *Config, q sqldb.Queryer) error {
 	var standby bool
-	err := q.QueryRowContext(ctx, "SELECT current_user, current_database(), coalesce(current_schema(), 'public'), pg_is_in_recovery()").
-		Scan(&user, &database, &schema, &standby)
-	if err != nil {
+	if err := q.QueryRowContext(ctx, "SELECT pg_is_in_recovery()").Scan(&standby); err != nil || !standby {
 		return err
 	}
-	if standby {
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, "rights", errors.New("the server is a read-only standby"), "connect to the primary server")
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "rights", errors.New("the server is a read-only standby"),
+		"connect to the primary server")
+}
+
+// grantPermissions adds what an administrator must do so that the user can write to the table, once that fits.
+func (p *setupPlanner) grantPermissions(ctx context.Context) error {
+	site := p.postgres
+	if !site.usesSchema {
+		p.grant([]string{"USAGE"}, "SCHEMA "+p.quote(site.schema), site.schemaExists)
 	}
-	if given, ok := cfg.schema(); ok {
-		schema = given
+	creates := site.createsTable && site.usesSchema
+	if p.missing {
+		p.locked = !creates
+	} else {
+		p.locked = !site.table.owned && len(p.statements) > 0
 	}
-	var needed []privilege
-	for _, t := range []struct {
-		name       string
-		privileges func(context.Context, *Config, Queryer) ([]privilege, error)
-	}{{sqldb.Quote(cfg.Table), tablePrivileges}, {cfg.progressName(), progressPrivileges}} {
-		more := []privilege{{"CREATE ON SCHEMA " + schema, "has_schema_privilege($1, 'CREATE')", []any{schema}}}
-		there, err := (sqldb.Postgres{}).TableExists(ctx, q, t.name)
-		if there {
-			more, err = t.privileges(ctx, cfg, q)
-		}
-		if err != nil {
-			return err
-		}
-		needed = append(needed, more...)
+	switch {
+	case p.locked && p.automatic() && p.missing:
+		p.denials = append(p.denials, fmt.Sprintf("user %s may not create tables in schema %s", site.user, site.schema))
+	case p.locked && p.automatic():
+		p.denials = append(p.denials, fmt.Sprintf("user %s may not alter table %s", site.user, p.cfg.Table))
 	}
-	if cfg.holdsState() { // for the keys of a refill
-		needed = append(needed, privilege{"TEMPORARY ON DATABASE " + database, "has_database_privilege($1, 'TEMPORARY')", []any{database}})
+	if err := p.grantOnTable(ctx); err != nil {
+		return err
 	}
-	for _, p := range needed {
-		var ok bool
-		if err := q.QueryRowContext(ctx, "SELECT "+p.test, p.args...).Scan(&ok); err != nil {
-			return err
-		}
-		if !ok {
-			return batch.NewError(batch.Transient, batch.CodeUnauthorized, "rights",
-				fmt.Errorf("user %s may not %s", user, p.name), "GRANT "+p.name+" TO "+user)
-		}
+	if err := p.grantOnOwnTable(ctx, site.progress, p.sink.progressDefinition(), true, "SELECT", "INSERT", "UPDATE"); err != nil {
+		return err
+	}
+	if p.cfg.holdsState() && !site.createsTemp { // for the keys of a refill
+		p.grant([]string{"TEMPORARY"}, "DATABASE "+p.quote(site.database), true)
+	}
+	// The sink can work without keysTable, so that alone is no reason to send for an administrator.
+	tracksKeys := p.cfg.Upsert || p.cfg.holdsState()
+	if tracksKeys && (len(p.grants) > 0 || p.locked) {
+		return p.grantOnOwnTable(ctx, site.keys, p.sink.keysDefinition(), false, "SELECT", "INSERT", "UPDATE", "DELETE")
 	}
 	return nil
 }
 
-// tablePrivileges lists what the sink's statements need.
-func tablePrivileges(ctx context.Context, cfg *Config, q Queryer) (all []privilege, _ error) {
-	columns, err := inspect(ctx, cfg, q)
-	if err != nil {
-		return nil, err
+// grant adds a GRANT, if there are actions. denied says to report them as something that the user may not do now.
+func (p *setupPlanner) grant(actions []string, object string, denied bool) {
+	if len(actions) == 0 {
+		return
 	}
-	table := sqldb.Quote(cfg.Table)
-	onColumns := func(action string, names []string) {
-		for _, name := range names {
-			all = append(all, privilege{action + " ON " + cfg.Table, "has_column_privilege($1, $2, $3)", []any{table, name, action}})
-		}
+	what := strings.Join(actions, ", ") + " ON " + object
+	p.grants = append(p.grants, "GRANT "+what+" TO "+p.quote(p.postgres.user))
+	if denied {
+		p.denials = append(p.denials, "user "+p.postgres.user+" may not "+what)
 	}
-	onColumns("INSERT", cfg.Columns)
-	if len(cfg.Key) > 0 {
-		onColumns("SELECT", cfg.Columns) // an upsert reads its own values as those of the table
-		onColumns("UPDATE", updated(cfg, columns))
-	}
-	if cfg.deletes() {
-		all = append(all, privilege{"DELETE ON " + cfg.Table, "has_table_privilege($1, 'DELETE')", []any{table}})
-	}
-	sequences, err := sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT s.oid::regclass::text FROM pg_attrdef d
-JOIN pg_attribute ON attrelid = adrelid AND attnum = adnum
-JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refclassid = 'pg_class'::regclass
-JOIN pg_class s ON s.oid = refobjid AND s.relkind = 'S'
-WHERE adrelid = to_regclass($1) AND attname::text <> ALL ($2::text[]) ORDER BY 1`, table, cfg.Columns))
-	for _, name := range sequences {
-		all = append(all, privilege{"USAGE ON SEQUENCE " + name, "has_sequence_privilege($1, 'USAGE, UPDATE')", []any{name}})
-	}
-	return all, err
 }
 
-func progressPrivileges(_ context.Context, cfg *Config, _ Queryer) (all []privilege, _ error) {
-	name := progressTable
-	if schema, ok := cfg.schema(); ok {
-		name = cfg.progressName()
-		if strings.HasPrefix(cfg.Table, schema+".") { // the user has not quoted it
-			name = schema + "." + progressTable
+// grantOnTable grants what the sink's statements need.
+func (p *setupPlanner) grantOnTable(ctx context.Context) error {
+	actions := []string{"INSERT"}
+	if len(p.cfg.Key) > 0 {
+		actions = []string{"SELECT", "INSERT", "UPDATE"} // an upsert reads its own values as those of the table
+	}
+	if p.cfg.deletes() {
+		actions = append(actions, "DELETE")
+	}
+	if p.missing {
+		if p.locked { // otherwise the user creates the table, and owns it
+			p.grant(actions, p.table, false)
+		}
+		return nil
+	}
+	var lacking []string
+	for _, action := range actions {
+		allowed, err := p.mayWriteTable(ctx, action)
+		if err != nil {
+			return err
+		}
+		if !allowed {
+			lacking = append(lacking, action)
 		}
 	}
-	for _, action := range []string{"SELECT", "INSERT", "UPDATE"} {
-		all = append(all, privilege{action + " ON " + name, "has_table_privilege($1, $2)", []any{cfg.progressName(), action}})
+	p.grant(lacking, p.table, true)
+
+	sequences, err := sqldb.Texts(p.q.QueryContext(ctx, `SELECT DISTINCT s.oid::regclass::text FROM pg_attrdef d
+JOIN pg_attribute ON attrelid = adrelid AND attnum = adnum
+JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refclassid = 'pg_class'::regclass
+JOIN pg_class s ON s.oid = refobjid
+WHERE adrelid = $1::bigint::oid AND attname::text <> ALL ($2::text[])
+AND CASE WHEN s.relkind = 'S' THEN NOT has_sequence_privilege(s.oid, 'USAGE, UPDATE') END ORDER BY 1`,
+		p.postgres.table.oid, p.cfg.Columns))
+	for _, name := range sequences {
+		p.grant([]string{"USAGE"}, "SEQUENCE "+name, true)
 	}
-	return all, nil
+	return err
+}
+
+// mayWriteTable reports whether the user may apply an action to the table, or to each column that the sink needs it for.
+func (p *setupPlanner) mayWriteTable(ctx context.Context, action string) (allowed bool, err error) {
+	table := p.postgres.table
+	allowed, err = p.may(ctx, table, action)
+	if err != nil || allowed || action == "DELETE" || p.fit == nil || len(p.fit.absent) > 0 {
+		return allowed, err
+	}
+	names := p.cfg.Columns
+	if action == "UPDATE" {
+		written := slices.DeleteFunc(slices.Clone(p.fit.columns), func(c Column) bool { return !slices.Contains(names, c.Name) })
+		if !p.fit.unindexed {
+			if err := (postgres{}).collate(ctx, p.q, p.cfg, written); err != nil {
+				return false, err
+			}
+		}
+		names = updated(p.cfg, written)
+	}
+	err = p.q.QueryRowContext(ctx, `SELECT coalesce(bool_and(has_column_privilege($1::bigint::oid, name, $2::text)), true)
+FROM unnest($3::text[]) name`, table.oid, action, names).Scan(&allowed)
+	return allowed, err
+}
+
+func (p *setupPlanner) may(ctx context.Context, t postgresTable, action string) (allowed bool, err error) {
+	err = p.q.QueryRowContext(ctx, "SELECT has_table_privilege($1::bigint::oid, $2::text)", t.oid, action).Scan(&allowed)
+	return allowed, err
+}
+
+// grantOnOwnTable grants actions on a table in which sinks keep their own data. If that is missing and the user may not
+// create it, the administrator does. needed says that the sink cannot work without it.
+func (p *setupPlanner) grantOnOwnTable(
+	ctx context.Context, t postgresTable, definition tableDefinition, needed bool, actions ...string,
+) error {
+	site := p.postgres
+	if !t.exists() {
+		if site.createsTable && site.schemaExists || !p.locked && !site.schemaExists {
+			return nil
+		}
+		if needed && !p.missing {
+			p.denials = append(p.denials, fmt.Sprintf("user %s may not create the table %s", site.user, t.name))
+		}
+		p.grants = append(p.grants, definition.statement(t.name, p.quote))
+		p.grant(actions, t.name, false)
+		return nil
+	}
+	var lacking []string
+	for _, action := range actions {
+		allowed, err := p.may(ctx, t, action)
+		if err != nil {
+			return err
+		}
+		if !allowed {
+			lacking = append(lacking, action)
+		}
+	}
+	p.grant(lacking, t.name, needed)
+	return nil
 }

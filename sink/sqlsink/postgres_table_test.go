@@ -115,7 +115,7 @@ func (p place) user(t *testing.T) (_ place, name string) {
 	return place{url: u.String()}, name
 }
 
-// The oracle is the server: with each remedy but the last, the sink's work is denied, and then it succeeds.
+// The oracle is the server: the sink's work is denied, and after one remedy it succeeds.
 func TestCheckAsksForWhatTheRunNeeds(t *testing.T) {
 	for name, c := range map[string]struct {
 		schema string
@@ -147,17 +147,14 @@ func TestCheckAsksForWhatTheRunNeeds(t *testing.T) {
 				must(t, s.Abort(t.Context()))
 				return s.Refill(t.Context(), sink.Refill{Keep: sink.NoTimestamp, Rows: func(func(*sink.Record, error) bool) {}})
 			}
-			for remedy := "-"; remedy != ""; {
-				remedy = ""
-				for _, f := range Check(t.Context(), s.cfg) {
-					remedy += f.Remedy
-				}
-				if err := work(); (err == nil) != (remedy == "") || err != nil && batch.CodeOf(err) != batch.CodeUnauthorized {
-					t.Fatalf("the remedy is %q, and the run says %v", remedy, err)
-				}
-				if remedy != "" {
-					admin.exec(t, remedy)
-				}
+			remedy := remedies(t, s.cfg)
+			if err := work(); batch.CodeOf(err) != batch.CodeUnauthorized || batch.RemedyOf(err) != remedy {
+				t.Fatalf("the remedy is %q, and the run says %v", remedy, err)
+			}
+			admin.exec(t, statementsIn(t, remedy))
+			must(t, work())
+			if remedy := remedies(t, s.cfg); remedy != "" {
+				t.Errorf("doctor still says: %s", remedy)
 			}
 		})
 	}

@@ -81,7 +81,7 @@ func TestPasswordFile(t *testing.T) {
 	}
 }
 
-// TestCheckPostgres takes and grants one right after the other.
+// TestCheckPostgres starts without permissions, and follows the remedy.
 func TestCheckPostgres(t *testing.T) {
 	p := server(t)
 	role := strings.ReplaceAll(testenv.Unique("role"), "-", "_")
@@ -101,13 +101,12 @@ func TestCheckPostgres(t *testing.T) {
 	must(t, err)
 	u.User = url.UserPassword(role, "hidden")
 	cfg := Config{URL: u.String(), Table: "totals", Columns: []string{"customer", "total"}, Key: []string{"customer"}}
-	for _, right := range []string{"INSERT ON totals", "SELECT ON totals", "UPDATE ON totals", "CREATE ON SCHEMA public"} {
-		text := checked(t, cfg)
-		if !strings.HasPrefix(text, "ok postgres "+u.Host+u.Path+":  PostgreSQL ") || !strings.Contains(text, "\nerror postgres table totals: unauthorized user "+role+" may not "+right+"\n") || strings.Contains(text, "hidden") {
-			t.Errorf("%s, want %s", text, right)
-		}
-		p.exec(t, "GRANT "+right+" TO "+role)
+	denied := "\nerror postgres table totals: unauthorized user " + role + " may not SELECT, INSERT, UPDATE ON totals; user " +
+		role + " may not create the table tridentd_sinks\n"
+	if text := checked(t, cfg); !strings.Contains(text, denied) || strings.Contains(text, "hidden") {
+		t.Errorf("%s", text)
 	}
+	p.exec(t, statementsIn(t, Check(t.Context(), cfg)[1].Remedy))
 	want := "\nok postgres table totals:  takes customer text, total numeric(12,2); rows are identified by customer\nok sink out:  "
 	if text := checked(t, cfg); !strings.HasSuffix(text, want+"has been given nothing yet") {
 		t.Errorf("%s", text)

@@ -99,7 +99,7 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 		}
 		t.competing = len(unique) > 1
 	}
-	if t.columns, err = inspect(ctx, &s.cfg, q); err != nil {
+	if t.columns, err = s.inspect(ctx, q); err != nil {
 		return t, err
 	}
 	for _, name := range s.cfg.Key {

@@ -162,10 +162,10 @@ func (s *Sink) Progress(ctx context.Context) (sink.Progress, error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
 	if s.cfg.noFile() {
-		return sink.Progress{}, s.cfg.present()
+		return sink.Progress{}, nil // a claim creates the file, or says how to
 	}
 	p, err := s.read(ctx, s.db)
-	return p, s.failure("reading the progress", err)
+	return p, s.withGrants(ctx, s.failure("reading the progress", err))
 }
 
 // read reads the progress; the zero value if there is none.
@@ -196,12 +196,14 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.drop()
+	p, err := s.claim(ctx, epoch)
+	return p, s.withGrants(ctx, err)
+}
+
+func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	if err := s.cfg.present(); err != nil {
-		return sink.Progress{}, s.failure("claim", err)
-	}
-	if err := s.makeTable(ctx); err != nil {
+	if err := s.setUp(ctx); err != nil {
 		return sink.Progress{}, err
 	}
 	if err := s.makeProgress(ctx); err != nil {
@@ -233,6 +235,9 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 			return err
 		}
 		if err := s.raise(ctx, tx, epoch); err != nil {
+			return err
+		}
+		if err := s.noteUsedTable(ctx, tx); err != nil {
 			return err
 		}
 		if p, err = s.read(ctx, tx); err == nil && p.Epoch != epoch {
@@ -317,7 +322,7 @@ func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.
 	}
 	refused, err := s.prepare(ctx, out, max(limit, 1))
 	if err != nil {
-		return nil, s.abandon("writing the batch", err)
+		return nil, s.withGrants(ctx, s.abandon("writing the batch", err))
 	}
 	if len(refused) == 0 {
 		s.out = out

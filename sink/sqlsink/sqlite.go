@@ -46,14 +46,6 @@ func (c *Config) noFile() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// present fails if the database's file isn't there, unless the sink makes it.
-func (c *Config) present() error {
-	if c.Make == nil && c.noFile() {
-		return configError("create the database with its table, or correct the path", "there is no file %s", c.Path)
-	}
-	return nil
-}
-
 // Mend reports nothing: a SQLite column accepts any value, and checks rejects values that would be rounded.
 func (sqlite) Mend(state.Column, bool, Column) (wrong, alter []string) { return nil, nil }
 

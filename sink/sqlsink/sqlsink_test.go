@@ -376,16 +376,16 @@ func TestNumbersSQLite(t *testing.T) {
 	}
 }
 
-// TestNoFileSQLite: a database is never made.
+// TestNoFileSQLite: without Create, a database is never made.
 func TestNoFileSQLite(t *testing.T) {
 	p := sqliteFile(t)
 	s := p.sink(t, "t", nil, "v")
-	_, claimed := s.Claim(t.Context(), 1)
-	_, read := s.Progress(t.Context())
-	for _, err := range []error{claimed, read} {
-		if batch.KindOf(err) != batch.Permanent || batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), p.path) {
-			t.Errorf("%v", err)
-		}
+	if progress, err := s.Progress(t.Context()); err != nil || progress != (sink.Progress{}) {
+		t.Errorf("the progress is %+v, error %v", progress, err)
+	}
+	_, err := s.Claim(t.Context(), 1)
+	if batch.KindOf(err) != batch.Permanent || batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), p.path) {
+		t.Errorf("%v", err)
 	}
 	if f := Check(t.Context(), Config{Pipeline: "p", Sink: "out", Path: p.path, Table: "t", Columns: []string{"v"}}); len(f) != 1 || f[0].Level != doctor.Error {
 		t.Errorf("%+v", f)

@@ -30,8 +30,8 @@ func Postgres[T any](url, table string, columns ...string) Target[T] {
 	return newTarget[T](Config{URL: url, Table: table, Columns: columns})
 }
 
-// SQLite writes to a table in an existing SQLite file. A relative path is resolved against the pipeline file, if any,
-// or else the working directory.
+// SQLite writes to a table in a SQLite file. A relative path is resolved against the pipeline file, if any, or
+// else the working directory.
 func SQLite[T any](path, table string, columns ...string) Target[T] {
 	return newTarget[T](Config{Path: path, Table: table, Columns: columns})
 }
@@ -42,7 +42,7 @@ func Database[T any](d Dialect, table string, columns ...string) Target[T] {
 }
 
 func newTarget[T any](cfg Config) Target[T] {
-	cfg.Columns = slices.Clone(cfg.Columns)
+	cfg.Columns, cfg.Types, cfg.fromGo = slices.Clone(cfg.Columns), fieldTypes[T](), true
 	enc, err := codec.EncodeRow[T]()
 	if err != nil {
 		err = configError("give the type fields that JSON can hold", "table %s: %w", cfg.Table, err)
@@ -71,6 +71,10 @@ func (t Target[T]) Key(columns ...string) Target[T] { t.cfg.Key = slices.Clone(c
 
 // Remove deletes the row with a value's key, instead of writing it, if f returns true. It needs a Key.
 func (t Target[T]) Remove(f func(T) bool) Target[T] { t.remove = f; return t }
+
+// CreateTable lets a run create a missing table, and add the columns and the key that an existing one lacks. Without
+// it, the run stops with those statements. It never changes a column's type or removes anything.
+func (t Target[T]) CreateTable() Target[T] { t.cfg.Create = true; return t }
 
 // PasswordFile sets the file with the PostgreSQL password, which is reread for each connection. A relative path is
 // resolved as for [SQLite].

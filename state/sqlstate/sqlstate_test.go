@@ -97,7 +97,8 @@ func changed(t *testing.T, newPlace func(t *testing.T) place, tables map[string]
 			if !ok || e.Kind != batch.Permanent || e.Code != batch.CodeConfiguration || !strings.Contains(e.Error(), want) {
 				t.Fatalf("%v, want %s", err, want)
 			}
-			statement, ok := strings.CutPrefix(e.Remedy, "run: ")
+			_, remedy, _ := strings.Cut(e.Remedy, "run in ")
+			_, statement, ok := strings.Cut(remedy, ": ")
 			if !ok {
 				t.Fatalf("remedy %s", e.Remedy)
 			}

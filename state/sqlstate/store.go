@@ -39,6 +39,10 @@ func (s Store) Table(name string) Store { s.cfg.Table = name; return s }
 // resolved as for [SQLite].
 func (s Store) PasswordFile(path string) Store { s.cfg.PasswordFile = path; return s }
 
+// CreateTable lets a run add the columns and the key that an existing table lacks. Without it, the run stops with those
+// statements. A missing table is created either way.
+func (s Store) CreateTable() Store { s.cfg.Create = true; return s }
+
 // Timeout limits each step that waits for the database. The default is sqlsink.DefaultTimeout.
 func (s Store) Timeout(d time.Duration) Store { s.cfg.Timeout = d; return s }
 

@@ -45,7 +45,7 @@ func init() {
 		Settings: append([]connector.Setting{
 			{
 				Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db",
-				Doc: "An existing database file.",
+				Doc: "The database file. It must exist, unless `create_table` is set.",
 			},
 		}, tableSinkSettings()...),
 		New: newTableSink,
@@ -94,7 +94,7 @@ func tableSinkSettings() []connector.Setting {
 	return []connector.Setting{
 		{
 			Name: "table", Kind: connector.String, Required: true, Example: "table: totals",
-			Doc: "An existing table, such as `sales.orders` or `'\"Sales\".\"Order\"'`. Names are case-sensitive.",
+			Doc: "The table, such as `sales.orders` or `'\"Sales\".\"Order\"'`. Names are case-sensitive.",
 		},
 		{
 			Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field},
@@ -112,6 +112,11 @@ func tableSinkSettings() []connector.Setting {
 			Doc: "If true, deletes the row with this `key` instead of writing it. May use any field. Null counts as " +
 				"false.",
 		},
+		{
+			Name: "create_table", Kind: connector.Bool, Default: "false",
+			Doc: "Creates a missing table, and adds the columns and the key that an existing one lacks. Without it, " +
+				"the run stops and prints those statements.",
+		},
 	}
 }
 
@@ -120,6 +125,10 @@ func tableStateSettings() []connector.Setting {
 		{
 			Name: "table", Kind: connector.String, Default: "the state's name", Example: "table: revenue",
 			Doc: "The table, created if missing.",
+		},
+		{
+			Name: "create_table", Kind: connector.Bool, Default: "false",
+			Doc: "Also adds the columns and the key that an existing table lacks.",
 		},
 		deleteExpired(),
 	}
@@ -149,6 +158,7 @@ func newTableSink(c connector.Config) (connector.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Create = c.Get("create_table").Bool
 	return checkedTableSink(cfg)
 }
 
@@ -168,7 +178,7 @@ func checkedTableSink(cfg sqlsink.Config) (*tableSink, error) {
 }
 
 func (t *tableSink) SetOutput(o Output) {
-	t.cfg.Deletes, t.cfg.Upsert, t.cfg.Documents = o.Deletes, o.Upsert, o.Documents
+	t.cfg.Deletes, t.cfg.Upsert, t.cfg.Documents, t.cfg.Types = o.Deletes, o.Upsert, o.Documents, o.Types
 }
 
 func (t *tableSink) Describe() string { return t.cfg.Describe() }
@@ -211,6 +221,9 @@ func newTableState(c connector.Config) (connector.State, error) {
 	}
 	if c.Get("delete_expired").Bool {
 		s = s.DeleteExpired()
+	}
+	if c.Get("create_table").Bool {
+		s = s.CreateTable()
 	}
 	return s.Table(c.Get("table").Text), nil
 }

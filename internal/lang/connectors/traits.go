@@ -49,6 +49,9 @@ type Output struct {
 	JSONB     []string           // the columns of that type in SQL
 	Subject   *schema.Subject    // has the schema ID that records begin with; nil for none
 	Format    *filesink.Format   // of files; its columns are known only when the whole pipeline has been checked
+
+	// Types has the types of a table's columns. It is filled only when the whole pipeline has been checked.
+	Types map[string]sqlsink.FieldType
 }
 
 // OutputSetter is a built-in sink that depends on its Output.

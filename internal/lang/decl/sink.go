@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/sink/sqlsink"
 )
 
 func sinkField() *setting.Field {
@@ -73,6 +74,8 @@ type Sink struct {
 	Describe string         // the target's own description
 
 	SQLTypes map[string]sqlfunc.Type // of the columns of its query, by name. Only SQL sets them.
+
+	columnTypes map[string]sqlsink.FieldType // of a table; CheckFields fills it
 }
 
 func (b *reader) sink(name string, n *setting.Node) *Sink {
@@ -173,7 +176,7 @@ func (s *Sink) Output() connectors.Output {
 	}
 	if s.Table {
 		columns := setting.TextsOf(s.Fields)
-		o.Documents = s.documents(columns)
+		o.Documents, o.Types = s.documents(columns), s.columnTypes
 		o.JSONB = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return !s.SQLTypes[name].IsDocument() })
 	}
 	if s.File != nil {
@@ -197,6 +200,9 @@ func (s *Sink) NewValidator() func(row []byte) error {
 // the sink; from names the path in messages.
 func (s *Sink) CheckFields(r *diag.Reporter, fields []schemacodec.Field, from string) {
 	s.fitsSchema(r, fields)
+	if s.Table {
+		s.tableTypes(fields)
+	}
 	if s.File != nil {
 		s.fileColumns(r, fields, from)
 	}
@@ -204,7 +210,7 @@ func (s *Sink) CheckFields(r *diag.Reporter, fields []schemacodec.Field, from st
 
 // tableRows makes a sink's columns its fields. entry is the sink's entry under `sinks`.
 func (b *reader) tableRows(s *Sink, entry *setting.Node) {
-	s.Table = true
+	s.Table, s.columnTypes = true, map[string]sqlsink.FieldType{}
 	for _, f := range []string{"encode", "fields"} {
 		if v := entry.Get(f); v != nil {
 			b.Add(v.KeyAt, "leave it out",

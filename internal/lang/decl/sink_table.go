@@ -1,0 +1,47 @@
+package decl
+
+import (
+	"fmt"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/sink/sqlsink"
+)
+
+// tableTypes notes the types of the fields that one path writes to a table. A column whose paths differ takes any value.
+func (s *Sink) tableTypes(fields []schemacodec.Field) {
+	const null, untyped = "nil", "any"
+	for _, f := range fields {
+		t := postgresType(s.SQLTypes[f.Name])
+		t.Kind = f.Type.Kind.String()
+		switch earlier, seen := s.columnTypes[f.Name]; {
+		case !seen, earlier.Kind == null, earlier == t:
+			s.columnTypes[f.Name] = t
+		case t.Kind != null:
+			s.columnTypes[f.Name] = sqlsink.FieldType{Kind: untyped}
+		}
+	}
+}
+
+// postgresType spells a type of SQL for CREATE TABLE. The zero Type gives the zero value.
+func postgresType(t sqlfunc.Type) sqlsink.FieldType {
+	element, brackets := t.Elem(), ""
+	if t.Array {
+		brackets = "[]"
+	}
+	switch {
+	case t == sqlfunc.Type{}:
+		return sqlsink.FieldType{}
+	case element.IsEnum() || element.IsOpaque():
+		named := sqlsink.FieldType{Named: element.Name()}
+		named.Postgres = sqlsink.Quote(named.Named)
+		if t.Precision > 0 {
+			named.Postgres += fmt.Sprintf("(%d)", t.Precision)
+		}
+		named.Postgres += brackets
+		return named
+	case element == sqlfunc.Unknown || element.IsSystem():
+		return sqlsink.FieldType{Postgres: "text" + brackets}
+	}
+	return sqlsink.FieldType{Postgres: t.String()}
+}
