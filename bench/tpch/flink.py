@@ -19,7 +19,8 @@ import duckdb
 
 import changes
 from changes import Row
-from run import HERE, SQLQuery, Wrong
+from daemon import Wrong
+from query import HERE, SQLQuery
 
 WARM_UP_SCALE = 0.01
 SETTINGS = {
@@ -144,7 +145,7 @@ def compare(args: argparse.Namespace, work: Path) -> bool:
             query = SQLQuery(name, "default", work, data, args)
             want = query.oracle()[0]
             try:
-                ours = query.run()
+                ours = query.run().cpu
                 query.check(want)
             except Wrong as error:
                 right = False
