@@ -78,7 +78,7 @@ class Daemon:
 
     def keys(self) -> collections.Counter[str]:
         """Returns the numbers of keys that the operators have read and written so far."""
-        operators = self.get("operators")["operators"]
+        operators = self.get("operators")
         return collections.Counter({name: sum(o[name] for o in operators) for name in ("reads", "writes")})
 
     def wait_until_idle(self, seconds: float) -> None:
