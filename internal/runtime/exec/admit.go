@@ -94,7 +94,13 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 
 // admitDiscovered admits the partitions that appeared since the last batch, and reports a source that has failed.
 func (p *planner) admitDiscovered(ctx context.Context) error {
-	for i, em := range p.sources.emitters {
+	for _, in := range p.sources.inboxes { // their emitters do not signal
+		if err := in.Err(); err != nil {
+			return err
+		}
+	}
+	for _, i := range p.awake {
+		em := p.sources.emitters[i]
 		if err := em.Err(); err != nil {
 			return err
 		}

@@ -105,15 +105,14 @@ func (p *planner) reserve(large bool) {
 	if large {
 		bytes = p.cfg.Limits.BacklogBytes
 	}
-	busy := func(em emitter.Emitter) bool { return p.active[em.ID()] > 0 }
 	var sharing int64
-	for _, em := range p.sources.emitters {
-		if busy(em) {
+	for _, i := range p.awake {
+		if p.active[i] > 0 {
 			sharing++
 		}
 	}
-	for _, em := range p.sources.emitters {
-		if r, ok := em.(emitter.Reserving); ok && busy(em) {
+	for _, i := range p.awake {
+		if r, ok := p.sources.emitters[i].(emitter.Reserving); ok && p.active[i] > 0 {
 			r.Reserve(bytes / sharing)
 		} else if ok {
 			r.Reserve(0)

@@ -85,7 +85,7 @@ func New(cfg Config) *Executor {
 	} else {
 		e.memory = spill.NewPool(cfg.Limits.Spill, cfg.Procs, e.newSpillFile)
 	}
-	line, sources := newTimeline(), newSources()
+	line, sources := newTimeline(), newSources(len(cfg.Plan.Sources))
 	all := deliver.New(deliver.Config{
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
 		Store: func() deliver.Store { return e.db() },
@@ -246,7 +246,7 @@ func (x *Executor) Success(b *batch.Batch) {
 		defer x.sources.signal()
 	}
 	x.stages.Notify(f.result) // while the sources still hold the records, so that Locate need not read them again
-	x.sources.ack(b)
+	x.sources.ack(b, x.program.SourceAt)
 	if len(x.cfg.Mirrors) > 0 {
 		at := x.Point()
 		for _, m := range x.cfg.Mirrors {

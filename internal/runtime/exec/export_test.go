@@ -11,3 +11,6 @@ func (x *Executor) Watermark(source string) int64 {
 	head, _ := x.line.state()
 	return head.Times.Marks[x.program.SourceAt[source]]
 }
+
+// RestAfter is the number of plannings after which a source without data is no longer visited.
+const RestAfter = restAfter

@@ -78,6 +78,9 @@ func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Pa
 
 // finishLoading remembers the sources that have been loaded by what has committed.
 func (p *planner) finishLoading(ctx context.Context) error {
+	if len(p.loading) == 0 {
+		return nil
+	}
 	for _, s := range p.plan.Sources {
 		ends, loading := p.loading[s.ID]
 		if _, through := p.line.committedThrough(ends); !loading || !through {
@@ -96,7 +99,7 @@ func (p *planner) finishLoading(ctx context.Context) error {
 // waitsForLoading reports whether a source must wait, because the planned batches have not reached the end of a source
 // that is loaded first.
 func (p *planner) waitsForLoading(source string) bool {
-	if _, loads := p.loading[source]; loads {
+	if _, loads := p.loading[source]; loads || len(p.loading) == 0 {
 		return false
 	}
 	p.mu.Lock()

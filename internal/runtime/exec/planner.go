@@ -39,7 +39,8 @@ type planner struct {
 	// Only open and planBatch use these, and the runner never calls them concurrently.
 	appeared [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
 	loading  map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
-	active   map[string]int                       // by source: how many partitions had data in the last batch
+	awake    []int                                // the sources that this planning visits: see restAfter
+	active   []int                                // by source: how many partitions had data in the last batch
 	fills    emitter.Filling                      // the source that the next batch waits for, if any
 	sizing   remote.Sizing                        // of the batch that is being planned
 
@@ -68,7 +69,7 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 	return &planner{
 		env: e, line: line, sources: src,
 		appeared: make([][]batch.Position, len(e.plan.Sources)),
-		active:   map[string]int{},
+		active:   make([]int, len(e.plan.Sources)),
 		cursors:  map[batch.Partition]*cursor{},
 	}
 }
@@ -76,6 +77,10 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 // planBatch chooses b's ranges, or adopts recorded ones, and puts the batch in flight.
 func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
 	began := p.cfg.Now()
+	if b.Txid == p.beforeFirst+1 { // it must have the input of every source, even before that has signalled
+		p.sources.wakeAll()
+	}
+	p.awake = p.sources.appendAwake(p.awake[:0])
 	if err := p.admitDiscovered(ctx); err != nil {
 		return false, err
 	}
@@ -190,6 +195,7 @@ func (p *planner) abort(bs []*batch.Batch) (dropped []*flight) {
 		p.tables = f.undo
 		dropped = append(dropped, f)
 	}
+	p.sources.wakeAll()
 	sorting.Sort(p.joining, byPartition)
 	return dropped
 }
@@ -210,6 +216,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 		p.tables = lost.undo
 	}
 	clear(p.cursors)
+	p.sources.wakeAll()
 	p.joining = nil
 	for _, at := range snap.Positions {
 		if isMarker(at.Partition) {
@@ -320,8 +327,8 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 		batches, bytes = largeBatches, p.cfg.Limits.BacklogBytes
 	}
 	var active int64
-	for _, em := range p.sources.emitters {
-		active += int64(p.active[em.ID()])
+	for _, i := range p.awake {
+		active += int64(p.active[i])
 	}
 	records = cmp.Or(p.cfg.Limits.MaxRecords, math.MaxInt64) / batches
 	workers := max(min(p.remote.Spread(), active), 1)
@@ -342,8 +349,8 @@ func (p *planner) filling(limit emitter.Limit) bool {
 		}
 		return p.fills != nil
 	}
-	for _, em := range p.sources.emitters {
-		if f, ok := em.(emitter.Filling); ok && p.active[em.ID()] > 0 && f.Filling(limit) {
+	for _, i := range p.awake {
+		if f, ok := p.sources.emitters[i].(emitter.Filling); ok && p.active[i] > 0 && f.Filling(limit) {
 			p.fills = f
 			return true
 		}
@@ -354,9 +361,10 @@ func (p *planner) filling(limit emitter.Limit) bool {
 // chooseRanges requests the next range of each partition. If more partitions have data than last time, the batch's
 // records run out early. The remaining partitions get one record each, and so a full share of the next batch.
 func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int64) {
-	for _, em := range p.sources.emitters {
+	for _, i := range p.awake {
+		em := p.sources.emitters[i]
 		if p.aligner().isAligned(em.ID()) {
-			p.active[em.ID()] = 0 // chooseAligned counts them
+			p.active[i] = 0 // chooseAligned counts them
 			continue
 		}
 		if p.waitsForLoading(em.ID()) {
@@ -375,6 +383,11 @@ func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int6
 				n++
 			}
 		}
-		p.active[em.ID()] = n
+		p.active[i] = n
+		if n == 0 {
+			p.sources.misses[i].Add(1)
+		} else {
+			p.sources.misses[i].Store(0)
+		}
 	}
 }

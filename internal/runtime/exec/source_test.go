@@ -22,6 +22,8 @@ type topic struct {
 
 	// silent makes the topic one that has not answered yet: no record is fetched, and no end is known.
 	silent atomic.Bool
+	// asked counts the calls of Plan.
+	asked atomic.Int64
 	// opened, if not nil, is called when a process opens the topic.
 	opened func()
 	// read, if not nil, is called before a range is read.
@@ -179,6 +181,7 @@ func (s *source) end(p batch.Partition) int64 {
 }
 
 func (s *source) Plan(p batch.Partition, from int64, limit emitter.Limit) (batch.Range, bool) {
+	s.topic.asked.Add(1)
 	if s.topic.silent.Load() {
 		return batch.Range{}, false
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -15,31 +16,57 @@ import (
 type sources struct {
 	emitters []emitter.Emitter // as Plan.Sources
 	inboxes  inboxes           // of those that are received
-	ready    chan struct{}
-	closing  chan struct{}
-	stop     func() // closes closing, once
-	pumps    sync.WaitGroup
+	// misses counts, for each source, the plannings that have found nothing since it last signalled or had a range.
+	misses  []atomic.Int32
+	ready   chan struct{}
+	closing chan struct{}
+	stop    func() // closes closing, once
+	pumps   sync.WaitGroup
 }
 
-func newSources() *sources {
-	s := &sources{ready: make(chan struct{}, 1), closing: make(chan struct{})}
+// restAfter is the number of misses after which a source is left alone until it signals. A batch then costs no more for
+// the many tables that rarely change. One that often does is still asked, so its data does not depend on a goroutine to
+// get into the next batch.
+const restAfter = 64
+
+func newSources(n int) *sources {
+	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1), closing: make(chan struct{})}
 	s.stop = sync.OnceFunc(func() { close(s.closing) })
 	return s
 }
 
 // add takes ownership of an open emitter.
 func (s *sources) add(em emitter.Emitter) {
+	misses := &s.misses[len(s.emitters)]
 	s.emitters = append(s.emitters, em)
 	s.pumps.Go(func() {
 		for {
 			select {
 			case <-em.Ready():
+				misses.Store(0)
 				s.signal()
 			case <-s.closing:
 				return
 			}
 		}
 	})
+}
+
+// appendAwake appends the indexes of the sources that planning must visit.
+func (s *sources) appendAwake(dst []int) []int {
+	for i := range s.emitters {
+		if s.misses[i].Load() < restAfter {
+			dst = append(dst, i)
+		}
+	}
+	return dst
+}
+
+// wakeAll makes planning visit every source.
+func (s *sources) wakeAll() {
+	for i := range s.misses {
+		s.misses[i].Store(0)
+	}
 }
 
 // signal asks the runner to call Plan.
@@ -55,21 +82,19 @@ func (s *sources) read(ctx context.Context, source int, r batch.Range, yield fun
 	return s.emitters[source].Read(ctx, r, yield)
 }
 
-// ack notifies the emitters of a committed batch.
-func (s *sources) ack(b *batch.Batch) {
+// ack notifies the emitters of a committed batch. sourceAt has the index of each source.
+func (s *sources) ack(b *batch.Batch, sourceAt map[string]int) {
 	for _, in := range s.inboxes {
 		in.Committed(b.Ranges)
 	}
-	for _, em := range s.emitters {
-		var ranges []batch.Range
-		for _, r := range b.Ranges {
-			if r.Source == em.ID() {
-				ranges = append(ranges, r)
-			}
-		}
-		if ranges != nil {
-			em.Ack(b.Txid, ranges)
-		}
+	bySource := map[int][]batch.Range{}
+	for _, r := range b.Ranges {
+		i := sourceAt[r.Source]
+		bySource[i] = append(bySource[i], r)
+	}
+	for i, ranges := range bySource { // order: the sources are independent
+		s.emitters[i].Ack(b.Txid, ranges)
+		s.misses[i].Store(0)
 	}
 }
 

@@ -111,7 +111,7 @@ func (p Aligner) chooseAligned(ctx context.Context, b *batch.Batch, limit emitte
 			return err
 		}
 		for _, r := range ranges {
-			p.active[r.Source]++
+			p.active[p.program.SourceAt[r.Source]]++
 		}
 		b.Ranges = append(b.Ranges, ranges...)
 		if len(ranges) == 0 && p.cfg.Hooks.OnHeld != nil {

@@ -29,34 +29,32 @@ type span struct {
 // checkpoint that reaches the limit, or else at the last. ok is false if the batch must not run, because it could not
 // load all tables that need it.
 func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limit) (ranges []batch.Range, ok bool) {
-	spans := make(map[*lane]*span, len(in.lanes))
-	for _, l := range in.lanes {
+	lanes, segments, ok := in.uncommitted()
+	if len(lanes) == 0 {
+		return nil, ok
+	}
+	spans := make(map[*lane]*span, len(lanes))
+	for _, l := range lanes {
 		from := cursorOf(l.source.Partition())
 		spans[l] = &span{start: from, end: from}
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if !in.held {
-		in.closeTail()
-	}
-	if slices.ContainsFunc(in.lanes, func(l *lane) bool { return l.consistent <= l.since }) {
-		return nil, false
-	}
 	unloaded := func(l *lane) bool { return spans[l].end <= l.since }
 	var records, bytes int64
 	for _, c := range in.pending {
-		if c.number >= in.consistent {
+		if c.number >= segments {
 			break
 		}
 		if n := in.extend(spans, c); n > 0 {
 			records, bytes = records+n, bytes+c.size
 		}
 		full := limit.Records > 0 && records >= limit.Records || limit.Bytes > 0 && bytes >= limit.Bytes
-		if full && c.ending == atConsistentCheckpoint && !slices.ContainsFunc(in.lanes, unloaded) {
+		if full && c.ending == atConsistentCheckpoint && !slices.ContainsFunc(lanes, unloaded) {
 			break
 		}
 	}
-	for _, l := range in.lanes {
+	for _, l := range lanes {
 		if s := spans[l]; s.found {
 			ranges = append(ranges, batch.Range{
 				Partition: l.source.Partition(), Start: s.start, End: s.end,
@@ -67,16 +65,35 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	return ranges, true
 }
 
+// uncommitted returns the number of segments up to the last consistent checkpoint, and the lanes of which they have
+// records that have not committed. ok is false, and there are no lanes, if they lack the load of a table.
+func (in *Inbox) uncommitted() (lanes []*lane, segments uint64, ok bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.held {
+		in.closeTail()
+	}
+	for _, l := range in.lanes {
+		if l.consistent <= l.since {
+			return nil, 0, false
+		}
+		if l.committed < l.consistent {
+			lanes = append(lanes, l)
+		}
+	}
+	return lanes, in.consistent, true
+}
+
 // extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out those
 // before lane.since.
 func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
 	for i := range c.parts {
 		p := &c.parts[i]
 		l := in.byPart[p.partition]
-		if l == nil || p.end() <= max(spans[l].end, l.since) {
+		s := spans[l]
+		if s == nil || p.end() <= max(s.end, l.since) {
 			continue
 		}
-		s := spans[l]
 		if !s.found {
 			s.first, s.found = c.number, true
 		}
