@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
@@ -103,7 +104,7 @@ func consolidate(all []Change) []Change {
 			all[i], all[appended] = all[appended], all[i]
 		}
 	}
-	slices.SortFunc(all[:appended], func(a, b Change) int { return bytes.Compare(a.Row, b.Row) })
+	sortByRow(all[:appended])
 	net := all[:0]
 	for rest := all[:appended]; len(rest) > 0; {
 		sum := rest[0]
@@ -115,4 +116,13 @@ func consolidate(all []Change) []Change {
 		}
 	}
 	return append(net, all[appended:]...)
+}
+
+func sortByRow(changes []Change) {
+	const many = 1024
+	if len(changes) < many {
+		slices.SortFunc(changes, func(a, b Change) int { return bytes.Compare(a.Row, b.Row) })
+	} else {
+		keysort.Stable(changes, func(c *Change) []byte { return c.Row })
+	}
 }

@@ -101,7 +101,7 @@ func (x *Index) Fail(err error) {
 // Writes returns the writes since the last call in key order, and forgets them.
 func (x *Index) Writes() (all []state.Write) {
 	for _, r := range x.parts {
-		all = r.pending.take(all)
+		all = r.sorted().take(all)
 	}
 	return all
 }
@@ -127,12 +127,14 @@ func (x *Index) join(a, b []byte) []byte {
 type Rows struct {
 	index   *Index
 	part    byte
-	prefix  []byte // of the rows' keys; empty until it is needed
-	pending pending
-	cursor  Cursor
-	below   []int    // for each overlay, the position of the last read
-	spare   [][]byte // buffers for keys
-	weight  []byte
+	prefix  []byte  // of the rows' keys; empty until it is needed
+	pending pending // read it through sorted
+	// unsorted has the writes that follow those of pending, as they were made.
+	unsorted []state.Write
+	cursor   Cursor
+	below    []int    // for each overlay, the position of the last read
+	spare    [][]byte // buffers for keys
+	weight   []byte
 }
 
 // Index returns the index that the rows belong to.
@@ -161,18 +163,10 @@ func (r *Rows) borrow(row []byte) (key []byte) {
 func (r *Rows) release(key []byte) { r.spare = append(r.spare, key) }
 
 // Set sets the value of a row.
-func (r *Rows) Set(row, value []byte) {
-	w := r.pending.put(r.index.join(r.lead(), row))
-	w.Op, w.Value = state.Set, r.index.join(value, nil)
-	r.index.wrote()
-}
+func (r *Rows) Set(row, value []byte) { r.write(state.Set, row, r.index.join(value, nil)) }
 
 // Delete removes a row.
-func (r *Rows) Delete(row []byte) {
-	w := r.pending.put(r.index.join(r.lead(), row))
-	w.Op, w.Value = state.Delete, nil
-	r.index.wrote()
-}
+func (r *Rows) Delete(row []byte) { r.write(state.Delete, row, nil) }
 
 // ErrNotInserted can only result from a store whose states do not belong together.
 var ErrNotInserted = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "retract",
@@ -184,13 +178,7 @@ func (r *Rows) Add(row []byte, n int64) {
 		r.SetWeight(row, r.Weight(row)+n)
 		return
 	}
-	switch w := r.pending.put(r.index.join(r.lead(), row)); {
-	case w.Op != state.Delete:
-		w.Value = r.encode(Weight(w.Value) + n)
-	case n > 0:
-		w.Op, w.Value = state.Set, r.encode(n)
-	}
-	r.index.wrote()
+	r.write(state.Merge, row, r.encode(n))
 }
 
 // SetWeight replaces the weight of a row. A weight below zero is an error.
@@ -201,9 +189,7 @@ func (r *Rows) SetWeight(row []byte, weight int64) {
 	case weight == 0:
 		r.Delete(row)
 	default:
-		w := r.pending.put(r.index.join(r.lead(), row))
-		w.Op, w.Value = state.Set, r.encode(weight)
-		r.index.wrote()
+		r.write(state.Set, row, r.encode(weight))
 	}
 }
 
@@ -246,7 +232,7 @@ func (r *Rows) WeightBefore(row []byte) int64 {
 func (r *Rows) Touched() iter.Seq[[]byte] {
 	return func(yield func(row []byte) bool) {
 		key := r.borrow(nil)
-		for w := r.pending.seek(key); w != nil && bytes.HasPrefix(w.Key, r.prefix); w = r.pending.seek(key) {
+		for w := r.sorted().seek(key); w != nil && bytes.HasPrefix(w.Key, r.prefix); w = r.sorted().seek(key) {
 			key = append(append(key[:0], w.Key...), 0)
 			if !yield(w.Key[len(r.prefix):]) {
 				break

@@ -102,16 +102,20 @@ func (p *pending) put(key []byte) *state.Write {
 	return &p.chunks[p.chunk][p.at]
 }
 
+// held returns the number of writes in memory.
+func (p *pending) held() (n int) {
+	for _, c := range p.chunks {
+		n += len(c)
+	}
+	return n
+}
+
 // take appends the writes that change something to dst, and empties the list.
 func (p *pending) take(dst []state.Write) []state.Write {
 	if len(p.chunks) == 0 {
 		return dst
 	}
-	n := 0
-	for _, c := range p.chunks {
-		n += len(c)
-	}
-	dst = slices.Grow(dst, n)
+	dst = slices.Grow(dst, p.held())
 	for _, c := range p.chunks {
 		for i := range c {
 			if w := &c[i]; w.Op != state.Merge || Weight(w.Value) != 0 {

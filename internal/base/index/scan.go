@@ -80,7 +80,7 @@ func (r *Rows) first(from []byte) (key, stored []byte) {
 			key, stored = w.Key, nil
 		}
 	}
-	consider(r.pending.seek(from))
+	consider(r.sorted().seek(from))
 	for i, o := range x.Overlays {
 		writes := o[x.shard]
 		r.below[i] = search(writes, r.below[i], from)
@@ -106,7 +106,7 @@ func (r *Rows) last(to []byte) (key, stored []byte) {
 			key, stored = w.Key, nil
 		}
 	}
-	consider(r.pending.seekBefore(to))
+	consider(r.sorted().seekBefore(to))
 	for i, o := range x.Overlays {
 		writes := o[x.shard]
 		r.below[i] = search(writes, r.below[i], to)
@@ -135,7 +135,7 @@ func (r *Rows) resolve(key, stored []byte, top int) (value []byte, exists bool) 
 	for i := top; i < len(r.below); i++ {
 		var w *state.Write
 		if i == withPending {
-			w = r.pending.seek(key)
+			w = r.sorted().seek(key)
 		} else if writes := r.index.Overlays[i][r.index.shard]; r.below[i] < len(writes) {
 			w = &writes[r.below[i]]
 		}

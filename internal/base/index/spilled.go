@@ -35,7 +35,7 @@ func (x *Index) wrote() {
 func (x *Index) freeze() {
 	space := x.account.Space()
 	for _, r := range x.parts {
-		r.pending.freeze(space, x.shard)
+		r.sorted().freeze(space, x.shard)
 	}
 	x.size = 0
 	x.account.Release()

@@ -33,3 +33,22 @@ func TestSortByKey(t *testing.T) {
 		}
 	})
 }
+
+func TestStable(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		type element struct {
+			key    []byte
+			number int
+		}
+		var got []element
+		for i, key := range rapid.SliceOf(rapid.SliceOfN(rapid.ByteRange(0, 2), 0, 3)).Draw(t, "keys") {
+			got = append(got, element{key, i})
+		}
+		want := slices.Clone(got)
+		slices.SortStableFunc(want, func(a, b element) int { return bytes.Compare(a.key, b.key) })
+		Stable(got, func(e *element) []byte { return e.key })
+		if !slices.EqualFunc(got, want, func(a, b element) bool { return a.number == b.number }) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	})
+}
