@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"strconv"
 	"time"
@@ -209,6 +210,30 @@ func (s *Server) writeJSON(w http.ResponseWriter, code int, v any) {
 // failure is the body of an answer that is an error.
 type failure struct {
 	Error *ErrorStatus `json:"error"`
+	// Positions are those of the mistakes in an ad hoc query.
+	Positions []position `json:"positions,omitempty"`
+}
+
+type position struct {
+	Line   int `json:"line"`
+	Column int `json:"column"`
+}
+
+// positioned is an error about places in a text.
+type positioned interface {
+	error
+	// Positions yields the line and the column of each, from 1.
+	Positions() iter.Seq2[int, int]
+}
+
+func failureOf(err error) failure {
+	f := failure{Error: ErrorStatusOf(err, time.Time{})}
+	if mistakes, ok := errors.AsType[positioned](err); ok {
+		for line, column := range mistakes.Positions() {
+			f.Positions = append(f.Positions, position{line, column})
+		}
+	}
+	return f
 }
 
 func (s *Server) fail(w http.ResponseWriter, err error) {
@@ -230,7 +255,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	case batch.KindOf(err) == batch.Transient:
 		code = http.StatusServiceUnavailable
 	}
-	s.writeJSON(w, code, failure{ErrorStatusOf(err, time.Time{})})
+	s.writeJSON(w, code, failureOf(err))
 }
 
 // jsonList writes the brackets and commas of a JSON array.

@@ -77,26 +77,50 @@ func (e *eventStream) write(text string) error {
 	return http.NewResponseController(e.w).Flush()
 }
 
+// statusFeed composes the events of one client of the route events.
+type statusFeed struct {
+	s          *Server
+	partitions bool
+	cataloger  Cataloger // nil unless the client wants the catalog
+	catalog    *Catalog  // that was sent last
+	sampled    time.Time // of the sample that was sent last
+}
+
+// next returns the status, with the catalog if that has changed and with the new samples.
+func (f *statusFeed) next(ctx context.Context) (text string) {
+	if f.cataloger != nil {
+		if c := f.cataloger.Catalog(); c != f.catalog {
+			text, f.catalog = event("catalog", c), c
+		}
+	}
+	st := f.s.currentStatus(ctx)
+	if !f.partitions {
+		st.Partitions = []PartitionStatus{}
+	}
+	text += event("status", st)
+	if monitor, ok := f.s.backend.(Monitor); ok {
+		for _, sample := range monitor.History(f.sampled).Samples {
+			text, f.sampled = text+event("sample", sample), sample.Time
+		}
+	}
+	return text
+}
+
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	s.streamEvents(s.closing, w, r, func(ctx context.Context, out *eventStream) error {
 		p := paramsOf(r)
-		partitions := p.choice("partitions", "true", "false") != "false"
-		monitor, _ := s.backend.(Monitor)
-		sampled, err := time.Now(), p.err
+		feed := statusFeed{s: s, partitions: p.choice("partitions", "true", "false") != "false", sampled: time.Now()}
+		if p.choice("catalog", "true", "false") == "true" {
+			feed.cataloger, _ = s.backend.(Cataloger)
+		}
+		err := p.err
 		for err == nil {
-			st := s.currentStatus(ctx)
-			if !partitions {
-				st.Partitions = []PartitionStatus{}
-			}
-			text := event("status", st)
-			if monitor != nil {
-				for _, sample := range monitor.History(sampled).Samples {
-					text, sampled = text+event("sample", sample), sample.Time
-				}
-			}
-			if err = out.send(text); err == nil {
+			if err = out.send(feed.next(ctx)); err == nil {
 				err = delay.Sleep(ctx, statusEvery)
 			}
+		}
+		if errors.Is(err, errEnding) { // the last status says why, and the client cannot request it afterwards
+			_ = out.send(feed.next(context.WithoutCancel(ctx))) // the client may have gone
 		}
 		return err
 	})

@@ -102,13 +102,18 @@ paths:
   /api/v1/events:
     get:
       summary: The status at once and then every second, and each new sample
+      description: |
+        When the process exits, the stream ends with one more status, which has the cause if the pipeline has failed,
+        and then a failure with the code `unavailable`.
       x-role: reader
       x-events:
         status: {$ref: "#/components/schemas/Status"}
+        catalog: {$ref: "#/components/schemas/Catalog"}
         sample: {$ref: "#/components/schemas/Sample"}
         failure: {$ref: "#/components/schemas/Error"}
       parameters:
         - {name: partitions, in: query, description: With false the list of partitions is empty, schema: {type: boolean, default: true}}
+        - {name: catalog, in: query, description: Also send the catalog at once and after each reload, schema: {type: boolean, default: false}}
       responses:
         "200": {description: OK, content: {text/event-stream: {}}}
         default: {$ref: "#/components/responses/Error"}
@@ -118,6 +123,13 @@ paths:
       x-role: reader
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/catalog:
+    get:
+      summary: The tables, views and sinks of a pipeline in SQL, and the operators that serve them
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Catalog"}}}}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/graph:
     get:
@@ -551,8 +563,23 @@ components:
       description: |
         400 bad request, 401 missing or wrong token, 403 role, Host or Origin not allowed, 404 not found, 413 body too
         large, 429 too many expensive requests at once, 500 permanent failure, 503 transient failure, 504 timeout.
-      content: {application/json: {schema: {type: object, required: [error], properties: {error: {$ref: "#/components/schemas/Error"}}}}}
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [error]
+            properties:
+              error: {$ref: "#/components/schemas/Error"}
+              positions:
+                description: Where the mistakes of an ad hoc query are
+                type: array
+                items: {$ref: "#/components/schemas/Position"}
   schemas:
+    Position:
+      description: Both count from 1, and the column counts characters
+      type: object
+      required: [line, column]
+      properties: {line: {type: integer}, column: {type: integer}}
     Error:
       type: object
       required: [kind, code, message]
@@ -815,6 +842,43 @@ components:
         writes: {type: integer, description: Keys written to or deleted from those states}
         disk_bytes: {type: integer, description: Their estimated disk space without the writes that are still in memory}
         seconds: {type: number, description: Elapsed time}
+    Catalog:
+      description: It is empty for a pipeline in YAML or Go. It never has settings or the options of connectors.
+      type: object
+      required: [relations, operators]
+      properties:
+        file: {type: string, description: "The name of the SQL file, without its directory"}
+        relations: {type: array, items: {$ref: "#/components/schemas/Relation"}, description: In the order of the file}
+        operators:
+          type: array
+          description: Each operator after its inputs, and then the indexes
+          items:
+            type: object
+            required: [name, role, states, serves]
+            properties:
+              name: {type: string, description: The id of an operator's node in the graph is `operator:` and this name}
+              role: {type: string, description: "What it computes, such as GROUP BY; empty if it only stores or sends rows"}
+              states: {type: array, items: {type: string}}
+              serves: {type: array, items: {type: string}, description: "The tables, materialized views and sinks that need it"}
+    Relation:
+      type: object
+      required: [name, kind, line, columns, reads, stored]
+      properties:
+        name: {type: string, description: "Also the name of its source, its state or its sink"}
+        kind: {enum: [table, view, materialized view, sink]}
+        line: {type: integer}
+        connector: {type: string, description: Of a table or a sink}
+        query: {type: string, description: Of a view or a sink; as it is written in the file}
+        columns:
+          type: array
+          items:
+            type: object
+            required: [name, type]
+            properties: {name: {type: string}, type: {type: string}, primary_key: {type: boolean}}
+        reads: {type: array, items: {type: string}, description: The tables and views that the query names}
+        stored: {type: boolean, description: A state holds its rows}
+        unreadable: {type: string, description: "Why an ad hoc query cannot read it, in words that follow its name"}
+        remedy: {type: string, description: What to do about that}
     Graph:
       description: Totals count from when this process began to run batches, and rates cover the last 10 s.
       type: object

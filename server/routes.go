@@ -43,6 +43,7 @@ func (s *Server) routes() []route {
 		{"GET /api/v1/status", RoleReader, s.status},
 		{"GET /api/v1/events", RoleReader, s.events},
 		{"GET /api/v1/history", RoleReader, answer(s, c.light, history)},
+		{"GET /api/v1/catalog", RoleReader, answer(s, c.light, catalog)},
 		{"GET /api/v1/graph", RoleReader, answer(s, c.light, graph)},
 		{"GET /api/v1/operators", RoleReader, answer(s, c.light, operators)},
 		{"GET /api/v1/positions", RoleReader, s.positions},
@@ -236,6 +237,7 @@ const routeList = `tridentd
 /readyz                readiness, or why batches cannot be processed
 /metrics               Prometheus metrics
 /api/v1/status         the pipeline's status
+/api/v1/catalog        its tables, views and sinks in SQL
 /api/v1/states         its states
 /api/v1/states/NAME    the rows of a state; ?key=… selects by the leading key columns
 /api/v1/queries        its queries

@@ -30,7 +30,7 @@ func (s *statement) readExplainOptions(options []*ast.Node) error {
 			m := &parse.Error{
 				Offset: max(int(o.Location), 0), Msg: "this option of EXPLAIN is not supported", Hint: "write EXPLAIN or EXPLAIN ANALYZE",
 			}
-			return execute.Invalid(&mistakeList{m.Msg + ": " + o.Defname, m}, m.Hint)
+			return execute.Invalid(&mistakeList{m.Msg + ": " + o.Defname, s.file, []*parse.Error{m}}, m.Hint)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package adhoc
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -13,12 +14,24 @@ import (
 
 // mistakeList describes the first mistakes of a statement, and wraps the very first.
 type mistakeList struct {
-	text  string
-	first *parse.Error
+	text string
+	file *parse.File
+	all  []*parse.Error
 }
 
 func (m *mistakeList) Error() string { return m.text }
-func (m *mistakeList) Unwrap() error { return m.first }
+func (m *mistakeList) Unwrap() error { return m.all[0] }
+
+// Positions yields the line and the column of each mistake, for the HTTP API.
+func (m *mistakeList) Positions() iter.Seq2[int, int] {
+	return func(yield func(line, column int) bool) {
+		for _, mistake := range m.all {
+			if !yield(m.file.Position(mistake.Offset)) {
+				return
+			}
+		}
+	}
+}
 
 // mistakes returns the error for the mistakes of a statement, of which there is at least one.
 func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
@@ -37,7 +50,7 @@ func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
 	if len(hints) == 0 && slices.ContainsFunc(all, isNoColumn) && c.namesStream(file.Text) {
 		hints = []string{"a stream that a sink or another stream reads has only its key and the fields that those read"}
 	}
-	return execute.Invalid(&mistakeList{strings.Join(causes, "; "), all[0]}, strings.Join(hints, "; "))
+	return execute.Invalid(&mistakeList{strings.Join(causes, "; "), file, all}, strings.Join(hints, "; "))
 }
 
 // namesStream reports whether the text of a query contains the name of a stream.

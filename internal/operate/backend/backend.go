@@ -40,6 +40,7 @@ type Backend struct {
 
 var _ interface {
 	server.Answering
+	server.Cataloger
 	server.Computing
 	server.Positioner
 	server.Checkpointer

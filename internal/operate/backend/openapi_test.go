@@ -168,6 +168,7 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 204 DELETE session
 200 GET status
 200 GET history
+200 GET catalog
 200 GET graph
 200 GET operators
 200 GET positions

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/server"
 )
 
 // version is what the backend derives from one plan of the run. A reload gives the run another plan.
@@ -20,6 +21,7 @@ type version struct {
 	answers *query.Answers
 	queries *datadir.Queries
 	sql     query.SQL
+	catalog *server.Catalog
 }
 
 // versions holds the two latest, because readers use both while a reload takes effect.
@@ -70,7 +72,7 @@ func (b *Backend) versionOf(p *plan.Plan) *version {
 	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
 	replays.Plan, replays.MemoryLimit = &small, small.Memory
 	queries := datadir.NewQueries(p)
-	v := &version{target: target, replays: &replays, answers: queries.Answers(), queries: queries}
+	v := &version{target: target, replays: &replays, answers: queries.Answers(), queries: queries, catalog: catalogOf(p.Outline)}
 	var previous *version
 	if latest := vs.latest.Load(); latest != nil {
 		previous = latest[0]
