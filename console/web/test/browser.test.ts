@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { text as readText } from "node:stream/consumers";
 import { after, afterEach, before, describe, test } from "node:test";
-import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import type * as S from "../src/api/schema";
 import {
   type Daemon,
@@ -10,73 +9,38 @@ import {
   MARKUP,
   OPERATOR_TOKEN,
   order,
-  PATIENCE_MS,
   READER_TOKEN,
   SHARDS,
   start,
   startDaemon,
-  startViews,
   USERS,
 } from "./daemon";
+import {
+  cells,
+  click,
+  closeBrowser,
+  fill,
+  open,
+  openBrowser,
+  page,
+  problems,
+  same,
+  shows,
+  signIn,
+  stat,
+  textOf,
+} from "./page";
 
 let daemon: Daemon;
-let browser: Browser;
-let page: Page;
-/** Console errors, exceptions, dialogs and requests to other origins since the last test. */
-const problems: string[] = [];
 
-const open = (route: string) => page.evaluate((hash) => location.assign(hash), `#/${route}`);
-const click = (role: "button" | "link", name: string) => page.getByRole(role, { name, exact: true }).first().click();
-const fill = (label: string, text: string) => page.getByLabel(label, { exact: true }).fill(text);
-const shows = (text: string) => page.getByText(text).first().waitFor();
-const stat = (label: string) => page.locator(`dt:text-is("${label}") + dd`);
 const status = () => daemon.get<S.Status>("status");
 const grouped = (n: number) => n.toLocaleString("en-US");
-
-/** The texts of the named columns of a table. */
-function cells(table: string, ...columns: string[]): Promise<string[][]> {
-  return page.locator(`table[aria-label="${table}"]`).evaluate((element: HTMLTableElement, wanted) => {
-    const [head = [], ...rows] = [...element.rows].map((row) => [...row.cells]);
-    const indexes = wanted.map((name) => head.findIndex((cell) => cell.firstChild?.textContent === name));
-    return rows.map((row) => indexes.map((i) => row[i]?.textContent?.trim() ?? "no such column"));
-  }, columns);
-}
-
-/** Waits until the page shows what is expected. Both sides are read again, because batches commit meanwhile. */
-function same(shown: () => Promise<unknown>, expected: () => unknown): Promise<void> {
-  return eventually(async () => assert.deepEqual(await shown(), await expected()));
-}
-
-const textOf = (locator: Locator) => () => locator.textContent();
-
-async function signIn(token: string) {
-  await fill("Token", token);
-  await click("button", "Sign in");
-}
-
-async function openBrowser() {
-  browser = await chromium.launch({
-    executablePath: process.env.CHROMIUM,
-    args: ["--disable-gpu"],
-    timeout: 2 * PATIENCE_MS,
-  });
-  page = await browser.newPage({
-    viewport: { width: 1200, height: 700 },
-    colorScheme: "light",
-    reducedMotion: "reduce",
-  });
-  page.setDefaultTimeout(PATIENCE_MS);
-  page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
-  page.on("pageerror", (error) => problems.push(String(error.stack)));
-  page.on("dialog", (dialog) => problems.push(`dialog: ${dialog.message()}`) && dialog.dismiss());
-  page.on("request", (request) => request.url().startsWith(`${daemon.url}/`) || problems.push(request.url()));
-}
 
 // The tests share one daemon and one page, and run in this order.
 describe("the console in Chromium", () => {
   before(async () => {
     daemon = await startDaemon();
-    await openBrowser();
+    await openBrowser(() => daemon.url);
 
     const count = async (state: string) => (await daemon.get<unknown[]>(`states/${state}`)).length;
     await same(
@@ -95,7 +59,7 @@ describe("the console in Chromium", () => {
   });
 
   after(async () => {
-    await browser?.close();
+    await closeBrowser();
     await daemon?.kill();
   });
 
@@ -140,11 +104,14 @@ describe("the console in Chromium", () => {
       async () => (await graph()).nodes.filter((n) => !n.stats).map((n) => [n.kind, grouped(n.rows)]),
     );
     const { nodes, edges } = await graph();
+    // The node of an operator includes its states.
     assert.deepEqual(
       await page.locator(".node strong").allTextContents(),
-      nodes.map((n) => n.name),
+      nodes.filter((n) => n.kind !== "state").map((n) => n.name),
     );
-    assert.equal(await page.locator(".edge").count(), edges.length);
+    assert.equal(await page.locator(".edge").count(), edges.filter((e) => !e.to.startsWith("state:")).length);
+    await page.locator('.node[title="by_user"]', { hasText: `${USERS + 1} rows` }).click();
+    await page.locator(".facts").getByRole("link", { name: "by_user" }).waitFor();
   });
 
   test("offsets equal the API's on every page", async () => {
@@ -189,6 +156,12 @@ describe("the console in Chromium", () => {
       () => best,
     );
     await click("link", "SQL");
+    await click("button", "Query best");
+    await same(
+      () => cells("Result", "place", "user", "total"),
+      () => best,
+    );
+    await shows("start the daemon with --pg-listen");
     await fill("Query", "SELECT * FROM best ORDER BY place DESC");
     await page.keyboard.press("Control+Enter");
     await same(
@@ -199,42 +172,8 @@ describe("the console in Chromium", () => {
     await click("button", "Run");
     await shows("column 8");
     assert.match(problems.splice(0).join(), /^Failed to load resource.* 400 [^,]*$/);
-  });
-
-  test("a materialized view has each copy of a row and its declared types, and a removed one a warning", async (t) => {
-    const views = await startViews();
-    const main = page;
-    t.after(async () => {
-      await page.close();
-      page = main;
-      await views.kill();
-    });
-    const halves = ["0", "0", "0", "0.5", "0.5"];
-    await same(
-      () => views.get("states/halves"),
-      () => halves.map((half) => ({ day: "2024-05-01", half })),
-    );
-    page = await browser.newPage();
-    page.setDefaultTimeout(PATIENCE_MS);
-    await page.goto(`${views.url}/#/states/halves`);
-    await signIn(READER_TOKEN);
-    await same(
-      () => cells("Rows", "day", "half"),
-      () => halves.map((half) => ["2024-05-01", half]),
-    );
-    await open(`sql?q=${encodeURIComponent("SELECT day + 1 AS next, sum(half)::text FROM halves GROUP BY 1")}`);
-    await same(
-      () => cells("Result", "next", "sum"),
-      () => [["2024-05-02", "1.00"]],
-    );
-
-    const warning = page.getByText("removed is no longer in the pipeline");
-    for (const route of ["states/removed", `sql?q=${encodeURIComponent("TABLE removed")}`]) {
-      await open(route);
-      await warning.waitFor();
-      await open("states/halves");
-      await warning.waitFor({ state: "detached" });
-    }
+    await click("button", "Query best"); // the page runs its last query again when it is opened
+    await page.locator('table[aria-label="Result"]').waitFor();
   });
 
   test("rows equal the API's, with markup as text and every digit", async () => {
@@ -363,13 +302,13 @@ describe("the console in Chromium", () => {
     const headings = [
       "Overview",
       "Pipeline",
+      "States",
+      "SQL",
       "Offsets",
       "Ledger",
-      "States",
       "Explain a row",
       "Rejected rows",
       "Recovery",
-      "SQL",
     ];
     for (const [i, heading] of headings.entries()) {
       await page.keyboard.press(`${i + 1}`);
@@ -396,10 +335,11 @@ describe("the console in Chromium", () => {
     await shows("Stopped by a permanent error");
   });
 
-  test("a lost daemon is reported", async () => {
+  test("the failure stays when the daemon is lost", async () => {
     page.removeAllListeners("console"); // the browser logs each failed request
     await daemon.kill();
-    await shows("Disconnected: what you see may be out of date");
+    await shows("The daemon no longer answers");
+    await shows("The record: not JSON");
   });
 });
 
@@ -438,11 +378,11 @@ describe("the console on a cluster", () => {
         assert(ready && cluster?.master === "master" && cluster.slots.some((s) => s.worker === name));
       });
     }
-    await openBrowser();
+    await openBrowser(() => daemon.url);
   });
 
   after(async () => {
-    await browser?.close();
+    await closeBrowser();
     for (const process of started) await process.kill();
   });
 
@@ -481,7 +421,7 @@ describe("the console on a cluster", () => {
       const into = (to: string) => edges.filter((e) => e.to === to).map((e) => e.from);
       assert.deepEqual(into("operator:total"), ["operator:by_page"]);
       assert.deepEqual(into("sink:out"), ["operator:total"]);
-      assert.equal(await page.locator(".edge").count(), edges.length);
+      assert.equal(await page.locator(".edge").count(), edges.filter((e) => !e.to.startsWith("state:")).length);
 
       // While the pipeline is paused, both workers must show the same data, and the lag grows.
       await click("button", "Pause");

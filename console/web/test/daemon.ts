@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFile, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -54,13 +54,6 @@ streams:
   strict_total: {from: strict, steps: [{aggregate: {n: count()}}]}
 `;
 
-/** A pipeline in SQL over the same orders. Its view holds equal rows several times. */
-const views = `
-CREATE TABLE orders (n numeric, at timestamptz)
-  WITH (connector = 'file', paths = 'orders.jsonl', format = 'json', on_bad_record = 'skip');
-CREATE MATERIALIZED VIEW halves AS SELECT at::date AS day, (n % 2 / 2)::numeric(3,2) AS half FROM orders WHERE n < 5;
-`;
-
 export const order = (user: string, n: number | string, hour: number) =>
   `{"user":${JSON.stringify(user)},"n":${n},"at":"2024-05-01T${10 + hour}:00:00Z"}\n`;
 
@@ -96,25 +89,11 @@ const TOKENS = { "operator.token": OPERATOR_TOKEN, "reader.token": READER_TOKEN 
 
 export const startDaemon = () => start("run shop.yaml --on-stop hold", files());
 
-/** An earlier version of the file has left the view `removed` in the store. */
-export function startViews() {
-  const earlier = `${views}CREATE MATERIALIZED VIEW removed AS SELECT count(*) AS n FROM orders;`;
-  return start("run views.sql", { ...files(), "views.sql": earlier }, async (binary, dir) => {
-    execFileSync(binary, ["run", "views.sql", "--until", "caught-up", "--listen", "off"], { cwd: dir, stdio: "pipe" });
-    await writeFile(join(dir, "views.sql"), views);
-  });
-}
-
 /** Runs a command of the binary that TRIDENTD names on a free port, with its files in a new directory. */
-export async function start(
-  command: string,
-  content: Record<string, string>,
-  prepare?: (binary: string, dir: string) => Promise<void>,
-) {
+export async function start(command: string, content: Record<string, string>) {
   assert(process.env.TRIDENTD, "TRIDENTD is not set: run console/test");
   const dir = await mkdtemp(join(tmpdir(), "tridentd-console-"));
   for (const [name, text] of Object.entries({ ...TOKENS, ...content })) await writeFile(join(dir, name), text);
-  await prepare?.(process.env.TRIDENTD, dir);
   const child = spawn(process.env.TRIDENTD, `${command} ${FLAGS}`.split(" "), {
     cwd: dir,
     env: {},
@@ -136,12 +115,19 @@ export async function start(
   return {
     url,
     log,
+    exited,
+    write: (file: string, text: string) => writeFile(join(dir, file), text),
     append: (file: string, text: string) => appendFile(join(dir, file), text),
     async get<T>(path: string): Promise<T> {
       const response = await fetch(`${url}/api/v1/${path}`, { headers: { Authorization: `Bearer ${READER_TOKEN}` } });
       const text = await response.text();
       assert(response.ok, `${path}: ${text}`);
       return JSON.parse(text);
+    },
+    async post(path: string): Promise<void> {
+      const headers = { Authorization: `Bearer ${OPERATOR_TOKEN}` };
+      const response = await fetch(`${url}/api/v1/${path}`, { method: "POST", headers });
+      assert(response.ok, `${path}: ${await response.text()}`);
     },
     async kill() {
       child.kill("SIGKILL");

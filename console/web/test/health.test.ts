@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Sample, Status } from "../src/api/schema";
 import { isoTime } from "../src/lib/format";
-import { healthOf, withMaster } from "../src/lib/health";
+import { healthAfter, healthOf, withMaster } from "../src/lib/health";
 
 const phases = { plan: 0, read: 0.1, process: 0.1, commit: 0.8 };
 
@@ -138,4 +138,22 @@ test("a failed view is a warning that names its row", () => {
   assert.equal(health.tone, "warn");
   assert.equal(health.title, "1 view cannot be read");
   assert.equal(health.detail, "prices: table orders, key 7: division by zero (and 2 other rows)");
+});
+
+test("a daemon that no longer answers is described by its last status", () => {
+  const last_error = {
+    kind: "transient",
+    code: "unavailable",
+    message: "no broker answers",
+    remedy: "start one",
+  } as const;
+  const failing = healthAfter({ ...running, failing: true, last_error }, false);
+  assert.deepEqual(
+    [failing.title, failing.detail, failing.remedy],
+    ["Disconnected while failing (unavailable)", "No broker answers.", "start one"],
+  );
+  const recovered = { ...running, last_error };
+  assert.equal(healthAfter(recovered, true).title, "The daemon has shut down");
+  assert.equal(healthAfter(recovered, false).label, "Disconnected");
+  assert.equal(healthAfter(undefined, false).label, "Disconnected");
 });

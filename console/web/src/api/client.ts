@@ -1,6 +1,7 @@
 import { type Params, queryString } from "../lib/query";
 import { Store } from "../lib/store";
 import { parseExact } from "../lib/value";
+import type { Error as Failure, Position } from "./schema";
 
 const TOKEN_KEY = "tridentd.token";
 
@@ -10,6 +11,8 @@ export class ApiError extends Error {
     readonly status: number,
     message: string,
     readonly remedy?: string,
+    /** Where the mistakes of a query are. */
+    readonly positions?: Position[],
   ) {
     super(message);
   }
@@ -48,13 +51,14 @@ async function request(url: string, init: RequestInit): Promise<Response> {
   const response = await fetch(url, { ...init, headers });
   if (response.ok) return response;
   if (response.status === 401 && token === credentials.value.token) credentials.set({ token, refused: true });
-  const body: { error?: { message: string; remedy?: string } } = await response.json().catch(() => ({}));
-  const message = body.error?.message ?? `the server answered with HTTP status ${response.status}`;
+  const body: { error?: Failure; positions?: Position[] } = await response.json().catch(() => ({}));
+  const message =
+    body.error?.message.replace(/^query: /, "") ?? `the server answered with HTTP status ${response.status}`;
   if (response.status === 504 && message.includes(`has not reached txid ${atLeast}`)) {
     shownTxid = 0; // a restore has undone it, or the process has stopped before it
     return request(url, init);
   }
-  throw new ApiError(response.status, message, body.error?.remedy);
+  throw new ApiError(response.status, message, body.error?.remedy, body.positions);
 }
 
 /** A GET request whose answer has type T. */

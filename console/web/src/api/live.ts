@@ -3,7 +3,7 @@ import { withMaster } from "../lib/health";
 import { Store, visible } from "../lib/store";
 import { type ApiError, apiURL, asApiError, get, noteTxid, readEvents } from "./client";
 import { api } from "./routes";
-import type { Sample, Status } from "./schema";
+import type { Catalog, Sample, Status } from "./schema";
 
 const HISTORY_SECONDS = 900;
 const RECONNECT_MS = 2000;
@@ -13,14 +13,17 @@ const SILENCE_MS = 20_000;
 export interface Live {
   /** The last status received. Its list of partitions is empty. On a worker it includes the master's. */
   status?: Status;
+  catalog: Catalog;
   /** Oldest first. */
   samples: Sample[];
   memoryLimit: number;
   /** Why the stream ended. It is set until the next status arrives. */
   lost?: ApiError;
+  /** The daemon has closed its server, and `status` is its last. */
+  ended?: boolean;
 }
 
-export const live = new Store<Live>({ samples: [], memoryLimit: 0 });
+export const live = new Store<Live>({ catalog: { relations: [], operators: [] }, samples: [], memoryLimit: 0 });
 
 const update = (change: Partial<Live>) => live.set({ ...live.value, ...change });
 
@@ -40,14 +43,16 @@ async function readStream(stopped: AbortSignal): Promise<void> {
     // A pipeline that failed to start has no history, but its status says why. The stream reports any other failure.
     const history = await get(api.history(), signal).catch(() => undefined);
     if (history) update({ samples: history.samples, memoryLimit: history.memory_limit_bytes });
-    await readEvents(apiURL("events", { partitions: "false" }), signal, (name, data) => {
+    await readEvents(apiURL("events", { partitions: "false", catalog: true }), signal, (name, data) => {
       clearTimeout(watchdog);
       watchdog = setTimeout(() => silent.abort(), SILENCE_MS);
       if (name === "status") {
         const status: Status = JSON.parse(data);
         noteTxid(status.committed_txid);
-        update({ status: withMaster(status), lost: undefined });
+        update({ status: withMaster(status), lost: undefined, ended: false });
       }
+      if (name === "catalog") update({ catalog: JSON.parse(data) });
+      if (name === "failure") update({ ended: JSON.parse(data).code === "unavailable" });
       if (name === "sample") update({ samples: joined(live.value.samples, [JSON.parse(data)]) });
     });
   } finally {
@@ -55,27 +60,47 @@ async function readStream(stopped: AbortSignal): Promise<void> {
   }
 }
 
-async function follow(stopped: AbortSignal): Promise<void> {
+async function follow(stopped: AbortSignal, onLost?: () => void): Promise<void> {
   while (!stopped.aborted) {
     const cause = await readStream(stopped).catch((error: unknown) => error);
     if (stopped.aborted) return;
     update({ lost: asApiError(cause) });
+    onLost?.();
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
   }
 }
 
-/** Keeps `live` current while the page is visible, until the returned function is called. */
+/**
+ * Keeps `live` current until the returned function is called.
+ *
+ * A daemon that fails sends its last status and exits, so a hidden page must listen too. But a browser opens only six
+ * connections to a server. Of all hidden pages, only the one that holds a lock has a stream, and it passes the last
+ * status on to the others. Browsers offer locks only to pages from this machine or over TLS.
+ */
 export function followStatus(): () => void {
+  const name = `tridentd ${location.pathname}`;
+  const others = new BroadcastChannel(name);
+  others.onmessage = ({ data }: MessageEvent<Partial<Live>>) => {
+    if (!visible.value) update({ ...data, lost: asApiError(undefined) });
+  };
+  function passOn() {
+    const { status, ended } = live.value;
+    if (status) others.postMessage({ status, ended });
+  }
+
   let current: AbortController | undefined;
   function restart(shown: boolean) {
     current?.abort();
     current = new AbortController();
-    if (shown) void follow(current.signal);
+    const { signal } = current;
+    if (shown) void follow(signal);
+    else navigator.locks?.request(name, { signal }, () => follow(signal, passOn)).catch(() => {}); // it was aborted
   }
   restart(visible.value);
   const unsubscribe = visible.subscribe(restart);
   return () => {
     unsubscribe();
-    restart(false);
+    current?.abort();
+    others.close();
   };
 }

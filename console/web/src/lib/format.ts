@@ -16,6 +16,8 @@ export const precise = (n: number): string => longer.format(n);
 
 export const rate = (perSecond: number): string => `${compact(perSecond)}/s`;
 
+export const perSecond = (n: number, unit: string): string => `${compact(n)} ${unit}/s`;
+
 export const percent = (fraction: number): string =>
   fraction > 0 && fraction < 0.01 ? "<1%" : `${Math.round(fraction * 100)}%`;
 

@@ -15,6 +15,7 @@ export interface Health {
   remedy?: string;
   /** The input record that has stopped the pipeline. */
   record?: InputRecord;
+  footnote?: string;
   /** The view that shows more. */
   see?: "pipeline" | "offsets";
 }
@@ -97,6 +98,36 @@ export function healthOf(status: Status, samples: Sample[]): Health {
     return failedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
   }
   return loading(status) ?? stall(status, samples) ?? failedViews(status) ?? pace(samples);
+}
+
+/** What is known about a daemon that no longer answers. `ended` says that `last` is the status with which it closed. */
+export function healthAfter(last: Status | undefined, ended: boolean): Health {
+  const reconnects = "The console reconnects when the daemon is back.";
+  const error = last?.failing ? last.last_error : undefined;
+  if (error) {
+    const stopped = error.kind === "permanent";
+    const state = ended ? "The process has exited." : "The daemon no longer answers.";
+    return {
+      tone: "error",
+      label: stopped ? "Stopped" : "Disconnected",
+      title: `${stopped ? "Stopped by a permanent error" : "Disconnected while failing"} (${error.code})`,
+      detail: sentence(error.message),
+      remedy: error.remedy,
+      record: error.record,
+      footnote: `${state} What you see is as of txid ${last?.committed_txid}. ${reconnects}`,
+    };
+  }
+  if (ended) {
+    const detail = `It stopped without an error after txid ${last?.committed_txid}. ${reconnects}`;
+    return { tone: "info", label: "Stopped", title: "The daemon has shut down", detail };
+  }
+  return {
+    tone: "error",
+    label: "Disconnected",
+    title: "Disconnected: what you see may be out of date",
+    detail: `The daemon does not answer, and has reported no failure. ${reconnects}`,
+    remedy: "check that it is running and that this browser can reach it; if it has crashed, its log has the cause",
+  };
 }
 
 function loading({ databases = [] }: Status): Health | undefined {

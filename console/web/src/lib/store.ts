@@ -34,6 +34,6 @@ export function useStore<T>(store: Store<T>): T {
   return store.value;
 }
 
-/** Whether the page can be seen. A hidden console makes no requests. */
+/** Whether the page can be seen. A hidden console runs no queries. */
 export const visible = new Store(!document.hidden);
 document.addEventListener("visibilitychange", () => visible.set(!document.hidden));

@@ -3,10 +3,10 @@ import { useContext, useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { useAction } from "../api/hooks";
 import { followStatus, live } from "../api/live";
 import { actions } from "../api/routes";
-import type { Status } from "../api/schema";
+import type { Catalog, Status } from "../api/schema";
 import { SessionContext, useReadOnlyReason } from "../api/session";
 import { compact, sentence, sum } from "../lib/format";
-import { healthOf } from "../lib/health";
+import { healthAfter, healthOf } from "../lib/health";
 import { href, route } from "../lib/route";
 import { useStore } from "../lib/store";
 import { toggleTheme } from "../lib/theme";
@@ -15,7 +15,7 @@ import { Badge, Empty, Failure, Loading, Notice } from "../ui/feedback";
 import { Icon } from "../ui/Icon";
 import { HealthNotice } from "../views/Overview";
 import { Shortcuts } from "./Shortcuts";
-import { sections } from "./sections";
+import { nameOf, sections } from "./sections";
 
 export function Brand() {
   return (
@@ -27,7 +27,7 @@ export function Brand() {
 }
 
 export function Shell({ signOut }: { signOut: () => void }) {
-  const { status, samples, lost } = useStore(live);
+  const { status, catalog, samples, lost, ended = false } = useStore(live);
   const {
     path: [id = "overview", ...path],
     params,
@@ -38,9 +38,9 @@ export function Shell({ signOut }: { signOut: () => void }) {
   const main = useRef<HTMLElement>(null);
 
   const section = sections.find((s) => s.id === id);
-  const health = status && healthOf(status, samples);
-  const badge = lost ? ({ tone: "error", label: "Disconnected" } as const) : health;
-  const title = [badge?.tone !== "ok" && badge?.label, section?.name, status?.pipeline, "tridentd"].filter(Boolean);
+  const health = lost ? healthAfter(status, ended) : status && healthOf(status, samples);
+  const name = section && nameOf(section, catalog);
+  const title = [health?.tone !== "ok" && health?.label, name, status?.pipeline, "tridentd"].filter(Boolean);
   const titleText = title.join(" · ");
   const page = `${id}/${path[0] ?? ""}`;
 
@@ -59,10 +59,10 @@ export function Shell({ signOut }: { signOut: () => void }) {
       <button type="button" class="button skip" onClick={() => main.current?.focus()}>
         Skip to content
       </button>
-      <Sidebar current={id} rejected={sum(status?.rejected ?? [], (r) => r.count)} version={status?.version} />
+      <Sidebar current={id} status={status} catalog={catalog} />
       <header class="topbar">
         <strong>{status?.pipeline}</strong>
-        <span role="status">{badge && <Badge tone={badge.tone}>{badge.label}</Badge>}</span>
+        <span role="status">{health && <Badge tone={health.tone}>{health.label}</Badge>}</span>
         {status && <span class="txid wide-only">txid {status.committed_txid}</span>}
         <div class="controls">
           {status && (
@@ -75,25 +75,20 @@ export function Shell({ signOut }: { signOut: () => void }) {
               {status.paused ? "Resume" : "Pause"}
             </Button>
           )}
-          <Shortcuts />
+          <Shortcuts catalog={catalog} />
           <Button kind="quiet" icon="theme" title="Switch between light and dark" onClick={toggleTheme} />
           {session.token_required && <Button kind="quiet" icon="signOut" title="Sign out" onClick={signOut} />}
         </div>
       </header>
       <main ref={main} tabIndex={-1}>
-        {lost && (
-          <Notice tone="error" title="Disconnected: what you see may be out of date" remedy={lost.remedy}>
-            {sentence(lost.message)} The console reconnects automatically.
-          </Notice>
-        )}
+        {health && (lost || id === "overview" || health.tone === "error") && <HealthNotice health={health} />}
         <Failure error={pausing.error} />
-        {health && !lost && (id === "overview" || health.tone === "error") && <HealthNotice health={health} />}
         {status?.file && !lost && <FileNotice file={status.file} />}
         {!section && <Empty title="There is no such page" />}
         {section && !status && !lost && <Loading />}
         {section && status && (
           <Boundary key={page}>
-            <section.View route={{ path, params }} status={status} />
+            <section.View route={{ path, params }} status={status} catalog={catalog} />
           </Boundary>
         )}
       </main>
@@ -122,21 +117,22 @@ function FileNotice({ file }: { file: NonNullable<Status["file"]> }) {
   );
 }
 
-function Sidebar({ current, rejected, version }: { current: string; rejected: number; version?: string }) {
+function Sidebar({ current, status, catalog }: { current: string; status?: Status; catalog: Catalog }) {
+  const rejected = sum(status?.rejected ?? [], (r) => r.count);
   return (
     <div class="sidebar">
       <Brand />
       <nav aria-label="Sections">
-        {sections.map(({ id, name }) => (
-          <a key={id} href={href([id])} aria-current={id === current ? "page" : undefined}>
-            <Icon name={id} />
-            {name}
-            {id === "rejected" && rejected > 0 && <Badge tone="warn">{compact(rejected)}</Badge>}
+        {sections.map((section) => (
+          <a key={section.id} href={href([section.id])} aria-current={section.id === current ? "page" : undefined}>
+            <Icon name={section.id} />
+            {nameOf(section, catalog)}
+            {section.id === "rejected" && rejected > 0 && <Badge tone="warn">{compact(rejected)}</Badge>}
           </a>
         ))}
       </nav>
       <footer>
-        <span title={version}>{version}</span>
+        <span title={status?.version}>{status?.version}</span>
         <a href="assets/licenses.txt">Licenses</a>
       </footer>
     </div>

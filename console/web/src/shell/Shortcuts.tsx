@@ -1,12 +1,13 @@
 import { useEffect, useRef } from "preact/hooks";
+import type { Catalog } from "../api/schema";
 import { navigate } from "../lib/route";
 import { toggleTheme } from "../lib/theme";
 import { Button } from "../ui/controls";
 import { Card, Facts } from "../ui/layout";
-import { sections } from "./sections";
+import { nameOf, sections } from "./sections";
 
 /** Handles the keyboard shortcuts, and shows a button that lists them. */
-export function Shortcuts() {
+export function Shortcuts({ catalog }: { catalog: Catalog }) {
   const dialog = useRef<HTMLDialogElement>(null);
 
   useEffect(() => {
@@ -36,7 +37,7 @@ export function Shortcuts() {
         <Card title="Keyboard shortcuts" actions={<Button onClick={() => dialog.current?.close()}>Close</Button>}>
           <Facts
             items={{
-              ...Object.fromEntries(sections.map(({ id, name }, i) => [name, <kbd key={id}>{i + 1}</kbd>])),
+              ...Object.fromEntries(sections.map((s, i) => [nameOf(s, catalog), <kbd key={s.id}>{i + 1}</kbd>])),
               Search: <kbd>/</kbd>,
               "Leave a field": <kbd>Esc</kbd>,
               "Light or dark": <kbd>t</kbd>,

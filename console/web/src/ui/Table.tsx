@@ -23,10 +23,12 @@ interface Props<T> {
   rows: readonly T[];
   /** At most this many rows are in the document at once. */
   pageSize?: number;
+  /** The columns are only as wide as they need to be. */
+  packed?: boolean;
   rowClass?: (row: T) => string | undefined;
 }
 
-export function Table<T>({ label, columns, rows, pageSize = 100, rowClass }: Props<T>) {
+export function Table<T>({ label, columns, rows, pageSize = 100, packed, rowClass }: Props<T>) {
   const [wantedPage, setPage] = useState(0);
   const [sortedBy, setSortedBy] = useState<string>();
   const shown = columns.filter((column) => column !== false);
@@ -43,7 +45,7 @@ export function Table<T>({ label, columns, rows, pageSize = 100, rowClass }: Pro
 
   return (
     <>
-      <div class={`table ${shown.some((column) => column.kind === "text") ? "stacks" : ""}`}>
+      <div class={`table ${shown.some((column) => column.kind === "text") ? "stacks" : ""} ${packed ? "packed" : ""}`}>
         <table aria-label={label}>
           <thead>
             <tr>

@@ -134,13 +134,15 @@ interface PagerProps {
   previous?: () => void;
   next?: () => void;
   names?: [previous: string, next: string];
+  actions?: ComponentChildren;
   children?: ComponentChildren;
 }
 
-export function Pager({ previous, next, names = ["Previous", "Next"], children }: PagerProps) {
+export function Pager({ previous, next, names = ["Previous", "Next"], actions, children }: PagerProps) {
   return (
     <footer class="pager">
       <div>{children}</div>
+      {actions}
       {(previous || next) && (
         <div class="controls">
           <button type="button" class="button" disabled={!previous} onClick={previous}>

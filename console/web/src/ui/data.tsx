@@ -52,9 +52,10 @@ export function Change({ before, after, type }: { before?: Value; after?: Value;
 }
 
 /** The header and alignment of a table column that shows a column of a state. */
-export function heading({ name, type, agg }: Column, isKey: boolean) {
+export function heading({ name, type, agg }: Column, isKey: boolean, sqlType?: string) {
   const kind = isKey ? "key" : isNumeric(type) ? "number" : undefined;
-  return { name, note: isKey ? `key · ${type}` : agg ? `${agg} · ${type}` : type, kind } as const;
+  const note = [isKey ? "key" : agg, sqlType || type].filter(Boolean).join(" · ");
+  return { name, note, kind } as const;
 }
 
 export function PayloadText({ payload }: { payload: Payload }) {

@@ -1,7 +1,9 @@
 import type { ComponentChildren } from "preact";
 import type { ApiError } from "../api/client";
 import type { Resource } from "../api/hooks";
+import { live } from "../api/live";
 import { sentence } from "../lib/format";
+import { useStore } from "../lib/store";
 import { Button } from "./controls";
 import { Icon, type IconName } from "./Icon";
 
@@ -15,11 +17,12 @@ interface NoticeProps {
   tone: Tone;
   title: ComponentChildren;
   remedy?: string;
+  footnote?: string;
   action?: ComponentChildren;
   children?: ComponentChildren;
 }
 
-export function Notice({ tone, title, remedy, action, children }: NoticeProps) {
+export function Notice({ tone, title, remedy, footnote, action, children }: NoticeProps) {
   return (
     <div class={`notice ${tone}`} role={tone === "error" ? "alert" : undefined}>
       <Icon name={tone} />
@@ -31,6 +34,7 @@ export function Notice({ tone, title, remedy, action, children }: NoticeProps) {
             <b>What to do:</b> {sentence(remedy)}
           </p>
         )}
+        {footnote && <small class="hint">{footnote}</small>}
       </div>
       {action}
     </div>
@@ -39,7 +43,7 @@ export function Notice({ tone, title, remedy, action, children }: NoticeProps) {
 
 export function Failure({ error, retry }: { error?: ApiError; retry?: () => void }) {
   if (!error) return null;
-  const action = retry && <Button onClick={retry}>Retry</Button>;
+  const action = retry && !error.positions && <Button onClick={retry}>Retry</Button>;
   return <Notice tone="error" title={sentence(error.message)} remedy={error.remedy} action={action} />;
 }
 
@@ -86,8 +90,11 @@ interface LoadedProps<T> {
 
 /** Shows a resource's data, its error, or a placeholder until there is one of them. */
 export function Loaded<T>({ from, waiting, children }: LoadedProps<T>) {
-  // The shell reports a lost connection, so data that is already shown needs no second notice.
-  const stale = from.data !== undefined && from.error?.status === 0;
+  // The shell reports a daemon that has gone, so a page needs no second notice.
+  const { lost } = useStore(live);
+  if (lost && from.error && from.data === undefined)
+    return <Empty title="This will be shown when the daemon is back" />;
+  const stale = from.data !== undefined && (from.error?.status === 0 || lost !== undefined);
   return (
     <>
       {!stale && <Failure error={from.error} retry={from.reload} />}

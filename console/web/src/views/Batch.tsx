@@ -1,9 +1,10 @@
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
-import type { LedgerEntry, Records } from "../api/schema";
+import type { Catalog, LedgerEntry, Records } from "../api/schema";
 import { bytes, dateTime, duration, integer, partitionName, plural, preciseTime } from "../lib/format";
 import { totalSeconds } from "../lib/health";
 import { href, navigate } from "../lib/route";
+import { purposeOf } from "../lib/usage";
 import { Button, Pager, Select } from "../ui/controls";
 import { PayloadText, PhaseBar, PhaseLegend, recordsHref, Time } from "../ui/data";
 import { Empty, Loaded, Notice } from "../ui/feedback";
@@ -13,7 +14,7 @@ import type { ViewProps } from "./props";
 
 const RECORDS_PER_PAGE = 50;
 
-export function Batch({ txid, route, status }: ViewProps & { txid: string }) {
+export function Batch({ txid, route, status, catalog }: ViewProps & { txid: string }) {
   const entry = useQuery(api.batch(txid));
   const n = Number(txid);
   const tab = route.path.slice(1, 2);
@@ -42,13 +43,13 @@ export function Batch({ txid, route, status }: ViewProps & { txid: string }) {
         ]}
       />
       <Loaded from={entry}>
-        {(e) => (showsRecords ? <Input entry={e} params={route.params} /> : <Summary entry={e} />)}
+        {(e) => (showsRecords ? <Input entry={e} params={route.params} /> : <Summary entry={e} catalog={catalog} />)}
       </Loaded>
     </Page>
   );
 }
 
-function Summary({ entry: e }: { entry: LedgerEntry }) {
+function Summary({ entry: e, catalog }: { entry: LedgerEntry; catalog: Catalog }) {
   return (
     <>
       {(e.reset || e.migrated) && (
@@ -98,7 +99,7 @@ function Summary({ entry: e }: { entry: LedgerEntry }) {
         )}
       </Card>
       <div class="columns">
-        <Effects entry={e} />
+        <Effects entry={e} catalog={catalog} />
         <Card title="Recorded for replay">
           <Facts
             items={{
@@ -141,12 +142,12 @@ function NoInput() {
   return <Empty title="This batch read no records">It closed windows, fired timers or recorded a change.</Empty>;
 }
 
-function Effects({ entry: { txid, states, sinks = [] } }: { entry: LedgerEntry }) {
+function Effects({ entry: { txid, states, sinks = [] }, catalog }: { entry: LedgerEntry; catalog: Catalog }) {
   const compare = (state: string) => href(["states", state, "compare"], { from: txid - 1, to: txid });
   const rows = [
     ...states.map((s) => ({
-      name: <a href={compare(s.state)}>{s.state}</a>,
-      kind: "state",
+      name: <a href={compare(s.state)}>{purposeOf(s.state, catalog) ?? s.state}</a>,
+      kind: catalog.relations.find((r) => r.name === s.state)?.kind ?? "state",
       n: s.writes,
       digest: s.digest,
     })),
@@ -161,7 +162,7 @@ function Effects({ entry: { txid, states, sinks = [] } }: { entry: LedgerEntry }
           label="Output"
           rows={rows}
           columns={[
-            { name: "Name", kind: "key", cell: (r) => r.name },
+            { name: "Name", kind: "text", cell: (r) => r.name },
             { name: "Kind", cell: (r) => r.kind },
             { name: "Rows", kind: "number", cell: (r) => integer(r.n) },
             { name: "Digest", cell: (r) => <code>{r.digest}</code> },

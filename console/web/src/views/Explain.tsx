@@ -21,7 +21,7 @@ const MAX_CHANGES = 100;
 const MAX_CHARTS = 3;
 const tones = { insert: "ok", update: undefined, delete: "error", expire: "warn" } as const;
 
-export function Explain({ route: { params } }: ViewProps) {
+export function Explain({ route: { params }, catalog }: ViewProps) {
   return (
     <Page
       title="Explain a row"
@@ -30,7 +30,7 @@ export function Explain({ route: { params } }: ViewProps) {
       <Loaded from={useQuery(api.states())}>
         {(all) => {
           const wanted = params.get("state");
-          const states = all.filter((s) => !isInternal(s) || s.name === wanted);
+          const states = all.filter((s) => !isInternal(s, catalog) || s.name === wanted);
           const state = states.find((s) => s.name === wanted) ?? states[0];
           if (!state)
             return (
@@ -60,7 +60,7 @@ function Question({ states, state, params, texts }: Props & { texts: string[] })
       onSubmit={(values) => navigate(["explain"], { state: state.name, key: values("key"), from: values("from")[0] })}
     >
       <Select
-        label="State"
+        label="Rows of"
         value={state.name}
         options={states.map((s) => [s.name, s.name])}
         onChange={(name) => navigate(["explain"], { state: name })}
@@ -162,7 +162,7 @@ function History({ row }: { row: Explanation }) {
               { name: "Committed", cell: (c) => preciseTime(c.committed) },
               { name: "Change", cell: (c) => <Badge tone={tones[c.op]}>{c.op}</Badge> },
               ...columns.map((column, i) => ({
-                ...heading(column, false),
+                ...heading(column, false, row.sql_types?.[row.key.length + i]),
                 cell: (c: RowChange) => <Change before={c.before?.[i]} after={c.after?.[i]} type={column.type} />,
               })),
               { name: "Input", cell: (c) => <Ranges key={c.txid} txid={c.txid} ranges={c.ranges} /> },

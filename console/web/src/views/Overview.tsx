@@ -38,14 +38,14 @@ const RECENT = 5;
 /** A chart with more samples than this shows means of neighboring ones. */
 const MAX_POINTS = 75;
 
-export function HealthNotice({ health: { tone, title, detail, remedy, record, see } }: { health: Health }) {
+export function HealthNotice({ health: { tone, title, detail, remedy, record, footnote, see } }: { health: Health }) {
   const action = see && (
     <a class="button" href={href([see])}>
       Show {see}
     </a>
   );
   return (
-    <Notice tone={tone} title={title} remedy={remedy} action={action}>
+    <Notice tone={tone} title={title} remedy={remedy} footnote={footnote} action={action}>
       {detail}
       {record && (
         <>

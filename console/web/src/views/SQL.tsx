@@ -1,97 +1,108 @@
-import { useAction, useQuery } from "../api/hooks";
-import { actions, api } from "../api/routes";
-import type { Result } from "../api/schema";
-import { plural } from "../lib/format";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Position } from "../api/schema";
 import { navigate } from "../lib/route";
-import { Button, Form, Pager } from "../ui/controls";
-import { Cell, heading, TxidLink } from "../ui/data";
-import { Empty, Failure, Loaded, RowWarnings } from "../ui/feedback";
+import { exampleFor, offsetOf, type Readable } from "../lib/sql";
+import { Button } from "../ui/controls";
+import { Editor, insert } from "../ui/Editor";
+import { Loaded } from "../ui/feedback";
 import { Card, Page } from "../ui/layout";
-import { type Column, Table } from "../ui/Table";
+import { Psql } from "./Psql";
 import type { ViewProps } from "./props";
+import { Result } from "./Result";
+import { SQLTables, useReadables } from "./SQLTables";
 
 const MAX_ROWS = 1000;
+const REFRESH_MS = 1000;
 
-export function SQL({ route: { params } }: ViewProps) {
-  const text = params.get("q") ?? "";
-  // Each run has its own address, so that the same text can run again and Back returns to the previous query.
-  const run = Number(params.get("run")) || 0;
+/** What the page showed when the user left it. The link in the navigation returns to that. */
+let last: { query: string; draft: string } | undefined;
+
+export function SQL({ route: { params }, status, catalog }: ViewProps) {
+  const readables = useReadables(catalog);
   return (
     <Page
       title="SQL"
-      note="One SELECT over the committed states and streams, in PostgreSQL's dialect. It cannot change anything."
+      note="Read-only queries in PostgreSQL's dialect, over the committed rows."
+      actions={<Psql status={status} />}
     >
-      <Card>
-        <Form onSubmit={(values) => navigate(["sql"], { q: values("q")[0], run: run + 1 })}>
-          <label class="field editor">
-            <span>Query</span>
-            <textarea
-              key={text}
-              name="q"
-              aria-label="Query"
-              rows={6}
-              defaultValue={text}
-              placeholder="SELECT * FROM state ORDER BY total DESC LIMIT 10"
-              required
-              spellcheck={false}
-              onKeyDown={(event) => {
-                if (event.key === "Enter" && (event.ctrlKey || event.metaKey))
-                  event.currentTarget.form?.requestSubmit();
-              }}
-            />
-          </label>
-          <Button kind="primary" icon="play" title="Ctrl+Enter">
-            Run
-          </Button>
-        </Form>
-      </Card>
-      {text && <Answer key={run} text={text} />}
+      <Loaded from={readables}>{(tables) => <Workbench params={params} tables={tables} />}</Loaded>
     </Page>
   );
 }
 
-function Answer({ text }: { text: string }) {
-  const action = useAction();
-  return (
-    <Card>
-      <Failure error={action.error} />
-      <Loaded from={useQuery(api.sql(text, MAX_ROWS))}>
-        {(result) => (
-          <>
-            <RowWarnings texts={result.warnings} />
-            <ResultTable result={result} />
-            <Pager>
-              {result.more && "The first "}
-              {plural(result.rows.length, "row")}, as of txid <TxidLink txid={result.txid} />{" "}
-              <Button
-                icon="download"
-                title="Run the query again, and download all its rows"
-                onClick={() => action.run(() => actions.downloadSQL(text))}
-              >
-                CSV
-              </Button>
-            </Pager>
-          </>
-        )}
-      </Loaded>
-    </Card>
-  );
+/** A query that is cheap to run: the first rows of something that is stored, and preferably of a view. */
+function firstQuery(tables: Readable[]): string {
+  const table = tables.find((t) => t.kind === "materialized view") ?? tables.find((t) => t.kind !== "view");
+  return table ? exampleFor(table) : "SELECT now()";
 }
 
-type Cells = Result["rows"][number];
+function Workbench({ params, tables }: { params: URLSearchParams; tables: Readable[] }) {
+  const [initial] = useState(() => last?.query ?? firstQuery(tables));
+  const query = params.get("q") ?? initial;
+  // Each run has its own address, so that the same text can run again and Back returns to the previous query.
+  const run = Number(params.get("run")) || 0;
+  const live = params.has("live");
+  const [edit, setEdit] = useState(last);
+  const draft = edit?.query === query ? edit.draft : query;
+  const [positions, setPositions] = useState<Position[]>();
+  const field = useRef<HTMLTextAreaElement>(null);
 
-/** The rows of a query. `sort` makes the headers sort them. */
-export function ResultTable({ result, sort }: { result: Result; sort?: (column: string) => Column<Cells>["sort"] }) {
-  if (result.rows.length === 0) return <Empty icon="search" title="No row matches" />;
+  useEffect(() => {
+    last = { query, draft };
+  }, [query, draft]);
+
+  function start(text: string, options = { live }) {
+    if (!text.trim()) return;
+    setEdit({ query, draft: text }); // until the address has changed
+    navigate(["sql"], { q: text, run: run + 1, ...options });
+  }
+  // biome-ignore lint/correctness/useExhaustiveDependencies: an earlier run shows its own text again
+  useEffect(() => setEdit((old) => (old?.query === query ? old : undefined)), [query, run]);
+
   return (
-    <Table
-      label="Result"
-      rows={result.rows}
-      columns={(result.columns ?? []).map((column, i) => ({
-        ...heading(column, false),
-        sort: sort?.(column.name),
-        cell: (row: Cells) => <Cell value={row[i]} type={column.type} />,
-      }))}
-    />
+    <div class="workbench">
+      <div>
+        <section class="card query">
+          <Editor
+            text={draft}
+            onInput={(text) => setEdit({ query, draft: text })}
+            onRun={() => start(draft)}
+            tables={tables}
+            mistakes={draft === query ? (positions ?? []).map((position) => offsetOf(query, position)) : []}
+            field={field}
+          />
+          <footer class="controls">
+            <Button kind="primary" icon="play" disabled={!draft.trim()} onClick={() => start(draft)}>
+              Run
+            </Button>
+            <Button
+              icon="overview"
+              title="Run the query again every second"
+              pressed={live}
+              onClick={() => (live ? navigate(["sql"], { q: query, run }) : start(draft, { live: true }))}
+            >
+              Live
+            </Button>
+            <span class="hint wide-only">
+              <kbd>Ctrl</kbd> <kbd>Enter</kbd> runs, <kbd>Ctrl</kbd> <kbd>Space</kbd> completes
+            </span>
+          </footer>
+        </section>
+        <Card>
+          <Result
+            key={`${run} ${query}`}
+            text={query}
+            limit={MAX_ROWS}
+            refreshMs={live ? REFRESH_MS : undefined}
+            onMistakes={setPositions}
+          />
+        </Card>
+      </div>
+      <SQLTables
+        tables={tables}
+        onQuery={(table) => start(exampleFor(table))}
+        onInsert={(text) => field.current && insert(field.current, text)}
+      />
+    </div>
   );
 }

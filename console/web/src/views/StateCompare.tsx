@@ -60,9 +60,13 @@ function Differences({ diff, keyColumns }: { diff: Diff; keyColumns: number }) {
   const columns = all.slice(0, all.length - valueColumns).map((column, i): Column<Value[]> => {
     if (i === 0)
       return { name: "Change", cell: ([change]) => <Badge tone={tones[String(change)]}>{String(change)}</Badge> };
-    if (i <= keyColumns) return { ...heading(column, true), cell: (row) => <Cell value={row[i]} type={column.type} /> };
+    if (i <= keyColumns)
+      return {
+        ...heading(column, true, diff.sql_types?.[i]),
+        cell: (row) => <Cell value={row[i]} type={column.type} />,
+      };
     return {
-      ...heading({ ...column, name: column.name.replace(/^was_/, "") }, false),
+      ...heading({ ...column, name: column.name.replace(/^was_/, "") }, false, diff.sql_types?.[i]),
       cell: (row) => (
         <Change
           before={row[0] === "added" ? undefined : row[i]}

@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { useAction, useQuery } from "../api/hooks";
 import { actions, api } from "../api/routes";
 import type { Page } from "../api/schema";
@@ -10,7 +10,7 @@ import { Button, Field, Form, Pager, Select } from "../ui/controls";
 import { Cell, heading, TxidLink } from "../ui/data";
 import { Empty, Failure, Loaded, RowWarnings } from "../ui/feedback";
 import { Card } from "../ui/layout";
-import { useCursor, useKept } from "../ui/paging";
+import { useChanged, useCursor, useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
 import type { StateProps } from "./props";
 
@@ -34,7 +34,10 @@ export function StateRows({ state, computed, params }: StateProps) {
   const [following, setFollowing] = useState(params.has("follow"));
   const { cursor, page, pager } = useCursor();
   const rows = useKept(
-    useQuery(api.rows(state.name, { ...selection, cursor, limit: PAGE_SIZE }), following ? 1000 : undefined),
+    useQuery(
+      api.rows(state.name, { ...selection, cursor, limit: PAGE_SIZE, text: true }),
+      following ? 1000 : undefined,
+    ),
   );
   const action = useAction();
 
@@ -53,7 +56,7 @@ export function StateRows({ state, computed, params }: StateProps) {
 
   return (
     <Card>
-      <Form onSubmit={(values) => submit(values("key"), values("contains")[0])}>
+      <Form onSubmit={(values) => submit(values("key"), values("part")[0])}>
         {state.window && (
           <Select label="Windows" value={windows} options={WINDOWS} onChange={(w) => search({ windows: w })} />
         )}
@@ -74,7 +77,7 @@ export function StateRows({ state, computed, params }: StateProps) {
         ))}
         {key.length > 0 && (
           <>
-            <Field name="contains" label="Key contains" placeholder="text" initial={contains} />
+            <Field name="part" label="Key contains" placeholder="text" initial={contains} />
             <Button icon="search">Search</Button>
           </>
         )}
@@ -127,21 +130,15 @@ function Rows({
   page,
   following,
 }: Pick<StateProps, "state" | "computed"> & { page: Page; following: boolean }) {
-  const previous = useRef<Map<string, string> | null>(null);
-  const current = useMemo(() => new Map(page.rows.map((row) => [row.id, JSON.stringify(row.cells)])), [page]);
-  const before = useMemo(() => previous.current ?? current, [current]);
-  useEffect(() => {
-    previous.current = current;
-  }, [current]);
-
+  const changed = useChanged(page.rows);
   return (
     <Table
       label="Rows"
       rows={page.rows}
-      rowClass={({ id }) => (following && before.get(id) !== current.get(id) ? "changed" : undefined)}
+      rowClass={(row) => (following && changed(row) ? "changed" : undefined)}
       columns={[
         ...(page.columns ?? []).map((column, i) => ({
-          ...heading(column, i < page.key_columns),
+          ...heading(column, i < page.key_columns, page.sql_types?.[i]),
           sort:
             state.kind === "opaque"
               ? undefined

@@ -4,24 +4,27 @@ import { api } from "../api/routes";
 import { plural } from "../lib/format";
 import type { Params } from "../lib/query";
 import { href, navigate } from "../lib/route";
-import { identifier, selectRows } from "../lib/sql";
+import { pathOf, selectRows } from "../lib/sql";
+import { identifier } from "../lib/tokens";
 import { Button, Field, Form, Pager } from "../ui/controls";
 import { TxidLink } from "../ui/data";
 import { Loaded, RowWarnings } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import { useKept } from "../ui/paging";
 import type { StateProps } from "./props";
-import { ResultTable } from "./SQL";
+import { ResultTable } from "./Result";
 
 const PAGE_SIZE = 50;
 
 /** All rows of a state or a stream, sorted by any column and filtered by any condition. Each page is a query in SQL. */
-export function StateSort({ state, params }: StateProps) {
+export function StateSort({ state, declared, params }: StateProps) {
   const [by, descending, where] = [params.get("by") ?? undefined, params.has("desc"), params.get("where") ?? ""];
   const [page, setPage] = useState(0);
-  const text = selectRows(state.name, where, by, descending);
+  const table = declared ? pathOf(state.name) : [state.name];
+  const text = selectRows(table, where, by === undefined ? undefined : { by, descending });
   // The other columns break ties, so that all pages have the same order.
-  const others = [...(state.key ?? []), ...(state.values ?? [])].filter((c) => by !== undefined && c.name !== by);
+  const columns = declared?.columns ?? [...(state.key ?? []), ...(state.values ?? [])];
+  const others = columns.filter((c) => by !== undefined && c.name !== by);
   const ties = others.map((c) => `, ${identifier(c.name)}`).join("");
   const rows = useKept(
     useQuery(api.sql(`${text}${ties}\nLIMIT ${PAGE_SIZE + 1} OFFSET ${page * PAGE_SIZE}`, PAGE_SIZE)),
