@@ -25,7 +25,8 @@ type rules struct {
 	ttl      *plan.TTL
 	mover    *mover // nil in the table's operator, which applies no event that moves a row
 
-	hasArrays bool // see warnOfLostArray
+	hasArrays        bool // see warnOfLostArray
+	warnedUnverified bool // see warnOfUnverified
 }
 
 // take applies an event other than a truncate, or makes it wait.

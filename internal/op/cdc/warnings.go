@@ -35,8 +35,13 @@ func WarnOfHex(tc *plan.TaskContext, d *debezium.Decoder) {
 	}
 }
 
-// warnOfUnverified warns of a delete whose old row is not the stored one, and whose key may be a default.
+// warnOfUnverified warns of a delete whose old row is not the stored one, and whose key may be a default. That can be
+// every delete of a source, and a batch shows only its first warning, so an operator does not word further ones.
 func (o *rules) warnOfUnverified(e *Event) {
+	if o.warnedUnverified {
+		return
+	}
+	o.warnedUnverified = true
 	o.c.Warn(plan.Warning{
 		Subject: "table " + o.table + ", delete without a record key",
 		Text: fmt.Sprintf("the delete of %s has neither a schema, a record key nor the whole old row; if the table's key "+
