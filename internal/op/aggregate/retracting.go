@@ -130,6 +130,7 @@ type aggregate struct {
 	position     value.Value // of the next row, for accumulators of accum.NewPositioned
 
 	val, cells []byte
+	before     []byte // the results of the group before the batch, if recomputes is true
 }
 
 type groupHeader struct {
@@ -146,6 +147,12 @@ func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []by
 	if g := &o.group; g.expires != plan.NoWake && g.expires <= c.Now || old == nil {
 		o.restart(c)
 	}
+	if old != nil && o.recomputes() {
+		if err := o.evaluate(key); err != nil {
+			return nil, false, err
+		}
+		o.before, o.cells = o.cells, o.before
+	}
 	for change := range c.Changes.All() {
 		if o.Partial {
 			err = o.addCells(change)
@@ -158,6 +165,10 @@ func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []by
 	}
 	return o.finish(c, key, old != nil)
 }
+
+// recomputes reports whether a group's earlier results are computed from its accumulators, instead of being read. That
+// is cheaper for counts and exact sums, and gives the stored bytes, because each of those has one encoding.
+func (o *aggregate) recomputes() bool { return o.Partial }
 
 // restart empties the group.
 func (o *aggregate) restart(c *plan.KeyContext) {
@@ -331,7 +342,10 @@ func (o *aggregate) renew(c *plan.KeyContext, eventTime int64) {
 // publish writes and emits the results of a group, unless they are unchanged. nil deletes them.
 func (o *aggregate) publish(c *plan.KeyContext, key []byte, existed bool, cells []byte) (err error) {
 	var was []byte
-	if existed {
+	switch {
+	case existed && o.recomputes():
+		was = o.before
+	case existed:
 		was, existed, err = c.Output.Get(key)
 	}
 	if err != nil || existed == (cells != nil) && bytes.Equal(was, cells) {
