@@ -22,6 +22,7 @@ import (
 	"iter"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/state"
 )
@@ -203,17 +204,19 @@ func (r *Rows) encode(weight int64) []byte {
 
 // Get returns the value of a row, which is valid until the next call of any method.
 func (r *Rows) Get(row []byte) (value []byte, ok bool) {
-	return r.get(row, withPending)
-}
-
-func (r *Rows) get(row []byte, top int) (value []byte, ok bool) {
-	r.index.reads++
 	key := r.borrow(row)
 	defer r.release(key)
-	if first, stored := r.first(key); bytes.Equal(first, key) {
-		return r.resolve(key, stored, top)
+	if stored, known := r.find(key); known {
+		return r.resolve(key, stored, withPending)
 	}
 	return nil, false
+}
+
+// find moves to a key for resolve, and reports whether any layer has it.
+func (r *Rows) find(key []byte) (stored []byte, known bool) {
+	r.index.reads++
+	first, stored := r.first(key)
+	return stored, bytes.Equal(first, key)
 }
 
 // Weight returns the weight of a row.
@@ -222,10 +225,27 @@ func (r *Rows) Weight(row []byte) int64 {
 	return Weight(value)
 }
 
-// WeightBefore returns the weight that a row had before the current batch.
-func (r *Rows) WeightBefore(row []byte) int64 {
-	value, _ := r.get(row, withoutPending)
-	return Weight(value)
+// Weights returns the weight that a row had before the current batch, and the one that it has now.
+func (r *Rows) Weights(row []byte) (before, now int64) {
+	key := r.borrow(row)
+	defer r.release(key)
+	stored, known := r.find(key)
+	if !known {
+		return 0, 0
+	}
+	value, _ := r.resolve(key, stored, withoutPending)
+	before = Weight(value)
+	value, _ = r.resolve(key, stored, withPending)
+	return before, Weight(value)
+}
+
+// AssertWeight panics unless a row has the given weight. It does not count as a read, so that the counts are the same in
+// a build that checks invariants.
+func (r *Rows) AssertWeight(row []byte, want int64) {
+	got := r.Weight(row)
+	r.index.reads--
+	failed := r.index.err != nil || r.index.account.Space().Err() != nil
+	invariant.Check(got == want || failed, "row %x of key %x has the weight %d, not %d", row, r.index.key, got, want)
 }
 
 // Touched yields, in order, the rows that the current batch has written, even if their weights are as before.

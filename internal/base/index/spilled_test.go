@@ -37,7 +37,8 @@ func use(x *index.Index, seed uint64, writes bool) (seen []string) {
 					seen = append(seen, fmt.Sprint(row, value))
 				}
 			case writes:
-				seen = append(seen, fmt.Sprint(weights.Weight(row), weights.WeightBefore(row), slices.Collect(weights.Touched())))
+				before, now := weights.Weights(row)
+				seen = append(seen, fmt.Sprint(weights.Weight(row), before, now, slices.Collect(weights.Touched())))
 			}
 		}
 	}

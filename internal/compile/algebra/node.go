@@ -52,7 +52,8 @@ const (
 	// Session adds the start of the row's session, among the rows with equal Keys, by the time Exprs[0].
 	Session Op = "session"
 	// Join pairs the rows for which all Exprs are true. A semi or anti join has only the columns of its left side.
-	// Once the planner has chosen keys, Columns has those of both sides.
+	// Once the planner has chosen keys, Columns has those of both sides. Keys are columns that it stores only to tell
+	// the rows of a side apart.
 	Join Op = "join"
 	// Lookup adds to each row of its first input the latest row, not after its own event time, among the rows of its
 	// second input that have equal Columns. Its Kind is Inner or Left.

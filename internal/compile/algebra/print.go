@@ -138,7 +138,7 @@ func (p *printer) join(n *Node) string {
 			text += " or both null"
 		}
 	}
-	return text + clause("on", p.conditions(n.Exprs))
+	return text + clause("on", p.conditions(n.Exprs)) + clause("also storing", p.columns(n.Keys))
 }
 
 func (p *printer) aggregate(n *Node) string {

@@ -137,6 +137,7 @@ type classifier struct {
 	subtrees map[string]*class // the shared ones
 	labelled algebra.Renaming  // the label of each column, as of the latest node that has it
 	depth    int               // of correlated subqueries around the current node
+	kept     []digest          // one for each call of keep
 }
 
 func newClassifier(ls *labels) *classifier {
@@ -154,7 +155,11 @@ func Fingerprint(root *algebra.Node) string {
 }
 
 func (k *classifier) fingerprint(c *class, root *algebra.Node) string {
-	return string(digestOf(c.digest, k.digests(k.labelled.All(root.Columns[1]))))
+	parts := []any{c.digest, k.digests(k.labelled.All(root.Columns[1]))}
+	if len(k.kept) > 0 {
+		parts = append(parts, k.kept)
+	}
+	return string(digestOf(parts...))
 }
 
 func (k *classifier) classify(n *algebra.Node) (c *class) {
@@ -275,6 +280,7 @@ func (k *classifier) join(n *algebra.Node) *class {
 	c := k.class(own, in, k.digests(slices.Concat(keys...)), k.text(own.Exprs...))
 	maps.Copy(c.defs, defs)
 	c.need(algebra.ColumnsOf(own.Exprs...)...)
+	k.keep(c, own.Keys)
 	if n.Op == algebra.Lookup {
 		c.node.Time = defs[k.labelled[n.In[0].EventTime()]].from[0]
 		in[0].need(c.node.Time)
@@ -283,6 +289,15 @@ func (k *classifier) join(n *algebra.Node) *class {
 		in[side].need(key...)
 	}
 	return c
+}
+
+// keep makes a join store columns that nothing reads. Copies of the join share it even if they keep different ones.
+func (k *classifier) keep(c *class, columns []label) {
+	if len(columns) > 0 {
+		c.need(columns...)
+		c.node.Keys = algebra.Distinct(slices.Concat(c.node.Keys, columns)...)
+		k.kept = append(k.kept, digestOf(c.digest, k.digests(columns)))
+	}
 }
 
 // reference returns the class of a shared subtree. Only Fingerprint sees one that reads enclosing queries.

@@ -199,6 +199,9 @@ func (o *building) join() rel.Operator {
 	}
 	j.Outer = [2]bool{n.Kind != algebra.Inner && n.Kind != algebra.Semi, n.Kind == algebra.Full}
 	o.carry(&j.Shuffle, carried)
+	for _, column := range n.Keys {
+		j.Keeps = append(j.Keeps, o.results[column].ID)
+	}
 	if len(n.Exprs) > 0 {
 		j.Condition = o.expr(&path{columns: o.results}, sqlfunc.And(n.Exprs...))
 	}

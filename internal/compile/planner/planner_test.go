@@ -21,6 +21,7 @@ CREATE TABLE countries (code text PRIMARY KEY, name text);
 CREATE TABLE customers (id bigint PRIMARY KEY, country text, vip boolean);
 CREATE TABLE orders (id bigint PRIMARY KEY, customer bigint, amount bigint, note text);
 CREATE TABLE lines (order_id bigint, n bigint, price bigint, PRIMARY KEY (order_id, n));
+CREATE TABLE tags (order_id bigint, tag text, weight bigint, PRIMARY KEY (order_id, tag));
 CREATE TABLE clicks (visitor bigint, url text, at timestamptz) WITH (event_time = 'at');
 CREATE TABLE pages (url text, title text, since timestamptz) WITH (event_time = 'since');
 CREATE TABLE logs (visitor bigint, at timestamptz);
@@ -59,6 +60,24 @@ func TestRules(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCompleteKeys(t *testing.T) {
+	datadriven.RunTest(t, "testdata/complete_keys", func(t *testing.T, d *datadriven.TestData) string {
+		q := bind(t, d.Input)
+		before, err := planner.Plan(q.Root, q.IDs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		after, changed := planner.CompleteKeys(before)
+		if _, again := planner.CompleteKeys(after); again {
+			d.Fatalf(t, "the rule changes its own result")
+		}
+		if differs := lower.Fingerprint(before) != lower.Fingerprint(after); differs != changed {
+			d.Fatalf(t, "the tree has changed: %t, and its fingerprint: %t", changed, differs)
+		}
+		return after.String()
+	})
 }
 
 // Each level of these queries needs the one before it twice or more.

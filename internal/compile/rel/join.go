@@ -30,12 +30,15 @@ type Join struct {
 	// further test of a pair, for a join with a State. It reads Fields of both sides, and must be deterministic.
 	NullsDistinct bool         `json:",omitempty"`
 	Condition     *scalar.Expr `json:",omitempty"`
+
+	// Keeps lists Fields that are stored even if nothing reads them, for the sake of DistinctRows.
+	Keeps []ColumnID `json:",omitempty"`
 }
 
 // Uses implements Node.
 func (j *Join) Uses() Uses {
 	u := j.Exchange.Uses()
-	u.Exprs = append(u.Exprs, exprs(j.Condition).Exprs...)
+	u.Columns, u.Exprs = append(u.Columns, j.Keeps...), append(u.Exprs, exprs(j.Condition).Exprs...)
 	return u
 }
 

@@ -16,6 +16,8 @@ type Definition struct {
 	TakesNulls bool
 	// Zoned says that the first argument names a time zone.
 	Zoned bool
+	// Checks says that the function returns its only argument unchanged, or fails.
+	Checks bool
 	// Size estimates the bytes that a call builds from arguments of the given total size. It is nil if it builds none.
 	Size func(call *Expr, args float64) float64
 	// Loop returns the loop of a call. Each program has its own, so it may hold scratch memory.
@@ -60,6 +62,14 @@ func Unlisted(d Definition) *Function {
 		f.nulls = nullIsGiven
 	}
 	return f
+}
+
+// SameAs returns the column whose value the expression has in every row for which it does not fail, or 0.
+func (e *Expr) SameAs() ColumnID {
+	if e.Op == Apply && e.Func.defined != nil && e.Func.defined.Checks {
+		return e.Args[0].SameAs()
+	}
+	return e.Column
 }
 
 func (d *Definition) loop(call *Expr) loop {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -31,6 +32,18 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 func (s *script) readsOutdatedView(q *query) bool {
 	return slices.ContainsFunc(s.queries, func(view *query) bool {
 		return view.history.IsOutdated(view.chosen) && slices.Contains(q.Bound.Views, view.Name)
+	})
+}
+
+// readsViewWithPartialKeys reports whether q reads a view whose stored plan predates planner.CompleteKeys. q must then do
+// without that rule too, so that it shares the view's operators.
+func (s *script) readsViewWithPartialKeys(q *query) bool {
+	return slices.ContainsFunc(s.queries, func(view *query) bool {
+		if view.root == nil || !slices.Contains(q.Bound.Views, view.Name) {
+			return false
+		}
+		_, partial := planner.CompleteKeys(view.root)
+		return partial
 	})
 }
 

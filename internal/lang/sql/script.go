@@ -112,6 +112,9 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		bound, q.chosen.Query = q.Bound.Uncorrected, q.history.Uncorrected
 	}
 	if q.root, err = planner.Plan(bound.Root, bound.IDs); err == nil {
+		if !s.readsViewWithPartialKeys(q) {
+			q.root, _ = planner.CompleteKeys(q.root)
+		}
 		q.chosen.Plan, err = algebra.Marshal(q.root)
 	}
 	if err != nil {

@@ -142,6 +142,41 @@ func TestStoredPlanIsKept(t *testing.T) {
 	}
 }
 
+// Otherwise the new view would compute the old one again, from input that may be gone.
+func TestANewViewSharesAStoredJoinWithPartialKeys(t *testing.T) {
+	const view = `CREATE TABLE lines (id bigint, n int, price bigint, PRIMARY KEY (id, n))
+		WITH (connector = 'file', paths = 'l', format = 'debezium');
+		CREATE MATERIALIZED VIEW sold AS SELECT customer, price FROM orders JOIN lines USING (id);`
+	joins := func(pl *plan.Plan) []string {
+		return slices.DeleteFunc(stateNames(pl), func(name string) bool { return !strings.HasPrefix(name, "join.") })
+	}
+	fresh := compileSQL(t, view)
+	q := sqlfile.Read("p.sql", sqlTables+view, nil, nil).Views[0].Bound
+	root, err := planner.Plan(q.Root, q.IDs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	earlier := plan.Choices{QueryPlans: slices.Clone(fresh.Definition.Queries)}
+	if earlier.QueryPlans[0].Plan, err = algebra.Marshal(root); err != nil {
+		t.Fatal(err)
+	}
+	stored, err := fresh.Compile(earlier)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored.Text == fresh.Text || slices.Equal(joins(stored), joins(fresh)) {
+		t.Errorf("joins that store different columns have the same plan text, or the same states %q", joins(fresh))
+	}
+	both := compileSQL(t, view+"CREATE MATERIALIZED VIEW total AS SELECT sum(price) FROM sold;")
+	added, err := both.Compile(earlier)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(joins(added), joins(stored)) || !slices.Equal(joins(both), joins(fresh)) {
+		t.Errorf("the reader turns %q into %q, and %q into %q", joins(stored), joins(added), joins(fresh), joins(both))
+	}
+}
+
 func TestSQLCallsGoFunctions(t *testing.T) {
 	host := pipeline.Function("host_of", func(url string) string { return strings.Split(url, "/")[0] }, scalar.Pure)
 	const view = "CREATE TABLE hosts WITH (connector = 'file', dir = 'out') AS SELECT host_of(url) AS host FROM clicks;"

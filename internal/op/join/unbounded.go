@@ -28,6 +28,9 @@ type Unbounded struct {
 	Clock plan.Clock // of the TTL
 	// AppendOnly says that neither a row nor a result is ever removed.
 	AppendOnly bool
+	// Distinct promises, for each side, that no two of a key's current rows are equal. Its rows are then inserted and
+	// retracted without a read. It has no effect with a TTL or a horizon, because a retracted row may be gone already.
+	Distinct [2]bool
 	// NullsDistinct makes a key with a null match nothing, as in SQL.
 	NullsDistinct bool
 	// NewCondition, if set, returns a further test of the pairs.
@@ -70,7 +73,7 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		return o
 	})
 	process := e.Process()
-	process.IndexOnly = op.TTL == 0 && op.Horizon.Retention == 0
+	process.IndexOnly = op.keepsRows()
 	process.Index.Schema, own.Clock = IndexSchema(rows, op.AppendOnly), op.Clock
 	return own
 }
@@ -170,6 +173,12 @@ func (o *Unbounded) shownByKey(s int, before bool) bool {
 // ignores reports whether the rows of a side can never be part of a result.
 func (o *Unbounded) ignores(s int) bool { return o.matchless && !o.Outer[s] }
 
+// keepsRows reports whether rows leave the state only when they are retracted.
+func (o *Unbounded) keepsRows() bool { return o.TTL == 0 && o.Horizon.Retention == 0 }
+
+// isDistinct reports whether each row of a side is known to have one copy from its insert to its retraction.
+func (o *Unbounded) isDistinct(s int) bool { return o.Distinct[s] && o.keepsRows() }
+
 // expire retracts the rows of a side whose TTL has ended.
 func (o *Unbounded) expire(s int) error {
 	for row := range o.sides[s].scan() {
@@ -191,9 +200,14 @@ func (o *Unbounded) retractAll(s int) error {
 			continue
 		}
 		fields := own.keep(change.Row[1:])
-		count := own.count(fields)
+		count := int64(1)
+		if o.isDistinct(s) {
+			own.assertCount(fields, 1)
+		} else {
+			count = own.count(fields)
+		}
 		switch {
-		case count < -change.Weight && o.TTL == 0 && o.Horizon.Retention == 0:
+		case count < -change.Weight && o.keepsRows():
 			return index.ErrNotInserted
 		case count == 0: // it has expired, or was forgotten before a new source lowered the watermark
 			continue
@@ -219,9 +233,13 @@ func (o *Unbounded) insertAll(s int) error {
 			continue
 		}
 		row := copies{fields: own.keep(change.Row[1:]), first: 1, n: change.Count()}
-		if change.Appended() && o.keepsOrder(s) {
+		switch {
+		case change.Appended() && o.keepsOrder(s):
 			row.first = own.append(o.c.Batch, row.fields, o.numbered)
-		} else {
+		case o.isDistinct(s):
+			own.assertCount(row.fields, 0)
+			own.set(row.fields, row.n)
+		default:
 			if o.numbered {
 				row.first += uint64(own.count(row.fields))
 			}

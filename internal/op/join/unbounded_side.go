@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -74,16 +75,29 @@ func (s *side) counted(fields []byte) []byte {
 // count returns how many copies of a row there are, not counting those in chunks.
 func (s *side) count(fields []byte) int64 { return s.rows.Weight(s.counted(fields)) }
 
+// assertCount checks what count would return, in a build that checks invariants.
+func (s *side) assertCount(fields []byte, want int64) {
+	if invariant.Enabled {
+		s.rows.AssertWeight(s.counted(fields), want)
+	}
+}
+
 // add inserts copies of a row.
 func (s *side) add(fields []byte, n int64) {
 	s.rows.Add(s.counted(fields), n)
 	s.probed, s.loaded = false, false
 }
 
-// lower leaves n copies of a row.
-func (s *side) lower(fields []byte, n int64) {
+// set leaves n copies of a row. Unlike add, it spares later reads the merging of the row's earlier versions.
+func (s *side) set(fields []byte, n int64) {
 	s.rows.SetWeight(s.counted(fields), n)
-	s.probed, s.loaded, s.shrunk = false, false, true
+	s.probed, s.loaded = false, false
+}
+
+// lower is set for fewer copies than there were.
+func (s *side) lower(fields []byte, n int64) {
+	s.set(fields, n)
+	s.shrunk = true
 }
 
 // addPairs adds to the number of pairs that the copies of a row are part of.
@@ -185,8 +199,9 @@ type rowCounts struct{ copies, pairs int64 }
 func (s *side) touched() iter.Seq2[[]byte, [2]rowCounts] {
 	return func(yield func([]byte, [2]rowCounts) bool) {
 		for fields := range s.pairs.Touched() {
-			now := rowCounts{s.count(fields), s.pairs.Weight(fields)}
-			before := rowCounts{s.rows.WeightBefore(s.counted(fields)), s.pairs.WeightBefore(fields)}
+			var before, now rowCounts
+			before.copies, now.copies = s.rows.Weights(s.counted(fields))
+			before.pairs, now.pairs = s.pairs.Weights(fields)
 			if !yield(s.keep(fields), [2]rowCounts{before, now}) {
 				return
 			}

@@ -53,6 +53,7 @@ type joinRun struct {
 	key        []byte
 	store      indextest.Store
 	txid       batch.Txid
+	reads      int64 // of the last batch
 	weighted   map[[2]string]int
 	identified map[string][2]string
 }
@@ -94,6 +95,7 @@ func (r *joinRun) apply(deltas [][]byte, before, after map[[2]string]int) {
 	if err = cmp.Or(c.Index.Err(), err); err != nil {
 		r.t.Fatal(err)
 	}
+	r.reads = c.Index.TakeReads()
 	r.store.Commit(c.Index.Writes())
 	maps.Copy(r.identified, inserted)
 }
@@ -116,6 +118,7 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 			}
 		}
 		numbered, nullKey, appends := rng.IntN(2) == 0, rng.IntN(4) == 0, rng.IntN(3) == 0
+		op.Distinct = [2]bool{!appends && rng.IntN(2) == 0, !appends && rng.IntN(2) == 0}
 		e := plan.NewExchange("j", nil)
 		InstallUnbounded(e, state.Schema{}, op, func() bool { return numbered })
 		r := &joinRun{t: t, op: e.NewOperator(), key: value.AppendKeyInt(nil, 1), weighted: map[[2]string]int{}, identified: map[string][2]string{}}
@@ -142,6 +145,9 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 				})
 				for range min(max(0, rng.IntN(6)-2), 19-n) {
 					row := fmt.Sprint(10*(1+rng.IntN(4)) + rng.IntN(2))
+					if op.Distinct[s] && slices.Contains(rows[s], row) {
+						continue
+					}
 					if appends && rng.IntN(8) == 0 {
 						appended[s] = append(appended[s], row)
 						send(s, row, 0)
@@ -163,6 +169,26 @@ func TestUnboundedJoinEqualsNestedLoops(t *testing.T) {
 		}
 		if !appends && r.store.Len() > 0 {
 			t.Errorf("seed %d: %d rows are left in the index", seed, r.store.Len())
+		}
+	}
+}
+
+func TestDistinctRowsAreRetractedWithoutARead(t *testing.T) {
+	const rows = 10
+	for distinct, want := range map[bool]int64{false: rows + 1, true: 1} { // one read is that of the other side
+		e := plan.NewExchange("j", nil)
+		InstallUnbounded(e, state.Schema{}, Unbounded{Pairs: true, Distinct: [2]bool{distinct}}, func() bool { return false })
+		r := &joinRun{t: t, op: e.NewOperator()}
+		r.identified = map[string][2]string{}
+		for _, weight := range []int64{1, -1} {
+			var deltas [][]byte
+			for i := range byte(rows) {
+				deltas = append(deltas, plan.Change{Row: []byte{0, i}, Weight: weight}.Append(nil))
+			}
+			r.apply(deltas, nil, nil)
+		}
+		if r.reads != want || r.store.Len() > 0 {
+			t.Errorf("distinct %t: %d reads, want %d; %d rows are left", distinct, r.reads, want, r.store.Len())
 		}
 	}
 }

@@ -26,6 +26,9 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi, NullsDistinct: j.NullsDistinct, AppendOnly: AppendsOnly(x, j),
 		NewCondition: newCondition,
 	}
+	if x.Retractor == nil { // a copy may hold rows from other steps than the present ones
+		op.Distinct = [2]bool{j.DistinctRows(0), j.DistinctRows(1)}
+	}
 	if j.MatchesTimes() {
 		op.Times, op.Horizon, op.RightUpstream = &interval, Horizon(x), upstreamExpiry(x, 1)
 	}
