@@ -3,6 +3,8 @@ package runner
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // A small batch costs nearly as much with one change as with ten. Under a steady stream it therefore pays to let input
@@ -17,6 +19,8 @@ const (
 	burst = 4 * maxSpacing
 	// streamBatches is the number of batches for which input counts as a stream after some has arrived during a batch.
 	streamBatches = 16
+	// manyRecords is the size from which a batch needs no spacing, because its fixed cost no longer matters.
+	manyRecords = 1000
 )
 
 // pacer decides how long new input waits before the machine hears of it. A backlog is not affected, because the
@@ -36,7 +40,15 @@ type pacer struct {
 func (p *pacer) processed(took time.Duration) { p.processing.Store(int64(took)) }
 
 // started notes that a batch has been planned. It is expected to take as long as the last one.
-func (p *pacer) started(now time.Time) {
+func (p *pacer) started(now time.Time, b *batch.Batch) {
+	var records int64
+	for _, r := range b.Ranges {
+		records += r.End - r.Start
+	}
+	if records >= manyRecords {
+		p.spacedUntil = now
+		return
+	}
 	spacing := min(spacingFactor*time.Duration(p.processing.Load()), maxSpacing)
 	ahead := max(p.spacedUntil.Sub(now), 0) + spacing
 	p.spacedUntil = now.Add(min(ahead, burst+spacing))

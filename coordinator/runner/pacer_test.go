@@ -17,7 +17,8 @@ import (
 // stream is a source of changes that notes how long each waits for its batch.
 type stream struct {
 	*fake
-	perBatch  int // the most changes that a batch takes
+	perBatch  int   // the most changes that a batch takes
+	perChange int64 // the records of a change; 0 means 1
 	committed chan struct{}
 
 	mu      sync.Mutex
@@ -42,7 +43,7 @@ func notify(c chan struct{}) {
 	}
 }
 
-func (s *stream) Plan(context.Context, *batch.Batch, bool) (bool, error) {
+func (s *stream) Plan(_ context.Context, b *batch.Batch, _ bool) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := min(len(s.pending), s.perBatch)
@@ -54,6 +55,7 @@ func (s *stream) Plan(context.Context, *batch.Batch, bool) (bool, error) {
 	}
 	s.pending = s.pending[n:]
 	s.batches++
+	b.Ranges = []batch.Range{{End: int64(n) * max(s.perChange, 1)}}
 	return true, nil
 }
 
@@ -73,6 +75,10 @@ func TestGroupCommit(t *testing.T) {
 		}
 	}
 	steady := every(997 * time.Microsecond) // no write coincides with the start of a batch
+	inBulk := func(s *stream) {
+		s.perChange = 1000
+		steady(s)
+	}
 	inBursts := func(s *stream) {
 		for range changes / 4 {
 			for range 4 {
@@ -104,6 +110,7 @@ func TestGroupCommit(t *testing.T) {
 		{"a steady stream shares batches", steady, 900 * time.Microsecond, 0, changes, 250, 260, 4 * ms},
 		{"cheaper batches wait less", steady, 300 * time.Microsecond, 0, changes, 415, 430, 2400 * time.Microsecond},
 		{"cheap batches do not wait", steady, 100 * time.Microsecond, 0, changes, changes, changes, 0},
+		{"large batches do not wait", inBulk, 900 * time.Microsecond, 0, changes, changes, changes, 0},
 		{"lone changes do not wait", every(5 * ms), 3 * ms, 0, changes, changes, changes, 0},
 		{"short bursts do not wait", inBursts, 600 * time.Microsecond, 0, changes, changes, changes, 0},
 		{"a writer that waits for each commit is not delayed", afterEachCommit, ms, 0, changes, changes, changes, 0},

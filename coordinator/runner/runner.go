@@ -364,7 +364,7 @@ func (r *Runner) perform(now time.Time, a coordinator.Action) {
 		r.begin(a)
 	case coordinator.Process:
 		f := r.flight(a.ID)
-		r.pacer.started(now)
+		r.pacer.started(now, f.b)
 		r.call("process", f, func() coordinator.Event {
 			began := r.cfg.Now()
 			if err := r.exec.Process(f.ctx, f.b); err != nil {
