@@ -35,6 +35,7 @@ func initCommand() *cobra.Command {
 		Use:   "init DATA... | init --topic TOPIC | init --sql URL",
 		Short: "Write a first pipeline for a file, a topic or a PostgreSQL database",
 		Long: "init samples files or a Kafka topic, and writes a commented pipeline with the format and the types that it finds.\n" +
+			"For Debezium's change events, it declares their table with its key.\n" +
 			"DATA is a file, a directory or a quoted pattern. Given the URL of a PostgreSQL database, it declares its tables.\n" +
 			"init never overwrites a file, never writes a password, and changes nothing on a server.",
 		Example: "  tridentd init --sql orders.csv\n  tridentd init 'logs/*.jsonl.gz' -o logs.yaml\n" +
@@ -77,7 +78,10 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	case ofDatabase:
 		return f.forDatabase(cmd, paths[0])
 	}
-	p := &starter.Pipeline{Name: f.name}
+	p := &starter.Pipeline{Name: f.name, Table: f.topic}
+	if f.topic == "" {
+		p.Table = stem(paths[0])
+	}
 	switch {
 	case p.Name != "":
 	case named:
@@ -104,7 +108,13 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	if err != nil {
 		return err
 	}
-	return f.write(cmd, p.File, text(), p.Commands())
+	if err := f.write(cmd, p.File, text(), p.Commands()); err != nil {
+		return err
+	}
+	for _, note := range p.Notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), note)
+	}
+	return nil
 }
 
 func (f *initFlags) writesNamedFile() bool { return f.output != "" && f.output != "-" }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -141,7 +142,8 @@ func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 				docs = append(docs, r.Value)
 			}
 		}
-		p.Records, p.Fields = len(docs), starter.FromJSON(docs)
+		p.Records = len(docs)
+		describeJSON(docs, starter.RecordKeys{}, p)
 	case "csv":
 		columns := slices.Clone(first.Columns)
 		for _, s := range samples[1:] { // a declared column has to be in every file
@@ -150,6 +152,9 @@ func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 		}
 		var rows [][]string
 		var dialect csvscan.Dialect
+		if first.Format.Separator == ";" { // it implies a decimal comma
+			dialect.Separator = ';'
+		}
 		for _, s := range samples {
 			if s.Format.Decimal != first.Format.Decimal && s.Format.Decimal != "" && dialect.Decimal != 0 {
 				continue // its numbers are written differently
@@ -161,8 +166,19 @@ func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 		}
 		var nulls []string
 		p.Records = len(rows)
-		p.Fields, nulls = starter.FromCSV(columns, rows, dialect.Number)
+		p.Fields, nulls = starter.FromCSV(columns, rows, numbersOf(dialect))
 		p.Decode.Below = nullSettings(samples, nulls)
+	}
+}
+
+// numbersOf reads numbers as a run does. Where the decimal mark is the point, 30.685 has no thousands separator.
+func numbersOf(d csvscan.Dialect) starter.Numbers {
+	return func(dst, cell []byte) ([]byte, error) {
+		plain, err := d.Number(dst, cell)
+		if err != nil && d.Literal(csvscan.Real) && !bytes.Contains(cell, []byte(",")) {
+			return append(dst, cell...), nil
+		}
+		return plain, err
 	}
 }
 

@@ -21,6 +21,7 @@ const maxSampledValues = 1 << 20
 type listedSchema interface {
 	Fields() []schemacodec.Field
 	Members() []string
+	Meaning(path string) schemacodec.Meaning
 }
 
 // sampleSchema returns the fields of a schema with their values in the records, which from decodes after the header.
@@ -35,6 +36,12 @@ func sampleSchema(s listedSchema, from schemadecode.Schemas, header []string, re
 		columns[i].Name = f.Name
 		if k := f.Type.Kind; k != vec.Any && k != vec.List && k != vec.Null {
 			columns[i].Type = k.String()
+		}
+		switch m := s.Meaning(f.Name); {
+		case f.Type.Kind == vec.Time && m.Date:
+			columns[i].SQLType = "date"
+		case f.Type.Kind == vec.Decimal:
+			columns[i].SQLType = starter.Numeric(m.Precision, m.Scale)
 		}
 		targets[i] = catalog.Target{Name: f.Name, Type: f.Type, Column: new(vec.Column)}
 		outer, _, _ := strings.Cut(f.Name, ".")

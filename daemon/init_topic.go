@@ -41,19 +41,20 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	p.Connector = starter.Setting{Name: "kafka", Below: append([]starter.Setting{topics}, connection...)}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	values, err := firstValues(ctx, cluster.Topics(f.topic).NoMirror())
+	records, err := firstRecords(ctx, cluster.Topics(f.topic).NoMirror())
 	if err != nil {
 		return fmt.Errorf("sampling topic %s: %w", f.topic, err)
 	}
-	all := len(values)
-	values = slices.DeleteFunc(values, func(v []byte) bool { return v == nil })
-	if len(values) == 0 {
+	all := len(records)
+	records = slices.DeleteFunc(records, func(r batch.Record) bool { return r.Value == nil })
+	if len(records) == 0 {
 		return usage.Errorf("topic %s has no record with a value to sample", f.topic)
 	}
-	p.Records, p.SkipsTombstones = len(values), len(values) < all
+	p.Records, p.SkipsTombstones = len(records), len(records) < all
 	var docs [][]byte
 	tagged, text := 0, 0
-	for _, v := range values {
+	for _, r := range records {
+		v := r.Value
 		doc, hasID := schemaid.Trim(v)
 		if !hasID {
 			doc = v
@@ -68,11 +69,11 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 		}
 	}
 	switch {
-	case 2*len(docs) > len(values):
-		p.Decode.Name, p.Fields = "json", starter.FromJSON(docs)
-	case tagged == len(values):
-		err = f.describeTagged(ctx, values, p)
-	case text == len(values):
+	case 2*len(docs) > len(records):
+		describeJSON(docs, keysOf(ctx, records, nil), p)
+	case tagged == len(records):
+		err = f.describeTagged(ctx, records, p)
+	case text == len(records):
 		p.Decode.Name = "string"
 	default:
 		p.Decode.Name = "bytes"
@@ -100,8 +101,8 @@ func connectionFromEnv() []starter.Setting {
 	return settings
 }
 
-// firstValues reads the values at the beginning of each partition.
-func firstValues(ctx context.Context, src emitter.Source) (values [][]byte, err error) {
+// firstRecords reads the keys and values at the beginning of each partition.
+func firstRecords(ctx context.Context, src emitter.Source) (records []batch.Record, err error) {
 	em, err := src.Open("input", emitter.Lines, emitter.Env{Logger: hclog.NewNullLogger()})
 	if err != nil {
 		return nil, err
@@ -123,20 +124,20 @@ func firstValues(ctx context.Context, src emitter.Source) (values [][]byte, err 
 		r.End = min(ends[at.Partition], at.Next+int64(sampledOffsets/len(starts)))
 		if err := em.Read(ctx, r, func(c *batch.Chunk) error {
 			for i := range c.Records {
-				values = append(values, bytes.Clone(c.Records[i].Value))
+				records = append(records, batch.Record{Key: bytes.Clone(c.Records[i].Key), Value: bytes.Clone(c.Records[i].Value)})
 			}
 			return nil
 		}); err != nil {
 			return nil, err
 		}
 	}
-	return values, nil
+	return records, nil
 }
 
 // describeTagged sets the format and the fields of p for records that begin with a schema ID. The fields are those of
 // the last record's schema, which is likely the newest in the sample.
-func (f *initFlags) describeTagged(ctx context.Context, values [][]byte, p *starter.Pipeline) error {
-	last := &batch.Record{Value: values[len(values)-1]}
+func (f *initFlags) describeTagged(ctx context.Context, records []batch.Record, p *starter.Pipeline) error {
+	last := &records[len(records)-1]
 	id, rest, err := schemaid.Cut(last.Value)
 	if err != nil {
 		return err
@@ -148,6 +149,13 @@ func (f *initFlags) describeTagged(ctx context.Context, values [][]byte, p *star
 	registry, err := schema.New(schema.Config{URLs: []string{f.registry}})
 	if err != nil {
 		return err
+	}
+	url := starter.Setting{Name: "url", Values: []string{starter.Literal(f.registry)}}
+	registrySetting := starter.Setting{Name: "registry", Below: []starter.Setting{url}}
+	if events := avroEvents(ctx, records, registry); events != nil && p.FromEvents(events, keysOf(ctx, records, registry)) {
+		format := starter.Setting{Name: "format", Values: []string{"avro"}}
+		p.Decode.Below = append(p.Decode.Below, format, registrySetting)
+		return nil
 	}
 	var listed listedSchema
 	format, from := "avro", schemadecode.Schemas{Registry: registry}
@@ -161,13 +169,8 @@ func (f *initFlags) describeTagged(ctx context.Context, values [][]byte, p *star
 		}
 		format, from.Protobuf = "protobuf", true
 	}
-	records := make([]batch.Record, len(values))
-	for i, v := range values {
-		records[i].Value = v
-	}
 	columns, err := sampleSchema(listed, from, nil, records)
-	url := starter.Setting{Name: "url", Values: []string{starter.Literal(f.registry)}}
-	p.Decode = starter.Setting{Name: format, Below: []starter.Setting{{Name: "registry", Below: []starter.Setting{url}}}}
+	p.Decode = starter.Setting{Name: format, Below: []starter.Setting{registrySetting}}
 	p.Fields, p.FromSchema = starter.FromSchema(columns), true
 	return err
 }

@@ -183,23 +183,27 @@ func isObject(doc []byte) bool {
 	return err == nil && f.Kind == jsonscan.Object
 }
 
-// connectSchema is a Kafka Connect schema as JsonConverter writes it.
-type connectSchema struct {
+// ConnectSchema is a Kafka Connect schema as JsonConverter writes it.
+type ConnectSchema struct {
 	Type, Name, Field string
-	Fields            []connectSchema
-	Items             *connectSchema
-	Parameters        struct{ Scale string }
-	Default           any
+	Fields            []ConnectSchema
+	Items             *ConnectSchema
+	Parameters        struct {
+		Scale     string
+		Precision string `json:"connect.decimal.precision"`
+	}
+	Default any
 }
 
-func (s *connectSchema) field(name string) *connectSchema {
-	if i := slices.IndexFunc(s.Fields, func(f connectSchema) bool { return f.Field == name }); i >= 0 {
+// Member returns the schema of a struct's field, or an empty one if there is no such field.
+func (s *ConnectSchema) Member(name string) *ConnectSchema {
+	if i := slices.IndexFunc(s.Fields, func(f ConnectSchema) bool { return f.Field == name }); i >= 0 {
 		return &s.Fields[i]
 	}
-	return new(connectSchema)
+	return new(ConnectSchema)
 }
 
-func (s *connectSchema) columnType() (Type, error) {
+func (s *ConnectSchema) columnType() (Type, error) {
 	if s.Items != nil {
 		elem, err := s.Items.columnType()
 		return ArrayOf(elem), err
@@ -209,16 +213,16 @@ func (s *connectSchema) columnType() (Type, error) {
 
 // typesIn returns the types of the wanted columns in the schema of an event or of a key.
 func (j *JSON) typesIn(text []byte, event bool) (_ []Type, err error) {
-	row := new(connectSchema)
+	row := new(ConnectSchema)
 	if err := json.Unmarshal(text, row); err != nil {
 		return nil, fmt.Errorf("the event's schema is not one of Kafka Connect: %w", err)
 	}
 	if event {
-		row = row.field("after")
+		row = row.Member("after")
 	}
 	types := make([]Type, len(j.columns))
 	for i, c := range j.columns {
-		column := row.field(c.Name)
+		column := row.Member(c.Name)
 		if types[i], err = column.columnType(); err != nil {
 			return nil, fmt.Errorf("field %s: %w", c.Name, err)
 		}

@@ -13,6 +13,10 @@ type Meaning struct {
 	Unit time.Duration
 	// Dynamic is set if the field can hold values of several kinds, among which a string is just one.
 	Dynamic bool
+	// Date is set for a date of Avro, which is read as a timestamp.
+	Date bool
+	// Precision and Scale are those of a decimal of Avro.
+	Precision, Scale int
 }
 
 // Meaning returns the Meaning of the field with the given path.
@@ -32,7 +36,7 @@ func (s *AvroSchema) Meaning(path string) Meaning {
 		t = t.of.optional()
 	}
 	if t.logical != plainType {
-		return Meaning{}
+		return Meaning{Date: t.logical == logicalDate, Precision: t.digits, Scale: t.scale}
 	}
 	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion}
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ const maxNesting = 3
 type Field struct {
 	Name    string
 	Type    string // as in a pipeline file; empty if the field is left undeclared
+	SQLType string // the type in SQL, if Type does not imply it
 	Layout  string // of a timestamp that needs one
 	Note    note
 	Example string
@@ -108,7 +110,7 @@ func keepAsText(fields []*Field) {
 					also := fmt.Sprintf(", which also makes it null in %q", holder)
 					f.Note.yaml = fmt.Sprintf("%s with decode: {csv: {null_values: [%q]}}", f.Type, text) + also
 					f.Note.sql = typ + " with " + option("null_values", text) + also
-					f.Type, f.Layout, changed = "string", "", true
+					f.Type, f.SQLType, f.Layout, changed = "string", "", "", true
 				}
 			}
 		}
@@ -145,18 +147,37 @@ type collector struct {
 }
 
 func (c *collector) object(prefix string, doc []byte, depth int) {
-	dec := json.NewDecoder(bytes.NewReader(doc))
-	if start, err := dec.Token(); err != nil || start != json.Delim('{') {
-		return
+	for name, raw := range members(doc) {
+		if name != "" && !slices.Contains(strings.Split(name, "."), "") {
+			c.member(prefix+name, raw, depth)
+		}
 	}
-	for dec.More() {
-		key, err := dec.Token()
-		var raw json.RawMessage
-		if err != nil || dec.Decode(&raw) != nil {
+}
+
+// MemberNames returns the names in a JSON object, in their order; nil for any other document.
+func MemberNames(doc []byte) (names []string) {
+	for name := range members(doc) {
+		names = append(names, name)
+	}
+	return names
+}
+
+// members yields those of a JSON object, in their order.
+func members(doc []byte) iter.Seq2[string, json.RawMessage] {
+	return func(yield func(string, json.RawMessage) bool) {
+		dec := json.NewDecoder(bytes.NewReader(doc))
+		if start, err := dec.Token(); err != nil || start != json.Delim('{') {
 			return
 		}
-		if name, _ := key.(string); name != "" && !slices.Contains(strings.Split(name, "."), "") {
-			c.member(prefix+name, raw, depth)
+		for dec.More() {
+			key, err := dec.Token()
+			var raw json.RawMessage
+			if err != nil || dec.Decode(&raw) != nil {
+				return
+			}
+			if name, _ := key.(string); !yield(name, raw) {
+				return
+			}
 		}
 	}
 }

@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
 
@@ -26,6 +29,7 @@ const (
 type Pipeline struct {
 	Name      string
 	File      string // the pipeline file, for the commands in its comments
+	Table     string // what the data is called: the stem of its file, its topic, or its table in a database
 	Records   int    // how many were sampled
 	Connector Setting
 	Decode    Setting
@@ -37,6 +41,9 @@ type Pipeline struct {
 	AssumedHeader bool // the header of CSV looks like its rows
 
 	FromSchema bool // the types of the fields come from a schema, not from the sample
+
+	Changes *Changes // nil unless the records are change events
+	Notes   []string // what the user should know or check, in sentences that suit both languages
 }
 
 var (
@@ -122,10 +129,55 @@ func (p *Pipeline) listed() []*Field {
 	return fields[:min(len(fields), maxFields)]
 }
 
+var notInTableName = regexp.MustCompile(`[^\pL\pN]+`)
+
+// tableName returns a name in lower case that resembles p.Table, and differs from the other names of the file.
+func (p *Pipeline) tableName() string {
+	const maxLength = 48
+	name := strings.ToLower(notInTableName.ReplaceAllString(p.Table, "_"))
+	name = strings.Trim(strings.ToValidUTF8(name[:min(len(name), maxLength)], ""), "_")
+	switch first, _ := utf8.DecodeRuneInString(name); {
+	case name == "":
+		return "input"
+	case unicode.IsDigit(first):
+		return "input_" + name
+	case name == State || name == "hourly":
+		return name + "_input"
+	}
+	return name
+}
+
+// stateName is tableName for the state that follows change events in YAML.
+func (p *Pipeline) stateName() string {
+	if name := p.tableName(); isPlain(name) && name != "input" {
+		return name
+	}
+	return "rows"
+}
+
+// followsTable reports whether the file in YAML has that state, which needs a key.
+func (p *Pipeline) followsTable() bool { return p.Changes != nil && p.Changes.Key != nil }
+
 // text accumulates the lines of a file.
 type text struct{ strings.Builder }
 
 func (t *text) line(format string, args ...any) { fmt.Fprintf(t, format+"\n", args...) }
+
+// notes writes each note as a comment, whose lines begin with a prefix.
+func (t *text) notes(prefix string, notes []string) {
+	const width = 120
+	for _, note := range notes {
+		line := prefix
+		for word := range strings.FieldsSeq(safetext.EscapeLine(note)) {
+			if line != prefix && len(line)+len(word) > width {
+				t.line("%s", strings.TrimRight(line, " "))
+				line = prefix
+			}
+			line += word + " "
+		}
+		t.line("%s", strings.TrimRight(line, " "))
+	}
+}
 
 // Text returns the pipeline file in YAML. It runs as it is, and its comments show the next steps.
 func (p *Pipeline) Text() []byte {
@@ -138,7 +190,11 @@ func (p *Pipeline) Text() []byte {
 	t.line("# A record that does not fit stops the run. With skip, it is kept in the state _rejected instead.")
 	t.line("on_bad_record: stop\n")
 	clock := p.first(func(f *Field) bool { return strings.HasPrefix(f.Type, "timestamp") })
+	if p.Changes != nil { // windows need rows that never change
+		clock = nil
+	}
 	p.source(t, clock)
+	p.state(t)
 	p.streams(t, clock)
 	return []byte(t.String())
 }
@@ -165,6 +221,7 @@ func (p *Pipeline) source(t *text, clock *Field) {
 	if p.AssumedHeader {
 		t.line("    # The first row is taken for the header. If it is data, set columns: [...] under file, and rename the fields.")
 	}
+	t.notes("    # ", p.Notes)
 	switch {
 	case p.Decode.Below == nil:
 		t.line("    decode: %s", p.Decode.Name)
@@ -178,11 +235,14 @@ func (p *Pipeline) source(t *text, clock *Field) {
 	}
 	if len(p.Fields) > 0 {
 		t.line("    # The types %s. Every record is checked against them.", p.origin())
-		if p.first(func(f *Field) bool { return f.Type != "" }) != nil {
+		if p.Changes != nil || p.first(func(f *Field) bool { return f.Type != "" }) != nil {
 			t.line("    types:")
 		}
 	}
 	for _, f := range p.listed() {
+		if f.Type == "" && p.Changes != nil && f.Note.yaml != infiniteList { // a table stores only the fields that are declared
+			f = &Field{Name: f.Name, Type: "any", Example: f.Example, Note: f.Note}
+		}
 		t.line("      %s", f.declaration())
 	}
 	if more := len(p.Fields) - len(p.listed()); more > 0 {
@@ -192,6 +252,19 @@ func (p *Pipeline) source(t *text, clock *Field) {
 		t.line("    # Windows need event time. lateness is how far out of order records may arrive.")
 		t.line("    # time: {field: %s, lateness: 1m}", clock.key())
 	}
+}
+
+// state writes the table that follows change events.
+func (p *Pipeline) state(t *text) {
+	if !p.followsTable() {
+		return
+	}
+	var key []string
+	for _, name := range p.Changes.Key {
+		key = append(key, strconv.Quote(Literal((&Field{Name: name}).expression())))
+	}
+	t.line("\nstates:\n  # The current rows of the database's table.")
+	t.line("  %s: {latest: {from: input, key: [%s]}}", p.stateName(), strings.Join(key, ", "))
 }
 
 // origin completes the sentence "The types".
@@ -205,7 +278,8 @@ func (p *Pipeline) origin() string {
 // group returns the field to group by, or nil.
 func (p *Pipeline) group() *Field {
 	return p.first(func(f *Field) bool {
-		return f.Type == "string" && f.Note == (note{}) && isPlain(f.Name) && f.distinct < len(f.values) && f.distinct <= maxGroups
+		return f.Type == "string" && cmp.Or(f.SQLType, "text") == "text" && f.Note == (note{}) &&
+			isPlain(f.Name) && f.distinct < len(f.values) && f.distinct <= maxGroups
 	})
 }
 
@@ -213,14 +287,29 @@ func (p *Pipeline) group() *Field {
 func (p *Pipeline) quantity() *Field {
 	of := func(types ...string) *Field {
 		return p.first(func(f *Field) bool {
-			return slices.Contains(types, f.Type) && !notAQuantity.MatchString(f.Name) && !p.isHidden(f)
+			return slices.Contains(types, f.Type) && !notAQuantity.MatchString(f.Name) && !p.isHidden(f) && p.isSummable(f)
 		})
 	}
 	return cmp.Or(of("decimal", "float"), of("int"))
 }
 
+// isSummable reports whether a number is not a key, and is a number in SQL too.
+func (p *Pipeline) isSummable(f *Field) bool {
+	isKey := p.Changes != nil && slices.Contains(p.Changes.Key, f.Name)
+	isTime := strings.HasPrefix(f.SQLType, "time") || f.SQLType == "date" || f.SQLType == "interval"
+	return !isKey && !isTime && (f.Note.sql == "" || f.Note.sql == noValue)
+}
+
 func (p *Pipeline) streams(t *text, clock *Field) {
-	t.line("\nstreams:\n  # A stream that ends in aggregate keeps a state of its name.\n  %s:\n    from: input\n    steps:", State)
+	from := "input"
+	if p.followsTable() {
+		from = p.stateName()
+	}
+	t.line("\nstreams:\n  # A stream that ends in aggregate keeps a state of its name.\n  %s:\n    from: %s\n    steps:", State, from)
+	if p.Changes != nil && !p.followsTable() { // a sum over events would count a row once for each change
+		t.line("      - group_by: [%s]\n      - aggregate: {records: count()}", catalog.OpField)
+		return
+	}
 	if group := p.group(); group != nil {
 		t.line("      - group_by: [%s]", group.Name)
 	}

@@ -8,10 +8,12 @@ import (
 // Setting is a setting of the source, in a form that both languages can be written from. It has values, or further
 // settings below it, or only a name.
 type Setting struct {
-	Name   string
-	Values []string // ${NAME} in them stands for a variable: see Literal
-	List   bool     // it takes several values
-	Below  []Setting
+	Name     string
+	Values   []string // ${NAME} in them stands for a variable: see Literal
+	List     bool     // it takes several values
+	Bare     bool     // its value is not a string
+	OnlyYAML bool     // SQL implies it
+	Below    []Setting
 }
 
 // Literal returns a value for any text, in which no environment variable is substituted.
@@ -21,7 +23,10 @@ func Literal(s string) string { return strings.ReplaceAll(strings.ToValidUTF8(s,
 func (s Setting) yaml() string {
 	var parts []string
 	for _, v := range s.Values {
-		parts = append(parts, strconv.Quote(v))
+		if !s.Bare {
+			v = strconv.Quote(v)
+		}
+		parts = append(parts, v)
 	}
 	for _, b := range s.Below {
 		parts = append(parts, b.yaml())
@@ -39,8 +44,15 @@ func (s Setting) yaml() string {
 // options returns the settings below s as options of WITH, whose names begin with a prefix.
 func (s Setting) options(prefix string) (all []string) {
 	for _, b := range s.Below {
+		if b.OnlyYAML {
+			continue
+		}
+		name := prefix + b.Name
+		if name == "format" { // that option names s itself
+			name = s.Name + ".format"
+		}
 		for _, v := range b.Values {
-			all = append(all, option(prefix+b.Name, v))
+			all = append(all, option(name, v))
 		}
 		all = append(all, b.options(prefix+b.Name+".")...)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
@@ -37,7 +38,9 @@ func (f *Field) column(format string) (typ string, options []string) {
 	case f.Type == "" && format == "csv", f.Layout != "" && !hasOptions:
 		return "text", nil
 	case f.Layout != "":
-		return "timestamptz", []string{option(prefix+".type", f.Type), option(prefix+".layout", f.Layout)}
+		return cmp.Or(f.SQLType, "timestamptz"), []string{option(prefix+".type", f.Type), option(prefix+".layout", f.Layout)}
+	case f.SQLType != "":
+		return f.SQLType, nil
 	case strings.HasPrefix(f.Type, "timestamp_") && hasOptions:
 		return "timestamptz", []string{option(prefix, f.Type)}
 	case strings.HasPrefix(f.Type, "timestamp_"):
@@ -49,7 +52,11 @@ func (f *Field) column(format string) (typ string, options []string) {
 // timeOptions says how to read the field as a time with a setting.
 func (f *Field) timeOptions(setting, value string) string {
 	prefix := "types." + f.reference() + "."
-	return "timestamptz, and the options " + option(prefix+"type", "timestamp") + ", " + option(prefix+setting, value)
+	typ := "timestamptz"
+	if setting == "layout" && !strings.Contains(value, "%M") {
+		typ = "date"
+	}
+	return typ + ", and the options " + option(prefix+"type", "timestamp") + ", " + option(prefix+setting, value)
 }
 
 // declarable returns the pipeline with only the fields that can be columns.
@@ -84,10 +91,11 @@ func (p *Pipeline) SQL() []byte {
 	if p.AssumedHeader {
 		t.line("-- The first row is taken for the header. If it is data, add the option columns, and rename the columns.")
 	}
+	t.notes("-- ", p.Notes)
 	if len(p.Fields) > 0 {
 		t.line("-- The types %s.", p.origin())
 	}
-	if declared.first(func(f *Field) bool { return f.Type == "decimal" }) != nil {
+	if declared.first(func(f *Field) bool { return f.Type == "decimal" && cmp.Or(f.SQLType, "numeric") == "numeric" }) != nil {
 		t.line("-- A plain numeric drops trailing zeros. To keep them, declare its scale, as in numeric(12,2).")
 	}
 	for _, f := range p.listed() {
@@ -109,12 +117,21 @@ func (p *Pipeline) table(t *text) {
 	if p.SkipsTombstones {
 		options = append(options, option("tombstones", "skip"))
 	}
-	t.line("CREATE TABLE input (")
-	for i, f := range p.Fields {
+	var key []string
+	fields := p.Fields
+	if c := p.Changes; c != nil && c.Events {
+		fields = append([]*Field{{Name: catalog.OpField, Type: "string", Example: "insert"}}, fields...)
+	} else if c != nil {
+		for _, name := range c.Key {
+			key = append(key, parse.Identifier((&Field{Name: name}).reference()))
+		}
+	}
+	t.line("CREATE TABLE %s (", parse.Identifier(p.tableName()))
+	for i, f := range fields {
 		typ, own := f.column(p.Decode.Name)
 		line := parse.Identifier(f.reference()) + " " + typ
 		options = append(options, own...)
-		if i < len(p.Fields)-1 {
+		if i < len(fields)-1 || key != nil {
 			line += ","
 		}
 		if comment := f.comment(f.Note.sql); comment != "" {
@@ -122,27 +139,38 @@ func (p *Pipeline) table(t *text) {
 		}
 		t.line("  %s", line)
 	}
+	if key != nil {
+		t.line("  PRIMARY KEY (%s)", strings.Join(key, ", "))
+	}
 	t.line(") WITH (\n  %s\n);", strings.Join(options, ",\n  "))
 }
 
 func (p *Pipeline) views(t *text) {
-	results, groups := "count(*) AS records", ""
-	if f := p.quantity(); f != nil {
-		results += ", sum(" + parse.Identifier(f.reference()) + ") AS total"
+	results, groups, table := "count(*) AS records", "", parse.Identifier(p.tableName())
+	ofEvents := p.Changes != nil && p.Changes.Events // a sum over events would count a row once for each change
+	if f := p.quantity(); f != nil && !ofEvents {
+		column := parse.Identifier(f.reference())
+		if f.SQLType == "real" { // whose sum is a real too
+			column += "::double precision"
+		}
+		results += ", sum(" + column + ") AS total"
 	}
-	if f := p.group(); f != nil {
+	if ofEvents {
+		results, groups = catalog.OpField+", "+results, " GROUP BY "+catalog.OpField
+	} else if f := p.group(); f != nil {
 		results, groups = parse.Identifier(f.Name)+", "+results, " GROUP BY "+parse.Identifier(f.Name)
 	}
 	t.line("\n-- A materialized view always holds the rows of its query.")
-	t.line("CREATE MATERIALIZED VIEW %s AS\n  SELECT %s FROM input%s;", State, results, groups)
+	t.line("CREATE MATERIALIZED VIEW %s AS\n  SELECT %s FROM %s%s;", State, results, table, groups)
 	clock := p.first(func(f *Field) bool {
 		typ, _ := f.column(p.Decode.Name)
-		return typ == "timestamptz"
+		return typ == "timestamptz" || typ == "timestamp"
 	})
 	if clock != nil {
 		t.line("\n-- For a row per hour, uncomment this view.")
 		t.line("-- CREATE MATERIALIZED VIEW hourly AS")
-		t.line("--   SELECT date_trunc('hour', %s) AS hour, count(*) AS records FROM input GROUP BY 1;", parse.Identifier(clock.reference()))
+		t.line("--   SELECT date_trunc('hour', %s) AS hour, count(*) AS records FROM %s GROUP BY 1;",
+			parse.Identifier(clock.reference()), table)
 	}
 }
 

@@ -3,11 +3,13 @@ package starter
 import (
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
 
@@ -85,17 +87,73 @@ func (f *Field) inferNumber(plain Numbers) bool {
 	switch {
 	case numbers.all(integer.MatchString):
 		if !numbers.all(func(s string) bool { _, err := strconv.ParseInt(s, 10, 64); return err == nil }) {
-			return false // an identifier of more than 64 bits
+			if f.values[0].form == cell {
+				return false // an identifier of more than 64 bits
+			}
+			f.Type = "decimal"
+			break
 		}
 		f.Type = numbers.integerType(f.Name)
+		if f.Type == "timestamp_ns" && !numbers.all(isWholeMicros) {
+			f.SQLType, f.Note.sql = "bigint", "nanoseconds since 1970, which timestamptz would round"
+		}
 	case numbers.all(fixed.MatchString):
 		f.Type = "decimal"
-	case numbers.all(floating.MatchString):
+	case !numbers.all(floating.MatchString):
+		return false
+	case numbers.all(survivesFloat):
 		f.Type = "float"
+	case numbers.all(func(s string) bool { _, err := decimal.Parse(s); return err == nil }):
+		f.Type = "decimal"
 	default:
 		return false
 	}
 	return true
+}
+
+// survivesFloat reports whether a number is what a float prints as, with its shortest or with any other number of digits.
+func survivesFloat(text string) bool {
+	const maxDigits = 17
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return false
+	}
+	mantissa, _, _ := strings.Cut(strings.ToLower(text), "e")
+	digits := strings.Trim(strings.NewReplacer("-", "", ".", "").Replace(mantissa), "0")
+	if digits == "" || len(digits) > maxDigits {
+		return digits == ""
+	}
+	for _, precision := range []int{-1, len(digits) - 1} {
+		printed, _, _ := strings.Cut(strconv.FormatFloat(math.Abs(f), 'e', precision, 64), "e")
+		if strings.Replace(printed, ".", "", 1) == digits {
+			return true
+		}
+	}
+	return false
+}
+
+// isWholeMicros reports whether a number of nanoseconds is one of microseconds, which is the precision of SQL's times.
+func isWholeMicros(nanos string) bool { return nanos == "0" || strings.HasSuffix(nanos, "000") }
+
+const roundsNanos = "times with nanoseconds, which timestamptz would round"
+
+var belowMicros = regexp.MustCompile(`:\d\d[.,]\d{6}0*[1-9]`)
+
+// fitsMicros reports whether the text of a time has at most microseconds.
+func fitsMicros(text string) bool { return !belowMicros.MatchString(text) }
+
+// timeOfDay finds the time in the text of a timestamp, also in the basic format of ISO 8601.
+var timeOfDay = regexp.MustCompile(`(?i)\d:\d|\dT\d|\d ?[ap]m\b|\dZ$`)
+
+// setTime makes the field a timestamp. In SQL it is a date if no value has a time of day.
+func (f *Field) setTime(layout string) {
+	f.Type, f.Layout = "timestamp", layout
+	switch {
+	case f.all(func(s string) bool { return !timeOfDay.MatchString(s) }):
+		f.SQLType = "date"
+	case !f.all(fitsMicros):
+		f.SQLType, f.Note.sql = "text", roundsNanos
+	}
 }
 
 // integerType returns int, or a timestamp type if the name suggests a time and all values are times of this century.
@@ -121,7 +179,7 @@ func (f *Field) readsAs(format *timefmt.Format) bool {
 // inferTime recognizes timestamps. It chooses the order of day and month only if the sample rules the other one out.
 func (f *Field) inferTime() bool {
 	if f.readsAs(nil) {
-		f.Type = "timestamp"
+		f.setTime("")
 		return true
 	}
 	date := numericDate.FindStringSubmatch(f.Example)
@@ -148,7 +206,7 @@ func (f *Field) inferTime() bool {
 	}
 	switch len(fitting) {
 	case 1:
-		f.Type, f.Layout = "timestamp", fitting[0]
+		f.setTime(fitting[0])
 	case 2:
 		const unclear = "a date, day or month first? Write "
 		f.Note.yaml = unclear + fmt.Sprintf("{type: timestamp, layout: %q} or %q", fitting[0], fitting[1])
