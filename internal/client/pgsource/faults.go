@@ -3,10 +3,12 @@ package pgsource
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
@@ -87,13 +89,22 @@ func (c *tableCheck) checkColumns() {
 	for _, name := range c.table.Columns {
 		switch column, exists := c.relation.Columns[name]; {
 		case !exists:
-			c.add(batch.CodeColumnMissing, "if it was renamed or dropped, change the declaration too",
+			c.add(batch.CodeColumnMissing, c.missingColumnRemedy(name),
 				"the database's table %s has no column %s", c.table.Name, name)
 		case column.Generated != "":
 			c.refuse("leave it out, and compute it in a view: "+column.Generated,
 				"column %s of %s is generated, and its values are not replicated", name, c.table.Name)
 		}
 	}
+}
+
+func (c *tableCheck) missingColumnRemedy(name string) string {
+	for _, actual := range slices.Sorted(maps.Keys(c.relation.Columns)) {
+		if strings.EqualFold(actual, name) {
+			return "declare it as " + relname.Quote(actual) + ": in SQL, a name without double quotes is read in lower case"
+		}
+	}
+	return "if it was renamed or dropped, change the declaration too"
 }
 
 // identityOf returns the columns of a part's replica identity, or else whether that is the whole row.

@@ -121,6 +121,15 @@ func (o Options) assumedType(c Column) Type {
 var errUnit = batch.WithRemedy(errors.New("the event has no schema, so the unit of this time is unknown"),
 	"declare its unit, as in timestamp_us, or list it under the dates of decode")
 
+// StringError is the failure to convert a string. It has the text of Err.
+type StringError struct {
+	Column, Text string
+	Err          error
+}
+
+func (e *StringError) Error() string { return e.Err.Error() }
+func (e *StringError) Unwrap() error { return e.Err }
+
 // convert returns the value that v stands for in a column.
 func (t *Type) convert(v value.Value, c *Column) (_ value.Value, err error) {
 	if v.Kind() == value.List {
@@ -144,7 +153,11 @@ func (t *Type) convert(v value.Value, c *Column) (_ value.Value, err error) {
 	case kind == value.String && t.text && c.Kind == vec.Decimal && isNonFinite(v.Str()):
 		return v, notFinite(v.Str())
 	default:
+		sent := v
 		v, err = t.logical(v, c.Kind)
+		if err != nil && kind == value.String {
+			err = &StringError{Column: c.Name, Text: sent.Str(), Err: err}
+		}
 	}
 	switch {
 	case err != nil:

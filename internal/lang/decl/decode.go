@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
@@ -63,6 +65,7 @@ type Decode struct {
 
 	key            *Decode // from decode_key; nil if keys are not decoded
 	SkipTombstones bool
+	InSQL          bool // for hints
 }
 
 // decode reads the settings decode and types of a source or a static table.
@@ -113,7 +116,7 @@ var encodings = map[string]catalog.Encoding{
 func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 	for _, t := range d.Types {
 		if header != nil && !slices.Contains(header, catalog.DataName(t.Name)) {
-			r.Add(t.At, diag.Nearest(t.Name, header), "the file has no column %s", t.Name)
+			r.Add(t.At, d.suggestColumn(t.Name, header), "the file has no column %s", t.Name)
 		}
 	}
 	f := catalog.Format{Encoding: encodings[d.Kind], Types: DeclaredFields(d.Types), Header: header, Nulls: d.nulls}
@@ -128,6 +131,10 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 			f.Schema.Missing = schemacodec.MissingInFile
 		} else if s.Registry != nil && s.avro == nil && s.proto == nil {
 			f.Schema.Missing, f.Schema.Header = s.Schemas().MissingInRegistry, schemaid.Header(s.format == "protobuf")
+		} else if s.avro != nil {
+			f.Schema.Missing = func(_, paths []string) map[string]string { return s.avro.Missing(paths) }
+		} else if s.proto != nil {
+			f.Schema.Missing = func(_, paths []string) map[string]string { return s.proto.Missing(paths) }
 		}
 		for _, sf := range s.fields() {
 			f.Schema.Fields = append(f.Schema.Fields, types.Field{Name: sf.Name, Type: types.Of(sf.Type.Kind)})
@@ -141,6 +148,14 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 		f.Key.Times = timeFormats(d.Types, expr.Key+".")
 	}
 	return f
+}
+
+// suggestColumn returns a hint with the column of a header line that a declared name may mean, or "".
+func (d *Decode) suggestColumn(name string, header []string) string {
+	if near, ok := names.Nearest(name, header); ok && d.InSQL && near != strings.ToLower(near) {
+		return relname.SuggestQuoted(relname.Quote(near))
+	}
+	return diag.Nearest(name, header)
 }
 
 // Text returns the format's part of plan text.

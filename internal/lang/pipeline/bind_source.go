@@ -16,6 +16,7 @@ import (
 func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 	outdated := slices.Contains(b.Kept.Outdated, plan.OutdatedSource(d.Name))
 	d.Decode.IgnoresZones = outdated && d.SQLColumns == nil // SQL is younger than that correction
+	d.Decode.InSQL = d.SQLColumns != nil
 	format := d.Decode.Format(b.Reporter, d.Header)
 	for _, c := range d.SQLColumns {
 		format.DeclareSQL(c)

@@ -21,6 +21,7 @@ func (s *script) Finish() {
 	s.reportStreams()
 	s.reportQueries()
 	s.reportStatements()
+	s.warnOfFoldedOptions()
 	s.checkStateNames()
 }
 

@@ -91,7 +91,7 @@ func (d *Changes) Decode(r *batch.Record, i int) error {
 	if !d.decoder.DecodeInto(r, e, d.direct) {
 		var err error
 		if *e, err = d.decoder.Decode(r); err != nil {
-			return err
+			return d.explainNull(err)
 		}
 	}
 	if d.op != nil {

@@ -57,7 +57,7 @@ func (f *conformed) convert(c *vec.Column, i int) error {
 	}
 	v, err := sqlfunc.Conform(c.Value(i), f.Type)
 	if err != nil {
-		return err
+		return f.explainNull(err, c.Value(i))
 	}
 	return c.SetValue(i, v)
 }

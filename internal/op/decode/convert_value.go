@@ -12,10 +12,11 @@ import (
 // column's declared type where that loses nothing. The column may keep a reference to the value's memory.
 func SetValue(c *vec.Column, i int, v value.Value) error {
 	if !v.IsNull() && c.Type.Kind != vec.Any && vec.KindOf(v) != c.Type.Kind {
-		var err error
-		if v, err = declaredAs(c, v); err != nil {
-			return err
+		declared, err := declaredAs(c, v)
+		if err == nil {
+			err = c.SetValue(i, declared)
 		}
+		return explainNullValue(err, v, nil)
 	}
 	return c.SetValue(i, v)
 }

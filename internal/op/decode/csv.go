@@ -149,7 +149,7 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 			err = d.set(f.Column, i, at, dialect)
 		}
 		if err != nil {
-			return csvscan.FieldError(f.Name, d.texts[at], err)
+			return d.nulls.explain(csvscan.FieldError(f.Name, d.texts[at], err), at, d.texts[at])
 		}
 	}
 	return nil

@@ -29,11 +29,18 @@ type jsonColumn struct {
 	sql *sqlReader // nil unless the field has a SQL type
 }
 
-func (c *jsonColumn) set(i int, f *jsonscan.Field, mem *jsonMemory) error {
+func (c *jsonColumn) set(i int, f *jsonscan.Field, mem *jsonMemory) (err error) {
 	if c.sql != nil {
-		return c.sql.setJSON(c.col, i, f)
+		err = c.sql.setJSON(c.col, i, f)
+	} else {
+		err = setJSON(c.col, i, f, mem)
 	}
-	return setJSON(c.col, i, f, mem)
+	if err != nil && f.Kind == jsonscan.String {
+		if text, invalid := jsonscan.Unescape(nil, f.Raw); invalid == nil {
+			return explainNull(err, string(text), c.sql)
+		}
+	}
+	return err
 }
 
 // jsonObject decodes the members of one object, into columns or as nested objects.

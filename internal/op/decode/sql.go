@@ -29,6 +29,8 @@ type sqlReader struct {
 	task   *Task           // nil if warnings have no receiver
 	memory jsonMemory
 
+	declared sqlfunc.Type // of the column, for messages
+
 	changes    bool // the values come from Debezium
 	takesEmpty bool // see hasEmptyValue
 
@@ -45,6 +47,7 @@ func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
 	r := &sqlReader{
 		name: f.SQL.Name, typ: f.SQL.Type.Elem().Plain(), array: f.SQL.Type.Array, times: f.Column.TimeFormat, task: task,
 		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}}, takesEmpty: hasEmptyValue(f.SQL.Type),
+		declared: f.SQL.Type,
 	}
 	r.element.TimeFormat = r.times
 	r.element.Reset(r.typ.Decoded(), 1)

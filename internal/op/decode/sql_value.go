@@ -18,9 +18,9 @@ import (
 func (r *sqlReader) setValue(c *vec.Column, i int, v value.Value) error {
 	switch {
 	case !r.array, v.IsNull():
-		return r.setScalarValue(c, i, v)
+		return explainNullValue(r.setScalarValue(c, i, v), v, r)
 	case v.Kind() == value.String:
-		return r.setText(c, i, vec.Raw(v.Str()))
+		return explainNull(r.setText(c, i, vec.Raw(v.Str())), v.Str(), r)
 	case v.Kind() != value.List:
 		return fmt.Errorf("expected an array, found %s", vec.Type{Kind: vec.KindOf(v)}.Article())
 	}

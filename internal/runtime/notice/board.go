@@ -57,7 +57,7 @@ func New(cfg Config) *Board {
 func (b *Board) Follow(p *plan.Plan) {
 	b.cfg.Plan, b.watches = p, map[string]*watch{}
 	for _, s := range p.Sources {
-		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, b.Warn)
+		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, p.Outline != nil, b.Warn)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -93,7 +93,7 @@ func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
 	}
 	fields := s.Fields
 	fields.Hidden = nil // the rows of a table have no properties
-	w := newWatch(subject, fields, true, b.Warn)
+	w := newWatch(subject, fields, true, false, b.Warn)
 	for i := range parts {
 		w.read(&parts[i].Chunk)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/names"
-	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -33,6 +32,7 @@ type watch struct {
 	hidden  map[string]plan.HiddenField
 	bounded bool
 	anyCase bool
+	inSQL   bool
 	missing func(header, columns []string) map[string]string // nil for JSON
 	schema  func(*batch.Record) []string                     // see plan.Fields.Header
 	ofKey   *watch                                           // nil unless fields are read from the keys
@@ -51,11 +51,11 @@ type watch struct {
 	similar map[string]string // by unseen field, the name that it suggests
 }
 
-func newWatch(subject string, f plan.Fields, bounded bool, warn func(plan.Warning)) *watch {
-	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, warn: warn}
+func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan.Warning)) *watch {
+	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, inSQL: inSQL, warn: warn}
 	w.unseen, w.missing, w.schema = slices.Concat(f.JSON, f.Columns), f.Missing, f.Header
 	if f.Key != nil {
-		w.ofKey = newWatch("key of "+subject, *f.Key, bounded, warn)
+		w.ofKey = newWatch("key of "+subject, *f.Key, bounded, inSQL, warn)
 		w.ofKey.keys = new(schemaid.Keys)
 	}
 	for _, h := range f.Hidden {
@@ -116,8 +116,8 @@ func (w *watch) readSchema(header []string, records int) bool {
 		}
 		w.header, w.similar = slices.Clone(header), similar
 		w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool {
-			_, missing := similar[path]
-			return !missing
+			near, missing := similar[path]
+			return !missing || w.warnOfCase(path, near)
 		})
 	}
 	w.records += int64(records)
@@ -141,6 +141,7 @@ func (w *watch) readJSON(c *batch.Chunk) {
 				}
 				return mayHave(doc, path) && has(doc, path)
 			})
+			w.findOtherCases(doc)
 		}
 	}
 }
@@ -184,9 +185,9 @@ func (w *watch) report() {
 		}
 		remedy := "check its spelling, unless the field is optional"
 		if near, ok := similar(w.first, path); ok {
-			remedy = "did you mean " + near + "?"
+			remedy = w.suggest(near)
 		} else if near := w.similar[path]; near != "" {
-			remedy = "did you mean " + safetext.EscapeLine(near) + "?"
+			remedy = w.suggest(near)
 		}
 		w.warn(plan.Warning{
 			Subject: w.subject + ", field " + path,

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -135,13 +137,26 @@ func (b *Binder) at(offset int) func(sqlfunc.Value, error) sqlfunc.Value {
 	}
 }
 
-// Suggest returns a hint with the known name that is most like the given one, or "".
+// Suggest returns a hint with the known identifier that is most like the given one, or "".
 func Suggest(name string, known []string) string {
-	if nearest, ok := names.Nearest(name, known); ok {
-		return "did you mean " + nearest + "?"
-	}
-	return ""
+	return SuggestSpelled(name, known, parse.Identifier)
 }
+
+// SuggestSpelled is Suggest for names that spell writes as a statement must.
+func SuggestSpelled(name string, known []string, spell func(string) string) string {
+	nearest, ok := names.Nearest(name, known)
+	if !ok {
+		return ""
+	}
+	spelled := spell(nearest)
+	if nearest != strings.ToLower(nearest) && strings.Contains(spelled, `"`) {
+		return relname.SuggestQuoted(spelled)
+	}
+	return "did you mean " + spelled + "?"
+}
+
+// AsIs is the spelling of names that need no quotes, for SuggestSpelled.
+func AsIs(name string) string { return name }
 
 // Bind binds an expression. A string literal or NULL has the type Unknown.
 func (b *Binder) Bind(n *ast.Node, s Scope) sqlfunc.Value {

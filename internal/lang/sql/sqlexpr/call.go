@@ -248,7 +248,7 @@ func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 			all = append(all, own)
 		}
 	}
-	hint := Suggest(name, all)
+	hint := SuggestSpelled(name, all, AsIs)
 	for _, a := range alternatives {
 		if slices.Contains(strings.Fields(a[0]), name) {
 			hint = a[1]

@@ -128,7 +128,7 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 		b.Errorf(at, "use "+replacements[name], "the type %s is not supported", name)
 		return t, false
 	case !ok || n.Setof || n.PctType:
-		b.Errorf(at, Suggest(name, typeNames), "there is no type %s", name)
+		b.Errorf(at, SuggestSpelled(name, typeNames, AsIs), "there is no type %s", name)
 		return t, false
 	}
 	switch {

@@ -381,13 +381,18 @@ func (r *reader) listed(t *sqlquery.Relation, list []*ast.Node) (all []sqlquery.
 
 // column returns the index of a table's column, or reports that there is none and returns -1.
 func (r *reader) column(t *sqlquery.Relation, name string, at int) int {
+	return r.columnSpelled(t, name, at, parse.Identifier)
+}
+
+// columnSpelled is column for a place where spell writes the names.
+func (r *reader) columnSpelled(t *sqlquery.Relation, name string, at int, spell func(string) string) int {
 	var known []string
 	for _, c := range t.Columns {
 		known = append(known, c.Name)
 	}
 	i := slices.Index(known, name)
 	if i < 0 && !t.Broken {
-		r.errorf(at, sqlexpr.Suggest(name, known), "%s has no column %s", t.Name, name)
+		r.errorf(at, sqlexpr.SuggestSpelled(name, known, spell), "%s has no column %s", t.Name, name)
 	}
 	return i
 }

@@ -258,7 +258,7 @@ func (r *reader) eventTime(t *Table) {
 			continue
 		}
 		v := o.Values[0]
-		switch i := r.column(t.Relation, v.Text, v.At); {
+		switch i := r.columnSpelled(t.Relation, v.Text, v.At, sqlexpr.AsIs); {
 		case i < 0:
 		case !t.Columns[i].Type.Is(sqlfunc.Timestamptz) && !t.Columns[i].Type.Is(sqlfunc.Timestamp):
 			r.errorf(v.At, "declare it as timestamptz", "event time needs a timestamp, %s is %s", v.Text, t.Columns[i].Type)

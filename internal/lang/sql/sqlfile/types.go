@@ -90,7 +90,7 @@ func (r *reader) alterEnum(s *ast.AlterEnumStmt) {
 	case named == "":
 		labels = append(labels, s.NewVal)
 	case i < 0:
-		r.errorf(r.at, sqlexpr.Suggest(named, labels), "the enum %s has no label '%s'", name, named)
+		r.errorf(r.at, sqlexpr.SuggestSpelled(named, labels, sqlexpr.AsIs), "the enum %s has no label '%s'", name, named)
 	case s.OldVal != "":
 		labels[i] = s.NewVal
 	case s.NewValIsAfter:

@@ -73,6 +73,15 @@ func (b *binder) lookUp(v *ast.RangeVar) *Relation {
 	return r
 }
 
+// spellRelation writes the name of a relation as a statement must.
+func spellRelation(name string) string {
+	parts := relname.Split(name)
+	for i, part := range parts {
+		parts[i] = parse.Identifier(part)
+	}
+	return strings.Join(parts, ".")
+}
+
 // noRelation reports a name that refers to nothing. known are the names of the visible WITH queries.
 func (b *binder) noRelation(v *ast.RangeVar, known []string) {
 	var hint string
@@ -82,7 +91,7 @@ func (b *binder) noRelation(v *ast.RangeVar, known []string) {
 			hint = "it is in the schema " + n.Schema
 		}
 	}
-	hint = cmp.Or(hint, sqlexpr.Suggest(Written(v), known), "create it before the statements that read it")
+	hint = cmp.Or(hint, sqlexpr.SuggestSpelled(Written(v), known, spellRelation), "create it before the statements that read it")
 	b.ErrorOf(ErrNoRelation, int(v.Location), hint, "there is no table or view %s", Written(v))
 }
 

@@ -188,7 +188,11 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 			tables = append(tables, it.name)
 		}
 	}
+	dotted := slices.IndexFunc(columns, func(name string) bool { return strings.EqualFold(name, strings.Join(path, ".")) })
 	switch {
+	case len(path) > 1 && dotted >= 0:
+		return s.Errorf(at, "write "+parse.Identifier(columns[dotted])+", with the double quotes, for the column of that name",
+			"there is no table %s here", strings.Join(path[:len(path)-1], "."))
 	case len(path) == 3 && slices.Contains(tables, path[0]):
 		return s.Errorf(at, partsHint, "%s has too many parts", strings.Join(path, "."))
 	case len(path) == 3:
