@@ -22,25 +22,26 @@ type cache struct {
 	shards []cacheShard
 	queues queues
 	sized  sync.Once
-	small  atomic.Bool // see smallShardBytes; as the state was when it was first read
+	// shardBytes is the average size of a shard in tables, when the state was first read.
+	shardBytes atomic.Int64
 }
 
 // budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
 type budget struct {
-	limit   int64
-	used    atomic.Int64 // by values
-	filters atomic.Int64 // by key filters
-	readers atomic.Int64 // the number of cache shards that have been read
+	limit   *atomic.Int64 // it never falls
+	used    atomic.Int64  // by values
+	filters atomic.Int64  // by key filters
+	readers atomic.Int64  // the number of cache shards that have been read
 }
 
 // resize changes a shard's share from had to at most want bytes, and returns the new share. When memory is short, a
 // shard that has more than the average gives some up, so that no state keeps the others out.
 func (b *budget) resize(had, want int64) int64 {
 	for {
-		used := b.used.Load()
+		used, limit := b.used.Load(), b.limit.Load()
 		got := want
-		if room := had + b.limit - used; want > room {
-			got = min(room, max(b.limit/max(b.readers.Load(), 1), had/2))
+		if room := had + limit - used; want > room {
+			got = min(room, max(limit/max(b.readers.Load(), 1), had/2))
 		}
 		if b.used.CompareAndSwap(used, used-had+got) {
 			return got
@@ -99,7 +100,7 @@ func (c *cache) fill(shard int, key, value []byte, at uint64, current func() boo
 		s.unread = 0
 		return 0
 	}
-	return s.keys.missed(c.small.Load())
+	return s.keys.missed(c.shardBytes.Load())
 }
 
 // fillKeys is fill for the hashes of all keys of the shard.

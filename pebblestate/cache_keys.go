@@ -30,7 +30,8 @@ const (
 	maxKeysPerWord = 16 // with 20 % false positives; a denser filter is not built
 	minFilterWords = 256
 	filterGrowth   = 4  // a new filter has room for this many times its keys
-	scannedPerMiss = 32 // scanning this many keys costs about as much as one read
+	scannedPerMiss = 16 // scanning this many keys costs about as much as one read
+	storedKeyBytes = 12 // and scanning this many bytes of tables as much as one key
 	minPatience    = 64 // a scan opens every table of level 0, which a few reads do not pay for
 	// The first scan of a shard comes after smallPatience misses if the state has at most smallShardBytes for each shard.
 	smallPatience, smallShardBytes = 2, 8 << 10
@@ -62,17 +63,21 @@ func (f *keyFilter) add(hash uint64) {
 }
 
 // missed counts a read of an absent key. It returns the most keys that a scan may now read, or 0 if none is due.
-func (f *keyFilter) missed(small bool) (scan int) {
+// shardBytes is the size that the shard had in tables when the state was first read.
+func (f *keyFilter) missed(shardBytes int64) (scan int) {
 	if f.hasRoom() {
 		return 0
 	}
-	f.patience = max(f.patience, minPatience, f.keys/scannedPerMiss/2)
-	early := small && f.words == nil && f.patience == minPatience
+	f.patience = max(f.patience, minPatience, f.keys/scannedPerMiss/4)
+	if f.words == nil {
+		f.patience = max(f.patience, int(shardBytes/storedKeyBytes/scannedPerMiss))
+	}
+	early := shardBytes <= smallShardBytes && f.words == nil && f.patience == minPatience
 	f.misses++
 	if f.misses < f.patience && (!early || f.misses < smallPatience) {
 		return 0
 	}
-	scan = max(scannedPerMiss*f.patience, 3*f.keys)
+	scan = max(2*scannedPerMiss*f.patience, 3*f.keys)
 	f.misses, f.patience = 0, 4*f.patience // in case this scan builds no filter with room
 	return scan
 }
@@ -83,7 +88,7 @@ func (f *keyFilter) build(b *budget, hashes []uint64, shards int) {
 	if f.hasRoom() {
 		return
 	}
-	free := max(b.limit/2-b.filters.Load(), 0)
+	free := max(b.limit.Load()/2-b.filters.Load(), 0)
 	words := min(max(minFilterWords, filterGrowth*len(hashes)/keysPerWord), len(f.words)+int(free)/8/shards)
 	if len(hashes) >= maxKeysPerWord*words {
 		return
@@ -98,22 +103,20 @@ func (f *keyFilter) build(b *budget, hashes []uint64, shards int) {
 	}
 }
 
-// noteSize finds out, once, whether a state is small. The caller holds a version.
+// noteSize finds out, once, how large a state is. The caller holds a version.
 func (db *DB) noteSize(t *table) {
 	t.cache.sized.Do(func() {
 		_ = db.background(func() error { // the read reports a failure of the database
 			size, err := pebbleOf(db).EstimateDiskUsage(t.prefix, appendShard(slices.Clone(t.prefix), MaxShards-1))
-			t.cache.small.Store(err == nil && size <= uint64(smallShardBytes*db.format.Shards))
-			return nil
+			t.cache.shardBytes.Store(int64(size) / int64(db.format.Shards))
+			return err
 		})
 	})
 }
 
 // keyHashes returns the hashes of all keys of a shard. complete is false if there are more than limit.
 func (db *DB) keyHashes(v *version, t *table, shard, limit int) (hashes []uint64, complete bool, err error) {
-	if b := t.cache.budget; 8*int64(limit) > b.limit { // the hashes alone would exceed the budget
-		limit = int(b.limit / 8)
-	}
+	limit = min(limit, int(t.cache.budget.limit.Load()/8)) // the hashes alone must not exceed the budget
 	prefix := appendShard(slices.Clone(t.prefix), shard)
 	it, err := snapshotOf(v).NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {

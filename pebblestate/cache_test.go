@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
@@ -15,9 +16,15 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
+func budgetOf(limit int64) *budget {
+	b := &budget{limit: new(atomic.Int64)}
+	b.limit.Store(limit)
+	return b
+}
+
 func TestValueLogHoldsTheLatestValueOrNone(t *testing.T) {
 	for _, limit := range []int64{1, 300, 4000, 1 << 20} {
-		b, rng := &budget{limit: limit}, rand.New(rand.NewPCG(1, uint64(limit)))
+		b, rng := budgetOf(limit), rand.New(rand.NewPCG(1, uint64(limit)))
 		var l valueLog
 		want := map[string][]byte{}
 		var returned, copies [][]byte
@@ -103,11 +110,11 @@ func TestSmallStateGetsItsKeyFilterEarly(t *testing.T) {
 
 func TestKeyFilterStaysWithinItsBudget(t *testing.T) {
 	const words = 4 * minFilterWords
-	b, f := &budget{limit: 2 * 8 * words}, new(keyFilter)
+	b, f := budgetOf(2*8*words), new(keyFilter)
 	var hashes []uint64
 	for i := range uint64(2 * keysPerWord * words) {
 		hash := xxhash.Sum64(binary.AppendUvarint(nil, i))
-		if !f.excludes(hash) && f.missed(false) >= max(len(hashes), 1) {
+		if !f.excludes(hash) && f.missed(smallShardBytes+1) >= max(len(hashes), 1) {
 			f.build(b, hashes, 1)
 		}
 		hashes = append(hashes, hash)

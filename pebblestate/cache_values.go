@@ -160,7 +160,7 @@ func (l *valueLog) liveBytes() int64 { return int64(l.live + 2*slotBytes*l.count
 // log as it is if the budget has no room for that one.
 func (l *valueLog) move(b *budget, size int) {
 	least := 2 * int64(size-entryHeader+cachedOverhead)
-	if least > min(b.limit, maxLogBytes) {
+	if least > min(b.limit.Load(), maxLogBytes) {
 		return
 	}
 	all := 2*l.liveBytes() + least

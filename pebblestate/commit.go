@@ -531,7 +531,7 @@ func unknown(err error) error {
 }
 
 // flushBytes is how much unflushed data the write-ahead log must hold for Flush to write an SSTable.
-const flushBytes = 1 << 20
+const flushBytes = 64 << 10
 
 // Flush writes the contents of the write-ahead log to SSTables, so that the next Open does not have to replay it. It is
 // only an optimization.

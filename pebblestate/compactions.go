@@ -25,10 +25,11 @@ func (db *DB) Behind(again func()) bool {
 	return db.behind.Load() && db.Err() == nil
 }
 
-// reshape notes that tables have come or gone: the answer of Behind may have changed, and probes may hold obsolete files.
-// Pebble's mutex may be held.
+// reshape notes that tables have come or gone: the answer of Behind and the shape may have changed, and probes may hold
+// obsolete files. Pebble's mutex may be held.
 func (db *DB) reshape() {
 	db.reshaped.Store(true)
+	db.upkeep.signal()
 	if v, err := db.acquire(); err == nil {
 		db.discardProbes(v)
 	}

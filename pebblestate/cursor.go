@@ -40,6 +40,9 @@ func (c *Cursor) Close() error {
 	if c.it == nil {
 		return nil
 	}
+	stats := iteratorOf(c).Stats()
+	c.snap.db.upkeep.noteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
+	c.snap.db.upkeep.noteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
 	return c.snap.db.closed(c.it, nil)
 }
 

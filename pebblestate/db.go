@@ -65,6 +65,9 @@ type DB struct {
 	reshaped, behind atomic.Bool
 	again            atomic.Pointer[func()] // set before behind is
 
+	upkeep    upkeep
+	cacheSize cacheSize
+
 	// basing is held while bases are made or removed; taken before writing.
 	basing sync.Mutex
 
@@ -172,6 +175,7 @@ func (db *DB) release(v *version) {
 	if v.refs.Add(-1) > 0 {
 		return
 	}
+	db.upkeep.noteReads(v.probes.reads.Load())
 	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
 	go func() {
 		defer db.versions.Done()
@@ -206,6 +210,7 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 		old.probes.superseded.Store(true)
 		db.discardProbes(old)
 	}
+	db.upkeep.noteCommitted(txid)
 	return nil
 }
 
@@ -229,6 +234,7 @@ func (db *DB) close(hurry <-chan struct{}) error {
 	if db.journal != nil {
 		db.journal.close()
 	}
+	db.stopUpkeep()
 	db.writing.Lock() // a write under way ends soon even if the database has failed
 	defer db.writing.Unlock()
 	if db.failure.Load() != nil {
@@ -371,7 +377,7 @@ func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok
 	var buf [128]byte
 	k := append(appendShard(append(buf[:0], t.prefix...), shard), key...)
 	if v.probes.wanted() {
-		value, ok, err = probe(v, t, k)
+		value, ok, err = probe(v, t, shard, k)
 		return value, ok, db.failedRead(err)
 	}
 	b, closer, err := snapshotOf(v).Get(k)

@@ -83,8 +83,12 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		}
 	}
 	db := &DB{opts: o, lock: lock, failed: make(chan struct{})}
+	db.upkeep.init()
 	if err := db.open(ctx); err != nil {
 		return nil, adviseRepair(ctx, o, err)
+	}
+	if !o.ReadOnly {
+		db.startUpkeep()
 	}
 	return db, nil
 }
@@ -276,7 +280,7 @@ func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files m
 	malloc.ReturnLarge()
 	db.fence = newFence(&db.opts, db.pebbleDir(), db.fail)
 	po := pebbleOptions(&db.opts, db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
-	po.ReadOnly = readOnly
+	po.ReadOnly, po.Cache = readOnly, newBlockCache(&db.cacheSize, &db.opts)
 	db.tables = stagedOptions(po)
 	db.manifested.Store(false)
 	db.reshaped.Store(true)
@@ -312,6 +316,7 @@ func openOrFail(db *DB, po *pebble.Options) (*pebble.DB, error) {
 	done := make(chan result, 1)
 	go func() {
 		p, err := openPebble(db.pebbleDir(), po)
+		po.Cache.Unref() // Pebble has its own reference
 		done <- result{p, err}
 	}()
 	select {
@@ -350,7 +355,7 @@ func (db *DB) load() (map[string]*table, error) {
 	rangeDeletions := db.rec.rangeDeletions.Load() // a follower loads after each write
 	db.rec = record{format: f}
 	db.rec.rangeDeletions.Store(rangeDeletions)
-	db.rec.budget.limit = db.opts.CacheBytes
+	db.rec.budget.limit = &db.cacheSize.bytes
 	if db.rec.mark, err = markOf(db, pebbleOf(db)); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
@@ -66,6 +67,9 @@ type Options struct {
 	Remote Remote
 	// CacheBytes is the size of the value cache, and also of the block cache.
 	CacheBytes int64
+	// MaxCacheBytes is the size to which each of them grows with the store, and once a backlog has ended: see
+	// DB.NoteBacklog. If it is less than CacheBytes, they do not grow.
+	MaxCacheBytes int64
 	// MemTableBytes is the size at which a memtable is flushed to an SSTable.
 	MemTableBytes int64
 	// MaxSublevels is how many uncompacted flushes and ingested tables may overlap before DB.Behind reports true; at
@@ -82,17 +86,18 @@ type Options struct {
 	// exits with status 1. No committed data is lost.
 	Fatal func(error)
 
-	merge        mergeFunc     // nil: agg.Merge
-	passing      bool          // it is soon closed again: no owner is named, so that others wait as for a reader
-	ignoreFloor  bool          // commits that are lost from the end are no error
-	compactBytes int64         // 0: the constant
-	ingestKeys   int64         // 0: the constant
-	streamBytes  int64         // of rows in memory, beyond which a commit is streamed; 0: what the memtables hold
-	tableKeys    int64         // 0: streamTableKeys
-	partBytes    int           // 0: the constant
-	complete     bool          // the defaults have been filled in
-	refusesLarge bool          // the caller has set MaxBatchBytes
-	patience     time.Duration // how long readers are waited for, in tests; 0: lockPatience
+	merge          mergeFunc     // nil: agg.Merge
+	passing        bool          // it is soon closed again: no owner is named, so that others wait as for a reader
+	ignoreFloor    bool          // commits that are lost from the end are no error
+	compactBytes   int64         // 0: the constant
+	baseLevelBytes int64         // 0: the constant
+	ingestKeys     int64         // 0: the constant
+	streamBytes    int64         // of rows in memory, beyond which a commit is streamed; 0: what the memtables hold
+	tableKeys      int64         // 0: streamTableKeys
+	partBytes      int           // 0: the constant
+	complete       bool          // the defaults have been filled in
+	refusesLarge   bool          // the caller has set MaxBatchBytes
+	patience       time.Duration // how long readers are waited for, in tests; 0: lockPatience
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -114,11 +119,13 @@ func (o Options) withDefaults() (Options, error) {
 		o.complete, o.refusesLarge = true, o.MaxBatchBytes != 0
 	}
 	def(&o.CacheBytes, DefaultCacheBytes)
+	o.MaxCacheBytes = max(o.MaxCacheBytes, o.CacheBytes)
 	def(&o.MemTableBytes, DefaultMemTableBytes)
 	def(&o.MaxSublevels, DefaultMaxSublevels)
 	def(&o.MaxBatchBytes, DefaultMaxBatchBytes)
 	def(&o.MinFreeBytes, DefaultMinFreeBytes)
 	def(&o.ingestKeys, ingestKeys)
+	def(&o.baseLevelBytes, baseLevelBytes)
 	def(&o.compactBytes, compactBytes)
 	def(&o.streamBytes, min(max(MemTables*o.MemTableBytes, minStreamBytes), journalBatchBytes/4))
 	def(&o.tableKeys, streamTableKeys)
@@ -167,6 +174,20 @@ const pebbleFormat = pebble.FormatValueSeparation
 // l0Threshold is twice the depth of level 0 from which it is compacted, unless Options.MaxSublevels is lower.
 const l0Threshold = 48
 
+// l0FileThreshold is the number of tables in level 0 from which it is compacted, whatever its depth.
+const l0FileThreshold = 500
+
+// baseLevelBytes is the size of the level into which level 0 is compacted.
+const baseLevelBytes = 64 << 20
+
+// compression leaves a block as it is unless that saves a third. Keys are prefix-compressed anyway, so blocks of numbers
+// shrink by less, and each read from the disk would pay for decompressing them.
+var compression = func() *sstable.CompressionProfile {
+	p := *sstable.SnappyCompression
+	p.MinReductionPercent = 33
+	return &p
+}()
+
 // minSublevels is the least Options.MaxSublevels.
 const minSublevels = 8
 
@@ -183,11 +204,12 @@ const spareSublevels = 32
 //     such compaction rewrites the whole level below.
 //   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more sublevels are compacted at
 //     once, the less often the level below is rewritten.
-//   - Blocks of 16 KiB (4 KiB), which halves the index, and ten bits of bloom filter per key (none): states are read by
-//     point lookups, mostly of keys that the cache misses because they are new.
+//   - Blocks of 8 KiB (4 KiB) and index blocks of 32 KiB (4 KiB), so that most tables have an index of one level.
+//   - Ten bits of bloom filter per key (none): states are read by point lookups, mostly of keys that the cache misses
+//     because they are new.
 //   - Half the cores (1) compact at once, while the other half computes.
 //   - Neither reads nor dense deletions start a compaction (both do): all tables overlap, so each such compaction would
-//     rewrite the two top levels.
+//     rewrite the two top levels. The upkeep weighs that cost against the reads instead.
 //
 // As by default, the log is synced with each commit without a minimum interval between syncs, and all levels are
 // compressed alike. Retention measures the ledger on disk, so its size must not depend on its level.
@@ -204,7 +226,8 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		MemTableStopWritesThreshold: MemTables,
 		L0CompactionThreshold:       int(min(l0Threshold, o.MaxSublevels)),
 		L0StopWritesThreshold:       int(o.MaxSublevels + spareSublevels),
-		LBaseMaxBytes:               64 << 20,
+		L0CompactionFileThreshold:   l0FileThreshold,
+		LBaseMaxBytes:               o.baseLevelBytes,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, max(1, runtime.GOMAXPROCS(0)/2) },
 	}
 	// An ingested table waits for the flush of what it overlaps, so that no log ever refers to a table.
@@ -213,7 +236,9 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 	p.Experimental.TombstoneDenseCompactionThreshold = -1
 	p.TargetFileSizes[0] = 4 << 20
 	for i := range p.Levels {
-		p.Levels[i].BlockSize = 16 << 10
+		p.Levels[i].BlockSize = 8 << 10
+		p.Levels[i].IndexBlockSize = 32 << 10
+		p.Levels[i].Compression = func() *sstable.CompressionProfile { return compression }
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		p.Levels[i].FilterType = pebble.TableFilter
 	}
@@ -259,9 +284,13 @@ func (db *DB) listener() *pebble.EventListener {
 			db.fail(err)
 			time.Sleep(throttle)
 		},
-		FlushEnd:       func(pebble.FlushInfo) { db.reshape() },
-		TableIngested:  func(pebble.TableIngestInfo) { db.reshape() },
-		CompactionEnd:  func(pebble.CompactionInfo) { db.reshape() },
+		FlushEnd:        func(pebble.FlushInfo) { db.reshape() },
+		TableIngested:   func(pebble.TableIngestInfo) { db.reshape() },
+		CompactionBegin: func(pebble.CompactionInfo) { db.upkeep.noteCompactionBegun() },
+		CompactionEnd: func(pebble.CompactionInfo) {
+			db.upkeep.running.Add(-1)
+			db.reshape()
+		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) { db.fail(db.damagedBy(info.Path, info.Details)) },
 		ManifestCreated: func(info pebble.ManifestCreateInfo) {
 			if info.Err == nil {

@@ -16,8 +16,8 @@ func TestMemTablesDoNotShrinkTheBlockCache(t *testing.T) {
 	defer mustClose(t, db)
 	fillTables(t, db, o.CacheBytes/2) // memtables start small and double, so that also takes them to their size
 	first, second := missesOfScan(t, db), missesOfScan(t, db)
-	if first < 300 || second > first/10 {
-		t.Fatalf("two scans of half the cache's size missed it %d and %d times, want about 400 and few", first, second)
+	if first < 600 || second > first/10 {
+		t.Fatalf("two scans of half the cache's size missed it %d and %d times, want about 800 and few", first, second)
 	}
 }
 

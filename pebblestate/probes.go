@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"cmp"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -21,8 +22,15 @@ type probes struct {
 	superseded atomic.Bool // the version is not the current one, whose probes alone are discarded when tables change
 
 	mu       sync.Mutex
-	idle     map[uint64][]io.Closer // iterators by state, so that each mostly moves forward within the blocks that it holds
+	idle     map[uint64][]idleProbe // by state
 	discards int
+}
+
+// idleProbe is an iterator and the shard of its last read. A goroutine reads the keys of a shard in order, so if it gets
+// the same iterator each time, that mostly moves forward within the blocks that it holds.
+type idleProbe struct {
+	it    io.Closer
+	shard int
 }
 
 // wanted counts a read, and reports whether it should call probe.
@@ -37,9 +45,9 @@ func (db *DB) discardProbes(v *version) {
 }
 
 // probe returns a copy of a key's value, which it reads with one of the version's probes.
-func probe(v *version, t *table, key []byte) (value []byte, ok bool, err error) {
+func probe(v *version, t *table, shard int, key []byte) (value []byte, ok bool, err error) {
 	p := &v.probes
-	idle, discards := p.take(t)
+	idle, discards := p.take(t, shard)
 	it, reused := idle.(*pebble.Iterator)
 	if !reused {
 		options := pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix), UseL6Filters: true}
@@ -52,7 +60,7 @@ func probe(v *version, t *table, key []byte) (value []byte, ok bool, err error) 
 		b, err = it.ValueAndErr()
 		value = append(make([]byte, 0, len(b)), b...)
 	}
-	if err = cmp.Or(err, it.Error()); err != nil || !p.put(t, it, discards) {
+	if err = cmp.Or(err, it.Error()); err != nil || !p.put(t, idleProbe{it, shard}, discards) {
 		err = cmp.Or(err, it.Close())
 	}
 	if err != nil {
@@ -62,24 +70,30 @@ func probe(v *version, t *table, key []byte) (value []byte, ok bool, err error) 
 }
 
 // take returns an idle iterator or nil, and what put must be given.
-func (p *probes) take(t *table) (it io.Closer, discards int) {
+func (p *probes) take(t *table, shard int) (it io.Closer, discards int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if idle := p.idle[t.id]; len(idle) > 0 {
-		it, p.idle[t.id] = idle[len(idle)-1], idle[:len(idle)-1]
+	idle := p.idle[t.id]
+	if len(idle) == 0 {
+		return nil, p.discards
 	}
-	return it, p.discards
+	last := len(idle) - 1
+	if i := slices.IndexFunc(idle, func(p idleProbe) bool { return p.shard == shard }); i >= 0 {
+		idle[i], idle[last] = idle[last], idle[i]
+	}
+	p.idle[t.id] = idle[:last]
+	return idle[last].it, p.discards
 }
 
 // put keeps an iterator, unless discard has been called since take.
-func (p *probes) put(t *table, it io.Closer, discards int) bool {
+func (p *probes) put(t *table, it idleProbe, discards int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if discards != p.discards || p.superseded.Load() {
 		return false
 	}
 	if p.idle == nil {
-		p.idle = map[uint64][]io.Closer{}
+		p.idle = map[uint64][]idleProbe{}
 	}
 	p.idle[t.id] = append(p.idle[t.id], it)
 	return true
@@ -93,8 +107,8 @@ func (p *probes) discard() {
 	p.idle, p.discards = nil, p.discards+1
 	p.mu.Unlock()
 	for _, ofState := range idle { // order: they are independent
-		for _, it := range ofState {
-			_ = it.Close() // probe has reported its errors
+		for _, probe := range ofState {
+			_ = probe.it.Close() // probe has reported its errors
 		}
 	}
 }

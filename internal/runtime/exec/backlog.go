@@ -50,11 +50,14 @@ const probed = -1
 
 // noteBacklog makes a new batch the probe, if it is the first one with many records. The next batch waits for it.
 // Otherwise several small ones would start before it has shown whether they should be large.
+//
+// It also notifies the store, which adapts to reads when a backlog has ended. A bounded run is a backlog to its end.
 func (p *planner) noteBacklog(b *batch.Batch) {
 	var records int64
 	for _, r := range b.Ranges {
 		records += r.End - r.Start
 	}
+	p.db().NoteBacklog(b.Txid, records >= minStored || p.cfg.Bounded)
 	if records >= minStored && p.mayBeLarge() {
 		p.backlog.probe.CompareAndSwap(0, int64(b.Txid))
 	}

@@ -14,14 +14,16 @@ import (
 )
 
 // Budget divides a memory limit, in bytes. Cached values, cached table blocks, memtables, prefetched records and raw
-// records in flight each get a sixteenth, but no more than their defaults. At worst, a record in flight is in memory
-// about seven times: as a row, a delta and a value, and in the store's batches and log.
+// records in flight each get a sixteenth, but no more than their defaults. Only the caches grow beyond theirs, to the
+// whole sixteenth. At worst, a record in flight is in memory about seven times: as a row, a delta and a value, and in
+// the store's batches and log.
 //
 // Two more shares limit numbers instead of sizes: a quarter for records in flight, and an eighth for tables that wait
 // for compaction. What batches make of their records spills to disk beyond a fifth.
 type Budget struct {
 	Limit     int64 // 0: none; all others are the defaults then
 	Cache     int64 // of values, and once more of blocks
+	MaxCache  int64 // see pebblestate.Options.MaxCacheBytes
 	MemTable  int64
 	Sublevels int64 // see pebblestate.Options.MaxSublevels
 	Fetched   int64 // over all sources
@@ -52,6 +54,9 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 		return b
 	}
 	b.Cache = min(b.Cache, limit/16)
+	if cache == 0 {
+		b.MaxCache = limit / 16
+	}
 	b.InFlight, b.Backlog = min(b.InFlight, limit/16), min(b.Backlog, limit/16)
 	b.MemTable = min(b.MemTable, max(limit/16/pebblestate.MemTables, minMemTable))
 	b.Sublevels = min(b.Sublevels, max(limit/8/sublevelBytes, 16))

@@ -37,6 +37,7 @@ type term struct {
 	zones     *zoneWatch      // of the open executor
 	retrier   retrier
 	connected bool          // an executor has been open. Only the term's goroutine uses it.
+	compacts  bool          // the store is to be compacted before it closes: see compact.go. Only the term's goroutine uses it.
 	abandoned chan struct{} // closed by abandon
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
 
@@ -344,8 +345,10 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 			}
 		}()
 	}
+	before := s.store.committed()
 	err = r.Run(ctx)
 	if caughtUp() && !isClosed(s.shutdown.requested.c) {
+		t.compacts = s.store.committed() > before && (before > 0 || hasChangingTable(PlanOf(s)))
 		x.Aligner.WarnOfHeld()
 		var open []exec.OpenWindows
 		open, err = x.StillOpen(ctx)
@@ -476,6 +479,7 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 	}
 	if err == nil {
 		_ = withinGrace(ctx, db.Flush) // a flush only speeds up the next start, and the store logs its failure
+		t.compact(ctx, db)
 	}
 	return errors.Join(err, db.CloseBy(s.shutdown.requested.c))
 }

@@ -1,0 +1,58 @@
+package pebblestate
+
+import (
+	"runtime"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// cacheSize is the size that the value cache, and also the block cache, may fill. It never shrinks.
+//
+// A backlog needs its memory for batches, and gains little from caches, because each batch reads its keys in order. So
+// the size starts at Options.CacheBytes, and during a backlog grows only to a fraction of the store. Once the pipeline
+// has caught up, it may hold the whole store, up to Options.MaxCacheBytes.
+type cacheSize struct {
+	bytes atomic.Int64
+	most  int64
+
+	// Pebble's cache has its final size from the start. The part that it may not fill yet is reserved.
+	reserve   func(bytes int) (release func())
+	unreserve func()
+}
+
+const (
+	// storePerCache is the ratio of a store to its caches during a backlog, which keeps its indexes and Bloom filters cached.
+	storePerCache = 4
+	// cachePerStore is the inverse ratio after a backlog. It allows for compression, and for the spare room of a cache.
+	cachePerStore = 16
+	// Pebble divides a large cache into four parts for each core. Each needs room for several Bloom filters.
+	minCachePerCore = 4 * (4 << 20)
+)
+
+// newBlockCache resets the size, and returns a block cache that follows it. The caller must release that with Unref.
+func newBlockCache(s *cacheSize, o *Options) *pebble.Cache {
+	s.most = o.MaxCacheBytes
+	s.bytes.Store(min(max(o.CacheBytes, minCachePerCore*int64(runtime.GOMAXPROCS(0))), s.most))
+	c := pebble.NewCache(o.blockCacheBytes() + s.most - o.CacheBytes)
+	s.reserve, s.unreserve = c.Reserve, c.Reserve(int(s.most-s.bytes.Load()))
+	return c
+}
+
+// grow adapts the size to that of the store's tables. Only the upkeep calls it.
+func (s *cacheSize) grow(storeBytes int64, caughtUp bool) {
+	size := storeBytes / storePerCache
+	if caughtUp {
+		size = storeBytes * cachePerStore
+	}
+	size = min(size, s.most)
+	if size > s.bytes.Load() {
+		s.set(size)
+	}
+}
+
+func (s *cacheSize) set(size int64) {
+	s.bytes.Store(size)
+	s.unreserve()
+	s.unreserve = s.reserve(int(s.most - size))
+}
