@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"bytes"
 	"sync"
 	"sync/atomic"
 
@@ -24,6 +25,7 @@ type cache struct {
 	sized  sync.Once
 	// shardBytes is the average size of a shard in tables, when the state was first read.
 	shardBytes atomic.Int64
+	wanted     atomic.Bool // some shard is due to become resident
 }
 
 // budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
@@ -32,6 +34,8 @@ type budget struct {
 	used    atomic.Int64  // by values
 	filters atomic.Int64  // by key filters
 	readers atomic.Int64  // the number of cache shards that have been read
+
+	residency *residency // has a limit of its own
 }
 
 // resize changes a shard's share from had to at most want bytes, and returns the new share. When memory is short, a
@@ -50,7 +54,10 @@ func (b *budget) resize(had, want int64) int64 {
 }
 
 type cacheShard struct {
-	mu      sync.Mutex
+	mu sync.Mutex
+	// While the shard is resident, values and keys are empty.
+	shardCopy
+
 	commits uint64
 	read    bool // until the first read, commits do not fill the shard
 	// unread counts the values that commits have added since a read last found one. Beyond maxUnread, as in a bulk load,
@@ -68,19 +75,27 @@ func newCache(b *budget, shards int) *cache {
 
 // get returns the value of key if it is known, or else what fill must be given.
 func (c *cache) get(shard int, key []byte) (value []byte, found bool, at uint64) {
-	s, hash := &c.shards[shard], xxhash.Sum64(key)
+	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.resident {
+		return bytes.Clone(s.rows.get(key)), true, 0
+	}
 	if !s.read {
 		s.read = true
 		c.budget.readers.Add(1)
 	}
+	hash := xxhash.Sum64(key)
 	if s.keys.excludes(hash) {
+		c.missed(s, 1)
 		return nil, true, s.commits
 	}
 	value, found = s.values.get(c.budget, hash, key)
 	if value != nil {
 		s.unread = 0
+	}
+	if !found {
+		c.missed(s, 1)
 	}
 	return value, found, s.commits
 }
@@ -120,13 +135,18 @@ const largeValue = 2 << 10
 // maxUnread bounds cacheShard.unread. A commit that begins below it caches all its values.
 const maxUnread = 128
 
-// commit applies what a commit has done to a shard: first the dropped key prefixes, then the writes.
-func (c *cache) commit(shard int, dropped [][]byte, writes []state.Write) {
+// commit applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is that of
+// its version.
+func (c *cache) commit(number uint64, shard int, dropped [][]byte, writes []state.Write) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.commits++
-	if !s.read {
+	if len(dropped) > 0 {
+		s.evict(c.budget.residency)
+	}
+	s.shardCopy.commit(c.budget.residency, number, writes)
+	if s.resident || !s.read {
 		return
 	}
 	if len(dropped) > 0 {
@@ -164,12 +184,18 @@ func (c *cache) forget() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.commits++
-		s.values = valueLog{share: c.budget.resize(s.values.share, 0)}
-		c.budget.filters.Add(-8 * int64(len(s.keys.words)))
-		s.keys = keyFilter{}
+		s.evict(c.budget.residency)
+		s.forgetValues(c.budget)
 		s.mu.Unlock()
 	}
+}
+
+// forgetValues empties the cached values and the key filter, and drops the fills that are under way.
+func (s *cacheShard) forgetValues(b *budget) {
+	s.commits++
+	s.values = valueLog{share: b.resize(s.values.share, 0)}
+	b.filters.Add(-8 * int64(len(s.keys.words)))
+	s.keys = keyFilter{}
 }
 
 // release gives up the share of the budget that the cache of a dropped state has.

@@ -17,7 +17,7 @@ import (
 )
 
 func budgetOf(limit int64) *budget {
-	b := &budget{limit: new(atomic.Int64)}
+	b := &budget{limit: new(atomic.Int64), residency: new(residency)}
 	b.limit.Store(limit)
 	return b
 }

@@ -396,18 +396,21 @@ func commitWrite(db *DB, w *write) error {
 		db.opts.Logger.Warn("writing the floor file", "error", err)
 	}
 	w.splitGaps()
+	number := db.current.Load().number + 1
+	db.residency.updating.Store(number)
 	// The order of these two is what keeps stale values out of the cache.
 	if err := db.publish(w.committed.txid, w.states); err != nil {
 		return err
 	}
 	db.rec.committed = w.committed
 	db.rec.forget(w.committed.txid)
-	db.updateCaches(w.states, w.commits)
+	db.updateCaches(number, w.states, w.commits)
+	db.residency.updating.Store(0)
 	return nil
 }
 
-// updateCaches takes over what commits have written, in txid order.
-func (db *DB) updateCaches(states map[string]*table, commits []Commit) {
+// updateCaches takes over what commits have written, in txid order. number is that of their version.
+func (db *DB) updateCaches(number uint64, states map[string]*table, commits []Commit) {
 	for i := range commits {
 		for _, set := range commits[i].Sets {
 			c := states[set.State].cache
@@ -418,7 +421,7 @@ func (db *DB) updateCaches(states map[string]*table, commits []Commit) {
 			c.queues.commit(set)
 			for shard, writes := range set.Shards {
 				if len(writes) > 0 || len(set.DropWindows) > 0 {
-					c.commit(shard, set.DropWindows, writes)
+					c.commit(number, shard, set.DropWindows, writes)
 				}
 			}
 		}

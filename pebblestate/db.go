@@ -67,6 +67,7 @@ type DB struct {
 
 	upkeep    upkeep
 	cacheSize cacheSize
+	residency residency
 
 	// basing is held while bases are made or removed; taken before writing.
 	basing sync.Mutex
@@ -81,6 +82,7 @@ type version struct {
 	format    format
 
 	snap   io.Closer // see snapshotOf
+	number uint64    // counts the versions of the handle from 1
 	txid   batch.Txid
 	states map[string]*table // immutable
 	layout uint64            // see LayoutOf
@@ -198,7 +200,11 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 		taken <- pebbleOf(db).NewSnapshot() // panics if the failed database is closed meanwhile
 	}()
 	v := &version{txid: txid, states: states, placement: db.rec.placement, format: db.rec.format}
-	v.layout = layoutAfter(db.current.Load(), v)
+	old := db.current.Load()
+	v.number, v.layout = 1, layoutAfter(old, v)
+	if old != nil {
+		v.number = old.number + 1
+	}
 	select {
 	case v.snap = <-taken:
 	case <-db.failed: // a failure can leave Pebble's locks taken
@@ -206,7 +212,9 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	}
 	v.refs.Store(1)
 	db.versions.Add(1)
-	if old := db.current.Swap(v); old != nil {
+	db.current.Store(v)
+	if old != nil {
+		db.residency.evictUnused(old, v)
 		old.probes.superseded.Store(true)
 		db.discardProbes(old)
 	}

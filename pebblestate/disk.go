@@ -21,6 +21,6 @@ func (s *Snapshot) DiskBytes(ctx context.Context, name string) (int64, error) {
 	if t == nil {
 		return 0, nil
 	}
-	size, err := s.sizeOnDisk(t.prefix)
+	size, err := s.db.sizeOnDisk(t.prefix)
 	return size.Bytes, err
 }

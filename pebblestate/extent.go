@@ -60,17 +60,17 @@ func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size,
 			size.Bytes += int64(len(row.Key) + len(row.Value))
 			size.Keys++
 			if size.Keys == tooManyRows {
-				return s.sizeOnDisk(s.v.states[name].prefix)
+				return s.db.sizeOnDisk(s.v.states[name].prefix)
 			}
 		}
 	}
 	return Size{Keys: size.Keys * shards / read, Bytes: size.Bytes * shards / read}, nil
 }
 
-func (s *Snapshot) sizeOnDisk(prefix []byte) (Size, error) {
+func (db *DB) sizeOnDisk(prefix []byte) (Size, error) {
 	found := make(chan uint64, 1) // background may return before its function does
-	err := s.db.background(func() error {
-		n, err := pebbleOf(s.db).EstimateDiskUsage(prefix, enc.PrefixEnd(prefix))
+	err := db.background(func() error {
+		n, err := pebbleOf(db).EstimateDiskUsage(prefix, enc.PrefixEnd(prefix))
 		found <- n
 		return err
 	})

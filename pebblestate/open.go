@@ -84,6 +84,7 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 	}
 	db := &DB{opts: o, lock: lock, failed: make(chan struct{})}
 	db.upkeep.init()
+	db.residency.limit, db.residency.merge, db.residency.signal = o.ResidentBytes, o.merge, db.upkeep.signal
 	if err := db.open(ctx); err != nil {
 		return nil, adviseRepair(ctx, o, err)
 	}
@@ -355,7 +356,7 @@ func (db *DB) load() (map[string]*table, error) {
 	rangeDeletions := db.rec.rangeDeletions.Load() // a follower loads after each write
 	db.rec = record{format: f}
 	db.rec.rangeDeletions.Store(rangeDeletions)
-	db.rec.budget.limit = &db.cacheSize.bytes
+	db.rec.budget.limit, db.rec.budget.residency = &db.cacheSize.bytes, &db.residency
 	if db.rec.mark, err = markOf(db, pebbleOf(db)); err != nil {
 		return nil, err
 	}

@@ -70,6 +70,8 @@ type Options struct {
 	// MaxCacheBytes is the size to which each of them grows with the store, and once a backlog has ended: see
 	// DB.NoteBacklog. If it is less than CacheBytes, they do not grow.
 	MaxCacheBytes int64
+	// ResidentBytes is the memory for complete copies of the shards that are read often, once a backlog has ended.
+	ResidentBytes int64
 	// MemTableBytes is the size at which a memtable is flushed to an SSTable.
 	MemTableBytes int64
 	// MaxSublevels is how many uncompacted flushes and ingested tables may overlap before DB.Behind reports true; at

@@ -11,11 +11,15 @@ import (
 )
 
 // Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The upkeep
-// adapts the store to a pipeline that has caught up. It compacts level 0 when that costs less than it saves reads, and
-// lets the caches grow (ADR 0042). It runs only after tables have changed, reads have added up, or a backlog has ended.
+// adapts the store to a pipeline that has caught up. It compacts level 0 when that costs less than it saves reads, makes
+// shards resident, and lets the caches grow (ADR 0042). It runs only after tables have changed, reads have added up, or a
+// backlog has ended.
 
 // backlogGrace is how long after the end of a backlog the upkeep waits, in case the source has only paused.
 const backlogGrace = 200 * time.Millisecond
+
+// loadPause is the least time between two rounds of loading shards.
+const loadPause = 100 * time.Millisecond
 
 // backlogMarkup multiplies the price of a compaction during a backlog, when further tables are about to undo its effect.
 const backlogMarkup = 4
@@ -136,7 +140,7 @@ func (db *DB) stopUpkeep() {
 // keepUp is the goroutine of the upkeep. It ends with ctx, or when the database has failed.
 func (db *DB) keepUp(ctx context.Context) error {
 	u := &db.upkeep
-	var grace <-chan time.Time
+	var grace, pause <-chan time.Time
 	var graceAfter uint64 = endless // the end of the backlog for which grace was started
 	for {
 		switch end := u.backlogEnd.Load(); {
@@ -145,13 +149,26 @@ func (db *DB) keepUp(ctx context.Context) error {
 		case end != graceAfter:
 			grace, graceAfter = time.After(backlogGrace), end
 		}
-		if _, err := db.adapt(ctx, graceAfter != endless && grace == nil); err != nil {
+		caughtUp := graceAfter != endless && grace == nil
+		size, doing, err := db.compactIfPaid(ctx, caughtUp)
+		if err != nil {
 			return err
 		}
+		// Compacted tables are loaded faster. The caches grow last, so that the loads do not fill them with blocks.
+		calm := caughtUp && doing != compacting
+		if calm && pause == nil && db.residency.wanted.Swap(false) {
+			if err := db.loadShards(ctx); err != nil {
+				return err
+			}
+			pause = time.After(loadPause)
+		}
+		db.cacheSize.grow(size, calm)
 		select {
 		case <-u.wake:
 		case <-grace:
 			grace = nil
+		case <-pause:
+			pause = nil
 		case done := <-u.requests:
 			done <- db.finishCompactions(ctx)
 		case <-ctx.Done():
@@ -169,15 +186,13 @@ const (
 	compacting          // the end of the compaction wakes the upkeep
 )
 
-// adapt sizes the caches, and starts a compaction of level 0 if that pays.
-func (db *DB) adapt(ctx context.Context, caughtUp bool) (activity, error) {
+// compactIfPaid starts a compaction of level 0 if that costs less than it saves. It returns the size of all tables.
+func (db *DB) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, _ activity, _ error) {
 	u := &db.upkeep
 	s, doing, err := db.survey()
 	if err != nil {
-		return idle, err
+		return 0, idle, err
 	}
-	db.cacheSize.grow(s.size, caughtUp)
-
 	due := s.cost
 	if !caughtUp {
 		due *= backlogMarkup
@@ -189,11 +204,11 @@ func (db *DB) adapt(ctx context.Context, caughtUp bool) (activity, error) {
 	pays := u.wasted.Load() >= due || caughtUp && s.expected >= due
 	// The new tables exist before the old ones are removed.
 	if doing != idle || s.excess == 0 || !pays || checkFree(&db.opts, 2*s.cost) != nil {
-		return doing, nil
+		return s.size, doing, nil
 	}
 	u.wasted.Store(0)
 	db.opts.Logger.Debug("compacting for reads", "bytes", s.cost, "depth", s.excess, "caught_up", caughtUp)
-	return compacting, db.compactLevel0(ctx)
+	return s.size, compacting, db.compactLevel0(ctx)
 }
 
 // survey returns the shape of the tables, and what compactions are doing to it.
@@ -251,10 +266,10 @@ func (db *DB) compactLevel0(ctx context.Context) error {
 // the previous one, unless it finds no tables that it could compact.
 const startPatience = 100 * time.Millisecond
 
-// finishCompactions adapts the database to the end of a backlog until no compaction is left to do.
+// finishCompactions compacts as at the end of a backlog, until no compaction is left to do.
 func (db *DB) finishCompactions(ctx context.Context) error {
 	for {
-		doing, err := db.adapt(ctx, true)
+		_, doing, err := db.compactIfPaid(ctx, true)
 		if err != nil || doing == idle {
 			return err
 		}
