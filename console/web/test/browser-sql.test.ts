@@ -60,6 +60,16 @@ const revenue = [
   ["Bob", "19.90", "2024-05-02"],
 ];
 
+async function nodesFitTheWindow() {
+  const outside = await page.locator(".node").evaluateAll((all) =>
+    all.flatMap((node) => {
+      const { right, bottom } = node.getBoundingClientRect();
+      return right <= innerWidth && bottom <= innerHeight ? [] : [node.textContent];
+    }),
+  );
+  assert.deepEqual(outside, []);
+}
+
 const hide = (tab: Page) =>
   tab.evaluate(() => {
     Object.defineProperty(document, "hidden", { value: true });
@@ -99,10 +109,7 @@ describe("the console on a pipeline in SQL", () => {
   test("the graph has the source, the tables, the views and the sink, and fits the window", async () => {
     await same(nodes, () => ["files", "customers", "orders", "clicks", "revenue", "Large", "web.pages", "export"]);
     assert.equal(await page.locator(".edge").count(), 8);
-    for (const node of await page.locator(".node").all()) {
-      const { x = Number.NaN, y = 0, width = 0, height = 0 } = (await node.boundingBox()) ?? {};
-      assert(x + width <= 1200 && y + height <= 700, `${await node.textContent()} is out of view`);
-    }
+    await nodesFitTheWindow();
     await page.locator('.node[title="revenue"]').focus();
     await same(
       () => page.locator(".node.dimmed strong").allTextContents(),
@@ -237,6 +244,24 @@ describe("the console on a pipeline in SQL", () => {
       await warning.waitFor({ state: "detached" });
     }
     await same(column("n"), () => ["4"]);
+  });
+
+  test("a reload that fails shows the faulty line without its password", async () => {
+    await daemon.write("shop.sql", shop.replace("postgres.url", "postgres.uri"));
+    await assert.rejects(daemon.post("reload"));
+    const excerpt = (await page.locator(".excerpt").textContent()) ?? "";
+    assert(excerpt.includes("db.invalid") && !excerpt.includes(SECRET), excerpt);
+  });
+
+  test("a large graph is compact until its details are requested", async () => {
+    const views = Array.from({ length: 14 }, (_, i) => `CREATE VIEW v${i} AS SELECT id + ${i} AS n FROM orders;`);
+    await daemon.write("shop.sql", shop.replace(/CREATE MATERIALIZED VIEW web.*/, views.join("\n")));
+    await daemon.post("reload");
+    await open("pipeline");
+    await page.locator(".node.compact", { hasText: "v13" }).waitFor();
+    await nodesFitTheWindow();
+    await click("button", "Rates and sizes");
+    await page.locator('.node[title="orders"]', { hasText: "records/s" }).waitFor();
   });
 
   test("the pages fit a narrow screen", async () => {

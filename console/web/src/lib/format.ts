@@ -60,7 +60,7 @@ export const isoTime = (seconds: number): string => new Date(seconds * 1000).toI
 /** Capitalizes a message of the daemon and ends it with a full stop. */
 export function sentence(text: string): string {
   const capital = /^(?!tridentd)[a-z]+,? /.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text;
-  return /[.!?]$/.test(capital) ? capital : `${capital}.`;
+  return /[.!?;]$/.test(capital) ? capital : `${capital}.`;
 }
 
 export function partitionName(p: { source: string; topic: string; partition: number }): string {

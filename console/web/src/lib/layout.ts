@@ -16,7 +16,8 @@ export interface Link {
 /** Places boxes in ranks that are `gap` apart, from left to right or from top to bottom. */
 export function arrange(boxes: Box[], links: Link[], vertical: boolean, gap: number) {
   const graph = new Graph();
-  graph.setGraph({ rankdir: vertical ? "TB" : "LR", nodesep: 16, edgesep: 12, ranksep: gap });
+  const nodesep = Math.max(...boxes.map((box) => box.height)) / 6;
+  graph.setGraph({ rankdir: vertical ? "TB" : "LR", nodesep, edgesep: 12, ranksep: gap });
   for (const { id, width, height } of boxes) graph.setNode(id, { width, height });
   // Where the order makes no difference, the box of the last link comes first in its rank.
   for (const { from, to, weight = 1 } of links.toReversed()) graph.setEdge(from, to, { weight });

@@ -110,9 +110,13 @@ function FileNotice({ file }: { file: NonNullable<Status["file"]> }) {
     <Notice
       tone="warn"
       title={`${file.path} differs from what runs`}
-      remedy={file.error?.remedy || `run \`tridentd reload ${file.path}\``}
+      remedy={file.error?.remedy || `${file.error ? "correct the file, and " : ""}run \`tridentd reload ${file.path}\``}
     >
-      {file.error && `The last reload has failed: ${file.error.message}`}
+      {file.error && (
+        <>
+          The last reload has failed: <code class="excerpt">{file.error.message}</code>
+        </>
+      )}
     </Notice>
   );
 }

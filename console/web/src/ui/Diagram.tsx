@@ -10,6 +10,8 @@ import { Card } from "./layout";
 export interface DiagramNode {
   id: string;
   name: string;
+  /** Replaces the name in a compact diagram, which has no line for the kind. */
+  brief?: string;
   /** The line above the name. */
   kind: string;
   icon: IconName;
@@ -40,7 +42,9 @@ interface Props {
   children?: ComponentChildren;
 }
 
-const NODE_HEIGHT = 92;
+const [NODE_HEIGHT, COMPACT_HEIGHT] = [92, 28];
+/** A diagram with more nodes than this begins compact if it would not fit the window otherwise. */
+const MANY_NODES = 20;
 /** The distance between two ranks. */
 const [MIN_GAP, MAX_GAP] = [44, 190];
 const LETTER_WIDTH = 8.4;
@@ -63,6 +67,8 @@ function boxesOf(nodes: DiagramNode[]) {
       : { id, width: wide, height: NODE_HEIGHT },
   );
 }
+
+const compacted = (box: Box): Box => ({ ...box, width: box.width + 40, height: COMPACT_HEIGHT });
 
 /** Runs from left to right, and spreads out if there is room. In a narrow window it may run downwards instead. */
 function layoutFor(boxes: Box[], links: Link[], available: number) {
@@ -100,11 +106,18 @@ export function Diagram({ note, nodes, edges, selected, onSelect, children }: Pr
   const [viewport, available] = useWidth();
   const [zoom, setZoom] = useState(1);
   const [pointed, setPointed] = useState<string>();
+  const [detailed, setDetailed] = useState(false);
   const boxes = boxesOf(nodes);
   const topology = JSON.stringify([boxes, edges.map((e) => [e.from, e.to])]);
+  const room = innerHeight - SURROUNDINGS;
   // biome-ignore lint/correctness/useExhaustiveDependencies: new figures do not move the nodes
-  const placed = useMemo(() => layoutFor(boxes, edges, available), [topology, available]);
-  const fit = Math.min(1, available / placed.width, (innerHeight - SURROUNDINGS) / placed.height);
+  const { placed, crowded, compact } = useMemo(() => {
+    const full = layoutFor(boxes, edges, available);
+    const crowded = boxes.length > MANY_NODES && full.height * MIN_FIT > room;
+    const compact = crowded && !detailed;
+    return { placed: compact ? layoutFor(boxes.map(compacted), edges, available) : full, crowded, compact };
+  }, [topology, available, detailed]);
+  const fit = Math.min(1, available / placed.width, room / placed.height);
   const scale = zoom * Math.max(MIN_FIT, fit);
 
   const focus = nodes.find((node) => node.id === (pointed ?? selected));
@@ -113,18 +126,19 @@ export function Diagram({ note, nodes, edges, selected, onSelect, children }: Pr
 
   function draw(node: DiagramNode) {
     const props = {
-      class: `node series-${node.color} ${node.look ?? ""} ${dimmed(node.id)}`,
+      class: `node series-${node.color} ${node.look ?? ""} ${compact ? "compact" : ""} ${dimmed(node.id)}`,
       style: placed.place(node.id),
-      title: node.name,
+      title: compact ? [node.kind, node.name, node.rate, node.size].filter(Boolean).join("\n") : node.name,
       onPointerEnter: () => setPointed(node.id),
       onPointerLeave: () => setPointed(undefined),
       onFocus: () => setPointed(node.id),
       onBlur: () => setPointed(undefined),
     };
+    const text = compact ? <BriefText node={node} /> : <NodeText node={node} />;
     const pressed = node.id === selected;
     return node.href ? (
       <a key={node.id} href={node.href} {...props}>
-        <NodeText node={node} />
+        {text}
       </a>
     ) : (
       <button
@@ -134,7 +148,7 @@ export function Diagram({ note, nodes, edges, selected, onSelect, children }: Pr
         onClick={() => onSelect?.(pressed ? undefined : node.id)}
         {...props}
       >
-        <NodeText node={node} />
+        {text}
       </button>
     );
   }
@@ -145,6 +159,11 @@ export function Diagram({ note, nodes, edges, selected, onSelect, children }: Pr
       note={note}
       actions={
         <>
+          {crowded && (
+            <Button pressed={detailed} onClick={() => setDetailed(!detailed)}>
+              Rates and sizes
+            </Button>
+          )}
           <Button icon="minus" title="Zoom out" disabled={scale < 0.3} onClick={() => setZoom(zoom / ZOOM_STEP)} />
           <Button icon="plus" title="Zoom in" disabled={scale > 1.4} onClick={() => setZoom(zoom * ZOOM_STEP)} />
         </>
@@ -181,6 +200,17 @@ function Arrow({ id }: { id: string }) {
     <marker id={id} refX="7" refY="4" markerWidth="8" markerHeight="8" markerUnits="userSpaceOnUse" orient="auto">
       <path class={`arrowhead ${id}`} d="M0 0l8 4-8 4z" />
     </marker>
+  );
+}
+
+function BriefText({ node: { icon, name, brief = name, share } }: { node: DiagramNode }) {
+  return (
+    <>
+      <Icon name={icon} />
+      <strong>{brief}</strong>
+      {share !== undefined && <span class="node-line">{percent(share)}</span>}
+      {share !== undefined && <i class="node-share" style={{ width: `${100 * share}%` }} />}
+    </>
   );
 }
 

@@ -22,6 +22,10 @@ interface NoticeProps {
   children?: ComponentChildren;
 }
 
+/** Shows the parts of a message that are in backquotes as code. */
+const withCode = (text: string) =>
+  text.split(/`([^`]+)`/).map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part));
+
 export function Notice({ tone, title, remedy, footnote, action, children }: NoticeProps) {
   return (
     <div class={`notice ${tone}`} role={tone === "error" ? "alert" : undefined}>
@@ -31,7 +35,7 @@ export function Notice({ tone, title, remedy, footnote, action, children }: Noti
         {children && <p>{children}</p>}
         {remedy && (
           <p>
-            <b>What to do:</b> {sentence(remedy)}
+            <b>What to do:</b> {withCode(sentence(remedy))}
           </p>
         )}
         {footnote && <small class="hint">{footnote}</small>}

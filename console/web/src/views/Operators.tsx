@@ -133,6 +133,7 @@ function stageNode(stage: Stage, busiest: boolean): DiagramNode {
   return {
     id: node.id,
     name: ownerOf(stage),
+    brief: stage.role || undefined,
     kind: roleOf(stage),
     icon: isSource ? "source" : "pipeline",
     color: isSource ? 6 : 2,

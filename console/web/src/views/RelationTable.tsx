@@ -25,7 +25,7 @@ export function RelationTable({ usages, status }: { usages: Usage[]; status: Sta
             </span>
           ),
         },
-        { name: "Kind", cell: (u) => u.relation.kind },
+        { name: "Kind", kind: "text", cell: (u) => u.relation.kind },
         figure("Rate", "records or changes", rate, (u) => u.rate),
         figure("Rows", "estimated", about, (u) => u.rows),
         figure("Size", "with its operators", bytes, (u) => (u.relation.stored || u.bytes > 0 ? u.bytes : undefined)),
