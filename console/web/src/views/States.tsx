@@ -30,7 +30,7 @@ export function isInternal({ name, kind }: StateSchema, { relations, operators }
   return name.startsWith("_") || (name.includes(".") && (kind !== "rows" || /\.\d+$|^versions\.[0-9a-f]+$/.test(name)));
 }
 
-export const columnNames = (columns: Columns): string => (columns ?? []).map((c) => c.name).join(", ");
+const columnNames = (columns: Columns): string => (columns ?? []).map((c) => c.name).join(", ");
 
 function windowText({ window }: StateSchema): string | undefined {
   if (!window) return undefined;
