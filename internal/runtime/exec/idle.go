@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -25,12 +24,14 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 	b.Idle = nil
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for _, q := range p.unread() {
+		b.Idle = append(b.Idle, q.partition)
+	}
 	for i, em := range p.sources.emitters {
 		rule := p.plan.Sources[i].Time
 		if rule == nil {
 			continue
 		}
-		b.Idle = append(b.Idle, p.unread(em)...)
 		for _, st := range p.aligner().status(em) {
 			if st.Dormant {
 				b.Idle = append(b.Idle, st.Partition)
@@ -54,12 +55,20 @@ func idleTimeout(rule *plan.EventTime) time.Duration {
 	return cmp.Or(max(rule.Idle, 0), plan.DefaultIdle)
 }
 
-// unread lists, in no order, the partitions of a source that have a cursor but are not read. The caller holds p.mu.
-func (p *planner) unread(em emitter.Emitter) (all []batch.Partition) {
-	read := em.Partitions()
+// unread lists, in no order, the partitions of timed sources that have a cursor but are not read. They are always idle.
+// The caller holds p.mu.
+func (p *planner) unread() (all []quiet) {
+	read := make([][]batch.Partition, len(p.plan.Sources))
 	for part := range p.cursors { // order: the callers sort
-		if _, found := slices.BinarySearchFunc(read, part, batch.Partition.Compare); part.Source == em.ID() && !found {
-			all = append(all, part)
+		i, listed := p.program.SourceAt[part.Source]
+		if !listed || p.plan.Sources[i].Time == nil {
+			continue
+		}
+		if read[i] == nil {
+			read[i] = p.sources.emitters[i].Partitions()
+		}
+		if _, found := slices.BinarySearchFunc(read[i], part, batch.Partition.Compare); !found {
+			all = append(all, quiet{source: i, partition: part})
 		}
 	}
 	return all
@@ -76,10 +85,10 @@ type quiet struct {
 // or the zero time. If a source does not know yet whether a partition is at its end, it returns a time to check again.
 // No batch is in flight. The caller holds p.mu.
 func (p *planner) idleDue(c compute.Carry) time.Time {
-	if !c.WaitsForWatermark(p.program) {
+	if !c.WaitsForWatermark(p.program) || !c.MayBeDue(p.program, c.Times.AllIdle(p.plan)) {
 		return time.Time{}
 	}
-	var all []quiet
+	all := p.unread()
 	var again time.Time
 	for i, em := range p.sources.emitters {
 		rule := p.plan.Sources[i].Time
@@ -87,9 +96,6 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 			continue
 		}
 		limit := idleTimeout(rule)
-		for _, part := range p.unread(em) {
-			all = append(all, quiet{i, part, time.Time{}})
-		}
 		for _, st := range p.aligner().status(em) {
 			if st.Dormant {
 				all = append(all, quiet{i, st.Partition, time.Time{}})
@@ -138,7 +144,7 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 // are all quiet.
 func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
-	left := map[int]int64{}
+	left, most := map[int]int64{}, map[int]int64{}
 	isQuiet := map[batch.Partition]bool{}
 	for _, q := range all {
 		order[q.source] = append(order[q.source], q.partition)
@@ -150,9 +156,15 @@ func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int6
 		}
 		return math.MaxInt64 // it has not joined yet
 	}
-	for part, et := range t.Parts { // order: a minimum
+	for part, et := range t.Parts { // order: a minimum and a maximum
 		i, listed := p.program.SourceAt[part.Source]
-		if !listed || isQuiet[part] {
+		if !listed {
+			continue
+		}
+		if m, ok := most[i]; !ok || et > m {
+			most[i] = et
+		}
+		if isQuiet[part] {
 			continue
 		}
 		if m, ok := left[i]; !ok || et < m {
@@ -170,7 +182,7 @@ func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int6
 		steps := []int64{least}
 		if !ok { // all of the source's are quiet
 			least = math.MaxInt64
-			steps[0], silent[i] = t.Most(parts[0].Source)
+			steps[0], silent[i] = most[i]
 			if !silent[i] {
 				steps[0] = math.MaxInt64
 			}

@@ -24,6 +24,7 @@ type Times struct {
 	// absent holds the watermarks of sources that the plan doesn't have, or not with event time, for the day when they are
 	// back. Each entry of the ledger carries them on, since a restart looks at the last one only.
 	absent []txstate.Watermark
+	timed  map[string]int // the result of timedSources, or nil
 }
 
 // New returns the times before the first batch.
@@ -32,6 +33,7 @@ func New(p *plan.Plan) *Times {
 	for i := range t.Marks {
 		t.Marks[i] = txstate.NoTime
 	}
+	t.timed = t.timedSources(p)
 	return t
 }
 
@@ -41,16 +43,11 @@ func New(p *plan.Plan) *Times {
 // It never falls, and stays where it is while a partition has shown no time. If all partitions are idle, the largest
 // time of all counts, and the source is idle too: see Follow.
 func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
-	timed := map[string]int{}
-	for i, s := range p.Sources {
-		if s.Time != nil {
-			timed[s.ID] = i
-		}
-	}
+	timed := t.timedSources(p)
 	if len(timed) == 0 {
 		return t
 	}
-	n := &Times{Parts: maps.Clone(t.Parts), Marks: slices.Clone(t.Marks), absent: t.absent}
+	n := &Times{Parts: maps.Clone(t.Parts), Marks: slices.Clone(t.Marks), absent: t.absent, timed: timed}
 	for _, j := range b.Joined {
 		if _, ok := timed[j.Source]; ok && j.Topic != "" {
 			n.Parts[j.Partition] = txstate.NoTime
@@ -68,33 +65,7 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	for _, q := range b.Idle {
 		idle[q] = true
 	}
-	least := make(map[int]int64, len(timed))
-	for q, et := range n.Parts { // order: a minimum
-		if idle[q] {
-			continue
-		}
-		i := timed[q.Source]
-		if m, ok := least[i]; !ok || et < m {
-			least[i] = et
-		}
-	}
-	silent := make([]bool, len(p.Sources))
-	for id, i := range timed { // order: each source by itself
-		if _, held := least[i]; held {
-			continue
-		}
-		if et, ok := n.Most(id); ok {
-			least[i], silent[i] = et, true
-		}
-	}
-	for i, et := range least { // order: each source by itself
-		if et == txstate.NoTime {
-			continue
-		}
-		if w := et - int64(p.Sources[i].Time.Lateness); w > n.Marks[i] {
-			n.Marks[i] = w
-		}
-	}
+	silent := n.raise(p, func(q batch.Partition) bool { return idle[q] })
 	for _, a := range b.Drain {
 		if i, ok := timed[a.Source]; ok {
 			n.Marks[i] = max(n.Marks[i], a.Time)
@@ -104,6 +75,54 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	return n
 }
 
+// AllIdle returns the times that a batch without data leaves if all partitions are idle. No watermark can get further
+// without data.
+func (t *Times) AllIdle(p *plan.Plan) *Times {
+	n := &Times{Parts: t.Parts, Marks: slices.Clone(t.Marks), absent: t.absent, timed: t.timedSources(p)}
+	n.Follow(p, n.raise(p, func(batch.Partition) bool { return true }))
+	return n
+}
+
+// timedSources returns the index in Plan.Sources of each source with event time, by its id.
+func (t *Times) timedSources(p *plan.Plan) map[string]int {
+	if t.timed != nil {
+		return t.timed
+	}
+	timed := map[string]int{}
+	for i, s := range p.Sources {
+		if s.Time != nil {
+			timed[s.ID] = i
+		}
+	}
+	return timed
+}
+
+// raise lifts the watermark of each source to what its own partitions allow. It returns, as Plan.Sources, whether a
+// source has partitions and all of them are idle.
+func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent []bool) {
+	// bound is the least time of the partitions that are not idle, or the largest of all while there is no such partition.
+	bound, held := make([]int64, len(p.Sources)), make([]bool, len(p.Sources))
+	silent = make([]bool, len(p.Sources))
+	for q, et := range t.Parts { // order: minima and maxima
+		i, ok := t.timed[q.Source]
+		switch {
+		case !ok:
+		case !isIdle(q):
+			if !held[i] || et < bound[i] {
+				bound[i], held[i], silent[i] = et, true, false
+			}
+		case !held[i] && (!silent[i] || et > bound[i]):
+			bound[i], silent[i] = et, true
+		}
+	}
+	for i, et := range bound {
+		if (held[i] || silent[i]) && et != txstate.NoTime {
+			t.Marks[i] = max(t.Marks[i], et-int64(p.Sources[i].Time.Lateness))
+		}
+	}
+	return silent
+}
+
 // Follow raises the watermarks of idle sources so that they do not hold back a state with several sources: to the least
 // watermark of those that are not idle, or to the largest if all are. Leaving them out of the state's minimum instead
 // would let it fall when they resume, and let it overtake the windows that feed the state.
@@ -111,17 +130,18 @@ func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	for raised := slices.Contains(idle, true); raised; {
 		raised = false
 		for _, e := range p.Exchanges {
-			if e.OwnState() == nil {
+			st := e.OwnState()
+			if st == nil || len(st.TimeSources) < 2 {
 				continue
 			}
 			least, most := int64(math.MaxInt64), int64(txstate.NoTime)
-			for _, i := range e.OwnState().TimeSources {
+			for _, i := range st.TimeSources {
 				most = max(most, t.Marks[i])
 				if !idle[i] {
 					least = min(least, t.Marks[i])
 				}
 			}
-			for _, i := range e.OwnState().TimeSources {
+			for _, i := range st.TimeSources {
 				if to := min(least, most); t.Marks[i] < to {
 					t.Marks[i], raised = to, true
 				}
@@ -138,16 +158,6 @@ func (t *Times) PartTime(p batch.Partition) int64 {
 	return txstate.NoTime
 }
 
-// Most returns the largest event time of a source. ok is false if none of its partitions has joined.
-func (t *Times) Most(source string) (most int64, ok bool) {
-	for q, et := range t.Parts { // order: a maximum
-		if q.Source == source && (!ok || et > most) {
-			most, ok = et, true
-		}
-	}
-	return most, ok
-}
-
 // Take sets the watermarks that a batch left.
 func (t *Times) Take(p *plan.Plan, left []txstate.Watermark) {
 	for _, w := range left {
@@ -162,11 +172,14 @@ func (t *Times) Take(p *plan.Plan, left []txstate.Watermark) {
 
 // Watermarks lists the watermarks for a ledger entry, by source.
 func (t *Times) Watermarks(p *plan.Plan) []txstate.Watermark {
-	all := slices.Clone(t.absent)
+	all := slices.Grow(slices.Clone(t.absent), len(t.timed))
 	for i, s := range p.Sources {
 		if s.Time != nil && t.Marks[i] != txstate.NoTime {
 			all = append(all, txstate.Watermark{Source: s.ID, Time: t.Marks[i]})
 		}
+	}
+	if len(all) == 0 {
+		return nil
 	}
 	sorting.Sort(all, func(a, b txstate.Watermark) int { return strings.Compare(a.Source, b.Source) })
 	return all
