@@ -69,9 +69,8 @@ func (db *DB) damagedBy(path string, err error) error {
 
 // failedRead makes an error of one that Pebble returned for a read.
 func (db *DB) failedRead(err error) error {
-	var e *batch.Error
-	switch {
-	case err == nil || errors.As(err, &e):
+	switch _, hasCode := errors.AsType[*batch.Error](err); {
+	case err == nil || hasCode:
 		return err
 	case pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist):
 		return db.damagedBy("", err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"reflect"
 	"slices"
 	"sync/atomic"
 
@@ -25,10 +26,15 @@ func LayoutOf(s *Snapshot) uint64 { return s.v.layout }
 
 // layoutAfter returns the layout of a version. old is the one before it, or nil.
 func layoutAfter(old, v *version) uint64 {
-	if old != nil && old.placement.Seeded == v.placement.Seeded && maps.Equal(old.states, v.states) {
+	if old != nil && old.placement.Seeded == v.placement.Seeded && sameStates(old.states, v.states) {
 		return old.layout
 	}
 	return layouts.Add(1)
+}
+
+// sameStates compares the states of two versions. Most commits pass the map on as it is, and need not read it.
+func sameStates(a, b map[string]*table) bool {
+	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer() || maps.Equal(a, b)
 }
 
 // InSlots reports whether the slots of a cluster hold the rows of a state, so that each read is a request to them.
