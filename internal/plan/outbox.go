@@ -20,6 +20,9 @@ type Outbox struct {
 	opened Outgoing
 }
 
+// usualTargets is the number of exchanges that most tasks send to at most.
+const usualTargets = 3
+
 // NewOutbox returns an outbox for the exchanges of a plan with the given number of shards.
 func NewOutbox(exchanges []*Exchange, shards int) *Outbox {
 	o := &Outbox{exchanges: exchanges, shards: shards, out: make([]*Deltas, len(exchanges))}
@@ -48,6 +51,9 @@ func (o *Outbox) open(exchange int) {
 	d.Reset(o.shards)
 	d.Bind(o.space, o.exchanges[exchange].IsLookup())
 	*o.out[exchange] = *d
+	if o.opened == nil {
+		o.opened = make(Outgoing, 0, usualTargets)
+	}
 	o.opened = append(o.opened, DeltasFor{To: exchange, Deltas: d})
 }
 

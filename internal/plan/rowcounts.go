@@ -28,6 +28,9 @@ func (c *RowCounts) Add(more SentRows) {
 			return
 		}
 	}
+	if c.Sent == nil {
+		c.Sent = make([]SentRows, 0, usualTargets)
+	}
 	c.Sent = append(c.Sent, more)
 }
 

@@ -38,11 +38,6 @@ func (p *Program) newAgenda(j *Job, before *Carry) agenda {
 			a.add(i)
 		}
 	}
-	for _, q := range p.plan.Persists {
-		if q.Before != nil {
-			a.add(p.placeOf(q))
-		}
-	}
 	return a
 }
 
@@ -56,11 +51,16 @@ func (p *Program) placeOf(q *plan.Persist) int {
 
 func (a agenda) add(exchange int) { a[exchange/64] |= 1 << (exchange % 64) }
 
-// addFed adds the exchanges for which tasks have deltas.
-func (a agenda) addFed(tasks []Task) {
+// addFed adds the exchanges for which tasks have deltas, and those before which a persist has rows.
+func (a agenda) addFed(p *Program, tasks []Task) {
 	for _, t := range tasks {
 		for _, d := range t.Deltas {
 			a.add(d.To)
+		}
+		for i, rows := range t.Persist {
+			if q := p.plan.Persists[i]; rows != nil && q.Before != nil {
+				a.add(p.placeOf(q))
+			}
 		}
 	}
 }

@@ -16,7 +16,7 @@ type Config struct {
 	Program *Program
 	// Store returns the committed state. It is called for each use, because a store can be reopened.
 	Store func() Store
-	// Exchange transports task outputs between stages.
+	// Exchange transports task outputs between stages. If it is nil, they stay where they are.
 	Exchange exchange.Exchange
 	// Procs limits how many tasks, and how many shards, run at once.
 	Procs int

@@ -98,7 +98,7 @@ func (p *Program) refusedStateRows(j *Job) (tasks []Task, _ error) {
 		at := stagePartition(name, 0)
 		if len(tasks) == 0 || tasks[len(tasks)-1].Partition != at {
 			out := &exchange.TaskOutput{Partition: at}
-			tasks = append(tasks, Task{TaskOutput: out, Policy: p.OnBad, Persist: make([]any, len(p.plan.Persists))})
+			tasks = append(tasks, Task{TaskOutput: out, Policy: p.OnBad})
 		}
 		row := plan.Rejected{Kind: plan.RejectBad, Step: name, Cause: cause, Key: []byte(r.Key)}
 		if r.Value != "" {

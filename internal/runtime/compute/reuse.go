@@ -26,7 +26,8 @@ type pools struct {
 	exchanges []exchangePool // as Plan.Exchanges
 	persists  []persistPool  // as Plan.Persists
 	outboxes  pool.List[*plan.Outbox]
-	reading   pace // of the source stage
+	reading   pace         // of the source stage
+	tasks     atomic.Int64 // how many the next batch is expected to have
 }
 
 type sourcePool struct {

@@ -164,7 +164,7 @@ func (w *shardWorker) finish(to *pools) {
 	w.load += cap(w.acc) + cap(w.tmp)
 	w.frame.release(to)
 	w.sorted.Release()
-	w.retractions.context = plan.TaskContext{}
+	w.retractions.context = plan.TaskContext{Rows: w.retractions.context.Rows}
 	if w.keys != nil {
 		w.keys.finish()
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
 
@@ -29,7 +28,7 @@ func (s *Stages) Shuffled(b *batch.Batch) *Stages {
 		procs = 1
 	}
 	cfg := s.cfg
-	cfg.Exchange, cfg.Procs, cfg.Notices = new(exchange.Memory), procs, nil
+	cfg.Exchange, cfg.Procs, cfg.Notices = nil, procs, nil
 	other := NewStages(cfg, recut(s.input, b))
 	other.long, other.serial, other.sourceSlots = s.long, serial, make([]pool.Permits, len(s.plan.Sources))
 	other.order = func(n int) []int {

@@ -3,7 +3,6 @@ package compute
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/state"
@@ -67,12 +66,17 @@ func (w *persistWriter) Emit(row any) {
 	}
 }
 
+// RowsFor returns the task's rows for persist i, or nil.
+func (t *Task) RowsFor(i int) any {
+	if t.Persist == nil {
+		return nil
+	}
+	return t.Persist[i]
+}
+
 // runPersist applies the rows that out.tasks have for persist i, one task after the other, and adds the writes to out.
 // It returns the tasks of the stage that follows the persist.
 func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out *stateOutput) ([]Task, error) {
-	if !slices.ContainsFunc(out.tasks, func(t Task) bool { return t.Persist[i] != nil }) {
-		return nil, nil
-	}
 	p := s.plan.Persists[i]
 	before, err := s.viewOf(p.Schema.Name, prior.Overlays)
 	if err != nil {
@@ -82,7 +86,7 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 	w.content = spill.Content{Op: "persist " + p.Name, What: "what the function writes and emits in one batch", Remedy: spill.SmallerBatches}
 	var emitted [][]any // by task that had rows
 	for _, t := range out.tasks {
-		if t.Persist[i] == nil {
+		if t.RowsFor(i) == nil {
 			continue
 		}
 		w.emitted = nil

@@ -30,11 +30,13 @@ type stateOutput struct {
 // StateStage runs the exchanges and persists that have work in the plan's order, each over the output of all tasks before
 // it, and assembles the result. The previous batch has finished its own state stage.
 func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read SourceOutput) (*Result, error) {
-	out := &stateOutput{tasks: read.Tasks, times: read.Times}
+	pools := s.pools()
+	out := &stateOutput{times: read.Times}
+	out.tasks = append(make([]Task, 0, max(len(read.Tasks), int(pools.tasks.Load()))), read.Tasks...)
 	out.Writes = Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space}
 	out.wakes = s.EditWakes(prior.Wakes)
 	agenda := s.newAgenda(j, &prior.Carry)
-	agenda.addFed(out.tasks)
+	agenda.addFed(s.Program, out.tasks)
 	began := s.cfg.Now()
 	advance := func(stage int, tasks []Task, err error) error {
 		if err = cmp.Or(j.Space.Err(), err); err == nil {
@@ -45,7 +47,7 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			Stage: stage, First: len(out.tasks), Tasks: len(tasks), Took: now.Sub(began), Reads: out.takeReads(),
 		})
 		began = now
-		agenda.addFed(tasks)
+		agenda.addFed(s.Program, tasks)
 		out.tasks = append(out.tasks, tasks...)
 		return err
 	}
@@ -56,6 +58,9 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 				continue
 			}
 			seen[i] = len(out.tasks)
+			if !slices.ContainsFunc(out.tasks, func(t Task) bool { return t.RowsFor(i) != nil }) {
+				continue
+			}
 			tasks, err := s.runPersist(ctx, j, prior, i, out)
 			if err := advance(len(s.plan.Exchanges)+i, tasks, err); err != nil {
 				return err
@@ -84,6 +89,7 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 		return nil, err
 	}
 	out.tasks = append(out.tasks, refused...)
+	pools.tasks.Store(int64(len(out.tasks) + len(out.tasks)/4))
 	if err := s.expireRejected(ctx, j, prior, out); err != nil {
 		return nil, err
 	}
@@ -138,8 +144,11 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 
 // deltasFor returns the deltas of the tasks that have any for an exchange.
 func deltasFor(tasks []Task, exchange int) (deltas []*plan.Deltas) {
-	for _, t := range tasks {
-		if d := t.Deltas.For(exchange); d != nil {
+	for i := range tasks {
+		if d := tasks[i].Deltas.For(exchange); d != nil {
+			if deltas == nil {
+				deltas = make([]*plan.Deltas, 0, len(tasks)-i)
+			}
 			deltas = append(deltas, d)
 		}
 	}

@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -71,7 +72,7 @@ func NewStages(cfg Config, input RangeReader) *Stages {
 // Separate returns stages that do not wait for the tasks and shards of s, except where a source limits its parallelism.
 func (s *Stages) Separate() *Stages {
 	cfg := s.cfg
-	cfg.Exchange = new(exchange.Memory)
+	cfg.Exchange = nil
 	other := NewStages(cfg, s.input)
 	other.long, other.sourceSlots = s.long, s.sourceSlots
 	return other
@@ -106,7 +107,8 @@ func (s *Stages) schedule(n int) func(int) int {
 type Task struct {
 	*exchange.TaskOutput
 	Policy plan.OnBad // for its rejected rows, unless a step has its own
-	// Persist holds the rows for each of Plan.Persists. They are Go values and do not cross the exchange.
+	// Persist holds the rows for each of Plan.Persists, and is nil if there are none. They are Go values and do not cross
+	// the exchange.
 	Persist []any
 	// buffers are the deltas as the task wrote them. Write sets may refer to their memory, so they belong to the batch
 	// until it has committed or has been aborted.
@@ -134,10 +136,13 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 	if tc.Sinks == nil {
 		tc.Sinks = make([]*sink.Buffer, len(s.plan.Sinks))
 	}
+	if tc.Persist == nil {
+		tc.Persist = make([]any, len(s.plan.Persists))
+	}
 	*tc = plan.TaskContext{
 		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
 		Watermarks: before.Marks, Statics: j.Tables,
-		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: tc.Sinks, Space: j.Space,
+		EventTime: txstate.NoTime, Persist: tc.Persist, Sinks: tc.Sinks, Space: j.Space,
 	}
 	tc.Refused = s.refusedIn(j, tc)
 	if f.outbox != nil {
@@ -155,7 +160,10 @@ func (f *taskFrame) finish(p batch.Partition) Task {
 	if f.outbox != nil {
 		out.Deltas = f.outbox.Finish()
 	}
-	t := Task{TaskOutput: out, Policy: tc.OnBad, Persist: tc.Persist, buffers: out.Deltas, spares: f.spares}
+	t := Task{TaskOutput: out, Policy: tc.OnBad, buffers: out.Deltas, spares: f.spares}
+	if slices.ContainsFunc(tc.Persist, func(rows any) bool { return rows != nil }) {
+		t.Persist, tc.Persist = tc.Persist, nil
+	}
 	for i, buffer := range tc.Sinks {
 		if buffer != nil {
 			t.takeSink(tc, i)
@@ -188,7 +196,7 @@ func (f *taskFrame) release(to *pools) {
 	if f.outbox != nil {
 		to.outboxes.Put(f.outbox)
 	}
-	*f = taskFrame{context: plan.TaskContext{Sinks: f.context.Sinks}}
+	*f = taskFrame{context: plan.TaskContext{Sinks: f.context.Sinks, Persist: f.context.Persist}}
 }
 
 // stagePartition names a shard of a later stage in the place of a source partition.
@@ -198,7 +206,7 @@ func stagePartition(stage string, shard int) batch.Partition {
 
 // transfer sends the outputs of a stage's tasks through the exchange and replaces them with what arrives.
 func (s *Stages) transfer(ctx context.Context, j *Job, n int, tasks []Task) (err error) {
-	if len(tasks) == 0 {
+	if len(tasks) == 0 || s.cfg.Exchange == nil {
 		return nil
 	}
 	stage := exchange.Stage{Txid: j.Txid, Attempt: j.Attempt, N: n}

@@ -196,6 +196,9 @@ func startsOf(set *state.WriteSet) map[string]struct{} {
 	}
 	var last []byte
 	for shard := range set.Shards {
+		if set.Spilled == nil && len(set.Shards[shard]) == 0 {
+			continue
+		}
 		for writes := range set.Pieces(shard) { //nolint:errcheck // the batch's space has any error
 			for i := range writes {
 				last = noteStart(starts, set.State, writes[i].Key, last)

@@ -114,6 +114,9 @@ func changedRows(o *plan.ExternalState, res *compute.Result, yield func(sink.Par
 	}
 	w := newRowsOut(o.Schema)
 	for shard := range set.Shards {
+		if set.Spilled == nil && len(set.Shards[shard]) == 0 {
+			continue
+		}
 		first := 0 // the number of the piece's first write in its shard
 		for writes, err := range set.Pieces(shard) {
 			w.buffer.Records = make([]sink.Record, 0, len(writes))

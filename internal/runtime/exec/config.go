@@ -53,7 +53,7 @@ type Config struct {
 	// Notices may be nil.
 	Notices compute.Notices
 
-	// Exchange transports task outputs between stages. The default is an exchange.Memory.
+	// Exchange transports task outputs between stages. If it is nil, they stay where they are.
 	Exchange exchange.Exchange
 	// Cluster, if set, runs the tasks on the slots of Plan.Cluster.
 	Cluster remote.Cluster
@@ -130,9 +130,6 @@ func (c *Config) prepare() compute.Config {
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
-	}
-	if c.Exchange == nil {
-		c.Exchange = new(exchange.Memory)
 	}
 	program := compute.NewProgram(c.Plan, c.Shards)
 	program.FixedClocks = c.Overrides.Clocks

@@ -172,7 +172,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 func (c *comparison) persisted(i int, d *finding) {
 	d.step = "persist " + c.plan.Persists[i].Name
 	for k, t := range c.first.Tasks {
-		if k >= len(c.second.Tasks) || !reflect.DeepEqual(t.Persist[i], c.second.Tasks[k].Persist[i]) {
+		if k >= len(c.second.Tasks) || !reflect.DeepEqual(t.RowsFor(i), c.second.Tasks[k].RowsFor(i)) {
 			d.part, d.step = t.Partition, ""
 			if k < len(c.first.Job.Ranges) {
 				d.ranged = k
