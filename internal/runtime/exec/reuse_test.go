@@ -1,0 +1,233 @@
+package exec_test
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+	"weak"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// watchedTask is a task of a stage that fails on demand, and notes what is done with it.
+type watchedTask struct {
+	plan.StageTask
+	watch *taskWatch
+	open  bool // it has begun a shard, and has not ended it
+}
+
+// taskWatch follows the tasks of a plan's stages.
+type taskWatch struct {
+	t     *testing.T
+	rows  atomic.Int64
+	fault func(row int64) error // called after each row, with its number
+
+	mu    sync.Mutex
+	tasks []weak.Pointer[watchedTask]
+}
+
+// watchTasks puts a watchedTask around each task after an exchange, except for those that take pairs.
+func watchTasks(t *testing.T, pl *plan.Plan) *taskWatch {
+	w := &taskWatch{t: t, fault: func(int64) error { return nil }}
+	for _, e := range pl.Exchanges {
+		build := e.Next
+		if build == nil {
+			continue
+		}
+		if _, takesPairs := build().(plan.PairTask); takesPairs {
+			continue
+		}
+		e.Next = func() plan.StageTask {
+			task := &watchedTask{StageTask: build(), watch: w}
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.tasks = append(w.tasks, weak.Make(task))
+			return task
+		}
+	}
+	return w
+}
+
+// kept returns the number of tasks that anything refers to.
+func (w *taskWatch) kept() (n int) {
+	runtime.GC()
+	for _, task := range w.tasks {
+		if task.Value() != nil {
+			n++
+		}
+	}
+	return n
+}
+
+func (t *watchedTask) Begin(tc *plan.TaskContext) error {
+	if t.open {
+		t.watch.t.Error("a task that has failed is used again")
+	}
+	t.open = true
+	return t.StageTask.Begin(tc)
+}
+
+func (t *watchedTask) Row(key, value []byte) error {
+	if err := t.StageTask.Row(key, value); err != nil {
+		return err
+	}
+	return t.watch.fault(t.watch.rows.Add(1))
+}
+
+func (t *watchedTask) End() error {
+	t.open = false
+	return t.StageTask.End()
+}
+
+// Each batch is first interrupted at each of its rows in turn. The chain covers the digests of all states.
+func TestInterruptedAttemptsLeaveNothingBehind(t *testing.T) {
+	broken := errors.New("broken")
+	faults := map[string]func(cancel func()) error{
+		"error": func(func()) error { return broken },
+		"panic": func(func()) error { panic(broken) },
+		"cancel": func(cancel func()) error {
+			cancel()
+			return nil
+		},
+	}
+	for _, shape := range shapes {
+		for name, fault := range faults {
+			t.Run(shape.name+"/"+name, func(t *testing.T) {
+				pl := shape.build(t, 0)
+				watch := watchTasks(t, pl)
+				want, got := newStepper(t, shape.build(t, 0), frozenClock).load(), newStepper(t, pl, frozenClock).load()
+				for range 3 {
+					want.change()
+					want.step()
+					got.change()
+					attempts := int64(1)
+					for !got.survives(watch, attempts, fault) {
+						attempts++
+					}
+					if attempts == 1 || got.last.Chain != want.last.Chain {
+						t.Fatalf("after %d attempts, the chain is %016x, want %016x", attempts, got.last.Chain, want.last.Chain)
+					}
+				}
+			})
+		}
+	}
+}
+
+// survives makes an attempt with a fault at the given row, and reports whether the batch had fewer rows and committed.
+func (s *stepper) survives(watch *taskWatch, at int64, fault func(cancel func()) error) (committed bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	watch.rows.Store(0)
+	watch.fault = func(row int64) error {
+		if row != at {
+			return nil
+		}
+		return fault(cancel)
+	}
+	defer func() {
+		if v := recover(); v != nil {
+			if watch.rows.Load() != at {
+				panic(v)
+			}
+			s.Abort([]*batch.Batch{s.current})
+		}
+	}()
+	return s.try(ctx) == nil
+}
+
+func TestTasksThatHaveNeededMuchMemoryAreNotKept(t *testing.T) {
+	const text = `
+CREATE TABLE t (id bigint PRIMARY KEY, k bigint, n int) WITH (connector = 'file', paths = 'rows.jsonl', format = 'json');
+CREATE MATERIALIZED VIEW v AS SELECT id, md5(repeat('x', n)) AS digest FROM t;`
+	for _, c := range []struct {
+		name          string
+		rows, n, want int
+	}{{"little work", 5, 1, 1}, {"many rows", 3000, 1, 0}, {"one large value", 1, 1 << 20, 0}} {
+		t.Run(c.name, func(t *testing.T) {
+			pl := parsed(t, "small.sql", text)
+			watch, s := watchTasks(t, pl), newStepper(t, pl, frozenClock)
+			for id := range c.rows {
+				s.topics["t"].add(0, rowText(id, c.n))
+			}
+			s.step()
+			if kept := watch.kept(); watch.rows.Load() == 0 || kept != c.want {
+				t.Errorf("%d tasks are kept after %d rows, want %d", kept, watch.rows.Load(), c.want)
+			}
+		})
+	}
+}
+
+// The buffers of a source's task have the size of the largest batch that it has read.
+func TestPoolsAreDroppedOnceBatchesAreSmall(t *testing.T) {
+	var builds atomic.Int64
+	s := newStepper(t, countBuilds(goShape(t, 0), &builds), frozenClock).load()
+	for id := range 3000 {
+		s.topics["accounts"].add(0, rowText(id, id))
+	}
+	s.step()
+	small := func(batches int) (built int64) {
+		before := builds.Load()
+		for range batches {
+			s.change()
+			s.step()
+		}
+		return builds.Load() - before
+	}
+	small(1)
+	early, due, later := small(pool.QuietBatches-1), small(1), small(2*pool.QuietBatches)
+	if early != 0 || due == 0 || later != 0 {
+		t.Errorf("tasks were built %d times before the pools were due to be dropped, %d times then, and %d times later", early, due, later)
+	}
+}
+
+// A function that has become slow gets further goroutines in the same batch, and from the start of the next one. The
+// test would hang if it did not: calls wait for each other in pairs.
+func TestSlowWorkOnFewRowsRunsInParallel(t *testing.T) {
+	var clock, lonely atomic.Int64 // lonely: how many calls need not wait
+	partner := make(chan struct{})
+	slow := func(r row) row {
+		if r.N == 0 {
+			return r
+		}
+		clock.Add(int64(time.Second))
+		if lonely.Add(-1) < 0 {
+			select {
+			case partner <- struct{}{}:
+			case <-partner:
+			}
+		}
+		return r
+	}
+	for _, shuffled := range []bool{false, true} {
+		p := engine.New("slow")
+		rows := engine.From(p, "rows", newTopic(), codec.JSON[row]())
+		if shuffled { // the function then runs in shards, not in ranges
+			rows = engine.PartitionBy(rows, func(r row) int64 { return r.ID }, 64)
+		}
+		engine.Aggregate(engine.GroupBy(engine.Map(rows, slow), func(r row) int64 { return r.K }, "k"), "counts", agg.Count[row]("n"))
+		s := newStepper(t, planOf(t, p), func() time.Time { return clock0.Add(time.Duration(clock.Load())) })
+		run := func(rows, n int, alone int64) {
+			lonely.Store(alone)
+			for id := range rows {
+				s.topics["rows"].add(int32(id), rowText(id, n))
+			}
+			s.step()
+		}
+		run(3, 0, 0)
+		run(3, 0, 0)
+		run(3, 1, 1)
+		run(2, 1, 0)
+		if read := s.Profile().Records; read != 11 {
+			t.Errorf("%d records were read, want 11", read)
+		}
+	}
+}
