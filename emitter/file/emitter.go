@@ -46,6 +46,7 @@ type Emitter struct {
 	queue    []*partition // those that wait to be opened
 	fresh    []batch.Position
 	ahead    int64 // bytes read and not planned, of all files
+	inFlight int64 // bytes planned and not committed, of all files
 	reserved int64 // see Reserve
 	bounded  bool  // Ends has been called
 	err      error
@@ -169,8 +170,7 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r ba
 		}
 	}
 	f.through = due && f.exhausted()
-	freed := f.measure()
-	e.ahead += freed
+	freed := e.measure(f)
 	if due && (f.leads || e.aligned) && f.readable() && !f.open {
 		e.hold(f) // the files that wait for it may occupy all places
 		freed = -1
@@ -198,8 +198,8 @@ func (e *Emitter) closeCutter(c *cutter) {
 	}
 }
 
-// Reserve implements emitter.Reserving. It lets few files read as far ahead as many would, up to half of the bytes. The
-// other half is that of the batch in flight.
+// Reserve implements emitter.Reserving. It lets few files read as far ahead as many would: up to half of the bytes, and
+// no further than the batches in flight leave room for.
 func (e *Emitter) Reserve(bytes int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -231,7 +231,7 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 	for _, r := range ranges {
 		if f := e.parts[r.Partition]; f != nil {
 			f.ack(r.End)
-			e.ahead += f.measure()
+			e.measure(f)
 			e.surface(f)
 		}
 	}

@@ -670,7 +670,7 @@ func TestReadAgainNotices(t *testing.T) {
 func TestReadAheadKeepsToTheBuffer(t *testing.T) {
 	const buffer, reserved = 512, 4096
 	dir := t.TempDir()
-	appendFile(t, filepath.Join(dir, "f"), strings.Repeat("record\n", 1000))
+	appendFile(t, filepath.Join(dir, "f"), strings.Repeat("record\n", 2000))
 	em, err := Source{globs: []string{"f"}, tuning: quick}.Open("src", emitter.Lines, emitter.Env{Dir: dir, Buffer: buffer})
 	if err != nil {
 		t.Fatal(err)
@@ -693,6 +693,14 @@ func TestReadAheadKeepsToTheBuffer(t *testing.T) {
 	settlesAt(buffer / int64(quick.files))
 	r.em.Reserve(reserved)
 	settlesAt(reserved / 2)
+
+	// Two batches in flight use up the reservation, until the first commits.
+	first, _ := r.em.Plan(part("f"), 0, emitter.Limit{})
+	settlesAt(reserved - first.End*int64(len("record\n")))
+	second, _ := r.em.Plan(part("f"), first.End, emitter.Limit{})
+	settlesAt(buffer / int64(quick.files))
+	r.em.Ack(1, []batch.Range{first})
+	settlesAt(min(reserved/2, reserved-(second.End-first.End)*int64(len("record\n"))))
 }
 
 func TestEveryFileOfAnAlignedSourceOffersRecords(t *testing.T) {

@@ -22,10 +22,11 @@ type partition struct {
 	counted  int64 // the number of records at the last count, or -1
 
 	// blocks hold the records from the oldest that has not committed up to next, without a gap.
-	blocks []*block
-	next   int64 // the first record that has not been read yet
-	from   int64 // the records below are skipped, after going back
-	ahead  int64 // the bytes of blocks after planned
+	blocks   []*block
+	next     int64 // the first record that has not been read yet
+	from     int64 // the records below are skipped, after going back
+	ahead    int64 // the bytes of blocks after planned
+	inFlight int64 // the bytes of blocks before planned
 
 	form *identity   // how the file is read; nil until that is final
 	mark fingerprint // of the file up to its last record that was read; zero if there is none
@@ -86,18 +87,22 @@ func (f *partition) at(n int64) int {
 	return sort.Search(len(f.blocks), func(i int) bool { return f.blocks[i].next() > n })
 }
 
-// measure updates ahead, and returns by how much it changed.
-func (f *partition) measure() int64 {
-	before := f.ahead
-	f.ahead = 0
+// measure updates ahead and inFlight.
+func (f *partition) measure() {
+	f.ahead, f.inFlight = 0, 0
+	if len(f.blocks) == 0 {
+		return
+	}
+	last := f.blocks[len(f.blocks)-1]
+	end := last.before.pos + int64(len(last.raw))
 	if i := f.at(f.planned); i < len(f.blocks) {
-		b, last := f.blocks[i], f.blocks[len(f.blocks)-1]
-		f.ahead = last.before.pos + int64(len(last.raw)) - b.before.pos
+		b := f.blocks[i]
+		f.ahead = end - b.before.pos
 		if n := f.planned - b.base; n > 0 {
 			f.ahead -= int64(b.records[n-1].next)
 		}
 	}
-	return f.ahead - before
+	f.inFlight = end - f.blocks[0].before.pos - f.ahead
 }
 
 // plan returns the range that starts at a record, within limit.

@@ -86,12 +86,25 @@ func (e *Emitter) pick() *partition {
 	return best
 }
 
+// measure updates the bytes that a file holds. It returns by how much those that are read ahead have changed.
+func (e *Emitter) measure(f *partition) int64 {
+	ahead, inFlight := f.ahead, f.inFlight
+	f.measure()
+	e.ahead += f.ahead - ahead
+	e.inFlight += f.inFlight - inFlight
+	return f.ahead - ahead
+}
+
+// reservedAhead returns how many of the reserved bytes may be read ahead. While two large batches are in flight, a third
+// cannot begin, and its records can still be read while the second is processed.
+func (e *Emitter) reservedAhead() int64 { return min(e.reserved/2, e.reserved-e.inFlight) }
+
 // isFull reports whether the files together have been read as far ahead as they may be.
-func (e *Emitter) isFull() bool { return e.ahead >= max(e.source.ahead, e.reserved/2) }
+func (e *Emitter) isFull() bool { return e.ahead >= max(e.source.ahead, e.reservedAhead()) }
 
 // shareAhead returns how many bytes of one file may be read and not planned.
 func (e *Emitter) shareAhead() int64 {
-	return max(e.source.ahead/int64(e.source.files), e.reserved/2/int64(max(len(e.opened), 1)))
+	return max(e.source.ahead/int64(e.source.files), e.reservedAhead()/int64(max(len(e.opened), 1)))
 }
 
 // warnOfReading logs, once for the source, that a header is in doubt and that its files do not fit in memory together.
@@ -121,7 +134,7 @@ func (e *Emitter) took(f *partition, b *block) {
 	}
 	if b.next() > f.from {
 		f.blocks = append(f.blocks, b)
-		e.ahead += f.measure()
+		e.measure(f)
 		e.signal()
 	}
 }
