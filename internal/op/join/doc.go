@@ -23,9 +23,7 @@
 // A segment holds rows that one batch brings to one side of a shard of an inner join, up to about 1 MiB, of keys with
 // at most 256 KiB in the batch. It is deleted when its last row expires. A batch with 8 rows or more in the shard
 // writes segments if the join's bound is within 32 times its advance of the watermark, and the shard has room (128
-// segments; 4 before there is a watermark). Otherwise a batch with fewer than 32 rows does, within 256 times its
-// advance and 32 segments, if it has 8 or the shard has a segment. It extends the side's newest segment if that has
-// less than 4 KiB.
+// segments; 4 before there is a watermark). Earlier releases also let small batches extend a segment.
 //
 // The keys of segments are a null for each key column, "segments" and a number. Of those that fall in a shard, the
 // first is its directory, which has the only timer. Each following pair is a slot: the index and the entries of one

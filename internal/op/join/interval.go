@@ -410,7 +410,7 @@ func IntervalSchema(name string, key, values []state.Column) state.Schema {
 // InstallInterval turns an exchange without a state into an interval join with the settings of op. It returns the state in
 // which rows wait; the caller sets its TimeSources.
 func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.State {
-	keys, runs := newSlotKeys(len(waiting.Key), "segments"), newSlotKeys(len(waiting.Key), "runs")
+	keys := newSlotKeys(len(waiting.Key))
 	newOperator := func() plan.Operator {
 		j := &Interval{Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone}
 		if op.NewCondition != nil {
@@ -419,7 +419,7 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 		if !op.Pairs || op.Alone != [2]bool{} {
 			return packedJoin{j}
 		}
-		j.segments = &segments{keys: keys, runs: runs}
+		j.segments = &segments{keys: keys}
 		return innerJoin{j}
 	}
 	e.Kind = &plan.Process{State: &plan.State{Schema: waiting}, NewOperator: newOperator}

@@ -14,17 +14,12 @@ import (
 // Invariant: each waiting row is either under its key or in one segment (TestSegmentsGiveTheSameResults).
 type innerJoin struct{ *Interval }
 
-// These decide what is stored, so a change needs a new semantics version.
+// These choose between layouts that give the same results (docs/adr/0046).
 const (
 	minSegmentRows = 8         // in the batch and shard; fewer are not worth a segment of their own
 	maxKeyBytes    = 256 << 10 // a key with more in one batch gets rows in the index, which need not be scanned
 	// blindSegments is how many segments a shard may have before there is a watermark to tell how long they will stay.
 	blindSegments = 4
-	// A batch with fewer than smallBatchRows in the shard extends a short segment. About batchesPerSegment share one, so
-	// rows may wait that many times as long. Each batch searches all segments, which bounds their number.
-	smallBatchRows     = 32
-	batchesPerSegment  = 8
-	smallBatchSegments = 32
 )
 
 // BeginShard implements plan.Segmenting.
@@ -33,29 +28,21 @@ func (o innerJoin) BeginShard(c *plan.KeyContext, load plan.ShardLoad) (timer []
 	if err := s.begin(c, load.Shards); err != nil {
 		return s.directory, 0, err
 	}
-	s.limit, s.extends = o.limit(c, load)
+	s.limit = o.limit(c, load)
 	return s.directory, o.firstExpiry(), nil
 }
 
-// limit returns how many segments the shard may have, or 0 if the batch adds none, and whether it extends short ones.
-func (o innerJoin) limit(c *plan.KeyContext, load plan.ShardLoad) (segments int, extends bool) {
-	many := load.Deltas >= minSegmentRows
+// limit returns how many segments the shard may have, or 0 if the batch adds none.
+func (o innerJoin) limit(c *plan.KeyContext, load plan.ShardLoad) int {
 	switch {
-	case c.Legacy.OneRowPerKey:
-		return 0, false
-	case !many && (c.Now == txstate.NoTime || len(o.segments.stored) == 0): // a slow stream keeps a row for each key
-		return 0, false
+	case c.Legacy.OneRowPerKey || load.Deltas < minSegmentRows:
+		return 0
 	case c.Now == txstate.NoTime:
-		return blindSegments, false
+		return blindSegments
+	case max(o.deadline(0, c.Now), o.deadline(1, c.Now)) <= load.Horizon:
+		return maxSegments
 	}
-	deadline := max(o.deadline(0, c.Now), o.deadline(1, c.Now))
-	switch {
-	case many && deadline <= load.Horizon:
-		return maxSegments, false
-	case load.Deltas < smallBatchRows && c.Now+(deadline/batchesPerSegment-c.Now/batchesPerSegment) <= load.Horizon:
-		return smallBatchSegments, true
-	}
-	return 0, false
+	return 0
 }
 
 // EndShard implements plan.Segmenting.
@@ -115,9 +102,7 @@ func (o *Interval) useSegments(c *plan.KeyContext, key []byte) (err error) {
 		if last[side] == nil || o.deadline(side, last[side].time) < c.Now {
 			continue
 		}
-		if err := s.add(c, side, key, hash, o.fresh); err != nil {
-			return err
-		}
+		s.add(c, side, key, hash, o.fresh)
 	}
 	return nil
 }

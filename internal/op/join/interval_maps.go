@@ -11,8 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// maxJoinValue is the size beyond which a key's rows move into maps the next time that they change. It decides what is
-// stored, so a change needs a new semantics version.
+// maxJoinValue is the size beyond which a key's rows move into maps the next time that they change.
 const maxJoinValue = 16 << 10
 
 // joinInMaps leads the value of such a key: see mapsHead.

@@ -2,9 +2,7 @@ package join
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"math/bits"
@@ -13,7 +11,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
@@ -21,11 +18,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// These decide what is stored, so a change needs a new semantics version.
 const (
-	maxSegments  = 128     // of a shard
+	maxSegments  = 128     // of a shard; a directory with more is corrupt
 	segmentBytes = 1 << 20 // a segment is closed once it has so many
-	shortSegment = 4 << 10 // bytes below which a small batch extends a segment
 )
 
 const (
@@ -39,7 +34,6 @@ type segment struct {
 	first, last int64 // the times of its rows
 
 	index, entries []byte // nil until they have been read
-	extended       bool   // the batch writes a longer one in its slot
 }
 
 // segmentWriter builds a segment.
@@ -51,7 +45,6 @@ type segmentWriter struct {
 // segments are those of one shard while a batch works on it.
 type segments struct {
 	keys      *slotKeys
-	runs      *slotKeys // of the directories of runs, in which earlier builds packed the keys of inner joins too
 	shards    int
 	directory []byte    // its key
 	stored    []segment // before the batch and, once it has ended, after it
@@ -59,7 +52,6 @@ type segments struct {
 	writers   [2]segmentWriter
 	taken     [maxSegments]bool // by slot
 	limit     int               // how many the shard may have with the new ones; 0 if the batch adds none
-	extends   bool              // the batch is small
 	key, buf  []byte
 }
 
@@ -76,12 +68,9 @@ func (s *segments) begin(c *plan.KeyContext, shards int) error {
 		s.writers[side].buckets = s.writers[side].buckets[:0]
 	}
 	s.directory = s.keys.append(nil, shards, c.Shard, 0)
-	b, found, err := c.Node(s.directory)
+	b, _, err := c.Node(s.directory)
 	if err != nil {
 		return err
-	}
-	if !found {
-		return s.refuseRuns(c)
 	}
 	r := enc.NewReader(b)
 	for len(r.Rest()) > 0 {
@@ -94,17 +83,6 @@ func (s *segments) begin(c *plan.KeyContext, shards int) error {
 	return nil
 }
 
-// refuseRuns fails if the shard has runs, whose rows would never be matched.
-func (s *segments) refuseRuns(c *plan.KeyContext) error {
-	s.key = s.runs.append(s.key[:0], s.shards, c.Shard, 0)
-	if _, found, err := c.Node(s.key); err != nil || !found {
-		return err
-	}
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "join",
-		errors.New("an unreleased build stored the waiting rows of an inner join in a layout that this build cannot read"),
-		"rebuild the join's state with `tridentd migrate FILE --accept --rebuild NAME.join`")
-}
-
 // end writes the open segments, deletes those that have expired, and updates the directory.
 func (s *segments) end(c *plan.KeyContext, expired func(*segment) bool) {
 	for side := range s.writers {
@@ -112,12 +90,10 @@ func (s *segments) end(c *plan.KeyContext, expired func(*segment) bool) {
 	}
 	kept := s.stored[:0]
 	for i := range s.stored {
-		switch g := &s.stored[i]; {
-		case g.extended:
-		case expired(g):
+		if g := &s.stored[i]; expired(g) {
 			c.PutNode(s.indexKey(c, g), nil)
 			c.PutNode(s.entriesKey(c, g), nil)
-		default:
+		} else {
 			kept = append(kept, *g)
 		}
 	}
@@ -151,12 +127,10 @@ func (s *segments) entriesKey(c *plan.KeyContext, g *segment) []byte {
 func (s *segments) hasRoom() bool { return len(s.stored)+len(s.written)+len(s.writers) <= s.limit }
 
 // add stores those of a key's rows that belong to a side. They are in order. The caller has checked hasRoom.
-func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, rows []joinRow) error {
+func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, rows []joinRow) {
 	w := &s.writers[side]
 	if len(w.buckets) == 0 {
-		if err := s.open(c, w, side); err != nil {
-			return err
-		}
+		w.segment = segment{side: side, first: math.MaxInt64, last: math.MinInt64, entries: w.entries[:0]}
 	}
 	w.buckets = append(w.buckets, uint64(hash)<<32|uint64(len(w.entries)))
 	b := enc.AppendBytes(w.entries, key)
@@ -170,36 +144,6 @@ func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, ro
 	if len(w.entries) >= segmentBytes {
 		s.close(c, w)
 	}
-	return nil
-}
-
-// open starts a segment. In a small batch, it starts with the content of the side's newest one, if that is short.
-func (s *segments) open(c *plan.KeyContext, w *segmentWriter, side int) error {
-	w.segment = segment{side: side, first: math.MaxInt64, last: math.MinInt64, entries: w.entries[:0]}
-	newest := len(s.stored) - 1
-	for newest >= 0 && s.stored[newest].side != side {
-		newest--
-	}
-	if !s.extends || newest < 0 || s.stored[newest].extended {
-		return nil
-	}
-	g := &s.stored[newest]
-	if err := s.loadEntries(c, g); err != nil || len(g.entries) >= shortSegment {
-		return err
-	}
-	if err := s.loadIndex(c, g); err != nil {
-		return err
-	}
-	for at := 0; at < len(g.index); at += bucketBytes {
-		if bucket := binary.LittleEndian.Uint64(g.index[at:]); bucket != 0 {
-			w.buckets = append(w.buckets, bucket)
-		}
-	}
-	// A search must find the entries of a key in the order of their batches.
-	slices.SortFunc(w.buckets, func(a, b uint64) int { return cmp.Compare(uint32(a), uint32(b)) })
-	g.extended = true
-	w.slot, w.first, w.last, w.extended, w.entries = g.slot, g.first, g.last, true, append(w.entries, g.entries...)
-	return nil
 }
 
 // close writes a segment, unless it is empty.
@@ -216,10 +160,7 @@ func (s *segments) close(c *plan.KeyContext, w *segmentWriter) {
 		}
 		binary.LittleEndian.PutUint64(index[at:], bucket)
 	}
-	g := segment{slot: w.slot, side: w.side, first: w.first, last: w.last}
-	if !w.extended {
-		g.slot = slices.Index(s.taken[:], false)
-	}
+	g := segment{slot: slices.Index(s.taken[:], false), side: w.side, first: w.first, last: w.last}
 	c.PutNode(s.indexKey(c, &g), index)
 	c.PutNode(s.entriesKey(c, &g), w.entries)
 	s.written, s.taken[g.slot], s.buf, w.buckets = append(s.written, g), true, index, w.buckets[:0]
@@ -270,7 +211,7 @@ func (s *segments) loadEntries(c *plan.KeyContext, g *segment) (err error) {
 	return err
 }
 
-// findIn is find for one segment. A key has an entry for each batch that has added rows of it.
+// findIn is find for one segment. Earlier releases extended segments, so a key may have several entries.
 func (s *segments) findIn(
 	c *plan.KeyContext, dst []joinRow, g *segment, key []byte, hash uint32, times span,
 ) (_ []joinRow, err error) {
@@ -331,12 +272,12 @@ type slotKeys struct {
 	next    uint32     // the lower ones are in numbers
 }
 
-func newSlotKeys(columns int, layout string) *slotKeys {
+func newSlotKeys(columns int) *slotKeys {
 	var prefix []byte
 	for range columns {
 		prefix = value.AppendKeyNull(prefix)
 	}
-	return &slotKeys{prefix: value.AppendKeyString(prefix, layout)}
+	return &slotKeys{prefix: value.AppendKeyString(prefix, "segments")}
 }
 
 // append appends the nth key of a shard.

@@ -138,32 +138,26 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 	}
 }
 
-func TestSmallBatchesShareSegments(t *testing.T) {
-	op := Interval{Within: 200, Pairs: true}
-	flat, packed := newJoinShard(op, txstate.SemanticsInitial), newJoinShard(op, txstate.CurrentSemantics)
-	rng := rand.New(rand.NewPCG(1, 2))
-	most := 0
-	for now := int64(0); now < 600 || len(flat.values) > 0; now++ {
-		deltas := map[string][][]byte{}
-		n := 1 + rng.IntN(4)
-		if now == 0 {
-			n = minSegmentRows
-		}
-		for ; n > 0 && now < 600; n-- { // with few keys and times, the order of equal ones shows
-			key, row := fmt.Sprint(rng.IntN(30)), fmt.Appendf(nil, "%40d", rng.Int())
-			deltas[key] = append(deltas[key], AppendDelta(nil, rng.IntN(2), now/20*20+20, row))
-		}
-		want, _ := flat.run(now, now+32, deltas)
-		if got, err := packed.run(now, now+32, deltas); err != nil || !slices.Equal(got, want) {
-			t.Fatalf("batch %d: %d pairs differ from the %d of single values: %v", now, len(got), len(want), err)
-		}
-		most = max(most, len(packed.nodes)/2)
-		if len(packed.values) > 0 {
-			t.Fatalf("batch %d: %d keys have rows of their own", now, len(packed.values))
-		}
+// Release 5435f998 let a small batch extend a segment, which then has several entries for a key.
+func TestExtendedSegmentsAreRead(t *testing.T) {
+	s := newJoinShard(Interval{Within: 200, Pairs: true}, txstate.CurrentSemantics)
+	const key, zeros = "\x02 segments\x00\x01\t\x80\x00\x00\x00\x00\x00\x00", "\x00\x00\x00\x00\x00\x00\x00"
+	s.wake, s.nodes = 207, map[string][]byte{
+		key + "\x00": []byte("\x00\x00\n\f"),
+		key + "\x06": []byte("S\x00\x00\x00#\x19\xd3\xc3" + strings.Repeat("\x00", 20) + "#\x19\xd3\xc3"),
+		key + "\x08": []byte("\x01k" + strings.Repeat("\x02a\x05"+zeros, 8) + "\x00\x01k\x02b\x06" + zeros + "\x00"),
 	}
-	if most < 4 || most > 10 || len(packed.nodes) > 0 {
-		t.Errorf("there were up to %d segments, and %d nodes are left", most, len(packed.nodes))
+	out, err := s.run(2, 34, map[string][][]byte{"k": {AppendDelta(nil, 1, 9, []byte("right"))}})
+	var got []string
+	for _, row := range out {
+		m, _ := ReadMatch([]byte(row))
+		got = append(got, string(m.Rows[0]))
+	}
+	if want := strings.Fields("a a a a a a a a b"); err != nil || !slices.Equal(got, want) {
+		t.Errorf("matched %q, want %q; error %v", got, want, err)
+	}
+	if _, err := s.run(1000, 1032, nil); err != nil || len(s.nodes)+len(s.values) > 0 {
+		t.Errorf("%d nodes and %d values are left; error %v", len(s.nodes), len(s.values), err)
 	}
 }
 
@@ -181,14 +175,5 @@ func TestCorruptSegmentsAreRefused(t *testing.T) {
 		if _, err := s.run(0, 100, batchOf(1)); err == nil || !strings.Contains(err.Error(), "a segment") {
 			t.Errorf("with row %d cut off: %v", row, err)
 		}
-	}
-}
-
-func TestAnInnerJoinRefusesRuns(t *testing.T) {
-	s := newJoinShard(Interval{Within: 10, Pairs: true}, txstate.CurrentSemantics)
-	s.nodes[string(newSlotKeys(1, "runs").append(nil, 4, 3, 0))] = []byte{0}
-	_, err := s.run(0, 100, map[string][][]byte{"k": {AppendDelta(nil, 0, 5, nil)}})
-	if err == nil || !strings.Contains(err.Error(), "cannot read") {
-		t.Errorf("got %v", err)
 	}
 }

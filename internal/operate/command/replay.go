@@ -156,8 +156,10 @@ func replayLine(rep replay.Report) string {
 	if rep.Reworded > 0 || rep.TextDiffers {
 		except = append(except, "the text of rejected rows")
 	}
-	if rep.Adopted > 0 || rep.PrivateDiffers {
+	if rep.Adopted > 0 {
 		except = append(except, "the private rows of converted operators")
+	} else if rep.PrivateDiffers {
+		except = append(except, "the layout of operators' private rows, which an earlier release wrote")
 	}
 	if len(except) > 0 {
 		how = "except for " + strings.Join(except, " and ")

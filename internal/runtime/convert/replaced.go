@@ -54,6 +54,26 @@ func Reformed(p *plan.Plan) map[string]bool {
 	return names
 }
 
+// Rearranged returns the states of a plan whose rows the release that recorded a batch may have divided otherwise among
+// layouts that are all still read. A replay of that batch then leaves other bytes, although nothing was converted.
+func Rearranged(e *txstate.Entry, p *plan.Plan) map[string]bool {
+	names := map[string]bool{}
+	if !plan.Predates(e.Semantics, txstate.Semantics4) {
+		return names
+	}
+	for _, x := range p.Exchanges {
+		if x.Process() == nil {
+			continue
+		}
+		op := x.NewOperator()
+		_, joins := op.(intervalJoin)
+		if _, hasSegments := op.(plan.Segmenting); joins && hasSegments { // small batches extended them
+			names[x.OwnState().Schema.Name], names[compute.TimersState] = true, true
+		}
+	}
+	return names
+}
+
 // The corrections that come with the new operators. docs/internals/format.md describes them.
 var (
 	changeOrder   = plan.Correction{Name: "change-order", Since: txstate.Semantics3}

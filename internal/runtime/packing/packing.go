@@ -29,7 +29,7 @@ import (
 
 const never = math.MaxInt64
 
-// These decide what is stored, so a change needs a new semantics version.
+// These choose between layouts that give the same results (docs/adr/0046).
 const (
 	MinKeys      = 8       // in the batch and shard; fewer are not worth a run
 	MaxValue     = 1 << 10 // bytes

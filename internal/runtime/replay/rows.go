@@ -24,7 +24,7 @@ import (
 // tolerated says which differences between two stores were not counted.
 type tolerated struct {
 	text    bool // of rejected rows
-	private bool // rows of operators that have been converted
+	private bool // rows of operators whose layout has changed
 }
 
 // differentKeys lists the first rows in which the states of the two stores differ.
@@ -51,6 +51,9 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 	reformed := map[string]bool{} // the states that may hold the same content in another form
 	if was.BeganEarlier() {
 		reformed = convert.Reformed(r.plan)
+	}
+	if first := r.entry(ctx, r.base+1); first != nil {
+		maps.Copy(reformed, convert.Rearranged(first, r.plan))
 	}
 	holds := definition.Holds(stored)
 	for _, c := range r.plan.Copies {
