@@ -168,6 +168,7 @@ func failure(op string, err error) error {
 		return transient("raise the server's max_replication_slots: the pipeline needs one slot, and a second one during a copy")
 	case strings.HasPrefix(state, "22"):
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, op, err, "correct the value in the database, then run `tridentd resync FILE`")
+	case sqldb.IsUnknownParameter(err): // no retry helps
 	case strings.HasPrefix(state, "42"), state == "55000":
 		// Something has changed since the checks. Those of the next session will name it.
 		return transient("")

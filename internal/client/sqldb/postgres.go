@@ -176,7 +176,20 @@ func (Postgres) Failure(op string, err error) *batch.Error {
 		return noAnswer(op, err, "check that PostgreSQL runs and can be reached from here")
 	}
 	kind, code, remedy := explainPostgres(pe)
+	if IsUnknownParameter(err) {
+		remedy = remedyURLParameter
+	}
 	return batch.NewError(kind, code, op, fmt.Errorf("%s: %w", op, err), remedy)
+}
+
+const remedyURLParameter = "remove that parameter from the URL: PostgreSQL does not know those of frameworks, such as " +
+	"Prisma's schema and connection_limit; name a table outside the schema public as schema.table"
+
+// IsUnknownParameter reports whether the server has refused a connection because of a parameter of its URL.
+func IsUnknownParameter(err error) bool {
+	_, connecting := errors.AsType[*pgconn.ConnectError](err)
+	pe, refused := errors.AsType[*pgconn.PgError](err)
+	return connecting && refused && pe.Code == "42704"
 }
 
 // explainPostgres returns CodeBadRecord or CodeBatchTooLarge only for errors that the content of a row can cause, because
