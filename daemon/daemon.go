@@ -29,6 +29,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/quiet"
 	"github.com/tridentd/tridentd/internal/client/zkconn"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/migrate/storm"
@@ -60,13 +61,15 @@ func (p Program) Main() {
 // Execute runs one command and returns its exit code.
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	options := spec.Options{Functions: p.Functions}
+	offline := spec.Options{Functions: p.Functions, Env: setting.Offline(os.LookupEnv)}
 	return command.Program{
-		Pipelines: p.Pipelines,
-		Load:      func(file string) (*engine.Pipeline, error) { return load(file, options) },
-		ZooKeeper: dialZooKeeper,
-		Init:      initCommand(),
-		Demo:      demoCommand(),
-		Test:      testCommand(options),
+		Pipelines:   p.Pipelines,
+		Load:        func(file string) (*engine.Pipeline, error) { return load(file, options) },
+		LoadOffline: func(file string) (*engine.Pipeline, error) { return load(file, offline) },
+		ZooKeeper:   dialZooKeeper,
+		Init:        initCommand(),
+		Demo:        demoCommand(),
+		Test:        testCommand(options),
 	}.Execute(ctx, args, stdout, stderr)
 }
 

@@ -113,7 +113,7 @@ func TestReloadFollowsEditsOfViews(t *testing.T) {
 
 	j.replace("GROUP BY page", "GROUP BY page HAVING count(*) < 2")
 	j.replace("VIEW revenue", "VIEW turnover")
-	reload("view pages: changed, and computed from the stored", "view turnover: added", "view revenue: removed with its rows")
+	reload("view pages: changed, and computed from stored rows", "view turnover: added", "view revenue: removed with its rows")
 	j.holds("turnover", "a,4", "b,6")
 	j.exitsWith(2, "query", "revenue")
 

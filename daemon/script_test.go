@@ -56,6 +56,8 @@ func TestScript(t *testing.T) {
 			"edit":       edit,
 			"capture":    capture,
 			"exit":       exitCommand,
+			"in-sql":     inSQL,
+			"says":       says,
 			"same-json":  sameJSON,
 			"sqlite":     sqlite,
 			"sum":        sumCommand,
@@ -116,6 +118,30 @@ func exitCommand(ts *testscript.TestScript, neg bool, args []string) {
 	if code != want {
 		ts.Fatalf("%s ended with %d, want %d", args[1], code, want)
 	}
+}
+
+// notInSQL matches what a pipeline in SQL must not say by default: the names of operators and their states, the
+// location of a shard, and the terms and the syntax of YAML.
+var notInSQL = regexp.MustCompile(strings.Join([]string{
+	`[a-z]\.[0-9a-f]{16}`, `\w\.(table|copies|inputs|groups|index|changes|query|failing)\b`, `/-\d`,
+	`\b(exchange|shards?|stage|streams?|mapping|YAML)\b`, `\bstates? [a-z]+[:,]`,
+	`\b(set|add|example|as in) [a-z_]+: `, `: [{\[]`, `\?\?`, ` under (types|decode|connections|file)\b`,
+}, "|"))
+
+// inSQL is the script command `in-sql`: the output of the last command must speak the language of a file in SQL.
+func inSQL(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) > 0 {
+		ts.Fatalf("usage: in-sql")
+	}
+	if found := notInSQL.FindString(ts.ReadFile("stdout") + ts.ReadFile("stderr")); found != "" {
+		ts.Fatalf("the output has %q", found)
+	}
+}
+
+// says is the script command `says CODE ARGS…`: `exit CODE tridentd ARGS…`, followed by `in-sql`.
+func says(ts *testscript.TestScript, neg bool, args []string) {
+	exitCommand(ts, neg, slices.Insert(args, 1, "tridentd"))
+	inSQL(ts, false, nil)
 }
 
 // edit is the script command `edit FILE OLD NEW`: a text that the file must have is replaced, wherever it stands.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -69,7 +70,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 	for _, file := range files {
 		p, tests, err := spec.LoadTests(file, options)
 		if err == nil && len(tests) == 0 {
-			err = fmt.Errorf("%s has no tests: write some under tests, or in a file beside it", file)
+			err = errNoTests(file)
 		}
 		if err != nil {
 			wrong = append(wrong, err)
@@ -176,4 +177,11 @@ func (r *testReport) end(pattern *regexp.Regexp) error {
 	}
 	fmt.Fprintf(r.err, "%s passed\n", humanize.Count(int64(r.tests), "test", "tests"))
 	return nil
+}
+
+func errNoTests(file string) error {
+	if extension := filepath.Ext(file); strings.EqualFold(extension, ".sql") {
+		return fmt.Errorf("%s has no tests: write some in %s_test.yaml", file, strings.TrimSuffix(file, extension))
+	}
+	return fmt.Errorf("%s has no tests: write some under tests, or in a file beside it", file)
 }

@@ -46,3 +46,9 @@ type RelationOperator struct {
 }
 
 func catalog(_ context.Context, c Cataloger, _ *params) (any, error) { return c.Catalog(), nil }
+
+// Catalog returns the tables, views and sinks of a pipeline in SQL.
+func (c *Client) Catalog(ctx context.Context) (declared Catalog, err error) {
+	err = c.getJSON(ctx, "/api/v1/catalog", &declared)
+	return declared, err
+}

@@ -830,6 +830,8 @@ components:
       properties:
         kind: {enum: [source, operator]}
         name: {type: string, description: Unique within the kind}
+        serves: {type: string, description: "In SQL, the tables, views and sinks that need it, as in `views a and b`"}
+        role: {type: string, description: "In SQL, what it does for them, such as `read` or `GROUP BY`"}
         rows_in: {type: integer, description: "Records read, or rows received"}
         retractions: {type: integer, description: Rows received earlier that were then updated or deleted upstream}
         rows_out:

@@ -14,6 +14,10 @@ type Profiler interface {
 type OperatorStats struct {
 	Kind string `json:"kind"` // source or operator
 	Name string `json:"name"`
+	// Serves names the tables, views and sinks that need it, as in "views best and revenue", and Role says what it does
+	// for them. Both are empty unless the pipeline is in SQL.
+	Serves string `json:"serves,omitempty"`
+	Role   string `json:"role,omitempty"`
 	// RowsIn is the number of records read, or of rows received.
 	RowsIn int64 `json:"rows_in"`
 	// Retractions is the number of received rows that were taken back, because they were updated or deleted upstream.

@@ -27,7 +27,7 @@
 //	operator.go, change.go    the interface of stateful operators, and retractions
 //	rejected.go, policy.go    bad and late rows
 //	definition.go             the stored description by which a changed pipeline is detected
-//	outline.go                the tables and views of SQL, and the operators that serve them
+//	outline*.go               the tables and views of SQL, and the operators that serve them
 //	compile.go, copies.go     compiling a plan again for an existing store
 //	legacy.go, correction.go  reproducing the results of earlier releases
 //	services.go, cluster.go   ZooKeeper, journals and clusters

@@ -18,6 +18,10 @@ type Outline struct {
 	Relations []*Relation
 	// Internals lists each operator after its inputs, and then the indexes.
 	Internals []*Internal
+	// Settings describe what applies to the whole pipeline, a line each.
+	Settings []string
+	// SpellSettings rewrites the settings that a message spells as YAML does.
+	SpellSettings func(text string) string
 }
 
 // RelationKind says which statement declares a Relation.
@@ -45,6 +49,8 @@ type Relation struct {
 	Columns []RelationColumn
 	// Reads lists the tables and views that the query names, sorted.
 	Reads []string
+	// Details describe how a table is read, a line each.
+	Details []string
 	// Stored says that a state holds its rows.
 	Stored bool
 	// Unreadable, if it is not empty, says why no query can read it, in words that follow its name. Remedy then says

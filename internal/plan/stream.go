@@ -73,7 +73,6 @@ type IndexColumn struct {
 
 // PlainViews are the named queries that ad hoc queries compute when they read them.
 type PlainViews struct {
-	Names []string // sorted
 	// Declarations is a *sqlquery.Declarations, or nil. Only the programs that have SQL link that type.
 	Declarations any
 }

@@ -71,7 +71,7 @@ func (c *csvRows) text(i int, text []byte) {
 func (s *Sink) warnOfFormula(column string) {
 	s.formula.Do(func() {
 		s.log.Warn("a text starts with =, +, - or @, and a spreadsheet would run it as a formula", "column", column,
-			"remedy", "if people open these files, set escape_formulas: true on the sink (EscapeFormulas in Go)")
+			"remedy", "if people open these files, turn on the sink's setting escape_formulas (EscapeFormulas in Go)")
 	})
 }
 

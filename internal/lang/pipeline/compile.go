@@ -36,6 +36,8 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	pl.Savepoints, pl.Migration = saves, d.Migration
 	pl.AutoMigration, pl.Declared = d.AutoMigration != nil && d.AutoMigration.Bool, d.Digests()
 	pl.Text, pl.Definition, pl.Lines = p.text(computed), p.definition(computed), p.lines(computed)
+	parts := len(pl.Lines)
+	pl.Lines = append(pl.Lines, p.settingLines()...)
 	pl.Coordination, pl.DeadLetters, pl.Report = p.planCoordination(), p.planDead(), p.Binder.Report
 	if d.Journal != nil {
 		if err := pl.SetJournal(d.Journal, d.Dir); err != nil {
@@ -58,6 +60,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	p.Computation.Correct(pl)
 	pl.SetStepPolicies(computed.Policies)
 	pl.SetRejectedRetention(d.Rejected)
+	p.completeOutline(pl.Outline, slices.Clone(pl.Lines[parts:]))
 	return pl, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -51,33 +52,15 @@ func (p *Pipeline) text(computed Description) string {
 	return b.String()
 }
 
-// lines describe the plan for people.
+// lines describe the sources, the computation and the sinks for people.
 func (p *Pipeline) lines(computed Description) []string {
 	var lines []string
 	for i, s := range p.Decl.Sources {
 		lines = append(lines, fmt.Sprintf("source %s: %s", s.Name, s.Input.Describe))
 		lines = append(lines, "  "+s.Decode.Text()+"; fields in use: "+p.Binder.fieldsInUse(i))
-		if t := s.Time; t != nil {
-			lines = append(lines, fmt.Sprintf("  event time %s, lateness %s, idle after %s, at most %s ahead", s.TimeField.Text, t.Lateness,
-				cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture)))
+		for _, line := range readingLines(s) {
+			lines = append(lines, "  "+line)
 		}
-		if con := s.Input; con.Mirror != nil {
-			lines = append(lines, "  committed offsets are shown in consumer group "+con.Kafka.Group)
-		}
-		if s.Decode.SkipTombstones {
-			lines = append(lines, "  tombstones are skipped")
-		}
-		if s.Load {
-			lines = append(lines, "  read to its present end before other sources begin")
-		}
-		if s.FailsViews {
-			lines = append(lines, "  a changing row on which a query fails only fails its views; other bad records stop the pipeline")
-			continue
-		}
-		lines = append(lines, "  "+[...]string{
-			plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected",
-			plan.DeadLetter: "bad records become dead letters",
-		}[s.OnBad])
 	}
 	for _, s := range p.Decl.Statics {
 		lines = append(lines, fmt.Sprintf("table %s: %s, by %s", s.Name, s.Input.Describe, s.Key.Text))
@@ -89,6 +72,47 @@ func (p *Pipeline) lines(computed Description) []string {
 	for _, s := range p.Decl.Sinks {
 		lines = append(lines, fmt.Sprintf("sink %s: %s; ranges are made durable before output leaves, batches commit one by one", s.Name, s.Text()))
 	}
+	return lines
+}
+
+// readingLines say how a source's records are taken in.
+func readingLines(s *decl.Source) (lines []string) {
+	if t := s.Time; t != nil {
+		lines = append(lines, fmt.Sprintf("event time %s, lateness %s, idle after %s, at most %s ahead", s.TimeField.Text, t.Lateness,
+			cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture)))
+	}
+	if con := s.Input; con.Mirror != nil {
+		lines = append(lines, "committed offsets are shown in consumer group "+con.Kafka.Group)
+	}
+	if s.Decode.SkipTombstones {
+		lines = append(lines, "tombstones are skipped")
+	}
+	if s.Load {
+		lines = append(lines, "read to its present end before other sources begin")
+	}
+	if s.FailsViews {
+		return append(lines, "a changing row on which a query fails only fails its views; other bad records stop the pipeline")
+	}
+	return append(lines, [...]string{
+		plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected",
+		plan.DeadLetter: "bad records become dead letters",
+	}[s.OnBad])
+}
+
+// completeOutline adds to the outline of a plan, if it has one, what the declaration says. settings are its lines about
+// the whole pipeline.
+func (p *Pipeline) completeOutline(o *plan.Outline, settings []string) {
+	if o == nil {
+		return
+	}
+	o.Settings = settings
+	for _, s := range p.Decl.Sources {
+		o.Relation(s.Name).Details = append([]string{"reads " + s.Input.Describe}, readingLines(s)...)
+	}
+}
+
+// settingLines describe what applies to the whole pipeline.
+func (p *Pipeline) settingLines() (lines []string) {
 	if d := p.Decl.Dead; d != nil {
 		lines = append(lines, fmt.Sprintf("dead letters: %s; at most %s; ranges are made durable before output leaves, batches commit one by one", p.Decl.Dead.Sink.Describe, d.Limit))
 	}

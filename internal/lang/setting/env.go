@@ -42,7 +42,7 @@ func expandEnv(s string, lookup func(string) (string, bool)) (out string, change
 		case hasDefault:
 			b.WriteString(def)
 		default:
-			return "", false, fmt.Errorf("environment variable %s is not set", name)
+			return "", false, &unsetError{name: name, offline: v == mayStandIn}
 		}
 	}
 }

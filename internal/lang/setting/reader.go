@@ -46,6 +46,8 @@ type Raw struct {
 	// Of a list or a mapping. The keys of a mapping's members are distinct.
 	Count   int
 	Members iter.Seq[Member]
+	// Prefix is what the file writes before each key of a mapping, in a language that spells out paths.
+	Prefix string
 }
 
 // Member is an item of a list, or an entry of a mapping.
@@ -66,6 +68,8 @@ type Reader struct {
 	Swallowed bool
 	// Stopped says that the file has exceeded a limit, and that no more of it is read.
 	Stopped bool
+
+	within string // the name of the object whose setting is being read
 }
 
 // Read checks v as a value of f. It returns nil if v is unusable. An object may lack the settings that are invalid.
@@ -115,6 +119,7 @@ func (r *Reader) object(n *Node, what string, v Raw) *Node {
 		if c.Operator {
 			operators = append(operators, m)
 		}
+		r.within = f.Name
 		child := m.Read(c, m.Key, m.At)
 		switch {
 		case r.Stopped:
@@ -139,7 +144,7 @@ func (r *Reader) object(n *Node, what string, v Raw) *Node {
 		return nil
 	}
 	if complete {
-		r.checkRequired(n, what, given)
+		r.checkRequired(n, what, v.Prefix, given)
 	}
 	return n
 }
@@ -162,7 +167,7 @@ func (r *Reader) checkOptions(object *Field, operator string, given map[string]d
 }
 
 // checkRequired reports the required settings that are not given.
-func (r *Reader) checkRequired(n *Node, what string, given map[string]diag.Pos) {
+func (r *Reader) checkRequired(n *Node, what, prefix string, given map[string]diag.Pos) {
 	var missing []string
 	for _, c := range n.Field.Fields {
 		if _, ok := given[c.Name]; !ok && c.Required && !c.Operator {
@@ -174,7 +179,7 @@ func (r *Reader) checkRequired(n *Node, what string, given map[string]diag.Pos) 
 	}
 	hint := ""
 	if len(missing) == 1 {
-		hint = exampleOf(n.Field.Child(missing[0]))
+		hint = exampleOf(prefix, n.Field.Child(missing[0]))
 	}
 	r.Add(n.KeyAt, hint, "%s needs %s", what, strings.Join(missing, ", "))
 }
@@ -253,11 +258,11 @@ func (r *Reader) list(n *Node, what string, v Raw) *Node {
 	return n
 }
 
-func exampleOf(f *Field) string {
+func exampleOf(prefix string, f *Field) string {
 	if f.Example == "" || strings.Contains(f.Example, "\n") {
 		return ""
 	}
-	return "for example " + f.Example
+	return "for example " + prefix + f.Example
 }
 
 func itemName(f *Field, key string) string {

@@ -42,8 +42,15 @@ func (r *Reader) scalar(n *Node, what string, v Raw) *Node {
 func (r *Reader) substituted(n *Node, what string) *Node {
 	f := n.Field
 	text, changed, err := expandEnv(n.Text, r.Env)
+	if instead, ok := standIn(r.within, what, err); ok {
+		text, changed, err = instead, true, nil
+	}
 	if err != nil {
-		r.Add(n.Place(strings.Index(n.Text, "${")), "", "%v", err)
+		hint := ""
+		if unset, ok := errors.AsType[*unsetError](err); ok {
+			hint = "export " + unset.name + " before the command, or give a default, as in ${" + unset.name + ":-value}"
+		}
+		r.Add(n.Place(strings.Index(n.Text, "${")), hint, "%v", err)
 		return nil
 	}
 	if changed {

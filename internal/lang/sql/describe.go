@@ -2,7 +2,6 @@ package sql
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -19,8 +18,7 @@ const lostColumnRemedy = `if it was renamed, add the option renamed."%[1]s" = 'N
 // Describe implements pipeline.Computation.
 func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	pl.SQLColumns, pl.SpellMigration = s.columns(), spellMigration
-	declared := &s.content.Declarations
-	pl.PlainViews = plan.PlainViews{Names: slices.Sorted(maps.Keys(declared.Results)), Declarations: declared}
+	pl.PlainViews = plan.PlainViews{Declarations: &s.content.Declarations}
 	var text strings.Builder
 	var lines, operators []string
 	for _, stream := range s.streams {

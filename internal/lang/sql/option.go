@@ -15,6 +15,7 @@ import (
 // option is a part of that tree. It has either values or children.
 type option struct {
 	key      string
+	written  string // its name in the file, with the parts before it; empty if it is only implied
 	at       int
 	values   []sqlfile.Literal
 	children []*option
@@ -62,11 +63,17 @@ func (s *script) put(to *option, o sqlfile.Option) {
 		}
 	}
 	to.below(o.At, o.Path...).values = o.Values
+	for i := range o.Path {
+		to.find(o.Path[:i+1]...).written = strings.Join(o.Path[:i+1], ".")
+	}
 }
 
 // reading returns the function that checks an option, and all that is below it.
 func (s *script) reading(r *setting.Reader, o *option) setting.ReadFunc {
 	return func(f *setting.Field, what string, keyAt diag.Pos) *setting.Node {
+		if o.written != "" && !s.checkShape(f, o) {
+			return nil
+		}
 		if o.values == nil {
 			return r.Read(f, what, s.mapping(r, o), keyAt)
 		}
@@ -78,6 +85,30 @@ func (s *script) reading(r *setting.Reader, o *option) setting.ReadFunc {
 	}
 }
 
+// checkShape reports a value for a group of settings, and a setting below one that takes a value.
+func (s *script) checkShape(f *setting.Field, o *option) bool {
+	if f.Kind == setting.List {
+		f = f.Item
+	}
+	switch isGroup := f.Kind == setting.Object || f.Kind == setting.Map; {
+	case isGroup && o.values != nil:
+		hint := "write " + o.written + ".NAME = ..."
+		if len(f.Fields) > 0 {
+			var names []string
+			for _, c := range f.Fields {
+				names = append(names, c.Name)
+			}
+			hint += ", where NAME is one of " + strings.Join(names, ", ")
+		}
+		s.Add(s.pos(o.at), hint, "%s is a group of settings, and takes no value", o.written)
+		return false
+	case !isGroup && f.EnumOr == nil && o.values == nil:
+		s.Add(s.pos(o.at), "write "+o.written+" = ...", "%s takes a value, and has no setting %s", o.written, o.children[0].key)
+		return false
+	}
+	return true
+}
+
 // mapping describes an option that has children.
 func (s *script) mapping(r *setting.Reader, o *option) setting.Raw {
 	var members []setting.Member
@@ -87,6 +118,9 @@ func (s *script) mapping(r *setting.Reader, o *option) setting.Raw {
 	v := setting.Raw{
 		At: s.pos(o.at), Shape: setting.ShapeMapping, Reread: s.reading(r, o), Count: len(members),
 		Members: slices.Values(members),
+	}
+	if o.written != "" {
+		v.Prefix = o.written + "."
 	}
 	if len(members) > 0 {
 		v.At = members[0].At

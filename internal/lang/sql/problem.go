@@ -36,22 +36,14 @@ func redact(r *diag.Reporter, n int) (line string, secrets []string) {
 }
 
 // reword implements diag.Dialect.Reword.
-func reword(msg, hint string) (string, string) { return messageInSQL.Replace(msg), hintInSQL(hint) }
+func reword(msg, hint string) (string, string) {
+	if rest, ok := strings.CutPrefix(msg, "source "); ok {
+		msg = "table " + rest
+	}
+	return spellSettings(messageInSQL.Replace(msg)), spellHint(hint)
+}
 
 // messageInSQL gives the settings that SQL has other names for those names.
-var messageInSQL = strings.NewReplacer("needs decode: ", "needs a format: ", "decode: ", "format: ", "encode: ", "format: ")
-
-// yamlExample finds a hint that is one setting in YAML. Its groups are the words before it, the key and the value.
-var yamlExample = regexp.MustCompile(`^(for example |as in |write |set )?([a-z_]+): \[?"?([^\s"'\[\]{}]+|\$\{\w+\}|[\w, ]+)"?\]?$`)
-
-// hintInSQL rewrites the hints of the settings' grammar, which are written for YAML.
-func hintInSQL(hint string) string {
-	m := yamlExample.FindStringSubmatch(hint)
-	if m == nil || m[2] == "known" {
-		return hint
-	}
-	if m[2] == "decode" || m[2] == "encode" {
-		m[2] = "format"
-	}
-	return m[1] + m[2] + " = '" + m[3] + "'"
-}
+var messageInSQL = strings.NewReplacer(
+	"needs decode: ", "needs a format: ", "decode: ", "format: ", "encode: ", "format: ", "unknown field ", "unknown setting ",
+)

@@ -23,19 +23,37 @@ var declaredBySQL = map[string]string{
 	"tests": "write them in NAME_test.yaml, next to this file",
 }
 
-// settings returns the file's checked settings.
-func (s *script) settings(env func(string) (string, bool)) *setting.Node {
+// grammar returns a new grammar of the settings that a file's statements amount to.
+func grammar() *setting.Field {
 	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
 	allowAnyName(g)
 	for _, policy := range []*setting.Field{g.Child("on_bad_record"), g.Child("sources").Item.Child("on_bad_record")} {
 		policy.Enum = append(policy.Enum, decl.FailView)
 	}
-	root := new(option)
+	return g
+}
+
+// settable returns the parts of the grammar that SET takes.
+func settable(g *setting.Field) []*setting.Field {
+	return slices.DeleteFunc(slices.Clone(g.Fields), func(f *setting.Field) bool { return declaredBySQL[f.Name] != "" })
+}
+
+// settings returns the file's checked settings.
+func (s *script) settings(env func(string) (string, bool)) *setting.Node {
+	g, root := grammar(), new(option)
+	known := []string{"timezone", "search_path"} // which package sqlfile reads
+	for _, f := range settable(g) {
+		known = append(known, f.Name)
+	}
 	for _, o := range s.content.Settings {
-		if instead, ok := declaredBySQL[o.Path[0]]; ok {
+		switch instead, declared := declaredBySQL[o.Path[0]]; {
+		case declared:
 			s.Add(s.pos(o.At), instead, "%s cannot be set", o.Path[0])
-		} else {
+		case g.Child(o.Path[0]) == nil:
+			s.Add(s.pos(o.At), cmp.Or(diag.Nearest(o.Path[0], known), "known: "+strings.Join(known, ", ")),
+				"unknown setting %s", strconv.Quote(o.Path[0]))
+		default:
 			s.put(root, o)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -26,6 +27,7 @@ type Catalog struct {
 	relations []*sqlquery.Relation // of Tables
 	byName    map[string]*Table
 	types     sqlexpr.Types // those that the pipeline declares
+	outline   *plan.Outline // nil unless the pipeline is in SQL
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -73,6 +75,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	}
 	d := e.answers.Definition()
 	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
+	c.outline = e.answers.Outline()
 	c.plans.limit = e.limits.Memory() / cacheShare
 	for _, inSnapshot := range all {
 		stored := new(inSnapshot.At(nil))

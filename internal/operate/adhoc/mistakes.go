@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // mistakeList describes the first mistakes of a statement, and wraps the very first.
@@ -39,9 +41,9 @@ func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
 	var causes, hints []string
 	all = all[:min(len(all), maxMistakes)]
 	for _, m := range all {
+		c.explain(m)
 		line, column := file.Position(m.Offset)
 		causes = append(causes, fmt.Sprintf("line %d, column %d: %s", line, column, m.Msg))
-		m.Hint = c.hintFor(m)
 		if m.Hint != "" && !slices.Contains(hints, m.Hint) {
 			hints = append(hints, m.Hint)
 		}
@@ -60,6 +62,17 @@ func (c *Catalog) namesStream(text string) bool {
 	})
 }
 
+// explain adapts a mistake to what the pipeline declares.
+func (c *Catalog) explain(m *parse.Error) {
+	if e, ok := errors.AsType[sqlquery.RelationError](m.Cause); ok {
+		if r := c.outline.Relation(e.Name); r != nil && r.Unreadable != "" {
+			m.Msg, m.Hint = r.Name+" "+r.Unreadable, r.Remedy
+			return
+		}
+	}
+	m.Hint = c.hintFor(m)
+}
+
 // hintFor replaces the binder's hints that only suit a pipeline file.
 func (c *Catalog) hintFor(m *parse.Error) string {
 	e, unreadable := errors.AsType[sqlquery.UnreadableError](m.Cause)
@@ -73,6 +86,9 @@ func (c *Catalog) hintFor(m *parse.Error) string {
 		if t.Unreadable != "" || !declared && strings.ContainsRune(t.Name, '.') {
 			continue
 		}
+		if r := c.outline.Relation(t.Name); r != nil && r.Unreadable != "" {
+			continue
+		}
 		if declared {
 			names = append(names, sqlquery.Spelling(t.Name))
 		} else {
@@ -81,4 +97,26 @@ func (c *Catalog) hintFor(m *parse.Error) string {
 	}
 	slices.Sort(names)
 	return "a query can read " + strings.Join(names, ", ")
+}
+
+// blameView gives the error of an expression that belongs to a plain view the code of a failing view. The reader cannot
+// correct it by changing the query. It returns any other error as it is.
+func (c *Catalog) blameView(query string, err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Code != batch.CodeConfiguration || c.outline == nil {
+		return err
+	}
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	expression, _, _ := strings.Cut(e.Err.Error(), ": ") // the message of an expression begins with its text
+	expression = words(strings.TrimSuffix(expression, "…"))
+	if strings.Contains(words(query), expression) {
+		return err
+	}
+	for _, r := range c.outline.Relations {
+		if r.Kind == plan.KindView && strings.Contains(words(r.Query), expression) {
+			return batch.NewError(batch.Permanent, batch.CodeViewFailed, r.Label(), e.Err,
+				fmt.Sprintf("correct or delete the row, or change the view in line %d of %s", r.Line, c.outline.File))
+		}
+	}
+	return err
 }

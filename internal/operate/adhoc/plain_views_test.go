@@ -67,7 +67,7 @@ func TestPlainViews(t *testing.T) {
 		{"SELECT 1::odd", 0, "line 1, column 11: in a constraint of the domain: the function is_odd"},
 		{"SELECT * FROM first", 0, "1"},
 		{"SELECT sum(id) FROM shop.ids", 0, "3"}, // not shop.orders, which is declared after it
-		{"SELECT 1 FROM more_urls", 0, "line 1, column 15: in view more_urls: in view urls: clicks is a stream, whose rows are not stored"},
+		{"SELECT 1 FROM more_urls", 0, "line 1, column 15: more_urls is a plain view over clicks, whose rows are not stored"},
 	} {
 		p, err := prepareIn(inUTC, e, snap, c.text)
 		var got string

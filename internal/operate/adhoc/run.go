@@ -77,7 +77,7 @@ func (e *Engine) run(
 		return e.analyze(ctx, snap, q, values, emit)
 	}
 	_, err = q.plan.Run(ctx, e.limits, snap, values, size, emit)
-	return err
+	return q.catalog.blameView(s.file.Text, err)
 }
 
 // Rows is a statement that runs as far as its rows are taken. It is for one goroutine at a time.

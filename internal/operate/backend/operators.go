@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 )
@@ -13,9 +14,27 @@ func (b *Backend) Operators(ctx context.Context) []server.OperatorStats {
 	sizes := run.DiskBytesOf(ctx, b.h.Supervisor(), profile)
 	all := []server.OperatorStats{}
 	for _, op := range run.OperatorsIn(profile) {
-		all = append(all, statsOf(&op, sizes))
+		s := statsOf(&op, sizes)
+		s.Serves, s.Role = purposeOf(profile.Plan.Outline, &op)
+		all = append(all, s)
 	}
 	return all
+}
+
+// purposeOf returns OperatorStats.Serves and OperatorStats.Role.
+func purposeOf(o *plan.Outline, op *run.Operator) (serves, role string) {
+	switch x := o.InternalOf(op.Stage); {
+	case o != nil && op.Kind == run.KindSource:
+		return o.Label(op.Stage), "read"
+	case x == nil:
+		return "", ""
+	case x.Role != "":
+		return o.List(x.Serves), x.Role
+	case o.Relation(x.Serves[0]).Kind == plan.KindSink:
+		return o.List(x.Serves), "send"
+	default:
+		return o.List(x.Serves), "store"
+	}
 }
 
 func statsOf(op *run.Operator, sizes map[string]int64) server.OperatorStats {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,9 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -30,14 +33,37 @@ type catalog struct {
 	accessed *datadir.Target
 	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
 	named, data string
+	outline     *plan.Outline // of that pipeline
+	internals   bool          // the value of --internals
+
+	// loadOffline is Program.LoadOffline for a command that may not connect to the pipeline's servers, and otherwise
+	// nil.
+	loadOffline func(file string) (*engine.Pipeline, error)
+	// unset is the error of load if the file could only be loaded offline. A command that has to connect returns it.
+	unset error
 }
 
-// complete fills the pipeline's arguments into the commands that a message names.
+// internalsFlag declares --internals.
+func (c *catalog) internalsFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&c.internals, "internals", false, "show the engine's operators and states by their own names")
+}
+
+// words returns the outline in whose words the command speaks. It is nil unless the pipeline is in SQL, and with
+// --internals.
+func (c *catalog) words() *plan.Outline {
+	if c.internals {
+		return nil
+	}
+	return c.outline
+}
+
+// complete words a message as the pipeline's file does, and fills the pipeline's arguments into the commands that it
+// names.
 func (c *catalog) complete(text string) string {
 	if c.named == "" {
 		return text
 	}
-	return remedy.Fill(text, c.named, c.data)
+	return remedy.Fill(c.words().Reword(text), c.named, c.data)
 }
 
 // resolve returns the pipeline that args begin with, and the remaining arguments. data is the value of --data.
@@ -54,7 +80,7 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 		t = c.accessed
 	}
 	t.Notify = c.notify
-	c.named, c.data = p.Name(), data
+	c.named, c.data, c.outline = p.Name(), data, t.Plan.Outline
 	if len(rest) < len(args) {
 		c.named = args[0]
 	}
@@ -103,7 +129,7 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 			return nil, "", nil, errNeedsDaemon(args[0] + ": reading pipelines from YAML")
 		}
 		if c.load != nil && isFile(args[0]) {
-			p, err := c.load(args[0])
+			p, err := c.loadFile(args[0])
 			if err != nil {
 				return nil, "", nil, usage.Wrap(err)
 			}
@@ -125,6 +151,30 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 		return nil, "", nil, usage.Errorf("name a pipeline: %s", strings.Join(names, ", "))
 	}
 	return nil, "", nil, usage.Errorf("name the pipeline's file")
+}
+
+// loadFile loads a pipeline, if necessary and allowed without the variables in its addresses and secrets.
+func (c *catalog) loadFile(file string) (*engine.Pipeline, error) {
+	p, err := c.load(file)
+	if _, invalid := errors.AsType[diag.Problems](err); !invalid || c.loadOffline == nil || !isRegular(file) {
+		return p, err
+	}
+	c.unset = usage.Wrap(err)
+	return c.loadOffline(file)
+}
+
+// isRegular reports whether a file can be read twice.
+func isRegular(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// checkReplay refuses a replay that would connect to a source without its address or its secrets.
+func (c *catalog) checkReplay(t *datadir.Target) error {
+	if slices.ContainsFunc(t.Plan.Sources, func(s *plan.Source) bool { return s.Received == nil }) {
+		return c.unset
+	}
+	return nil // the store holds all input
 }
 
 func isFile(name string) bool {
@@ -222,6 +272,9 @@ func (c *catalog) journaled(
 		t, _, err := c.resolve(args, cmd.Flag("data").Value.String())
 		if err != nil {
 			return run() // it reports the error, unless it needs no pipeline
+		}
+		if c.unset != nil && t.Plan.Journal != nil {
+			return c.unset
 		}
 		c.accessed = t
 		if dry, _ := cmd.Flags().GetBool("dry-run"); dry {

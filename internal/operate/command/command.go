@@ -22,6 +22,9 @@ type Program struct {
 	Pipelines []*engine.Pipeline
 	// Load compiles a pipeline file. If it is nil, commands refuse pipeline files.
 	Load func(file string) (*engine.Pipeline, error)
+	// LoadOffline is Load for the commands that do not connect to the pipeline's servers. It does not need the
+	// variables in their addresses and secrets. It may be nil.
+	LoadOffline func(file string) (*engine.Pipeline, error)
 	// ZooKeeper connects to the ensemble of a Storm topology. If it is nil, imports from ZooKeeper are refused.
 	ZooKeeper ZooKeeperDialer
 	// Init, Demo and Test are the commands of these names. One that is nil is hidden and refused.
@@ -87,8 +90,9 @@ func (p Program) newApp(c console) *app {
 func (p Program) root(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:               "tridentd",
-		Short:             "Exactly-once micro-batch pipelines",
-		Long:              "tridentd runs pipelines in batches with strictly ordered transaction ids (txids). Every record counts exactly once\ndespite failures, and every result can be recomputed from the offsets that produced it.",
+		Short:             "Keep the results of SQL queries up to date",
+		Long:              rootHelp,
+		Example:           rootExample,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		PersistentPreRunE: readVariables,
@@ -103,19 +107,29 @@ func (p Program) root(a *app) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
+	offline := func(cmd *cobra.Command) *cobra.Command { // it needs only the daemon or the store
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			a.loadOffline = p.LoadOffline
+			return run(cmd, args)
+		}
+		return cmd
+	}
 	root.AddCommand(
 		runCommand(a), validateCommand(a), versionCommand(a),
-		a.remote(statusCommand(a)), a.remote(pauseCommand(a)), a.remote(resumeCommand(a)), a.remote(reloadCommand(a)),
+		offline(a.remote(statusCommand(a))), offline(a.remote(reloadCommand(a))),
+		offline(a.remote(pauseCommand(a))), offline(a.remote(resumeCommand(a))),
 		a.remote(doctorCommand(a), "timeout"),
 		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
-		a.remote(a.reads(queryCommand(a)), "at-txid", "at-time"), a.remote(a.reads(ledgerCommand(a))),
-		a.remote(a.reads(lagCommand(a))), a.remote(a.reads(explainCommand(a))),
-		a.reads(replayCommand(a)), a.remote(a.reads(diffCommand(a))),
+		offline(a.remote(a.reads(queryCommand(a)), "at-txid", "at-time")), offline(a.remote(a.reads(ledgerCommand(a)))),
+		a.remote(a.reads(lagCommand(a))), offline(a.remote(a.reads(explainCommand(a)))),
+		offline(a.reads(replayCommand(a))), offline(a.remote(a.reads(diffCommand(a)))),
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
 		a.remote(resyncCommand(a)), a.changes(detachCommand(a)),
 		savepointCommand(a), offsetsCommand(a), stateCommand(a),
 		a.remote(deadLettersCommand(a), "reinject"), transactionsCommand(a),
 	)
+	groupCommands(root)
 	return root
 }
 

@@ -58,7 +58,7 @@ func deadLettersCommand(a *app) *cobra.Command {
 			"--reinject produces the listed records, unchanged, to their original topics and partitions, or with --into to\n" +
 			"another topic. Delivery is at least once: after a partial failure, the next call resends them all. The dead letters\n" +
 			"are not deleted. A reinjected record passes through all streams of its source, even those that already processed it.",
-		Example: "  tridentd deadletters orders.yaml --cause timestamp --format json\n  tridentd deadletters orders.yaml --from 120 --step decode --reinject --yes",
+		Example: "  tridentd deadletters orders.sql --cause timestamp --format json\n  tridentd deadletters orders.sql --from 120 --step decode --reinject --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.check(cmd.Flags().Changed("partition")); err != nil {
 				return err
@@ -112,7 +112,8 @@ func (f *letterFlags) check(partitioned bool) error {
 func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	switch {
 	case pl.DeadLetters == nil:
-		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured", pl.Name)
+		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured; "+
+			"`tridentd query FILE _rejected` lists the rows that were skipped", pl.Name)
 	case pl.DeadLetters.Read == nil:
 		return usage.Errorf("pipeline %s: its dead-letter destination can't be read (it has no ReadLetters)", pl.Name)
 	}
@@ -126,7 +127,7 @@ func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	if err := printLetters(c.out, all, f.format); err != nil || !f.reinject {
+	if err := printLetters(c.out, all, f.format, pl.Outline); err != nil || !f.reinject {
 		return err
 	}
 	return f.send(ctx, c, pl, all)
@@ -146,7 +147,8 @@ var letterColumns = []state.Column{
 	{Name: "value", Type: "string"},
 }
 
-func printLetters(w io.Writer, all []*deadletter.Letter, format string) error {
+// printLetters prints dead letters. A table uses the words of o, which may be nil.
+func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.Outline) error {
 	slices.SortStableFunc(all, func(a, b *deadletter.Letter) int {
 		return cmp.Or(cmp.Compare(a.Txid, b.Txid), a.Partition.Compare(b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
@@ -159,9 +161,13 @@ func printLetters(w io.Writer, all []*deadletter.Letter, format string) error {
 		if l.Timestamp != 0 {
 			at = value.StringOf(deadletter.TimeText(l.Timestamp))
 		}
+		source, partition, offset := l.Partition.Source, value.IntOf(int64(l.Partition.Number)), value.IntOf(l.Offset)
+		if format == FormatTable && o.IsStage(l.Partition) {
+			source, partition, offset = o.Label(source), value.NullValue(), value.NullValue()
+		}
 		table = append(table, []value.Value{
-			value.IntOf(int64(l.Txid)), value.StringOf(l.Kind), value.StringOf(l.Partition.Source), value.StringOf(l.Partition.Topic),
-			value.IntOf(int64(l.Partition.Number)), value.IntOf(l.Offset), at, value.StringOf(l.Step), value.StringOf(l.Cause), shown(l.Key), shown(l.Value),
+			value.IntOf(int64(l.Txid)), value.StringOf(l.Kind), value.StringOf(source), value.StringOf(l.Partition.Topic),
+			partition, offset, at, value.StringOf(l.Step), value.StringOf(l.Cause), shown(l.Key), shown(l.Value),
 		})
 	}
 	return printRows(newStatePrinter(format, w), letterColumns, table)

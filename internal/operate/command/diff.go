@@ -13,11 +13,11 @@ import (
 func diffCommand(a *app) *cobra.Command {
 	var data, format string
 	cmd := &cobra.Command{
-		Use:   "diff FILE STATE TXID [TXID]",
-		Short: "Show the keys of a state that changed between two txids",
+		Use:   "diff FILE NAME TXID [TXID]",
+		Short: "Show the rows that changed between two txids",
 		Long: "diff prints the rows of a state that differ between two committed txids. The second defaults to the last committed\n" +
 			"txid. Earlier states are rebuilt from the ledger's kept changes, or else by replay.",
-		Example: "  tridentd diff orders.yaml revenue 1200 1234",
+		Example: "  tridentd diff orders.sql revenue 1200 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -29,9 +29,12 @@ func diffCommand(a *app) *cobra.Command {
 				if t, rest, err = a.resolve(args, data); err != nil {
 					return err
 				}
+				if err := a.checkReplay(t); err != nil {
+					return err
+				}
 			}
 			if len(rest) < 2 || len(rest) > 3 {
-				return usage.Errorf("name a state and one or two txids")
+				return usage.Errorf("name a table, a view or a state, and one or two txids")
 			}
 			var txids []batch.Txid
 			for _, s := range rest[1:] {
@@ -45,7 +48,7 @@ func diffCommand(a *app) *cobra.Command {
 			if len(txids) > 1 {
 				o.To = &txids[1]
 			}
-			p := newStatePrinter(format, a.out)
+			p := a.newResultPrinter(format)
 			if t == nil {
 				err = a.client.Diff(cmd.Context(), o.State, o.From, o.To, p)
 			} else {

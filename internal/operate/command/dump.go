@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/state"
@@ -46,6 +47,8 @@ type dumper struct {
 	json   bool
 	input  Printer
 	writes Printer // the same as input, except in the table format
+	// words, if set, limits the writes to those of tables and views.
+	words *plan.Outline
 }
 
 func newDumper(w io.Writer, format string, txid batch.Txid) (*dumper, error) {
@@ -117,6 +120,9 @@ func (d *dumper) headers(hs []batch.Header) value.Value {
 }
 
 func (d *dumper) write(w replay.Write) error {
+	if isInternal(d.words, w.Schema.Name) {
+		return nil
+	}
 	n := len(w.Schema.Key)
 	cols := query.Columns(w.Schema)
 	side := func(known bool, row []value.Value, none string) value.Value {
@@ -166,11 +172,15 @@ func (d *dumper) end() error {
 	return d.writes.End()
 }
 
-// dump prints what one batch read and wrote.
-func dump(ctx context.Context, w io.Writer, format string, t *datadir.Target, txid batch.Txid, o datadir.ReplayOptions) error {
-	d, err := newDumper(w, format, txid)
+// dumpBatch prints what one batch read and wrote.
+func (f *replayFlags) dumpBatch(ctx context.Context, w io.Writer, t *datadir.Target, o datadir.ReplayOptions) error {
+	txid := batch.Txid(f.dump)
+	d, err := newDumper(w, f.format, txid)
 	if err != nil {
 		return err
+	}
+	if f.format == FormatTable {
+		d.words = f.words
 	}
 	different, err := datadir.Dump(ctx, t, datadir.DumpOptions{ReplayOptions: o, Txid: txid, Record: d.record, Write: d.write})
 	if err != nil {

@@ -22,12 +22,12 @@ func explainCommand(a *app) *cobra.Command {
 	var from uint64
 	var q server.ExplainQuery
 	cmd := &cobra.Command{
-		Use:   "explain FILE STATE KEY...",
+		Use:   "explain FILE NAME KEY...",
 		Short: "Show the batches that changed one row",
-		Long: "explain lists the batches that changed one row of a state, newest first, with the row before and after each\n" +
+		Long: "explain lists the batches that changed one row of a view or a state, newest first, with the row before and after each\n" +
 			"and the offset ranges that it read. Pass one KEY for each key column. It reads the ledger's kept changes if\n" +
 			"there are any, and otherwise replays the batches since the nearest savepoint or base snapshot.",
-		Example: "  tridentd explain flights.yaml by_carrier UA\n" +
+		Example: "  tridentd explain shop.sql revenue ann\n" +
 			"  tridentd explain --server https://orders:8642 revenue DE --limit 5",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch err := CheckFormat(format); {
@@ -38,7 +38,7 @@ func explainCommand(a *app) *cobra.Command {
 			case q.Timeout <= 0:
 				return usage.Errorf("--timeout %s: it must be positive", q.Timeout)
 			}
-			q.From = batch.Txid(from)
+			q.From, q.Text = batch.Txid(from), format == FormatTable
 			x, err := a.explain(cmd.Context(), args, data, q)
 			if err != nil {
 				return err
@@ -63,9 +63,12 @@ func (c *catalog) explain(
 		if t, args, err = c.resolve(args, data); err != nil {
 			return x, err
 		}
+		if err := c.checkReplay(t); err != nil {
+			return x, err
+		}
 	}
 	if len(args) == 0 {
-		return x, usage.Errorf("name a state and the key of a row")
+		return x, usage.Errorf("name a table, a view or a state, and the key of a row")
 	}
 	q.State, q.Keys = args[0], args[1:]
 	if t == nil {
@@ -103,7 +106,7 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 		}
 		table = append(table, []value.Value{
 			value.IntOf(int64(change.Txid)), value.TimeOf(change.Committed.UnixMilli() * 1e6), value.StringOf(change.Op),
-			noted(cellsText(x.Columns, change.Before)), noted(cellsText(x.Columns, change.After)),
+			noted(cellsText(x, change.Before)), noted(cellsText(x, change.After)),
 			noted(strings.Join(ranges, ", ")),
 		})
 	}
@@ -112,7 +115,7 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 	}
 	now, how := "no row", "replayed"
 	if x.Current != nil {
-		now = cellsText(x.Columns, x.Current)
+		now = cellsText(x, x.Current)
 	}
 	if x.Method == "changes" {
 		how = "kept changes"
@@ -133,10 +136,18 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 	return nil
 }
 
-func cellsText(columns []state.Column, cells server.Cells) string {
+// cellsText shows the values of a row in one line: as JSON, or as psql shows them if they have SQL types.
+func cellsText(x *server.Explanation, cells server.Cells) string {
 	var all []string
-	for i, cell := range cells[:min(len(cells), len(columns))] {
-		all = append(all, columns[i].Name+"="+string(cell))
+	for i, cell := range cells[:min(len(cells), len(x.Columns))] {
+		var text *string
+		if x.SQLTypes != nil && json.Unmarshal(cell, &text) == nil && text != nil {
+			cell = []byte(*text)
+		}
+		all = append(all, x.Columns[i].Name+"="+string(cell))
+	}
+	if x.SQLTypes != nil {
+		return strings.Join(all, ", ")
 	}
 	return strings.Join(all, " ")
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -25,8 +27,8 @@ func ledgerCommand(a *app) *cobra.Command {
 		Long: "ledger lists the committed batches: txid, commit time, record count, offset ranges, cumulative digest and duration.\n" +
 			"--wide adds the other fields, except topic ids and per-partition times. --txid shows one complete entry. JSON and\n" +
 			"CSV always have all fields; CSV has one line per range.",
-		Example: "  tridentd ledger orders.yaml --from 1200\n  tridentd ledger orders.yaml --txid 1234\n" +
-			"  tridentd ledger orders.yaml --offset orders-3:123456\n  tridentd ledger orders.yaml -f",
+		Example: "  tridentd ledger orders.sql --from 1200\n  tridentd ledger orders.sql --txid 1234\n" +
+			"  tridentd ledger orders.sql --offset orders-3:123456\n  tridentd ledger orders.sql -f",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -66,6 +68,10 @@ func ledgerCommand(a *app) *cobra.Command {
 					return nil
 				}
 				shown = true
+				if o := a.words(); o != nil && format == FormatTable {
+					e.States = slices.DeleteFunc(e.States, func(s server.LedgerState) bool { return isInternal(o, s.State) })
+					e.Migrated = plandiff.WithoutInternals(e.Migrated)
+				}
 				return p.entry(e)
 			}
 			if follow {
@@ -95,6 +101,7 @@ func ledgerCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
+	a.internalsFlag(cmd)
 	cmd.Flags().Uint64Var(&from, "from", 1, "first txid")
 	cmd.Flags().Uint64Var(&to, "to", 0, "last txid (default: the last committed)")
 	cmd.Flags().Uint64Var(&txid, "txid", 0, "only this txid; the table shows one field per line")

@@ -20,6 +20,7 @@ type migrateFlags struct {
 	data, format            string
 	dryRun, accept          bool
 	fromInput               bool
+	internals               bool
 	rename                  []string
 	rebuild, backfill, drop []string
 }
@@ -28,14 +29,14 @@ func migrateCommand(a *app) *cobra.Command {
 	var f migrateFlags
 	cmd := &cobra.Command{
 		Use:   "migrate FILE",
-		Short: "Migrate a pipeline's store to a changed definition",
+		Short: "Apply the changes in its file to a stopped pipeline",
 		Long: "migrate compares the pipeline with the definition that wrote its store. It renames, drops, rebuilds or backfills\n" +
 			"states, and accepts changed steps upstream of kept states. Compatible changes need no migration: run logs them.\n" +
 			"If the pipeline declares a migration that has not been applied, its decisions are added to those of the flags.\n" +
 			"In SQL it needs no flag to fill the views that are new or changed, and to delete the removed ones.\n" +
 			"The pipeline must be stopped. migrate creates a savepoint before it applies a decision, and is atomic even if it is\n" +
 			"killed. --dry-run changes nothing; exit status 3 means that run would refuse to start, or that a decision is missing.",
-		Example: "  tridentd migrate orders.yaml --dry-run\n  tridentd migrate orders.yaml --accept\n" +
+		Example: "  tridentd migrate shop.sql --dry-run\n  tridentd migrate shop.sql\n  tridentd migrate orders.yaml --accept\n" +
 			"  tridentd migrate orders.yaml --rename revenue=revenue_hourly --backfill refunds --drop old_totals",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
@@ -45,11 +46,13 @@ func migrateCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			f.internals = a.internals
 			return usage.IfConfiguration(f.migrate(cmd.Context(), a.console, t))
 		},
 	}
 	dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
+	a.internalsFlag(cmd)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")
 	cmd.Flags().BoolVar(&f.accept, "accept", false, "accept changed steps: downstream states keep their rows, and anything that looks renamed is treated as new")
 	NamesFlag(cmd, &f.rename, "rename", "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
@@ -86,7 +89,7 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 			return err
 		}
 		c.printWarnings(&m)
-		if err := printMigration(c.out, f.format, &m); err != nil || m.Undecided() == nil {
+		if err := f.print(c.out, &m); err != nil || m.Undecided() == nil {
 			return err
 		}
 		return &exitError{exitDifferent, m.Undecided()}
@@ -103,7 +106,7 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 		fmt.Fprintf(c.err, "%s is migrated: txid %d\n", m.Dir, m.Txid)
 	}
 	c.printWarnings(&m)
-	return printMigration(c.out, f.format, &m)
+	return f.print(c.out, &m)
 }
 
 func (c console) printWarnings(m *migrate.Result) {
@@ -121,15 +124,19 @@ var migrationColumns = []state.Column{
 	{Name: "means", Type: "string"},
 }
 
-// printMigration prints the steps, then the differences that no decision settles.
-func printMigration(w io.Writer, format string, m *migrate.Result) error {
-	if format == FormatTable {
-		_, err := io.WriteString(w, m.String())
+// print prints the steps, then the differences that no decision settles.
+func (f *migrateFlags) print(w io.Writer, m *migrate.Result) error {
+	if f.format == FormatTable {
+		text := m.String()
+		if f.internals {
+			text = migrate.Report(m.Rows())
+		}
+		_, err := io.WriteString(w, text)
 		return err
 	}
 	var table [][]value.Value
 	for _, r := range m.Rows() {
 		table = append(table, []value.Value{noted(r.Action), noted(r.What), noted(r.Differs), noted(r.Was), noted(r.Is), noted(r.Means)})
 	}
-	return printRows(NewPrinter(format, w), migrationColumns, table)
+	return printRows(NewPrinter(f.format, w), migrationColumns, table)
 }

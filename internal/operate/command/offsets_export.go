@@ -28,7 +28,7 @@ func offsetsExportCommand(a *app) *cobra.Command {
 		Long: "export overwrites the destination with the committed offsets, even if that moves it backwards. Use it to hand over\n" +
 			"to another consumer, or to make a group or ZooKeeper match the store again. It refuses a destination that the\n" +
 			"running pipeline writes to. file:- is standard output.",
-		Example: "  tridentd offsets export flights.yaml --to group:flights-app\n  tridentd offsets export flights.yaml --to file:positions.json",
+		Example: "  tridentd offsets export shop.sql --to group:shop-app\n  tridentd offsets export shop.sql --to file:positions.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind, place, _ := strings.Cut(to, ":")
 			switch {

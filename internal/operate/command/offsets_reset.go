@@ -35,8 +35,8 @@ func offsetsResetCommand(a *app) *cobra.Command {
 			"reread. States are not changed, so reread records count again. The reset gets its own ledger entry.\n" +
 			"Use it also when a pipeline cannot continue because retention deleted records, the log was truncated, or the topic\n" +
 			"was recreated: the new offsets refer to the partition as it is now.",
-		Example: "  tridentd offsets reset flights.yaml --to earliest\n  tridentd offsets reset flights.yaml --to 2013-01-01T00:00:00Z --topic flights\n" +
-			"  tridentd offsets reset flights.yaml --to 1200 --topic flights --partition 3 --yes",
+		Example: "  tridentd offsets reset shop.sql --to earliest\n  tridentd offsets reset shop.sql --to 2026-01-01T00:00:00Z --topic orders\n" +
+			"  tridentd offsets reset shop.sql --to 1200 --topic orders --partition 3 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := f.options(cmd.Flags().Changed("partition"))
 			if err != nil {

@@ -51,6 +51,29 @@ func newStatePrinter(format string, w io.Writer) Printer {
 	return p
 }
 
+// resultPrinter prints the rows that a user has asked for. It also takes the warnings about them, and in a table it
+// shows values as psql does if they have SQL types.
+type resultPrinter struct {
+	Printer
+	notify func(text string)
+}
+
+func (a *app) newResultPrinter(format string) resultPrinter {
+	return resultPrinter{newStatePrinter(format, a.out), a.notify}
+}
+
+// Warn implements server.Warner.
+func (p resultPrinter) Warn(text string) { p.notify("warning: " + text) }
+
+// WantsText implements query.TextWriter.
+func (p resultPrinter) WantsText() bool {
+	_, isTable := p.Printer.(*tablePrinter)
+	return isTable
+}
+
+// TextFollows implements query.TextWriter. Like psql, the table then shows nothing for a null.
+func (p resultPrinter) TextFollows([]string) { p.Printer.(*tablePrinter).null = "" }
+
 // printRows prints a complete result.
 func printRows(p Printer, columns []state.Column, rows [][]value.Value) error {
 	if err := p.Begin(0, columns); err != nil {

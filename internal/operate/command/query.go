@@ -29,26 +29,28 @@ type queryFlags struct {
 func queryCommand(a *app) *cobra.Command {
 	var f queryFlags
 	cmd := &cobra.Command{
-		Use:   "query FILE STATE [KEY...] | query FILE --sql SELECT | query FILE --call NAME [ARGUMENT...]",
-		Short: "Print the rows of a state at a committed txid, or the answer to a query",
-		Long: "query prints the rows of a state in key order, all as of one committed txid: from the running daemon if there is\n" +
-			"one, otherwise from the data directory. Each KEY is the value of one key column, in order; rows whose key begins\n" +
-			"with them are printed. The store holds each state's schema, so with --data DIR the file may be omitted.\n" +
-			"STATE may also name an updating stream, such as a top-N or a join, whose rows are computed from its operator's state.\n\n" +
-			"With --sql it prints the result of one SELECT over the states and those streams, as of one committed txid.\n\n" +
-			"With --call it prints the answer to a query that the pipeline declares, over the states as of one committed txid. Each\n" +
-			"ARGUMENT is NAME=VALUE, or the value of the first argument that has none yet.",
-		Example: "  tridentd query flights.yaml by_carrier\n  tridentd query flights.yaml daily 2013-01-01T00:00:00Z EWR --format json\n  tridentd query --data tridentd-data by_carrier UA\n  tridentd query shop.sql --sql 'SELECT * FROM revenue ORDER BY total DESC LIMIT 10'\n  reach query reach --call reach page=/a --at-least 1234",
+		Use:   "query FILE [NAME [KEY...]] | query FILE --sql SELECT | query FILE --call NAME [ARGUMENT...]",
+		Short: "Print a view, a table or the result of a SELECT",
+		Long: "query prints the rows of a view or a table in key order, all as of one committed txid: from the running daemon if\n" +
+			"there is one, otherwise from the data directory. Without NAME it lists what can be read. Each KEY is the value of\n" +
+			"one key column, in order; rows whose key begins with them are printed. With --data DIR the file may be omitted.\n\n" +
+			"With --sql it prints the result of one SELECT.\n\n" +
+			"In a pipeline in YAML or Go, NAME is a state or an updating stream, and --call prints the answer to a query that\n" +
+			"the pipeline declares. Each ARGUMENT is NAME=VALUE, or the value of the first argument that has none yet.",
+		Example: "  tridentd query shop.sql\n  tridentd query shop.sql revenue\n" +
+			"  tridentd query shop.sql --sql 'SELECT * FROM revenue ORDER BY total DESC LIMIT 10'\n" +
+			"  tridentd query flights.yaml daily 2013-01-01T00:00:00Z EWR --format json\n" +
+			"  tridentd query --data tridentd-data by_carrier UA\n  reach query reach --call reach page=/a --at-least 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
 				return err
 			}
-			p := newStatePrinter(f.format, a.out)
+			p := a.newResultPrinter(f.format)
 			read := f.query
 			if cmd.Flags().Changed("sql") {
 				read = f.adHoc
 			}
-			if err := read(cmd.Context(), a.catalog, args, warningPrinter{p, a.notify}); err != nil {
+			if err := read(cmd.Context(), a.catalog, args, p); err != nil {
 				return usage.IfConfiguration(err)
 			}
 			return p.End()
@@ -56,23 +58,15 @@ func queryCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
+	a.internalsFlag(cmd)
 	cmd.Flags().Var(&f.atTxid, "at-txid", "as of this txid, rebuilt by replay from the ledger (0: before the first batch)")
 	cmd.Flags().StringVar(&f.atTime, "at-time", "", "as of the last txid that had committed at this time (RFC 3339)")
 	cmd.Flags().StringVar(&f.call, "call", "", "run this query of the pipeline")
-	cmd.Flags().StringVar(&f.sql, "sql", "", "run this SELECT over the states")
+	cmd.Flags().StringVar(&f.sql, "sql", "", "run this SELECT over the tables and views")
 	cmd.Flags().Uint64Var(&f.atLeast, "at-least", 0, "with --sql or --call: wait until this txid has committed")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, "with --sql or --call: give up after this time")
 	return cmd
 }
-
-// warningPrinter is a Printer that also takes the warnings about its rows.
-type warningPrinter struct {
-	Printer
-	notify func(text string)
-}
-
-// Warn implements server.Warner.
-func (p warningPrinter) Warn(text string) { p.notify("warning: " + text) }
 
 // moment returns the earlier txid or time that the flags select, or nil for the last committed txid.
 func (f *queryFlags) moment() (*datadir.Moment, error) {
@@ -99,36 +93,45 @@ func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Pri
 	if err != nil {
 		return err
 	}
-	errNoState := usage.Errorf("name the state to print")
 	switch {
 	case c.client != nil && f.call != "":
 		return f.callRemote(ctx, c.client, args, w)
 	case c.client != nil && len(args) == 0:
-		return errNoState
+		return c.list(ctx, nil, w)
 	case c.client != nil:
-		return c.client.Query(ctx, args[0], args[1:], w)
+		return suggestSQL(c.client.Query(ctx, args[0], args[1:], w), args)
 	}
-	if f.call == "" && at == nil {
-		t, rest, err := c.store(args, f.data)
-		if err != nil || len(rest) == 0 {
-			return cmp.Or(err, errNoState)
-		}
-		return datadir.Query(ctx, t, rest[0], rest[1:], w)
-	}
-	t, rest, err := c.resolve(args, f.data)
-	if err != nil {
-		return err
-	}
-	if at != nil {
-		limitMemory(t)
-	}
+	t, rest, err := f.target(c, args, at)
 	switch {
+	case err != nil:
+		return err
 	case f.call != "":
 		return f.answer(ctx, t, at, rest, w)
 	case len(rest) == 0:
-		return errNoState
+		return c.list(ctx, t, w)
+	case at != nil:
+		err = datadir.QueryAsOf(ctx, t, *at, rest[0], rest[1:], w)
+	default:
+		err = datadir.Query(ctx, t, rest[0], rest[1:], w)
 	}
-	return datadir.QueryAsOf(ctx, t, *at, rest[0], rest[1:], w)
+	if text := selectFromPlainView(t, rest); text != "" && batch.CodeOf(err) == batch.CodeConfiguration {
+		limitMemory(t)
+		return datadir.SQL(ctx, t, at, server.SQLQuery{Text: text, Timeout: f.timeout}, w)
+	}
+	return suggestSQL(err, rest)
+}
+
+// target returns what to read as of a moment, which may be nil, and the remaining arguments.
+func (f *queryFlags) target(c *catalog, args []string, at *datadir.Moment) (*datadir.Target, []string, error) {
+	if f.call == "" && at == nil {
+		return c.store(args, f.data)
+	}
+	t, rest, err := c.resolve(args, f.data)
+	if err != nil || at == nil {
+		return t, rest, err
+	}
+	limitMemory(t)
+	return t, rest, c.checkReplay(t)
 }
 
 // adHoc runs the query of --sql.
@@ -147,15 +150,11 @@ func (f *queryFlags) adHoc(ctx context.Context, c *catalog, args []string, w Pri
 	case c.client != nil:
 		return noArguments(args)
 	}
-	find := c.store
-	if at != nil {
-		find = c.resolve
-	}
-	t, rest, err := find(args, f.data)
+	t, rest, err := f.target(c, args, at)
 	if err != nil || len(rest) > 0 {
 		return cmp.Or(err, noArguments(rest))
 	}
-	if t.Plan != nil {
+	if t.Plan != nil && at == nil {
 		limitMemory(t)
 	}
 	return datadir.SQL(ctx, t, at, q, w)

@@ -22,7 +22,7 @@ func reloadCommand(a *app) *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
 		Use:   "reload FILE",
-		Short: "Make a running pipeline take up its edited file",
+		Short: "Apply the changes in its file to a running pipeline",
 		Long: "reload makes the daemon read its pipeline's file again, waits until the new version runs, and prints what has\n" +
 			"changed. In SQL, views that are new or changed are filled, and removed ones are deleted. Reads are answered\n" +
 			"throughout. A mistake in the file, or a change that needs a decision or a restart, changes nothing: the previous\n" +
@@ -43,8 +43,13 @@ func reloadCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// notReloaded rewords the mistakes in a file for a reload, which starts nothing in any case. It leaves other errors.
+// notReloaded rewords for a reload the mistakes in a file, and the error for a stopped pipeline. It leaves other
+// errors.
 func notReloaded(err error) error {
+	if stopped, ok := errors.AsType[*stoppedError](err); ok {
+		return &stoppedError{stopped.dir, "to apply the file's changes to a stopped pipeline, run `tridentd migrate FILE`, " +
+			"and then start it with `tridentd run FILE`"}
+	}
 	if problems, ok := errors.AsType[diag.Problems](err); ok {
 		return usage.Errorf("%s", diag.Report(problems, "the file was not reloaded"))
 	}

@@ -109,6 +109,11 @@ func noArguments(rest []string) error {
 	return nil
 }
 
+// stoppedError is the error of a command that needs a running pipeline.
+type stoppedError struct{ dir, remedy string }
+
+func (e *stoppedError) Error() string { return e.dir + ": no daemon is running there; " + e.remedy }
+
 // withDaemon calls f with a client of the daemon that --server, or else the arguments, select.
 func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) error) error {
 	if c.client != nil {
@@ -126,7 +131,7 @@ func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) 
 	}
 	client, err := server.Dial(dir)
 	if errors.Is(err, server.ErrNotRunning) {
-		return fmt.Errorf("%s: no daemon is running there; tridentd ledger and query also read a stopped pipeline", dir)
+		return &stoppedError{dir, "start it with `tridentd run FILE`; tridentd ledger and query also read a stopped pipeline"}
 	}
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 )
 
@@ -31,6 +32,7 @@ type replayFlags struct {
 	procs    int
 	least    int64 // --min-batches
 	logLevel string
+	words    *plan.Outline // see catalog.words
 }
 
 func replayCommand(a *app) *cobra.Command {
@@ -42,20 +44,25 @@ func replayCommand(a *app) *cobra.Command {
 			"batch's changes, and the final states. It reads the store of a stopped pipeline, or a checkpoint of a running one.\n\n" +
 			"--until-different then follows the running pipeline until a batch differs, the pipeline stops, or Ctrl-C.\n" +
 			"--into keeps the replayed store, as a data directory with the states, offsets and ledger as of txid --to.\n" +
-			"--dump prints one batch's input records and writes. It uses the kept changes (`ledger: {changes: keep}`) if there\n" +
+			"--dump prints one batch's input records and writes. It uses the kept changes (the setting ledger.changes) if there\n" +
 			"are any, and otherwise reruns the batches up to that one.\n\n" +
 			"The exit status is 3 if a batch differs, and 1 if the original input can no longer be read.",
-		Example: "  tridentd replay flights.yaml --verify\n  tridentd replay flights.yaml --dump 3 --format json\n" +
-			"  tridentd replay flights.yaml --to 3 --into other-data",
+		Example: "  tridentd replay shop.sql --verify\n  tridentd replay shop.sql --dump 3 --format json\n" +
+			"  tridentd replay shop.sql --to 3 --into other-data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, err := a.target(args, f.data)
 			if err != nil {
 				return err
 			}
+			if err := a.checkReplay(t); err != nil {
+				return err
+			}
+			f.words = a.words()
 			return f.replay(cmd.Context(), a.console, t)
 		},
 	}
 	dataFlag(cmd, &f.data)
+	a.internalsFlag(cmd)
 	cmd.Flags().BoolVar(&f.verify, "verify", false, "compare, then discard the replayed store")
 	cmd.Flags().BoolVar(&f.follow, "until-different", false, "compare, then follow the running pipeline until a batch differs")
 	cmd.Flags().Uint64Var(&f.dump, "dump", 0, "print the input and the writes of this txid")
@@ -110,7 +117,7 @@ func (f *replayFlags) replay(ctx context.Context, c console, t *datadir.Target) 
 	var rep replay.Report
 	switch {
 	case f.dump != 0:
-		return dump(ctx, c.out, f.format, t, batch.Txid(f.dump), o)
+		return f.dumpBatch(ctx, c.out, t, o)
 	case f.follow:
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()

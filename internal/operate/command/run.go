@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -54,13 +55,13 @@ func runCommand(a *app) *cobra.Command {
 	var r Runner
 	cmd := &cobra.Command{
 		Use:   "run FILE",
-		Short: "Run a pipeline",
+		Short: "Run a pipeline, and keep its views up to date",
 		Long: "run processes batches until it is stopped. On Ctrl-C or SIGTERM it finishes the batches in flight and exits within\n" +
 			"20 seconds; the next run repeats whatever did not commit. A second signal ends it at once. With --until caught-up\n" +
 			"it exits once every partition has reached the end that it had at the start. SIGHUP makes it reload FILE.\n\n" +
 			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
 			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill and --yes, which must not be repeated by a restart.",
-		Example: "  tridentd run flights.yaml --until caught-up",
+		Example: "  tridentd run shop.sql\n  tridentd run shop.sql --until caught-up",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, end := r.Listen(cmd.Context(), a.err)
 			defer end()
@@ -250,7 +251,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	closeServer(ctx, serving, log)
 	if door.WasOpened() { // otherwise the committed txid is unknown
 		obs.Resumed(h.Status().Txid) // a refused start has not reported it
-		printSummary(messages, bar.line(), new(h.Status()))
+		printSummary(messages, bar.line(), new(h.Status()), run.PlanOf(h.Supervisor()).Outline)
 	}
 	return runError(err)
 }

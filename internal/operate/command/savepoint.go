@@ -109,7 +109,7 @@ func savepointCreate(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create FILE",
 		Short:   "Create a savepoint of a running or stopped pipeline",
-		Example: "  tridentd savepoint create orders.yaml\n  tridentd savepoint create orders.yaml --name before-upgrade --place /mnt/backup\n  tridentd savepoint create orders.yaml --place 's3://backups/tridentd?region=eu-west-1'",
+		Example: "  tridentd savepoint create orders.sql\n  tridentd savepoint create orders.sql --name before-upgrade --place /mnt/backup\n  tridentd savepoint create orders.sql --place 's3://backups/tridentd?region=eu-west-1'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -244,7 +244,7 @@ func savepointExport(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "export FILE NAME ARCHIVE",
 		Short:   "Export a savepoint as one archive (tar, zstd)",
-		Example: "  tridentd savepoint export orders.yaml before-upgrade orders.tar.zst",
+		Example: "  tridentd savepoint export orders.sql before-upgrade orders.tar.zst",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 2, "the savepoint's name and the file to write", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
 				return exportSavepoint(cmd.Context(), a.err, place, rest[0], rest[1])

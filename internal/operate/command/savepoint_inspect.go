@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/state"
 )
@@ -32,12 +34,18 @@ func savepointInspect(a *app) *cobra.Command {
 				if err != nil {
 					return usage.IfConfiguration(err)
 				}
+				if format == FormatTable {
+					info.States = slices.DeleteFunc(info.States, func(s pebblestate.StateDigest) bool {
+						return isInternal(a.words(), s.State)
+					})
+				}
 				return printSavepoint(a.out, &info, place, format)
 			})
 		},
 	}
 	f.add(cmd)
 	FormatFlag(cmd, &format)
+	a.internalsFlag(cmd)
 	return cmd
 }
 

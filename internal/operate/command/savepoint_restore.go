@@ -21,7 +21,7 @@ func savepointRestore(a *app) *cobra.Command {
 			"directory's ledger, and verifies them against it.\n\n" +
 			"restore first checks the sinks. If one is ahead of the restored store, or lacks output that it was sent, nothing is\n" +
 			"replaced, and the error says which --to-txid would match.",
-		Example: "  tridentd savepoint restore orders.yaml before-upgrade --replace\n  tridentd savepoint restore orders.yaml before-upgrade --replace --to-txid 1234",
+		Example: "  tridentd savepoint restore orders.sql before-upgrade --replace\n  tridentd savepoint restore orders.sql before-upgrade --replace --to-txid 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *datadir.Target, place savepoint.Place, rest []string) error {
 				limitMemory(t)

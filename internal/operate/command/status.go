@@ -24,8 +24,8 @@ func statusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status FILE",
 		Short: "Show the status of a running pipeline",
-		Long: "status shows whether the pipeline is ready, the lag of each partition, and the rows, state size and time of each\n" +
-			"operator. --format csv prints only the partitions.",
+		Long: "status shows whether the pipeline is ready, the lag of each partition, and the rows, size and time of each step\n" +
+			"of each table and view. --format csv prints only the partitions.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -35,12 +35,13 @@ func statusCommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printReport(cmd.Context(), a.out, client, &st, format)
+				return printReport(cmd.Context(), a.out, client, &st, format, a.internals)
 			})
 		},
 	}
 	dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
+	a.internalsFlag(cmd)
 	return cmd
 }
 
@@ -56,7 +57,9 @@ var statusColumns = []state.Column{
 
 // printReport prints the status and, if the daemon can report them, the operators. A standby cannot, and neither can a
 // daemon of an earlier release or one whose pipeline has not started.
-func printReport(ctx context.Context, w io.Writer, client *server.Client, st *server.Status, format string) error {
+func printReport(
+	ctx context.Context, w io.Writer, client *server.Client, st *server.Status, format string, internals bool,
+) error {
 	if format == FormatCSV {
 		return printStatus(w, st, format)
 	}
@@ -78,7 +81,7 @@ func printReport(ctx context.Context, w io.Writer, client *server.Client, st *se
 		return err
 	}
 	fmt.Fprintln(w)
-	return printOperators(w, operators)
+	return printOperators(w, operators, internals)
 }
 
 // printStatus prints a table or CSV.
@@ -130,7 +133,7 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
 		for _, k := range st.Sinks {
-			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
+			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, destinationOf(k.Name, k.Target))
 		}
 	}
 	if format == FormatTable && st.Savepoints != nil {

@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/doctor"
@@ -36,9 +37,31 @@ const operatorLegend = `Counted since this process began to run batches. Each li
   on disk      an estimate for those states, without the writes that are still in memory
 `
 
+const purposeLegend = `Counted since this process began to run batches. --internals shows the operators by name.
+  retractions    rows received earlier that were then updated or deleted
+  rows out       results, before the conditions that follow; one for each key that a batch changes
+  reads, writes  keys looked up, and keys written or deleted
+  on disk        an estimate, without the writes that are still in memory
+`
+
+// groupedByPurpose puts the lines of each table and view together, where the first of them is.
+func groupedByPurpose(all []server.OperatorStats) []server.OperatorStats {
+	first := func(op server.OperatorStats) int {
+		return slices.IndexFunc(all, func(o server.OperatorStats) bool { return o.Serves == op.Serves })
+	}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b server.OperatorStats) int { return first(a) - first(b) })
+}
+
 // printOperators prints what each source and operator has done, and what the columns count. "-" is a figure that does
-// not apply or is not known.
-func printOperators(w io.Writer, all []server.OperatorStats) error {
+// not apply or is not known. Unless internals is set, the lines of a pipeline in SQL name its tables and views.
+func printOperators(w io.Writer, all []server.OperatorStats, internals bool) error {
+	columns, legend := operatorColumns, operatorLegend
+	byPurpose := !internals && len(all) > 0 && all[0].Serves != ""
+	if byPurpose {
+		columns, legend = slices.Clone(columns), purposeLegend
+		columns[0].Name, columns[1].Name = "for", "step"
+		all = groupedByPurpose(all)
+	}
 	var total float64
 	for i := range all {
 		total += all[i].Seconds
@@ -63,9 +86,13 @@ func printOperators(w io.Writer, all []server.OperatorStats) error {
 			fraction = fmt.Sprintf("%.0f%%", 100*op.Seconds/total)
 		}
 		took := time.Duration(op.Seconds * float64(time.Second)).Round(time.Millisecond)
+		kind, name := op.Kind, op.Name
+		if byPurpose {
+			kind, name = op.Serves, op.Role
+		}
 		var row []value.Value
 		for _, cell := range []string{
-			op.Kind, op.Name, humanize.Int(op.RowsIn), retractions, optional(op.RowsOut, humanize.Int),
+			kind, name, humanize.Int(op.RowsIn), retractions, optional(op.RowsOut, humanize.Int),
 			humanize.Int(op.Filtered), humanize.Int(op.Rejected), reads, writes, optional(op.DiskBytes, doctor.Bytes),
 			took.String(), fraction,
 		} {
@@ -73,9 +100,9 @@ func printOperators(w io.Writer, all []server.OperatorStats) error {
 		}
 		table = append(table, row)
 	}
-	if err := printRows(NewPrinter(FormatTable, w), operatorColumns, table); err != nil {
+	if err := printRows(NewPrinter(FormatTable, w), columns, table); err != nil {
 		return err
 	}
-	_, err := io.WriteString(w, operatorLegend)
+	_, err := io.WriteString(w, legend)
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -17,8 +18,9 @@ const causesInLine = 3
 
 // printSummary prints the end of a run: what is still open, the mirrors that are behind, and then the last line, which
 // begins with figures.
-func printSummary(w io.Writer, figures string, st *engine.Status) {
+func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Outline) {
 	for _, o := range st.Open {
+		o.State = words.Label(o.State)
 		line := o.String()
 		if !o.ByBatch {
 			line += "; run with --until caught-up --drain to close what is open"

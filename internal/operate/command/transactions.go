@@ -39,7 +39,7 @@ func transactionsCommand(a *app) *cobra.Command {
 			"--settle ends them now, for a retired pipeline or a removed sink: it aborts open transactions and completes commits\n" +
 			"in progress. Nothing is lost, because the next start resends an aborted batch. --settle is refused while a process\n" +
 			"runs the pipeline on this data directory; a process running elsewhere would only have to retry its batch.",
-		Example: "  tridentd transactions orders.yaml\n  tridentd transactions orders.yaml --settle --yes",
+		Example: "  tridentd transactions orders.sql\n  tridentd transactions orders.sql --settle --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
 				return err

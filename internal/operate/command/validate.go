@@ -17,8 +17,8 @@ func validateCommand(a *app) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "validate FILE",
-		Short: "Check a pipeline and explain its plan; nothing is started",
-		Long: "validate checks a pipeline and prints what it declares, its stages, and what it retains for how long.\n" +
+		Short: "Check a pipeline's file, and describe it; nothing is started",
+		Long: "validate checks a pipeline and prints what it declares, what it keeps for how long, and what can grow.\n" +
 			"It starts nothing and contacts no server; tridentd doctor checks the servers.",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -28,13 +28,17 @@ func validateCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if format == FormatTable {
-				return explain(safetext.NewWriter(a.out), t.Plan)
+			switch {
+			case format != FormatTable:
+				return explainRows(a.out, t.Plan, format)
+			case a.words() != nil:
+				return explainOutline(safetext.NewWriter(a.out), t.Plan)
 			}
-			return explainRows(a.out, t.Plan, format)
+			return explain(safetext.NewWriter(a.out), t.Plan)
 		},
 	}
 	FormatFlag(cmd, &format)
+	a.internalsFlag(cmd)
 	return cmd
 }
 
@@ -69,18 +73,7 @@ func explain(w io.Writer, pl *plan.Plan) error {
 	for _, l := range pl.Lines {
 		fmt.Fprintln(&b, l)
 	}
-	for _, s := range sections(pl) {
-		if len(s.remarks) > 0 {
-			fmt.Fprintf(&b, "\n%s\n", s.title)
-		}
-		width := 0
-		for _, r := range s.remarks {
-			width = max(width, len(r.What))
-		}
-		for _, r := range s.remarks {
-			fmt.Fprintf(&b, "  %-*s  %s\n", width, r.What, r.Says)
-		}
-	}
+	writeSections(&b, sections(pl))
 	if len(pl.Report.Warnings) > 0 {
 		fmt.Fprintln(&b)
 	}
@@ -89,6 +82,22 @@ func explain(w io.Writer, pl *plan.Plan) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// writeSections writes those that have remarks.
+func writeSections(b *strings.Builder, all []section) {
+	for _, s := range all {
+		if len(s.remarks) > 0 {
+			fmt.Fprintf(b, "\n%s\n", s.title)
+		}
+		width := 0
+		for _, r := range s.remarks {
+			width = max(width, len(r.What))
+		}
+		for _, r := range s.remarks {
+			fmt.Fprintf(b, "  %-*s  %s\n", width, r.What, r.Says)
+		}
+	}
 }
 
 var explainColumns = []state.Column{{Name: "part", Type: "string"}, {Name: "what", Type: "string"}, {Name: "says", Type: "string"}}

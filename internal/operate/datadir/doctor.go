@@ -100,6 +100,10 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 			return f.Code == batch.CodeStoreMissing && !slices.Contains(s.findings, f)
 		})
 	}
+	for i := range findings {
+		f := &findings[i]
+		f.Text, f.Remedy = pl.Outline.Reword(f.Text), pl.Outline.Reword(f.Remedy)
+	}
 	return distinct(findings)
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
@@ -134,7 +135,7 @@ func findRow(
 		for _, c := range s.Key {
 			names = append(names, c.Name)
 		}
-		return nil, nil, usage.Errorf("pass one value for each key column of state %s: %v", s.Name, names)
+		return nil, nil, usage.Errorf("pass one value for each key column of state %s: %s", s.Name, strings.Join(names, ", "))
 	default:
 		if keys, err = query.Prefixes(s, q.Keys); err != nil {
 			return nil, nil, err

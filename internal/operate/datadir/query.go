@@ -39,6 +39,18 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 	})
 }
 
+// States returns the schemas of the states in a data directory.
+func States(ctx context.Context, dir string) (all []state.Schema, err error) {
+	err = askOrRead(ctx, dir, func(c *server.Client) (began bool, err error) {
+		all, err = c.States(ctx)
+		return false, err
+	}, func(db *pebblestate.DB) (err error) {
+		all, err = definition.Schemas(db)
+		return err
+	})
+	return all, err
+}
+
 // warnIfEdited says so if the store of a stopped pipeline holds the results of another version of it.
 func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 	if t.Plan == nil || t.Plan.Declared == nil {

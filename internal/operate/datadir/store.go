@@ -17,7 +17,7 @@ import (
 )
 
 func errNoData(dir string) error {
-	return usage.Errorf("%s holds no data: the pipeline hasn't run with this --data", dir)
+	return usage.Errorf("%s holds no data: the pipeline hasn't run with this --data (start it with `tridentd run FILE`)", dir)
 }
 
 // checkRemains returns the error with which a run refuses a directory that holds no complete store: it holds part of

@@ -42,14 +42,14 @@ func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []st
 			return table.Write(ctx, keys, w)
 		}
 		return withSnapshot(h.db, func(now *pebblestate.Snapshot) error {
-			schema, err := query.Schema(now, name)
+			table, err := t.answers(ctx, h.db).StoredTable(now, name)
 			if err != nil {
 				return err
 			}
-			if _, err := query.Prefixes(schema, keys); err != nil {
+			if _, err := query.Prefixes(table.Schema, table.Keys(keys)); err != nil {
 				return err
 			}
-			return w.Begin(then.Txid(), query.Columns(schema))
+			return w.Begin(then.Txid(), query.Columns(table.Schema))
 		})
 	})
 }
@@ -94,7 +94,8 @@ func writeChanges(
 	}
 	before, after, err := replay.Schemas(was, now, name)
 	if err != nil {
-		return usage.IfConfiguration(err)
+		_, unknown := a.StoredTable(now, name) // which knows the pipeline's file
+		return usage.IfConfiguration(cmp.Or(unknown, err))
 	}
 	n := len(after.Key)
 	values := [][]state.Column{query.Columns(before)[n:], query.Columns(after)[n:]}

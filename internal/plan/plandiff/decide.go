@@ -117,6 +117,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.alterTables()
 	r.out.Differences = Compare(r.was, r.is)
 	r.left()
+	r.followViews()
 	r.compareSinks()
 	if err := r.check(); err != nil {
 		return nil, err
@@ -236,11 +237,11 @@ func (r *resolver) renames() error {
 		case slices.Contains(r.d.Drop, old):
 			errs = append(errs, fmt.Errorf("state %s can't be both dropped and renamed to %s: choose one", old, name))
 		case i < 0:
-			errs = append(errs, noSuch(State, old, "the store", r.storedNames()))
+			errs = append(errs, r.noSuchState(old, "the store", r.storedNames()))
 		case strings.HasPrefix(old, "_"):
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", old))
 		case r.is.State(name) == nil:
-			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
+			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.holds(name) && !r.leaves(name):
 			errs = append(errs, fmt.Errorf("state %s can't become %s: the store holds a state of that name; drop it, or rename it, too", old, name))
 		default:
@@ -287,7 +288,7 @@ func (r *resolver) check() error {
 	for _, name := range r.d.Rebuild {
 		switch {
 		case r.is.State(name) == nil:
-			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
+			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.was.State(name) == nil && !r.holds(name):
 			errs = append(errs, fmt.Errorf("state %s is new: backfill it", name))
 		}
@@ -295,7 +296,7 @@ func (r *resolver) check() error {
 	for _, name := range r.d.Backfill {
 		switch {
 		case r.is.State(name) == nil:
-			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
+			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.was.State(name) != nil:
 			errs = append(errs, fmt.Errorf("state %s isn't new: rebuild it", name))
 		}
@@ -304,7 +305,7 @@ func (r *resolver) check() error {
 		renamed := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), name) // order: only membership counts
 		switch {
 		case !r.holds(name):
-			errs = append(errs, noSuch(State, name, "the store", r.storedNames()))
+			errs = append(errs, r.noSuchState(name, "the store", r.storedNames()))
 		case strings.HasPrefix(name, "_"):
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
 		case r.is.State(name) != nil && r.was.State(name) != nil && !renamed:
@@ -417,6 +418,15 @@ func (r *resolver) refill() {
 }
 
 func (r *resolver) step(s Step) { r.out.Steps = append(r.out.Steps, s) }
+
+// noSuchState is noSuch for a state. In SQL it suggests only the names that the file has.
+func (r *resolver) noSuchState(name, where string, have []string) error {
+	w := Wording{Was: &r.was, Is: &r.is}
+	if !w.isSQL() {
+		return noSuch(State, name, where, have)
+	}
+	return noSuch("table or view", name, where, w.readers(have, ""))
+}
 
 func noSuch(kind, name, where string, have []string) error {
 	hint := ""

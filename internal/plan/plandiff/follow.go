@@ -86,6 +86,38 @@ func (r *resolver) followRenames() {
 	}
 }
 
+// followViews adds to the rebuilt states each operator of a query that a difference invalidates, if all views and sinks
+// that it serves are rebuilt. A user can then settle a change without the names of operators.
+func (r *resolver) followViews() {
+	if len(r.d.Rebuild)+len(r.d.Backfill) == 0 {
+		return
+	}
+	for _, d := range r.out.Differences {
+		invalidates := d.Need == Rebuild || d.Need == Accept && !r.d.Accept
+		if !invalidates || d.Aspect == plan.MisreadSetting.Name { // a correction is applied only to what is named
+			continue
+		}
+		for _, name := range d.States {
+			if IsOperator(name) && r.was.State(name) != nil && !r.asked(name) && r.servesOnlyRebuilt(name) {
+				r.d.Rebuild = append(r.d.Rebuild, name) // followSinks has made the list the resolver's own
+			}
+		}
+	}
+}
+
+// servesOnlyRebuilt reports whether an operator has views or sinks with stored rows, and all of them are rebuilt.
+func (r *resolver) servesOnlyRebuilt(operator string) (serves bool) {
+	for _, s := range r.is.States {
+		if name := s.Schema.Name; !IsOperator(name) && slices.Contains(s.Joins, Owner(operator)) {
+			if !r.asked(name) {
+				return false
+			}
+			serves = true
+		}
+	}
+	return serves
+}
+
 // asked reports whether the user requested a rebuild of a state, its owner or a companion.
 func (r *resolver) asked(name string) bool {
 	return r.d.RebuildAll || slices.ContainsFunc(slices.Concat(r.d.Rebuild, r.d.Backfill), func(s string) bool { return Owner(s) == Owner(name) })

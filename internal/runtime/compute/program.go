@@ -84,8 +84,8 @@ func StatesOf(e *plan.Exchange) []*plan.State {
 // room for the persists before the exchange.
 func (p *Program) stageAfter(i int) int { return (i + 1) * (len(p.plan.Persists) + 1) }
 
-// Located adds the pipeline and txid to an error. It leaves a wrapped error alone, because the wrapper may carry
-// meaning, as pebblestate.ErrUnknownOutcome does.
+// Located adds the pipeline and txid to an error, and words it as the pipeline's file does. It leaves a wrapped error
+// alone, because the wrapper may carry meaning, as pebblestate.ErrUnknownOutcome does.
 func (p *Program) Located(err error, txid batch.Txid) error {
 	e, ok := err.(*batch.Error) //nolint:errorlint // see above
 	if !ok {
@@ -98,6 +98,7 @@ func (p *Program) Located(err error, txid batch.Txid) error {
 	if c.Txid == 0 {
 		c.Txid = txid
 	}
+	p.plan.Outline.Explain(&c)
 	return &c
 }
 

@@ -2,7 +2,6 @@ package definition
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -77,7 +76,7 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 func (c *Change) replacesKeptRows(name string) bool {
 	is := c.Is.State(name)
 	at := slices.IndexFunc(c.Stored, func(s state.Schema) bool { return s.Name == name })
-	if at < 0 || is == nil || is.IndexOf != "" || IsOperator(name) || c.Was.State(name) != nil {
+	if at < 0 || is == nil || is.IndexOf != "" || plandiff.IsOperator(name) || c.Was.State(name) != nil {
 		return false
 	}
 	kept := &c.Stored[at]
@@ -102,12 +101,6 @@ func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
 	return removed
 }
 
-// operatorName matches the name of the state of a query's operator, which ends in a digest of what it computes.
-var operatorName = regexp.MustCompile(`^[a-z_]+\.[0-9a-f]{16}$`)
-
-// IsOperator reports whether a state of a pipeline in SQL belongs to an operator inside a query.
-func IsOperator(name string) bool { return operatorName.MatchString(plandiff.Owner(name)) }
-
 // WithDrops adds to the given decisions those that delete the states which a pipeline in SQL no longer has, and whose
 // loss costs nothing: the operators of earlier queries, which would be filled again if they returned, and the views that
 // can be computed from the stored tables.
@@ -124,7 +117,7 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 			continue
 		}
 		renamed := func(o plandiff.Difference) bool { return o.Kind == plandiff.State && o.Like == name }
-		if IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
+		if plandiff.IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
 			d.Drop = append(d.Drop, name)
 		}
 	}

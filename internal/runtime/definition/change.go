@@ -213,12 +213,15 @@ func (c *Change) NeedsInput(r *plandiff.Resolution) bool {
 	return len(r.Refill) > 0 && Derivation(c.Plan, r) == nil && c.Rereading(r) == nil
 }
 
+// Wording returns what describes the change to users.
+func (c *Change) Wording() plandiff.Wording { return plandiff.Wording{Was: &c.Was, Is: &c.Is} }
+
 // Refusal returns the error for the differences that the given decisions leave open. Its remedy is one command that
 // settles them all.
 func (c *Change) Refusal(open []plandiff.Difference, given plandiff.Decisions) error {
 	lines := []string{incompatible}
-	for i := range open {
-		lines = append(lines, open[i].String())
+	for _, d := range c.Wording().Differences(open) {
+		lines = append(lines, d.String())
 	}
 	return c.refuse(errors.New(strings.Join(lines, "\n  ")), given)
 }

@@ -191,9 +191,8 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := range r.Steps {
-		s := &r.Steps[i]
-		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", said(s), "means", s.Means, "from_txid", uint64(txid)+1)
+	for _, s := range c.Wording().Steps(r.Steps) {
+		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", said(&s), "means", s.Means, "from_txid", uint64(txid)+1)
 	}
 	if err := db.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum {
 		return schemas, err

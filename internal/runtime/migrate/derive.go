@@ -83,14 +83,20 @@ func (m *migration) derive(ctx context.Context, d *plan.Plan, from *pebblestate.
 		sources: map[string]*memsource.Source{},
 	}
 	if err := r.run(ctx, snap, db, m.memory()); err != nil {
-		return nil, errors.Join(withoutScratchLocation(err), db.Close())
+		return nil, errors.Join(m.explain(err), db.Close())
 	}
 	return db, nil
 }
 
-// withoutScratchLocation removes the txid and the offset from the error of a derivation. They are not the pipeline's.
-func withoutScratchLocation(err error) error {
+// explain words the error of a derivation as the pipeline's file does. It removes the txid and the offset, which are
+// not the pipeline's.
+func (m *migration) explain(err error) error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
+		e.Partition.Topic = "" // the sources of a derivation are the pipeline's stages
+		if x := m.Plan.Outline.InternalOf(e.Partition.Source); x != nil {
+			e.Partition.Source = x.Name
+		}
+		m.Plan.Outline.Explain(e)
 		e.Txid, e.Partition, e.Offset = 0, batch.Partition{}, batch.NoOffset
 	}
 	return err

@@ -107,6 +107,7 @@ type Result struct {
 	Warnings []string
 
 	refusal error
+	wording plandiff.Wording
 }
 
 // Undecided returns the error with which a run refuses the open differences, or nil if there are none. After a Preview

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -14,9 +13,10 @@ import (
 type Row struct{ Action, What, Differs, Was, Is, Means string }
 
 // Rows lists the steps, then the differences that no decision settles.
-func (m *Result) Rows() (rows []Row) {
-	for i := range m.Steps {
-		s := &m.Steps[i]
+func (m *Result) Rows() []Row { return rowsOf(m.Steps, m.Open) }
+
+func rowsOf(steps []plandiff.Step, open []plandiff.Difference) (rows []Row) {
+	for _, s := range steps {
 		row := Row{Action: s.Action, What: s.What, Means: s.Means}
 		if d := s.Difference; d != nil {
 			row.Differs, row.Was, row.Is = d.Aspect, d.Was, d.Is
@@ -25,8 +25,11 @@ func (m *Result) Rows() (rows []Row) {
 		}
 		rows = append(rows, row)
 	}
-	for _, d := range m.Open {
-		means := cmp.Or(d.Means, "it changes the rows of "+strings.Join(d.States, ", "))
+	for _, d := range open {
+		means := d.Means
+		if means == "" && len(d.States) > 0 {
+			means = "it changes the rows of " + strings.Join(d.States, ", ")
+		}
 		rows = append(rows, Row{"decide", d.Subject(), d.Aspect, d.Was, d.Is, means})
 	}
 	return rows
@@ -37,11 +40,20 @@ const (
 	actionColumn = len(plandiff.ActionBackfill) + 2
 )
 
-// String describes the rows for people, in lines that fit a terminal.
+// String describes the migration for people. In SQL it lists only tables, views and sinks, unless the migration
+// concerns none of them.
 func (m *Result) String() string {
+	if rows := rowsOf(m.wording.Steps(m.Steps), m.wording.Differences(m.Open)); len(rows) > 0 {
+		return Report(rows)
+	}
+	return Report(m.Rows())
+}
+
+// Report describes rows in lines that fit a terminal.
+func Report(rows []Row) string {
 	var b strings.Builder
 	indent := strings.Repeat(" ", actionColumn)
-	for _, r := range m.Rows() {
+	for _, r := range rows {
 		action, _, _ := strings.Cut(r.Action, " ") // What names the kind
 		wrap(&b, fmt.Sprintf("%-*s", actionColumn, action), strings.TrimSuffix(r.What+": "+r.Differs, ": "))
 		wrap(&b, indent+"was: ", r.Was)

@@ -35,7 +35,10 @@ func (t *Target) announce(r *resolution) Result {
 	if r.declared {
 		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
 	}
-	return Result{Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), Warnings: r.warnings, refusal: r.refusal}
+	return Result{
+		Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), Warnings: r.warnings,
+		refusal: r.refusal, wording: r.change.Wording(),
+	}
 }
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db.

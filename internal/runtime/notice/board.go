@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -32,6 +33,7 @@ type Config struct {
 type Board struct {
 	cfg     Config
 	watches map[string]*watch // by source; only Follow replaces it
+	outline atomic.Pointer[plan.Outline]
 
 	mu       sync.Mutex // guards the fields below; a leaf
 	warnings []warning
@@ -56,6 +58,7 @@ func New(cfg Config) *Board {
 // batch may run meanwhile.
 func (b *Board) Follow(p *plan.Plan) {
 	b.cfg.Plan, b.watches = p, map[string]*watch{}
+	b.outline.Store(p.Outline)
 	for _, s := range p.Sources {
 		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, p.Outline != nil, b.Warn)
 	}
@@ -66,7 +69,8 @@ func (b *Board) Follow(p *plan.Plan) {
 
 // Warn counts a warning, and logs it unless its subject has had one.
 func (b *Board) Warn(w plan.Warning) {
-	w.Text = safetext.EscapeLine(w.Text)
+	o := b.outline.Load()
+	w = plan.Warning{Subject: o.Reword(w.Subject), Text: safetext.EscapeLine(o.Reword(w.Text)), Remedy: o.Reword(w.Remedy)}
 	b.mu.Lock()
 	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.Subject == w.Subject })
 	known := i >= 0

@@ -70,7 +70,8 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	}
 	c = &cause{Rejections: Rejections{
 		Kind: string(r.Kind), Step: r.Step, Count: 1, DeadLetters: deadLetter,
-		Cause: safetext.EscapeLine(text), Location: safetext.EscapeLine(b.locate(at)), Remedy: r.Remedy,
+		Cause: safetext.EscapeLine(text), Location: safetext.EscapeLine(b.locate(at)),
+		Remedy: b.outline.Load().Reword(r.Remedy),
 	}}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -79,7 +80,7 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 
 func (b *Board) locate(at plan.Origin) string {
 	if at.Offset == batch.NoOffset {
-		return "stage " + at.Partition.Source
+		return b.outline.Load().Reword("stage " + at.Partition.Source)
 	}
 	if b.cfg.Locate != nil {
 		if where := b.cfg.Locate(at); where != "" {

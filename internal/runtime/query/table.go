@@ -4,15 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -111,22 +107,7 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 			have = append(have, t.Schema.Name)
 		}
 	}
-	if slices.Contains(a.plan.PlainViews.Names, name) {
-		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
-			fmt.Errorf("%s is a plain view, which is not stored", name), "read it with a SELECT, as with tridentd query --sql")
-	}
-	slices.Sort(have)
-	msg := fmt.Sprintf("no state %q; there is %s", name, strings.Join(have, ", "))
-	if len(have) == len(a.Streams()) {
-		msg = fmt.Sprintf("no state %q: nothing has been committed yet", name)
-	}
-	hint := ""
-	if slices.ContainsFunc(have, func(s string) bool { return strings.HasPrefix(s, name+".") }) && a.plan.Streams == nil {
-		hint = "if it is an updating stream, read its current rows with tridentd query and the pipeline's file"
-	} else if near, ok := names.Nearest(name, have); ok {
-		msg += fmt.Sprintf("; did you mean %s?", near)
-	}
-	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), hint)
+	return nil, a.unknown(name, have)
 }
 
 // StoredTable is Table for a reader that needs stored rows, so it finds no stream.

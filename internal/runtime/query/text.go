@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -40,8 +41,11 @@ type Texts interface {
 // NewTexts returns the Texts of a table that has SQL types. Like NewSQL, package operate/adhoc registers it.
 var NewTexts func(*Table) Texts
 
-// Texts returns nil unless t is a table or a view in SQL.
+// Texts returns nil unless t is a table or a view in SQL, or the rejected rows of such a pipeline.
 func (t *Table) Texts() Texts {
+	if o := t.answers.Outline(); o != nil && t.Schema.Name == compute.RejectedState {
+		return rejectedTexts{o}
+	}
 	if t.SQL == nil || NewTexts == nil {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -215,7 +216,7 @@ func NoBatch(e *txstate.Entry) string {
 	case !e.Reset || e.Imported != "":
 		return ""
 	case len(e.Migrated) > 0:
-		return "migrate (" + strings.Join(e.Migrated, "; ") + ")"
+		return "migrate (" + strings.Join(plandiff.WithoutInternals(e.Migrated), "; ") + ")"
 	}
 	return "reset"
 }
@@ -281,6 +282,11 @@ func (r *run) passWrites(ctx context.Context, sets []*state.WriteSet, schemas ma
 
 // decodeWrite decodes one write; one of a state that isn't known as bytes.
 func decodeWrite(ctx context.Context, s state.Schema, known bool, w *state.Write, is, was *pebblestate.Snapshot) (d Write, err error) {
+	if known && s.Kind == "opaque" { // an operator's index has keys of its own
+		if key, err := query.Key(s, w.Key); err != nil || len(key) < len(s.Key) {
+			s, known = rawSchema(s.Name), false
+		}
+	}
 	d = Write{Schema: s, Key: []value.Value{value.BytesOf(w.Key)}}
 	if known {
 		if d.Key, err = query.Key(s, w.Key); err != nil {

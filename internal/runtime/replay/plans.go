@@ -114,7 +114,10 @@ func (r *run) mine(ctx context.Context, sum uint64) bool {
 
 // changed describes a point at which the plan changed from e's, or by e.
 func (r *run) changed(ctx context.Context, e *txstate.Entry) *PlanChange {
-	if len(e.Migrated) > 0 {
+	switch {
+	case len(e.Migrated) > 0 && r.plan.IsSQL():
+		return &PlanChange{Txid: e.Txid, What: plandiff.WithoutInternals(e.Migrated)}
+	case len(e.Migrated) > 0:
 		return &PlanChange{Txid: e.Txid, What: e.Migrated}
 	}
 	return &PlanChange{Txid: e.Txid, What: r.differences(ctx, e.Plan)}
@@ -141,7 +144,7 @@ func (r *run) differences(ctx context.Context, sum uint64) []string {
 	}
 	var all []string
 	is := definition.Of(r.plan)
-	for _, d := range plandiff.Compare(was, is) {
+	for _, d := range (plandiff.Wording{Was: &was, Is: &is}).Differences(plandiff.Compare(was, is)) {
 		d.Means = ""
 		all = append(all, d.String())
 	}

@@ -83,7 +83,7 @@ func commandFacts(t *testing.T, path []string) []string {
 		}
 		facts = append(facts, flag)
 	}
-	_, subcommands, _ := strings.Cut(rest, "\nAvailable Commands:\n")
+	_, subcommands, _ := strings.Cut(rest, " Commands:\n") // the first heading; the others match no command
 	for _, m := range commandLine.FindAllStringSubmatch(subcommands, -1) {
 		facts = append(facts, commandFacts(t, append(slices.Clone(path), m[1]))...)
 	}

@@ -14,3 +14,16 @@ var (
 type UnreadableError struct{ Relation *Relation }
 
 func (e UnreadableError) Error() string { return e.Relation.Name + " " + e.Relation.Unreadable }
+
+// RelationError is the parse.Error.Cause for a name in FROM that the catalog lacks, or for a plain view that an ad hoc
+// query cannot compute.
+type RelationError struct {
+	Name string // see relname.Name.String
+	// Missing makes it an ErrNoRelation.
+	Missing bool
+}
+
+func (e RelationError) Error() string { return e.Name + " cannot be read" }
+
+// Is implements errors.Is.
+func (e RelationError) Is(target error) bool { return e.Missing && target == ErrNoRelation }

@@ -92,7 +92,8 @@ func (b *binder) noRelation(v *ast.RangeVar, known []string) {
 		}
 	}
 	hint = cmp.Or(hint, sqlexpr.SuggestSpelled(Written(v), known, spellRelation), "create it before the statements that read it")
-	b.ErrorOf(ErrNoRelation, int(v.Location), hint, "there is no table or view %s", Written(v))
+	cause := RelationError{Name: relname.Name{Schema: v.Schemaname, Name: v.Relname}.String(), Missing: true}
+	b.ErrorOf(cause, int(v.Location), hint, "there is no table or view %s", Written(v))
 }
 
 // schemaOf returns the schema with which a query may qualify a relation in FROM. It is empty for one with an alias.

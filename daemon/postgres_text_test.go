@@ -1,0 +1,85 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"net/url"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// shownByPsql returns the rows of a query as psql aligns them, with the column separator of tridentd's tables.
+func (r *replicated) shownByPsql(query string) string {
+	r.t.Helper()
+	cmd := exec.CommandContext(r.t.Context(), "psql", "-X", "-P", "footer=off", r.url, "-c", query)
+	cmd.Env = append(cmd.Environ(), "PGTZ=Europe/Oslo")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		r.t.Fatalf("psql: %v\n%s", err, out)
+	}
+	rows := strings.Split(strings.TrimRight(string(out), "\n"), "\n")[2:] // after the heading and its rule
+	for i, row := range rows {
+		rows[i] = strings.TrimRight(strings.ReplaceAll(row[1:]+" ", " | ", "  "), " ")
+	}
+	return lines(rows...)
+}
+
+func TestTablesShowValuesAsPsqlDoes(t *testing.T) {
+	t.Parallel()
+	const table = `things (id int PRIMARY KEY, price numeric(12,2), ok boolean, day date, at timestamptz, local timestamp(3),
+		clock time, took interval, ratio real, mean double precision, code char(4), name text, doc jsonb, tag uuid,
+		prices numeric(6,1)[], names text[], days date[])`
+	r := newReplicated(t, "CREATE TABLE "+table+`; INSERT INTO things VALUES
+		(1, 5, true, '2024-02-29', '2026-07-01 10:00:00.25+00', '2026-01-01 00:00:00.5', '10:30', '1 mon 2 days 03:00', 0.1,
+			1e20, 'ab', 'tea', '{"b": 1.50, "a": [null]}', 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11', '{1,NULL}', '{"a b",c}',
+			'{2024-01-01}'),
+		(20, -1234.5, false, 'infinity', '2026-01-01 10:00+00', '1999-12-31 23:59:59', '00:00', '-1 second', 'NaN',
+			-0.5, 'abcd', '', 'null', NULL, '{}', '{}', NULL);
+		INSERT INTO things (id) VALUES (300)`)
+	const total = "SELECT ok, sum(price) AS total, max(day) AS last, count(*) FROM things WHERE ok IS NOT NULL GROUP BY ok"
+	r.declare("SET timezone = 'Europe/Oslo';", []string{table},
+		"copied", "SELECT * FROM things", "totals", total)
+	r.run(0)
+	const computed = `SELECT id, price / 3 AS a, price * 1.5 AS b, at::date, took * 2 AS c, avg(id) OVER () FROM things
+		ORDER BY 1`
+	compare := func() {
+		t.Helper()
+		for query, args := range map[string][]string{
+			"TABLE things ORDER BY id":         {"things"},
+			"SELECT * FROM things ORDER BY id": {"copied"},
+			total + " ORDER BY ok":             {"totals"},
+			computed:                           {"--sql", computed},
+		} {
+			_, got, _ := strings.Cut(r.succeeds(append([]string{"query"}, args...)...), "\n")
+			if want := r.shownByPsql(query); got != want {
+				t.Errorf("%s: got\n%swant\n%s", args, got, want)
+			}
+		}
+	}
+	compare()
+	r.start()
+	r.until("the daemon is ready", func() bool {
+		st, ok := r.status()
+		return ok && st.Ready
+	})
+	compare()
+}
+
+func TestAURLWithPrismasParametersHasARemedy(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, "CREATE TABLE t (id int PRIMARY KEY)")
+	u, err := url.Parse(r.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	parameters := u.Query()
+	parameters.Set("schema", "public")
+	u.RawQuery = parameters.Encode()
+	r.as = u.String()
+	r.declare("", []string{"t (id int PRIMARY KEY)"})
+	r.tells(r.run(2), `"schema"`, "remove that parameter from the URL")
+	r.as = r.url
+	r.declare("", []string{"t (id int PRIMARY KEY)"})
+	r.run(0)
+}

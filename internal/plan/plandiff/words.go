@@ -1,0 +1,256 @@
+package plandiff
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Wording describes a change to users. For a pipeline in SQL it speaks of tables, views and sinks, and leaves out the
+// states that the file does not name. It goes by the definitions, because a removed view is in no plan.Outline.
+type Wording struct{ Was, Is *plan.Definition }
+
+// view is the kind of a state in SQL that is not a table's or a sink's.
+const view = "view"
+
+// operatorName matches the name of the state of a query's operator, which ends in a digest of what it computes.
+var operatorName = regexp.MustCompile(`^[a-z_]+\.[0-9a-f]{16}$`)
+
+// IsOperator reports whether a state of a pipeline in SQL belongs to an operator inside a query, or to an index.
+func IsOperator(name string) bool { return operatorName.MatchString(Owner(name)) }
+
+// isSQL reports whether the new pipeline is written in SQL.
+func (w Wording) isSQL() bool {
+	ofSQL := func(s plan.StateDefinition) bool { return s.NeedsAllInput }
+	return w.Is != nil && (len(w.Is.Queries) > 0 || slices.ContainsFunc(w.Is.States, ofSQL))
+}
+
+// subject returns the kind and the name that a file in SQL has for a part. Both are empty if it has none.
+func (w Wording) subject(kind, name string) (_, _ string) {
+	switch {
+	case kind == State && name != Owner(name):
+		return "", ""
+	case kind == Source:
+		return Table, name
+	case kind != State:
+		return kind, name
+	case IsOperator(name):
+		return "", ""
+	case IsTable(w.Is, name) || IsTable(w.Was, name):
+		return Table, name
+	}
+	for _, sink := range slices.Concat(w.Is.Sinks, w.Was.Sinks) {
+		if strings.HasPrefix(name, sink.Name+".changes.") {
+			return Sink, sink.Name
+		}
+	}
+	return view, name
+}
+
+// meansInSQL rewords the Means of steps and differences.
+var meansInSQL = strings.NewReplacer(
+	"the stored states upstream", "stored rows",
+	"existing states keep their rows", "the stored rows stay as they are",
+	"it looks like state ", "it looks like ",
+	"it reads what source ", "it reads what table ",
+)
+
+// Differences rewords differences, and leaves out those that follow from others. The result is empty only if all is.
+func (w Wording) Differences(all []Difference) []Difference {
+	if !w.isSQL() {
+		return all
+	}
+	var said []Difference
+	add := func(d Difference) {
+		i := slices.IndexFunc(said, func(o Difference) bool { return o.Subject() == d.Subject() && o.Aspect == d.Aspect })
+		if i < 0 {
+			said = append(said, d)
+		}
+	}
+	for _, d := range all {
+		if d, named := w.difference(d); named {
+			add(d)
+		}
+	}
+	for _, d := range all { // those of operators and companions, unless something explains them
+		for _, name := range w.served(d) {
+			kind, name := w.subject(State, name)
+			if len(said) == 0 || said[0].Aspect == computedDifferently {
+				add(Difference{Kind: kind, Name: name, Aspect: computedDifferently, Need: d.Need})
+			}
+		}
+	}
+	if len(said) == 0 {
+		return all
+	}
+	return said
+}
+
+const computedDifferently = "it is computed in another way"
+
+// served returns the states with names from the file that depend on the state of a difference.
+func (w Wording) served(d Difference) (all []string) {
+	for _, s := range w.Is.States {
+		name := s.Schema.Name
+		depends := name == Owner(d.Name) || slices.Contains(s.Joins, Owner(d.Name))
+		if kind, _ := w.subject(State, name); d.Kind == State && depends && kind != "" {
+			all = append(all, name)
+		}
+	}
+	return all
+}
+
+// Steps rewords the steps about the parts that the file names, and leaves out the others.
+func (w Wording) Steps(all []Step) []Step {
+	if !w.isSQL() {
+		return all
+	}
+	var said []Step
+	for _, s := range all {
+		kind, name, _ := strings.Cut(s.What, " ")
+		ofState := kind == State
+		kind, name = w.subject(kind, name)
+		if followsSource := ofState && kind == Table && s.ByItself(); kind == "" || followsSource {
+			continue
+		}
+		s.What, s.Means = kind+" "+name, meansInSQL.Replace(s.Means)
+		if s.Difference != nil {
+			d, _ := w.difference(*s.Difference)
+			s.Difference = &d
+		}
+		if !slices.ContainsFunc(said, s.readsLike) {
+			said = append(said, s)
+		}
+	}
+	return said
+}
+
+// WithoutInternals returns what the ledger entry of a migration in SQL lists, without the steps that concern only
+// operators and companions. It returns all steps if no other remains.
+func WithoutInternals(did []string) (named []string) {
+	for _, text := range did {
+		text, _, _ = strings.Cut(text, " (feeds ")
+		isInternal := func(word string) bool {
+			name, _, _ := strings.Cut(strings.TrimSuffix(word, ":"), "=")
+			return IsOperator(name) || Owner(name) != name
+		}
+		if words := strings.Fields(text); !slices.ContainsFunc(words[:min(len(words), 3)], isInternal) {
+			named = append(named, text)
+		}
+	}
+	if named == nil {
+		return did
+	}
+	return named
+}
+
+// readsLike reports whether two steps say the same.
+func (s *Step) readsLike(o Step) bool {
+	sameAspect := s.Difference == nil || o.Difference == nil || s.Difference.Aspect == o.Difference.Aspect
+	return s.Action == o.Action && s.What == o.What && sameAspect
+}
+
+// difference rewords one difference. named is false if the file has no name for its subject.
+func (w Wording) difference(d Difference) (_ Difference, named bool) {
+	stored, ofState := d.Name, d.Kind == State
+	if s := w.Is.State(stored); ofState && s != nil && s.IndexOf != "" && d.Aspect == "added" {
+		return Difference{Kind: view, Name: s.IndexOf, Aspect: "it has a new index", Need: d.Need}, true
+	}
+	if d.Sink != "" {
+		return d, true
+	}
+	d.Kind, d.Name = w.subject(d.Kind, d.Name)
+	d.Means, d.States = meansInSQL.Replace(d.Means), w.readers(d.States, stored)
+	columns := w.changedColumns(stored)
+	switch comesOrGoes := slices.Contains([]string{"added", "removed", "back again"}, d.Aspect); {
+	case d.Kind == "":
+		return d, false
+	case comesOrGoes:
+		d.Was, d.Is = "", ""
+	case ofState && d.Kind != Table:
+		d.Aspect, d.Was, d.Is, d.Means = "its query has changed", "", "", ""
+	case ofState && columns != "":
+		d.Aspect, d.Was, d.Is, d.Means = columns, "", "", ""
+	case ofState:
+		d.Aspect = "its options"
+	case d.Aspect == "decode":
+		describeFormat(&d, columns)
+	}
+	return d, true
+}
+
+// readers returns the names that the file has for some states, other than the given one.
+func (w Wording) readers(states []string, of string) (names []string) {
+	for _, s := range states {
+		if _, name := w.subject(State, s); name != "" && s != of && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// changedColumns says how the columns of a stored table have changed. It returns "" if they have not.
+func (w Wording) changedColumns(table string) string {
+	was, is := w.Was.State(table), w.Is.State(table)
+	if was == nil || is == nil {
+		return ""
+	}
+	a, b := &was.Schema, &is.Schema
+	if !slices.EqualFunc(a.Key, b.Key, func(x, y state.Column) bool { return x.Name == y.Name }) {
+		return "its primary key has changed"
+	}
+	text := describeColumns(slices.Concat(a.Key, a.Values), slices.Concat(b.Key, b.Values))
+	if text == "" && !slices.Equal(a.Values, b.Values) {
+		return "its columns have another order"
+	}
+	return text
+}
+
+// describeColumns lists the columns that are added, removed or have another type.
+func describeColumns(was, is []state.Column) string {
+	var all []string
+	for _, c := range is {
+		switch i := ColumnIndex(was, c.Name); {
+		case i < 0:
+			all = append(all, "column "+c.Name+" is added")
+		case was[i].Type != c.Type:
+			all = append(all, "column "+c.Name+" has another type")
+		}
+	}
+	for _, c := range was {
+		if ColumnIndex(is, c.Name) < 0 {
+			all = append(all, "column "+c.Name+" is removed")
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// describeFormat rewords a difference in the setting decode, which holds a source's format and the types of its
+// columns.
+// columns is the result of changedColumns.
+func describeFormat(d *Difference, columns string) {
+	wasFormat, was := splitDecode(d.Was)
+	isFormat, is := splitDecode(d.Is)
+	if columns == "" {
+		columns = describeColumns(was, is)
+	}
+	if wasFormat == isFormat && columns != "" {
+		d.Aspect, d.Was, d.Is = columns, "", ""
+	} else if wasFormat != isFormat {
+		d.Aspect, d.Was, d.Is = "its format", wasFormat, isFormat
+	}
+}
+
+// splitDecode returns the parts of the setting decode. The Type of a column is all that the setting says about it.
+func splitDecode(decode string) (format string, columns []state.Column) {
+	format, types, _ := strings.Cut(listedDates.ReplaceAllString(decode, ""), " types ")
+	for piece := range strings.SplitSeq(types, ", ") {
+		if name, typ, ok := strings.Cut(piece, " "); ok {
+			columns = append(columns, state.Column{Name: name, Type: typ})
+		}
+	}
+	return strings.TrimPrefix(format, "decode "), columns
+}

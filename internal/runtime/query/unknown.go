@@ -1,0 +1,85 @@
+package query
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+)
+
+// Outline returns that of the plan. It is nil unless the pipeline is in SQL.
+func (a *Answers) Outline() *plan.Outline { return a.plan.Outline }
+
+// IsInternal reports whether a stored state is one that its name alone shows to be the engine's or an operator's.
+func IsInternal(name string) bool {
+	ofEngine := strings.HasPrefix(name, "_") && name != compute.RejectedState
+	ofSink := strings.Contains(name, ".changes.")
+	return ofEngine || ofSink || plandiff.IsOperator(name) || plandiff.Owner(name) != name
+}
+
+// unknown returns the error for a name that no state has. have lists the states and streams that can be read.
+func (a *Answers) unknown(name string, have []string) error {
+	var msg, remedy string
+	if o := a.plan.Outline; o != nil {
+		msg, remedy = unknownInSQL(o, name, len(have) > 0)
+	} else {
+		msg, remedy = a.unknownState(name, have)
+	}
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), remedy)
+}
+
+func unknownInSQL(o *plan.Outline, name string, hasRun bool) (msg, remedy string) {
+	switch r := o.Relation(name); {
+	case r == nil:
+	case r.Unreadable != "":
+		return name + " " + r.Unreadable, r.Remedy
+	case !r.Stored:
+		return name + " is a plain view, which is not stored", "read it with a SELECT, as with tridentd query --sql"
+	case !hasRun:
+		return name + " has no rows yet: nothing has been committed", "run the pipeline on some input first"
+	default:
+		return r.Label() + " has not been computed yet", "run `tridentd migrate FILE`, which fills what is new or changed"
+	}
+	var declared, readable []string
+	for _, r := range o.Relations {
+		declared = append(declared, r.Name)
+		if r.Unreadable == "" {
+			readable = append(readable, r.Name)
+		}
+	}
+	msg = fmt.Sprintf("there is no table or view %q", name)
+	if near, ok := names.Nearest(name, declared); ok {
+		return msg, "did you mean " + near + "?"
+	}
+	slices.Sort(readable)
+	return msg, "a query can read " + strings.Join(append(readable, compute.RejectedState), ", ")
+}
+
+func (a *Answers) unknownState(name string, have []string) (msg, remedy string) {
+	if slices.ContainsFunc(have, isOfSQL) { // the store is read without its file
+		have = slices.DeleteFunc(have, IsInternal)
+	}
+	slices.Sort(have)
+	msg = fmt.Sprintf("no state %q; there is %s", name, strings.Join(have, ", "))
+	if len(have) == len(a.Streams()) {
+		msg = fmt.Sprintf("no state %q: nothing has been committed yet", name)
+	}
+	if slices.ContainsFunc(have, func(s string) bool { return strings.HasPrefix(s, name+".") }) && a.plan.Streams == nil {
+		return msg, "if it is an updating stream, read its current rows with tridentd query and the pipeline's file"
+	}
+	if near, ok := names.Nearest(name, have); ok {
+		msg += fmt.Sprintf("; did you mean %s?", near)
+	}
+	return msg, ""
+}
+
+// isOfSQL reports whether only a pipeline in SQL has a state with such a name.
+func isOfSQL(name string) bool {
+	return plandiff.IsOperator(name) || strings.HasSuffix(name, plan.CopiesSuffix)
+}
