@@ -29,6 +29,8 @@ type initFlags struct {
 	sql              bool
 }
 
+const topicExample = "tridentd init --sql --topic orders --brokers 127.0.0.1:9092"
+
 func initCommand() *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
@@ -39,7 +41,7 @@ func initCommand() *cobra.Command {
 			"DATA is a file, a directory or a quoted pattern. Given the URL of a PostgreSQL database, it declares its tables.\n" +
 			"init never overwrites a file, never writes a password, and changes nothing on a server.",
 		Example: "  tridentd init --sql orders.csv\n  tridentd init 'logs/*.jsonl.gz' -o logs.yaml\n" +
-			"  tridentd init --topic orders --brokers 127.0.0.1:9092\n" +
+			"  " + topicExample + "\n" +
 			`  tridentd init --sql "$DATABASE_URL" --table 'sales.*' -o shop.sql`,
 		RunE: func(cmd *cobra.Command, args []string) error { return usage.IfConfiguration(f.run(cmd, args)) },
 	}
@@ -72,7 +74,9 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	case !ofDatabase && len(f.tables)+len(f.excluded) > 0:
 		return usage.Errorf("--table and --exclude-table need a URL that begins with postgres://")
 	case f.topic == "" && (len(f.brokers) > 0 || f.registry != ""):
-		return usage.Errorf("--brokers and --registry need --topic")
+		return usage.Errorf("--brokers and --registry need --topic, as in %s", topicExample)
+	case slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, "kafka://") }):
+		return usage.Errorf("a topic has no URL; name it as in %s", topicExample)
 	case f.name != "" && pipelineName(f.name) != f.name:
 		return usage.Errorf("--name %q: use letters, digits, - and _, as in %s", f.name, pipelineName(f.name))
 	case ofDatabase:

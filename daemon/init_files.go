@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -144,6 +145,12 @@ func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 		}
 		p.Records = len(docs)
 		describeJSON(docs, starter.RecordKeys{}, p)
+		if p.Changes != nil { // only with this setting does a run detect how such a file is written
+			layout := starter.Setting{Name: "layout", Values: []string{cmp.Or(first.Format.Layout, "lines")}}
+			p.Connector.Below = append(p.Connector.Below, layout)
+			first.Format.Layout = ""
+			p.Found = first.Format.String()
+		}
 	case "csv":
 		columns := slices.Clone(first.Columns)
 		for _, s := range samples[1:] { // a declared column has to be in every file

@@ -49,7 +49,9 @@ func TestInitSamplesATopic(t *testing.T) {
 		{[]string{"run", inSQL, "--until", "caught-up", "--listen", "off"}, 0, "3 records"},
 		{[]string{"query", inSQL, "totals", "--format", "csv"}, 0, "Bern,2,3.5"},
 		{[]string{"init", "--topic", "tagged", "--brokers", brokers, "-o", "-"}, 2, "schema ID 7"},
-		{[]string{"init", "--topic", "empty", "--brokers", brokers, "-o", "-"}, 2, "no record"},
+		{[]string{"init", "--topic", "empty", "--brokers", brokers, "-o", "-"}, 2, "send it some"},
+		{[]string{"init", "kafka://" + brokers + "/orders"}, 2, "--topic orders"},
+		{[]string{"init", "--topic", "order", "--brokers", brokers, "-o", "-"}, 1, `sampling topic order: topic "order" does not`},
 	} {
 		var out, errs strings.Builder
 		code := daemon.Execute(t.Context(), step.args, &out, &errs)

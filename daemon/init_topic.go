@@ -42,13 +42,16 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	records, err := firstRecords(ctx, cluster.Topics(f.topic).NoMirror())
+	if e, ok := errors.AsType[*batch.Error](err); ok { // its location would be in a source that does not exist yet
+		err = batch.NewError(e.Kind, e.Code, "", e.Err, e.Remedy)
+	}
 	if err != nil {
 		return fmt.Errorf("sampling topic %s: %w", f.topic, err)
 	}
 	all := len(records)
 	records = slices.DeleteFunc(records, func(r batch.Record) bool { return r.Value == nil })
 	if len(records) == 0 {
-		return usage.Errorf("topic %s has no record with a value to sample", f.topic)
+		return usage.Errorf("topic %s has no record with a value to sample; send it some, and run init again", f.topic)
 	}
 	p.Records, p.SkipsTombstones = len(records), len(records) < all
 	var docs [][]byte

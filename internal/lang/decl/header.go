@@ -49,7 +49,7 @@ func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelli
 	}
 	var words []string
 	for _, in := range inputs {
-		if in.decode.Kind != "csv" && in.decode.Kind != "json" {
+		if in.decode.Kind != "csv" && !in.holdsJSON() {
 			continue
 		}
 		in.decode.content = in.content()
@@ -71,9 +71,15 @@ func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelli
 	}
 }
 
+// holdsJSON reports whether the files are detected and split as JSON. Without the setting layout, a file of change events
+// has a record for each line, also for a blank one.
+func (in fileInput) holdsJSON() bool {
+	return in.decode.Kind == "json" || in.decode.Kind == "debezium" && in.settings.Has("layout")
+}
+
 // content returns what the pipeline declares about the records.
 func (in fileInput) content() emitter.Content {
-	if in.decode.Kind == "json" {
+	if in.holdsJSON() {
 		return emitter.Content{JSON: true}
 	}
 	c := emitter.Content{Nulls: in.decode.unquotedNulls}

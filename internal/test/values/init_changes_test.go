@@ -122,6 +122,9 @@ func TestInitOfEventsInAFile(t *testing.T) {
 			`{"op":"c","after":{"id":1,"due_date":20458,"v":"1.1"}} {"op":"c","after":{"id":2,"due_date":null,"v":"1.10"}}`,
 			"due_date date", "id,due_date,v\n1,2026-01-05T00:00:00Z,1.1\n2,,1.10\n",
 		},
+		"an array":    {`[{"op":"c","after":{"id":1}},{"op":"c","after":{"id":2}}]`, "layout = 'array'", "id\n1\n2\n"},
+		"blank lines": {`{"op":"c","after":{"id":1}}` + "\n\n", "PRIMARY KEY (id)", "id\n1\n"},
+		"indented":    {"{\n  \"op\": \"c\",\n  \"after\": {\"id\": 1}\n}", "layout = 'values'", "id\n1\n"},
 		"flattened": {
 			`{"id":1,"n":1,"__deleted":"false"} {"id":2,"n":2,"__deleted":"false"} {"id":1,"n":null,"__deleted":"true"}`,
 			"flattened = 'true'", "id,n\n2,2\n",
