@@ -64,7 +64,9 @@ type Config struct {
 	fromGo bool // remedies name methods instead of options
 }
 
-// FieldType is the type of the values that are written to a column. Its Kind is named as in state.Column.
+// FieldType is the type of the values that are written to a column. Its Kind is named as in state.Column. Postgres,
+// if set, is the type of the column in PostgreSQL. If that is one that a database may lack, Named is its name, and the
+// column is then text.
 type FieldType = sqldb.FieldType
 
 func configError(remedy, format string, args ...any) *batch.Error {
