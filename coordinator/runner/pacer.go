@@ -11,12 +11,12 @@ import (
 // collect for a moment, which databases call group commit. docs/adr/0045-group-commit.md gives the reasons for these
 // values.
 const (
-	// spacingFactor is the time from the start of a batch to that of the next, as a multiple of its processing time.
-	spacingFactor = 8
-	// maxSpacing limits that time, and so the wait of any input.
-	maxSpacing = 4 * time.Millisecond
+	// spacing is the time from the start of one batch to that of the next, and so the longest wait of any input.
+	spacing = 5 * time.Millisecond
+	// cheap is the processing time below which a batch needs no spacing.
+	cheap = 150 * time.Microsecond
 	// burst is how far batches may run ahead of their spacing.
-	burst = 4 * maxSpacing
+	burst = 4 * spacing
 	// streamBatches is the number of batches for which input counts as a stream after some has arrived during a batch.
 	streamBatches = 16
 	// manyRecords is the size from which a batch needs no spacing, because its fixed cost no longer matters.
@@ -49,10 +49,11 @@ func (p *pacer) started(now time.Time, b *batch.Batch) {
 		p.spacedUntil = now
 		return
 	}
-	spacing := min(spacingFactor*time.Duration(p.processing.Load()), maxSpacing)
-	ahead := max(p.spacedUntil.Sub(now), 0) + spacing
-	p.spacedUntil = now.Add(min(ahead, burst+spacing))
 	p.streaming = max(p.streaming-1, 0)
+	if time.Duration(p.processing.Load()) >= cheap {
+		ahead := min(max(p.spacedUntil.Sub(now), 0), burst)
+		p.spacedUntil = now.Add(ahead + spacing)
+	}
 }
 
 // arrived returns how long input that has just arrived should wait. busy says that a planned batch is in flight.
@@ -64,5 +65,5 @@ func (p *pacer) arrived(now time.Time, busy bool) time.Duration {
 	if p.streaming == 0 || ahead <= burst {
 		return 0
 	}
-	return min(ahead-burst, maxSpacing) // the clock may have been set back
+	return min(ahead-burst, spacing) // the clock may have been set back
 }
