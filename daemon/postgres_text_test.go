@@ -83,3 +83,19 @@ func TestAURLWithPrismasParametersHasARemedy(t *testing.T) {
 	r.declare("", []string{"t (id int PRIMARY KEY)"})
 	r.run(0)
 }
+
+func TestReadingNeedsNoAddressOfTheDatabase(t *testing.T) {
+	t.Parallel()
+	tables := []string{"t (id int PRIMARY KEY, price numeric(12,2))"}
+	r := newReplicated(t, "CREATE TABLE "+tables[0]+"; INSERT INTO t VALUES (1, 5)")
+	r.declare("", tables)
+	r.run(0)
+	r.as = "${TRIDENTD_TEST_NEVER_SET}"
+	r.declare("", tables)
+	if got, want := r.succeeds("query", "t"), lines("id  price", " 1   5.00"); got != want {
+		t.Errorf("got\n%swant\n%s", got, want) // which also has no warning that the file differs
+	}
+	r.tells(r.succeeds("diff", "t", "0"), "added", "5.00")
+	r.tells(r.succeeds("replay", "--verify"), "equal")
+	r.tells(r.run(2), "TRIDENTD_TEST_NEVER_SET is not set")
+}

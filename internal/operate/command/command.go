@@ -79,12 +79,23 @@ type app struct {
 	console
 	*catalog
 	dialZooKeeper ZooKeeperDialer
+	offlineLoader func(file string) (*engine.Pipeline, error) // Program.LoadOffline
+}
+
+// offline lets a command that does not connect to sources and sinks run without their addresses and secrets.
+func (a *app) offline(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		a.loadOffline = a.offlineLoader
+		return run(cmd, args)
+	}
+	return cmd
 }
 
 func (p Program) newApp(c console) *app {
 	cat := &catalog{pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{}}
 	cat.notify = func(text string) { fmt.Fprintln(c.err, cat.complete(text)) }
-	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper}
+	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper, offlineLoader: p.LoadOffline}
 }
 
 func (p Program) root(a *app) *cobra.Command {
@@ -107,23 +118,15 @@ func (p Program) root(a *app) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
-	offline := func(cmd *cobra.Command) *cobra.Command { // it needs only the daemon or the store
-		run := cmd.RunE
-		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			a.loadOffline = p.LoadOffline
-			return run(cmd, args)
-		}
-		return cmd
-	}
 	root.AddCommand(
 		runCommand(a), validateCommand(a), versionCommand(a),
-		offline(a.remote(statusCommand(a))), offline(a.remote(reloadCommand(a))),
-		offline(a.remote(pauseCommand(a))), offline(a.remote(resumeCommand(a))),
+		a.offline(a.remote(statusCommand(a))), a.offline(a.remote(reloadCommand(a))),
+		a.offline(a.remote(pauseCommand(a))), a.offline(a.remote(resumeCommand(a))),
 		a.remote(doctorCommand(a), "timeout"),
 		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
-		offline(a.remote(a.reads(queryCommand(a)), "at-txid", "at-time")), offline(a.remote(a.reads(ledgerCommand(a)))),
-		a.remote(a.reads(lagCommand(a))), offline(a.remote(a.reads(explainCommand(a)))),
-		offline(a.reads(replayCommand(a))), offline(a.remote(a.reads(diffCommand(a)))),
+		a.offline(a.remote(a.reads(queryCommand(a)), "at-txid", "at-time")), a.offline(a.remote(a.reads(ledgerCommand(a)))),
+		a.remote(a.reads(lagCommand(a))), a.offline(a.remote(a.reads(explainCommand(a)))),
+		a.offline(a.reads(replayCommand(a))), a.offline(a.remote(a.reads(diffCommand(a)))),
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
 		a.remote(resyncCommand(a)), a.changes(detachCommand(a)),
 		savepointCommand(a), offsetsCommand(a), stateCommand(a),

@@ -36,9 +36,9 @@ func savepointCommand(a *app) *cobra.Command {
 		},
 	}
 	cmd.AddCommand(
-		a.remote(a.reads(savepointCreate(a)), "place"), a.remote(savepointList(a), "place"),
-		savepointInspect(a), savepointVerify(a),
-		a.restores(savepointRestore(a)), savepointRemove(a), savepointExport(a), savepointImport(a),
+		a.remote(a.reads(savepointCreate(a)), "place"), a.offline(a.remote(savepointList(a), "place")),
+		a.offline(savepointInspect(a)), a.offline(savepointVerify(a)), a.offline(savepointExport(a)),
+		a.restores(savepointRestore(a)), savepointRemove(a), savepointImport(a),
 	)
 	return cmd
 }
