@@ -137,12 +137,12 @@ func (c *Client) SQL(ctx context.Context, q SQLQuery, w RowWriter) error {
 		return fmt.Errorf("server: %w", err)
 	}
 	req.Header.Set("Content-Type", "application/sql")
+	askForText(req, w)
 	return c.askRows(req, q.AtLeast, cmp.Or(q.Timeout, DefaultCallTimeout), w)
 }
 
 // askRows sends a request for rows that may have to wait, and writes them to w.
 func (c *Client) askRows(req *http.Request, atLeast batch.Txid, timeout time.Duration, w RowWriter) error {
-	askForText(req, w)
 	req.Header.Set("Accept", rowsType)
 	req.Header.Set(AtLeastHeader, strconv.FormatUint(uint64(atLeast), 10))
 	req.Header.Set(TimeoutHeader, timeout.String())
