@@ -406,5 +406,5 @@ func Tell(m txstate.Mirror, at txstate.Point) {
 	m.Committed(at.Txid, at.Epoch, at.Positions)
 }
 
-// Profile returns the totals of the batches that x has committed.
+// Profile returns the totals of the batches that x has committed. The lists of its stages must not be modified.
 func (x *Executor) Profile() Profile { return x.profiler.Totals() }

@@ -35,38 +35,56 @@ type StageProfile struct {
 	Emitted, Filtered, Rejected int64 // see plan.TaskContext
 }
 
-// NewProfile returns the profile of no batches.
+// NewProfile returns the profile of no batches. Its stages share their lists, which must not be modified.
 func NewProfile(p *plan.Plan) Profile {
-	stages := make([]StageProfile, len(p.Sources)+len(p.Exchanges)+len(p.Persists))
-	for i := range stages {
-		s := &stages[i]
-		s.Deltas, s.Output = make([]int64, len(p.Exchanges)), make([]int64, len(p.Sinks))
-		s.Persisted, s.Sent = make([]int64, len(p.Persists)), make([]plan.SentRows, len(p.Exchanges)+len(p.Persists))
+	none := StageProfile{
+		Deltas: make([]int64, len(p.Exchanges)), Output: make([]int64, len(p.Sinks)), Persisted: make([]int64, len(p.Persists)),
+		Sent: make([]plan.SentRows, len(p.Exchanges)+len(p.Persists)),
 	}
+	stages := slices.Repeat([]StageProfile{none}, len(p.Sources)+len(p.Exchanges)+len(p.Persists))
 	return Profile{Plan: p, Stages: stages, Writes: map[string]int64{}, Output: map[string]int64{}}
 }
 
+// Clone returns a copy that shares no list with s.
+func (s StageProfile) Clone() StageProfile {
+	s.Deltas, s.Output, s.Persisted = slices.Clone(s.Deltas), slices.Clone(s.Output), slices.Clone(s.Persisted)
+	s.Sent = slices.Clone(s.Sent)
+	return s
+}
+
 // profiler keeps a Profile. It is safe for concurrent use.
+//
+// The lists of all stages together grow with the square of the plan, and the console keeps many profiles. So the copies
+// share the lists of a stage until a batch runs it.
 type profiler struct {
-	mu    sync.Mutex // guards total; a leaf
+	mu    sync.Mutex // guards the fields below; a leaf
 	total Profile
+	owned []bool // as total.Stages: nothing shares the stage's lists
 }
 
 // newProfiler returns a profiler that has counted no batch.
-func newProfiler(p *plan.Plan) *profiler { return &profiler{total: NewProfile(p)} }
+func newProfiler(p *plan.Plan) *profiler {
+	total := NewProfile(p)
+	return &profiler{total: total, owned: make([]bool, len(total.Stages))}
+}
 
-// Totals returns a copy of the profile.
+// Totals returns the profile so far. The lists of its stages must not be modified.
 func (pr *profiler) Totals() Profile {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	p := pr.total
 	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
-	for i := range p.Stages {
-		s := &p.Stages[i]
-		s.Deltas, s.Output, s.Persisted = slices.Clone(s.Deltas), slices.Clone(s.Output), slices.Clone(s.Persisted)
-		s.Sent = slices.Clone(s.Sent)
-	}
+	clear(pr.owned)
 	return p
+}
+
+// stage returns the totals of a stage, to add to them. The caller holds pr.mu.
+func (pr *profiler) stage(i int) *StageProfile {
+	s := &pr.total.Stages[i]
+	if !pr.owned[i] {
+		*s, pr.owned[i] = s.Clone(), true
+	}
+	return s
 }
 
 // Add counts a committed batch.
@@ -92,14 +110,14 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 		reading += task.Took
 	}
 	for i, task := range res.SourceTasks() {
-		s := &t.Stages[p.SourceAt[res.Job.Ranges[i].Source]]
+		s := pr.stage(p.SourceAt[res.Job.Ranges[i].Source])
 		s.Took += time.Duration(float64(e.Took.Read) * float64(task.Took) / float64(max(reading, 1)))
 		s.Records += task.Input.Records
 		t.Bytes += task.Input.Bytes
 		s.addOutput(p, task)
 	}
 	for _, sp := range res.Spans {
-		s := &t.Stages[len(p.Plan().Sources)+sp.Stage]
+		s := pr.stage(len(p.Plan().Sources) + sp.Stage)
 		s.Took += sp.Took
 		s.Reads += sp.Reads
 		for _, task := range res.Tasks[sp.First:][:sp.Tasks] {

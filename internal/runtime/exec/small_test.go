@@ -327,6 +327,22 @@ func TestSmallBatchesBuildNoTasksAndVisitNoOtherViews(t *testing.T) {
 	}
 }
 
+func TestProfilesShareOnlyTheStagesThatHaveNotRun(t *testing.T) {
+	s := newStepper(t, goShape(t, 3), frozenClock).load()
+	before := s.Profile()
+	const busy, idle = 0, 2 // the sources accounts and other0
+	sent := slices.Clone(before.Stages[busy].Sent)
+	s.change()
+	s.step()
+	after := s.Profile()
+	if !slices.Equal(before.Stages[busy].Sent, sent) || slices.Equal(after.Stages[busy].Sent, sent) {
+		t.Errorf("a batch has made %v of %v, and has left %v in the earlier profile", after.Stages[busy].Sent, sent, before.Stages[busy].Sent)
+	}
+	if &before.Stages[idle].Sent[0] != &after.Stages[idle].Sent[0] {
+		t.Error("the lists of a stage that has not run were copied")
+	}
+}
+
 // BenchmarkSmallBatch plans, computes and commits batches of five changes, in turn with and without 100 further views
 // over other tables. The store is in memory, so that no sync hides the difference. The metric ratio must stay below 1.5.
 func BenchmarkSmallBatch(b *testing.B) {

@@ -42,8 +42,12 @@ type Profile struct {
 	Writes, Output                    map[string]int64
 }
 
-// Profile returns the result of ProfileOf.
+// Profile returns a copy of the result of ProfileOf.
 func (s *Supervisor) Profile() Profile {
 	p := ProfileOf(s)
-	return Profile{released.Of(p.Plan), p.Batches, p.Records, p.Bytes, p.Rejected, p.Took, p.Stages, p.Writes, p.Output}
+	stages := make([]exec.StageProfile, len(p.Stages))
+	for i, stage := range p.Stages {
+		stages[i] = stage.Clone()
+	}
+	return Profile{released.Of(p.Plan), p.Batches, p.Records, p.Bytes, p.Rejected, p.Took, stages, p.Writes, p.Output}
 }
