@@ -10,9 +10,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 // FailedView is a view that cannot be read. engine.FailedView documents its fields.
@@ -34,8 +37,46 @@ const (
 
 // failedViews holds the views that the store could not read when it was last asked, because Status does no I/O.
 type failedViews struct {
-	mu     sync.Mutex // held during a reading, so that they are published in order
+	mu     sync.Mutex // held during a reading, so that they are published in order; guards read
+	read   storeVersion
 	latest atomic.Pointer[[]FailedView]
+	clean  cleanBatches
+}
+
+// storeVersion identifies what a snapshot holds.
+type storeVersion struct {
+	plan   *plan.Plan
+	layout uint64
+	txid   batch.Txid
+}
+
+// cleanBatches are the latest consecutive batches that have changed no failing row. They spare a reading of all views. It
+// is safe for concurrent use.
+type cleanBatches struct {
+	mu             sync.Mutex // guards the fields below; a leaf
+	after, through batch.Txid
+}
+
+// note adds a committed batch.
+func (c *cleanBatches) note(txid batch.Txid, sets []*state.WriteSet) {
+	fails := slices.ContainsFunc(sets, func(s *state.WriteSet) bool { return plan.HoldsFailures(s.State) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case fails:
+		c.after = txid
+	case txid != c.through+1: // a migration or another process has committed those in between
+		c.after = txid - 1
+	}
+	c.through = txid
+}
+
+// cover reports whether only clean batches lead from one version of the store to a later one.
+func (c *cleanBatches) cover(was, is storeVersion) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sameStates := was.plan == is.plan && was.layout == is.layout
+	return sameStates && c.after <= was.txid && 0 < was.txid && was.txid < is.txid && is.txid <= c.through
 }
 
 func (f *failedViews) get() []FailedView {
@@ -83,13 +124,33 @@ func (s *Supervisor) refreshFailedViews(ctx context.Context) (tracks bool, err e
 	f := &s.failedViews
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	views := failingViewsOf(PlanOf(s))
-	now, err := readFailedViews(ctx, s.store, views)
-	if err == nil {
-		logFailedViews(s.log, f.get(), now)
-		f.latest.Store(&now)
+	p := PlanOf(s)
+	views := failingViewsOf(p)
+	if len(views) == 0 {
+		f.publish(s.log, nil)
+		return false, nil
 	}
-	return len(views) > 0, err
+	snap, err := s.store.Snapshot()
+	if err != nil {
+		return true, err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	version := storeVersion{plan: p, layout: pebblestate.LayoutOf(snap), txid: snap.Txid()}
+	if !f.clean.cover(f.read, version) {
+		now, err := readFailedViews(ctx, snap, views)
+		if err != nil {
+			return true, err
+		}
+		f.publish(s.log, now)
+	}
+	f.read = version
+	return true, nil
+}
+
+// publish replaces the failed views. The caller holds f.mu.
+func (f *failedViews) publish(log hclog.Logger, now []FailedView) {
+	logFailedViews(log, f.get(), now)
+	f.latest.Store(&now)
 }
 
 // failingViewsOf returns the sorted names of the views that can fail.
@@ -106,17 +167,9 @@ func failingViewsOf(p *plan.Plan) (names []string) {
 }
 
 // readFailedViews returns those of the named views that cannot be read.
-func readFailedViews(ctx context.Context, store *Store, names []string) (all []FailedView, _ error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
+func readFailedViews(ctx context.Context, snap *pebblestate.Snapshot, names []string) (all []FailedView, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, failedViewsTimeout)
 	defer cancel()
-	snap, err := store.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close() //nolint:errcheck // nothing was written
 	for _, name := range names {
 		err := query.Readable(ctx, snap, name)
 		if failed, ok := errors.AsType[*failing.Error](err); ok {

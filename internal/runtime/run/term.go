@@ -187,7 +187,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	cfg := exec.Config{
 		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Reopened: t.reopen, Check: s.cfg.CheckDeterminism, Bounded: s.cfg.UntilCaughtUp,
-		Hooks:    exec.Hooks{OnWrites: s.feed.publish, OnCommit: t.committed, OnHeld: t.drainIfCaughtUp},
+		Hooks:    exec.Hooks{OnWrites: t.written, OnCommit: t.committed, OnHeld: t.drainIfCaughtUp},
 		Delivery: s.cfg.Delivery,
 	}
 	cfg.Delivery.Deliver = true
@@ -202,10 +202,6 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	s.cfg.Memory.Bound(&cfg)
 	if m := s.metrics; m != nil {
 		cfg.Hooks.OnChecked, cfg.Hooks.OnPutOff = func(batch.Txid) { m.checked.Inc() }, m.putOff.Inc
-		cfg.Hooks.OnWrites = func(txid batch.Txid, sets []*state.WriteSet) {
-			m.written(sets)
-			s.feed.publish(txid, sets)
-		}
 	}
 	guarded := false
 	ok, err := t.retrier.do(ctx, "opening the sources", coordinator.DefaultRetryMax, func(ctx context.Context) error {
@@ -390,6 +386,15 @@ func (t *term) drainIfCaughtUp() {
 	if st := t.get(); st.ends != nil && st.exec != nil && st.exec.Reached(st.ends) {
 		t.s.shutdown.draining.fire()
 	}
+}
+
+// written is called with the write sets of each batch, before committed.
+func (t *term) written(txid batch.Txid, sets []*state.WriteSet) {
+	if m := t.s.metrics; m != nil {
+		m.written(sets)
+	}
+	t.s.failedViews.clean.note(txid, sets)
+	t.s.feed.publish(txid, sets)
 }
 
 // committed is called for each batch, in txid order, after its commit has been synced.
