@@ -14,7 +14,8 @@ const maxJoined = 100
 
 // orderJoins reorders each group of adjacent joins. A join stores both its inputs, so the aim is small intermediate
 // results. It repeatedly joins the two parts whose result it expects to be smallest (see estimate), and prefers joins on
-// keys to all others. The written order breaks ties.
+// keys to all others. The written order breaks ties. A join that an aggregate can share comes first: see
+// shareJoin.
 //
 // Left, semi and anti joins keep their right sides, and attach to any part that has the columns of their conditions. A
 // left join whose condition can fail stays where it is, because an earlier join may drop the rows for which it does.
@@ -30,6 +31,7 @@ func orderJoins(n *node, columns *algebra.Columns) *node {
 		}
 		return n
 	}
+	first, second, shares := g.shareJoin(columns)
 	for i, p := range g.parts {
 		g.parts[i].node = g.complete(orderJoins(p.node, columns), nil)
 	}
@@ -37,6 +39,9 @@ func orderJoins(n *node, columns *algebra.Columns) *node {
 		g.attachments[i] = a.On(a.In[0], orderJoins(a.In[1], columns))
 	}
 	g.guessSizes()
+	if shares {
+		g.pair(first, second).take()
+	}
 	for len(g.parts) > 1 || len(g.attachments) > 0 {
 		g.best().take()
 	}
@@ -130,20 +135,26 @@ type move struct {
 	take func()
 }
 
+// pair returns the move that joins part i with the later part j.
+func (g *joinGraph) pair(i, j int) move {
+	left, right := g.parts[i], g.parts[j]
+	on, remaining := g.between(left.node, right.node)
+	e := estimateJoin(left, right, on)
+	return move{e, func() {
+		g.parts[i] = part{algebra.NewJoin(algebra.Inner, left.node, right.node, on...), e}
+		g.parts, g.conditions = slices.Delete(g.parts, j, j+1), remaining
+	}}
+}
+
 func (g *joinGraph) best() (best move) {
-	consider := func(e estimate, take func()) {
-		if best.take == nil || e.better(best.estimate) {
-			best = move{e, take}
+	consider := func(m move) {
+		if best.take == nil || m.better(best.estimate) {
+			best = m
 		}
 	}
-	for j, right := range g.parts {
-		for i, left := range g.parts[:j] {
-			on, remaining := g.between(left.node, right.node)
-			e := estimateJoin(left, right, on)
-			consider(e, func() {
-				g.parts[i] = part{algebra.NewJoin(algebra.Inner, left.node, right.node, on...), e}
-				g.parts, g.conditions = slices.Delete(g.parts, j, j+1), remaining
-			})
+	for j := range g.parts {
+		for i := range j {
+			consider(g.pair(i, j))
 		}
 	}
 	for k, a := range g.attachments {
@@ -153,10 +164,10 @@ func (g *joinGraph) best() (best move) {
 				continue
 			}
 			e := estimateAttached(left, a)
-			consider(e, func() {
+			consider(move{e, func() {
 				g.parts[i] = part{g.complete(a.On(left.node, a.In[1]), left.node), e}
 				g.attachments = slices.Delete(g.attachments, k, k+1)
-			})
+			}})
 		}
 	}
 	return best
