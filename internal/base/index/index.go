@@ -3,7 +3,8 @@
 // Each row is a key of its own in the store, so a write costs the same however many rows the key has. A row has a value,
 // which [Rows.Set] and [Rows.Delete] replace without a read. The value may be a weight, the number of copies of the row.
 // [Rows.Add] raises it without a read too. It reads the row to lower it, and deletes the row at zero. (Pebble 2.1 cannot
-// be left to drop such rows: a merger that deletes its result corrupts compactions.)
+// be left to drop such rows: a merger that deletes its result corrupts compactions.) A caller that knows the weight uses
+// [Rows.SetWeight] instead.
 //
 // A read merges the writes of the current batch, those of the batches in flight, and the store. The keys of a shard are
 // processed in order, so each [Cursor] mostly moves forward.
