@@ -145,7 +145,7 @@ func (c *cache) commit(number uint64, shard int, dropped [][]byte, writes []stat
 	if len(dropped) > 0 {
 		s.evict(c.budget.residency)
 	}
-	s.shardCopy.commit(c.budget.residency, number, writes)
+	c.commitCopy(s, number, writes)
 	if s.resident || !s.read {
 		return
 	}

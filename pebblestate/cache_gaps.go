@@ -86,11 +86,12 @@ func (c *cache) addGap(shard int, g gap) {
 func (w *write) splitGaps() {
 	for i := range w.commits {
 		for _, set := range w.commits[i].Sets {
+			shards := w.states[set.State].cache.shards
 			for shard, writes := range set.Shards {
 				if set.Spilled != nil {
-					w.states[set.State].cache.shards[shard].forgetGaps(w.committed.txid)
+					shards[shard].forgetGaps(w.committed.txid)
 				} else if n := len(writes); n > 0 && state.IsIndexKey(writes[n-1].Key) {
-					w.states[set.State].cache.shards[shard].splitGaps(writes, w.committed.txid)
+					shards[shard].splitGaps(writes, w.committed.txid)
 				}
 			}
 		}
@@ -106,7 +107,14 @@ func (s *cacheShard) forgetGaps(txid batch.Txid) {
 func (s *cacheShard) splitGaps(writes []state.Write, txid batch.Txid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var kept []gap
+	s.indexed = txid
+	if s.resident { // its readers seldom need the gaps
+		s.gaps = nil
+	}
+	if !fillsGap(s.gaps, writes) {
+		return
+	}
+	kept := make([]gap, 0, len(s.gaps)+1)
 	keep := func(g gap) {
 		if bytes.Compare(g.from, g.to) < 0 {
 			kept = append(kept, g)
@@ -127,5 +135,17 @@ func (s *cacheShard) splitGaps(writes []state.Write, txid batch.Txid) {
 			break
 		}
 	}
-	s.gaps, s.indexed = kept, txid
+	s.gaps = kept
+}
+
+// fillsGap reports whether any of the sorted writes adds a row to a gap.
+func fillsGap(gaps []gap, writes []state.Write) bool {
+	for i := 0; i < len(writes) && len(gaps) > 0; i++ {
+		w := &writes[i]
+		gaps = gaps[firstGapAfter(gaps, w.Key):]
+		if w.Op != state.Delete && len(gaps) > 0 && bytes.Compare(gaps[0].from, w.Key) <= 0 {
+			return true
+		}
+	}
+	return false
 }

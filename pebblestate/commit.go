@@ -173,7 +173,8 @@ func buildWrite(db *DB, commits []Commit, states map[string]*table, limit int64)
 		rowBytes += rows
 	}
 	runs := runsOf(commits)
-	direct := size+rowBytes < limit/2 && db.writesTable(runs)
+	mayBeLarge := db.isLarge(rowBytes/opBytes, rowBytes)
+	direct := mayBeLarge && size+rowBytes < limit/2 && db.writesTable(runs)
 	if !direct {
 		size += rowBytes
 	}
@@ -350,6 +351,9 @@ func (w *writer) putSets(t *table, run []*state.WriteSet) error {
 		}
 	}
 	for shard := range w.shards {
+		if len(run) == 1 && len(s.Shards[shard]) == 0 {
+			continue
+		}
 		writes, err := f.fold(run, shard)
 		if err != nil {
 			return err

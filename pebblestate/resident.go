@@ -73,14 +73,22 @@ func (s *shardCopy) evict(r *residency) {
 	}
 }
 
-// commit applies the writes of the version with the given number.
-func (s *shardCopy) commit(r *residency, number uint64, writes []state.Write) {
+// writesPerMiss is how many writes of one commit count as a read, in a shard that has been read. So a backlog, which costs
+// far more than loading what it has written, also pays for the shards that it has seldom read.
+const writesPerMiss = 8
+
+// commitCopy applies the writes of the version with the given number to the copy of a shard, if it has one.
+func (c *cache) commitCopy(s *cacheShard, number uint64, writes []state.Write) {
 	if s.loading != nil {
 		s.loading.add(number, writes)
 	}
 	if !s.resident {
+		if s.misses > 0 {
+			c.missed(s, len(writes)/writesPerMiss)
+		}
 		return
 	}
+	r := c.budget.residency
 	before := s.rows.bytes
 	ok := s.rows.apply(r.merge, writes)
 	s.asOf = number

@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"bytes"
 	"encoding/binary"
+	"runtime"
 	"slices"
 )
 
@@ -77,7 +78,19 @@ func (r *sortedRows) find(key []byte) (p place, found bool) {
 			low = middle
 		}
 	}
+	prefetch(r.leaves[low])
 	return r.scan(place{leaf: low}, key)
+}
+
+// prefetch loads the cache lines of a leaf all at once. A scan would wait for each in turn, because one row's lengths
+// lead to the next.
+func prefetch(leaf []byte) {
+	const cacheLine = 64
+	var sum byte
+	for i := 0; i < len(leaf); i += cacheLine {
+		sum += leaf[i]
+	}
+	runtime.KeepAlive(sum)
 }
 
 // findFrom is find for a key that is greater than all rows before p. It is faster if the key is in the leaf of p.
