@@ -180,7 +180,7 @@ const l0Threshold = 48
 const l0FileThreshold = 500
 
 // baseLevelBytes is the size of the level into which level 0 is compacted.
-const baseLevelBytes = 64 << 20
+const baseLevelBytes = 512 << 20
 
 // compression leaves a block as it is unless that saves a third. Keys are prefix-compressed anyway, so blocks of numbers
 // shrink by less, and each read from the disk would pay for decompressing them.
@@ -204,6 +204,8 @@ const spareSublevels = 32
 //     because inserting takes longer. Up to MemTables of them (2) may wait for their flush before a commit waits.
 //   - Level 0 is compacted from 24 sublevels on (2; the threshold is twice that): each flush covers all shards, so each
 //     such compaction rewrites the whole level below.
+//   - The level below it holds 512 MiB (64 MiB). A compaction of level 0 in a backlog would fill a smaller one at once,
+//     and its rows would only be rewritten again.
 //   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more sublevels are compacted at
 //     once, the less often the level below is rewritten.
 //   - Blocks of 8 KiB (4 KiB) and index blocks of 32 KiB (4 KiB), so that most tables have an index of one level.

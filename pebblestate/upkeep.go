@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -150,12 +153,12 @@ func (db *DB) keepUp(ctx context.Context) error {
 			grace, graceAfter = time.After(backlogGrace), end
 		}
 		caughtUp := graceAfter != endless && grace == nil
-		size, doing, err := db.compactIfPaid(ctx, caughtUp)
+		size, busy, err := db.compactIfPaid(ctx, caughtUp)
 		if err != nil {
 			return err
 		}
 		// Compacted tables are loaded faster. The caches grow last, so that the loads do not fill them with blocks.
-		calm := caughtUp && doing != compacting
+		calm := caughtUp && !busy
 		if calm && pause == nil && db.residency.wanted.Swap(false) {
 			if err := db.loadShards(ctx); err != nil {
 				return err
@@ -177,21 +180,13 @@ func (db *DB) keepUp(ctx context.Context) error {
 	}
 }
 
-// activity is what Pebble's compactions are doing.
-type activity int
-
-const (
-	idle       activity = iota
-	starting            // a level has outgrown its size, but no compaction runs yet
-	compacting          // the end of the compaction wakes the upkeep
-)
-
-// compactIfPaid starts a compaction of level 0 if that costs less than it saves. It returns the size of all tables.
-func (db *DB) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, _ activity, _ error) {
+// compactIfPaid starts a compaction of level 0 if that costs less than it saves. It returns the size of all tables,
+// and whether a compaction runs.
+func (db *DB) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, busy bool, _ error) {
 	u := &db.upkeep
-	s, doing, err := db.survey()
+	s, busy, err := db.survey()
 	if err != nil {
-		return 0, idle, err
+		return 0, false, err
 	}
 	due := s.cost
 	if !caughtUp {
@@ -203,47 +198,51 @@ func (db *DB) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, _ a
 	}
 	pays := u.wasted.Load() >= due || caughtUp && s.expected >= due
 	// The new tables exist before the old ones are removed.
-	if doing != idle || s.excess == 0 || !pays || checkFree(&db.opts, 2*s.cost) != nil {
-		return s.size, doing, nil
+	if busy || s.excess == 0 || !pays || checkFree(&db.opts, 2*s.cost) != nil {
+		return s.size, busy, nil
 	}
 	u.wasted.Store(0)
 	db.opts.Logger.Debug("compacting for reads", "bytes", s.cost, "depth", s.excess, "caught_up", caughtUp)
-	return s.size, compacting, db.compactLevel0(ctx)
+	return s.size, true, db.compactLevel0(ctx)
 }
 
-// survey returns the shape of the tables, and what compactions are doing to it.
-func (db *DB) survey() (shape, activity, error) {
+// Between two compactions, Pebble's metrics call for one although none has begun. survey then looks again, a few times.
+const (
+	surveyAttempts = 8
+	surveyDelay    = time.Millisecond // it doubles each time
+)
+
+// survey returns the shape of the tables, and whether a compaction is changing it. The end of that wakes the upkeep.
+func (db *DB) survey() (_ shape, busy bool, _ error) {
 	type result struct {
-		shape    shape
-		activity activity
+		shape shape
+		busy  bool
 	}
 	found := make(chan result, 1) // background may return before its function does
 	err := db.background(func() error {
-		var r result
+		busy := db.upkeep.running.Load() > 0
+		for i := 0; i < surveyAttempts && !busy && callsForCompaction(pebbleOf(db).Metrics()); i++ {
+			time.Sleep(surveyDelay << i)
+			busy = db.upkeep.running.Load() > 0
+		}
 		// The tables come last, so that an idle database cannot have the shape from before a compaction.
-		running := db.upkeep.running.Load()
-		m := pebbleOf(db).Metrics()
-		for _, level := range m.Levels[:len(m.Levels)-1] {
-			if level.Score > 0 {
-				r.activity = starting
-			}
-		}
-		if running > 0 {
-			r.activity = compacting
-		}
 		levels, err := pebbleOf(db).SSTables()
 		if err != nil {
 			return err
 		}
-		r.shape = shapeOf(levels, db.opts.baseLevelBytes)
-		found <- r
+		found <- result{shapeOf(levels, db.opts.baseLevelBytes), busy}
 		return nil
 	})
 	if err != nil {
-		return shape{}, idle, err
+		return shape{}, false, err
 	}
 	r := <-found
-	return r.shape, r.activity, nil
+	return r.shape, r.busy, nil
+}
+
+func callsForCompaction(m *pebble.Metrics) bool {
+	outgrown := func(level pebble.LevelMetrics) bool { return level.Score > 0 }
+	return m.Compact.NumInProgress > 0 || slices.ContainsFunc(m.Levels[:len(m.Levels)-1], outgrown)
 }
 
 // compactLevel0 flushes the memtable, and returns when a compaction has begun.
@@ -262,25 +261,15 @@ func (db *DB) compactLevel0(ctx context.Context) error {
 	return err
 }
 
-// startPatience is how long finishCompactions waits for a compaction that Pebble's scores call for. Pebble starts one right after
-// the previous one, unless it finds no tables that it could compact.
-const startPatience = 100 * time.Millisecond
-
 // finishCompactions compacts as at the end of a backlog, until no compaction is left to do.
 func (db *DB) finishCompactions(ctx context.Context) error {
 	for {
-		_, doing, err := db.compactIfPaid(ctx, true)
-		if err != nil || doing == idle {
+		_, busy, err := db.compactIfPaid(ctx, true)
+		if err != nil || !busy {
 			return err
-		}
-		var patience <-chan time.Time
-		if doing == starting {
-			patience = time.After(startPatience)
 		}
 		select {
 		case <-db.upkeep.wake:
-		case <-patience:
-			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}

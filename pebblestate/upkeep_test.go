@@ -152,6 +152,32 @@ func TestCompactForReadsLeavesTheLowerLevelsAlone(t *testing.T) {
 	mustHold(t, l.DB, l.model)
 }
 
+func TestCompactForReadsWaitsForTheCompactionsThatFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := openLoaded(t, func(o *Options) { o.FS, o.baseLevelBytes = slowCompactions{o.FS}, 256<<10 })
+		for range 2 {
+			l.load(10, 256<<10, true)
+			if err := l.CompactForReads(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if m := pebbleOf(l.DB).Metrics(); callsForCompaction(m) {
+				t.Fatalf("compactions are left to do:\n%s", m)
+			}
+		}
+		mustHold(t, l.DB, l.model)
+	})
+}
+
+// slowCompactions takes a second for each table that a compaction writes.
+type slowCompactions struct{ vfs.FS }
+
+func (s slowCompactions) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if c == compactionOutput {
+		time.Sleep(time.Second)
+	}
+	return s.FS.Create(name, c)
+}
+
 func TestCachesGrowAfterABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openLoaded(t, func(o *Options) { o.MaxCacheBytes = 1 << 40 })
