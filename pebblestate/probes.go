@@ -38,6 +38,10 @@ func (p *probes) wanted() bool { return p.reads.Add(1) > readsBeforeProbes && !p
 
 // discardProbes discards those of a version, and releases a reference to it. It does not wait for Pebble's locks.
 func (db *DB) discardProbes(v *version) {
+	if v.probes.reads.Load() <= readsBeforeProbes && v.probes.superseded.Load() { // it has none, and will keep none
+		db.release(v)
+		return
+	}
 	go func() {
 		defer db.release(v)
 		v.probes.discard()
