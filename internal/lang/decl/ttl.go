@@ -16,8 +16,9 @@ func TTLFields(of string) []*setting.Field {
 		},
 		{
 			Name: "ttl_by", Kind: setting.Enum, Of: of, Enum: []string{"event", "batch"}, Default: "event",
-			Doc: "`event` measures `ttl` from the latest event time that changed the row to the watermark or, in an " +
-				"aggregate or a `dedup` of append-only rows, to a later row of its key; `batch` uses batch timestamps.",
+			Doc: "The time that `ttl` counts. With `event`, a row expires when the watermark is `ttl` past the latest " +
+				"event time that changed it. In an aggregate or a `dedup` of append-only rows, it also expires when " +
+				"a row of its key is that much later. `batch` uses batch timestamps.",
 		},
 	}
 }
