@@ -29,7 +29,7 @@ const (
 	// minCombining is the least number of input records for each row, and of input bytes for each byte of deltas.
 	minCombining = 4
 	// minStored is the number of rows per batch from which the number of the store's tables matters, and minShrinking the
-	// least number of input bytes for each byte of deltas then.
+	// least number of bytes of a record for each byte of its row then.
 	minStored, minShrinking = 4 << 10, 3
 )
 
@@ -73,7 +73,7 @@ func (p *planner) observe(res *compute.Result, deltaBytes int64) {
 		p.backlog.large.Store(false)
 		return
 	}
-	var input, written, delivered int64
+	var input, written, allWritten, delivered int64
 	for _, t := range res.SourceTasks() {
 		input += t.Input.Bytes
 	}
@@ -87,18 +87,20 @@ func (p *planner) observe(res *compute.Result, deltaBytes int64) {
 		}
 	}
 	for _, set := range res.Sets {
-		var n int
+		var n int64
 		for _, writes := range set.Shards {
-			n += len(writes)
+			n += int64(len(writes))
 		}
-		written = max(written, int64(n))
 		if p.remote != nil { // the slots have the rows
-			written = max(written, set.Writes)
+			n = max(n, set.Writes)
 		}
+		written, allWritten = max(written, n), allWritten+n
 	}
 	combines := min(written, delivered) >= minDelivered &&
 		max(written, delivered)*minCombining <= res.Counts.Read && deltaBytes*minCombining <= input
-	stores := written >= minStored && written*minCombining > res.Counts.Read && deltaBytes*minShrinking <= input
+	// Deltas are also small if a few wide records combine into one. A large batch of those would only take more memory.
+	inputOfRows := input / max(res.Counts.Read, 1) * min(allWritten, res.Counts.Read)
+	stores := written >= minStored && written*minCombining > res.Counts.Read && deltaBytes*minShrinking <= inputOfRows
 	p.backlog.large.Store(combines || stores)
 }
 

@@ -15,7 +15,8 @@ import (
 // The master of a cluster has only the number of the rows that a batch writes.
 func TestRowsThatSlotsStoreMakeBatchesLarge(t *testing.T) {
 	const records = 4 * minStored
-	for written, want := range map[int64]bool{records: true, 10: false} {
+	// If a third of the records leave a row, each row has more than a third of a record's bytes.
+	for written, want := range map[int64]bool{records: true, records / 3: false, 10: false} {
 		p := &planner{env: &env{plan: new(plan.Plan), remote: new(remote.Dispatcher)}}
 		NewBudget(0, 0, 0).Bound(&p.cfg)
 		res := &compute.Result{Job: new(compute.Job), Tasks: []compute.Task{{TaskOutput: new(exchange.TaskOutput)}}}
