@@ -89,8 +89,8 @@ func (o Outgoing) For(exchange int) *Deltas {
 	return nil
 }
 
-// Spares keeps the memory of deltas for later tasks of the same source or stage. The zero value is empty. It is safe for
-// concurrent use.
+// Spares keeps the memory of deltas for later tasks of the same source or stage. The zero value is empty. It is safe
+// for concurrent use.
 type Spares struct {
 	mu         sync.Mutex        // guards byExchange; a leaf
 	byExchange map[int][]*Deltas // in one list for all exchanges, each buffer would grow to the needs of all

@@ -48,8 +48,8 @@ func newBlockCosts(s *stages.Stage, widest map[rel.ColumnID]int) blockCosts {
 	return costs
 }
 
-// stageCosts remembers the costs of the stages of a plan, which take longer to estimate than a task takes to build. It is
-// safe for concurrent use.
+// stageCosts remembers the costs of the stages of a plan, which take longer to estimate than a task takes to build. It
+// is safe for concurrent use.
 type stageCosts struct{ known sync.Map }
 
 // of returns the costs of a stage while no static table is known.

@@ -7,8 +7,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// agenda is the set of exchanges for which a batch may have work, with a bit for each of Plan.Exchanges. The state stage
-// visits no others, so its cost does not grow with the views that the batch leaves alone.
+// agenda is the set of exchanges for which a batch may have work, with a bit for each of Plan.Exchanges. The state
+// stage visits no others, so its cost does not grow with the views that the batch leaves alone.
 type agenda []uint64
 
 // newAgenda returns the exchanges that have work even if no task sends them deltas.

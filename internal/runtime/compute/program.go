@@ -80,8 +80,8 @@ func StatesOf(e *plan.Exchange) []*plan.State {
 	return slices.DeleteFunc(all, func(st *plan.State) bool { return st == nil })
 }
 
-// stageAfter returns plan.TaskContext.Stage for the stage after exchange i, or after all if i is their number. It leaves
-// room for the persists before the exchange.
+// stageAfter returns plan.TaskContext.Stage for the stage after exchange i, or after all if i is their number. It
+// leaves room for the persists before the exchange.
 func (p *Program) stageAfter(i int) int { return (i + 1) * (len(p.plan.Persists) + 1) }
 
 // Located adds the pipeline and txid to an error, and words it as the pipeline's file does. It leaves a wrapped error

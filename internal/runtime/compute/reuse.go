@@ -98,8 +98,8 @@ const (
 	bytesPerLoad = 8
 )
 
-// keptLoad returns the greatest load after which the tasks of a stage are kept for the next batch. The buffers of an idle worker
-// are in no account, so those of all exchanges together get only a part of the memory budget.
+// keptLoad returns the greatest load after which the tasks of a stage are kept for the next batch. The buffers of an
+// idle worker are in no account, so those of all exchanges together get only a part of the memory budget.
 func (s *Stages) keptLoad(space *spill.Space) int {
 	return min(maxKeptLoad, space.Quarter()/bytesPerLoad/(len(s.plan.Exchanges)+len(s.plan.Persists)))
 }

@@ -109,8 +109,8 @@ func (in *shardInput) sends() bool {
 	return fold.State.Emit&plan.EmitUpdates != 0 || sendsClosed
 }
 
-// shardWorker runs shards of one exchange in one goroutine. Its writes refer to the tasks' deltas and to mem, which live
-// until the batch has committed. From one batch to the next it keeps only its tasks and buffers. The zero value is
+// shardWorker runs shards of one exchange in one goroutine. Its writes refer to the tasks' deltas and to mem, which
+// live until the batch has committed. From one batch to the next it keeps only its tasks and buffers. The zero value is
 // ready for begin.
 type shardWorker struct {
 	shardBatch

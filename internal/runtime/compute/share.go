@@ -173,8 +173,8 @@ func (s *Share) Finish() (sets []*state.WriteSet, wakes Wakes) {
 	return s.out.Sets, s.out.wakes.Finished()
 }
 
-// Summarize describes the deltas of a task for a process that does not get them. That process expects an element for each
-// exchange and each sink.
+// Summarize describes the deltas of a task for a process that does not get them. That process expects an element for
+// each exchange and each sink.
 func (p *Program) Summarize(t *Task) {
 	if t.Sinks == nil {
 		t.Sinks = make([][]sink.Record, len(p.plan.Sinks))

@@ -47,8 +47,8 @@ func (s *Stages) Shuffled(b *batch.Batch) *Stages {
 	return other
 }
 
-// Traced runs range i of a job with tracing, and returns the trace and the deltas. The trace is nil if the task fails or
-// cannot trace.
+// Traced runs range i of a job with tracing, and returns the trace and the deltas. The trace is nil if the task fails
+// or cannot trace.
 func (s *Stages) Traced(ctx context.Context, j *Job, i int, before *watermark.Times) (*plan.Trace, plan.Outgoing) {
 	r := j.Ranges[i]
 	w := &sourceWorker{task: s.plan.Sources[s.SourceAt[r.Source]].NewTask()}

@@ -119,8 +119,8 @@ func (r *rangeRun) isSmall() bool {
 	return offsets <= aloneOffsets && r.job.Attempt.N <= 1 && r.job.Record == nil
 }
 
-// runTogether runs the ranges from position first of the schedule on in parallel. A failure cancels those that no longer
-// matter.
+// runTogether runs the ranges from position first of the schedule on in parallel. A failure cancels those that no
+// longer matter.
 func (r *rangeRun) runTogether(ctx context.Context, at func(int) int, first int) {
 	n := len(r.ranges)
 	ctxs, cancels := make([]context.Context, n), make([]context.CancelFunc, n)

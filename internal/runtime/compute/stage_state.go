@@ -27,8 +27,8 @@ type stateOutput struct {
 	reads           int64 // of the current span
 }
 
-// StateStage runs the exchanges and persists that have work in the plan's order, each over the output of all tasks before
-// it, and assembles the result. The previous batch has finished its own state stage.
+// StateStage runs the exchanges and persists that have work in the plan's order, each over the output of all tasks
+// before it, and assembles the result. The previous batch has finished its own state stage.
 func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read SourceOutput) (*Result, error) {
 	pools := s.pools()
 	out := &stateOutput{times: read.Times}

@@ -17,8 +17,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Stages computes batches. It keeps nothing from one batch to the next except idle tasks, buffers and scheduling limits,
-// so it is safe for several batches at once.
+// Stages computes batches. It keeps nothing from one batch to the next except idle tasks, buffers and scheduling
+// limits, so it is safe for several batches at once.
 type Stages struct {
 	*Program
 	cfg   Config
@@ -107,8 +107,8 @@ func (s *Stages) schedule(n int) func(int) int {
 type Task struct {
 	*exchange.TaskOutput
 	Policy plan.OnBad // for its rejected rows, unless a step has its own
-	// Persist holds the rows for each of Plan.Persists, and is nil if there are none. They are Go values and do not cross
-	// the exchange.
+	// Persist holds the rows for each of Plan.Persists, and is nil if there are none. They are Go values and do not
+	// cross the exchange.
 	Persist []any
 	// buffers are the deltas as the task wrote them. Write sets may refer to their memory, so they belong to the batch
 	// until it has committed or has been aborted.

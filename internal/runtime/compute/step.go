@@ -80,7 +80,8 @@ func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 	out, wake := step.out, shares.Wake
 	out.reads += shares.Reads
 	if e := p.plan.Exchanges[step.Number]; e.Process() != nil {
-		if name := e.OwnState().Schema.Name; step.TimersDue {
+		name := e.OwnState().Schema.Name
+		if step.TimersDue {
 			out.wakes.Set(name, wake)
 		} else {
 			out.wakes.lower(name, wake)

@@ -13,7 +13,8 @@ import (
 // Wakes holds the timer hints: by operator state, a time before which no timer is set. It leaves out the operators that
 // have no timer, so that they cost a batch nothing. It is nil while no hint is known, and is never modified.
 //
-// A hint that is unknown or too early costs a scan of the timers. One that is too late would lose a timer (AssertWakes).
+// A hint that is unknown or too early costs a scan of the timers. One that is too late would lose a timer
+// (AssertWakes).
 type Wakes map[string]int64
 
 // Of returns the hint of an operator's state.

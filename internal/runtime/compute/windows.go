@@ -33,8 +33,8 @@ type windowSet map[string]stateWindows
 
 // stateWindows are the windows of one state. The zero value has none.
 type stateWindows struct {
-	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 while it
-	// is open.
+	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 while
+	// it is open.
 	closedAt map[string]int64
 	// These spare a batch from reading closedAt. They are Never if there is no such window.
 	earliestEnd  int64 // of an open window
@@ -143,7 +143,8 @@ func (p *Program) assembleWindows(res *Result, before Carry) {
 	res.add(changes.writeSet(windowsState, false))
 }
 
-// advanceWindows is assembleWindows for one state. It returns the new stateWindows.closedAt, or nil if that is as before.
+// advanceWindows is assembleWindows for one state. It returns the new stateWindows.closedAt, or nil if that is as
+// before.
 func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]int64, clock int64, changes *rowLog) map[string]int64 {
 	win, name, now := st.Schema.Window, st.Schema.Name, res.Job.Time.UnixMilli()
 	closedAt, changed := make(map[string]int64, len(before)), false

@@ -1,9 +1,9 @@
 // Package exchange carries the output of a batch's tasks from one stage to the next.
 //
-// A task's output is plain data with a wire format. Within a process it passes through an [Exchange]. In a cluster, a
-// slot sends it to the master in that format, but without the deltas, which go directly to the slots of their shards.
-// On the receiving side, a [Shard] merges the deltas that all tasks have for one shard into key order.
-// ([plan.Exchange] describes the operator that consumes them.)
+// A task's output is plain data with a wire format. Within a process it stays where it is, or passes through an
+// [Exchange] in tests. In a cluster, a slot sends it to the master in that format, but without the deltas, which go
+// directly to the slots of their shards. On the receiving side, a [Shard] merges the deltas that all tasks have for one
+// shard into key order. ([plan.Exchange] describes the operator that consumes them.)
 package exchange
 
 import (

@@ -26,8 +26,8 @@ func (s *stepper) allocations() (count, bytes uint64) {
 }
 
 func TestSmallBatchAllocatesNothingForOtherViews(t *testing.T) {
-	// A ledger entry lists the watermarks of the two other tables with event time. The margins allow for that, but not for
-	// an allocation for every other view.
+	// A ledger entry lists the watermarks of the two other tables with event time. The margins allow for that, but not
+	// for an allocation for every other view.
 	const moreAllocations, moreBytes = otherViews / 3, 40 * otherViews
 	for _, shape := range shapes {
 		t.Run(shape.name, func(t *testing.T) {

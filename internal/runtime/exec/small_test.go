@@ -344,7 +344,8 @@ func TestProfilesShareOnlyTheStagesThatHaveNotRun(t *testing.T) {
 }
 
 // BenchmarkSmallBatch plans, computes and commits batches of five changes, in turn with and without 100 further views
-// over other tables. The store is in memory, so that no sync hides the difference. The metric ratio must stay below 1.5.
+// over other tables. The store is in memory, so that no sync hides the difference. The metric ratio must stay below
+// 1.5.
 func BenchmarkSmallBatch(b *testing.B) {
 	// Each ledger entry has the watermark and the idle partitions of each table with event time.
 	watermarks := shape{"watermarks", func(tb testing.TB, others int) *plan.Plan { return timedShape(tb, others, others) }}

@@ -50,8 +50,8 @@ type storeVersion struct {
 	txid   batch.Txid
 }
 
-// cleanBatches are the latest consecutive batches that have changed no failing row. They spare a reading of all views. It
-// is safe for concurrent use.
+// cleanBatches are the latest consecutive batches that have changed no failing row. They spare a reading of all views.
+// It is safe for concurrent use.
 type cleanBatches struct {
 	mu             sync.Mutex // guards the fields below; a leaf
 	after, through batch.Txid

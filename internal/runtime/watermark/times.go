@@ -100,7 +100,8 @@ func (t *Times) timedSources(p *plan.Plan) map[string]int {
 // raise lifts the watermark of each source to what its own partitions allow. It returns, as Plan.Sources, whether a
 // source has partitions and all of them are idle.
 func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent []bool) {
-	// bound is the least time of the partitions that are not idle, or the largest of all while there is no such partition.
+	// bound is the least time of the partitions that are not idle, or the largest of all while there is no such
+	// partition.
 	bound, held := make([]int64, len(p.Sources)), make([]bool, len(p.Sources))
 	silent = make([]bool, len(p.Sources))
 	for q, et := range t.Parts { // order: minima and maxima
