@@ -31,7 +31,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 		if err != nil {
 			return []doctor.Finding{doctor.Of(server, err)}
 		}
-		return []doctor.Finding{{Subject: table, Text: p.announcement()}}
+		return []doctor.Finding{p.announcement(table)}
 	}
 	version, err := s.dialect.Version(ctx, s.db)
 	if err != nil {
@@ -72,11 +72,17 @@ func (s *Sink) checkSetup(ctx context.Context) (*setup, error) {
 }
 
 // announcement says what a run will do about a table that does not fit.
-func (p *setup) announcement() string {
-	if p.missing {
-		return "there is no table " + p.cfg.Table + " yet: the run creates it"
+func (p *setup) announcement(subject string) doctor.Finding {
+	switch {
+	case p.earlierOutput != "":
+		return doctor.Finding{
+			Level: doctor.Warn, Subject: subject, Code: batch.CodeSinkBehind, Text: strings.Join(p.problems, "; "),
+			Remedy: "if the table was dropped, restore it or start over; otherwise the run creates it",
+		}
+	case p.missing:
+		return doctor.Finding{Subject: subject, Text: "there is no table " + p.cfg.Table + " yet: the run creates it"}
 	}
-	return strings.Join(p.problems, "; ") + ": the run alters it"
+	return doctor.Finding{Subject: subject, Text: strings.Join(p.problems, "; ") + ": the run alters it"}
 }
 
 // checkTable makes the checks of a claim.
@@ -86,7 +92,7 @@ func (s *Sink) checkTable(ctx context.Context, subject string) ([]doctor.Finding
 		return nil, err
 	}
 	if len(p.problems) > 0 {
-		return []doctor.Finding{{Subject: subject, Text: p.announcement()}}, nil
+		return []doctor.Finding{p.announcement(subject)}, nil
 	}
 	columns, err := s.inspect(ctx, s.db)
 	if err != nil {

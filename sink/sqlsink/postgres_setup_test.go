@@ -4,6 +4,7 @@ package sqlsink
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -18,6 +19,36 @@ func TestSetupPostgres(t *testing.T) {
 }
 
 func TestDroppedTablePostgres(t *testing.T) { droppedTable(t, server(t)) }
+
+func TestConcurrentSetupsAlterATableOnce(t *testing.T) {
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (k text)")
+	var setups sync.WaitGroup
+	for _, name := range []string{"a", "b", "c", "d"} {
+		s := p.upserting(t, "t", true)
+		s.cfg.Sink = name
+		setups.Go(func() {
+			if err := s.setUp(t.Context(), 1); err != nil {
+				t.Errorf("sink %s: %v", name, err)
+			}
+		})
+	}
+	setups.Wait()
+	if got := p.rows(t, "SELECT count(*) FROM pg_index WHERE indrelid = 't'::regclass"); got != "1" {
+		t.Errorf("the table has %s indexes", got)
+	}
+}
+
+func TestSetupEndsAnEarlierRunsTransaction(t *testing.T) {
+	p := server(t)
+	hung := p.upserting(t, "t", true)
+	p.expectWrites(t, hung)
+	must(t, hung.Prepare(t.Context(), output(3, `{"k":"c"}`)))
+	wider := p.sink(t, "t", []string{"k"}, "k", "added")
+	wider.cfg.Create = true
+	_, err := wider.Claim(t.Context(), 2)
+	must(t, err)
+}
 
 func TestCreateForGoPostgres(t *testing.T) {
 	p := server(t)

@@ -41,7 +41,7 @@ func (p *setup) blocked() bool { return len(p.problems) > 0 && (!p.automatic() |
 
 // setUp makes the table fit if the settings allow that. Otherwise its error says how, also for the pipeline's later
 // sinks.
-func (s *Sink) setUp(ctx context.Context) error {
+func (s *Sink) setUp(ctx context.Context, epoch batch.Epoch) error {
 	p, err := s.planSetup(ctx)
 	if err != nil || len(p.problems) == 0 {
 		return err
@@ -56,53 +56,86 @@ func (s *Sink) setUp(ctx context.Context) error {
 		}
 		return setupError(all...)
 	}
+	if !s.cfg.noFile() { // an earlier run's open transaction would block the statements
+		if err := s.endEarlierRuns(ctx, epoch); err != nil {
+			return err
+		}
+	}
+	done, err := s.runSetup(ctx)
+	switch {
+	case err != nil && p.missing:
+		return s.raced("creating the table", err)
+	case err != nil && s.refuses(err):
+		return configError("delete the rows whose key is null or repeated, and start again",
+			"the rows of table %s do not allow the key %s: %w", s.cfg.Table, strings.Join(s.cfg.Key, ", "), err)
+	case err != nil:
+		return s.failure("altering the table", err)
+	case done == nil:
+		return nil
+	}
+	s.cfg.Logger.Info("set up the table", "table", s.cfg.Table, "statements", script(done.statements))
+	if done.earlierOutput != "" {
+		s.cfg.Logger.Warn(done.earlierOutput, "table", s.cfg.Table)
+	}
+	return nil
+}
+
+// runSetup plans the setup again under a lock that all sinks of the schema share, and runs its statements. It returns
+// nil if it ran none, because another process has changed the table meanwhile. The claim checks the table afterwards.
+func (s *Sink) runSetup(ctx context.Context) (done *setup, err error) {
 	err = s.in(ctx, func(tx *transaction) error {
+		if err := s.dialect.Lock(ctx, tx, s.cfg.progressName()+" setup", s.cfg.Timeout*2/3); err != nil {
+			return err
+		}
+		fit, err := s.fitTable(ctx, tx)
+		if err != nil {
+			return err
+		}
+		p, err := s.planSetupOf(ctx, tx, &fit)
+		if err != nil || len(p.problems) == 0 || p.blocked() {
+			return err
+		}
 		for _, statement := range p.statements {
 			if err := tx.exec(ctx, statement); err != nil {
 				return err
 			}
 		}
+		done = p
 		return nil
 	})
-	switch {
-	case err == nil:
-		s.cfg.Logger.Info("set up the table", "table", s.cfg.Table, "statements", script(p.statements))
-		if p.earlierOutput != "" {
-			s.cfg.Logger.Warn(p.earlierOutput, "table", s.cfg.Table)
+	return done, err
+}
+
+// usedTablePrefix and a table's name form the name of a row in the progress table, which says that the sink has used
+// that table. If the table is then missing, it has been dropped.
+func (c *Config) usedTablePrefix() string { return "table:" + c.Sink + ":" }
+
+// usedTables returns the tables that have such a row.
+func (s *Sink) usedTables(ctx context.Context, q Queryer) (tables []string, _ error) {
+	rows, err := sqldb.Texts(q.QueryContext(ctx,
+		"SELECT sink FROM "+s.cfg.progressName()+" WHERE pipeline = "+s.db.Param(1), s.cfg.Pipeline))
+	for _, row := range rows {
+		if table, ok := strings.CutPrefix(row, s.cfg.usedTablePrefix()); ok {
+			tables = append(tables, table)
 		}
-		return nil
-	case p.missing:
-		return s.raced("creating the table", err)
-	case s.refuses(err):
-		return configError("delete the rows whose key is null or repeated, and start again",
-			"the rows of table %s do not allow the key %s: %w", s.cfg.Table, strings.Join(s.cfg.Key, ", "), err)
 	}
-	return s.failure("altering the table", err)
+	return tables, err
 }
 
-// usedTableRow names the row of the progress table which says that the sink has used its table. If that table is then
-// missing, it has been dropped. Without the row, the sink may have been pointed at a new one.
-func (c *Config) usedTableRow() string { return "table:" + c.Sink + ":" + c.bareTable() }
-
-func (s *Sink) hasUsedTable(ctx context.Context, q Queryer) (bool, error) {
-	var rows int
-	n := s.db.Param
-	err := q.QueryRowContext(ctx, "SELECT count(*) FROM "+s.cfg.progressName()+" WHERE pipeline = "+n(1)+" AND sink = "+n(2),
-		s.cfg.Pipeline, s.cfg.usedTableRow()).Scan(&rows)
-	return rows > 0, err
-}
-
-// noteUsedTable writes that row for a sink that would create its table again. The transaction holds the sink's lock.
+// noteUsedTable writes that row if the sink has Create, or has ever had it. Other sinks add no rows, because
+// applications read the progress table. The transaction holds the sink's lock.
 func (s *Sink) noteUsedTable(ctx context.Context, tx *transaction) error {
-	if !s.cfg.Create || s.cfg.Make != nil {
+	if s.cfg.Make != nil {
 		return nil
 	}
-	if noted, err := s.hasUsedTable(ctx, tx); err != nil || noted {
+	used, err := s.usedTables(ctx, tx)
+	keepsNotes := s.cfg.Create || len(used) > 0
+	if err != nil || !keepsNotes || slices.Contains(used, s.cfg.bareTable()) {
 		return err
 	}
 	n := s.db.Param
 	return tx.exec(ctx, "INSERT INTO "+s.cfg.progressName()+" (pipeline, sink, txid, epoch, chain) VALUES ("+
-		n(1)+", "+n(2)+", 0, 0, "+n(3)+")", s.cfg.Pipeline, s.cfg.usedTableRow(), hex(0))
+		n(1)+", "+n(2)+", 0, 0, "+n(3)+")", s.cfg.Pipeline, s.cfg.usedTablePrefix()+s.cfg.bareTable(), hex(0))
 }
 
 const insufficientPrivilege = "42501"

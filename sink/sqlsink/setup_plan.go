@@ -2,7 +2,11 @@ package sqlsink
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -110,6 +114,10 @@ func (p *setupPlanner) createTable(ctx context.Context) error {
 	p.missing, p.problems = true, p.fit.problems(p.cfg)
 	if p.q == nil {
 		p.problems[0] += ", because there is no file " + p.cfg.Path
+		dir := filepath.Dir(p.cfg.Path)
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && p.cfg.Make == nil {
+			p.advise("correct the path, or create the directory %s", dir)
+		}
 	}
 	columns, err := p.newColumns(ctx, p.cfg.Columns)
 	if err != nil {
@@ -141,9 +149,15 @@ func (p *setupPlanner) resetProgress(ctx context.Context) error {
 		p.earlierOutput = fmt.Sprintf("the sink has written output up to txid %d, which a new table lacks "+
 			"unless a migration fills it or you start over", progress.Txid)
 		p.problems = append(p.problems, p.earlierOutput)
-		dropped, err := p.sink.hasUsedTable(ctx, p.q)
-		if err != nil || !dropped {
+		used, err := p.sink.usedTables(ctx, p.q)
+		if err != nil {
 			return err
+		}
+		if !slices.Contains(used, p.cfg.bareTable()) {
+			// The sink has been pointed at a new table, and a migration needs its progress. Without any notes, the
+			// table may just as well have been dropped, so the user decides.
+			p.manual = p.manual || len(used) == 0
+			return nil
 		}
 	}
 	progressName, keysName := p.cfg.progressName(), sqldb.Quote(p.cfg.inSchema(keysTable))
@@ -155,7 +169,9 @@ func (p *setupPlanner) resetProgress(ctx context.Context) error {
 		progressName, keysName = p.postgres.progress.name, p.postgres.keys.name
 		hasKeys = hasKeys && p.postgres.deletesKeys
 	}
-	own := "WHERE pipeline = " + sqldb.Literal(p.cfg.Pipeline) + " AND sink = " + sqldb.Literal(p.cfg.Sink)
+	// The last condition makes it harmless to run the printed statements again when the table is in use.
+	own := fmt.Sprintf("WHERE pipeline = %s AND sink = %s AND NOT EXISTS (SELECT 1 FROM %s)",
+		sqldb.Literal(p.cfg.Pipeline), sqldb.Literal(p.cfg.Sink), p.table)
 	p.add("UPDATE %s SET txid = 0, chain = '%s' %s", progressName, hex(0), own)
 	if hasKeys {
 		p.add("DELETE FROM %s %s", keysName, own)

@@ -2,6 +2,7 @@ package sqlsink
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -125,6 +126,59 @@ func droppedTable(t *testing.T, p place) {
 }
 
 func TestDroppedTableSQLite(t *testing.T) { droppedTable(t, sqliteFile(t)) }
+
+// The option must not hide that a table was dropped before it was set.
+func TestCreateLeavesAPossiblyDroppedTableToTheUser(t *testing.T) {
+	p := sqliteFile(t)
+	s := p.upserting(t, "t", false)
+	p.exec(t, statementsIn(t, remedies(t, s.cfg)))
+	p.expectWrites(t, s)
+	p.exec(t, "DROP TABLE t")
+	for _, create := range []bool{false, true} {
+		_, err := p.upserting(t, "t", create).Claim(t.Context(), 1)
+		if err == nil || !strings.Contains(err.Error(), "up to txid 2") || strings.Contains(err.Error(), "create_table") {
+			t.Errorf("with Create %t, the claim says %v", create, err)
+		}
+	}
+}
+
+func TestSetupOfADroppedTable(t *testing.T) {
+	p := sqliteFile(t)
+	s := p.upserting(t, "t", true)
+	p.expectWrites(t, s)
+	_, err := s.Claim(t.Context(), 2)
+	must(t, err)
+	p.exec(t, "DROP TABLE t")
+	if remedies(t, s.cfg) == "" {
+		t.Error("doctor does not warn of the lost output")
+	}
+	if _, err := s.Claim(t.Context(), 1); batch.CodeOf(err) != batch.CodeDeposed {
+		t.Errorf("a deposed run's claim says %v", err)
+	}
+	if got := p.rows(t, "SELECT name FROM sqlite_schema WHERE name = 't'"); got != "" {
+		t.Fatal("a deposed run has created the table")
+	}
+
+	statements := statementsIn(t, remedies(t, p.upserting(t, "t", false).cfg))
+	p.exec(t, statements)
+	_, err = s.Claim(t.Context(), 2)
+	must(t, err)
+	out := output(1, `{"k":"a"}`)
+	out.Epoch = 2
+	deliver(t, s, out)
+	p.exec(t, statements)
+	if progress, err := s.Progress(t.Context()); err != nil || progress.Txid != 1 {
+		t.Errorf("after the statements have run twice, the progress is %+v, error %v", progress, err)
+	}
+}
+
+func TestSetupNamesAMissingDirectory(t *testing.T) {
+	p := place{path: filepath.Join(t.TempDir(), "absent", "a.db")}
+	_, err := p.upserting(t, "t", true).Claim(t.Context(), 1)
+	if batch.KindOf(err) != batch.Permanent || !strings.Contains(batch.RemedyOf(err), "create the directory") {
+		t.Errorf("the claim says %v", err)
+	}
+}
 
 func TestSetupKeepsRowsThatDoNotAllowTheKey(t *testing.T) {
 	p := sqliteFile(t)

@@ -203,7 +203,7 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	if err := s.setUp(ctx); err != nil {
+	if err := s.setUp(ctx, epoch); err != nil {
 		return sink.Progress{}, err
 	}
 	if err := s.makeProgress(ctx); err != nil {
@@ -219,15 +219,8 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err != nil {
 		return sink.Progress{}, s.failure("opening "+keysTable, err)
 	}
-	held, err := s.read(ctx, s.db)
-	if err != nil {
-		return sink.Progress{}, s.failure("reading the progress", err)
-	}
-	if held.Epoch > epoch {
-		return sink.Progress{}, s.deposed(held.Epoch, epoch)
-	}
-	if err := s.dialect.EndOthers(ctx, s.db, s.lockName()); err != nil {
-		return sink.Progress{}, s.failure("terminating an earlier run's transaction", err)
+	if err := s.endEarlierRuns(ctx, epoch); err != nil {
+		return sink.Progress{}, err
 	}
 	var p sink.Progress
 	err = s.in(ctx, func(tx *transaction) (err error) {
@@ -250,6 +243,18 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	}
 	s.claimed, s.progress, s.shape = true, p, shape
 	return p, nil
+}
+
+// endEarlierRuns terminates the sink's open transactions, unless a run with a higher epoch has claimed it.
+func (s *Sink) endEarlierRuns(ctx context.Context, epoch batch.Epoch) error {
+	held, err := s.read(ctx, s.db)
+	if err != nil {
+		return s.failure("reading the progress", err)
+	}
+	if held.Epoch > epoch {
+		return s.deposed(held.Epoch, epoch)
+	}
+	return s.failure("terminating an earlier run's transaction", s.dialect.EndOthers(ctx, s.db, s.lockName()))
 }
 
 // raise writes the epoch to the progress, unless that has a higher one. The transaction holds the sink's lock.
