@@ -219,6 +219,15 @@ describe("the console on a pipeline in SQL", () => {
     assert.equal(await page.locator(".mistake").count(), 0);
   });
 
+  test("a column that cannot be sorted leads back to the rows", async () => {
+    await fill("Query", "SELECT '{}'::json AS doc");
+    await click("button", "Run");
+    await click("button", "doc");
+    await click("button", "Show them unsorted");
+    await same(column("doc"), () => ["{}"]);
+    assert.match(problems.splice(0).join(), /^Failed to load resource.* 400 [^,]*$/);
+  });
+
   test("a live query shows a change", async () => {
     await fill("Query", "SELECT sum(total) AS sum FROM revenue");
     await click("button", "Live");

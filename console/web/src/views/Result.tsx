@@ -6,7 +6,7 @@ import { plural } from "../lib/format";
 import { isSortable, type Order, sorted } from "../lib/sql";
 import { Button, Pager } from "../ui/controls";
 import { Cell, heading, TxidLink } from "../ui/data";
-import { Empty, Failure, Loaded, RowWarnings } from "../ui/feedback";
+import { Empty, Failure, Loaded, Notice, RowWarnings } from "../ui/feedback";
 import { useChanged, useKept } from "../ui/paging";
 import { type Column, Table } from "../ui/Table";
 
@@ -34,6 +34,18 @@ export function Result({ text, limit, refreshMs, onMistakes }: Props) {
     if (order?.by !== by) return { toggle: () => setOrder({ by, descending: false }) };
     if (order.descending) return { order: "descending", toggle: () => setOrder(undefined) };
     return { order: "ascending", toggle: () => setOrder({ by, descending: true }) };
+  }
+
+  // The query has run without this order, and the position is in a text that the user does not see.
+  if (order && answer.error?.positions) {
+    return (
+      <Notice
+        tone="error"
+        title="The rows cannot be sorted by this column"
+        remedy={answer.error.remedy}
+        action={<Button onClick={() => setOrder(undefined)}>Show them unsorted</Button>}
+      />
+    );
   }
 
   return (
