@@ -48,7 +48,8 @@ type Options struct {
 	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. nil approves.
 	ApproveOverwrite func([]Overwrite) error
 	// CacheBytes is the size of the store's value cache, and also of its block cache. By default, each starts at
-	// 48 MiB, and may grow to a sixteenth of the memory limit once the pipeline has caught up.
+	// 48 MiB. Once the pipeline has caught up, each may grow to a sixteenth of the memory limit, and up to a further eighth
+	// holds copies of the state that is read often. Setting CacheBytes turns both off.
 	CacheBytes int64
 	// MemoryLimit bounds the run's memory, in bytes, unless the pipeline has [WithMemoryLimit]. It is compared with the
 	// heap of the whole process, but does not call debug.SetMemoryLimit. Default: GOMEMLIMIT, or else

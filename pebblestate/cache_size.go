@@ -22,7 +22,8 @@ type cacheSize struct {
 }
 
 const (
-	// storePerCache is the ratio of a store to its caches during a backlog, which keeps its indexes and Bloom filters cached.
+	// storePerCache is the ratio of a store to its caches during a backlog, which keeps its indexes and Bloom filters
+	// cached.
 	storePerCache = 4
 	// cachePerStore is the inverse ratio after a backlog. It allows for compression, and for the spare room of a cache.
 	cachePerStore = 16

@@ -310,7 +310,7 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 				return err
 			}
 			t.prefix = rowPrefix(t.id)
-			t.cache = newCache(&w.db.rec.budget, w.shards)
+			t.cache = newCache(w.db.rec.budget, w.shards)
 		}
 		states[s.Name] = t
 		return w.set(stateKey(s.Name), appendState(nil, t.id, &s))

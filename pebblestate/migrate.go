@@ -113,7 +113,7 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 func (w *writer) migrateRows(writes map[string][]state.Write, states map[string]*table) error {
 	for _, name := range slices.Sorted(maps.Keys(writes)) {
 		t := states[name]
-		t.cache = newCache(&w.db.rec.budget, w.shards)
+		t.cache = newCache(w.db.rec.budget, w.shards)
 		for _, write := range writes[name] {
 			w.key = t.appendKey(w.key[:0], write.Key, w.shards)
 			if err := addWrite(w.b, w.key, write); err != nil {

@@ -356,7 +356,7 @@ func (db *DB) load() (map[string]*table, error) {
 	rangeDeletions := db.rec.rangeDeletions.Load() // a follower loads after each write
 	db.rec = record{format: f}
 	db.rec.rangeDeletions.Store(rangeDeletions)
-	db.rec.budget.limit, db.rec.budget.residency = &db.cacheSize.bytes, &db.residency
+	db.rec.budget = &budget{limit: &db.cacheSize.bytes, residency: &db.residency}
 	if db.rec.mark, err = markOf(db, pebbleOf(db)); err != nil {
 		return nil, err
 	}
@@ -404,7 +404,7 @@ func (db *DB) load() (map[string]*table, error) {
 		}
 		id, schema, err := decodeState(value)
 		states[string(key[1:])] = &table{
-			id: id, prefix: rowPrefix(id), schema: schema, cache: newCache(&db.rec.budget, db.format.Shards),
+			id: id, prefix: rowPrefix(id), schema: schema, cache: newCache(db.rec.budget, db.format.Shards),
 		}
 		return err
 	})

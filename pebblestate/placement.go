@@ -150,7 +150,7 @@ func (w *writer) place(p Placement, states map[string]*table) (err error) {
 	for name, t := range states { // order: each state by itself
 		if p.remote(name) != db.rec.placement.remote(name) {
 			moved := *t
-			moved.cache = newCache(&db.rec.budget, w.shards)
+			moved.cache = newCache(db.rec.budget, w.shards)
 			states[name] = &moved
 		}
 	}

@@ -8,10 +8,11 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A shard of a state is resident if all its rows are in memory. Its reads, also those of absent keys and of ranges, then
-// do without Pebble, which takes several times as long even if its blocks are cached. Once the pipeline has caught up,
-// the upkeep loads the shards that are read often enough (resident_load.go), and commits keep them current. A shard is
-// evicted when a commit brings what it cannot take: too much, a large row, dropped windows, or writes that have spilled.
+// A shard of a state is resident if all its rows are in memory. Its reads, also those of absent keys and of ranges,
+// then do without Pebble, which takes several times as long even if its blocks are cached. Once the pipeline has caught
+// up, the upkeep loads the shards that are read often enough (resident_load.go), and commits keep them current. A shard
+// is evicted when a commit brings what it cannot take: too much, a large row, dropped windows, or writes that have
+// spilled.
 //
 // Invariant: a resident shard equals that of every version from shardCopy.asOf on, except of the one that
 // residency.updating names (TestResidentShardsEqualPebble).
@@ -73,8 +74,8 @@ func (s *shardCopy) evict(r *residency) {
 	}
 }
 
-// writesPerMiss is how many writes of one commit count as a read, in a shard that has been read. So a backlog, which costs
-// far more than loading what it has written, also pays for the shards that it has seldom read.
+// writesPerMiss is how many writes of one commit count as a read, in a shard that has been read. So a backlog, which
+// costs far more than loading what it has written, also pays for the shards that it has seldom read.
 const writesPerMiss = 8
 
 // commitCopy applies the writes of the version with the given number to the copy of a shard, if it has one.
@@ -92,10 +93,11 @@ func (c *cache) commitCopy(s *cacheShard, number uint64, writes []state.Write) {
 	before := s.rows.bytes
 	ok := s.rows.apply(r.merge, writes)
 	s.asOf = number
-	if grown := s.rows.bytes - before; grown != 0 && r.used.Add(grown) > r.limit && grown > 0 {
-		ok = false
+	grown := s.rows.bytes - before
+	if grown != 0 {
+		r.used.Add(grown)
 	}
-	if !ok {
+	if !ok || grown > 0 && r.used.Load() > r.limit {
 		s.evict(r)
 	}
 }

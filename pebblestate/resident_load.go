@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// loadedPerMiss is how many bytes of a shard's tables one read pays for. A read takes about as long as loading half
-	// as much.
+	// loadedPerMiss is how many bytes of a shard's tables one read pays for. Loading them takes about as long as a read
+	// that finds nothing in the processor's caches.
 	loadedPerMiss = 768
 	// failedLoadDelay multiplies the reads after which a shard is tried again, if its rows could not be kept.
 	failedLoadDelay = 8
@@ -144,7 +144,8 @@ func (db *DB) loadShard(ctx context.Context, name string, t *table, shard int) (
 	return true, nil
 }
 
-// readShard returns the rows of a shard in the current version, and the number of that. They are nil if they do not fit.
+// readShard returns the rows of a shard in the current version, and the number of that. They are nil if they do not
+// fit.
 func (db *DB) readShard(ctx context.Context, t *table, shard int) (_ *sortedRows, number uint64, _ error) {
 	v, err := db.acquire()
 	if err != nil {

@@ -22,8 +22,9 @@ type shape struct {
 	cost int64
 	// excess is how many tables fewer a read would consult.
 	excess int64
-	// expected is what reads will waste without the compaction, if there is one more read for each row in level 0, at the
-	// depth at which the row was written. It needs no counts, so it also covers what earlier processes have written.
+	// expected is what reads will waste without the compaction, if there is one more read for each row in level 0, at
+	// the depth at which the row was written. It needs no counts, so it also covers what earlier processes have
+	// written.
 	expected int64
 }
 

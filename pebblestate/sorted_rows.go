@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// sortedRows is an ordered map of small rows, in two levels. Its leaves are plain bytes, so a row takes four bytes beyond
-// its key and value, the garbage collector has nothing to scan, and a search touches few cache lines. Writes change the
-// leaves in place, so the slices that reads return are valid only until the next write.
+// sortedRows is an ordered map of small rows, in two levels. Its leaves are plain bytes, so a row takes four bytes
+// beyond its key and value, the garbage collector has nothing to scan, and a search touches few cache lines. Writes
+// change the leaves in place, so the slices that reads return are valid only until the next write.
 type sortedRows struct {
 	heads  []keyHead // of the first key of each leaf
 	leaves [][]byte  // rows in key order; none is empty

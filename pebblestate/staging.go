@@ -79,7 +79,7 @@ func (s *staging) reserve(v *version, states []state.Schema) error {
 		return err
 	}
 	for _, schema := range states {
-		cache := newCache(&s.db.rec.budget, s.db.format.Shards)
+		cache := newCache(s.db.rec.budget, s.db.format.Shards)
 		s.staged[schema.Name] = &table{id: next, prefix: rowPrefix(next), schema: schema, cache: cache}
 		next++
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The upkeep
-// adapts the store to a pipeline that has caught up. It compacts level 0 when that costs less than it saves reads, makes
-// shards resident, and lets the caches grow (ADR 0042). It runs only after tables have changed, reads have added up, or a
-// backlog has ended.
+// Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The
+// upkeep adapts the store to a pipeline that has caught up. It compacts level 0 when that costs less than it saves
+// reads, makes shards resident, and lets the caches grow (ADR 0042). It runs only after tables have changed, reads have
+// added up, or a backlog has ended.
 
 // backlogGrace is how long after the end of a backlog the upkeep waits, in case the source has only paused.
 const backlogGrace = 200 * time.Millisecond
@@ -24,7 +24,8 @@ const backlogGrace = 200 * time.Millisecond
 // loadPause is the least time between two rounds of loading shards.
 const loadPause = 100 * time.Millisecond
 
-// backlogMarkup multiplies the price of a compaction during a backlog, when further tables are about to undo its effect.
+// backlogMarkup multiplies the price of a compaction during a backlog, when further tables are about to undo its
+// effect.
 const backlogMarkup = 4
 
 // endless is upkeep.backlogEnd while the end is not known.
@@ -39,8 +40,8 @@ type upkeep struct {
 	backlogEnd atomic.Uint64 // the txid of the last batch of the latest backlog
 	reached    atomic.Uint64 // equals backlogEnd once that batch has committed
 
-	// wasted is what reads have paid for the depth of level 0 since it was last compacted, and due is the amount at which
-	// they have paid for a compaction. excess is that of the current shape.
+	// wasted is what reads have paid for the depth of level 0 since it was last compacted, and due is the amount at
+	// which they have paid for a compaction. excess is that of the current shape.
 	wasted, due, excess atomic.Int64
 
 	running atomic.Int64                       // compactions
@@ -93,8 +94,8 @@ func (db *DB) NoteBacklog(txid batch.Txid, backlog bool) {
 	}
 }
 
-// CompactForReads does at once the compaction that follows a backlog, and waits until no compaction is left to do. A run that is
-// about to end calls it, so that the next one reads quickly. It is only an optimization.
+// CompactForReads does at once the compaction that follows a backlog, and waits until no compaction is left to do. A
+// run that is about to end calls it, so that the next one reads quickly. It is only an optimization.
 func (db *DB) CompactForReads(ctx context.Context) error {
 	if db.opts.ReadOnly {
 		return nil
@@ -247,8 +248,8 @@ func callsForCompaction(m *pebble.Metrics) bool {
 
 // compactLevel0 flushes the memtable, and returns when a compaction has begun.
 //
-// Pebble's Compact would continue through all levels, and so rewrite the whole store. Cancelling it drops the later steps,
-// and lets the one that has begun finish.
+// Pebble's Compact would continue through all levels, and so rewrite the whole store. Cancelling it drops the later
+// steps, and lets the one that has begun finish.
 func (db *DB) compactLevel0(ctx context.Context) error {
 	untilBegun, begun := context.WithCancel(ctx)
 	defer begun()
