@@ -21,34 +21,54 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 	for _, r := range b.Ranges {
 		moves[r.Partition] = true
 	}
-	b.Idle = nil
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, q := range p.unread() {
-		b.Idle = append(b.Idle, q.partition)
-	}
+	unlisted := p.timedCursors()
+	idle := make([]batch.Partition, 0, unlisted)
 	for i, em := range p.sources.emitters {
 		rule := p.plan.Sources[i].Time
 		if rule == nil {
 			continue
 		}
 		for _, st := range p.aligner().status(em) {
+			c := p.cursors[st.Partition]
+			if c != nil {
+				unlisted--
+			}
 			if st.Dormant {
-				b.Idle = append(b.Idle, st.Partition)
+				idle = append(idle, st.Partition)
 			}
 			if st.Dormant || moves[st.Partition] || !st.AtEnd {
 				continue
 			}
-			c := p.cursors[st.Partition]
 			if c.moved.IsZero() {
 				c.moved = b.Time // the first batch that could have moved it
 			}
 			if b.Time.Sub(c.moved) >= idleTimeout(rule) {
-				b.Idle = append(b.Idle, st.Partition)
+				idle = append(idle, st.Partition)
 			}
 		}
 	}
-	sorting.Sort(b.Idle, batch.Partition.Compare)
+	if unlisted > 0 { // otherwise the sources need not be queried again
+		for _, q := range p.unread() {
+			idle = append(idle, q.partition)
+		}
+	}
+	sorting.Sort(idle, batch.Partition.Compare)
+	b.Idle = nil
+	if len(idle) > 0 {
+		b.Idle = idle
+	}
+}
+
+// timedCursors returns the number of partitions of timed sources that have a cursor. The caller holds p.mu.
+func (p *planner) timedCursors() (n int) {
+	for part := range p.cursors { // order: a count
+		if i, listed := p.program.SourceAt[part.Source]; listed && p.plan.Sources[i].Time != nil {
+			n++
+		}
+	}
+	return n
 }
 
 func idleTimeout(rule *plan.EventTime) time.Duration {
