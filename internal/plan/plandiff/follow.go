@@ -86,36 +86,64 @@ func (r *resolver) followRenames() {
 	}
 }
 
-// followViews adds to the rebuilt states each operator of a query that a difference invalidates, if all views and sinks
+// followViews adds to the rebuilt states each operator of a query that the change invalidates, if all views and sinks
 // that it serves are rebuilt. A user can then settle a change without the names of operators.
 func (r *resolver) followViews() {
 	if len(r.d.Rebuild)+len(r.d.Backfill) == 0 {
 		return
 	}
-	for _, d := range r.out.Differences {
-		invalidates := d.Need == Rebuild || d.Need == Accept && !r.d.Accept
-		if !invalidates || d.Aspect == plan.MisreadSetting.Name { // a correction is applied only to what is named
-			continue
-		}
-		for _, name := range d.States {
-			if IsOperator(name) && r.was.State(name) != nil && !r.asked(name) && r.servesOnlyRebuilt(name) {
-				r.d.Rebuild = append(r.d.Rebuild, name) // followSinks has made the list the resolver's own
-			}
+	for _, name := range r.invalidated() {
+		if IsOperator(name) && r.was.State(name) != nil && !r.asked(name) && r.servesOnlyRebuilt(name) {
+			r.d.Rebuild = append(r.d.Rebuild, name) // followSinks has made the list the resolver's own
 		}
 	}
 }
 
-// servesOnlyRebuilt reports whether an operator has views or sinks with stored rows, and all of them are rebuilt.
-func (r *resolver) servesOnlyRebuilt(operator string) (serves bool) {
-	for _, s := range r.is.States {
-		if name := s.Schema.Name; !IsOperator(name) && slices.Contains(s.Joins, Owner(operator)) {
-			if !r.asked(name) {
-				return false
-			}
-			serves = true
+// invalidated lists the states that a difference makes wrong, and those whose failing rows are no longer kept as they
+// were.
+func (r *resolver) invalidated() (states []string) {
+	for _, d := range r.out.Differences {
+		if d.Need == Rebuild || d.Need == Accept && !r.d.Accept {
+			states = append(states, d.States...)
 		}
 	}
-	return serves
+	for _, was := range r.was.States {
+		name := was.Schema.Name
+		if is := r.is.State(name); plan.HoldsFailures(name) && (is == nil || !sameSchema(&was.Schema, &is.Schema)) {
+			states = append(states, Owner(name))
+		}
+	}
+	return states
+}
+
+// servesOnlyRebuilt reports whether an operator has views or sinks with stored rows, and all of them are rebuilt.
+func (r *resolver) servesOnlyRebuilt(operator string) bool {
+	served := servedBy(&r.was, &r.is, operator)
+	return len(served) > 0 && !slices.ContainsFunc(served, func(name string) bool { return !r.asked(name) })
+}
+
+// servedBy returns the states of the views and sinks that an operator serves, other than new ones.
+func servedBy(was, is *plan.Definition, operator string) (served []string) {
+	for _, s := range is.States {
+		name := Owner(s.Schema.Name)
+		if !IsOperator(name) && was.State(name) != nil && slices.Contains(s.Joins, Owner(operator)) {
+			served = append(served, name)
+		}
+	}
+	return served
+}
+
+// RebuildNames returns, sorted, the names to pass to --rebuild so that the given states are rebuilt. In SQL those are
+// the views and sinks that an operator serves. Only an operator that serves no stored rows keeps its own name.
+func RebuildNames(was, is *plan.Definition, states []string) (names []string) {
+	for _, name := range states {
+		if served := servedBy(was, is, name); IsOperator(name) && served != nil {
+			names = append(names, served...)
+		} else {
+			names = append(names, name)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(ShortNames(is, names))))
 }
 
 // asked reports whether the user requested a rebuild of a state, its owner or a companion.

@@ -19,7 +19,7 @@ import (
 // which the pipeline no longer keeps.
 func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
 	ended := c.endedFailures(r)
-	if _, err := checkNoFailingRows(ctx, db, ended); err != nil {
+	if _, err := c.checkNoFailingRows(ctx, db, ended); err != nil {
 		return err
 	}
 	for _, s := range c.Stored {
@@ -43,7 +43,7 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 
 // checkFailures is MigrateFailures for a start without a migration.
 func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
-	placed, err := checkNoFailingRows(ctx, db, c.endedFailures(r))
+	placed, err := c.checkNoFailingRows(ctx, db, c.endedFailures(r))
 	if err != nil || !placed {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 
 // checkNoFailingRows returns an error if one of the named failure states has a row. placed reports that it has left out
 // those on the slots of a cluster.
-func checkNoFailingRows(ctx context.Context, db Reader, names []string) (placed bool, _ error) {
+func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []string) (placed bool, _ error) {
 	if len(names) == 0 {
 		return false, nil
 	}
@@ -100,6 +100,7 @@ func checkNoFailingRows(ctx context.Context, db Reader, names []string) (placed 
 	if first == nil {
 		return placed, nil
 	}
+	rebuild.Rebuild = plandiff.RebuildNames(&c.Was, &c.Is, rebuild.Rebuild)
 	return false, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
 		"undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such rows out, "+

@@ -79,26 +79,7 @@ func withDownstream(is plan.Definition, was *plan.Definition, states []string) [
 			all = append(all, plandiff.Owner(s.Schema.Name))
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(asInSQL(&is, all))))
-}
-
-// asInSQL returns the states to rebuild by the names that a file in SQL has, as far as it has any. It leaves out the last
-// operator of each query, which is rebuilt with the query's view or sink.
-func asInSQL(is *plan.Definition, states []string) []string {
-	if len(is.Queries) == 0 {
-		return states
-	}
-	after := func(name string) (all []string) {
-		for _, s := range is.States {
-			if slices.Contains(s.Joins, name) {
-				all = append(all, s.Schema.Name)
-			}
-		}
-		return all
-	}
-	isOperator := func(name string) bool { return after(name) != nil }
-	isLastOperator := func(name string) bool { return isOperator(name) && !slices.ContainsFunc(after(name), isOperator) }
-	return plandiff.ShortNames(is, slices.DeleteFunc(slices.Clone(states), isLastOperator))
+	return plandiff.RebuildNames(was, &is, all)
 }
 
 func warnOfCorrections(log hclog.Logger, names, states []string) {
