@@ -204,7 +204,7 @@ func TestPostgresReloadAddsTablesAndColumns(t *testing.T) {
 		SELECT id, note FROM orders WHERE customer NOT IN (SELECT name FROM people) AND id < 7;`,
 		[]string{"orders (id int PRIMARY KEY, customer text, amount int, note text)", people},
 		"revenue", revenueByCustomer, "notes", "SELECT id, note FROM orders JOIN people ON name = customer")
-	r.does("reload")
+	r.tells(r.succeeds("reload"), "table orders: it is copied from its source again")
 	r.sql("UPDATE orders SET note = 'y' WHERE id > 20")
 	r.follows()
 	if got := r.sql("SELECT string_agg(concat(op, id, note), ' ' ORDER BY id) FROM events"); got != "insert2x insert5x" {

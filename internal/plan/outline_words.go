@@ -2,6 +2,7 @@ package plan
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
@@ -11,19 +12,36 @@ import (
 // settings as YAML does. This file adapts those messages to a pipeline in SQL, where they leave the runtime.
 
 // mention finds where a message may name an exchange or a state: after its kind, or by a digest. A digest after a flag
-// or a quote is part of a command, which must keep it.
-var mention = regexp.MustCompile(`(--[a-z]+ |')?\b(?:(state|stream|stage|exchange) |[a-z]+\.[0-9a-f]{16})`)
+// is part of a command, which must keep it.
+var mention = regexp.MustCompile(`(--[a-z]+ )?\b(?:(state|stream|stage|exchange) |[a-z]+\.[0-9a-f]{16})`)
+
+// quotedValue finds a value in double quotes, or a literal of SQL. Its groups are what precedes it, and the value with its
+// quotes.
+var quotedValue = regexp.MustCompile(`(^|[\s(=\[{])("(?:[^"\\\s]|\\.)(?:[^"\\\n]|\\.)*"|'(?:[^'\n]|'')+'\B)`)
 
 // Reword returns a message with the user's tables and views in place of exchanges and states, and with settings in SQL.
+// It leaves quoted values as they are, because they are the user's data.
 func (o *Outline) Reword(text string) string {
 	if o == nil {
 		return text
 	}
+	var values []string // pairs of a placeholder and its value
+	text = quotedValue.ReplaceAllStringFunc(text, func(found string) string {
+		m := quotedValue.FindStringSubmatch(found)
+		placeholder, last := "\x00"+strconv.Itoa(len(values))+"\x00", len(m[2])-1
+		values = append(values, placeholder, m[2][1:last])
+		return m[1] + m[2][:1] + placeholder + m[2][last:]
+	})
+	return strings.NewReplacer(values...).Replace(o.SpellSettings(o.withLabels(text)))
+}
+
+// withLabels replaces the names of exchanges and states.
+func (o *Outline) withLabels(text string) string {
 	var b strings.Builder
 	for {
 		m := mention.FindStringSubmatchIndex(text)
 		if m == nil {
-			return o.SpellSettings(b.String() + text)
+			return b.String() + text
 		}
 		start := m[0]
 		if hasKind := m[4] >= 0; hasKind {

@@ -13,6 +13,9 @@ func newCallKernel(e *Expr, args []kernel) kernel {
 	k := &callKernel{
 		f: e.Func, t: e.Type.Type, args: args, text: e.Text, site: e.N, bufs: make([]vec.Column, n), cols: make([]*vec.Column, n),
 	}
+	if e.View != "" {
+		k.inView = ViewError{e.View}
+	}
 	for _, a := range e.Args {
 		k.names = append(k.names, a.Subject())
 	}
@@ -33,6 +36,11 @@ func newCallKernel(e *Expr, args []kernel) kernel {
 	return k
 }
 
+// ViewError is the RowError.Err of a call that has a Source.View.
+type ViewError struct{ View string }
+
+func (e ViewError) Error() string { return "an expression of view " + e.View + " fails" }
+
 // callKernel calls a function at the rows in sel.
 type callKernel struct {
 	f     *Function
@@ -42,6 +50,8 @@ type callKernel struct {
 	names []string
 	text  string
 	site  int // of an impure function: which of the calls in its expression
+
+	inView error // a ViewError, or nil
 
 	bufs []vec.Column
 	cols []*vec.Column
@@ -105,7 +115,7 @@ func (k *callKernel) fail(r int32, err error) {
 	k.out.SetNull(int(r))
 	cause := err
 	if !k.f.custom {
-		cause = nil // the message says all of it
+		cause = k.inView // the message says the rest
 	}
 	k.m.failWith(r, cause, func() string { return k.text + ": " + err.Error() })
 }

@@ -74,6 +74,8 @@ type Expr struct {
 // Source is how a node was written. It affects only messages.
 type Source struct {
 	Text string // shortened if it is long
+	// View names the plain view that has the node, in an ad hoc query. A call then fails with a ViewError.
+	View string `json:"-"`
 
 	// These are needed only by the Builder.
 	Start, At int    `json:"-"` // the byte offsets of the node's first token, and of its operator or name

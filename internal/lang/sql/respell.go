@@ -28,6 +28,7 @@ var phrases = strings.NewReplacer(
 	"set the field's zone under types, as in {type: timestamp, zone: America/Chicago}",
 	"name the time zone, as in SET timezone = 'America/Chicago'",
 	"declare it under types as ", "declare it as ",
+	"list its columns under types", "as in (id bigint PRIMARY KEY, name text)",
 	"add key: to the settings of ", "add the option key for the connector ",
 	"name it under connections: registry", "SET connections.registry.url = 'http://…'",
 	", or {file: {dir: …}}", ", or dead_letters: {file: {dir: …}}",

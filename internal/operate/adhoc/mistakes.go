@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // mistakeList describes the first mistakes of a statement, and wraps the very first.
@@ -101,22 +101,13 @@ func (c *Catalog) hintFor(m *parse.Error) string {
 
 // blameView gives the error of an expression that belongs to a plain view the code of a failing view. The reader cannot
 // correct it by changing the query. It returns any other error as it is.
-func (c *Catalog) blameView(query string, err error) error {
-	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Code != batch.CodeConfiguration || c.outline == nil {
+func (c *Catalog) blameView(err error) error {
+	e, coded := errors.AsType[*batch.Error](err)
+	in, inView := errors.AsType[scalar.ViewError](err)
+	if !coded || !inView || c.outline == nil {
 		return err
 	}
-	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	expression, _, _ := strings.Cut(e.Err.Error(), ": ") // the message of an expression begins with its text
-	expression = words(strings.TrimSuffix(expression, "…"))
-	if strings.Contains(words(query), expression) {
-		return err
-	}
-	for _, r := range c.outline.Relations {
-		if r.Kind == plan.KindView && strings.Contains(words(r.Query), expression) {
-			return batch.NewError(batch.Permanent, batch.CodeViewFailed, r.Label(), e.Err,
-				fmt.Sprintf("correct or delete the row, or change the view in line %d of %s", r.Line, c.outline.File))
-		}
-	}
-	return err
+	r := c.outline.Relation(in.View)
+	return batch.NewError(batch.Permanent, batch.CodeViewFailed, r.Label(), e.Err,
+		fmt.Sprintf("correct or delete the row, or change the view in line %d of %s", r.Line, c.outline.File))
 }

@@ -74,10 +74,10 @@ func (e *Engine) run(
 		values = append(values, sqlfunc.Argument(a))
 	}
 	if s.analyzes {
-		return e.analyze(ctx, snap, q, values, emit)
+		return q.catalog.blameView(e.analyze(ctx, snap, q, values, emit))
 	}
 	_, err = q.plan.Run(ctx, e.limits, snap, values, size, emit)
-	return q.catalog.blameView(s.file.Text, err)
+	return q.catalog.blameView(err)
 }
 
 // Rows is a statement that runs as far as its rows are taken. It is for one goroutine at a time.

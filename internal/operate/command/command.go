@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/usage"
 )
@@ -108,6 +109,9 @@ func (p Program) root(a *app) *cobra.Command {
 		SilenceErrors:     true,
 		PersistentPreRunE: readVariables,
 		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 && p.Load != nil && isFile(args[0]) {
+				return usage.Errorf("unknown command %q; to run this file, use `tridentd run %s`", args[0], remedy.Quote(args[0]))
+			}
 			if len(args) > 0 {
 				return usage.Errorf("unknown command %q; tridentd --help lists them", args[0])
 			}

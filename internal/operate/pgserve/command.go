@@ -120,8 +120,11 @@ func writes(query *ast.Node) bool {
 }
 
 func readOnly(verb string) error {
-	return failure(readOnlyTransaction, "cannot execute this %s: the server is read-only", verb).
-		withHint("rows come from the pipeline's sources; to add or change a view, edit its file and run tridentd reload")
+	hint := "rows come from the pipeline's sources; to add or change a view, edit its file and run tridentd reload"
+	if verb == "REFRESH" {
+		hint = "views follow their sources without it; to have a query wait for the latest changes, SET tridentd.read_after = 'now'"
+	}
+	return failure(readOnlyTransaction, "cannot execute this %s: the server is read-only", verb).withHint(hint)
 }
 
 // source returns the text of a command that has been parsed.

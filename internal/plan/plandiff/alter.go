@@ -38,9 +38,13 @@ func (r *resolver) alterTables() {
 		if len(changes) == 0 || !possible || !allowed || !r.differsOnlyInColumns(name) {
 			continue
 		}
+		means := strings.Join(changes, "; ")
+		if resent && len(a.Is.Values) > len(a.Was.Values) {
+			means = "it is copied from its source again, because it has more columns"
+		}
 		r.adoptColumns(&a, &source)
 		r.out.Alterations = append(r.out.Alterations, a)
-		r.step(Step{Action: ActionAlter, What: "table " + name, Name: name, Means: strings.Join(changes, "; ")})
+		r.step(Step{Action: ActionAlter, What: "table " + name, Name: name, Means: means})
 	}
 }
 

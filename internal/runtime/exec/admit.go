@@ -141,7 +141,7 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	var partitions []batch.Position
 	for _, at := range starts {
 		if !isMarker(at.Partition) {
-			p.log.Info("partition joins", "topic", at.Topic, "partition", at.Number, "offset", at.Next)
+			p.log.Info("reading begins", "source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
 			partitions = append(partitions, at)
 		}
 	}

@@ -64,6 +64,8 @@ func (s statement) explain(e *Error) *Error {
 	}
 	at := slices.IndexFunc(s.tokens, func(t token) bool { return t.start == e.Offset })
 	switch {
+	case e.Hint == "" && s.lacksColumns():
+		e.Hint = sourceHint + ", or have `tridentd init --sql` write it; a sink ends with AS SELECT …"
 	case e.Hint != "" || at < 1:
 	case strings.HasPrefix(s.tokens[at].word, "'") && s.hasAt(at+1, []string{"="}):
 		e.Hint = "write the name of an option without quotes, as in connector = 'kafka'"
@@ -77,6 +79,13 @@ func (s statement) explain(e *Error) *Error {
 		e.Hint = "end the previous statement with a semicolon"
 	}
 	return e
+}
+
+// lacksColumns reports whether the statement is a CREATE TABLE with options, but with neither columns nor a query.
+func (s statement) lacksColumns() bool {
+	open := slices.IndexFunc(s.tokens, func(t token) bool { return t.word == "(" })
+	hasQuery := slices.ContainsFunc(s.tokens, func(t token) bool { return t.word == "as" })
+	return s.hasAt(0, []string{"create", "table"}) && open > 0 && s.tokens[open-1].word == "with" && !hasQuery
 }
 
 func (s statement) hasAt(i int, words []string) bool {

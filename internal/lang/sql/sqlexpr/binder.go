@@ -46,6 +46,8 @@ type Binder struct {
 	Parameters *Parameters
 	// Extension is nil except in the queries of a session.
 	Extension Extension
+	// View names the plain view that is being bound for an ad hoc query. See scalar.Source.View.
+	View string
 
 	// Types are those that the file declares. ColumnType adds to them, so it needs a map.
 	Types Types
@@ -252,6 +254,9 @@ func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 	if v.Bad() || b.exhausted() || !b.affordable(v, position(n)) {
 		return sqlfunc.Value{}
 	}
+	if b.View != "" {
+		v.X, v.Text = inView(v.X, b.View), inView(v.Text, b.View)
+	}
 	return s.Bound(n, v)
 }
 
@@ -301,6 +306,9 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 	case *ast.Node_ColumnRef:
 		return s.Column(x.ColumnRef)
 	case *ast.Node_SubLink:
+		if x.SubLink.SubLinkType == ast.SubLinkType_EXPR_SUBLINK {
+			return spelledAs(s.Subquery(x.SubLink), "(SELECT …)")
+		}
 		return s.Subquery(x.SubLink)
 	case *ast.Node_AConst:
 		return b.constant(x.AConst)

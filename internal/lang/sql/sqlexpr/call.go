@@ -46,9 +46,9 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.Functions.Custom(name) != nil; {
 	case call.Over != nil:
-		return s.Window(call)
+		return spelledAs(s.Window(call), spellCall(call)+" OVER (…)")
 	case b.IsAggregate(name):
-		return s.Aggregate(call)
+		return spelledAs(s.Aggregate(call), spellCall(call))
 	case b.IsSetReturning(name):
 		if v, ok := s.Other(n); ok {
 			return v

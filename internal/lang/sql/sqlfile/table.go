@@ -218,6 +218,7 @@ func (r *reader) declareTable(t *Table) {
 	}
 	if len(t.Columns) == 0 && !t.Broken {
 		r.errorf(t.At, "as in (id bigint PRIMARY KEY, name text)", "table %s has no columns", t.Name)
+		t.Broken = true
 	}
 	if t.sink {
 		t.Unreadable = isSink

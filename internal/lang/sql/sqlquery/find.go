@@ -91,7 +91,8 @@ func (b *binder) noRelation(v *ast.RangeVar, known []string) {
 			hint = "it is in the schema " + n.Schema
 		}
 	}
-	hint = cmp.Or(hint, sqlexpr.SuggestSpelled(Written(v), known, spellRelation), "create it before the statements that read it")
+	hint = cmp.Or(hint, sqlexpr.SuggestSpelled(Written(v), known, spellRelation),
+		"declare it earlier in this file; `tridentd init --sql` writes the CREATE TABLE for a database, a topic or a file")
 	cause := RelationError{Name: relname.Name{Schema: v.Schemaname, Name: v.Relname}.String(), Missing: true}
 	b.ErrorOf(cause, int(v.Location), hint, "there is no table or view %s", Written(v))
 }

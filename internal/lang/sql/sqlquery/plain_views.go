@@ -47,15 +47,15 @@ func (d *Declarations) PlainViews(states []*Relation) (views []*Relation) {
 func (b *binder) plainView(v *Relation, at int) relation {
 	d, own := v.declaredIn, *v
 	own.Columns = nil // they describe the results, which need no conversion
-	catalog := b.catalog
-	b.catalog = d.Relations
+	catalog, outer := b.catalog, b.View
+	b.catalog, b.View = d.Relations, v.Name
 	var r relation
 	b.Within(d.File, d.Locale, d.Types, func() { r = b.named(&own) }, func(m *parse.Error) {
 		m.Offset, m.Msg, m.Cause = at, "in view "+v.Name+": "+m.Msg, RelationError{Name: v.Name}
 		m.Hint = "a query can read only views over tables and materialized views that call no Go function; " +
 			"store its rows with CREATE MATERIALIZED VIEW"
 	})
-	b.catalog = catalog
+	b.catalog, b.View = catalog, outer
 	r.columns = slices.Clone(r.columns)
 	for i := range r.columns {
 		r.columns[i].at = at

@@ -180,6 +180,15 @@ func (s *scope) read(e *entry, at int) sqlfunc.Value {
 	return e.Value
 }
 
+// firstOf lists as many names as fit in a hint.
+func firstOf(names []string) string {
+	const most = 12
+	if len(names) > most {
+		names = append(names[:most:most], "…")
+	}
+	return strings.Join(names, ", ")
+}
+
 func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 	var tables, columns []string
 	for o := s; o != nil; o = o.parent {
@@ -210,6 +219,8 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 		hint = "the names of the SELECT list are not visible here; repeat the expression, or put the query in a subquery"
 	} else if hint == "" && strings.HasPrefix(s.File.Text[at:], `"`) {
 		hint = "a text is written in single quotes"
+	} else if hint == "" && len(columns) > 0 && s.outermost.AdHoc == nil {
+		hint = "a query sees only the columns that this file declares, here " + firstOf(columns)
 	}
 	return s.ErrorOf(ErrNoColumn, at, hint, "there is no column %s", path[0])
 }

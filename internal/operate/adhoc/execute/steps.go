@@ -143,7 +143,7 @@ func (s *step) apply(sel []int32, emit consumer) error {
 		case errors.Is(failures[0].Err, scalar.ErrLimit):
 			return context.Cause(r.ctx)
 		case len(piece) == 1:
-			return Invalid(errors.New(failures[0].Msg), "")
+			return Invalid(failure(failures[0]), "")
 		default:
 			s.piece = len(piece) / 2
 			continue
@@ -280,3 +280,9 @@ func (u *unnest) flush(emit consumer) error {
 	}
 	return emit(allRows[:u.n])
 }
+
+// failure is the error of an expression.
+type failure scalar.RowError
+
+func (f failure) Error() string { return f.Msg }
+func (f failure) Unwrap() error { return f.Err }
