@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,8 @@ type Emitter struct {
 	dir    string
 	log    hclog.Logger
 	ready  chan struct{}
+	// gathering is set while signals on ready are held back.
+	gathering atomic.Bool
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
 
@@ -88,6 +91,9 @@ func (e *Emitter) ID() string { return e.id }
 func (e *Emitter) Ready() <-chan struct{} { return e.ready }
 
 func (e *Emitter) signal() {
+	if e.gathering.Load() {
+		return // gather signals at its end
+	}
 	select {
 	case e.ready <- struct{}{}:
 	default:

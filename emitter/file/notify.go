@@ -260,6 +260,7 @@ func (e *Emitter) wakeGrownAmong(paths []string) (others []string) {
 		e.mu.Lock()
 		same := info != nil && (f.info == nil || os.SameFile(info, f.info) && info.Size() >= f.info.Size())
 		if same {
+			e.gather()
 			e.wakeGrown(f, info)
 		} else {
 			others = append(others, paths[i])
@@ -267,6 +268,21 @@ func (e *Emitter) wakeGrownAmong(paths []string) (others []string) {
 		e.mu.Unlock()
 	}
 	return others
+}
+
+// gatherTime is how long after a notification the records are announced. They are read meanwhile.
+const gatherTime = 2 * time.Millisecond
+
+// gather holds back the emitter's signals for a moment. A writer often appends several pieces, or to the files of
+// several sources. They then share a batch, instead of each starting its own.
+func (e *Emitter) gather() {
+	if !e.gathering.CompareAndSwap(false, true) {
+		return
+	}
+	time.AfterFunc(gatherTime, func() { // clock: only the choice of ranges depends on it, and the ledger records those
+		e.gathering.Store(false)
+		e.signal()
+	})
 }
 
 // wakeGrown has a plain file read if it is larger than it was. info may be nil. The caller holds e.mu.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tridentd/tridentd/emitter"
@@ -245,4 +246,21 @@ func TestSchedule(t *testing.T) {
 			t.Errorf("%d checks, and %d listings of %s", checks, listings, c.listingTakes)
 		}
 	}
+}
+
+func TestSignalsWaitForTheEndOfGathering(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &Emitter{ready: make(chan struct{}, 1)}
+		for range 2 {
+			start := time.Now()
+			e.gather()
+			e.signal()
+			time.Sleep(gatherTime / 2)
+			e.gather() // a writer that continues does not extend the wait
+			<-e.Ready()
+			if waited := time.Since(start); waited != gatherTime {
+				t.Fatalf("the signal came after %v", waited)
+			}
+		}
+	})
 }

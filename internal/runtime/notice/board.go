@@ -44,7 +44,8 @@ type Board struct {
 // warning is the first warning about a subject.
 type warning struct {
 	plan.Warning
-	reports int64 // of that subject; a task makes at most one for each batch
+	subject string // as the task gave it
+	reports int64  // of that subject; a task makes at most one for each batch
 }
 
 // New returns an empty board.
@@ -69,20 +70,26 @@ func (b *Board) Follow(p *plan.Plan) {
 
 // Warn counts a warning, and logs it unless its subject has had one.
 func (b *Board) Warn(w plan.Warning) {
-	o := b.outline.Load()
-	w = plan.Warning{Subject: o.Reword(w.Subject), Text: safetext.EscapeLine(o.Reword(w.Text)), Remedy: o.Reword(w.Remedy)}
 	b.mu.Lock()
-	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.Subject == w.Subject })
+	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.subject == w.Subject })
 	known := i >= 0
 	if known {
 		b.warnings[i].reports++
 	} else {
-		b.warnings = append(b.warnings, warning{w, 1})
+		subject := w.Subject
+		w = b.reworded(w)
+		b.warnings = append(b.warnings, warning{Warning: w, subject: subject, reports: 1})
 	}
 	b.mu.Unlock()
 	if !known {
 		b.cfg.Logger.Warn(w.Subject+": "+w.Text, "remedy", w.Remedy)
 	}
+}
+
+// reworded returns a warning in the terms of the pipeline's file. That is too slow to do for each batch.
+func (b *Board) reworded(w plan.Warning) plan.Warning {
+	o := b.outline.Load()
+	return plan.Warning{Subject: o.Reword(w.Subject), Text: safetext.EscapeLine(o.Reword(w.Text)), Remedy: o.Reword(w.Remedy)}
 }
 
 // Table checks a static table.
