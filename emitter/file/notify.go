@@ -290,7 +290,9 @@ func (e *Emitter) wakeGrown(f *partition, info os.FileInfo) {
 	if info == nil || f.gone || f.complete || f.failed != nil || f.info != nil && info.Size() <= f.info.Size() {
 		return
 	}
-	f.quiet, f.active = 0, true
+	if f.info != nil { // otherwise it has not been read yet, and there is no size to compare with
+		f.quiet, f.active = 0, true
+	}
 	if f.ended {
 		e.wake(f)
 	} else {

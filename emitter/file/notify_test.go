@@ -144,11 +144,13 @@ func TestNotificationsLeaveJudgementsToPolls(t *testing.T) {
 		put(t, d.path("empty"), "")
 		put(t, d.path("upload.tmp"), "x\n")
 		put(t, d.path("whole.gz"), compress("gzip", "y\n"))
+		put(t, d.path("begun"), compress("zstd", "z\n")[:3])
 		r.em.listNotified()
 		r.em.listNotified()
 		if got := r.em.Discovered(); len(got) > 0 {
 			t.Fatalf("discovered %v", got)
 		}
+		d.must(os.Remove(d.path("begun")))
 		d.must(os.Remove(d.path("upload.tmp")))
 		r.em.pollOnce()
 		r.em.listNotified()
@@ -198,6 +200,21 @@ func TestNotificationsLeaveJudgementsToPolls(t *testing.T) {
 		r.em.pollOnce()
 		r.expect("last")
 	})
+}
+
+// The listings at the start of a bounded run must not make the last line of a file wait for polls.
+func TestAnUnreadFileDoesNotCountAsGrowing(t *testing.T) {
+	d := logDir{t, t.TempDir()}
+	put(t, d.path("a"), "first\n")
+	put(t, d.path("b"), "last")
+	em := unpolled(t, d.dir, Paths("*"))
+	em.source.notify, em.source.files, em.source.ahead = false, 1, 1 // b is not read before a is planned
+	r := mustBegin(t, em, nil)
+	t.Cleanup(r.close)
+	_, err := em.Ends(context.Background())
+	d.must(err)
+	em.listNotified()
+	r.expect("first", "last")
 }
 
 func TestOnlyTheSourcesPathsCauseListings(t *testing.T) {

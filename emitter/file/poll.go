@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"os"
@@ -153,8 +154,8 @@ func (e *Emitter) discover(files []found, when occasion) error {
 		f := e.parts[e.partitionOf(file.name)]
 		e.mu.Unlock()
 		var waits bool
-		if when == whenNotified { // an empty file may turn out to be compressed, or a copy
-			waits = f != nil || file.info.Size() == 0 || temporary(file.path) || e.source.writtenWhole(file.path)
+		if when == whenNotified {
+			waits = f != nil || temporary(file.path) || e.source.mayBeWrittenWhole(file.path)
 		} else if !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path) {
 			e.seen[file.path], waits = file.info, true
 		}
@@ -203,13 +204,25 @@ func (e *Emitter) revive(ctx context.Context, f *partition) error {
 
 // writtenWhole reports whether a file is of a kind that cannot be read while it is written.
 func (r *reading) writtenWhole(path string) bool {
+	_, plain := r.plainHead(path)
+	return !plain
+}
+
+// mayBeWrittenWhole is like writtenWhole, but also holds for a file that is still too short to show its kind.
+func (r *reading) mayBeWrittenWhole(path string) bool {
+	head, plain := r.plainHead(path)
+	return !plain || len(head) < headSize && !bytes.ContainsAny(head, "\r\n")
+}
+
+// plainHead returns the first bytes of a file that grows line by line. plain is false for any other file.
+func (r *reading) plainHead(path string) (head []byte, plain bool) {
 	if r.container != nil {
-		return true
+		return nil, false
 	}
 	s, err := r.open(path)
 	if err != nil {
-		return true
+		return nil, false
 	}
 	_ = s.close() // nothing was written
-	return s.complete
+	return s.head, !s.complete
 }

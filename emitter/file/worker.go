@@ -171,6 +171,7 @@ func (e *Emitter) reachedEnd(f *partition, end ending) {
 	f.grownTo = 0
 	switch {
 	case grown && !f.complete:
+		f.quiet, f.active = 0, true
 		e.wake(f)
 	case f.waits != forNothing && e.isFinal(f) && end != final: // Ends was called while the worker read
 		e.wake(f)
