@@ -194,7 +194,9 @@ func queryRows[T, V, R any](
 				if knownBytes > min(maxKnownBytes, t.rc.tc.Space.Piece()) {
 					t.begin()
 				}
-				known[string(key)], knownBytes = found, knownBytes+len(key)+len(b)+perKnownRow
+				size := len(key) + len(b) + perKnownRow
+				known[string(key)], knownBytes = found, knownBytes+size
+				t.rc.tc.Built += size
 			}
 			for i := range rows {
 				var r R

@@ -54,6 +54,12 @@ func (s *lookupStage) Begin(tc *plan.TaskContext) error {
 	return s.stage.Begin(tc)
 }
 
+// End implements plan.StageTask.
+func (s *lookupStage) End() error {
+	s.state = nil // it refers to all that the batches in flight have written to the state
+	return s.stage.End()
+}
+
 // maxCachedBytes bounds what a task remembers of the rows that it has looked up.
 const maxCachedBytes = 4 << 20
 
@@ -117,7 +123,9 @@ func (s *lookupStage) load(n int) error {
 	key := s.keys.Key(n)
 	// The state is local, so there is no wait to cancel.
 	b, found, err := s.state.Get(context.Background(), key)
-	s.bytes += groupOverhead + len(key) + len(b) + value.Size*len(s.wanted)
+	size := groupOverhead + len(key) + len(b) + value.Size*len(s.wanted)
+	s.bytes += size
+	s.t.tc.Built += size
 	if err == nil && found && len(s.wanted) > 0 {
 		err = s.decode(key, b)
 	}

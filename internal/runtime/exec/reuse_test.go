@@ -3,7 +3,9 @@ package exec_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -163,6 +165,49 @@ CREATE MATERIALIZED VIEW v AS SELECT id, md5(repeat('x', n)) AS digest FROM t;`
 				t.Errorf("%d tasks are kept after %d rows, want %d", kept, watch.rows.Load(), c.want)
 			}
 		})
+	}
+}
+
+// A lookup remembers the rows that it has read, however little it takes and sends.
+func TestLookupsThatHaveReadLargeRowsAreNotKept(t *testing.T) {
+	const text = `
+pipeline: small
+sources:
+  texts: {file: {paths: [rows.jsonl]}, decode: json, types: {id: int, text: string}}
+  rows: {file: {paths: [rows.jsonl]}, decode: json, types: {id: int}}
+states:
+  text: {latest: {from: texts, key: id}}
+streams:
+  blank: {from: rows, steps: [lookup: {state: text, key: id, as: t}, filter: t.text == "", aggregate: {n: count()}]}`
+	type document struct {
+		ID   int64  `json:"id"`
+		Text string `json:"text"`
+	}
+	plans := map[string]func() *plan.Plan{
+		"yaml": func() *plan.Plan { return parsed(t, "small.yaml", text) },
+		"go": func() *plan.Plan {
+			p := engine.New("small")
+			texts := engine.Latest(engine.From(p, "texts", newTopic(), codec.JSON[document]()), "text",
+				func(d document) int64 { return d.ID }, "id")
+			rows := engine.Lookup(engine.From(p, "rows", newTopic(), codec.JSON[row]()), texts,
+				func(r row) int64 { return r.ID }, func(r row, _ *document) row { return r })
+			engine.Aggregate(engine.GroupBy(rows, func(r row) int64 { return r.K }, "k"), "counts", agg.Count[row]("n"))
+			return planOf(t, p)
+		},
+	}
+	for name, build := range plans {
+		for size, want := range map[int]int{1: 1, 1 << 20: 0} {
+			pl := build()
+			watch, s := watchTasks(t, pl), newStepper(t, pl, frozenClock)
+			s.topics["texts"].add(0, fmt.Sprintf(`{"id":1,"text":%q}`, strings.Repeat("x", size)))
+			s.step()
+			others := watch.kept()
+			s.topics["rows"].add(0, rowText(1, 0))
+			s.step()
+			if kept := watch.kept() - others; kept != want {
+				t.Errorf("%s: %d tasks are kept after reading a row of %d bytes, want %d", name, kept, size, want)
+			}
+		}
 	}
 }
 
