@@ -39,8 +39,12 @@ type DB struct {
 	pebble io.Closer // see pebbleOf
 	tables any       // see tableOptionsOf
 	floor  *floor    // nil if read-only
-	// journal is nil without one. It is set before the database is handed out.
+	// journal is nil without one. It is set before the database is handed out, but after the upkeep has started, which
+	// therefore must not read it.
 	journal *journaling
+	// journalFailure is that of a write which the journal may or may not hold. Pebble is intact, but cannot be written
+	// until it has caught up.
+	journalFailure atomic.Pointer[error]
 
 	// current is what readers see. It is replaced only by what has been synced; nil once the database is closed.
 	current  atomic.Pointer[version]
@@ -112,10 +116,8 @@ func (db *DB) Err() error {
 	if err := db.failure.Load(); err != nil {
 		return *err
 	}
-	if db.journal != nil {
-		if err := db.journal.failure.Load(); err != nil {
-			return *err
-		}
+	if err := db.journalFailure.Load(); err != nil {
+		return *err
 	}
 	return nil
 }

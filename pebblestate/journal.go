@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -34,8 +33,6 @@ type journaling struct {
 	// Of the image. They are owned by the goroutine that makes the next one.
 	image, imageBytes int64
 	weighed           uint64 // the last generation of a seeded placement that CompactJournal has seen
-	// failure is that of a write which the journal may or may not hold. Pebble is well, but can't be written until it has caught up.
-	failure atomic.Pointer[error]
 	// open ends when the database is closed, and with it the calls under way.
 	open  context.Context
 	close context.CancelFunc
@@ -166,7 +163,7 @@ func (db *DB) appendRecord(content []byte, txid batch.Txid) (txstate.Mark, error
 	record := seal(after.Stamp, txid, content)
 	to := behind(after, record)
 	if err := j.Append(j.open, after, to, record); err != nil {
-		j.failure.Store(&err)
+		db.journalFailure.Store(&err)
 		return to, unknown(err)
 	}
 	return to, nil
