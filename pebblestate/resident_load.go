@@ -138,6 +138,9 @@ func (db *DB) loadShard(ctx context.Context, name string, t *table, shard int) (
 	if n := len(missed.commits); n > 0 {
 		asOf = max(asOf, missed.commits[n-1].number)
 	}
+	if rows.bytes > db.residency.room() { // commits may have let other shards grow
+		return false, nil
+	}
 	db.residency.used.Add(rows.bytes)
 	s.resident, s.rows, s.asOf, s.due = true, *rows, asOf, s.misses
 	s.forgetValues(t.cache.budget)

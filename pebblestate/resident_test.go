@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -47,8 +48,8 @@ func TestSortedRowsEqualAMap(t *testing.T) {
 		for key := range want {
 			r.delete([]byte(key))
 		}
-		if r.bytes != 0 || len(r.leaves) != 0 || r.get(randomKey()) != nil {
-			t.Errorf("without rows, %d leaves take %d bytes", len(r.leaves), r.bytes)
+		if r.bytes != 0 || len(r.leaves) != 0 || cap(r.leaves) > 2 || r.get(randomKey()) != nil {
+			t.Errorf("without rows, %d of %d leaves take %d bytes", len(r.leaves), cap(r.leaves), r.bytes)
 		}
 	}
 }
@@ -260,4 +261,51 @@ func TestShardsThatAreReadBecomeResidentWithinTheLimit(t *testing.T) {
 		}
 		want("with the state replaced", 0, 0)
 	})
+}
+
+func TestALoadIsDroppedIfOtherShardsHaveTakenItsRoom(t *testing.T) {
+	var duringRead atomic.Pointer[func()]
+	o := testOptions(vfs.NewMem())
+	o.ResidentBytes, o.Shards = 64<<10, 1
+	o.merge = func(dst, older, newer []byte) ([]byte, error) {
+		if f := duringRead.Swap(nil); f != nil {
+			(*f)()
+		}
+		return addMerge(dst, older, newer)
+	}
+	db := mustOpen(t, o)
+	defer mustClose(t, db)
+	rows := func(name string, n int64) *state.WriteSet { return setOf(name, 1, counts(n, 1)...) }
+	load := func(name string) bool {
+		loaded, err := db.loadShard(t.Context(), name, db.current.Load().states[name], 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return loaded
+	}
+	mustCommit(t, db, commitOf(1, rows("loading", 1200), rows("growing", 0)))
+	mustCommit(t, db, commitOf(2, rows("loading", 1)))
+	if !load("growing") {
+		t.Fatal("an empty shard is not loaded")
+	}
+	duringRead.Store(new(func() { mustCommit(t, db, commitOf(3, rows("growing", 1700))) }))
+	loaded := load("loading")
+	if used := db.residency.used.Load(); loaded || used == 0 || used > o.ResidentBytes {
+		t.Fatalf("the shard is loaded: %t; resident shards take %d of %d bytes", loaded, used, o.ResidentBytes)
+	}
+}
+
+func TestTheCachesOfATemporaryPartDoNotGrow(t *testing.T) {
+	o := testOptions(vfs.NewMem())
+	o.MaxCacheBytes, o.ResidentBytes = 64<<20, 64<<20
+	db := mustOpen(t, o)
+	defer mustClose(t, db)
+	part, err := CreatePart(t.Context(), PartOptions(db, "part"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mustClose(t, part.DB)
+	if size := part.cacheSize.most + part.residency.limit; size != o.CacheBytes {
+		t.Fatalf("its caches may take %d bytes, want %d", size, o.CacheBytes)
+	}
 }

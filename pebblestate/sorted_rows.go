@@ -196,8 +196,7 @@ func (r *sortedRows) delete(key []byte) {
 	leaf = append(leaf[:p.at], leaf[end:]...)
 	switch {
 	case len(leaf) == 0:
-		r.bytes -= int64(cap(leaf)) + leafOverhead
-		r.heads, r.leaves = slices.Delete(r.heads, p.leaf, p.leaf+1), slices.Delete(r.leaves, p.leaf, p.leaf+1)
+		r.deleteLeaf(p.leaf)
 	case len(leaf)+leafSlack < cap(leaf)/4:
 		r.setLeaf(p, newLeaf(leaf, len(leaf)))
 	default:
@@ -224,6 +223,14 @@ func (r *sortedRows) insertLeaf(i int, leaf []byte) {
 	first, _, _ := rowAt(leaf, 0)
 	r.heads, r.leaves = slices.Insert(r.heads, i, headOf(first)), slices.Insert(r.leaves, i, leaf)
 	r.bytes += int64(cap(leaf)) + leafOverhead
+}
+
+func (r *sortedRows) deleteLeaf(i int) {
+	r.bytes -= int64(cap(r.leaves[i])) + leafOverhead
+	r.heads, r.leaves = slices.Delete(r.heads, i, i+1), slices.Delete(r.leaves, i, i+1)
+	if len(r.leaves) < cap(r.leaves)/3 { // bytes counts only a little spare capacity
+		r.heads, r.leaves = append([]keyHead(nil), r.heads...), append([][]byte(nil), r.leaves...)
+	}
 }
 
 // split divides a leaf near its middle, unless it has only one row.
