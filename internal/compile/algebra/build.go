@@ -16,6 +16,9 @@ type Columns struct {
 	Limit *scalar.Limit
 	// Once says that the query is computed once, and not maintained. Its plan then has no Track.
 	Once bool
+	// Frozen names the views and shared subtrees that are planned as release 5435f998 did, because a store has their
+	// operators in that form. Later rules that would change those operators leave them alone.
+	Frozen map[string]bool
 
 	last       ID
 	shared     []*Node

@@ -9,30 +9,31 @@ import (
 
 // CompleteKeys makes a join that stores a part of a table's primary key store the rest too. The rows of that side are
 // then distinct, so the join can retract one without reading how many copies it has. It is a last rule for the planned
-// queries whose joins store their rows, and reports whether it has changed the tree.
+// queries whose joins store their rows.
 //
 // Equal rows share one stored key, and telling them apart would multiply those. The rule therefore leaves a side alone if
 // it stores nothing of the primary key, or only the join's key. It adds only integers, which take a few bytes.
-func CompleteKeys(root *algebra.Node) (_ *algebra.Node, changed bool) {
-	c := keyCompleter{used: map[id]bool{}}
-	root = c.complete(root)
-	return root, c.changed
+func CompleteKeys(root *algebra.Node, columns *algebra.Columns) *algebra.Node {
+	c := keyCompleter{columns: columns, used: map[id]bool{}}
+	return c.complete(root)
 }
 
 type keyCompleter struct {
+	columns *algebra.Columns
 	used    map[id]bool // by the current node and those above it
-	changed bool
 }
 
 func (c *keyCompleter) complete(n *node) *node {
+	if isFrozen(n, c.columns) {
+		return n
+	}
 	n = n.On(slices.Clone(n.In)...)
 	for _, column := range n.Uses() {
 		c.used[column] = true
 	}
 	if n.Op == algebra.Join {
 		for side, in := range n.In {
-			missing := c.missingKey(in, n.Columns[side])
-			n.Keys, c.changed = slices.Concat(n.Keys, missing), c.changed || len(missing) > 0
+			n.Keys = slices.Concat(n.Keys, c.missingKey(in, n.Columns[side]))
 		}
 	}
 	for i, in := range n.In {

@@ -14,12 +14,15 @@ const maxJoined = 100
 
 // orderJoins reorders each group of adjacent joins. A join stores both its inputs, so the aim is small intermediate
 // results. It repeatedly joins the two parts whose result it expects to be smallest (see estimate), and prefers joins on
-// keys to all others. The written order breaks ties. A join that an aggregate can share comes first: see
-// shareJoin.
+// keys to all others. The written order breaks ties. A join that an aggregate can share comes first (shareJoin).
 //
 // Left, semi and anti joins keep their right sides, and attach to any part that has the columns of their conditions. A
 // left join whose condition can fail stays where it is, because an earlier join may drop the rows for which it does.
-func orderJoins(n *node, columns *algebra.Columns) *node {
+func orderJoins(n *node, columns *algebra.Columns) *node { return orderJoinsIn(n, columns, false) }
+
+// orderJoinsIn is orderJoins for a subtree. frozen says that it is part of a frozen view.
+func orderJoinsIn(n *node, columns *algebra.Columns, frozen bool) *node {
+	frozen = frozen || isFrozen(n, columns)
 	var g joinGraph
 	if n.Op == algebra.Join || n.Op == algebra.Filter {
 		g.collect(n)
@@ -27,16 +30,19 @@ func orderJoins(n *node, columns *algebra.Columns) *node {
 	if size := len(g.parts) + len(g.attachments); size < 2 || size > maxJoined {
 		n = n.On(slices.Clone(n.In)...)
 		for i, in := range n.In {
-			n.In[i] = orderJoins(in, columns)
+			n.In[i] = orderJoinsIn(in, columns, frozen)
 		}
 		return n
 	}
-	first, second, shares := g.shareJoin(columns)
+	first, second, shares := 0, 0, false
+	if !frozen {
+		first, second, shares = g.shareJoin(columns)
+	}
 	for i, p := range g.parts {
-		g.parts[i].node = g.complete(orderJoins(p.node, columns), nil)
+		g.parts[i].node = g.complete(orderJoinsIn(p.node, columns, frozen), nil)
 	}
 	for i, a := range g.attachments {
-		g.attachments[i] = a.On(a.In[0], orderJoins(a.In[1], columns))
+		g.attachments[i] = a.On(a.In[0], orderJoinsIn(a.In[1], columns, frozen))
 	}
 	g.guessSizes()
 	if shares {

@@ -69,8 +69,9 @@ func TestCompleteKeys(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, changed := planner.CompleteKeys(before)
-		if _, again := planner.CompleteKeys(after); again {
+		after := planner.CompleteKeys(before, q.IDs)
+		changed := after.String() != before.String()
+		if planner.CompleteKeys(after, q.IDs).String() != after.String() {
 			d.Fatalf(t, "the rule changes its own result")
 		}
 		if differs := lower.Fingerprint(before) != lower.Fingerprint(after); differs != changed {

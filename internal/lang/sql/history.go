@@ -6,7 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/lower"
-	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -35,16 +34,29 @@ func (s *script) readsOutdatedView(q *query) bool {
 	})
 }
 
-// readsViewWithPartialKeys reports whether q reads a view whose stored plan predates planner.CompleteKeys. q must then do
-// without that rule too, so that it shares the view's operators.
-func (s *script) readsViewWithPartialKeys(q *query) bool {
-	return slices.ContainsFunc(s.queries, func(view *query) bool {
-		if view.root == nil || !slices.Contains(q.Bound.Views, view.Name) {
-			return false
+// frozenViews returns the views that q reads, and whose stored plans lack rules that the planner has got since. q must
+// plan those views without the rules too. Otherwise it would compute them a second time, from input that may be gone.
+func (s *script) frozenViews(q *query) map[string]bool {
+	frozen := map[string]bool{}
+	for _, view := range s.queries {
+		if view.stored && slices.Contains(q.Bound.Views, view.Name) && s.predatesRules(view) {
+			frozen[view.Name] = true
 		}
-		_, partial := planner.CompleteKeys(view.root)
-		return partial
-	})
+	}
+	return frozen
+}
+
+// predatesRules reports whether the stored plan of a view differs from the one that the view would get now.
+func (s *script) predatesRules(view *query) bool {
+	if view.predates == nil {
+		bound := view.Bound
+		if view.history.IsOutdated(view.chosen) {
+			bound = view.Bound.Uncorrected
+		}
+		root, err := s.planAnew(view, bound)
+		view.predates = new(err != nil || lower.Fingerprint(root) != lower.Fingerprint(view.root))
+	}
+	return *view.predates
 }
 
 // Correct implements pipeline.Computation.

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -64,6 +65,9 @@ type query struct {
 	chosen  plan.QueryPlan
 	history plan.QueryHistory
 
+	stored   bool  // root is the plan that the store has
+	predates *bool // caches script.predatesRules
+
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
 	view    *rel.View // nil for a sink
@@ -105,22 +109,30 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 			s.Add(s.pos(q.At), "run the build that has written the store",
 				"this build cannot run the stored plan of %s: %v", q.Name, err)
 		}
+		q.stored = err == nil
 		return
 	}
 	bound := q.Bound
 	if q.history.Uncorrected != "" && s.readsOutdatedView(q) {
 		bound, q.chosen.Query = q.Bound.Uncorrected, q.history.Uncorrected
 	}
-	if q.root, err = planner.Plan(bound.Root, bound.IDs); err == nil {
-		if !s.readsViewWithPartialKeys(q) {
-			q.root, _ = planner.CompleteKeys(q.root)
-		}
+	if q.root, err = s.planAnew(q, bound); err == nil {
 		q.chosen.Plan, err = algebra.Marshal(q.root)
 	}
 	if err != nil {
 		q.root = nil
 		s.reportUnplanned(q, err)
 	}
+}
+
+// planAnew plans one of the bindings of a query, whether or not the query has a stored plan.
+func (s *script) planAnew(q *query, bound *sqlquery.Query) (*algebra.Node, error) {
+	bound.IDs.Frozen = s.frozenViews(q)
+	root, err := planner.Plan(bound.Root, bound.IDs)
+	if err != nil {
+		return nil, err
+	}
+	return planner.CompleteKeys(root, bound.IDs), nil
 }
 
 // reportUnplanned reports an error of the planner.

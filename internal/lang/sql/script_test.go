@@ -143,37 +143,51 @@ func TestStoredPlanIsKept(t *testing.T) {
 }
 
 // Otherwise the new view would compute the old one again, from input that may be gone.
-func TestANewViewSharesAStoredJoinWithPartialKeys(t *testing.T) {
-	const view = `CREATE TABLE lines (id bigint, n int, price bigint, PRIMARY KEY (id, n))
-		WITH (connector = 'file', paths = 'l', format = 'debezium');
-		CREATE MATERIALIZED VIEW sold AS SELECT customer, price FROM orders JOIN lines USING (id);`
-	joins := func(pl *plan.Plan) []string {
+func TestANewViewSharesTheJoinsOfAnEarlierPlan(t *testing.T) {
+	const (
+		tables = `CREATE TABLE lines (id bigint, n int, price bigint, PRIMARY KEY (id, n))
+			WITH (connector = 'file', paths = 'l', format = 'debezium');`
+		partialKey = "SELECT customer, price FROM orders JOIN lines USING (id)"
+		sharedJoin = `SELECT customer, amount AS price FROM orders o, customers c
+			WHERE c.id = customer AND country = 'DE' AND amount = (SELECT max(amount) FROM orders WHERE customer = c.id)`
+		// The reader also reads a view that the present planner has planned.
+		newView = "CREATE MATERIALIZED VIEW new AS SELECT name, price FROM customers JOIN lines USING (id);"
+		reader  = "CREATE MATERIALIZED VIEW reader AS SELECT price FROM old UNION ALL SELECT price FROM new;"
+	)
+	large := strings.Repeat(partialKey+" UNION ALL ", 20) + sharedJoin
+	joins := func(pl *plan.Plan, c plan.Choices) []string {
+		pl, err := pl.Compile(c)
+		if err != nil {
+			t.Fatal(err)
+		}
 		return slices.DeleteFunc(stateNames(pl), func(name string) bool { return !strings.HasPrefix(name, "join.") })
 	}
-	fresh := compileSQL(t, view)
-	q := sqlfile.Read("p.sql", sqlTables+view, nil, nil).Views[0].Bound
-	root, err := planner.Plan(q.Root, q.IDs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	earlier := plan.Choices{QueryPlans: slices.Clone(fresh.Definition.Queries)}
-	if earlier.QueryPlans[0].Plan, err = algebra.Marshal(root); err != nil {
-		t.Fatal(err)
-	}
-	stored, err := fresh.Compile(earlier)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if stored.Text == fresh.Text || slices.Equal(joins(stored), joins(fresh)) {
-		t.Errorf("joins that store different columns have the same plan text, or the same states %q", joins(fresh))
-	}
-	both := compileSQL(t, view+"CREATE MATERIALIZED VIEW total AS SELECT sum(price) FROM sold;")
-	added, err := both.Compile(earlier)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(joins(added), joins(stored)) || !slices.Equal(joins(both), joins(fresh)) {
-		t.Errorf("the reader turns %q into %q, and %q into %q", joins(stored), joins(added), joins(fresh), joins(both))
+	for name, query := range map[string]string{
+		"a partial key":    partialKey,
+		"a shared join":    sharedJoin,
+		"a shared subtree": "WITH w AS (" + large + ") SELECT * FROM w UNION ALL SELECT * FROM w",
+	} {
+		views := tables + "CREATE MATERIALIZED VIEW old AS " + query + ";" + newView
+		before, after := compileSQL(t, views), compileSQL(t, views+reader)
+		q := sqlfile.Read("p.sql", sqlTables+views, nil, nil).Views[0].Bound
+		q.IDs.Frozen = map[string]bool{"old": true}
+		root, err := planner.Plan(q.Root, q.IDs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		earlier := plan.Choices{QueryPlans: slices.Clone(before.Definition.Queries)}
+		old := slices.IndexFunc(earlier.QueryPlans, func(p plan.QueryPlan) bool { return p.Name == "old" })
+		if earlier.QueryPlans[old].Plan, err = algebra.Marshal(root); err != nil {
+			t.Fatal(err)
+		}
+		if slices.Equal(joins(before, earlier), joins(before, plan.Choices{})) {
+			t.Errorf("%s: the earlier plan has the states of the present one", name)
+		}
+		for _, c := range []plan.Choices{earlier, {}} {
+			if was, is := joins(before, c), joins(after, c); !slices.Equal(was, is) {
+				t.Errorf("%s: the reader turns %q into %q", name, was, is)
+			}
+		}
 	}
 }
 
