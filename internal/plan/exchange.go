@@ -16,6 +16,10 @@ type Exchange struct {
 	// them through the same steps, and sends them to later exchanges as retractions. It is nil unless such an exchange
 	// needs them, and it requires Next.
 	Retract func() StageTask
+	// SharesTasks allows one task of Next, and one of Retract, to take the rows of several consecutive shards. It
+	// promises that no result depends on which rows share a task, except for the location of a rejected row or an
+	// error. The rows of a PairTask must then stay valid beyond their shard. It excludes a Lookup.
+	SharesTasks bool
 	// Total, if set, makes the only row of an aggregate without groups exist from the first batch on. It requires a
 	// Fold or a Process.
 	Total *Total

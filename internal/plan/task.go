@@ -22,7 +22,8 @@ type Task interface {
 }
 
 // StageTask is the Task of a stage after an exchange. It takes the rows of one shard, in key order. After End it may
-// get another shard, of the same batch or a later one. It is not used again after an error or a panic.
+// get another shard, of the same batch or a later one. It is not used again after an error or a panic. See also
+// Exchange.SharesTasks.
 type StageTask interface {
 	// Begin starts a shard, and discards anything that an earlier one has left. The functions and the deltas of the
 	// context are valid until End.

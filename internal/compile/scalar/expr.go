@@ -125,6 +125,16 @@ func (e *Expr) Deterministic() bool {
 	return true
 }
 
+// CallsGo reports whether the expression calls a Custom function.
+func (e *Expr) CallsGo() bool {
+	for n := range e.Nodes() {
+		if n.Op == Apply && n.Func.custom {
+			return true
+		}
+	}
+	return false
+}
+
 // UsesZoneRules reports whether a call names a time zone whose rules can change with the machine's database.
 func (e *Expr) UsesZoneRules() bool {
 	for n := range e.Nodes() {

@@ -111,6 +111,9 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 		}
 		lasts = append(lasts, len(all)-1)
 	}
+	for i, x := range g.Operators {
+		all[lasts[i]].SharesTasks = sharesTasks(x, all[lasts[i]], all)
+	}
 	linkExchanges(g, all, lasts)
 	return append(all, failureExchanges(g, lasts)...)
 }

@@ -1,5 +1,7 @@
 package compute
 
+import "github.com/tridentd/tridentd/state"
+
 // arena makes many byte slices from one allocation. They stay where they are.
 type arena struct {
 	page []byte
@@ -21,4 +23,24 @@ func (a *arena) copy(b []byte) []byte {
 	a.size += len(b)
 	a.page = append(a.page, b...)
 	return a.page[at:len(a.page):len(a.page)]
+}
+
+// writeLists makes the lists of writes of many small shards from one allocation.
+type writeLists struct {
+	free []state.Write
+	made int // the capacity of all pages so far
+}
+
+// maxListPage bounds the writes that are allocated ahead of need.
+const maxListPage = 128
+
+// take returns an empty list with room for n writes; never nil.
+func (l *writeLists) take(n int) []state.Write {
+	if l.free == nil || len(l.free) < n {
+		l.free = make([]state.Write, max(n, min(l.made, maxListPage)))
+		l.made += len(l.free)
+	}
+	list := l.free[:0:n]
+	l.free = l.free[n:]
+	return list
 }

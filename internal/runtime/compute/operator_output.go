@@ -1,9 +1,6 @@
 package compute
 
-import (
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
-)
+import "github.com/tridentd/tridentd/internal/plan"
 
 // operatorOutput adds an operator's writes to the output of the current shard.
 type operatorOutput struct {
@@ -37,7 +34,7 @@ func (o *operatorOutput) Expire(key []byte) {
 func (o *operatorOutput) write(key, value []byte) {
 	w, k := o.worker, o.keys
 	if k.out.rows == nil {
-		k.out.rows = make([]state.Write, 0, w.sorted.Keys())
+		k.out.rows = w.lists.take(w.sorted.Keys())
 	}
 	k.out.rows = append(k.out.rows, writeOf(w.mem.copy(key), value))
 	if !w.growth.Fits(len(value)) {

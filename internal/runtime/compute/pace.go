@@ -9,9 +9,9 @@ import (
 // would cost more than the work. Little input can still be much work: a user's function may be slow, and one row may
 // match thousands. So a stage runs alone only if it was quick the last time, and only for aloneTime.
 const (
-	aloneTime    = time.Millisecond
-	aloneBytes   = 32 << 10 // of the deltas of an exchange
-	aloneOffsets = 1024     // in all ranges
+	aloneTime    = 4 * time.Millisecond
+	aloneBytes   = 256 << 10 // of the deltas of an exchange
+	aloneOffsets = 1024      // in all ranges
 )
 
 // pace remembers whether the last run of a stage was quick. The zero value says that it was not. It is safe for

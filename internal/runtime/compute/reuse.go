@@ -26,8 +26,9 @@ type pools struct {
 	exchanges []exchangePool // as Plan.Exchanges
 	persists  []persistPool  // as Plan.Persists
 	outboxes  pool.List[*plan.Outbox]
-	reading   pace         // of the source stage
-	tasks     atomic.Int64 // how many the next batch is expected to have
+	outputs   pool.List[[]shardOutput] // empty and zeroed
+	reading   pace                     // of the source stage
+	tasks     atomic.Int64             // how many the next batch is expected to have
 }
 
 type sourcePool struct {
@@ -39,6 +40,7 @@ type exchangePool struct {
 	workers pool.List[*shardWorker]
 	spares  plan.Spares
 	pace    pace
+	rejects atomic.Bool // it has rejected rows in its last batch
 }
 
 type persistPool struct {
@@ -93,7 +95,7 @@ const (
 	// rowLoad is what a row counts towards shardWorker.load besides its bytes.
 	rowLoad = 64
 	// maxKeptLoad is the load beyond which building a worker's tasks takes little time compared with their work.
-	maxKeptLoad = 64 << 10
+	maxKeptLoad = 512 << 10
 	// bytesPerLoad is about how much memory the buffers of a task take for each byte of its load.
 	bytesPerLoad = 8
 )

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -35,6 +36,8 @@ type shardInput struct {
 	closed      []pieces              // set for the second pass, which emits those rows: see EmitClosed
 
 	due exchange.Due // the keys whose timers fire, or that of a total
+
+	sharesTasks bool // consecutive shards may have one task: see runSharing
 }
 
 // shardOutput is what one shard of an exchange produced.
@@ -51,7 +54,7 @@ type shardOutput struct {
 	nodes   []state.Write // further rows of the operator's state
 	indexed []state.Write // to the operator's index
 	closed  []state.Write // rows of closing windows that are still to be emitted
-	next    Task          // of the next stage, with the rows that an operator rejected; zero if none ran
+	next    Task          // of the next stage, with the rows that an operator rejected; zero if none has ended here
 	peeked  []plan.Peeked
 	reads   int64 // see Span.Reads
 
@@ -61,9 +64,10 @@ type shardOutput struct {
 }
 
 // busyShards returns an empty output for each shard that has work, so that a small batch does not pay for the others.
-func (in *shardInput) busyShards(n int) (shards []shardOutput) {
+// It uses the memory of spare, which is empty and zeroed, or nil.
+func (in *shardInput) busyShards(n int, spare []shardOutput) (shards []shardOutput) {
 	if in.exchange.IsLookup() {
-		shards = make([]shardOutput, len(in.deltas))
+		shards = slices.Grow(spare, len(in.deltas))[:len(in.deltas)]
 		for i := range shards {
 			shards[i].shard = i
 		}
@@ -76,7 +80,7 @@ func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 	if in.spilled != nil || len(in.Closing) > 0 || in.due.Any() {
 		fed = in.withUnfed(fed, n)
 	}
-	shards = make([]shardOutput, len(fed))
+	shards = slices.Grow(spare, len(fed))[:len(fed)]
 	for i, f := range fed {
 		shards[i].shard, shards[i].senders = f.Shard, f.Tasks
 	}
@@ -139,7 +143,9 @@ type shardBatch struct {
 	legacy   plan.Legacy    // of the job
 	sends    bool           // see shardInput.sends
 
+	inTask  bool // a task of the next stage has begun, and has not ended
 	mem     arena
+	lists   writeLists
 	pinned  spill.Account // for the deltas and the value of one key
 	growth  longlist.Watch
 	read    func(string) state.Reader
@@ -226,7 +232,7 @@ func (w *shardWorker) runFold(ctx context.Context, fold *plan.Fold, out *shardOu
 	if w.in.closed != nil {
 		return w.withTask(out, func() error { return w.sendClosed(w.in.closed[out.shard-w.stages.Shards]) })
 	}
-	out.writes = make([]state.Write, 0, w.sorted.Keys())
+	out.writes = w.lists.take(w.sorted.Keys())
 	closes, idle := len(w.in.Closing) > 0, w.sorted.Len() == 0
 	if closes && idle { // most such shards have no rows in the windows, and need no task
 		if err := w.closeWindows(ctx, out); err != nil || len(out.closed) == 0 && out.spilled == nil {
@@ -249,30 +255,46 @@ func (w *shardWorker) runFold(ctx context.Context, fold *plan.Fold, out *shardOu
 	})
 }
 
-// withTask calls work between the beginning and the end of the shard's task of the next stage. An operator gets a task
-// even if there is no such stage, for the rows that it rejects.
+// withTask calls work within the shard's task of the next stage. An operator gets a task even if there is no such stage,
+// for the rows that it rejects. If shards share tasks, the caller ends it.
 func (w *shardWorker) withTask(out *shardOutput, work func() error) error {
 	if !w.sends && w.exchange.Process() == nil {
 		return work()
 	}
-	tc := w.stages.beginTask(&w.frame, w.job, w.in.times, out.shard)
-	tc.Stage = w.stages.stageAfter(w.in.Number)
-	if w.sends {
-		defer func() { out.peeked = tc.Peeked }()
-		if err := w.beginStage(tc); err != nil {
-			return err
-		}
-	}
-	if err := work(); err != nil {
+	defer func() { out.peeked = w.frame.context.Peeked }()
+	if err := w.beginTask(out.shard); err != nil {
 		return err
 	}
+	if err := work(); err != nil || w.in.sharesTasks {
+		return err
+	}
+	return w.endTask(out)
+}
+
+// beginTask begins a task of the next stage, unless that of the previous shard continues.
+func (w *shardWorker) beginTask(shard int) error {
+	if w.inTask {
+		return nil
+	}
+	w.inTask = true
+	tc := w.stages.beginTask(&w.frame, w.job, w.in.times, shard)
+	tc.Stage = w.stages.stageAfter(w.in.Number)
+	if !w.sends {
+		return nil
+	}
+	return w.beginStage(tc)
+}
+
+// endTask ends the current task, and adds it to the output of its last shard.
+func (w *shardWorker) endTask(out *shardOutput) error {
+	w.inTask = false
 	if w.sends {
 		if err := cmp.Or(w.retractions.end(), w.stage.End()); err != nil {
 			return err
 		}
 	}
 	out.next = w.frame.finish(stagePartition(w.exchange.Name, out.shard))
-	w.load += tc.Built + out.next.outputBytes(w.stages.keptLoad(w.job.Space)-w.load)
+	w.load += w.frame.context.Built + out.next.outputBytes(w.stages.keptLoad(w.job.Space)-w.load)
 	return nil
 }
 
@@ -482,7 +504,7 @@ func (w *shardWorker) write(key, value []byte, keep bool, out *shardOutput) []by
 		value = nil
 	}
 	if out.writes == nil {
-		out.writes = make([]state.Write, 0, w.sorted.Keys())
+		out.writes = w.lists.take(w.sorted.Keys())
 	}
 	out.writes = append(out.writes, writeOf(w.mem.copy(key), value))
 	return value

@@ -17,6 +17,7 @@ type shardRun struct {
 	shards []shardOutput
 	at     func(int) int // see Stages.schedule
 	next   atomic.Int64  // in the schedule
+	claim  int           // see Stages.claimSize
 	failed *firstFailure
 
 	// Only the calling goroutine uses these.
@@ -29,6 +30,7 @@ type shardRun struct {
 // reports the first.
 func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOutput) error {
 	r := &shardRun{stages: s, pools: s.pools(), in: in, shards: shards, at: s.schedule(len(shards)), failed: newFirstFailure()}
+	r.claim = s.claimSize(in, len(shards))
 	r.reserve = min(s.cfg.Procs, len(shards), cmp.Or(in.exchange.Parallel, s.cfg.Procs)) - 1
 	own, bytes := &r.pools.exchanges[in.Number], deltaBytes(in.deltas)
 	if r.reserve > 0 {
@@ -81,7 +83,7 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 	w.begin(ctx, s, r.pools, r.in)
 	defer w.close()
 	// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
-	for k := int(r.next.Add(1)) - 1; k < len(r.shards); k = int(r.next.Add(1)) - 1 {
+	for k, end := r.take(); k < end; {
 		i := r.at(k)
 		if !r.failed.Matters(i) {
 			return
@@ -89,12 +91,29 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 		if leads {
 			r.recruit(ctx)
 		}
-		if err := r.runShard(ctx, w, &r.shards[i]); err != nil {
+		err := r.runShard(ctx, w, &r.shards[i])
+		following := k + 1
+		k = following
+		if k == end && err == nil {
+			k, end = r.take()
+		}
+		continues := k == following && k < end
+		if err == nil && w.inTask && !continues {
+			err = w.endTask(&r.shards[i])
+			err = cmp.Or(r.in.job.Space.Err(), err)
+		}
+		if err != nil {
 			r.failed.Note(i, err)
 			return
 		}
 	}
 	w.finish(r.pools)
+}
+
+// take claims the next positions in the schedule. There are none if from is not less than to.
+func (r *shardRun) take() (from, to int) {
+	to = int(r.next.Add(int64(r.claim)))
+	return to - r.claim, min(to, len(r.shards))
 }
 
 func (r *shardRun) runShard(ctx context.Context, w *shardWorker, out *shardOutput) error {

@@ -66,7 +66,7 @@ func (s *Share) RunShards(
 	if err != nil {
 		return ShareOutput{}, nil, err
 	}
-	shards := slices.DeleteFunc(in.busyShards(s.stages.Shards), func(o shardOutput) bool { return !owns(o.shard) })
+	shards := slices.DeleteFunc(in.busyShards(s.stages.Shards, nil), func(o shardOutput) bool { return !owns(o.shard) })
 	out, err := s.run(ctx, in, shards)
 	for i := range shards {
 		closed = append(closed, shards[i].closed)
@@ -79,7 +79,7 @@ func (s *Share) RunShards(
 func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Deltas, found RowWriter) (ShareOutput, error) {
 	in := s.input(exchange)
 	in.deltas, in.visible = deltas, []Overlays{{in.exchange.Kind.(*plan.Lookup).State: &overlay{shards: found.sorted()}}}
-	return s.run(ctx, in, slices.DeleteFunc(in.busyShards(0), func(o shardOutput) bool { return deltas[o.shard] == nil }))
+	return s.run(ctx, in, slices.DeleteFunc(in.busyShards(0, nil), func(o shardOutput) bool { return deltas[o.shard] == nil }))
 }
 
 func (s *Share) input(exchange int) *shardInput {

@@ -129,8 +129,10 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 		return nil, err
 	}
 	defer release()
-	shards := in.busyShards(s.Shards)
-	if err = s.runShards(ctx, in, shards); err == nil {
+	pools := s.pools()
+	spare, _ := pools.outputs.Get()
+	shards := in.busyShards(s.Shards, spare)
+	if err = s.runSharing(ctx, in, shards); err == nil {
 		var closed []shardOutput
 		closed, err = s.emitClosed(ctx, in, shards)
 		shards = append(shards, closed...)
@@ -139,7 +141,10 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	return step.out.collect(in.exchange, shards, s.Shards), nil
+	tasks := step.out.collect(in.exchange, shards, s.Shards)
+	clear(shards)
+	pools.outputs.Put(shards[:0])
+	return tasks, nil
 }
 
 // deltasFor returns the deltas of the tasks that have any for an exchange.

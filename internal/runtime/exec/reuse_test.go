@@ -31,6 +31,7 @@ type watchedTask struct {
 type taskWatch struct {
 	t     *testing.T
 	rows  atomic.Int64
+	begun atomic.Int64
 	fault func(row int64) error // called after each row, with its number
 
 	mu    sync.Mutex
@@ -75,6 +76,7 @@ func (t *watchedTask) Begin(tc *plan.TaskContext) error {
 		t.watch.t.Error("a task that has failed is used again")
 	}
 	t.open = true
+	t.watch.begun.Add(1)
 	return t.StageTask.Begin(tc)
 }
 
@@ -153,7 +155,7 @@ CREATE MATERIALIZED VIEW v AS SELECT id, md5(repeat('x', n)) AS digest FROM t;`
 	for _, c := range []struct {
 		name          string
 		rows, n, want int
-	}{{"little work", 5, 1, 1}, {"many rows", 3000, 1, 0}, {"one large value", 1, 1 << 20, 0}} {
+	}{{"little work", 5, 1, 1}, {"many rows", 8000, 1, 0}, {"one large value", 1, 1 << 20, 0}} {
 		t.Run(c.name, func(t *testing.T) {
 			pl := parsed(t, "small.sql", text)
 			watch, s := watchTasks(t, pl), newStepper(t, pl, frozenClock)

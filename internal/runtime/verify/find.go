@@ -24,13 +24,15 @@ type feed struct {
 	deltas *plan.Deltas
 }
 
-// feeds lists the tasks that feed an exchange: those of the ranges, then those of earlier stages.
-func feeds(res *compute.Result, exchange int) (all []feed) {
+// feeds lists the tasks that feed an exchange: those of the ranges, then those of earlier stages. It leaves out
+// the stages whose shards may share tasks: their tasks vary from run to run, and they call no function of the user.
+func (c *comparison) feeds(res *compute.Result, exchange int) (all []feed) {
 	for i, t := range res.Tasks {
 		if i >= len(res.Job.Ranges) {
 			i = -1
 		}
-		if d := t.Deltas.For(exchange); d != nil {
+		shared := func(e *plan.Exchange) bool { return e.SharesTasks && e.Name == t.Partition.Source }
+		if d := t.Deltas.For(exchange); d != nil && (i >= 0 || !slices.ContainsFunc(c.plan.Exchanges, shared)) {
 			all = append(all, feed{t.Partition, i, d})
 		}
 	}
@@ -42,16 +44,16 @@ func feeds(res *compute.Result, exchange int) (all []feed) {
 func (c *comparison) fed(i int, e *plan.Exchange) *finding {
 	second := map[batch.Partition]map[string][]byte{}
 	left := map[batch.Partition]feed{}
-	for _, fd := range feeds(c.second, i) {
+	for _, fd := range c.feeds(c.second, i) {
 		second[fd.part], left[fd.part] = merged(e, fd.deltas), fd
 	}
-	for _, fd := range feeds(c.first, i) {
+	for _, fd := range c.feeds(c.first, i) {
 		if d := c.feedsDiffer(e, fd, merged(e, fd.deltas), second[fd.part]); d != nil {
 			return d
 		}
 		delete(left, fd.part)
 	}
-	for _, fd := range feeds(c.second, i) { // tasks that fed the exchange only in the second run
+	for _, fd := range c.feeds(c.second, i) { // tasks that fed the exchange only in the second run
 		if _, ok := left[fd.part]; !ok {
 			continue
 		}

@@ -1,0 +1,120 @@
+package exec_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// sharingPipeline has a view of each kind whose input may come from shared tasks. The view ratios fails on a row
+// whose n is zero.
+const sharingPipeline = `
+CREATE TABLE t (id bigint PRIMARY KEY, k bigint, n bigint) WITH (connector = 'file', paths = 'rows.jsonl', format = 'json');
+CREATE MATERIALIZED VIEW totals AS SELECT k, count(*) AS c, sum(n) AS total FROM t GROUP BY k;
+CREATE MATERIALIZED VIEW floats AS SELECT k, sum(n::float8 / 7) AS total, max(n) AS most FROM t GROUP BY k;
+CREATE MATERIALIZED VIEW pairs AS SELECT a.id, b.n FROM t a JOIN t b ON b.id = a.k;
+CREATE MATERIALIZED VIEW best AS SELECT id, n FROM t ORDER BY n DESC LIMIT 5;
+CREATE MATERIALIZED VIEW ratios AS SELECT id, 1000 / n AS ratio FROM t;
+`
+
+// sharingPair is a pipeline, and the same pipeline with a task for each shard.
+type sharingPair struct{ shared, separate *stepper }
+
+func newSharingPair(t *testing.T, policy string) (sharingPair, *taskWatch) {
+	text := "SET on_bad_record = '" + policy + "';" + sharingPipeline
+	shared, separate := parsed(t, "small.sql", text), parsed(t, "small.sql", text)
+	for _, e := range separate.Exchanges {
+		e.SharesTasks = false
+	}
+	watch := watchTasks(t, shared)
+	return sharingPair{newStepper(t, shared, frozenClock), newStepper(t, separate, frozenClock)}, watch
+}
+
+// change updates 300 rows in both pipelines. If bad is set, the views fail on some of them.
+func (p sharingPair) change(round int, bad bool) {
+	for i := range 300 {
+		id, n := (round*211+i)%500, 1+(round+1)*i%97
+		if bad && i%40 == 39 {
+			n = 0
+		}
+		p.shared.topics["t"].add(0, rowText(id, n))
+		p.separate.topics["t"].add(0, rowText(id, n))
+	}
+}
+
+func TestSharedTasksChangeNoDigest(t *testing.T) {
+	for _, policy := range []string{"skip", "fail_view"} {
+		t.Run(policy, func(t *testing.T) {
+			p, _ := newSharingPair(t, policy)
+			for round, bad := range []bool{false, false, true, true, false, false, true} {
+				p.change(round, bad)
+				p.shared.step()
+				p.separate.step()
+				got, want := &p.shared.last, &p.separate.last
+				if got.Chain != want.Chain || got.Counts != want.Counts {
+					t.Fatalf("txid %d has the digests %v and %+v, want %v and %+v", got.Txid, got.States, got.Counts, want.States, want.Counts)
+				}
+				if rejects := bad && policy == "skip"; rejects != (got.Counts.Rejected > 0) {
+					t.Fatalf("txid %d has rejected %d rows", got.Txid, got.Counts.Rejected)
+				}
+			}
+		})
+	}
+}
+
+func TestSharedTasksLocateAnErrorByItsShard(t *testing.T) {
+	p, _ := newSharingPair(t, "stop")
+	p.change(0, true)
+	got, want := p.shared.try(context.Background()), p.separate.try(context.Background())
+	if got == nil || want == nil || got.Error() != want.Error() {
+		t.Errorf("the batch fails with %v, want %v", got, want)
+	}
+}
+
+func TestSmallShardsShareOneTask(t *testing.T) {
+	p, watch := newSharingPair(t, "stop")
+	for round := range 2 { // the first batch of a run starts several goroutines
+		watch.begun.Store(0)
+		p.change(round, false)
+		p.shared.step()
+	}
+	if begun := watch.begun.Load(); begun == 0 || begun > int64(len(p.shared.Profile().Plan.Exchanges)) {
+		t.Errorf("a batch has begun %d tasks, want at most one for each exchange", begun)
+	}
+}
+
+func TestStagesThatDependOnTheirShardShareNoTasks(t *testing.T) {
+	const source = `
+pipeline: small
+sources:
+  rows: {file: {paths: [rows.jsonl]}, decode: json, types: {id: int, k: int, n: int}}
+states:
+  row: {latest: {from: rows, key: id}}
+streams:
+`
+	for _, c := range []struct {
+		name, steps string
+		want        bool
+	}{
+		{"sums", "group_by: [k], aggregate: {total: sum(n)}", true},
+		{"random numbers", "filter: rand() < 0.5, group_by: [k], aggregate: {total: sum(n)}", false},
+		{"peek", "peek: 3, group_by: [k], aggregate: {total: sum(n)}", false},
+	} {
+		pl := parsed(t, "small.yaml", source+"  totals: {from: row, steps: ["+c.steps+"]}\n")
+		if got := sharesTasks(t, pl, "row"); got != c.want {
+			t.Errorf("%s: SharesTasks is %t", c.name, got)
+		}
+	}
+}
+
+// sharesTasks returns the SharesTasks of the exchange whose results are the given state.
+func sharesTasks(t *testing.T, pl *plan.Plan, name string) bool {
+	for _, e := range pl.Exchanges {
+		if rows := e.Rows(); rows != nil && rows.Schema.Name == name {
+			return e.SharesTasks
+		}
+	}
+	t.Fatalf("no exchange has the state %s", name)
+	return false
+}
