@@ -423,10 +423,15 @@ func (db *DB) updateCaches(number uint64, states map[string]*table, commits []Co
 				continue
 			}
 			c.queues.commit(set)
+			prefetched := 0
 			for shard, writes := range set.Shards {
-				if len(writes) > 0 || len(set.DropWindows) > 0 {
-					c.commit(number, shard, set.DropWindows, writes)
+				if len(writes) == 0 && len(set.DropWindows) == 0 {
+					continue
 				}
+				if shard >= prefetched {
+					prefetched = c.prefetchWrites(set.Shards, shard)
+				}
+				c.commit(number, shard, set.DropWindows, writes)
 			}
 		}
 	}

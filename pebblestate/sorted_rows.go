@@ -3,8 +3,9 @@ package pebblestate
 import (
 	"bytes"
 	"encoding/binary"
-	"runtime"
 	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/mem"
 )
 
 // sortedRows is an ordered map of small rows, in two levels. Its leaves are plain bytes, so a row takes four bytes
@@ -78,19 +79,8 @@ func (r *sortedRows) find(key []byte) (p place, found bool) {
 			low = middle
 		}
 	}
-	prefetch(r.leaves[low])
+	mem.Prefetch(r.leaves[low]) // a scan would wait for each line in turn
 	return r.scan(place{leaf: low}, key)
-}
-
-// prefetch loads the cache lines of a leaf all at once. A scan would wait for each in turn, because one row's lengths
-// lead to the next.
-func prefetch(leaf []byte) {
-	const cacheLine = 64
-	var sum byte
-	for i := 0; i < len(leaf); i += cacheLine {
-		sum += leaf[i]
-	}
-	runtime.KeepAlive(sum)
 }
 
 // findFrom is find for a key that is greater than all rows before p. It is faster if the key is in the leaf of p.
@@ -168,6 +158,10 @@ func (r *sortedRows) put(key, value []byte) {
 		_, _, end = rowAt(leaf, p.at)
 	}
 	newEnd := p.at + rowHeader + len(key) + len(value)
+	if last := p.leaf == len(r.leaves)-1 && p.at == len(leaf); last && newEnd > leafBytes {
+		r.add(key, value) // ascending keys fill their leaves, and need no split
+		return
+	}
 	if newEnd != end {
 		size := len(leaf) + newEnd - end
 		if size > cap(leaf) {

@@ -82,6 +82,7 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 	defer s.shardSlots.Release()
 	w.begin(ctx, s, r.pools, r.in)
 	defer w.close()
+	prefetched := 0 // the shards before it
 	// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
 	for k, end := r.take(); k < end; {
 		i := r.at(k)
@@ -90,6 +91,9 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 		}
 		if leads {
 			r.recruit(ctx)
+		}
+		if i >= prefetched {
+			prefetched = i + r.in.prefetch(r.likelyNext(i, end))
 		}
 		err := r.runShard(ctx, w, &r.shards[i])
 		following := k + 1
@@ -114,6 +118,14 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 func (r *shardRun) take() (from, to int) {
 	to = int(r.next.Add(int64(r.claim)))
 	return to - r.claim, min(to, len(r.shards))
+}
+
+// likelyNext returns the shards that a goroutine will probably run from i on. end is that of its claim.
+func (r *shardRun) likelyNext(i, end int) []shardOutput {
+	if r.claim > 1 && i < end {
+		return r.shards[i:end]
+	}
+	return r.shards[i:]
 }
 
 func (r *shardRun) runShard(ctx context.Context, w *shardWorker, out *shardOutput) error {
