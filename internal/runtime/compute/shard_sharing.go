@@ -26,7 +26,8 @@ func (s *Stages) runSharing(ctx context.Context, in *shardInput, shards []shardO
 		shared := *in
 		shared.sharesTasks = true
 		err := s.runShards(ctx, &shared, shards)
-		if err == nil && !anyRejects(shards) || err != nil && batch.KindOf(err) != batch.Permanent {
+		needsLocation := err == nil && anyRejects(shards) || err != nil && batch.KindOf(err) == batch.Permanent
+		if !needsLocation {
 			return err
 		}
 		for i := range shards {

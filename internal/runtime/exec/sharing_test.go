@@ -2,8 +2,11 @@ package exec_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"testing"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -18,12 +21,24 @@ CREATE MATERIALIZED VIEW best AS SELECT id, n FROM t ORDER BY n DESC LIMIT 5;
 CREATE MATERIALIZED VIEW ratios AS SELECT id, 1000 / n AS ratio FROM t;
 `
 
+// afterTable returns a YAML pipeline with the given steps after the table row.
+func afterTable(steps string) string {
+	return `
+pipeline: small
+sources:
+  t: {file: {paths: [rows.jsonl]}, decode: json, types: {id: int, k: int, n: int}}
+states:
+  row: {latest: {from: t, key: id}}
+streams:
+  totals: {from: row, steps: [` + steps + `]}
+`
+}
+
 // sharingPair is a pipeline, and the same pipeline with a task for each shard.
 type sharingPair struct{ shared, separate *stepper }
 
-func newSharingPair(t *testing.T, policy string) (sharingPair, *taskWatch) {
-	text := "SET on_bad_record = '" + policy + "';" + sharingPipeline
-	shared, separate := parsed(t, "small.sql", text), parsed(t, "small.sql", text)
+func newSharingPair(t *testing.T, file, text string) (sharingPair, *taskWatch) {
+	shared, separate := parsed(t, file, text), parsed(t, file, text)
 	for _, e := range separate.Exchanges {
 		e.SharesTasks = false
 	}
@@ -46,7 +61,7 @@ func (p sharingPair) change(round int, bad bool) {
 func TestSharedTasksChangeNoDigest(t *testing.T) {
 	for _, policy := range []string{"skip", "fail_view"} {
 		t.Run(policy, func(t *testing.T) {
-			p, _ := newSharingPair(t, policy)
+			p, _ := newSharingPair(t, "small.sql", "SET on_bad_record = '"+policy+"';"+sharingPipeline)
 			for round, bad := range []bool{false, false, true, true, false, false, true} {
 				p.change(round, bad)
 				p.shared.step()
@@ -64,16 +79,25 @@ func TestSharedTasksChangeNoDigest(t *testing.T) {
 }
 
 func TestSharedTasksLocateAnErrorByItsShard(t *testing.T) {
-	p, _ := newSharingPair(t, "stop")
-	p.change(0, true)
-	got, want := p.shared.try(context.Background()), p.separate.try(context.Background())
-	if got == nil || want == nil || got.Error() != want.Error() {
-		t.Errorf("the batch fails with %v, want %v", got, want)
+	p, _ := newSharingPair(t, "small.yaml", afterTable("filter: 1000 % n >= 0, group_by: [k], aggregate: {total: sum(n)}"))
+	p.change(0, false)
+	p.shared.step()
+	p.separate.step()
+	p.change(1, true)
+	failure := func(s *stepper) string {
+		e, ok := errors.AsType[*batch.Error](s.try(context.Background()))
+		if !ok {
+			t.Fatal("the batch has no permanent error")
+		}
+		return fmt.Sprintf("%v, in row %d of %v", e, e.Offset, e.Partition)
+	}
+	if got, want := failure(p.shared), failure(p.separate); got != want {
+		t.Errorf("the batch fails with %s, want %s", got, want)
 	}
 }
 
 func TestSmallShardsShareOneTask(t *testing.T) {
-	p, watch := newSharingPair(t, "stop")
+	p, watch := newSharingPair(t, "small.sql", sharingPipeline)
 	for round := range 2 { // the first batch of a run starts several goroutines
 		watch.begun.Store(0)
 		p.change(round, false)
@@ -85,14 +109,6 @@ func TestSmallShardsShareOneTask(t *testing.T) {
 }
 
 func TestStagesThatDependOnTheirShardShareNoTasks(t *testing.T) {
-	const source = `
-pipeline: small
-sources:
-  rows: {file: {paths: [rows.jsonl]}, decode: json, types: {id: int, k: int, n: int}}
-states:
-  row: {latest: {from: rows, key: id}}
-streams:
-`
 	for _, c := range []struct {
 		name, steps string
 		want        bool
@@ -101,7 +117,7 @@ streams:
 		{"random numbers", "filter: rand() < 0.5, group_by: [k], aggregate: {total: sum(n)}", false},
 		{"peek", "peek: 3, group_by: [k], aggregate: {total: sum(n)}", false},
 	} {
-		pl := parsed(t, "small.yaml", source+"  totals: {from: row, steps: ["+c.steps+"]}\n")
+		pl := parsed(t, "small.yaml", afterTable(c.steps))
 		if got := sharesTasks(t, pl, "row"); got != c.want {
 			t.Errorf("%s: SharesTasks is %t", c.name, got)
 		}
