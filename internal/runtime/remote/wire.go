@@ -22,8 +22,9 @@ import (
 
 // This file encodes the calls and replies between the master and the slots. They are never stored.
 
-// WireVersion changes with the encoding or the meaning of any message. Workers of different versions do not join one
-// cluster.
+// WireVersion changes with whatever workers of different builds exchange or share, and then prevents a rolling upgrade:
+// workers of different wire versions do not join one cluster. The calls and replies in this file may change without it,
+// because they carry the pipeline's version, which covers the build, and those of other versions are dropped.
 const WireVersion = 4
 
 // The first byte of a step. A call has one step, or one for each exchange of a round; its reply has a stepReply for each.
