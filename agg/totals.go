@@ -82,7 +82,7 @@ func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 		}
 		t.nans += s.nans
 		t.decimals.n += s.n
-		t.decimals.sum, err = AddDecimal(t.decimals.sum, s.sum)
+		t.decimals.sum, err = t.decimals.sum.Add(s.sum) // a bound would depend on the order of the cells
 		return rest, err
 	default:
 		return nil, errNoNumber

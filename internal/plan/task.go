@@ -58,7 +58,7 @@ type TaskContext struct {
 	Legacy Legacy
 	// Partition is the partition of a source task. It is zero in later stages.
 	Partition batch.Partition
-	// Shard is the shard of a task in a later stage.
+	// Shard is the shard of a task in a later stage. It is negative in a shared task, which fails on a rejected row.
 	Shard int
 	// Stage is 0 in the source stage, and increases with the order of the later stages.
 	Stage int

@@ -180,7 +180,7 @@ func (a *decimalSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error
 			s.n, s.nans = s.n+1, s.nans+1
 			continue
 		}
-		sum, err := agg.AddDecimal(s.sum, c.Dec[i])
+		sum, err := addTerm(s.sum, c.Dec[i])
 		if err != nil {
 			return groups[k], err
 		}
@@ -192,6 +192,24 @@ func (a *decimalSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error
 func (a *decimalSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
 	return agg.AppendDecimalsWithNaNs(dst, a.mean, s.sum, s.n, s.nans)
+}
+
+// maxTermDigits bounds the digits before the decimal point of each value in a sum. A count is less than 10^19, so the
+// sum stays within decimal.MaxDigits.
+const maxTermDigits = decimal.MaxDigits - 19
+
+var errTermDigits = fmt.Errorf("a value has more than %d digits before the decimal point", maxTermDigits)
+
+// addTerm adds a value to a sum. Unlike agg.AddDecimal it bounds the value and not the sum, because which values a task
+// adds up depends on the schedule and on the memory limit.
+func addTerm(sum, term decimal.Decimal) (decimal.Decimal, error) {
+	const smallDigits = 19 // of an int64
+	_, exp, small := term.Small()
+	mayExceed := !small || exp > maxTermDigits-smallDigits
+	if mayExceed && term.IntDigits() > maxTermDigits {
+		return sum, errTermDigits
+	}
+	return sum.Add(term)
 }
 
 // numberSumAcc sums an undeclared field. The caller has rejected the values that are not numbers.

@@ -132,6 +132,8 @@ func (t *task) flushRejected() error {
 				cmp.Or(remedy, t.stopRemedy(r.to...))).At(at.Partition, at.Offset)
 		case t.tc.Silent:
 			continue
+		case t.tc.Shard < 0: // each shard runs again in a task of its own: see plan.Exchange.SharesTasks
+			return batch.NewError(batch.Permanent, batch.CodeInternal, r.step, errors.New(r.cause), "")
 		}
 		if r.record != record {
 			record, copied = r.record, 0

@@ -64,6 +64,10 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 		},
 		Send: func(exchange int, key, delta []byte) error { return task.Out[exchange].Add(key, delta) },
 		Reject: func(r plan.Rejected) {
+			if w.in.sharesTasks {
+				k.deferError(errNeedsShard)
+				return
+			}
 			task.Rejected = append(task.Rejected, r)
 			k.deferError(task.CheckRejected())
 		},

@@ -277,6 +277,9 @@ func (w *shardWorker) beginTask(shard int) error {
 		return nil
 	}
 	w.inTask = true
+	if w.in.sharesTasks {
+		shard = noShard
+	}
 	tc := w.stages.beginTask(&w.frame, w.job, w.in.times, shard)
 	tc.Stage = w.stages.stageAfter(w.in.Number)
 	if !w.sends {

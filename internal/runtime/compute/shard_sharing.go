@@ -2,6 +2,7 @@ package compute
 
 import (
 	"context"
+	"errors"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -16,18 +17,24 @@ const (
 	// claimsPerProc is into how many claims the shards are divided for each core, so that all finish at about the
 	// same time.
 	claimsPerProc = 4
+	// noShard is the plan.TaskContext.Shard of a shared task.
+	noShard = -1
 )
 
+// errNeedsShard ends a shared task in which an operator rejects a row.
+var errNeedsShard = batch.NewError(batch.Permanent, batch.CodeInternal, "process",
+	errors.New("a shared task cannot locate a rejected row"), "")
+
 // runSharing is runShards, but lets small shards share tasks. A rejected row and an error are located by their shard,
-// which a shared task does not know. So if there is either, the shards run again, each with a task of its own.
+// which a shared task does not know. So it fails on either, and the shards run again, each with a task of its own. It
+// must not collect rejected rows meanwhile: they would count towards the memory limit twice.
 func (s *Stages) runSharing(ctx context.Context, in *shardInput, shards []shardOutput) error {
 	rejects := &s.pools().exchanges[in.Number].rejects
 	if s.canShare(in, len(shards)) && !rejects.Load() {
 		shared := *in
 		shared.sharesTasks = true
 		err := s.runShards(ctx, &shared, shards)
-		needsLocation := err == nil && anyRejects(shards) || err != nil && batch.KindOf(err) == batch.Permanent
-		if !needsLocation {
+		if err == nil || batch.KindOf(err) != batch.Permanent {
 			return err
 		}
 		for i := range shards {

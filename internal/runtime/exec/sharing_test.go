@@ -7,13 +7,18 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/state"
 )
+
+const sharingTable = `
+CREATE TABLE t (id bigint PRIMARY KEY, k bigint, n bigint) WITH (connector = 'file', paths = 'rows.jsonl', format = 'json');`
 
 // sharingPipeline has a view of each kind whose input may come from shared tasks. The view ratios fails on a row
 // whose n is zero.
-const sharingPipeline = `
-CREATE TABLE t (id bigint PRIMARY KEY, k bigint, n bigint) WITH (connector = 'file', paths = 'rows.jsonl', format = 'json');
+const sharingPipeline = sharingTable + `
 CREATE MATERIALIZED VIEW totals AS SELECT k, count(*) AS c, sum(n) AS total FROM t GROUP BY k;
 CREATE MATERIALIZED VIEW floats AS SELECT k, sum(n::float8 / 7) AS total, max(n) AS most FROM t GROUP BY k;
 CREATE MATERIALIZED VIEW pairs AS SELECT a.id, b.n FROM t a JOIN t b ON b.id = a.k;
@@ -53,9 +58,14 @@ func (p sharingPair) change(round int, bad bool) {
 		if bad && i%40 == 39 {
 			n = 0
 		}
-		p.shared.topics["t"].add(0, rowText(id, n))
-		p.separate.topics["t"].add(0, rowText(id, n))
+		p.set(id, n)
 	}
+}
+
+// set updates a row in both pipelines.
+func (p sharingPair) set(id, n int) {
+	p.shared.topics["t"].add(0, rowText(id, n))
+	p.separate.topics["t"].add(0, rowText(id, n))
 }
 
 func TestSharedTasksChangeNoDigest(t *testing.T) {
@@ -78,6 +88,17 @@ func TestSharedTasksChangeNoDigest(t *testing.T) {
 	}
 }
 
+func TestSharedTasksLocateThePairsThatAJoinRejects(t *testing.T) {
+	const view = "CREATE MATERIALIZED VIEW pairs AS SELECT a.id, b.n FROM t a LEFT JOIN t b ON b.id = a.k AND b.n / a.n >= 0;"
+	p, _ := newSharingPair(t, "small.sql", "SET on_bad_record = 'skip';"+sharingTable+view)
+	p.change(0, true)
+	p.shared.step()
+	p.separate.step()
+	if got, want := &p.shared.last, &p.separate.last; got.Chain != want.Chain || got.Counts.Rejected == 0 {
+		t.Errorf("the batch has the digests %v and %+v, want %v and %+v", got.States, got.Counts, want.States, want.Counts)
+	}
+}
+
 func TestSharedTasksLocateAnErrorByItsShard(t *testing.T) {
 	p, _ := newSharingPair(t, "small.yaml", afterTable("filter: 1000 % n >= 0, group_by: [k], aggregate: {total: sum(n)}"))
 	p.change(0, false)
@@ -93,6 +114,60 @@ func TestSharedTasksLocateAnErrorByItsShard(t *testing.T) {
 	}
 	if got, want := failure(p.shared), failure(p.separate); got != want {
 		t.Errorf("the batch fails with %s, want %s", got, want)
+	}
+}
+
+func TestOverflowDoesNotDependOnWhichShardsShareATask(t *testing.T) {
+	const view = "CREATE MATERIALIZED VIEW total AS SELECT sum(n * 9e979) AS total FROM t;"
+	p, _ := newSharingPair(t, "small.sql", sharingTable+view)
+	step := func(what string, overflows bool) {
+		t.Helper()
+		shared, separate := p.shared.try(t.Context()), p.separate.try(t.Context())
+		for _, err := range []error{shared, separate} {
+			if (err != nil) != overflows || overflows && batch.CodeOf(err) != batch.CodeOverflow {
+				t.Fatalf("%s: with shared tasks: %v; with separate ones: %v", what, shared, separate)
+			}
+		}
+		if got, want := p.shared.last.Chain, p.separate.last.Chain; got != want {
+			t.Fatalf("%s: the chain is %x, want %x", what, got, want)
+		}
+	}
+	p.set(-1, 0)
+	step("the first batch", false)
+
+	byShard := map[int][]int{}
+	for id := 0; len(byShard[0]) < 1 || len(byShard[1]) < 2; id++ {
+		shard := state.ShardOf(value.AppendKeyInt(nil, int64(id)), plan.DefaultShards)
+		byShard[shard] = append(byShard[shard], id)
+	}
+	p.set(byShard[0][0], -1)
+	p.set(byShard[1][0], 1)
+	p.set(byShard[1][1], 1)
+	step("one shard has a larger sum than all together", false)
+
+	for _, sign := range []int{1, -1} {
+		for id := range 300 {
+			p.set(id, sign*(id%3-1))
+		}
+		step("inserts and retractions cancel out", false)
+	}
+
+	p.set(7, 100)
+	p.set(8, -100)
+	step("values that are too large cancel out", true)
+}
+
+func TestRejectedRowsCountOnceTowardsTheMemoryLimit(t *testing.T) {
+	const rows, ceiling = 10_000, 7 << 20 // when they are rejected, they take about 5 MiB
+	const view = "CREATE MATERIALIZED VIEW ratios AS SELECT id, 1000 / n AS ratio FROM t;"
+	pl := parsed(t, "small.sql", "SET on_bad_record = 'skip';"+sharingTable+view)
+	s := newStepper(t, pl, frozenClock, func(cfg *exec.Config) { cfg.Limits.Spill.Ceiling = ceiling })
+	for id := range rows {
+		s.topics["t"].add(0, rowText(id, 0))
+	}
+	s.step()
+	if got := s.last.Counts.Rejected; got != rows {
+		t.Errorf("%d rows are rejected, want %d", got, rows)
 	}
 }
 

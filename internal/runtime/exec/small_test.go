@@ -172,7 +172,7 @@ type stepper struct {
 }
 
 // newStepper opens an executor on a store in memory, with a topic for each source.
-func newStepper(tb testing.TB, pl *plan.Plan, now func() time.Time) *stepper {
+func newStepper(tb testing.TB, pl *plan.Plan, now func() time.Time, adjust ...func(*exec.Config)) *stepper {
 	tb.Helper()
 	ctx := context.Background()
 	db, err := pebblestate.Open(ctx, pebblestate.Options{
@@ -194,6 +194,9 @@ func newStepper(tb testing.TB, pl *plan.Plan, now func() time.Time) *stepper {
 	cfg.Limits.Pressed = nil // it depends on the process's heap
 	cfg.Overrides.Sources = func(id string) (emitter.Emitter, error) {
 		return s.topics[id].Open(id, 0, emitter.Env{})
+	}
+	for _, f := range adjust {
+		f(&cfg)
 	}
 	s.Executor = exec.New(cfg)
 	tb.Cleanup(func() {

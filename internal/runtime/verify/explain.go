@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
@@ -80,11 +81,8 @@ func (c *comparison) find() *finding {
 			}
 		}
 	}
-	for i := len(c.first.Job.Ranges); i < min(len(c.first.Tasks), len(c.second.Tasks)); i++ {
-		t := c.first.Tasks[i]
-		if d := rejectedDiffer(t.Rejected, c.second.Tasks[i].Rejected, t.Partition); d != nil {
-			return d
-		}
+	if d := c.laterRejected(); d != nil {
+		return d
 	}
 	for i, p := range c.plan.Persists {
 		if d := c.state(&p.Schema); d != nil {
@@ -116,6 +114,25 @@ func (c *comparison) find() *finding {
 	return &finding{
 		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts), offset: batch.NoOffset, ranged: -1,
 	}
+}
+
+// laterRejected compares the rejected rows of the stages after the sources. It matches tasks by their stage and shard,
+// because the first run has fewer if shards have shared them.
+func (c *comparison) laterRejected() *finding {
+	sources := len(c.first.Job.Ranges)
+	runs := [...][]compute.Task{c.first.Tasks[sources:], c.second.Tasks[sources:]}
+	rejected := [...]map[batch.Partition][]plan.Rejected{{}, {}}
+	for run, tasks := range runs {
+		for _, t := range tasks {
+			rejected[run][t.Partition] = append(rejected[run][t.Partition], t.Rejected...)
+		}
+	}
+	for _, t := range slices.Concat(runs[1], runs[0]) {
+		if d := rejectedDiffer(rejected[0][t.Partition], rejected[1][t.Partition], t.Partition); d != nil {
+			return d
+		}
+	}
+	return nil
 }
 
 // rejectedDiffer compares the rows that one part rejected.
