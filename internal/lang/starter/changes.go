@@ -76,7 +76,8 @@ func ParseEvent(doc []byte) (e Event, ok bool) {
 		e.Table = strings.TrimPrefix(cmp.Or(source.Schema, source.DB)+"."+table, ".")
 	}
 	after := []byte(all["after"])
-	if e.document = source.Connector == "mongodb"; e.document {
+	e.document = source.Connector == "mongodb"
+	if e.document {
 		after = []byte(stringIn(after))
 	} else if schema != nil {
 		e.Schema = schema.Member("after")

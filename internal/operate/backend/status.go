@@ -3,6 +3,7 @@ package backend
 import (
 	"os"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
@@ -95,7 +96,12 @@ func clusterOf(c *engine.ClusterStatus) *server.ClusterStatus {
 }
 
 // Version returns the module's version, or the commit it was built from.
-func Version() string {
+func Version() string { return version() }
+
+// version is computed once, because every status has it.
+var version = sync.OnceValue(readVersion)
+
+func readVersion() string {
 	bi, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
