@@ -20,7 +20,7 @@ const Directories = runtime.GOOS == "linux" || runtime.GOOS == "windows"
 // clock would stand still while a goroutine waits for notifications. Only that clock has no monotonic reading.
 func Available() bool {
 	now := time.Now()
-	return now != now.Round(0) //nolint:staticcheck // Equal ignores the monotonic reading
+	return now != now.Round(0) // Equal would ignore the monotonic reading
 }
 
 // maxPending is the number of changed paths that a Watcher remembers.

@@ -96,10 +96,10 @@ func clusterOf(c *engine.ClusterStatus) *server.ClusterStatus {
 }
 
 // Version returns the module's version, or the commit it was built from.
-func Version() string { return version() }
+func Version() string { return builtVersion() }
 
-// version is computed once, because every status has it.
-var version = sync.OnceValue(readVersion)
+// builtVersion is computed once, because every status has it.
+var builtVersion = sync.OnceValue(readVersion)
 
 func readVersion() string {
 	bi, ok := debug.ReadBuildInfo()

@@ -61,9 +61,12 @@ func parsed(tb testing.TB, file, text string) *plan.Plan {
 	return planOf(tb, p)
 }
 
-func planOf(tb testing.TB, p interface {
+// planned is a pipeline in any language.
+type planned interface {
 	Plan() (*released.Plan, error)
-}) *plan.Plan {
+}
+
+func planOf(tb testing.TB, p planned) *plan.Plan {
 	tb.Helper()
 	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
