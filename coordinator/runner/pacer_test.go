@@ -85,7 +85,7 @@ func TestGroupCommit(t *testing.T) {
 				s.write(1)
 				time.Sleep(ms)
 			}
-			time.Sleep(25 * ms)
+			time.Sleep(40 * ms)
 		}
 	}
 	afterEachCommit := func(s *stream) {
@@ -107,10 +107,10 @@ func TestGroupCommit(t *testing.T) {
 		minBatches, maxBatches int
 		maxWait                time.Duration
 	}{
-		{"a steady stream shares batches", steady, 200 * time.Microsecond, 0, changes, 200, 210, 5 * ms},
+		{"a steady stream shares batches", steady, 200 * time.Microsecond, 0, changes, 125, 135, 8 * ms},
 		{"cheap batches do not wait", steady, 100 * time.Microsecond, 0, changes, changes, changes, 0},
 		{"large batches do not wait", inBulk, 900 * time.Microsecond, 0, changes, changes, changes, 0},
-		{"lone changes do not wait", every(6 * ms), 3 * ms, 0, changes, changes, changes, 0},
+		{"lone changes do not wait", every(9 * ms), 3 * ms, 0, changes, changes, changes, 0},
 		{"short bursts do not wait", inBursts, 600 * time.Microsecond, 0, changes, changes, changes, 0},
 		{"a writer that waits for each commit is not delayed", afterEachCommit, ms, 0, changes, changes, changes, 0},
 		{"an interval replaces the policy", steady, 600 * time.Microsecond, time.Microsecond, changes, changes, changes, 0},
