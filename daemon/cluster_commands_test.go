@@ -68,7 +68,7 @@ func TestCommandsWorkThroughAWorkerThatIsNotTheMaster(t *testing.T) {
 	prints("status", "cluster: 2 workers, 2 slots, master one", "worker two (this one)")
 	prints("status", "operators are not shown", "send the request to worker one")
 	// The slots count the rows and estimate the sizes, and the master adds them up.
-	counted := regexp.MustCompile(`(?m)^operator +counts +3 +0 +- +0 +0 +2 +2 +[\d.]+ (Ki)?B `)
+	counted := regexp.MustCompile(`(?m)^operator +counts +3 +0 +- +0 +0 +0 +2 +[\d.]+ (Ki)?B `)
 	master.eventually(func() bool {
 		_, out, _ := master.command("status")
 		return counted.MatchString(out)
