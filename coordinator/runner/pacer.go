@@ -12,7 +12,7 @@ import (
 // values.
 const (
 	// spacing is the time from the start of one batch to that of the next, and so the longest wait of any input.
-	spacing = 8 * time.Millisecond
+	spacing = 7 * time.Millisecond
 	// cheap is the processing time below which a batch needs no spacing.
 	cheap = 150 * time.Microsecond
 	// burst is how far batches may run ahead of their spacing.

@@ -107,7 +107,7 @@ func TestGroupCommit(t *testing.T) {
 		minBatches, maxBatches int
 		maxWait                time.Duration
 	}{
-		{"a steady stream shares batches", steady, 200 * time.Microsecond, 0, changes, 125, 135, 8 * ms},
+		{"a steady stream shares batches", steady, 200 * time.Microsecond, 0, changes, 143, 153, 7 * ms},
 		{"cheap batches do not wait", steady, 100 * time.Microsecond, 0, changes, changes, changes, 0},
 		{"large batches do not wait", inBulk, 900 * time.Microsecond, 0, changes, changes, changes, 0},
 		{"lone changes do not wait", every(9 * ms), 3 * ms, 0, changes, changes, changes, 0},
