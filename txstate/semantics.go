@@ -22,9 +22,11 @@ const (
 	Semantics3 Semantics = 3
 	// Semantics4 includes the corrections that docs/internals/format.md lists for version 4.
 	Semantics4 Semantics = 4
+	// Semantics5 includes the corrections that docs/internals/format.md lists for version 5.
+	Semantics5 Semantics = 5
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics4
+	CurrentSemantics = Semantics5
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.
