@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -25,6 +26,9 @@ type Definition struct {
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.
 	Sinks []QuerySink `json:"sinks,omitempty"`
+	// SinkForms says how each sink of a pipeline file writes its rows, by name. The definitions of d8447103 and earlier
+	// releases lack it.
+	SinkForms map[string]sinkport.Form `json:"sink_forms,omitempty"`
 
 	// TimeZone and UnicodeCase are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
 	// depend on them has them in its plan, so a change to these two fields is not a change of the pipeline.
@@ -43,6 +47,8 @@ type Definition struct {
 	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
 	// Migrations, it belongs to the store.
 	RemovedViews map[string]string `json:"removed_views,omitempty"`
+	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
+	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }
 
 // State returns the element of States with a name, or nil.
@@ -51,6 +57,14 @@ func (d *Definition) State(name string) *StateDefinition {
 		if d.States[i].Schema.Name == name {
 			return &d.States[i]
 		}
+	}
+	return nil
+}
+
+// Sink returns the element of Sinks with a name, or nil.
+func (d *Definition) Sink(name string) *QuerySink {
+	if i := slices.IndexFunc(d.Sinks, func(s QuerySink) bool { return s.Name == name }); i >= 0 {
+		return &d.Sinks[i]
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
@@ -20,6 +21,7 @@ import (
 
 // Sink writes to a table. See the package's documentation for what it guarantees.
 type Sink struct {
+	port
 	cfg     Config
 	db      *sqldb.DB
 	dialect Dialect
@@ -55,6 +57,7 @@ func New(cfg Config) (*Sink, error) {
 	}
 	fields := append(slices.Clone(cfg.Columns), Deleted)
 	s := &Sink{cfg: cfg, db: db, dialect: cfg.dialect(), scan: jsonscan.New(fields), found: make([]jsonscan.Field, len(fields))}
+	s.port = sinkport.New(s, abilities{s})
 	for _, name := range fields {
 		s.names = append(s.names, value.AppendJSON(nil, value.StringOf(name)))
 	}

@@ -3,6 +3,7 @@ package decl
 import (
 	"fmt"
 
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/sink/sqlsink"
@@ -21,6 +22,19 @@ func (s *Sink) tableTypes(fields []schemacodec.Field) {
 			s.columnTypes[f.Name] = sqlsink.FieldType{Kind: untyped}
 		}
 	}
+}
+
+// Form says how the sink writes its rows. It is complete once CheckFields has seen all paths.
+func (s *Sink) Form() sinkport.Form {
+	form := sinkport.Form{Types: map[string]sinkport.Type{}}
+	for name, field := range s.columnTypes { // order: it is copied to a map
+		written := sinkport.Type{Kind: field.Kind, Postgres: field.Postgres}
+		if t := s.SQLTypes[name]; t.Kind == sqlfunc.Numeric.Kind && t.Scale != sqlfunc.Varying {
+			written.Scaled, written.Scale = true, t.Scale
+		}
+		form.Types[name] = written
+	}
+	return form
 }
 
 // postgresType spells a type of SQL for CREATE TABLE. The zero Type gives the zero value.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -45,6 +46,10 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 			{Name: "decode", Value: s.Decode.Text()},
 			{Name: "key", Value: s.Key.Text},
 		}})
+	}
+	d.SinkForms = map[string]sinkport.Form{}
+	for _, s := range p.Decl.Sinks {
+		d.SinkForms[s.Name] = s.Form()
 	}
 	p.Computation.Define(d)
 	return d

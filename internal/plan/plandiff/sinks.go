@@ -17,13 +17,6 @@ type Resend struct {
 	Written []state.Column
 }
 
-func sinkNamed(d *plan.Definition, name string) *plan.QuerySink {
-	if i := slices.IndexFunc(d.Sinks, func(s plan.QuerySink) bool { return s.Name == name }); i >= 0 {
-		return &d.Sinks[i]
-	}
-	return nil
-}
-
 // sinkWith returns the sink whose rows a state holds, or nil.
 func sinkWith(d *plan.Definition, name string) *plan.QuerySink {
 	if i := slices.IndexFunc(d.Sinks, func(s plan.QuerySink) bool { return s.State == name }); i >= 0 {
@@ -48,7 +41,7 @@ func (r *resolver) followSinks() {
 	for _, names := range []*[]string{&r.d.Rebuild, &r.d.Backfill} {
 		*names = slices.Clone(*names)
 		for i, name := range *names {
-			if s := sinkNamed(&r.is, name); s != nil && s.State != "" {
+			if s := r.is.Sink(name); s != nil && s.State != "" {
 				(*names)[i] = s.State
 			}
 		}
@@ -58,7 +51,7 @@ func (r *resolver) followSinks() {
 // compareSinks adds the differences that no batch can correct in a destination, and rewords those of the sinks' states.
 func (r *resolver) compareSinks() {
 	for _, s := range r.is.Sinks {
-		was, d := sinkNamed(&r.was, s.Name), Difference{Kind: Sink, Name: s.Name, Need: Accept}
+		was, d := r.was.Sink(s.Name), Difference{Kind: Sink, Name: s.Name, Need: Accept}
 		changed, moved := was != nil && was.Query != s.Query, was != nil && was.Destination != s.Destination
 		if moved && s.State != "" {
 			r.out.Differences = append(r.out.Differences, Difference{Kind: State, Name: s.State, Need: Rebuild, States: []string{s.State}})
@@ -70,6 +63,9 @@ func (r *resolver) compareSinks() {
 			d.Aspect, d.Means = "it is new, and appends its rows", "it will lack those of the input that has been read so far"
 		case moved && s.State == "":
 			d.Aspect, d.Means = "it has another destination, and appends its rows", "that will lack those of the input that has been read so far"
+		case moved && slices.Contains(r.was.SinkHistories[s.Name].Left, s.Destination):
+			d.Aspect = "it returns to a destination that it has written to before"
+			d.Means = "the rows that have been deleted since then will stay there, unless you empty it first"
 		case moved:
 			continue
 		case changed && s.State == "":
@@ -94,7 +90,7 @@ func (r *resolver) reword(s *plan.QuerySink) {
 	}
 	d := r.out.Differences[i]
 	d.Sink, d.Was, d.Is, d.Means = s.Name, "", "", "its destination must get the rows of its query"
-	if sinkNamed(&r.was, s.Name) != nil && d.Aspect != "added" {
+	if r.was.Sink(s.Name) != nil && d.Aspect != "added" {
 		d.Aspect = "its query, its key or its destination has changed"
 	}
 	r.out.Differences = slices.Insert(slices.DeleteFunc(r.out.Differences, needsRefill), i, d)
@@ -106,7 +102,7 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	if at < 0 {
 		return nil, true
 	}
-	stored, is, was := &r.stored[at], &r.is.State(s.State).Schema, sinkNamed(&r.was, s.Name)
+	stored, is, was := &r.stored[at], &r.is.State(s.State).Schema, r.was.Sink(s.Name)
 	sameType := func(a, b state.Column) bool { return a.Type == b.Type }
 	switch {
 	case was == nil: // it is back again, or renamed

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -41,6 +42,10 @@ func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.L
 	if err != nil {
 		return nil, err
 	}
+	histories, err := definition.SinkHistories(ctx, db)
+	if err != nil {
+		return nil, err
+	}
 	asked := make([]Asked, len(all))
 	for i, s := range p.Sinks {
 		asked[i].Sink = s.Name
@@ -50,12 +55,14 @@ func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.L
 			continue
 		}
 		t.recall(all[i], snap.Epoch)
-		t.progress, err = t.Progress(ctx)
+		t.inherit(all[i], histories[s.Name])
+		held, err := t.Progress(ctx)
 		if err = errors.Join(err, t.Close(ctx)); err != nil {
 			asked[i].Err = sinkError(s.Name, err)
 			continue
 		}
-		asked[i].Progress, asked[i].Err = t.progress, t.agrees(all[i], &snap, generationOf(db))
+		t.found(held)
+		asked[i].Progress, asked[i].Err = held, t.agrees(all[i], &snap, generationOf(db))
 	}
 	for _, o := range p.ExternalStates {
 		a := Asked{Sink: compute.OutsideName(o.Schema.Name), State: o.Schema.Name}

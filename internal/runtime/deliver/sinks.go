@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -25,6 +26,23 @@ type target struct {
 	claimed  bool          // no failure since the last Claim
 	// divisible is set if slots can deliver its output.
 	divisible bool
+	// inherited is the output that the sink has written elsewhere, if it has had none since it got this destination.
+	inherited compute.Given
+}
+
+// inherit lets a destination that a migration has just given to the sink continue from the sink's output so far.
+func (t *target) inherit(g compute.Given, h plan.SinkHistory) {
+	if g.Txid < h.MovedAt {
+		t.inherited = g
+	}
+}
+
+// found notes the progress that the destination reports.
+func (t *target) found(p sink.Progress) {
+	if p.Txid < t.inherited.Txid {
+		p = t.inherited.Progress(p.Epoch)
+	}
+	t.progress = p
 }
 
 // openSinks opens the sinks and returns the highest epoch that one of them holds.
@@ -75,7 +93,15 @@ func (c *Targets) announceOrder() {
 
 // claimSinks takes all sinks over and validates their progress against the store.
 func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txstate.Snapshot) error {
+	if len(c.sinks) == 0 {
+		return nil
+	}
+	histories, err := definition.SinkHistories(ctx, c.cfg.Store())
+	if err != nil {
+		return err
+	}
 	for i, t := range c.sinks {
+		t.inherit(head.Given[i], histories[t.name])
 		t.recall(head.Given[i], c.epoch)
 		if err := t.claim(ctx, c.epoch); err != nil {
 			return err
@@ -113,7 +139,8 @@ func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
 	if err != nil {
 		return sinkError(t.name, err)
 	}
-	t.progress, t.claimed = p, true
+	t.found(p)
+	t.claimed = true
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -30,6 +31,7 @@ type Options struct {
 
 // Store is the part of a pebblestate.DB that targets are compared with and refilled from.
 type Store interface {
+	definition.PlanReader
 	Snapshot() (*pebblestate.Snapshot, error)
 	Store() txstate.Store
 	Placement() pebblestate.Placement

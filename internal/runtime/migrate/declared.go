@@ -150,6 +150,8 @@ type Run struct {
 	Logger      hclog.Logger
 	// Progress is called with a short description of the current step. It does not block.
 	Progress func(text string)
+	// Reconnected names the sinks whose settings a reload changes. The stored definition lacks their addresses.
+	Reconnected []string
 }
 
 // migration returns the migration of a run. Its target has no swap.
@@ -163,7 +165,7 @@ func (d Run) migration(o Options) *migration {
 		}
 	}
 	o.Progress = replayProgress(d.Progress)
-	return &migration{Target: t, o: o, db: d.DB, step: d.Progress, repeats: true}
+	return &migration{Target: t, o: o, db: d.DB, step: d.Progress, repeats: true, reconnected: d.Reconnected}
 }
 
 // Staged is a migrated store next to the data directory.

@@ -122,6 +122,9 @@ func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 	}
 	result := t.announce(r)
 	t.reportSinks(r.Resolution)
+	if result.refusal == nil {
+		result.refusal = t.previewDestinations(ctx, r)
+	}
 	if result.refusal != nil || o.Decides() {
 		return result, nil
 	}
@@ -175,6 +178,8 @@ type migration struct {
 	now     time.Time         // when the computation of the new rows began
 	// repeats is set if a failure is retried automatically, so that a new savepoint each time would fill the disk.
 	repeats bool
+	// reconnected is Run.Reconnected.
+	reconnected []string
 }
 
 // prepare creates the savepoint and stages the migrated store, unless no step needs a migration.
@@ -209,8 +214,11 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	m.o, m.Target = r.options, new(*m.Target)
 	m.Plan = r.change.Plan
 	result, edits := m.announce(r), m.edits(r)
-	if err := result.Undecided(); err != nil || len(edits.Did) == 0 {
+	if err := result.Undecided(); err != nil {
 		return result, r, edits, usage.Wrap(err)
+	}
+	if err := m.checkDestinations(ctx, r); err != nil || len(edits.Did) == 0 {
+		return result, r, edits, err
 	}
 	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Refill)
 	edits.Did = slices.Concat(edits.Did, notes, r.change.MisreadNotes())
@@ -256,6 +264,7 @@ func (m *migration) edits(r *resolution) Edits {
 	is, copies := r.change.Is, &r.copies
 	is.Migrations = r.change.Applied()
 	is.RemovedViews = r.change.RemovedViews(func(name string) bool { return r.OldName(name) == name })
+	is.SinkHistories = r.histories
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -28,6 +29,9 @@ type resolution struct {
 	rereading *definition.Rereading // nil unless outdated tables are corrected from their rows
 	refusal   error                 // nil unless a difference is open
 	warnings  []string              // about what the change leaves outside the store
+
+	given     []compute.Given             // as Plan.Sinks
+	histories map[string]plan.SinkHistory // of the sinks, after the change
 }
 
 // announce returns the result of a migration that has written nothing yet.
@@ -141,6 +145,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 					"depends on the previous event time: add --rebuild %[2]s", id, plandiff.Owner(e.OwnState().Schema.Name))
 			}
 		}
+	}
+	if err := r.followSinks(ctx, db); err != nil {
+		return nil, err
 	}
 	if err := checkCells(ctx, db, c.Is, r.Resolution); err != nil {
 		return nil, err

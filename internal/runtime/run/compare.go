@@ -32,6 +32,14 @@ func examine(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 	return migrates, err
 }
 
+// examineTakeover is examine for a process that waits. It also checks the destinations of the sinks that p changes.
+func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
+	if _, err := examine(ctx, db, p); err != nil {
+		return err
+	}
+	return migrate.CheckTakeover(ctx, p, db)
+}
+
 // Compare is like examine for the process that holds the store, so that no other is finishing its recorded batches.
 func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
 	migrates, err = examine(ctx, db, p)
@@ -111,7 +119,7 @@ func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	}
 	_, last := db.Ledger()
 	if err = checkSuperseded(ctx, c.s, db); err == nil {
-		_, err = examine(ctx, db, c.s.cfg.Plan)
+		err = examineTakeover(ctx, db, c.s.cfg.Plan)
 	}
 	if err != nil {
 		c.s.health.update(func(now *condition) { now.compared = false })
@@ -152,7 +160,7 @@ func (c *comparison) withLeader(ctx context.Context, lock txstate.Lock) {
 // copyCache is the size of each cache of the copy that examineLeader reads.
 const copyCache = 8 << 20
 
-// examineLeader calls examine with a copy of the store that another process has open in dir. It requests the copy
+// examineLeader calls examineTakeover with a copy of the store that another process has open in dir. It requests the copy
 // through that process's control socket.
 func examineLeader(ctx context.Context, dir string, p *plan.Plan) (err error) {
 	leader, err := server.Dial(dir)
@@ -177,6 +185,5 @@ func examineLeader(ctx context.Context, dir string, p *plan.Plan) (err error) {
 		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	_, err = examine(ctx, db, p)
-	return err
+	return examineTakeover(ctx, db, p)
 }

@@ -43,6 +43,21 @@ func ChangedSettings(was, is *plan.Plan) []string {
 	return slices.DeleteFunc(slices.Compact(all), func(path string) bool { return was.Declared[path] == is.Declared[path] })
 }
 
+// reconnectedSinks names the sinks whose addresses may differ between the files of two plans.
+func reconnectedSinks(was, is *plan.Plan) (names []string) {
+	changed := ChangedSettings(was, is)
+	changedBelow := func(section string) bool {
+		return slices.ContainsFunc(changed, func(path string) bool { return strings.HasPrefix(path, section+".") })
+	}
+	for _, s := range is.Sinks {
+		own := slices.Contains(changed, "sinks."+s.Name) || s.Name == plan.DeadLettersSink && changedBelow("dead_letters")
+		if own || changedBelow("connections") {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // settingsToRestart returns those of the changed settings that need a restart.
 func settingsToRestart(was, is *plan.Plan) []string {
 	changed := ChangedSettings(was, is)
@@ -264,6 +279,7 @@ func (t *term) migrateFor(ctx context.Context, db *pebblestate.DB, r *reloadRequ
 		halved.Memory = max(limit/2, plan.MinMemoryLimit)
 	}
 	run := migrate.Run{Plan: &halved, DB: db, Dir: s.cfg.Dir, Logger: s.log, Progress: r.progress}
+	run.Reconnected = reconnectedSinks(PlanOf(s), r.plan)
 	result, err := run.Reload(ctx)
 	if err != nil && ctx.Err() != nil {
 		err = errCannotReload("the pipeline is stopping", "start it again")

@@ -1,0 +1,58 @@
+// Package sinkport lets the runtime use abilities of the built-in sinks that are not part of their public API.
+package sinkport
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/sink"
+)
+
+// Port is embedded in a built-in sink. It has no exported members, so it adds nothing to the sink's API.
+type Port struct {
+	owner     sink.Sink
+	abilities any
+}
+
+// New returns the port of a sink. abilities implements some of this package's interfaces.
+func New(owner sink.Sink, abilities any) Port { return Port{owner, abilities} }
+
+func (p Port) sinkPort() Port { return p }
+
+// As returns an ability of a sink. An application's wrapper around a built-in sink has none, so it is never bypassed.
+func As[T any](s sink.Sink) (ability T, ok bool) {
+	embeds, ok := s.(interface{ sinkPort() Port })
+	if !ok || embeds.sinkPort().owner != s {
+		return ability, false
+	}
+	ability, ok = embeds.sinkPort().abilities.(T)
+	return ability, ok
+}
+
+// Form says how a sink writes its rows. The store keeps it as JSON.
+type Form struct {
+	// Types has the types of the values that are written to a table, by column.
+	Types map[string]Type `json:"types,omitempty"`
+}
+
+// Type is the type of the values that a pipeline writes to a column.
+type Type struct {
+	// Kind and Postgres are as in sqldb.FieldType.
+	Kind     string `json:"kind"`
+	Postgres string `json:"postgres,omitempty"`
+	// Scaled says that the values are numerics with Scale digits after the point, even if Postgres has no limit.
+	Scaled bool `json:"scaled,omitempty"`
+	Scale  int  `json:"scale,omitempty"`
+}
+
+// Column is one that a change of the pipeline adds to a sink, or gives another type.
+type Column struct {
+	Name    string
+	Type    Type
+	Retyped bool // the sink has written another type to the same column
+}
+
+// Typed is a sink whose destination has columns with types.
+type Typed interface {
+	// CheckTypes fails if a column of the destination does not suit its values. It needs no claim.
+	CheckTypes(ctx context.Context, columns []Column) error
+}

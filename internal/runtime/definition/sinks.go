@@ -1,0 +1,27 @@
+package definition
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// PlanReader is the part of a pebblestate.DB that holds the stored plan.
+type PlanReader interface {
+	Plan(ctx context.Context) (pebblestate.Plan, bool, error)
+}
+
+// SinkHistories returns plan.Definition.SinkHistories of a store.
+func SinkHistories(ctx context.Context, db PlanReader) (map[string]plan.SinkHistory, error) {
+	have, known, err := db.Plan(ctx)
+	if err != nil || !known {
+		return nil, err
+	}
+	var was plan.Definition
+	if err := json.Unmarshal(have.Definition, &was); err != nil {
+		return nil, undecodable(have.Sum, err)
+	}
+	return was.SinkHistories, nil
+}

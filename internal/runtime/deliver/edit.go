@@ -1,0 +1,85 @@
+package deliver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Edit is a sink that a change of the pipeline adds or alters. The change has not taken effect yet.
+type Edit struct {
+	Pipeline string
+	Sink     *plan.Sink
+	Given    compute.Given
+	History  plan.SinkHistory // as it is after the change
+	Columns  []sinkport.Column
+	// Head is that of the store. It is nil if batches may run meanwhile, so that the destination may be ahead.
+	Head *txstate.Snapshot
+}
+
+// Check returns the reason why the changed pipeline would stop at this sink. The error is transient if the destination
+// does not answer. Check claims nothing and changes nothing.
+func (e *Edit) Check(ctx context.Context) error {
+	if err := e.checkSettings(ctx); err != nil {
+		return err
+	}
+	opened, err := e.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
+	if err != nil {
+		return err
+	}
+	if t, ok := sinkport.As[sinkport.Typed](opened); ok {
+		if err := t.CheckTypes(ctx, e.Columns); err != nil {
+			return errors.Join(err, opened.Close(ctx))
+		}
+	}
+	return inspect(ctx, opened, e.checkProgress)
+}
+
+// checkSettings returns the first error that the command doctor finds.
+func (e *Edit) checkSettings(ctx context.Context) error {
+	if e.Sink.Check == nil {
+		return nil
+	}
+	env := doctor.Env{Pipeline: e.Pipeline, Sink: relname.Escape(e.Sink.Name), Running: true, Logger: hclog.NewNullLogger()}
+	for _, f := range e.Sink.Check(ctx, env) {
+		if f.Level != doctor.Error {
+			continue
+		}
+		kind := batch.Permanent
+		if f.Code == batch.CodeUnavailable || f.Code == batch.CodeTimeout || f.Code == doctor.CodeNotChecked {
+			kind = batch.Transient
+		}
+		return batch.NewError(kind, f.Code, "", errors.New(f.Subject+": "+f.Text), f.Remedy)
+	}
+	return nil
+}
+
+func (e *Edit) checkProgress(p sink.Progress) error {
+	t := target{name: e.Sink.Name}
+	t.inherit(e.Given, e.History)
+	t.found(p)
+	refuse := func(code batch.Code, format string, txid batch.Txid) error {
+		return batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, txid),
+			"check its address, or give the sink another name, so that it counts as a new one")
+	}
+	switch {
+	case e.Sink.AtLeastOnce, isDivided(t.progress): // see CheckSettled
+		return nil
+	case t.progress.Txid < e.Given.Txid:
+		return refuse(batch.CodeSinkBehind, "its destination lacks what it has written up to txid %d", e.Given.Txid)
+	case e.Head != nil && t.agrees(e.Given, e.Head, 0) != nil:
+		return refuse(batch.CodeSinkDiffers, "its destination has txid %d from another run of the pipeline", p.Txid)
+	}
+	return nil
+}

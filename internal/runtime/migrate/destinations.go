@@ -1,0 +1,184 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Once a change has taken effect, the previous version cannot continue. So the destinations of the sinks that it adds
+// or alters are checked first.
+
+// destinationLimit bounds the check of one destination.
+const destinationLimit = 20 * time.Second
+
+// CheckTakeover returns the reason why a sink that p adds or alters would stop a run that takes db over. The previous
+// version may be running. p has passed AtStart.
+func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
+	if len(p.Sinks) == 0 {
+		return nil
+	}
+	declared, err := definition.Pending(ctx, db, p)
+	if err != nil {
+		return err
+	}
+	if differs, err := definition.Differs(ctx, db, p); err != nil || !differs && !declared {
+		return err
+	}
+	r, err := Options{Automatic: p.AutoMigration, reloading: true}.resolve(ctx, p, db)
+	if err != nil {
+		return err
+	}
+	for _, e := range r.editedSinks(nil) {
+		if err := checkEdit(ctx, &e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkDestinations refuses a migration after which a sink would stop the pipeline. No batch may run.
+func (m *migration) checkDestinations(ctx context.Context, r *resolution) error {
+	head, err := m.db.Store().Load(ctx)
+	if err != nil {
+		return err
+	}
+	for _, e := range r.editedSinks(m.reconnected) {
+		e.Head = &head
+		err := checkEdit(ctx, &e)
+		if !m.repeats {
+			err = m.warnIfUnavailable(err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// previewDestinations is checkDestinations for a store whose pipeline may be running.
+func (t *Target) previewDestinations(ctx context.Context, r *resolution) error {
+	for _, e := range r.editedSinks(nil) {
+		if err := t.warnIfUnavailable(checkEdit(ctx, &e)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// warnIfUnavailable lets the command migrate work where a destination cannot be reached. It returns any other error.
+func (t *Target) warnIfUnavailable(err error) error {
+	if err == nil || batch.KindOf(err) == batch.Permanent {
+		return err
+	}
+	t.notef("warning: %v", err)
+	return nil
+}
+
+func checkEdit(ctx context.Context, e *deliver.Edit) error {
+	ctx, cancel := context.WithTimeout(ctx, destinationLimit)
+	defer cancel()
+	return sinkRefusal(e.Sink.Name, e.Check(ctx))
+}
+
+// sinkRefusal turns the error of a sink's check into that of the change. It returns nil for nil.
+func sinkRefusal(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok {
+		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
+	}
+	if e.Kind != batch.Permanent {
+		return batch.NewError(e.Kind, e.Code, "migrate", fmt.Errorf("sink %s could not be checked: %w", name, e.Err), e.Remedy)
+	}
+	return usage.Wrap(batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
+		fmt.Errorf("the change is refused, because sink %s would fail: %w", name, e.Err), "undo the change, or "+e.Remedy))
+}
+
+// editedSinks lists the sinks that the change adds or alters, and those that also names.
+func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
+	c := r.change
+	if !c.HasCommitted {
+		return nil
+	}
+	flows := plandiff.CompareFlows(c.Was, c.Is)
+	for i, s := range c.Plan.Sinks {
+		e := deliver.Edit{Pipeline: c.Plan.Name, Sink: s, Given: r.given[i], History: r.histories[s.Name]}
+		e.Columns = changedColumns(&c.Was, &c.Is, s.Name)
+		retyped := slices.ContainsFunc(e.Columns, func(c sinkport.Column) bool { return c.Retyped })
+		differs := slices.ContainsFunc(flows, func(d plandiff.FlowDifference) bool {
+			return d.Name == "sink "+s.Name || d.Name == "query "+s.Name
+		})
+		if differs || retyped || slices.Contains(also, s.Name) {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// changedColumns lists the columns of a sink that are new to its destination, or have another type.
+func changedColumns(was, is *plan.Definition, sink string) (changed []sinkport.Column) {
+	before, after := was.SinkForms[sink].Types, is.SinkForms[sink].Types
+	switch old, now := was.Sink(sink), is.Sink(sink); {
+	case old == nil || now == nil:
+	case old.Destination != now.Destination:
+		before = nil
+	case old.Query == now.Query && before == nil: // earlier releases did not store the types
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if typ, written := before[name]; typ != after[name] {
+			changed = append(changed, sinkport.Column{Name: name, Type: after[name], Retyped: written})
+		}
+	}
+	return changed
+}
+
+// followSinks sets given and histories.
+func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err error) {
+	c := r.change
+	if r.given, err = compute.LoadGiven(ctx, c.Plan, db); err != nil {
+		return err
+	}
+	r.histories = map[string]plan.SinkHistory{}
+	maps.Copy(r.histories, c.Was.SinkHistories)
+	_, last := db.Ledger()
+	for i, s := range c.Plan.Sinks {
+		if is := c.Is.Sink(s.Name); is != nil && r.given[i].Txid > 0 {
+			r.followSink(is, r.given[i].Txid, last+1)
+		}
+	}
+	return nil
+}
+
+// followSink updates the history of a sink. written is the txid of its last output, and now that of the migration.
+func (r *resolution) followSink(is *plan.QuerySink, written, now batch.Txid) {
+	was, h := r.change.Was.Sink(is.Name), r.histories[is.Name]
+	switch {
+	case was == nil && is.Upserts && slices.Contains(r.Refill, is.State): // it returns, perhaps to another destination
+		h.MovedAt = now
+	case was != nil && was.Destination != is.Destination:
+		if written > h.MovedAt && !slices.Contains(h.Left, was.Destination) {
+			h.Left = append(slices.Clip(h.Left), was.Destination)
+		}
+		h.MovedAt = now
+	default:
+		return
+	}
+	r.histories[is.Name] = h
+}

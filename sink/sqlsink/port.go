@@ -1,0 +1,10 @@
+package sqlsink
+
+import "github.com/tridentd/tridentd/internal/client/sinkport"
+
+type port = sinkport.Port
+
+// abilities has the methods of a Sink that only the runtime calls.
+type abilities struct{ *Sink }
+
+var _ sinkport.Typed = abilities{}
