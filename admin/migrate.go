@@ -69,7 +69,7 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 	})
 	var result Migration
 	for i := range m.Steps {
-		result.Steps = append(result.Steps, m.Steps[i].String())
+		result.Steps = append(result.Steps, m.Steps[i].Ledger().String())
 	}
 	if err == nil {
 		result.Txid = m.Txid

@@ -97,7 +97,7 @@ func (c *captured) mirror(s *stateRows, method string, change func(*cdc.Options)
 			return false
 		}
 		c.options.Mirrored, p.exchanges = true, append(p.exchanges, nil)
-		p.define(s.trail, s.name+plan.MirrorSuffix, "capture")
+		p.define(s.trail, plan.RoleMirror.Of(s.name), "capture")
 	}
 	change(&c.options)
 	c.install(s)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -105,9 +106,24 @@ func (p *Pipeline) define(t *trail, name string, last ...string) {
 	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Paths: ways, Tables: tables, Joins: t.joins()})
 }
 
+// roles returns the identities of the pipeline's states and of their companions.
+func (p *Pipeline) roles() plan.Roles {
+	var schemas []state.Schema
+	for _, e := range p.exchanges {
+		for _, s := range compute.StatesOf(e) {
+			schemas = append(schemas, s.Schema)
+		}
+	}
+	all := plan.Roles{}
+	for name, id := range p.states { // order: each state is declared separately
+		all.Declare(name, id, schemas)
+	}
+	return all
+}
+
 // definition describes the pipeline by its parts.
 func (p *Pipeline) definition() *plan.Definition {
-	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows}
+	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows, Roles: p.roles()}
 	for _, s := range p.sources {
 		part := plan.Part{Name: s.plan.ID, Settings: []plan.Setting{
 			{Name: "input", Value: s.desc, Items: s.inputs},

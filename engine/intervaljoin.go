@@ -172,12 +172,13 @@ func joinInTime[K comparable, A, B, R any](
 	p.defined[defined].Joins = nil // a join owns none of those before it
 	out.trail.join = &e.OwnState().Schema
 	out.n.renamed = func() {
-		was, name := e.OwnState().Schema.Name, joinState(out.n.step)
+		stream := strings.ReplaceAll(out.n.step, " ", "_")
+		was, name := e.OwnState().Schema.Name, stream+".join"
 		delete(p.states, was)
-		if p.states[name] {
+		if _, taken := p.states[name]; taken {
 			p.errorf("%s: another join keeps a state %s; give one of them a name of its own", out.n.step, name)
 		}
-		p.states[name] = true
+		p.states[name] = plan.Identity{Role: plan.RoleJoin, Owner: stream}
 		e.OwnState().Schema.Name, p.defined[defined].Schema.Name = name, name
 	}
 	out.n.renamed()
@@ -201,9 +202,6 @@ func joinInTime[K comparable, A, B, R any](
 	})
 	return out
 }
-
-// joinState is the name of the state in which the values of a join wait.
-func joinState(step string) string { return strings.ReplaceAll(step, " ", "_") + ".join" }
 
 // keyed returns what encodes the key of a value.
 func keyed[K comparable, T any](keys *value.Codec[K], key func(T) K) func(dst []byte, v T) ([]byte, error) {

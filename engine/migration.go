@@ -67,7 +67,10 @@ func spellMigration(m *plan.Migration) string {
 	}
 	renames := map[string]string{}
 	for _, r := range m.Rename {
-		old, _, _ := strings.Cut(r.String(), "=")
+		old := r.Old
+		if r.Kind != "" {
+			old = r.Kind + ":" + old
+		}
 		renames[old] = r.New
 	}
 	add(m.Accept, "Accept: true")

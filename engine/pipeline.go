@@ -40,7 +40,7 @@ type Pipeline struct {
 	timed map[*plan.State][]*sourceDef
 	// placed holds the number of exchanges when a persist that feeds a stream was added. It runs before the next one.
 	placed map[*plan.Persist]int
-	states map[string]bool
+	states plan.Roles      // without their companions
 	names  map[string]bool // of operators
 	lines  []string
 	text   []string
@@ -181,7 +181,7 @@ func WithLedger(l Ledger) PipelineOption {
 // New returns an empty pipeline. Its name is also that of its data directory: a letter followed by letters, digits, "-"
 // and "_", at most 64 characters in all.
 func New(name string, opts ...PipelineOption) *Pipeline {
-	p := &Pipeline{name: name, states: map[string]bool{}, names: map[string]bool{}, timed: map[*plan.State][]*sourceDef{}, placed: map[*plan.Persist]int{}}
+	p := &Pipeline{name: name, states: plan.Roles{}, names: map[string]bool{}, timed: map[*plan.State][]*sourceDef{}, placed: map[*plan.Persist]int{}}
 	p.checkName("pipeline", name)
 	if names.Reserved(name) {
 		p.errorf("pipeline name %q: it is reserved for the directory of savepoints", name)
@@ -232,10 +232,10 @@ func (p *Pipeline) checkName(what, name string) {
 // addState reserves a state's name.
 func (p *Pipeline) addState(name string) {
 	p.checkName("state", name)
-	if p.states[name] {
+	if _, taken := p.states[name]; taken {
 		p.errorf("two states are named %q", name)
 	}
-	p.states[name] = true
+	p.states[name] = plan.Identity{Role: plan.RoleNamed}
 }
 
 // hasStage reports whether an exchange or a persist with this name feeds a stage. Stage names must be unique.

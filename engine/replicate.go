@@ -62,7 +62,7 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	p.exchanges = append(p.exchanges, table.Install(x)...)
 	p.inflows.add(table.Slot, []*int{&def.plan.Parallel})
 	p.define(start, name, "replicate")
-	p.define(start, name+plan.LoadSuffix, "replicate")
+	p.define(start, plan.RoleLoad.Of(name), "replicate")
 	p.describe("source %s: %s, %s", name, def.desc, def.decode)
 	p.describe("  table %s: a copy of the database's", name)
 	return t

@@ -80,8 +80,8 @@ type retractingAggregate struct {
 	defined int // where its states begin in Pipeline.defined
 }
 
-// companionsOfAggregate are the suffixes of the states of a retractingAggregate.
-var companionsOfAggregate = []string{"", plan.GroupsSuffix, plan.IndexSuffix, plan.InputsSuffix}
+// statesOfAggregate are the roles of the states of a retractingAggregate.
+var statesOfAggregate = []plan.Role{plan.RoleNamed, plan.RoleGroups, plan.RoleIndex, plan.RoleInputs}
 
 func (a *retractingAggregate) install() {
 	a.Install(a.o.e, a.results)
@@ -89,8 +89,8 @@ func (a *retractingAggregate) install() {
 }
 
 func (a *retractingAggregate) define() {
-	for _, suffix := range companionsOfAggregate {
-		a.o.p.define(a.o.trail, a.o.name+suffix)
+	for _, role := range statesOfAggregate {
+		a.o.p.define(a.o.trail, role.Of(a.o.name))
 	}
 }
 
@@ -111,7 +111,7 @@ func (a *retractingAggregate) expire(x Expiry) {
 	a.TTL, a.Clock = int64(x.after), x.clock
 	a.install()
 	text := plan.TTL{After: x.after, Clock: x.clock}.String()
-	for _, d := range p.defined[a.defined:][:len(companionsOfAggregate)] {
+	for _, d := range p.defined[a.defined:][:len(statesOfAggregate)] {
 		for i := range d.Paths {
 			d.Paths[i].Steps = append(slices.Clip(d.Paths[i].Steps), text)
 		}

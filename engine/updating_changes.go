@@ -121,7 +121,9 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 		return value.AppendKey(value.AppendKey(dst, value.StringOf(r.Topic)), value.StringOf(string(r.Key))), err
 	}
 	columns := []state.Column{{Name: "topic", Type: "string"}, {Name: "key", Type: "string"}}
-	changes := changesOf(u, uncheckedOperator(name+".sink", inputOf(u.s)), columns, key)
+	o := uncheckedOperator(name+".sink", inputOf(u.s))
+	o.p.states[o.name] = plan.Identity{Role: plan.RoleSink, Owner: name}
+	changes := changesOf(u, o, columns, key)
 	def := sendTo(changes, name, target, func(c Change[T], r *sink.Record) error {
 		if c.Op == OpDelete {
 			return encodeDelete(c.Row, r)

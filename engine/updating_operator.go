@@ -154,7 +154,7 @@ func (o *operator) retract(producers []*producer, rows []state.Column) {
 		p.followers = append(p.followers, o.retractor)
 		described[i] = updating.Producer{Name: p.name, Key: p.key}
 	}
-	schema := updating.RetractorSchema(o.name+plan.InputsSuffix, rows, described)
+	schema := updating.RetractorSchema(plan.RoleInputs.Of(o.name), rows, described)
 	o.p.exchanges = append(o.p.exchanges,
 		updating.NewRetractor(schema.Name, schema, o.retractor.index+1, o.retractionsFirst))
 }

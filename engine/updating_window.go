@@ -52,8 +52,8 @@ func AggregateWindows[K comparable, T any](
 	if o.e != s.exchange {
 		p.exchanges = append(p.exchanges, s.exchange)
 	}
-	for _, suffix := range companionsOfAggregate {
-		p.define(o.trail, name+suffix)
+	for _, role := range statesOfAggregate {
+		p.define(o.trail, role.Of(name))
 	}
 	if w.windows.ByEventTime() {
 		p.ageRows(o.e.OwnState(), o.sources)

@@ -20,6 +20,8 @@ type Definition struct {
 	Tables []Part `json:"tables,omitempty"`
 	// States are sorted by name. The engine's own states are left out.
 	States []StateDefinition `json:"states"`
+	// Roles has the identity of each state. It is not stored: see RecoverRoles.
+	Roles Roles `json:"-"`
 	// Flows are sorted by name.
 	Flows []Flow `json:"flows,omitempty"`
 	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.
@@ -115,6 +117,12 @@ type Flow struct {
 	Sources []string `json:"sources,omitempty"`
 }
 
+// Subject decodes the flow's Name.
+func (f Flow) Subject() (kind, name string) {
+	kind, name, _ = strings.Cut(f.Name, " ")
+	return kind, name
+}
+
 // Part describes a source or a static table by its settings.
 type Part struct {
 	Name     string    `json:"name"`
@@ -163,33 +171,6 @@ type StateDefinition struct {
 	IndexOf string `json:"index_of,omitempty"`
 }
 
-// These suffixes, after the name of a state, name its companions: the states that are valid only together with it.
-const (
-	OpenSuffix    = ".open"    // open windows
-	TTLSuffix     = ".ttl"     // expiry times
-	GroupsSuffix  = ".groups"  // the accumulators of an aggregate that retracts
-	HistorySuffix = ".history" // earlier versions of a table's rows
-	IndexSuffix   = ".index"   // the ordered rows of an operator's keys
-	InputsSuffix  = ".inputs"  // the rows received from updating streams
-	CopiesSuffix  = ".copies"  // how often the rows of a view, or of a table without a key, occur
-	SeenSuffix    = ".seen"    // the values that count_distinct has counted
-
-	// FailuresSuffix names the rows on which the steps before an operator fail. No user's state has a name of three
-	// parts.
-	FailuresSuffix = ".failing.rows"
-
-	// A table that follows change events has these.
-	PositionsSuffix = ".positions" // the position of each key in the database's log
-	LogSuffix       = ".log"       // the progress of each partition
-	MovesSuffix     = ".moves"     // key changes of which only one event has arrived
-	MirrorSuffix    = ".mirror"    // the database's rows, if the table has a history or removes some
-
-	LoadSuffix = ".load" // the columns with which a table has been copied from its database
-)
-
-// HoldsFailures reports whether the named state or exchange holds failing rows. See package failing.
-func HoldsFailures(name string) bool { return strings.HasSuffix(name, FailuresSuffix) }
-
 // Path is one chain of steps from a source to a state.
 type Path struct {
 	Source string   `json:"source"`
@@ -228,6 +209,12 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 	sorting.Sort(d.Sources, byName)
 	sorting.Sort(d.Tables, byName)
 	d.Flows = sorting.Sorted(slices.Values(d.Flows), func(a, b Flow) int { return strings.Compare(a.Name, b.Name) })
+	// A program can add states through the plan of a release, which has no roles.
+	undeclared := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool {
+		_, declared := d.Roles[s.Name]
+		return declared
+	})
+	d.Roles = StoredRoles(undeclared).With(d.Roles)
 	described := d.States
 	d.States = nil
 	for _, s := range schemas {

@@ -56,7 +56,7 @@ func (p *Plan) Explain(shards int) Explanation {
 	}
 	for _, e := range p.Exchanges {
 		placed(e)
-		if !HoldsFailures(e.Name) {
+		if !p.Roles().Is(e.Name, RoleFailures) {
 			x.stage("exchange "+e.Name, e.explain(shards))
 		}
 	}
@@ -147,14 +147,14 @@ func (p *Plan) explainStates(x *Explanation) {
 		case *Fold:
 			x.keep("state "+kind.State.Schema.Name, keptText(&kind.State.Schema, ""))
 		case *Process:
-			if !HoldsFailures(e.Name) {
+			if !p.Roles().Is(e.Name, RoleFailures) {
 				kind.explainStates(x)
 			}
 		case *Shuffle, *Lookup:
 		}
 	}
-	if slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool { return HoldsFailures(e.Name) }) {
-		x.keep("states *"+FailuresSuffix, "each row that fails a view, until it is corrected or deleted")
+	if slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool { return p.Roles().Is(e.Name, RoleFailures) }) {
+		x.keep("states "+RoleFailures.Of("*"), "each row that fails a view, until it is corrected or deleted")
 	}
 	for _, c := range p.Copies {
 		x.keep("copy "+c.Schema.Name, c.explain())

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
 )
@@ -78,6 +77,8 @@ func (r *Relation) noun() string {
 type Internal struct {
 	// Name is that of its exchange.
 	Name string
+	// Helpers names its other exchanges, as far as they are not named after one of its States.
+	Helpers []string
 	// Role says what it computes in the words of SQL, such as "GROUP BY". It is empty for the operator that stores the
 	// rows of a table or a view, or that passes rows to a sink.
 	Role   string
@@ -104,18 +105,12 @@ func (o *Outline) InternalOf(name string) *Internal {
 	if o == nil {
 		return nil
 	}
-	for {
-		i := slices.IndexFunc(o.Internals, func(x *Internal) bool { return x.Name == name || slices.Contains(x.States, name) })
-		if i >= 0 {
-			return o.Internals[i]
+	for _, x := range o.Internals {
+		if x.Name == name || slices.Contains(x.States, name) || slices.Contains(x.Helpers, name) {
+			return x
 		}
-		// The name of a helper exchange extends that of its operator.
-		dot := strings.LastIndexByte(name, '.')
-		if dot < 0 || o.Relation(name) != nil {
-			return nil
-		}
-		name = name[:dot]
 	}
+	return nil
 }
 
 // InternalsOf returns the operators and the indexes that serve a relation.

@@ -327,7 +327,7 @@ func WithCopies(p *rel.Plan, copies []string) *rel.Plan {
 // CopyName returns the name of the state of the Retractor that an operator with retractions may have.
 func CopyName(op rel.Operator) string {
 	if s := op.Base().State; s != nil {
-		return s.Name + plan.InputsSuffix
+		return plan.RoleInputs.Of(s.Name)
 	}
 	return op.(*rel.Events).Retained
 }

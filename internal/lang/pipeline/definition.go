@@ -12,7 +12,7 @@ import (
 
 // definition describes the pipeline by its parts: what text says as a whole.
 func (p *Pipeline) definition(computed Description) *plan.Definition {
-	d := &plan.Definition{Flows: p.flows()}
+	d := &plan.Definition{Flows: p.flows(), Roles: plan.Roles{}}
 	for _, s := range p.Decl.Sources {
 		part := plan.Part{Name: s.Name, Settings: []plan.Setting{
 			{Name: "input", Value: s.Input.Describe, Items: s.Input.Inputs},

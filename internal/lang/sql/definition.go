@@ -2,7 +2,6 @@ package sql
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -19,23 +18,18 @@ func (s *script) Define(d *plan.Definition) {
 		def := plan.StateDefinition{
 			Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name), Joins: s.statesOf(before[:len(before)-1]),
 		}
+		id := plan.Identity{Role: plan.RoleOperator}
 		if i := slices.IndexFunc(s.queries, func(q *query) bool { return op == q.view }); i >= 0 {
 			def.Paths = s.queries[i].paths
+			id.Role = plan.RoleNamed
 		}
-		for _, def.Schema = range stored.Of(s.binder.Stage(op)).All() {
-			d.States = append(d.States, def)
-		}
+		stored.Of(s.binder.Stage(op)).Define(d, def, id)
 	}
 	for _, q := range s.queries {
 		d.Queries = append(d.Queries, q.chosen)
 		d.Flows = append(d.Flows, plan.Flow{Name: "query " + q.Name, Text: q.text(), Sources: plan.SourcesOf(q.paths)})
 		if q.sink {
 			d.Sinks = append(d.Sinks, s.defineSink(q))
-		}
-		for i := range d.States {
-			if q.sink && strings.HasPrefix(d.States[i].Schema.Name, q.Name+".changes.") {
-				d.States[i].Joins = s.statesOf(s.operatorsOf(q))
-			}
 		}
 	}
 	s.defineIndexes(d)
@@ -49,16 +43,17 @@ func (s *script) defineStreams(d *plan.Definition) {
 	var flows []plan.Flow
 	for _, stream := range s.streams {
 		before := []plan.Path{{Source: stream.from}}
-		if stream.query != nil {
-			before = stream.query.paths
-		}
+		id := plan.Identity{Role: plan.RoleNamed}
 		var def plan.StateDefinition
+		if q := stream.query; q != nil {
+			before = q.paths
+			id = plan.Identity{Role: plan.RoleSink, Owner: q.Name}
+			def.Joins = s.statesOf(s.operatorsOf(q))
+		}
 		for _, w := range before {
 			def.Paths = append(def.Paths, plan.Path{Source: w.Source, Steps: slices.Concat(w.Steps, stream.steps)})
 		}
-		for _, def.Schema = range stored.Of(s.binder.Stage(stream.operator)).All() {
-			d.States = append(d.States, def)
-		}
+		stored.Of(s.binder.Stage(stream.operator)).Define(d, def, id)
 		flows = append(flows, plan.Flow{
 			Name: "stream " + stream.name, Text: stream.text(), Sources: plan.SourcesOf(def.Paths),
 		})
@@ -74,12 +69,14 @@ func (s *script) defineSink(q *query) plan.QuerySink {
 			def.Destination += " " + n.Text
 		}
 	}
-	for _, x := range s.binder.Stages.Operators {
-		if e, ok := x.Node.(*rel.Events); ok && x.FillsSink() && strings.HasPrefix(e.Retained, q.Name+".changes.") {
-			def.State, def.Upserts = e.Retained, e.State != nil
-			for _, f := range e.Fields {
-				def.Columns = append(def.Columns, types.StateColumns([]types.Field{f.Field})...)
-			}
+	if q.changes == nil {
+		return def
+	}
+	if x := s.binder.Stage(q.changes.operator); x.FillsSink() {
+		e := x.Node.(*rel.Events)
+		def.State, def.Upserts = e.Retained, e.State != nil
+		for _, f := range e.Fields {
+			def.Columns = append(def.Columns, types.StateColumns([]types.Field{f.Field})...)
 		}
 	}
 	return def

@@ -79,6 +79,7 @@ func (s *script) defineIndexes(d *plan.Definition) {
 				def.Paths = append(def.Paths, plan.Path{Source: w.Source, Steps: []string{x.State}})
 			}
 			d.States = append(d.States, def)
+			d.Roles[x.State] = plan.Identity{Role: plan.RoleViewIndex}
 		}
 	}
 }

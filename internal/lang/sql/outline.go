@@ -38,7 +38,22 @@ func (s *script) outline(pl *plan.Plan) *plan.Outline {
 			}
 		}
 	}
+	addHelpers(o, pl.Exchanges)
 	return o
+}
+
+// addHelpers sets plan.Internal.Helpers. A helper precedes the exchange of its operator.
+func addHelpers(o *plan.Outline, exchanges []*plan.Exchange) {
+	var helpers []string
+	for _, e := range exchanges {
+		switch x := o.InternalOf(e.Name); {
+		case e.Helper && x == nil:
+			helpers = append(helpers, e.Name)
+		case !e.Helper && x != nil:
+			x.Helpers = helpers
+			helpers = nil
+		}
+	}
 }
 
 // relations describes the tables, views and sinks, in the order of the file.
@@ -55,7 +70,8 @@ func (s *script) relations() (all []*plan.Relation) {
 				Name: c.Name, Type: c.Type.String(), PrimaryKey: slices.Contains(key, c.Name),
 			})
 		}
-		all, offsets[r] = append(all, r), at
+		all = append(all, r)
+		offsets[r] = at
 		return r
 	}
 	for _, t := range s.content.Tables {
@@ -111,7 +127,8 @@ func unstoredInput(o *plan.Outline, view *plan.Relation) *plan.Relation {
 		case r.Kind == plan.KindTable:
 			return r
 		default:
-			pending, seen[r.Name] = append(pending, r.Reads...), true
+			pending = append(pending, r.Reads...)
+			seen[r.Name] = true
 		}
 	}
 	return nil

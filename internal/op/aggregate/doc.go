@@ -6,7 +6,7 @@
 // The results of every aggregate are cells (package agg). Sessions and count windows have a further state: see package
 // keyedwindow.
 //
-// A Retracting keeps its groups in the state that ends in plan.GroupsSuffix. With a TTL, a value begins with three
+// A Retracting keeps its groups in the state that has plan.RoleGroups. With a TTL, a value begins with three
 // varints: the expiry, and the time and txid of the batch that created the group. Then come uvarint number of rows, and
 // each accumulator (package accum) with its length. The number of an accumulator's map is its position. With windows,
 // the varint time at which the group is dropped precedes all that. With a TTL in event time and append-only rows, a

@@ -71,7 +71,7 @@ func AppendStamp(dst []byte, b *batch.Batch, eventTime int64) []byte {
 
 // Schemas returns the schemas of the accumulators and of their index, given that of the results.
 func (a Retracting) Schemas(results state.Schema) (groups, index state.Schema) {
-	groups = state.Schema{Name: results.Name + plan.GroupsSuffix, Kind: "opaque", Key: results.Key}
+	groups = state.Schema{Name: plan.RoleGroups.Of(results.Name), Kind: "opaque", Key: results.Key}
 	if a.TTL > 0 {
 		groups.Values = []state.Column{{Name: "expires", Type: "timestamp"}}
 	}

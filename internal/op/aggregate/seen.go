@@ -72,7 +72,7 @@ func MergeFunctionSets(dst, a, b []byte) ([]byte, error) {
 // SeenSchema returns the schema of a Seen, given that of the aggregate and its functions.
 func SeenSchema(results state.Schema, functions []aggfunc.Call) state.Schema {
 	key := append(slices.Clone(results.Key), state.Column{Name: "bucket", Type: "any"})
-	s := state.Schema{Name: results.Name + plan.SeenSuffix, Kind: "opaque", Key: key}
+	s := state.Schema{Name: plan.RoleSeen.Of(results.Name), Kind: "opaque", Key: key}
 	for i, f := range functions {
 		if f.OncePerValue {
 			s.Values = append(s.Values, state.Column{Name: fmt.Sprintf("values of function %d", i), Type: f.Type})

@@ -42,7 +42,7 @@ type History struct {
 
 // HistorySchemas returns the schemas of the versions of a table and of their index.
 func HistorySchemas(table state.Schema) (own, index state.Schema) {
-	own = state.Schema{Name: table.Name + plan.HistorySuffix, Kind: "opaque", Key: table.Key, Values: table.Values}
+	own = state.Schema{Name: plan.RoleHistory.Of(table.Name), Kind: "opaque", Key: table.Key, Values: table.Values}
 	return own, opstate.IndexSchema(table.Name, table.Key)
 }
 

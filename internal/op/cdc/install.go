@@ -40,10 +40,10 @@ type States struct{ Positions, Log, Moves state.Schema }
 func Schemas(table state.Schema) States {
 	single := []state.Column{{Name: "table", Type: "int"}}
 	return States{
-		Positions: state.Schema{Name: table.Name + plan.PositionsSuffix, Kind: "opaque", Key: table.Key},
-		Log:       state.Schema{Name: table.Name + plan.LogSuffix, Kind: "opaque", Key: single},
+		Positions: state.Schema{Name: plan.RolePositions.Of(table.Name), Kind: "opaque", Key: table.Key},
+		Log:       state.Schema{Name: plan.RoleLog.Of(table.Name), Kind: "opaque", Key: single},
 		// Events that wait, and rows on their way to a new key, are in the encodings of the table.
-		Moves: state.Schema{Name: table.Name + plan.MovesSuffix, Kind: "opaque", Key: single, Values: slices.Concat(table.Key, table.Values)},
+		Moves: state.Schema{Name: plan.RoleMoves.Of(table.Name), Kind: "opaque", Key: single, Values: slices.Concat(table.Key, table.Values)},
 	}
 }
 
@@ -64,7 +64,7 @@ func (o Options) states(table state.Schema) (s States, mirror state.Schema) {
 	if o.Mirrored { // positions are valid only with the rows that they describe
 		s.Positions.Values = []state.Column{{Name: "of the mirror"}}
 	}
-	return s, state.Schema{Name: table.Name + plan.MirrorSuffix, Kind: "opaque", Key: table.Key, Values: table.Values}
+	return s, state.Schema{Name: plan.RoleMirror.Of(table.Name), Kind: "opaque", Key: table.Key, Values: table.Values}
 }
 
 // layout is what the exchanges of one table share.
@@ -90,7 +90,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	}
 	route := func() plan.StageTask { return &router{slot: slot} }
 
-	log := plan.NewExchange(e.Name+plan.LogSuffix, nil)
+	log := plan.NewExchange(plan.RoleLog.Of(e.Name), nil)
 	log.Next, log.Kind = route, &plan.Process{
 		State:       &plan.State{Schema: l.Log, Clock: plan.ClockBatch},
 		NewOperator: func() plan.Operator { return &logReader{layout: l} },
@@ -99,7 +99,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	fetch := plan.NewExchange(e.Name+".fetch", nil)
 	fetch.Kind, fetch.Next = &plan.Shuffle{Previews: slot}, func() plan.StageTask { return &fetcher{layout: l} }
 
-	moves := plan.NewExchange(e.Name+plan.MovesSuffix, nil)
+	moves := plan.NewExchange(plan.RoleMoves.Of(e.Name), nil)
 	moves.Next, moves.Kind = route, &plan.Process{
 		State:       &plan.State{Schema: l.Moves, Clock: clock},
 		NewOperator: func() plan.Operator { return &mover{rules: l.newRules()} },
@@ -108,7 +108,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 
 	all := []*plan.Exchange{log, fetch, moves, e}
 	if o.Mirrored {
-		e = plan.Table(e.Name+plan.MirrorSuffix, mirror)
+		e = plan.Table(plan.RoleMirror.Of(e.Name), mirror)
 		e.Helper, e.Next = true, func() plan.StageTask { return &relay{router{slot: slot}} }
 		all = slices.Insert(all, plan.CaptureExchanges-1, e)
 	}

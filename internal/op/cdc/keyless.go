@@ -33,10 +33,10 @@ type keylessLayout struct {
 func newKeylessLayout(table state.Schema) *keylessLayout {
 	l := &keylessLayout{layout: layout{name: table.Name}}
 	l.Log = Schemas(table).Log
-	l.Positions = state.Schema{Name: table.Name + plan.PositionsSuffix, Kind: "opaque", Key: table.Key[:1]}
+	l.Positions = state.Schema{Name: plan.RolePositions.Of(table.Name), Kind: "opaque", Key: table.Key[:1]}
 	// An ID depends on all columns, so the tallies are valid only for exactly these.
 	ids := state.Column{Name: fmt.Sprint("digest of ", table.Values), Type: table.Key[0].Type}
-	l.tallies = state.Schema{Name: table.Name + plan.CopiesSuffix, Kind: "opaque", Key: []state.Column{ids}}
+	l.tallies = state.Schema{Name: plan.RoleCopies.Of(table.Name), Kind: "opaque", Key: []state.Column{ids}}
 	return l
 }
 
@@ -50,14 +50,14 @@ func KeylessSchemas(table state.Schema) []state.Schema {
 // plan.KeylessExchanges exchanges.
 func InstallKeyless(e *plan.Exchange, last int) []*plan.Exchange {
 	l := newKeylessLayout(e.Rows().Schema)
-	log := plan.NewExchange(e.Name+plan.LogSuffix, nil)
+	log := plan.NewExchange(plan.RoleLog.Of(e.Name), nil)
 	log.Next = func() plan.StageTask { return &forwarder{slot: last - 1} }
 	log.Kind = &plan.Process{
 		State:       &plan.State{Schema: l.Log},
 		NewOperator: func() plan.Operator { return &keylessLog{name: l.name} },
 	}
 
-	counts := plan.NewExchange(e.Name+plan.CopiesSuffix, nil)
+	counts := plan.NewExchange(plan.RoleCopies.Of(e.Name), nil)
 	counts.Next = func() plan.StageTask { return &forwarder{slot: last} }
 	counts.Kind = &plan.Process{
 		State: &plan.State{Schema: l.Positions}, Output: &plan.State{Schema: l.tallies},

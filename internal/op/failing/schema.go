@@ -2,7 +2,6 @@ package failing
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -26,7 +25,7 @@ const (
 
 // Schema returns the schema of the failure state that accompanies the state owner.
 func (s Settings) Schema(owner string) state.Schema {
-	schema := state.Schema{Name: owner + plan.FailuresSuffix, Kind: "opaque"}
+	schema := state.Schema{Name: plan.RoleFailures.Of(owner), Kind: "opaque"}
 	add := func(name string) { schema.Values = append(schema.Values, state.Column{Name: name}) }
 	if s.Stops {
 		add(stopsColumn)
@@ -45,6 +44,6 @@ func Stops(s state.Schema) bool { return slices.Contains(s.Values, state.Column{
 
 // ViewOf returns the name of the view whose failure state s is. ok is false for any other state.
 func ViewOf(s state.Schema) (view string, ok bool) {
-	view, ok = strings.CutSuffix(s.Name, plan.FailuresSuffix)
-	return view, ok && slices.Contains(s.Values, state.Column{Name: viewColumn})
+	id := plan.StoredIdentity(s)
+	return id.Owner, id.Role == plan.RoleFailures && slices.Contains(s.Values, state.Column{Name: viewColumn})
 }

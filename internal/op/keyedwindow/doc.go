@@ -4,7 +4,7 @@
 // # Stored layout
 //
 // The results of all windows, open and closed, are rows of the operator's output, whose keys begin with the window's
-// start and end. The operator's own state, whose name ends in plan.OpenSuffix, has a value for each key. A list is a
+// start and end. The operator's own state, which has plan.RoleOpen, has a value for each key. A list is a
 // uvarint count and the elements. The content of a window is its cells or a reference to chunks (package longlist),
 // with its length.
 //

@@ -119,7 +119,7 @@ func readDelta(b []byte) (d Delta, err error) {
 }
 
 // KeptName returns the name of the operator's own state, given that of its output.
-func KeptName(rows string) string { return rows + plan.OpenSuffix }
+func KeptName(rows string) string { return plan.RoleOpen.Of(rows) }
 
 func schemas(rows, typ string, key, values []state.Column) (kept, out state.Schema) {
 	kept = state.Schema{Name: KeptName(rows), Kind: "opaque", Key: key}

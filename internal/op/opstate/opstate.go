@@ -28,7 +28,7 @@ func Corrupt(err error) error { return fmt.Errorf("what is kept of it: %w", err)
 // release 7c4376b5, so that stored definitions stay valid; package index describes its keys.
 func IndexSchema(owner string, key []state.Column) state.Schema {
 	key = append(slices.Clone(key), state.Column{Name: "node", Type: "int"})
-	return state.Schema{Name: owner + plan.IndexSuffix, Kind: "opaque", Key: key}
+	return state.Schema{Name: plan.RoleIndex.Of(owner), Kind: "opaque", Key: key}
 }
 
 // Install gives an exchange an operator that takes changes and has an index state. It returns the operator's own state.

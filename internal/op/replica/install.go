@@ -38,7 +38,7 @@ type Parser = func(text []byte) (value.Value, error)
 
 // LoadSchema returns the schema of the state that says whether a table has been loaded.
 func LoadSchema(table string) state.Schema {
-	return state.Schema{Name: table + plan.LoadSuffix, Kind: "opaque"}
+	return state.Schema{Name: plan.RoleLoad.Of(table), Kind: "opaque"}
 }
 
 // Install makes e, which is a plan.Table, take the deltas of the table's source task. It returns the table's exchanges,
@@ -103,7 +103,7 @@ type Getter = func(ctx context.Context, state string, key []byte) ([]byte, bool,
 // Unloaded returns the columns of a source that its stored table has not been loaded with. loaded is false if the table
 // has never been loaded at all.
 func Unloaded(ctx context.Context, get Getter, source *plan.Received) (columns []string, loaded bool, err error) {
-	row, loaded, err := get(ctx, source.State+plan.LoadSuffix, []byte{})
+	row, loaded, err := get(ctx, plan.RoleLoad.Of(source.State), []byte{})
 	if err != nil || !loaded {
 		return source.Table.Columns, false, err
 	}

@@ -16,7 +16,7 @@ func failuresSchema(x *stages.Operator) state.Schema {
 	s := failing.Settings{Stops: x.Failures.Stops}
 	_, s.View = x.Node.(*rel.View)
 	for _, before := range x.Failures.Upstream {
-		s.Upstream = append(s.Upstream, before.State.Name+plan.FailuresSuffix)
+		s.Upstream = append(s.Upstream, plan.RoleFailures.Of(before.State.Name))
 	}
 	return s.Schema(x.State.Name)
 }

@@ -44,6 +44,19 @@ func (s States) All() []state.Schema {
 	return slices.DeleteFunc(all, func(s state.Schema) bool { return s.Name == "" })
 }
 
+// Define adds the states to a definition, each with the lineage of def. The first one, which holds the operator's rows,
+// gets the given identity, and the others are its companions.
+func (s States) Define(d *plan.Definition, def plan.StateDefinition, id plan.Identity) {
+	all := s.All()
+	if len(all) == 0 {
+		return
+	}
+	d.Roles.Declare(all[0].Name, id, all[1:])
+	for _, def.Schema = range all {
+		d.States = append(d.States, def)
+	}
+}
+
 // Of returns the schemas of an operator's states. A schema also describes the settings that decide what is stored,
 // so that a change to them needs a migration.
 func Of(x *stages.Operator) States {

@@ -3,7 +3,6 @@ package ttl
 import (
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -59,7 +58,7 @@ func Correct(exchanges []*plan.Exchange, keepsOld func(state string) bool) (_ []
 // Shown returns the part of a value of an operator's own state that readers see. Of the Periods of a key, that is the
 // expiry time, as for any other row with a TTL. The rest depends on batch boundaries, although no result does.
 func Shown(s state.Schema, val []byte) []byte {
-	if _, n := binary.Varint(val); n > 0 && strings.HasSuffix(s.Name, plan.TTLSuffix) && slices.Contains(s.Values, corrected) {
+	if _, n := binary.Varint(val); n > 0 && slices.Contains(s.Values, corrected) && plan.StoredIdentity(s).Role == plan.RoleTTL {
 		return val[:n]
 	}
 	return val

@@ -2,7 +2,7 @@
 //
 // # Stored layout
 //
-// The rows stay in their state. A second state, whose name ends in plan.TTLSuffix, has the same keys. Its value is a
+// The rows stay in their state. A second state, which has plan.RoleTTL, has the same keys. Its value is a
 // varint: the time at which the row expires. For an aggregate in event time, it is the key's Periods, which begin with
 // that varint.
 package ttl
@@ -64,7 +64,7 @@ func AppendTimed(dst []byte, time int64) []byte { return binary.AppendVarint(dst
 
 // Schema returns the schema of the expiry times of a state.
 func Schema(rows state.Schema) state.Schema {
-	return state.Schema{Name: rows.Name + plan.TTLSuffix, Kind: "opaque", Key: rows.Key}
+	return state.Schema{Name: plan.RoleTTL.Of(rows.Name), Kind: "opaque", Key: rows.Key}
 }
 
 // Key implements plan.Operator. A row that was stored before the state had a TTL gets an expiry time with its next

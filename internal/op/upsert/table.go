@@ -13,7 +13,7 @@ import (
 
 // TableSchemas returns the schemas of the states of BeforeTable, given that of the table.
 func TableSchemas(table state.Schema) (rows, index state.Schema) {
-	rows = state.Schema{Name: table.Name + plan.GroupsSuffix, Kind: "opaque", Key: table.Key, Values: table.Values}
+	rows = state.Schema{Name: plan.RoleGroups.Of(table.Name), Kind: "opaque", Key: table.Key, Values: table.Values}
 	return rows, opstate.IndexSchema(table.Name, table.Key)
 }
 

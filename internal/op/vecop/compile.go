@@ -92,7 +92,7 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 	for _, x := range g.Operators {
 		states := stored.Of(x)
 		if x.Retractor != nil {
-			all = append(all, updating.NewRetractor(x.Name+plan.InputsSuffix, states.Retractor, x.ChangeSlot(), retractionsFirst(x)))
+			all = append(all, updating.NewRetractor(plan.RoleInputs.Of(x.Name), states.Retractor, x.ChangeSlot(), retractionsFirst(x)))
 			if x.KeepsFailures() {
 				updating.WithFailures(all[len(all)-1], x.Failures.Slot)
 			}

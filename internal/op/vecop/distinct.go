@@ -125,7 +125,7 @@ func (c *combiner) sendDistinct() error {
 
 // distinctExchange builds the exchange that lets each value pass once.
 func distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States) *plan.Exchange {
-	e := plan.NewExchange(a.Name+plan.SeenSuffix, aggregate.MergeFunctionSets)
+	e := plan.NewExchange(plan.RoleSeen.Of(a.Name), aggregate.MergeFunctionSets)
 	e.Helper = true
 	keyColumns, positions := len(a.Key), distinctPositions(a)
 	if a.State != nil {

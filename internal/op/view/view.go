@@ -27,7 +27,7 @@ import (
 
 // CopiesSchema returns the schema of the operator's own state.
 func CopiesSchema(rows state.Schema) state.Schema {
-	return state.Schema{Name: rows.Name + plan.CopiesSuffix, Kind: "opaque", Key: rows.Key}
+	return state.Schema{Name: plan.RoleCopies.Of(rows.Name), Kind: "opaque", Key: rows.Key}
 }
 
 // Install makes e the exchange of a view. Its key is that of rows, and the row of a change has the other columns.

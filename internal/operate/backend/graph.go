@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -241,7 +240,7 @@ func (g *grapher) attachUnreached() {
 		}
 	}
 	for _, f := range d.Flows {
-		if name, ok := strings.CutPrefix(f.Name, "sink "); ok {
+		if kind, name := f.Subject(); kind == "sink" {
 			attach("sink:"+name, f.Sources)
 		}
 	}

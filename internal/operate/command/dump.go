@@ -120,7 +120,7 @@ func (d *dumper) headers(hs []batch.Header) value.Value {
 }
 
 func (d *dumper) write(w replay.Write) error {
-	if isInternal(d.words, w.Schema.Name) {
+	if name := w.Schema.Name; isInternal(d.words, plan.Roles{name: plan.StoredIdentity(w.Schema)}, name) {
 		return nil
 	}
 	n := len(w.Schema.Key)

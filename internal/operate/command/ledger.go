@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -69,7 +68,7 @@ func ledgerCommand(a *app) *cobra.Command {
 				}
 				shown = true
 				if o := a.words(); o != nil && format == FormatTable {
-					e.States = slices.DeleteFunc(e.States, func(s server.LedgerState) bool { return isInternal(o, s.State) })
+					e.States = withoutInternalStates(o, e.States, func(s server.LedgerState) string { return s.State })
 					e.Migrated = plandiff.WithoutInternals(e.Migrated)
 				}
 				return p.entry(e)

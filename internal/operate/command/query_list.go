@@ -48,8 +48,9 @@ func columnNames(columns []state.Column) (all []string) {
 }
 
 func (l *listing) addStates(kind string, all []state.Schema) {
+	roles := plan.StoredRoles(all)
 	for _, s := range all {
-		if l.internals || s.Kind != "opaque" && !query.IsInternal(s.Name) {
+		if l.internals || s.Kind != "opaque" && !query.IsInternal(roles, s.Name) {
 			l.add(s.Name, kind, columnNames(query.Columns(s)))
 		}
 	}
@@ -168,7 +169,18 @@ func suggestSQL(err error, args []string) error {
 	return usage.Errorf("a query needs --sql, and quotes around it: --sql %s", remedy.Quote(text))
 }
 
-// isInternal reports whether a pipeline is in SQL, and a state of it is not one that users read.
-func isInternal(o *plan.Outline, name string) bool {
-	return o != nil && o.Relation(name) == nil && (o.InternalOf(name) != nil || query.IsInternal(name))
+// isInternal reports whether a pipeline is in SQL, and a state of it is not one that users read. roles covers the states
+// that the pipeline no longer has.
+func isInternal(o *plan.Outline, roles plan.Roles, name string) bool {
+	return o != nil && o.Relation(name) == nil && (o.InternalOf(name) != nil || query.IsInternal(roles, name))
+}
+
+// withoutInternalStates removes the internal ones from the states of a ledger entry or a savepoint.
+func withoutInternalStates[S any](o *plan.Outline, states []S, nameOf func(S) string) []S {
+	var names []string
+	for _, s := range states {
+		names = append(names, nameOf(s))
+	}
+	roles := plan.LedgerRoles(names)
+	return slices.DeleteFunc(states, func(s S) bool { return isInternal(o, roles, nameOf(s)) })
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,8 +34,8 @@ func savepointInspect(a *app) *cobra.Command {
 					return usage.IfConfiguration(err)
 				}
 				if format == FormatTable {
-					info.States = slices.DeleteFunc(info.States, func(s pebblestate.StateDigest) bool {
-						return isInternal(a.words(), s.State)
+					info.States = withoutInternalStates(a.words(), info.States, func(s pebblestate.StateDigest) string {
+						return s.State
 					})
 				}
 				return printSavepoint(a.out, &info, place, format)

@@ -1,7 +1,6 @@
 package plandiff
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,8 +19,9 @@ type Alteration struct {
 
 // IsTable reports whether a state holds the rows of a table in SQL, or is a companion of such a state.
 func IsTable(d *plan.Definition, name string) bool {
-	s := d.State(Owner(name))
-	return s != nil && s.NeedsAllInput && part(d.Sources, Owner(name)) != nil
+	owner := d.Roles.Owner(name)
+	s := d.State(owner)
+	return s != nil && s.NeedsAllInput && part(d.Sources, owner) != nil
 }
 
 // alterTables settles the changes of the tables' columns, as far as the decisions allow.
@@ -44,12 +44,14 @@ func (r *resolver) alterTables() {
 		}
 		r.adoptColumns(&a, &source)
 		r.out.Alterations = append(r.out.Alterations, a)
-		r.step(Step{Action: ActionAlter, What: "table " + name, Name: name, Means: means})
+		r.step(Step{Action: ActionAlter, Kind: Table, Subject: name, Name: name, Means: means})
 	}
 }
 
 // isKeyedByRow reports whether a table has no primary key. Its rows are then stored under a digest of all their columns.
-func isKeyedByRow(table *state.Schema) bool { return len(table.Key) > 0 && table.Key[0].Name == "_row" }
+func isKeyedByRow(table *state.Schema) bool {
+	return slices.Equal(table.Key, []state.Column{{Name: "_row", Type: "bytes"}, {Name: "_copy", Type: "int"}})
+}
 
 // changes describes what happens to the columns. possible is false if the stored rows cannot be given the new ones.
 func (a *Alteration) changes(source *plan.Part) (all []string, onlyGains, possible bool) {
@@ -63,14 +65,16 @@ func (a *Alteration) changes(source *plan.Part) (all []string, onlyGains, possib
 			all = append(all, "the stored rows have null in the new column "+c.Name)
 		case a.Was.Values[i] == c:
 		case widens(a.Was.Values[i], c, source):
-			all, onlyGains = append(all, "the values of column "+c.Name+" are converted"), false
+			all = append(all, "the values of column "+c.Name+" are converted")
+			onlyGains = false
 		default:
 			return nil, false, false
 		}
 	}
 	for _, c := range a.Was.Values {
 		if ColumnIndex(a.Is.Values, c.Name) < 0 {
-			all, onlyGains = append(all, "the values of column "+c.Name+" are deleted"), false
+			all = append(all, "the values of column "+c.Name+" are deleted")
+			onlyGains = false
 		}
 	}
 	if all == nil && !slices.Equal(a.Was.Values, a.Is.Values) {
@@ -93,22 +97,18 @@ func widens(was, is state.Column, source *plan.Part) bool {
 	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(typeSetting+is.Name) != "real")
 }
 
-// listedFields matches the columns in the description of a table's step.
-var listedFields = regexp.MustCompile(`; fields [^;]*`)
-
 // differsOnlyInColumns reports whether a table has the same steps and the same companions as before, and whether it has
 // none whose rows an alteration could not rewrite.
 func (r *resolver) differsOnlyInColumns(table string) bool {
-	for _, name := range companions(table) {
-		was, is := r.was.State(name), r.is.State(name)
-		if (was == nil) != (is == nil) || is != nil && name == table+plan.HistorySuffix {
+	for _, role := range plan.CompanionRoles {
+		was, is := r.was.Companion(table, role), r.is.Companion(table, role)
+		if (was == nil) != (is == nil) || is != nil && role == plan.RoleHistory {
 			return false
 		}
 	}
-	sameStep := func(a, b string) bool {
-		return listedFields.ReplaceAllString(a, "") == listedFields.ReplaceAllString(b, "")
-	}
-	return slices.EqualFunc(r.was.State(table).Paths, r.is.State(table).Paths, func(a, b plan.Path) bool {
+	was, is := r.was.State(table), r.is.State(table)
+	sameStep := func(a, b string) bool { return withoutFields(a, &was.Schema) == withoutFields(b, &is.Schema) }
+	return slices.EqualFunc(was.Paths, is.Paths, func(a, b plan.Path) bool {
 		return a.Source == b.Source && slices.EqualFunc(a.Steps, b.Steps, sameStep)
 	})
 }
@@ -117,7 +117,7 @@ func (r *resolver) differsOnlyInColumns(table string) bool {
 func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
 	for i := range r.was.States {
 		name := r.was.States[i].Schema.Name
-		if is := r.is.State(name); is != nil && Owner(name) == source.Name {
+		if is := r.is.State(name); is != nil && r.roles.Owner(name) == source.Name {
 			r.was.States[i] = *is
 		}
 	}
@@ -127,7 +127,7 @@ func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
 		s := &was.Settings[i]
 		now := source.Setting(s.Name)
 		column, isType := strings.CutPrefix(s.Name, typeSetting)
-		if isType && a.alters(column) || s.Name == "decode" && a.withoutAltered(s.Value) == a.withoutAltered(now) {
+		if isType && a.alters(column) || s.Name == "decode" && a.explains(s.Value, now) {
 			s.Value = now
 		}
 	}
@@ -142,23 +142,10 @@ func (a *Alteration) alters(column string) bool {
 	return a.Was.Values[was] != a.Is.Values[is]
 }
 
-// listedDates matches the columns of type date in the setting decode. Each has a setting for its type too.
-var listedDates = regexp.MustCompile(` dates \[[^]]*]`)
-
-// withoutAltered returns the value of the setting decode without the types of the altered columns.
-func (a *Alteration) withoutAltered(decode string) string {
-	format, types, _ := strings.Cut(listedDates.ReplaceAllString(decode, ""), " types ")
-	columns := slices.Concat(a.Is.Key, a.Is.Values, a.Was.Values)
-	var kept []string
-	altered := false
-	for piece := range strings.SplitSeq(types, ", ") { // a type can have several pieces
-		begins := func(c state.Column) bool { return strings.HasPrefix(piece, c.Name+" ") }
-		if i := slices.IndexFunc(columns, begins); i >= 0 {
-			altered = a.alters(columns[i].Name)
-		}
-		if !altered {
-			kept = append(kept, piece)
-		}
-	}
-	return format + " types " + strings.Join(kept, ", ")
+// explains reports whether two values of the setting decode differ only in the types of the altered columns.
+func (a *Alteration) explains(was, is string) bool {
+	wasFormat, wasTypes := splitDecode(was, columnsOf(&a.Was))
+	isFormat, isTypes := splitDecode(is, columnsOf(&a.Is))
+	altered := func(c state.Column) bool { return a.alters(c.Name) }
+	return wasFormat == isFormat && slices.Equal(slices.DeleteFunc(wasTypes, altered), slices.DeleteFunc(isTypes, altered))
 }

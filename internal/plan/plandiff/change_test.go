@@ -162,7 +162,7 @@ func TestRenames(t *testing.T) {
 	}
 	var steps []string
 	for _, s := range r.Steps {
-		steps = append(steps, s.String())
+		steps = append(steps, s.Ledger().String())
 	}
 	if !slices.Equal(steps, []string{"rename source:lines=lines2", "rename a=a2"}) {
 		t.Errorf("steps %v", steps)
@@ -226,7 +226,9 @@ func TestTheChunksOfListsAreDroppedOnlyWithTheirRows(t *testing.T) {
 		refused   bool
 	}{{"collect", "old.open", true}, {"collect", "old", false}, {"count", "old.open", false}} {
 		held := append(stored(base()), schema("old", c.agg), state.Schema{Name: "old.open", Kind: "opaque"})
-		_, err := Resolve(base(), base(), held, Decisions{Drop: []string{c.drop}})
+		was := base()
+		was.RecoverRoles(held)
+		_, err := Resolve(was, base(), held, Decisions{Drop: []string{c.drop}})
 		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "drop both or neither") {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -238,6 +240,7 @@ func TestTheChunksOfListsAreRenamedOnlyWithTheirRows(t *testing.T) {
 		d := base()
 		d.States = append(d.States, plan.StateDefinition{Schema: schema(name, agg)},
 			plan.StateDefinition{Schema: state.Schema{Name: name + ".open", Kind: "opaque"}})
+		d.RecoverRoles(nil)
 		return d
 	}
 	for _, c := range []struct {

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -57,8 +59,9 @@ const (
 // Step is one thing that a migration does, or that a start does by itself.
 type Step struct {
 	Action string
-	What   string // kind and name of what it is done to
-	Old    string // rename
+	// Kind and Subject are the kind and the name that messages have for what it is done to.
+	Kind, Subject string
+	Old           string // rename
 	// Difference is what the step is about, where that is one.
 	Difference *Difference
 	Name       string // of the state or source, as it is afterwards
@@ -70,18 +73,8 @@ func (s *Step) ByItself() bool {
 	return s.Action == ActionBegin || s.Action == ActionKeep || s.Action == ActionApply
 }
 
-// String is the step in the grammar of the command migrate.
-func (s *Step) String() string {
-	switch s.Action {
-	case ActionRename:
-		return "rename " + s.Old + "=" + s.Name
-	case ActionRenameSource:
-		return "rename source:" + s.Old + "=" + s.Name
-	case ActionAccept:
-		return "accept " + s.Difference.String()
-	}
-	return s.Action + " " + s.Name
-}
+// What names the step's subject with its kind, as in "state totals".
+func (s *Step) What() string { return s.Kind + " " + s.Subject }
 
 // Resolution is what comes of two definitions and a user's decisions.
 type Resolution struct {
@@ -101,13 +94,21 @@ type Resolution struct {
 	// Alterations lists the tables that keep their rows under other columns.
 	Alterations []Alteration
 
+	// Roles has the identities of the stored states and of the new pipeline's.
+	Roles plan.Roles
+
 	kept, unread []string
 }
 
 // Resolve applies decisions to what Compare finds. stored are the schemas of all states in the store: it may hold more than
-// the pipeline that ran last has declared. Decisions that fit nothing are an error.
+// the pipeline that ran last has declared, and was.Roles covers them too. Decisions that fit nothing are an error.
 func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Resolution, error) {
-	r := &resolver{was: was, is: is, stored: stored, d: d, out: &Resolution{}}
+	if err := checkTakenNames(&was, &is, stored); err != nil {
+		return nil, err
+	}
+	roles := was.Roles.With(is.Roles)
+	was.Roles = roles // its states may get the new names
+	r := &resolver{was: was, is: is, roles: roles, stored: stored, d: d, out: &Resolution{Roles: roles}}
 	r.followSinks()
 	r.followDrops()
 	r.followRenames()
@@ -147,6 +148,26 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	return r.out, nil
 }
 
+// checkTakenNames refuses a pipeline that gives the name of a stored table or view to a companion, or the reverse. The
+// stored rows would be replaced, although they belong to something else.
+func checkTakenNames(was, is *plan.Definition, stored []state.Schema) error {
+	for _, s := range stored {
+		holder, taker := was.Roles.Owner(s.Name), is.Roles.Owner(s.Name)
+		if holder == taker || is.State(s.Name) == nil {
+			continue
+		}
+		dropped := holder
+		if is.State(holder) != nil { // only its companion is left over
+			dropped = s.Name
+		}
+		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			fmt.Errorf("%s needs the name %s in the store, which holds rows of %s under that name", taker, s.Name, holder),
+			fmt.Sprintf("give %s another name; or leave it out until `tridentd migrate FILE --drop %s` has deleted those rows",
+				taker, remedy.Quote(dropped)))
+	}
+	return nil
+}
+
 // Keeps reports whether a state keeps its rows.
 func (r *Resolution) Keeps(name string) bool { return slices.Contains(r.kept, name) }
 
@@ -180,6 +201,7 @@ func (r *Resolution) OldName(name string) string {
 
 type resolver struct {
 	was, is plan.Definition
+	roles   plan.Roles // of both
 	stored  []state.Schema
 	d       Decisions
 	out     *Resolution
@@ -211,7 +233,7 @@ func (r *resolver) renames() error {
 					w.Sources[i].Name = name
 				}
 			}
-			r.step(Step{Action: ActionRenameSource, What: "source " + old, Old: old, Name: name, Means: "its positions are kept under the new name"})
+			r.step(Step{Action: ActionRenameSource, Kind: Source, Subject: old, Old: old, Name: name, Means: "its positions are kept under the new name"})
 		}
 	}
 	for i := range w.States {
@@ -238,7 +260,7 @@ func (r *resolver) renames() error {
 			errs = append(errs, fmt.Errorf("state %s can't be both dropped and renamed to %s: choose one", old, name))
 		case i < 0:
 			errs = append(errs, r.noSuchState(old, "the store", r.storedNames()))
-		case strings.HasPrefix(old, "_"):
+		case plan.IsEngineState(old):
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", old))
 		case r.is.State(name) == nil:
 			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
@@ -252,7 +274,7 @@ func (r *resolver) renames() error {
 				s.Name = name
 				w.States = append(w.States, plan.StateDefinition{Schema: s})
 			}
-			r.step(Step{Action: ActionRename, What: "state " + old, Old: old, Name: name, Means: "its rows are kept under the new name"})
+			r.step(Step{Action: ActionRename, Kind: State, Subject: old, Old: old, Name: name, Means: "its rows are kept under the new name"})
 		}
 	}
 	for i, s := range slices.Backward(r.was.States) {
@@ -306,17 +328,17 @@ func (r *resolver) check() error {
 		switch {
 		case !r.holds(name):
 			errs = append(errs, r.noSuchState(name, "the store", r.storedNames()))
-		case strings.HasPrefix(name, "_"):
+		case plan.IsEngineState(name):
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
 		case r.is.State(name) != nil && r.was.State(name) != nil && !renamed:
 			errs = append(errs, fmt.Errorf("state %s is still in the pipeline: remove it there first", name))
 		case r.holdsListsOfKeptOwner(name):
-			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, Owner(name)))
+			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, r.roles.Owner(name)))
 		}
 	}
 	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {
-		owner := Owner(old)
-		if r.holdsListsOfKeptOwner(old) && r.d.Rename[old] != r.newName(owner)+plan.OpenSuffix {
+		owner := r.roles.Owner(old)
+		if r.holdsListsOfKeptOwner(old) && r.d.Rename[old] != plan.RoleOpen.Of(r.newName(owner)) {
 			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: rename %[2]s instead", old, owner))
 		}
 	}
@@ -325,9 +347,9 @@ func (r *resolver) check() error {
 
 // holdsListsOfKeptOwner reports whether the rows of a state that stays may refer to chunks in the named one.
 func (r *resolver) holdsListsOfKeptOwner(name string) bool {
-	owner, open := strings.CutSuffix(name, plan.OpenSuffix)
+	owner := r.roles.Owner(name)
 	now := r.newName(owner)
-	if !open || slices.Contains(r.d.Drop, owner) || r.remade(now) && r.is.State(now) != nil {
+	if !r.roles.Is(name, plan.RoleOpen) || slices.Contains(r.d.Drop, owner) || r.remade(now) && r.is.State(now) != nil {
 		return false
 	}
 	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {
@@ -346,7 +368,7 @@ func (r *resolver) holds(name string) bool {
 func (r *resolver) storedNames() []string {
 	var all []string
 	for _, s := range r.stored {
-		if !strings.HasPrefix(s.Name, "_") {
+		if !plan.IsEngineState(s.Name) {
 			all = append(all, s.Name)
 		}
 	}
@@ -365,24 +387,24 @@ func (r *resolver) settle(d *Difference) {
 			r.out.Open = append(r.out.Open, *d)
 			return
 		}
-		r.step(Step{Action: ActionBegin, What: "state " + d.Name, Name: d.Name, Means: "empty, with what comes from now on", Difference: d})
+		r.step(Step{Action: ActionBegin, Kind: State, Subject: d.Name, Name: d.Name, Means: "empty, with what comes from now on", Difference: d})
 	case d.Aspect == "removed" && d.Kind == State:
 		if !slices.Contains(r.d.Drop, d.Name) {
-			r.step(Step{Action: ActionKeep, What: "state " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+			r.step(Step{Action: ActionKeep, Kind: State, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 		}
 	case d.Need == Rename && !r.d.Accept:
 		r.out.Open = append(r.out.Open, *d)
 	case d.Aspect == "added":
-		r.step(Step{Action: ActionBegin, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+		r.step(Step{Action: ActionBegin, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Aspect == "removed":
-		r.step(Step{Action: ActionKeep, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+		r.step(Step{Action: ActionKeep, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Need == Nothing:
-		r.step(Step{Action: ActionApply, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+		r.step(Step{Action: ActionApply, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case remade: // a step of its own
 	case d.Kind == Sink && r.d.Accept:
-		r.step(Step{Action: ActionAccept, What: d.Subject(), Name: d.Name, Means: d.Means, Difference: d})
+		r.step(Step{Action: ActionAccept, Kind: Sink, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Need == Accept && r.d.Accept:
-		r.step(Step{Action: ActionAccept, What: d.Kind + " " + d.Name, Name: d.Name, Means: "existing states keep their rows", Difference: d})
+		r.step(Step{Action: ActionAccept, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: "existing states keep their rows", Difference: d})
 	default:
 		r.out.Open = append(r.out.Open, *d)
 	}
@@ -390,7 +412,7 @@ func (r *resolver) settle(d *Difference) {
 
 func (r *resolver) drop() {
 	for _, name := range slices.Sorted(slices.Values(r.d.Drop)) {
-		r.step(Step{Action: ActionDrop, What: "state " + name, Name: name, Means: "its rows are removed"})
+		r.step(Step{Action: ActionDrop, Kind: State, Subject: name, Name: name, Means: "its rows are removed"})
 	}
 }
 
@@ -406,13 +428,13 @@ func (r *resolver) refill() {
 		case r.is.States[i].IndexOf != "":
 			r.out.Reindex = append(r.out.Reindex, name)
 			means := "filled from the rows of view " + r.is.States[i].IndexOf
-			r.step(Step{Action: ActionReindex, What: "state " + name, Name: name, Means: means})
+			r.step(Step{Action: ActionReindex, Kind: State, Subject: name, Name: name, Means: means})
 		case r.was.State(name) != nil:
 			r.out.Refill = append(r.out.Refill, name)
-			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "rebuilt from " + from})
+			r.step(Step{Action: ActionRebuild, Kind: State, Subject: name, Name: name, Means: "rebuilt from " + from})
 		default:
 			r.out.Refill = append(r.out.Refill, name)
-			r.step(Step{Action: ActionBackfill, What: "state " + name, Name: name, Means: "filled from " + from})
+			r.step(Step{Action: ActionBackfill, Kind: State, Subject: name, Name: name, Means: "filled from " + from})
 		}
 	}
 }

@@ -4,33 +4,12 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A state's rows stay correct only together with its open windows, its expiry times and the rows buffered in upstream
 // joins. These are stored in separate states, which follow the decision for their owner.
-
-// companions are the names of the states that a state may have beside it.
-func companions(name string) []string {
-	return []string{
-		name + plan.OpenSuffix, name + plan.TTLSuffix, name + plan.GroupsSuffix, name + plan.IndexSuffix, name + plan.InputsSuffix,
-		name + plan.HistorySuffix, name + plan.SeenSuffix, name + plan.CopiesSuffix, name + plan.FailuresSuffix,
-		name + plan.PositionsSuffix, name + plan.LogSuffix, name + plan.MovesSuffix, name + plan.MirrorSuffix,
-		name + plan.LoadSuffix,
-	}
-}
-
-// Owner returns the state that a companion belongs to. Any other state is its own owner.
-func Owner(name string) string {
-	for _, suffix := range companions("") {
-		if owner, ok := strings.CutSuffix(name, suffix); ok {
-			return owner
-		}
-	}
-	return name
-}
 
 func joinsOf(d *plan.Definition, name string) []string {
 	if s := d.State(name); s != nil {
@@ -42,7 +21,7 @@ func joinsOf(d *plan.Definition, name string) []string {
 // goesOn tells whether a join is before a state that had it before, and is neither renamed nor dropped.
 func (r *resolver) goesOn(join string) bool {
 	return slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool {
-		name := Owner(s.Schema.Name)
+		name := r.roles.Owner(s.Schema.Name)
 		return slices.Contains(s.Joins, join) && slices.Contains(joinsOf(&r.was, name), join) && !r.leaves(name)
 	})
 }
@@ -59,10 +38,11 @@ func (r *resolver) followDrops() {
 	for _, owner := range said {
 		replaced := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), owner) // order: only membership counts
 		for _, name := range r.storedNames() {
-			// Of a state that the last plan didn't have any more, only the name tells the joins.
-			join := slices.Contains(joinsOf(&r.was, owner), name) || strings.HasPrefix(name+".", owner+".join.")
+			// Of a state that the last plan didn't have any more, only the joins of its own stream are known.
+			ownJoin := r.roles[r.roles.Owner(name)] == plan.Identity{Role: plan.RoleJoin, Owner: owner}
+			join := ownJoin || slices.Contains(joinsOf(&r.was, owner), name)
 			used := r.is.State(name) != nil && r.was.State(name) != nil
-			if !r.leaves(name) && (Owner(name) == owner && (!used || replaced) || join && !used) {
+			if !r.leaves(name) && (r.roles.Owner(name) == owner && (!used || replaced) || join && !used) {
 				r.d.Drop = append(r.d.Drop, name)
 			}
 		}
@@ -74,9 +54,16 @@ func (r *resolver) followRenames() {
 	said := r.d.Rename
 	r.d.Rename = maps.Clone(said)
 	for _, owner := range slices.Sorted(maps.Keys(said)) {
-		from, to := companions(owner), companions(said[owner])
+		var from, to []string
+		for _, role := range plan.CompanionRoles {
+			if old, name := role.Of(owner), role.Of(said[owner]); r.roles.Is(old, role) && r.roles.Is(name, role) {
+				from = append(from, old)
+				to = append(to, name)
+			}
+		}
 		if was, is := joinsOf(&r.was, owner), joinsOf(&r.is, said[owner]); len(was) == len(is) {
-			from, to = append(from, was...), append(to, is...)
+			from = append(from, was...)
+			to = append(to, is...)
 		}
 		for i, old := range from {
 			if old != to[i] && r.holds(old) && !r.leaves(old) && r.is.State(to[i]) != nil && !r.goesOn(old) && !r.goesOn(to[i]) {
@@ -93,7 +80,7 @@ func (r *resolver) followViews() {
 		return
 	}
 	for _, name := range r.invalidated() {
-		if IsOperator(name) && r.was.State(name) != nil && !r.asked(name) && r.servesOnlyRebuilt(name) {
+		if r.roles.IsOperator(name) && r.was.State(name) != nil && !r.asked(name) && r.servesOnlyRebuilt(name) {
 			r.d.Rebuild = append(r.d.Rebuild, name) // followSinks has made the list the resolver's own
 		}
 	}
@@ -109,8 +96,8 @@ func (r *resolver) invalidated() (states []string) {
 	}
 	for _, was := range r.was.States {
 		name := was.Schema.Name
-		if is := r.is.State(name); plan.HoldsFailures(name) && (is == nil || !sameSchema(&was.Schema, &is.Schema)) {
-			states = append(states, Owner(name))
+		if is := r.is.State(name); r.roles.Is(name, plan.RoleFailures) && (is == nil || !sameSchema(&was.Schema, &is.Schema)) {
+			states = append(states, r.roles.Owner(name))
 		}
 	}
 	return states
@@ -125,8 +112,8 @@ func (r *resolver) servesOnlyRebuilt(operator string) bool {
 // servedBy returns the states of the views and sinks that an operator serves, other than new ones.
 func servedBy(was, is *plan.Definition, operator string) (served []string) {
 	for _, s := range is.States {
-		name := Owner(s.Schema.Name)
-		if !IsOperator(name) && was.State(name) != nil && slices.Contains(s.Joins, Owner(operator)) {
+		name := is.Roles.Owner(s.Schema.Name)
+		if !is.Roles.IsOperator(name) && was.State(name) != nil && slices.Contains(s.Joins, is.Roles.Owner(operator)) {
 			served = append(served, name)
 		}
 	}
@@ -137,7 +124,7 @@ func servedBy(was, is *plan.Definition, operator string) (served []string) {
 // the views and sinks that an operator serves. Only an operator that serves no stored rows keeps its own name.
 func RebuildNames(was, is *plan.Definition, states []string) (names []string) {
 	for _, name := range states {
-		if served := servedBy(was, is, name); IsOperator(name) && served != nil {
+		if served := servedBy(was, is, name); is.Roles.IsOperator(name) && served != nil {
 			names = append(names, served...)
 		} else {
 			names = append(names, name)
@@ -148,12 +135,16 @@ func RebuildNames(was, is *plan.Definition, states []string) (names []string) {
 
 // asked reports whether the user requested a rebuild of a state, its owner or a companion.
 func (r *resolver) asked(name string) bool {
-	return r.d.RebuildAll || slices.ContainsFunc(slices.Concat(r.d.Rebuild, r.d.Backfill), func(s string) bool { return Owner(s) == Owner(name) })
+	return r.d.RebuildAll || r.covers(r.d.Rebuild, name) || r.covers(r.d.Backfill, name)
 }
 
 // filled reports whether Decisions.Fill names a state, its owner or a companion.
-func (r *resolver) filled(name string) bool {
-	return slices.ContainsFunc(r.d.Fill, func(s string) bool { return Owner(s) == Owner(name) })
+func (r *resolver) filled(name string) bool { return r.covers(r.d.Fill, name) }
+
+// covers reports whether a list names a state, its owner or a companion.
+func (r *resolver) covers(list []string, name string) bool {
+	owner := r.roles.Owner(name)
+	return slices.ContainsFunc(list, func(s string) bool { return r.roles.Owner(s) == owner })
 }
 
 // remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
@@ -162,8 +153,8 @@ func (r *resolver) remade(name string) bool {
 	if r.asked(name) || r.filled(name) {
 		return true
 	}
-	if plan.HoldsFailures(name) { // it can be new while its owner is not
-		return r.remade(Owner(name))
+	if r.roles.Is(name, plan.RoleFailures) { // it can be new while its owner is not
+		return r.remade(r.roles.Owner(name))
 	}
 	fresh, follows := r.was.State(name) == nil, false
 	if s := r.is.State(name); s != nil && s.IndexOf != "" {
@@ -190,7 +181,7 @@ func (r *resolver) hideFollowers() {
 		s := r.is.State(d.Name)
 		return d.Kind == State && s != nil && s.NeedsAllInput && slices.ContainsFunc(open, func(o Difference) bool {
 			before := r.was.State(d.Name) == nil && slices.Contains(joinsOf(&r.is, o.Name), d.Name)
-			return o.Kind == State && o.Name != d.Name && (before || Owner(d.Name) == o.Name || s.IndexOf == o.Name)
+			return o.Kind == State && o.Name != d.Name && (before || r.roles.Owner(d.Name) == o.Name || s.IndexOf == o.Name)
 		})
 	})
 }

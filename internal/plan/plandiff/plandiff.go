@@ -57,33 +57,42 @@ type Difference struct {
 
 // Subject names what differs, with its kind.
 func (d *Difference) Subject() string {
+	kind, name := d.subject()
+	return kind + " " + name
+}
+
+func (d *Difference) subject() (kind, name string) {
 	if d.Sink != "" {
-		return Sink + " " + d.Sink
+		return Sink, d.Sink
 	}
-	return d.Kind + " " + d.Name
+	return d.Kind, d.Name
 }
 
 // String is the difference in a line.
 func (d *Difference) String() string {
-	var b strings.Builder
-	b.WriteString(d.Subject() + ": ")
+	text, feeds := d.describe()
+	return d.Subject() + ": " + text + feeds
+}
+
+// describe returns what follows the subject in String, split where the list of affected states begins, if there is one.
+func (d *Difference) describe() (text, feeds string) {
+	text = d.Aspect
 	switch {
 	case d.Was != "" && d.Is != "":
-		fmt.Fprintf(&b, "%s: was %s, is %s", d.Aspect, d.Was, d.Is)
+		text += ": was " + d.Was + ", is " + d.Is
 	case d.Was != "":
-		fmt.Fprintf(&b, "%s: was %s", d.Aspect, d.Was)
+		text += ": was " + d.Was
 	case d.Is != "":
-		fmt.Fprintf(&b, "%s: %s", d.Aspect, d.Is)
-	default:
-		b.WriteString(d.Aspect)
+		text += ": " + d.Is
+	}
+	means := ""
+	if d.Means != "" {
+		means = "; " + d.Means
 	}
 	if d.Kind != State && len(d.States) > 0 && d.Need != Nothing {
-		fmt.Fprintf(&b, " (feeds %s)", strings.Join(d.States, ", "))
+		return text, feedsMark + strings.Join(d.States, ", ") + ")" + means
 	}
-	if d.Means != "" {
-		b.WriteString("; " + d.Means)
-	}
-	return b.String()
+	return text + means, ""
 }
 
 // Compare lists the differences, sources first, each kind by name. Both definitions are as plan.Plan.Define returns them.
@@ -174,7 +183,7 @@ func (c *comparison) fed(kind, name string) []string {
 	var all []string
 	for i := range c.is.States {
 		s := &c.is.States[i]
-		if w := c.was.State(s.Schema.Name); w != nil && uses(w) && uses(s) && !plan.HoldsFailures(s.Schema.Name) {
+		if w := c.was.State(s.Schema.Name); w != nil && uses(w) && uses(s) && !c.is.Roles.Is(s.Schema.Name, plan.RoleFailures) {
 			all = append(all, s.Schema.Name)
 		}
 	}
@@ -185,7 +194,8 @@ func (c *comparison) states() {
 	for _, name := range namesOf(c.was.States, c.is.States, func(s plan.StateDefinition) string { return s.Schema.Name }) {
 		w, i := c.was.State(name), c.is.State(name)
 		switch {
-		case plan.HoldsFailures(name): // it comes and goes with on_bad_record, and otherwise follows its owner
+		case c.was.Roles.Is(name, plan.RoleFailures), c.is.Roles.Is(name, plan.RoleFailures):
+			// it comes and goes with on_bad_record, and otherwise follows its owner
 		case w == nil:
 			d := Difference{Kind: State, Name: name, Aspect: "added", Is: schemaText(&i.Schema), States: []string{name}, Means: "it begins empty, with what comes from now on"}
 			if wouldMiss(&c.was, i) {
@@ -194,7 +204,7 @@ func (c *comparison) states() {
 			if i.IndexOf != "" {
 				d.Is = "an index of view " + i.IndexOf
 			}
-			if like := c.removedLike(i); like != "" && sinkWith(&c.is, Owner(name)) == nil { // the destination may be another one
+			if like := c.removedLike(i); like != "" && sinkWith(&c.is, c.is.Roles.Owner(name)) == nil { // the destination may be another one
 				d.Need, d.Like = Rename, like
 				d.Means = fmt.Sprintf("it looks like state %s, which is gone", like)
 			}
@@ -223,7 +233,7 @@ func underWayIn(was *plan.Definition) func(plan.Path) bool {
 // retraction reports an aggregate that starts or stops taking retractions. Its results alone cannot be continued.
 func (c *comparison) retraction(name string) {
 	text := func(d *plan.Definition) string {
-		if d.State(name+plan.GroupsSuffix) != nil {
+		if d.Companion(name, plan.RoleGroups) != nil {
 			return "the current rows"
 		}
 		return "all rows and updates"
@@ -362,8 +372,8 @@ func sameCells(was, is []byte, order []int) bool {
 
 // keepsByPosition reports whether a companion of a state has data for each aggregate, which a migration cannot reorder.
 func (c *comparison) keepsByPosition(name string) bool {
-	return slices.ContainsFunc([]string{plan.OpenSuffix, plan.GroupsSuffix, plan.SeenSuffix}, func(suffix string) bool {
-		return c.is.State(name+suffix) != nil
+	return slices.ContainsFunc([]plan.Role{plan.RoleOpen, plan.RoleGroups, plan.RoleSeen}, func(role plan.Role) bool {
+		return c.is.Companion(name, role) != nil
 	})
 }
 
@@ -418,7 +428,7 @@ func addedSource(was, is *plan.StateDefinition) string {
 // not know which rows a closed window has, so its watermark must never fall.
 func dropsLateChanges(d *plan.Definition, s *plan.StateDefinition) bool {
 	w := s.Schema.Window
-	return w != nil && !w.ByBatch && d.State(s.Schema.Name+plan.GroupsSuffix) != nil
+	return w != nil && !w.ByBatch && d.Companion(s.Schema.Name, plan.RoleGroups) != nil
 }
 
 // middle leaves out what two lists of steps begin and end with alike.
@@ -433,7 +443,10 @@ func middle(a, b []string) (at int, x, y []string) {
 }
 
 // FlowDifference is a stream or sink that is "added", "removed" or "changed". It needs no decision.
-type FlowDifference struct{ Name, Aspect string }
+type FlowDifference struct {
+	plan.Flow
+	Aspect string
+}
 
 // CompareFlows lists the streams and sinks that differ, by name.
 func CompareFlows(was, is plan.Definition) []FlowDifference {
@@ -441,11 +454,11 @@ func CompareFlows(was, is plan.Definition) []FlowDifference {
 	for _, name := range namesOf(was.Flows, is.Flows, func(f plan.Flow) string { return f.Name }) {
 		switch w, i := flow(was.Flows, name), flow(is.Flows, name); {
 		case w == nil:
-			all = append(all, FlowDifference{name, "added"})
+			all = append(all, FlowDifference{*i, "added"})
 		case i == nil:
-			all = append(all, FlowDifference{name, "removed"})
+			all = append(all, FlowDifference{*w, "removed"})
 		case w.Text != i.Text:
-			all = append(all, FlowDifference{name, "changed"})
+			all = append(all, FlowDifference{*i, "changed"})
 		}
 	}
 	return all
@@ -458,7 +471,7 @@ func SameResults(was, is plan.Definition) bool {
 		if d.Aspect != "added" {
 			return false
 		}
-		if from := flow(is.Flows, d.Name).Sources; len(from) == 0 || slices.ContainsFunc(from, func(s string) bool { return !fresh(s) }) {
+		if from := d.Sources; len(from) == 0 || slices.ContainsFunc(from, func(s string) bool { return !fresh(s) }) {
 			return false
 		}
 	}

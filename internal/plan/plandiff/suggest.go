@@ -69,7 +69,7 @@ type suggester struct {
 func (s suggester) addRename(d *Decisions, r *Resolution) bool {
 	for _, open := range r.Open {
 		next := d.clone()
-		renames, old, name := next.Rename, Owner(open.Like), Owner(open.Name)
+		renames, old, name := next.Rename, r.Roles.Owner(open.Like), r.Roles.Owner(open.Name)
 		if open.Kind == Source {
 			renames, old, name = next.Sources, open.Like, open.Name
 		}
@@ -98,7 +98,7 @@ func (s suggester) addRefills(d *Decisions, r *Resolution) (added bool) {
 			d.FromInput = true
 		}
 		for _, name := range open.States {
-			if owner := Owner(name); s.is.State(owner) != nil {
+			if owner := r.Roles.Owner(name); s.is.State(owner) != nil {
 				name = owner
 			}
 			list := &d.Rebuild
@@ -108,7 +108,8 @@ func (s suggester) addRefills(d *Decisions, r *Resolution) (added bool) {
 				list = &d.Backfill
 			}
 			if !slices.Contains(*list, name) {
-				*list, added = append(*list, name), true
+				*list = append(*list, name)
+				added = true
 			}
 		}
 	}

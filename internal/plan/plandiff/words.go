@@ -1,7 +1,6 @@
 package plandiff
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,11 +15,13 @@ type Wording struct{ Was, Is *plan.Definition }
 // view is the kind of a state in SQL that is not a table's or a sink's.
 const view = "view"
 
-// operatorName matches the name of the state of a query's operator, which ends in a digest of what it computes.
-var operatorName = regexp.MustCompile(`^[a-z_]+\.[0-9a-f]{16}$`)
-
-// IsOperator reports whether a state of a pipeline in SQL belongs to an operator inside a query, or to an index.
-func IsOperator(name string) bool { return operatorName.MatchString(Owner(name)) }
+// rolesOf returns the roles of the definition that has a state.
+func (w Wording) rolesOf(name string) plan.Roles {
+	if _, declared := w.Is.Roles[name]; declared {
+		return w.Is.Roles
+	}
+	return w.Was.Roles
+}
 
 // isSQL reports whether the new pipeline is written in SQL.
 func (w Wording) isSQL() bool {
@@ -30,22 +31,17 @@ func (w Wording) isSQL() bool {
 
 // subject returns the kind and the name that a file in SQL has for a part. Both are empty if it has none.
 func (w Wording) subject(kind, name string) (_, _ string) {
-	switch {
-	case kind == State && name != Owner(name):
-		return "", ""
+	switch roles := w.rolesOf(name); {
 	case kind == Source:
 		return Table, name
 	case kind != State:
 		return kind, name
-	case IsOperator(name):
+	case roles.IsCompanion(name), roles.IsOperator(name):
 		return "", ""
+	case roles.Is(name, plan.RoleSink):
+		return Sink, roles[name].Owner
 	case IsTable(w.Is, name) || IsTable(w.Was, name):
 		return Table, name
-	}
-	for _, sink := range slices.Concat(w.Is.Sinks, w.Was.Sinks) {
-		if strings.HasPrefix(name, sink.Name+".changes.") {
-			return Sink, sink.Name
-		}
 	}
 	return view, name
 }
@@ -93,9 +89,10 @@ const computedDifferently = "it is computed in another way"
 
 // served returns the states with names from the file that depend on the state of a difference.
 func (w Wording) served(d Difference) (all []string) {
+	owner := w.rolesOf(d.Name).Owner(d.Name)
 	for _, s := range w.Is.States {
 		name := s.Schema.Name
-		depends := name == Owner(d.Name) || slices.Contains(s.Joins, Owner(d.Name))
+		depends := name == owner || slices.Contains(s.Joins, owner)
 		if kind, _ := w.subject(State, name); d.Kind == State && depends && kind != "" {
 			all = append(all, name)
 		}
@@ -110,13 +107,12 @@ func (w Wording) Steps(all []Step) []Step {
 	}
 	var said []Step
 	for _, s := range all {
-		kind, name, _ := strings.Cut(s.What, " ")
-		ofState := kind == State
-		kind, name = w.subject(kind, name)
-		if followsSource := ofState && kind == Table && s.ByItself(); kind == "" || followsSource {
+		kind, name := w.subject(s.Kind, s.Subject)
+		if followsSource := s.Kind == State && kind == Table && s.ByItself(); kind == "" || followsSource {
 			continue
 		}
-		s.What, s.Means = kind+" "+name, meansInSQL.Replace(s.Means)
+		s.Kind, s.Subject = kind, name
+		s.Means = meansInSQL.Replace(s.Means)
 		if s.Difference != nil {
 			d, _ := w.difference(*s.Difference)
 			s.Difference = &d
@@ -128,29 +124,10 @@ func (w Wording) Steps(all []Step) []Step {
 	return said
 }
 
-// WithoutInternals returns what the ledger entry of a migration in SQL lists, without the steps that concern only
-// operators and companions. It returns all steps if no other remains.
-func WithoutInternals(did []string) (named []string) {
-	for _, text := range did {
-		text, _, _ = strings.Cut(text, " (feeds ")
-		isInternal := func(word string) bool {
-			name, _, _ := strings.Cut(strings.TrimSuffix(word, ":"), "=")
-			return IsOperator(name) || Owner(name) != name
-		}
-		if words := strings.Fields(text); !slices.ContainsFunc(words[:min(len(words), 3)], isInternal) {
-			named = append(named, text)
-		}
-	}
-	if named == nil {
-		return did
-	}
-	return named
-}
-
 // readsLike reports whether two steps say the same.
 func (s *Step) readsLike(o Step) bool {
 	sameAspect := s.Difference == nil || o.Difference == nil || s.Difference.Aspect == o.Difference.Aspect
-	return s.Action == o.Action && s.What == o.What && sameAspect
+	return s.Action == o.Action && s.What() == o.What() && sameAspect
 }
 
 // difference rewords one difference. named is false if the file has no name for its subject.
@@ -177,7 +154,7 @@ func (w Wording) difference(d Difference) (_ Difference, named bool) {
 	case ofState:
 		d.Aspect = "its options"
 	case d.Aspect == "decode":
-		describeFormat(&d, columns)
+		w.describeFormat(&d, columns)
 	}
 	return d, true
 }
@@ -202,7 +179,7 @@ func (w Wording) changedColumns(table string) string {
 	if !slices.EqualFunc(a.Key, b.Key, func(x, y state.Column) bool { return x.Name == y.Name }) {
 		return "its primary key has changed"
 	}
-	text := describeColumns(slices.Concat(a.Key, a.Values), slices.Concat(b.Key, b.Values))
+	text := describeColumns(columnsOf(a), columnsOf(b))
 	if text == "" && !slices.Equal(a.Values, b.Values) {
 		return "its columns have another order"
 	}
@@ -231,9 +208,9 @@ func describeColumns(was, is []state.Column) string {
 // describeFormat rewords a difference in the setting decode, which holds a source's format and the types of its
 // columns.
 // columns is the result of changedColumns.
-func describeFormat(d *Difference, columns string) {
-	wasFormat, was := splitDecode(d.Was)
-	isFormat, is := splitDecode(d.Is)
+func (w Wording) describeFormat(d *Difference, columns string) {
+	wasFormat, was := splitDecode(d.Was, storedColumns(w.Was, d.Name))
+	isFormat, is := splitDecode(d.Is, storedColumns(w.Is, d.Name))
 	if columns == "" {
 		columns = describeColumns(was, is)
 	}
@@ -244,13 +221,10 @@ func describeFormat(d *Difference, columns string) {
 	}
 }
 
-// splitDecode returns the parts of the setting decode. The Type of a column is all that the setting says about it.
-func splitDecode(decode string) (format string, columns []state.Column) {
-	format, types, _ := strings.Cut(listedDates.ReplaceAllString(decode, ""), " types ")
-	for piece := range strings.SplitSeq(types, ", ") {
-		if name, typ, ok := strings.Cut(piece, " "); ok {
-			columns = append(columns, state.Column{Name: name, Type: typ})
-		}
+// storedColumns returns the columns of a table, or nil if its rows are not stored.
+func storedColumns(d *plan.Definition, table string) []state.Column {
+	if s := d.State(table); s != nil {
+		return columnsOf(&s.Schema)
 	}
-	return strings.TrimPrefix(format, "decode "), columns
+	return nil
 }

@@ -19,7 +19,8 @@ import (
 func capturedTables(all []state.Schema) (tables []state.Schema) {
 	for _, t := range all {
 		if slices.ContainsFunc(all, func(s state.Schema) bool {
-			return s.Name == t.Name+plan.HistorySuffix && len(s.Values) == len(t.Key)+len(t.Values) &&
+			return s.Name == plan.RoleHistory.Of(t.Name) && plan.StoredIdentity(s).Role == plan.RoleHistory &&
+				len(s.Values) == len(t.Key)+len(t.Values) &&
 				slices.Equal(s.Key, []state.Column{{Name: "table", Type: "int"}})
 		}) {
 			tables = append(tables, t)
@@ -34,7 +35,7 @@ func captures(e *plan.Exchange) bool {
 }
 
 func captureTask(table state.Schema) task {
-	own, nodes := table.Name+plan.HistorySuffix, table.Name+plan.IndexSuffix
+	own, nodes := plan.RoleHistory.Of(table.Name), plan.RoleIndex.Of(table.Name)
 	t := task{from: own, writes: cdc.Schemas(table).All(), drops: []string{own, nodes}, retimes: true}
 	t.convert = func(w *worker, row pebblestate.Row) error {
 		f := w.forestOf(nodes, row.Key)

@@ -3,7 +3,6 @@ package definition
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -59,7 +58,7 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) {
 		return false
 	}
-	if d.Sink == "" && c.replacesKeptRows(plandiff.Owner(d.Name)) {
+	if d.Sink == "" && c.replacesKeptRows(c.Is.Roles.Owner(d.Name)) {
 		return false
 	}
 	was, is := c.Was.State(d.Name), c.Is.State(d.Name)
@@ -76,7 +75,7 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 func (c *Change) replacesKeptRows(name string) bool {
 	is := c.Is.State(name)
 	at := slices.IndexFunc(c.Stored, func(s state.Schema) bool { return s.Name == name })
-	if at < 0 || is == nil || is.IndexOf != "" || plandiff.IsOperator(name) || c.Was.State(name) != nil {
+	if at < 0 || is == nil || c.Is.Roles.IsOperator(name) || c.Was.State(name) != nil {
 		return false
 	}
 	kept := &c.Stored[at]
@@ -92,7 +91,7 @@ func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
 	removed := map[string]string{}
 	maps.Copy(removed, c.Was.RemovedViews)
 	for _, q := range c.Was.Queries {
-		if c.Was.State(q.Name) != nil { // it is not a sink
+		if c.Was.State(q.Name) != nil && c.Was.Roles.Is(q.Name, plan.RoleNamed) { // it is not a sink
 			removed[q.Name] = q.Query
 		}
 	}
@@ -113,11 +112,11 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 	for _, s := range c.Stored {
 		name := s.Name
 		leaves := r.OldName(name) != name
-		if ours(name) || leaves || name != plandiff.Owner(name) || c.Is.State(name) != nil {
+		if plan.IsEngineState(name) || leaves || c.Was.Roles.IsCompanion(name) || c.Is.State(name) != nil {
 			continue
 		}
 		renamed := func(o plandiff.Difference) bool { return o.Kind == plandiff.State && o.Like == name }
-		if plandiff.IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
+		if c.Was.Roles.IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
 			d.Drop = append(d.Drop, name)
 		}
 	}
@@ -127,8 +126,7 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 // isRemovedView reports whether a state that the pipeline no longer has was a view or an index of the previous one. The state
 // of a sink is not: it says what the destination holds, which matters if the sink returns.
 func (c *Change) isRemovedView(name string) bool {
-	ofSink := func(s plan.QuerySink) bool { return strings.HasPrefix(name, s.Name+".changes.") }
-	return c.Was.State(name) != nil && !plandiff.IsTable(&c.Was, name) && !slices.ContainsFunc(c.Was.Sinks, ofSink)
+	return c.Was.State(name) != nil && !plandiff.IsTable(&c.Was, name) && !c.Was.Roles.Is(name, plan.RoleSink)
 }
 
 // isRecomputable reports whether the previous pipeline could compute one of its views from its stored tables alone.
@@ -139,7 +137,7 @@ func (c *Change) isRecomputable(view string) bool {
 	}
 	states := slices.Clone(was.Joins)
 	for _, s := range c.Was.States {
-		if plandiff.Owner(s.Schema.Name) == view {
+		if c.Was.Roles.Owner(s.Schema.Name) == view {
 			states = append(states, s.Schema.Name)
 		}
 	}

@@ -170,7 +170,7 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 	all, holds := slices.Clone(c.Stored), Holds(c.Stored)
 	for _, s := range c.Was.States {
 		name := s.Schema.Name
-		if _, optional := c.Was.Producers[name]; optional && !holds(name) && holds(plandiff.Owner(name)) {
+		if _, optional := c.Was.Producers[name]; optional && !holds(name) && holds(c.Was.Roles.Owner(name)) {
 			all = append(all, s.Schema)
 		}
 	}
@@ -294,7 +294,7 @@ func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) string {
 	var effects []string
 	for _, s := range r.Steps {
 		if s.Action == plandiff.ActionAlter {
-			effects = append(effects, "in "+s.What+", "+s.Means)
+			effects = append(effects, "in "+s.What()+", "+s.Means)
 		}
 	}
 	return "undo the change, or " + c.spell(d, inputNeeded(d, rereads)) + "; " + strings.Join(effects, "; ") +

@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -87,20 +86,21 @@ func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
 	return version == txstate.SemanticsInitial, err
 }
 
-// correctionNote is how the ledger entry of a migration says that a state has a correction.
-func correctionNote(c plan.Correction, state string) string {
-	return "correct " + c.Name + " in " + plandiff.Owner(state)
+// correctionNote is how the ledger entry of a migration says that a state or a source has a correction.
+func correctionNote(correction, name string) plandiff.LedgerStep {
+	return plandiff.LedgerStep{Action: plandiff.ActionCorrect, Correction: correction, Name: name}
 }
 
 // CorrectionNotes returns what the ledger entry of a migration must list if it recomputes the given states. The rows
 // alone cannot always show that they have a correction: those of a distinct, for example, hold only hashes.
-func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []string) (notes []string, err error) {
+func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []string) (notes []plandiff.LedgerStep, err error) {
 	if initial, err := hasInitialSemantics(ctx, db); err != nil || !initial {
 		return nil, err
 	}
 	for _, c := range p.Corrections {
 		for _, name := range recomputed {
-			if note := correctionNote(c, name); c.Affects != nil && !slices.Contains(notes, note) {
+			note := correctionNote(c.Name, p.Roles().Owner(name))
+			if c.Affects != nil && !slices.Contains(notes, note) {
 				notes = append(notes, note)
 			}
 		}
@@ -110,7 +110,7 @@ func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []
 
 // correctedStates returns the notes of the migrations since the last batch. Earlier notes no longer hold, because that
 // batch had the initial semantics.
-func correctedStates(ctx context.Context, db Reader) (map[string]bool, error) {
+func correctedStates(ctx context.Context, db Reader) (map[plandiff.LedgerStep]bool, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil || len(snap.Recorded) > 0 {
 		return nil, err
@@ -119,19 +119,22 @@ func correctedStates(ctx context.Context, db Reader) (map[string]bool, error) {
 }
 
 // migrationNotes returns what the migrations list that end at a txid, without a batch between them.
-func migrationNotes(ctx context.Context, db Reader, last batch.Txid) (map[string]bool, error) {
-	notes := map[string]bool{}
-	renames := func(did string) bool { return strings.HasPrefix(did, plandiff.ActionRename+" ") }
+func migrationNotes(ctx context.Context, db Reader, last batch.Txid) (map[plandiff.LedgerStep]bool, error) {
+	notes := map[plandiff.LedgerStep]bool{}
+	renames := func(s plandiff.LedgerStep) bool {
+		return s.Action == plandiff.ActionRename || s.Action == plandiff.ActionRenameSource
+	}
 	for txid, more := last, true; txid > 0 && more; txid-- {
 		more = false
 		for e, err := range db.Store().Entries(ctx, txid, txid) {
 			if err != nil {
 				return nil, err
 			}
-			for _, did := range e.Migrated {
-				notes[did] = true
+			steps := plandiff.DecodeSteps(e.Migrated)
+			for _, s := range steps {
+				notes[s] = true
 			}
-			more = e.Reset && !slices.ContainsFunc(e.Migrated, renames) // earlier notes have other names
+			more = e.Reset && !slices.ContainsFunc(steps, renames) // earlier notes have other names
 		}
 	}
 	return notes, nil
@@ -139,7 +142,8 @@ func migrationNotes(ctx context.Context, db Reader, last batch.Txid) (map[string
 
 // affected returns the corrections that invalidate stored rows, and the states of those rows, sorted. It leaves out
 // the states that a migration has corrected.
-func affected(store plan.Stored, p *plan.Plan, corrected map[string]bool) (names, states []string, err error) {
+func affected(store stored, p *plan.Plan, corrected map[plandiff.LedgerStep]bool) (names, states []string, err error) {
+	roles := store.definition.Roles.With(p.Roles())
 	for _, c := range p.Corrections {
 		if c.Affects == nil {
 			continue
@@ -148,12 +152,12 @@ func affected(store plan.Stored, p *plan.Plan, corrected map[string]bool) (names
 		if err != nil {
 			return nil, nil, err
 		}
-		found = slices.DeleteFunc(found, func(name string) bool { return corrected[correctionNote(c, name)] })
+		found = slices.DeleteFunc(found, func(name string) bool { return corrected[correctionNote(c.Name, roles.Owner(name))] })
 		if len(found) > 0 {
 			names = append(names, c.Name)
 		}
 		for _, name := range found {
-			states = append(states, plandiff.Owner(name))
+			states = append(states, roles.Owner(name))
 		}
 	}
 	slices.Sort(states)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,7 +24,7 @@ import (
 // Of returns the definition of a plan, without the engine's own states. It lists every copy (plan.Copy), so that it does
 // not depend on which are kept.
 func Of(p *plan.Plan) plan.Definition {
-	schemas := slices.DeleteFunc(compute.SchemasOf(p), func(s state.Schema) bool { return ours(s.Name) })
+	schemas := slices.DeleteFunc(compute.SchemasOf(p), func(s state.Schema) bool { return plan.IsEngineState(s.Name) })
 	producers := map[string][]string{}
 	for _, c := range p.Copies {
 		if !c.Kept {
@@ -83,16 +82,14 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 func Decode(stored []byte) (d plan.Definition, err error) {
 	if err = json.Unmarshal(stored, &d); err == nil {
 		convert.Redefine(&d)
+		d.RecoverRoles(nil)
 	}
 	return d, err
 }
 
-// ours reports whether a state is the engine's own.
-func ours(name string) bool { return strings.HasPrefix(name, "_") }
-
 // Stored returns the stored definition of the plan that produced the store's states. A store without one is
 // assumed to have the definition is, except for the states, which have their own schemas. The states are those
-// that a conversion leaves.
+// that a conversion leaves. The definition's Roles cover all of them.
 func Stored(ctx context.Context, db Reader, is plan.Definition) (was plan.Definition, stored []state.Schema, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {
@@ -110,15 +107,17 @@ func Stored(ctx context.Context, db Reader, is plan.Definition) (was plan.Defini
 	if !ok {
 		was.Sources, was.Tables = is.Sources, is.Tables
 		for _, s := range stored {
-			if !ours(s.Name) {
+			if !plan.IsEngineState(s.Name) {
 				was.States = append(was.States, plan.StateDefinition{Schema: s})
 			}
 		}
+		was.RecoverRoles(stored)
 		return was, stored, nil
 	}
 	if was, err = Decode(p.Definition); err != nil {
 		return was, nil, undecodable(p.Sum, err)
 	}
+	was.RecoverRoles(stored)
 	return was, stored, nil
 }
 
@@ -211,7 +210,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 // said describes a step of a resolution in one line.
 func said(s *plandiff.Step) string {
 	if s.Difference == nil {
-		return s.What
+		return s.What()
 	}
 	d := *s.Difference
 	d.Means = ""
@@ -228,7 +227,7 @@ func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ 
 	for _, s := range compute.SchemasOf(p) {
 		was, ok := have[s.Name]
 		now := schemaText(s)
-		if ok && was != now && ours(s.Name) {
+		if ok && was != now && plan.IsEngineState(s.Name) {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 				fmt.Errorf("state %s was kept as %s, this build keeps it as %s", s.Name, was, now), "use the build that wrote it, or restore a savepoint of this one")
 		}

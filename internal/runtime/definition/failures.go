@@ -23,11 +23,11 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 		return err
 	}
 	for _, s := range c.Stored {
-		step := plandiff.Step{What: "state " + s.Name, Name: s.Name}
-		ownerStays, stays := c.Is.State(plandiff.Owner(s.Name)) != nil, c.Is.State(s.Name) != nil
+		step := plandiff.Step{Kind: plandiff.State, Subject: s.Name, Name: s.Name}
+		ownerStays, stays := c.Is.State(c.Was.Roles.Owner(s.Name)) != nil, c.Is.State(s.Name) != nil
 		decided := slices.ContainsFunc(r.Steps, func(o plandiff.Step) bool { return o.Name == s.Name })
 		switch {
-		case !plan.HoldsFailures(s.Name) || decided:
+		case !c.Was.Roles.Is(s.Name, plan.RoleFailures) || decided:
 			continue
 		case ownerStays && !stays:
 			step.Action, step.Means = plandiff.ActionDrop, "failing rows are no longer kept"
@@ -56,11 +56,11 @@ func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resol
 // endedFailures names the failure states whose rows the new pipeline would neither report nor recompute.
 func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 	for _, was := range c.Was.States {
-		if !plan.HoldsFailures(was.Schema.Name) {
+		if !c.Was.Roles.Is(was.Schema.Name, plan.RoleFailures) {
 			continue
 		}
-		owner := r.NewName(plandiff.Owner(was.Schema.Name))
-		is := c.Is.State(owner + plan.FailuresSuffix)
+		owner := r.NewName(c.Was.Roles.Owner(was.Schema.Name))
+		is := c.Is.Companion(owner, plan.RoleFailures)
 		if r.Keeps(owner) && (is == nil || failing.Stops(is.Schema) && !failing.Stops(was.Schema)) {
 			names = append(names, was.Schema.Name)
 		}
@@ -94,7 +94,7 @@ func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []stri
 			first = failed
 		}
 		if ok {
-			rebuild.Rebuild = append(rebuild.Rebuild, plandiff.Owner(name))
+			rebuild.Rebuild = append(rebuild.Rebuild, c.Was.Roles.Owner(name))
 		}
 	}
 	if first == nil {

@@ -30,7 +30,7 @@ func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definitio
 	if err != nil {
 		return nil, err
 	}
-	notes := map[string]bool{}
+	notes := map[plandiff.LedgerStep]bool{}
 	undecided := plan.Predates(version, txstate.Semantics4) && (head.Txid > 0 || len(head.Recorded) > 0)
 	if undecided {
 		if notes, err = migrationNotes(ctx, db, head.Txid); err != nil {
@@ -40,7 +40,7 @@ func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definitio
 	for _, m := range p.Misread {
 		part, feeds := stored{definition: *was}.Source(m.Source)
 		wrong := part.Setting(plan.MisreadSetting.Name) != ""
-		if !wrong && feeds && undecided && !notes[misreadNote(m)] {
+		if !wrong && feeds && undecided && !notes[correctionNote(plan.ColumnTypes, m.Source)] {
 			if wrong, err = holdsWrongValues(ctx, db, m, &head); err != nil {
 				return nil, err
 			}
@@ -51,9 +51,6 @@ func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definitio
 	}
 	return all, nil
 }
-
-// misreadNote is how the ledger entry of a migration says that a source is no longer outdated.
-func misreadNote(m *plan.Misread) string { return "correct " + plan.ColumnTypes + " in " + m.Source }
 
 // holdsWrongValues reports whether a source has left a wrong value in a store, or may have.
 func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txstate.Snapshot) (bool, error) {
@@ -73,7 +70,8 @@ func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txs
 	}
 	reread := m.NewRereader()
 	for _, s := range schemas {
-		if s.Name != m.Source && s.Name != m.Source+plan.MirrorSuffix {
+		isMirror := plan.StoredIdentity(s) == plan.Identity{Role: plan.RoleMirror, Owner: m.Source}
+		if s.Name != m.Source && !isMirror {
 			continue
 		}
 		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
@@ -154,10 +152,10 @@ func (c *Change) KeepingMisread(r *plandiff.Resolution) (*plan.Plan, error) {
 }
 
 // MisreadNotes returns what the ledger entry of a migration must list for the sources that it corrects.
-func (c *Change) MisreadNotes() (notes []string) {
+func (c *Change) MisreadNotes() (notes []plandiff.LedgerStep) {
 	for _, m := range c.Misread {
 		if !slices.Contains(c.Plan.Choices.Outdated, plan.OutdatedSource(m.Source)) {
-			notes = append(notes, misreadNote(m))
+			notes = append(notes, correctionNote(plan.ColumnTypes, m.Source))
 		}
 	}
 	return notes
@@ -169,19 +167,21 @@ type Rereading struct {
 	Tables []*plan.Misread
 	// Derivation computes the other states; nil if there are none.
 	Derivation *plan.Plan
+
+	roles plan.Roles
 }
 
 // Covers reports whether a state is one of the tables, or belongs to one. r may be nil.
 func (r *Rereading) Covers(name string) bool {
-	return r != nil && slices.ContainsFunc(r.Tables, func(m *plan.Misread) bool { return m.Source == plandiff.Owner(name) })
+	return r != nil && slices.ContainsFunc(r.Tables, func(m *plan.Misread) bool { return m.Source == r.roles.Owner(name) })
 }
 
 // Rereading returns nil unless a resolution refills an outdated table and can do without the input.
 func (c *Change) Rereading(r *plandiff.Resolution) *Rereading {
-	way := new(Rereading)
+	way := &Rereading{roles: r.Roles}
 	for _, m := range c.Misread {
 		changed := func(d plandiff.Difference) bool {
-			return plandiff.Owner(d.Name) == m.Source && d.Need != plandiff.Nothing && d.Aspect != plan.MisreadSetting.Name
+			return r.Roles.Owner(d.Name) == m.Source && d.Need != plandiff.Nothing && d.Aspect != plan.MisreadSetting.Name
 		}
 		if m.Table && slices.Contains(r.Refill, m.Source) && !slices.ContainsFunc(r.Differences, changed) {
 			way.Tables = append(way.Tables, m)

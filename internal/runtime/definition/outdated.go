@@ -31,7 +31,8 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 			continue
 		}
 		if found := c.Outdated(stored{definition: was}); len(found) > 0 {
-			names, states = append(names, c.Name), append(states, found...)
+			names = append(names, c.Name)
+			states = append(states, found...)
 		}
 	}
 	misread, err := misreadIn(ctx, db, p, &was)
@@ -39,7 +40,8 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 		return nil, err
 	}
 	for _, m := range misread {
-		names, states = append(names, plan.ColumnTypes), append(states, plan.OutdatedSource(m.Source))
+		names = append(names, plan.ColumnTypes)
+		states = append(states, plan.OutdatedSource(m.Source))
 	}
 	if len(states) == 0 {
 		return p, nil
@@ -66,7 +68,8 @@ func withDownstream(is plan.Definition, was *plan.Definition, states []string) [
 	all := slices.Clone(states)
 	for _, s := range is.Sources {
 		if i := slices.Index(all, plan.OutdatedSource(s.Name)); i >= 0 {
-			upstream, all = append(upstream, plan.Path{Source: s.Name}), slices.Delete(all, i, i+1)
+			upstream = append(upstream, plan.Path{Source: s.Name})
+			all = slices.Delete(all, i, i+1)
 		}
 	}
 	continues := func(w plan.Path) bool {
@@ -76,7 +79,7 @@ func withDownstream(is plan.Definition, was *plan.Definition, states []string) [
 	}
 	for _, s := range is.States {
 		if _, held := (stored{definition: *was}).Schema(s.Schema.Name); held && slices.ContainsFunc(s.Paths, continues) {
-			all = append(all, plandiff.Owner(s.Schema.Name))
+			all = append(all, is.Roles.Owner(s.Schema.Name))
 		}
 	}
 	return plandiff.RebuildNames(was, &is, all)
@@ -85,5 +88,5 @@ func withDownstream(is plan.Definition, was *plan.Definition, states []string) [
 func warnOfCorrections(log hclog.Logger, names, states []string) {
 	log.Warn("this release corrects results that the store holds; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(names, ", "), "states", strings.Join(states, ", "),
-		"remedy", "stop the pipeline and run tridentd migrate with --rebuild "+strings.Join(states, " --rebuild "))
+		"remedy", "stop the pipeline and run tridentd migrate with"+flagsOf(&plan.Migration{Rebuild: states}))
 }

@@ -74,7 +74,8 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) {
 	var corrections, queries []string
 	for _, q := range c.Was.Queries {
 		if lacking := c.Plan.CorrectionsOf(q); lacking != nil {
-			corrections, queries = append(corrections, lacking...), append(queries, q.Name)
+			corrections = append(corrections, lacking...)
+			queries = append(queries, q.Name)
 		}
 	}
 	if len(queries) == 0 {

@@ -22,6 +22,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -665,7 +666,7 @@ func TestMigrationTakesTimersAlong(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = migrate.Apply(t.Context(), db, migrate.Edits{
-		Plan: pebblestate.Plan{Definition: []byte("{}")}, Did: []string{"test"}, Rename: map[string]string{"gaps": "spans"}, Drop: []string{"quiet"}, Now: clock0,
+		Plan: pebblestate.Plan{Definition: []byte("{}")}, Did: []plandiff.LedgerStep{{Action: "test"}}, Rename: map[string]string{"gaps": "spans"}, Drop: []string{"quiet"}, Now: clock0,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -125,7 +125,7 @@ func (r *rig) batch(limit int64) []string {
 		r.cursors[of.Partition] = of.End
 		loaded := state.Write{Op: state.Set, Key: []byte{}, Value: enc.AppendList(nil, []string{"c"}, enc.AppendString)}
 		c.Positions = append(c.Positions, txstate.AdmittedAt(of.Position()))
-		c.Sets = append(c.Sets, &state.WriteSet{State: of.Source + plan.LoadSuffix, Shards: [][]state.Write{{loaded}}})
+		c.Sets = append(c.Sets, &state.WriteSet{State: plan.RoleLoad.Of(of.Source), Shards: [][]state.Write{{loaded}}})
 	}
 	r.must(r.db.Commit(r.t.Context(), []pebblestate.Commit{c}))
 	r.in.Committed(ranges)

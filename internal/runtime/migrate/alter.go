@@ -1,8 +1,6 @@
 package migrate
 
 import (
-	"strings"
-
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -22,12 +20,12 @@ type Altered struct {
 func (f *filler) alter(a Altered) {
 	convert := alterationOf(a.Alteration)
 	for _, s := range a.States {
-		switch strings.TrimPrefix(s.Name, a.Is.Name) {
-		case "", plan.MirrorSuffix:
+		switch table := a.Is.Name; s.Name {
+		case table, plan.RoleMirror.Of(table):
 			f.rewrite(s, func(_, row []byte) ([]byte, error) { return convert.Row(row) })
-		case plan.PositionsSuffix:
+		case plan.RolePositions.Of(table):
 			f.rewrite(s, convert.Position)
-		case plan.MovesSuffix:
+		case plan.RoleMoves.Of(table):
 			f.rewrite(s, convert.Move)
 		}
 	}

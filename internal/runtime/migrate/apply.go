@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -24,9 +25,9 @@ import (
 
 // Edits are the changes that Apply makes to a store.
 type Edits struct {
-	Plan            pebblestate.Plan // of the pipeline as it is from now on
-	Did             []string         // what is done, for the ledger; not empty
-	Drop            []string         // states
+	Plan            pebblestate.Plan      // of the pipeline as it is from now on
+	Did             []plandiff.LedgerStep // what is done, for the ledger; not empty
+	Drop            []string              // states
 	Rename, Sources map[string]string
 	Schemas         []state.Schema // of kept states that are described otherwise
 	// Refill lists the states that are taken over whole from another store, as of the same txid.
@@ -78,7 +79,7 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 	}
 	e := txstate.Entry{
 		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: entryTime(m.Now, &snap),
-		Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
+		Reset: true, Migrated: plandiff.EncodeSteps(m.Did), Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
 	}
 	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
 		return e, err

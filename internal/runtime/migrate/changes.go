@@ -12,14 +12,14 @@ func (r *resolution) changes() (all []string) {
 	c := r.change
 	said := map[string]bool{}
 	for _, s := range c.Wording().Steps(r.Steps) {
-		kind, name, _ := strings.Cut(s.What, " ")
-		isCompanion := kind == plandiff.State && name != plandiff.Owner(name)
-		if line := s.What + ": " + describeStep(&s); !isCompanion && !slices.Contains(all, line) {
-			all, said[s.What] = append(all, line), true
+		isCompanion := s.Kind == plandiff.State && r.Roles.IsCompanion(s.Subject)
+		if line := s.What() + ": " + describeStep(&s); !isCompanion && !slices.Contains(all, line) {
+			all = append(all, line)
+			said[s.What()] = true
 		}
 	}
 	for _, d := range plandiff.CompareFlows(c.Was, c.Is) {
-		kind, _, _ := strings.Cut(d.Name, " ")
+		kind, _ := d.Subject()
 		implied := c.Plan.IsSQL() && kind != plandiff.Sink && kind != "index"
 		if !implied && !said[d.Name] {
 			all = append(all, d.Name+": "+d.Aspect)

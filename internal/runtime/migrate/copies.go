@@ -59,11 +59,11 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
 		case p.was.Producers[old] == nil || p.plan.Deriver == nil:
 			return e, usage.Errorf("state %s cannot keep its rows: it has no copy of the rows that it has received, and the "+
-				"steps that it received them through are not known any more: add --rebuild %[1]s", plandiff.Owner(name))
+				"steps that it received them through are not known any more: add --rebuild %[1]s", p.r.Roles.Owner(name))
 		default:
 			names = append(names, old)
 			p.r.Steps = append(p.r.Steps, plandiff.Step{
-				Action: plandiff.ActionCopy, What: "state " + name, Name: name,
+				Action: plandiff.ActionCopy, Kind: plandiff.State, Subject: name, Name: name,
 				Means: "the rows that the operator has received are stored, so that they are retracted as they were",
 			})
 		}
@@ -73,7 +73,7 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 	}
 	if e.write, err = p.plan.Deriver.Copies(p.was.Logical, names); err != nil {
 		return e, usage.Errorf("the previous pipeline cannot compute the rows that state %s has received: %v: "+
-			"register the functions that it called, or add --rebuild %[1]s", plandiff.Owner(names[0]), err)
+			"register the functions that it called, or add --rebuild %[1]s", p.r.Roles.Owner(names[0]), err)
 	}
 	for _, s := range p.was.States {
 		if slices.Contains(names, s.Schema.Name) {
@@ -92,7 +92,7 @@ func (p *copyPlanner) copies() []plan.Copy {
 	var all []plan.Copy
 	for _, s := range definition.Of(p.plan).States {
 		if name := s.Schema.Name; p.was.Producers[p.r.OldName(name)] != nil {
-			all = append(all, plan.Copy{Schema: s.Schema, Owner: plandiff.Owner(name), Needed: "it is in Go"})
+			all = append(all, plan.Copy{Schema: s.Schema, Owner: p.r.Roles.Owner(name), Needed: "it is in Go"})
 		}
 	}
 	return all
@@ -105,10 +105,10 @@ func (p *copyPlanner) stays(name string) bool { return p.holds(p.r.OldName(name)
 
 // disturbs reports whether an operator that keeps its rows could not recompute its retractions after the migration.
 func (p *copyPlanner) disturbs(c plan.Copy) bool {
-	owner := plandiff.Owner(c.Schema.Name)
+	owner := p.r.Roles.Owner(c.Schema.Name)
+	ofOwner := func(name string) bool { return p.r.Roles.Owner(name) == owner }
 	accepted := func(s plandiff.Step) bool {
-		return s.Action == plandiff.ActionAccept &&
-			(plandiff.Owner(s.Name) == owner || slices.ContainsFunc(s.Difference.States, func(name string) bool { return plandiff.Owner(name) == owner }))
+		return s.Action == plandiff.ActionAccept && (ofOwner(s.Name) || slices.ContainsFunc(s.Difference.States, ofOwner))
 	}
 	before := map[string]bool{} // its producers, by their old names
 	for _, name := range c.Producers {

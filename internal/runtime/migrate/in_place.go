@@ -19,9 +19,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// inPlaceNote begins the ledger entry of a migration that has changed the store itself.
-const inPlaceNote = "in place"
-
 // keptBases is how many base snapshots a migration in place leaves. Each pins the files of its time.
 const keptBases = 3
 
@@ -135,7 +132,7 @@ func (m *migration) inPlace(ctx context.Context) (Result, error) {
 
 // refuseConversion refuses a store that would have to be converted first, which needs a savepoint for the earlier release.
 func (m *migration) refuseConversion(r *resolution) error {
-	c, err := convert.Prepare(m.db, m.Plan, func(name string) bool { return r.Keeps(plandiff.Owner(name)) })
+	c, err := convert.Prepare(m.db, m.Plan, func(name string) bool { return r.Keeps(r.Roles.Owner(name)) })
 	if err != nil || !c.Needed() {
 		return err
 	}
@@ -146,15 +143,16 @@ func (m *migration) refuseConversion(r *resolution) error {
 
 // addCompatibleSteps adds what a start would do without a migration: it lists those steps, and creates the new states.
 func (m *migration) addCompatibleSteps(e *Edits, r *resolution) error {
-	e.Did = slices.Insert(e.Did, 0, inPlaceNote)
+	e.Did = slices.Insert(e.Did, 0, plandiff.LedgerStep{Action: plandiff.ActionInPlace})
 	continuing, err := definition.CopiesOn(m.db, m.Plan) // a new operator may need a copy from its beginning on
 	if err != nil {
 		return err
 	}
 	schemas := compute.SchemasOf(continuing)
 	for _, s := range r.Steps {
-		if s.ByItself() && s.Name == plandiff.Owner(s.Name) && !slices.Contains(e.Did, s.String()) {
-			e.Did = append(e.Did, s.String())
+		ofCompanion := s.Kind == plandiff.State && r.Roles.IsCompanion(s.Name)
+		if s.ByItself() && !ofCompanion && !slices.Contains(e.Did, s.Ledger()) {
+			e.Did = append(e.Did, s.Ledger())
 		}
 		begins := s.Action == plandiff.ActionBegin && s.Difference.Kind == plandiff.State
 		if i := slices.IndexFunc(schemas, func(o state.Schema) bool { return o.Name == s.Name }); begins && i >= 0 {
@@ -194,7 +192,8 @@ func Recover(ctx context.Context, db *pebblestate.DB, log hclog.Logger) error {
 		return nil
 	}
 	for e, err := range db.Store().Entries(ctx, last, last) {
-		if err != nil || len(e.Migrated) == 0 || e.Migrated[0] != inPlaceNote {
+		steps := plandiff.DecodeSteps(e.Migrated)
+		if err != nil || len(steps) == 0 || steps[0].Action != plandiff.ActionInPlace {
 			return err
 		}
 		log.Info("the store's last entry is a change of the pipeline, which has taken effect", "txid", uint64(last))

@@ -275,12 +275,12 @@ func (m *migration) edits(r *resolution) Edits {
 		e.Private[s.Name] = true
 	}
 	if r.declared {
-		e.Did = append(e.Did, "declared as "+m.Plan.Migration.Name)
+		e.Did = append(e.Did, plandiff.LedgerStep{Action: plandiff.ActionDeclared, Name: m.Plan.Migration.Name})
 	}
 	schemas := compute.SchemasOf(m.Plan)
 	for _, s := range r.Steps {
 		if !s.ByItself() {
-			e.Did = append(e.Did, s.String())
+			e.Did = append(e.Did, s.Ledger())
 		}
 		switch s.Action {
 		case plandiff.ActionRename:
@@ -310,7 +310,7 @@ func (m *migration) edits(r *resolution) Edits {
 		}
 	}
 	for _, a := range r.Alterations {
-		ofTable := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool { return plandiff.Owner(s.Name) != a.Is.Name })
+		ofTable := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool { return r.Roles.Owner(s.Name) != a.Is.Name })
 		e.Alter = append(e.Alter, Altered{a, ofTable})
 	}
 	return e
@@ -334,7 +334,7 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	defer func() { err = errors.Join(err, copied.Close()) }()
 	// The states that keep their rows and their names are converted first, since others may be computed from them.
 	unchanged := func(name string) bool {
-		return r.Keeps(plandiff.Owner(name)) && len(e.Rename) == 0 && !slices.Contains(r.Refill, name)
+		return r.Keeps(r.Roles.Owner(name)) && len(e.Rename) == 0 && !slices.Contains(r.Refill, name)
 	}
 	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -38,7 +37,7 @@ func (m *migration) reread(
 	defer tables.Close() //nolint:errcheck // it is a scratch store that has been read
 	var states []state.Schema
 	for _, t := range way.Tables {
-		states = append(states, statesOfTable(e.Refill, t.Source)...)
+		states = append(states, m.statesOfTable(e.Refill, t.Source)...)
 	}
 	for _, s := range states {
 		if err := loadState(ctx, copied, tables, s); err != nil {
@@ -71,7 +70,7 @@ func (m *migration) correctedTables(ctx context.Context, way *definition.Rereadi
 	}
 	var warnings []string
 	for _, t := range way.Tables {
-		left, err := rereadTable(ctx, db, m.db, t, statesOfTable(e.Refill, t.Source))
+		left, err := rereadTable(ctx, db, m.db, t, m.statesOfTable(e.Refill, t.Source))
 		if err != nil {
 			return nil, errors.Join(err, db.Close())
 		}
@@ -94,11 +93,11 @@ func (m *migration) correctedTables(ctx context.Context, way *definition.Rereadi
 }
 
 // statesOfTable returns a table's own state, and then its companions.
-func statesOfTable(all []state.Schema, table string) (states []state.Schema) {
+func (m *migration) statesOfTable(all []state.Schema, table string) (states []state.Schema) {
 	for _, s := range all {
 		if s.Name == table {
 			states = slices.Insert(states, 0, s)
-		} else if plandiff.Owner(s.Name) == table {
+		} else if m.Plan.Roles().Owner(s.Name) == table {
 			states = append(states, s)
 		}
 	}

@@ -17,7 +17,7 @@ func (m *Result) Rows() []Row { return rowsOf(m.Steps, m.Open) }
 
 func rowsOf(steps []plandiff.Step, open []plandiff.Difference) (rows []Row) {
 	for _, s := range steps {
-		row := Row{Action: s.Action, What: s.What, Means: s.Means}
+		row := Row{Action: s.Action, What: s.What(), Means: s.Means}
 		if d := s.Difference; d != nil {
 			row.Differs, row.Was, row.Is = d.Aspect, d.Was, d.Is
 		} else if s.Action == plandiff.ActionRename || s.Action == plandiff.ActionRenameSource {

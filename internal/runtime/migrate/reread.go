@@ -44,12 +44,12 @@ func rereadTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misrea
 	var keyed []state.Schema
 	for _, s := range states {
 		switch s.Name {
-		case m.Source + plan.LogSuffix, m.Source + plan.MovesSuffix:
+		case plan.RoleLog.Of(m.Source), plan.RoleMoves.Of(m.Source):
 			if err := adoptState(ctx, into, from, s); err != nil {
 				return doubts{}, err
 			}
 			continue
-		case m.Source + plan.PositionsSuffix:
+		case plan.RolePositions.Of(m.Source):
 			r.positions = cdc.NewStoredKeys(len(s.Key), from.Shards(), func(key []byte) ([]byte, bool, error) {
 				return old.Get(ctx, s.Name, key)
 			})
@@ -242,14 +242,14 @@ func (r *rereading) chooseWinners(own *pebblestate.Snapshot, put putRow) error {
 }
 
 func (r *rereading) moveRows(own *pebblestate.Snapshot, name string, put putRow) error {
-	holdsRows := name == r.table.Name || name == r.table.Name+plan.MirrorSuffix
+	holdsRows := name == r.table.Name || name == plan.RoleMirror.Of(r.table.Name)
 	return eachRow(own.Scan(r.ctx, winnersSchema.Name, nil, nil), func(key, stored []byte) error {
 		row, ok, err := r.old.Get(r.ctx, name, stored)
 		switch {
 		case err != nil:
 		case ok && holdsRows:
 			row, err = r.correct(r.table.Values, row, value.ViewBinary, value.AppendBinary)
-		case !ok && name == r.table.Name+plan.PositionsSuffix && !bytes.Equal(key, stored): // it may be in another shard now
+		case !ok && name == plan.RolePositions.Of(r.table.Name) && !bytes.Equal(key, stored): // it may be in another shard now
 			row, err = r.positions.Own(stored)
 			ok = row != nil
 		}

@@ -142,7 +142,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		for _, i := range e.OwnState().TimeSources {
 			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
 				return nil, usage.Errorf("the event time of source %s is recomputed, but the kept state %s "+
-					"depends on the previous event time: add --rebuild %[2]s", id, plandiff.Owner(e.OwnState().Schema.Name))
+					"depends on the previous event time: add --rebuild %[2]s", id, r.Roles.Owner(e.OwnState().Schema.Name))
 			}
 		}
 	}

@@ -3,22 +3,22 @@ package query
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
-// packing matches the names of the states that may store many keys in one row, or one key in many (docs/internals/format.md).
-var packing = regexp.MustCompile(`\.(open|index|join(\.\d+)?)$|^index\.[0-9a-f]{16}$`)
+// packing lists the roles of the states that may store many keys in one row, or one key in many (docs/internals/format.md).
+var packing = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex}
 
 // CheckListable fails if a state stores keys together or has rows of an index, so that its rows would not show which keys it has.
 func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {
-	if s.Kind != "opaque" || !packing.MatchString(s.Name) {
+	if s.Kind != "opaque" || !slices.Contains(packing, plan.StoredIdentity(s).Role) {
 		return nil
 	}
 	var nulls []byte

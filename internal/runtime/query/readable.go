@@ -18,7 +18,7 @@ func Readable(ctx context.Context, snap *pebblestate.Snapshot, name string) erro
 	if snap.Txid() == 0 {
 		return checkFirstLoad(ctx, snap)
 	}
-	failures, tracked := snap.Schema(name + plan.FailuresSuffix)
+	failures, tracked := snap.Schema(plan.RoleFailures.Of(name))
 	if !tracked {
 		return nil
 	}
@@ -33,5 +33,5 @@ func Readable(ctx context.Context, snap *pebblestate.Snapshot, name string) erro
 // MayFail reports whether Readable can give an error for the named state in a later snapshot, although its rows have
 // not changed.
 func MayFail(p *plan.Plan, name string) bool {
-	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Name == name+plan.FailuresSuffix })
+	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Name == plan.RoleFailures.Of(name) })
 }

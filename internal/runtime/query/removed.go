@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
 )
@@ -59,9 +58,7 @@ func (t *Table) dropRemedy() string {
 func (t *Table) isRemoved() (bool, error) {
 	name := t.Schema.Name
 	// The states of the engine and of operators differ between the plans of one pipeline.
-	_, hasSchema := relname.Parse(name)
-	ofOperator := strings.Contains(name, ".") && (!hasSchema || t.Schema.Kind != "rows")
-	if t.Stream != nil || strings.HasPrefix(name, "_") || ofOperator {
+	if t.Stream != nil || plan.StoredIdentity(t.Schema).Role != plan.RoleNamed {
 		return false, nil
 	}
 	declared, err := t.answers.declared()

@@ -60,7 +60,8 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 		if name := t.Schema.Name; !seen[name] {
 			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]
 			t.Indexes = a.usableIndexes(name, stored)
-			all, seen[name] = append(all, &t), true
+			all = append(all, &t)
+			seen[name] = true
 		}
 	}
 	for _, s := range a.Streams() {
@@ -98,13 +99,13 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	if canonical := relname.Canonical(name); a.plan.SQLColumns[canonical] != nil { // as for public.orders
 		name = canonical
 	}
-	var have []string
+	var have []state.Schema
 	for _, t := range all {
 		switch {
 		case t.Schema.Name == name && (!t.planned || t.awaitsInput()):
 			return t, nil
 		case !t.planned:
-			have = append(have, t.Schema.Name)
+			have = append(have, t.Schema)
 		}
 	}
 	return nil, a.unknown(name, have)

@@ -3,28 +3,28 @@ package query
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Outline returns that of the plan. It is nil unless the pipeline is in SQL.
 func (a *Answers) Outline() *plan.Outline { return a.plan.Outline }
 
-// IsInternal reports whether a stored state is one that its name alone shows to be the engine's or an operator's.
-func IsInternal(name string) bool {
-	ofEngine := strings.HasPrefix(name, "_") && name != compute.RejectedState
-	ofSink := strings.Contains(name, ".changes.")
-	return ofEngine || ofSink || plandiff.IsOperator(name) || plandiff.Owner(name) != name
+// IsInternal reports whether a state is the engine's, a sink's or an operator's, which listings leave out.
+func IsInternal(roles plan.Roles, name string) bool {
+	ofEngine := roles.Is(name, plan.RoleEngine) && name != compute.RejectedState
+	return ofEngine || roles.Is(name, plan.RoleSink) || roles.IsOperator(name) || roles.IsCompanion(name)
 }
 
 // unknown returns the error for a name that no state has. have lists the states and streams that can be read.
-func (a *Answers) unknown(name string, have []string) error {
+func (a *Answers) unknown(name string, have []state.Schema) error {
 	var msg, remedy string
 	if o := a.plan.Outline; o != nil {
 		msg, remedy = unknownInSQL(o, name, len(have) > 0)
@@ -61,25 +61,23 @@ func unknownInSQL(o *plan.Outline, name string, hasRun bool) (msg, remedy string
 	return msg, "a query can read " + strings.Join(append(readable, compute.RejectedState), ", ")
 }
 
-func (a *Answers) unknownState(name string, have []string) (msg, remedy string) {
+func (a *Answers) unknownState(name string, readable []state.Schema) (msg, remedy string) {
+	roles := plan.StoredRoles(readable)
+	have := slices.Sorted(maps.Keys(roles))
+	isOfSQL := func(s string) bool { return roles.IsOperator(s) || roles.Is(s, plan.RoleCopies) }
 	if slices.ContainsFunc(have, isOfSQL) { // the store is read without its file
-		have = slices.DeleteFunc(have, IsInternal)
+		have = slices.DeleteFunc(have, func(s string) bool { return IsInternal(roles, s) })
 	}
-	slices.Sort(have)
 	msg = fmt.Sprintf("no state %q; there is %s", name, strings.Join(have, ", "))
 	if len(have) == len(a.Streams()) {
 		msg = fmt.Sprintf("no state %q: nothing has been committed yet", name)
 	}
-	if slices.ContainsFunc(have, func(s string) bool { return strings.HasPrefix(s, name+".") }) && a.plan.Streams == nil {
+	ofStream := func(s string) bool { return roles[s].Owner == name }
+	if slices.ContainsFunc(have, ofStream) && a.plan.Streams == nil {
 		return msg, "if it is an updating stream, read its current rows with tridentd query and the pipeline's file"
 	}
 	if near, ok := names.Nearest(name, have); ok {
 		msg += fmt.Sprintf("; did you mean %s?", near)
 	}
 	return msg, ""
-}
-
-// isOfSQL reports whether only a pipeline in SQL has a state with such a name.
-func isOfSQL(name string) bool {
-	return plandiff.IsOperator(name) || strings.HasSuffix(name, plan.CopiesSuffix)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
@@ -163,19 +162,17 @@ func (r *run) prepare(ctx context.Context, how *Refilling) error {
 	return nil
 }
 
-// migrationOf tells what a migration has renamed and dropped.
-func migrationOf(did []string) *Refilling {
+// migrationOf returns what a migration has renamed and dropped.
+func migrationOf(migrated []string) *Refilling {
 	m := &Refilling{Sources: map[string]string{}, States: map[string]string{}}
-	for _, d := range did {
-		action, what, _ := strings.Cut(d, " ")
-		old, to, _ := strings.Cut(what, "=")
-		switch source, ok := strings.CutPrefix(old, "source:"); {
-		case action == plandiff.ActionDrop:
-			m.Drop = append(m.Drop, what)
-		case action == plandiff.ActionRename && ok:
-			m.Sources[source] = to
-		case action == plandiff.ActionRename:
-			m.States[old] = to
+	for _, s := range plandiff.DecodeSteps(migrated) {
+		switch s.Action {
+		case plandiff.ActionDrop:
+			m.Drop = append(m.Drop, s.Name)
+		case plandiff.ActionRenameSource:
+			m.Sources[s.Old] = s.Name
+		case plandiff.ActionRename:
+			m.States[s.Old] = s.Name
 		}
 	}
 	return m

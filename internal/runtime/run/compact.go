@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -16,7 +15,9 @@ import (
 // hasChangingTable reports whether a plan follows a table of a database, whose later changes will read the stored rows.
 func hasChangingTable(p *plan.Plan) bool {
 	received := func(s *plan.Source) bool { return s.Received != nil }
-	captured := func(e *plan.Exchange) bool { return e.Helper && strings.HasSuffix(e.Name, plan.LogSuffix) }
+	captured := func(e *plan.Exchange) bool {
+		return e.OwnState() != nil && p.Roles().Is(e.OwnState().Schema.Name, plan.RoleLog)
+	}
 	return slices.ContainsFunc(p.Sources, received) || slices.ContainsFunc(p.Exchanges, captured)
 }
 

@@ -58,8 +58,8 @@ type cleanBatches struct {
 }
 
 // note adds a committed batch.
-func (c *cleanBatches) note(txid batch.Txid, sets []*state.WriteSet) {
-	fails := slices.ContainsFunc(sets, func(s *state.WriteSet) bool { return plan.HoldsFailures(s.State) })
+func (c *cleanBatches) note(txid batch.Txid, sets []*state.WriteSet, roles plan.Roles) {
+	fails := slices.ContainsFunc(sets, func(s *state.WriteSet) bool { return roles.Is(s.State, plan.RoleFailures) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {

@@ -13,7 +13,8 @@ func TestFailedViewsAreReadAgainUnlessOnlyCleanBatchesHaveCommitted(t *testing.T
 	p := new(plan.Plan)
 	at := func(txid batch.Txid) storeVersion { return storeVersion{plan: p, layout: 1, txid: txid} }
 	var c cleanBatches
-	commit := func(txid batch.Txid, written string) { c.note(txid, []*state.WriteSet{{State: written}}) }
+	roles := plan.Roles{plan.RoleFailures.Of("view"): {Role: plan.RoleFailures, Owner: "view"}}
+	commit := func(txid batch.Txid, written string) { c.note(txid, []*state.WriteSet{{State: written}}, roles) }
 	expect := func(what string, was, is storeVersion, want bool) {
 		t.Helper()
 		if got := c.cover(was, is); got != want {
@@ -28,7 +29,7 @@ func TestFailedViewsAreReadAgainUnlessOnlyCleanBatchesHaveCommitted(t *testing.T
 	expect("a batch that has not been noted yet", at(1), at(4), false)
 	expect("other states", at(1), storeVersion{plan: p, layout: 2, txid: 3}, false)
 	expect("another plan", at(1), storeVersion{plan: new(plan.Plan), layout: 1, txid: 3}, false)
-	commit(4, "view"+plan.FailuresSuffix)
+	commit(4, plan.RoleFailures.Of("view"))
 	commit(5, "view")
 	expect("a failing row", at(3), at(5), false)
 	expect("after a failing row", at(4), at(5), true)

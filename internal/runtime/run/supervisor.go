@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -70,7 +69,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	}
 	if cfg.Plan.Cluster != nil {
 		private := compute.PrivateStates(cfg.Plan)
-		s.feed.keyless, s.feed.unlisted = true, func(name string) bool { return private[name] || strings.HasPrefix(name, "_") }
+		s.feed.keyless, s.feed.unlisted = true, func(name string) bool { return private[name] || plan.IsEngineState(name) }
 		if s.member, err = newMembership(s); err != nil {
 			return nil, err
 		}

@@ -393,7 +393,7 @@ func (t *term) written(txid batch.Txid, sets []*state.WriteSet) {
 	if m := t.s.metrics; m != nil {
 		m.written(sets)
 	}
-	t.s.failedViews.clean.note(txid, sets)
+	t.s.failedViews.clean.note(txid, sets, PlanOf(t.s).Roles())
 	t.s.feed.publish(txid, sets)
 }
 

@@ -37,7 +37,7 @@ func releasedPlan(r *release, p pipeline) (*plan.Plan, error) {
 type releasedStore struct{ plan.Stored }
 
 func (releasedStore) Schema(name string) (state.Schema, bool) {
-	return state.Schema{Name: name}, !strings.HasSuffix(name, plan.GroupsSuffix)
+	return state.Schema{Name: name}, !strings.HasSuffix(name, ".groups")
 }
 
 func TestAnAggregateThatIsAddedToAnUncorrectedStoreRetracts(t *testing.T) {

@@ -91,7 +91,8 @@ func (c *typeChecker) Define(d *plan.Definition) {
 			Name: "stream " + s.name, Text: s.text(), Sources: plan.SourcesOf(c.m.ways(s)),
 		})
 	}
-	d.Flows, d.States = append(streams, d.Flows...), c.stateDefinitions()
+	d.Flows = append(streams, d.Flows...)
+	c.defineStates(d)
 }
 
 // spellMigration returns the declaration of a migration, in one line.

@@ -45,7 +45,7 @@ func (c *typeChecker) takeRetractions(st *stepDecl, p *path) {
 	}
 	isOld := func(store plan.Stored) bool {
 		rows, _ := store.Schema(name)
-		_, hasGroups := store.Schema(name + plan.GroupsSuffix)
+		_, hasGroups := store.Schema(plan.RoleGroups.Of(name))
 		return !hasGroups && !slices.Contains(rows.Values, updating.Column)
 	}
 	if c.isOutdated(retractingOperators, name, isOld) {
@@ -109,7 +109,7 @@ func (c *typeChecker) planRetraction(pl *plan.Plan) {
 	stale := func(store plan.Stored) ([]string, error) {
 		return slices.DeleteFunc(slices.Clone(states), func(name string) bool {
 			_, stored := store.Schema(name)
-			_, retracts := store.Schema(name + plan.GroupsSuffix)
+			_, retracts := store.Schema(plan.RoleGroups.Of(name))
 			return !stored || retracts
 		}), nil
 	}

@@ -309,7 +309,7 @@ func (s *aggregateStep) checkRetraction(c *typeChecker) {
 			continue
 		}
 		a.KeepsReplaced = c.isOutdated(retractingFunctions, a.State.Name, func(store plan.Stored) bool {
-			groups, _ := store.Schema(a.State.Name + plan.GroupsSuffix)
+			groups, _ := store.Schema(plan.RoleGroups.Of(a.State.Name))
 			return slices.ContainsFunc(groups.Values, func(c state.Column) bool { return c.Name == aggregate.AccumulatorColumn(call).Name })
 		})
 	}

@@ -8,19 +8,31 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// stateDefinitions describes each state by its schema and by the steps that lead to it.
-func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
-	var all []plan.StateDefinition
+// defineStates describes each state by its schema and by the steps that lead to it.
+func (c *typeChecker) defineStates(d *plan.Definition) {
 	for _, st := range c.exchanges {
 		def := plan.StateDefinition{Paths: c.m.waysTo(st.stream, st.index+1)}
 		if st.role == roleState {
 			def.Joins, def.Tables = c.upstreamStates(st.stream)
 		}
-		for _, def.Schema = range stored.Of(c.stageOf(st)).All() {
-			all = append(all, def)
+		stored.Of(c.stageOf(st)).Define(d, def, c.identityOf(st))
+	}
+}
+
+// identityOf returns the identity of the state that holds the rows of a step.
+func (c *typeChecker) identityOf(st *stepDecl) plan.Identity {
+	if st.role == roleState {
+		return plan.Identity{Role: plan.RoleNamed}
+	}
+	if _, isJoin := st.op.(*joinStep); isJoin {
+		return plan.Identity{Role: plan.RoleJoin, Owner: st.stream.name}
+	}
+	for _, s := range c.Decl.Sinks {
+		if s.Changes != nil && s.Changes.Stream == st.stream.name {
+			return plan.Identity{Role: plan.RoleSink, Owner: s.Name}
 		}
 	}
-	return all
+	return plan.Identity{Role: plan.RoleStep, Owner: st.stream.name}
 }
 
 // upstreamStates lists the states of joins and other steps, and the static tables, that the rows of a stream depend on.
@@ -37,7 +49,8 @@ func (c *typeChecker) upstreamStates(s *streamDecl) (joins, tables []string) {
 	}
 	for _, d := range c.m.dependencies(s) {
 		j, t := c.upstreamStates(d.on)
-		joins, tables = append(joins, j...), append(tables, t...)
+		joins = append(joins, j...)
+		tables = append(tables, t...)
 	}
 	return joins, tables
 }

@@ -1,0 +1,149 @@
+package plandiff
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file is the codec of txstate.Entry.Migrated. The ledger's chain covers that text, so it must not change.
+//
+// The text is unambiguous, because a name has an equals sign or a colon only inside double quotes (see package relname).
+
+// The actions that only the ledger has.
+const (
+	ActionInPlace  = "in place"    // the migration has changed the store itself, not a copy; it comes first
+	ActionDeclared = "declared as" // the pipeline has declared the migration under Name
+	ActionCorrect  = "correct"     // a state or a source has the Correction from now on
+)
+
+// LedgerStep is one step of a migration, as its ledger entry records it.
+type LedgerStep struct {
+	Action string
+	// Name is that of the step's subject afterwards. Old is its name before a rename.
+	Name, Old string
+	// Correction is set for ActionCorrect.
+	Correction string
+	// Kind, Difference and Feeds are set for ActionAccept. They are the kind of the subject, a description of what
+	// differs, and the rest of that description from the list of affected states on.
+	Kind, Difference, Feeds string
+}
+
+// feedsMark begins the list of affected states in the description of a difference.
+const feedsMark = " (feeds "
+
+// Ledger returns what the ledger records of a step.
+func (s *Step) Ledger() LedgerStep {
+	recorded := LedgerStep{Action: s.Action, Name: s.Name, Old: s.Old}
+	if s.Action == ActionAccept {
+		recorded.Kind, recorded.Name = s.Difference.subject()
+		recorded.Difference, recorded.Feeds = s.Difference.describe()
+	}
+	return recorded
+}
+
+// String returns the step's encoding, which resembles the flags of the command migrate.
+func (s LedgerStep) String() string {
+	switch {
+	case s.Name == "":
+		return s.Action
+	case s.Action == ActionRename:
+		return s.Action + " " + s.Old + "=" + s.Name
+	case s.Action == ActionRenameSource:
+		return s.Action + ":" + s.Old + "=" + s.Name
+	case s.Action == ActionCorrect:
+		return s.Action + " " + s.Correction + " in " + s.Name
+	case s.Action == ActionAccept:
+		return s.Action + " " + s.Kind + " " + s.Name + ": " + s.Difference + s.Feeds
+	}
+	return s.Action + " " + s.Name
+}
+
+// EncodeSteps returns txstate.Entry.Migrated.
+func EncodeSteps(steps []LedgerStep) (migrated []string) {
+	for _, s := range steps {
+		migrated = append(migrated, s.String())
+	}
+	return migrated
+}
+
+// DecodeSteps is the inverse of EncodeSteps. A text of an unknown form becomes the Action of a step without a Name.
+func DecodeSteps(migrated []string) (steps []LedgerStep) {
+	for _, text := range migrated {
+		s := decodeStep(text)
+		if s.String() != text {
+			s = LedgerStep{Action: text}
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+func decodeStep(text string) LedgerStep {
+	action, rest := cutAction(text)
+	s := LedgerStep{Action: action}
+	switch action {
+	case ActionRename, ActionRenameSource:
+		s.Old, s.Name = cutName(rest, "=")
+	case ActionCorrect:
+		s.Correction, s.Name, _ = strings.Cut(rest, " in ")
+	case ActionAccept:
+		s.Kind, rest, _ = strings.Cut(rest, " ")
+		s.Name, s.Difference = cutName(rest, ": ")
+		if at := strings.Index(s.Difference, feedsMark); at >= 0 {
+			s.Difference, s.Feeds = s.Difference[:at], s.Difference[at:]
+		}
+	default:
+		s.Name = rest
+	}
+	return s
+}
+
+// cutAction splits the encoding of a step after its action.
+func cutAction(text string) (action, rest string) {
+	if text == ActionInPlace {
+		return text, ""
+	}
+	if rest, ok := strings.CutPrefix(text, ActionRenameSource+":"); ok {
+		return ActionRenameSource, rest
+	}
+	if rest, ok := strings.CutPrefix(text, ActionDeclared+" "); ok {
+		return ActionDeclared, rest
+	}
+	action, rest, _ = strings.Cut(text, " ")
+	return action, rest
+}
+
+// cutName splits a text at the first separator that is not in double quotes.
+func cutName(text, separator string) (name, rest string) {
+	quoted := false
+	for i := range len(text) {
+		if text[i] == '"' {
+			quoted = !quoted
+		}
+		if !quoted && strings.HasPrefix(text[i:], separator) {
+			return text[:i], text[i+len(separator):]
+		}
+	}
+	return text, ""
+}
+
+// WithoutInternals returns what the ledger entry of a migration in SQL lists, without the steps that concern only
+// operators and companions. It returns all steps if no other remains.
+func WithoutInternals(migrated []string) []string {
+	steps := DecodeSteps(migrated)
+	var names []string
+	for i := range steps {
+		steps[i].Feeds = ""
+		names = append(names, steps[i].Name)
+	}
+	roles := plan.LedgerRoles(names)
+	steps = slices.DeleteFunc(steps, func(s LedgerStep) bool {
+		return s.Action == ActionCopy || roles.IsOperator(s.Name) || roles.IsCompanion(s.Name)
+	})
+	if len(steps) == 0 {
+		return migrated
+	}
+	return EncodeSteps(steps)
+}
