@@ -88,7 +88,8 @@ type Emitter interface {
 	Status() []Status
 
 	// Ends queries the source for the current end of every admitted partition. These ends define "caught up". It fails
-	// if any partition cannot be queried.
+	// if any partition cannot be queried. So that a reader can wait for all that the source holds, Ends should also look
+	// for new partitions, include their ends, and offer them through Discovered.
 	Ends(ctx context.Context) (map[batch.Partition]int64, error)
 
 	// Err returns an unrecoverable failure that was detected in the background, or nil.

@@ -35,7 +35,9 @@ type Emitter struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// Only Open and then the poller use these.
+	// After Open, looking guards these. It is held while the files are listed, and is locked before mu.
+	looking   sync.Mutex
+	polled    chan struct{}              // closed and replaced after each poll
 	recorded  map[batch.Partition]string // the identity of each partition's last uncommitted range
 	seen      map[string]os.FileInfo     // by path: the files that were not read at the last poll
 	unsettled bool                       // as search.unsettled, of the last search
@@ -76,7 +78,7 @@ var (
 func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 	e := &Emitter{
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
-		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{},
+		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
 	}
 	e.work.L = &e.mu
 	e.cursors.most = r.files
@@ -283,17 +285,20 @@ func (e *Emitter) Status() []emitter.Status {
 	return st
 }
 
-// Ends returns the current number of records in each file. From then on, a last line without a line end is a record.
-// The record at which a corrupt file fails is counted, so that the run fails with the error instead of appearing to
-// have caught up.
+// Ends looks for new files, and returns the current number of records in each file. From then on, a last line without a
+// line end is a record. The record at which a corrupt file fails is counted, so that the run fails with the error
+// instead of appearing to have caught up.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	if err := e.discoverNow(ctx); err != nil {
+		return nil, err
+	}
 	e.mu.Lock()
 	if err := e.refused; err != nil {
 		e.mu.Unlock()
 		return nil, err
 	}
 	e.bounded = true
-	order := slices.Clone(e.order)
+	order := slices.Concat(e.order, e.offered())
 	for _, f := range order {
 		f.active = false
 		if f.ended && f.waits != forNothing {
@@ -319,13 +324,26 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	return ends, nil
 }
 
+// offered returns the new files that are not admitted yet, in partition order.
+func (e *Emitter) offered() (files []*partition) {
+	for _, f := range e.parts { // order: sorted below
+		if !f.admitted && !f.gone {
+			files = append(files, f)
+		}
+	}
+	slices.SortFunc(files, func(a, b *partition) int { return a.id.Compare(b.id) })
+	return files
+}
+
 // end returns the number of records in a file. f is a copy of the partition.
 func (e *Emitter) end(ctx context.Context, f *partition) (int64, error) {
 	if f.failed != nil {
 		return f.next + 1, nil
 	}
 	if f.ended {
-		if info, _ := os.Stat(f.path); unchanged(info, f.info) || f.gone && e.rotates() {
+		info, err := os.Stat(f.path)
+		deleted := errors.Is(err, os.ErrNotExist) && !e.rotates()
+		if unchanged(info, f.info) || deleted || f.gone && e.rotates() {
 			return f.next, nil
 		}
 	}

@@ -230,7 +230,7 @@ func mostRecent(files []found) []string {
 
 // listNotified adds the files that have appeared and wakes those that have grown. It returns all files.
 func (e *Emitter) listNotified() []found {
-	files, _ := e.look(whenNotified) // the next poll reports an error that lasts
+	files, _, _ := e.look(whenNotified) // the next poll reports an error that lasts
 	infos := infosByPath(files)
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -36,7 +36,8 @@ func (e *Emitter) poll() {
 
 // pollOnce examines all files, and returns them.
 func (e *Emitter) pollOnce() []found {
-	files, err := e.look(whileRunning)
+	defer e.announcePoll()
+	files, _, err := e.look(whileRunning)
 	e.checkFiles(files)
 	switch {
 	case err == nil || e.ctx.Err() != nil:
@@ -51,18 +52,71 @@ func (e *Emitter) pollOnce() []found {
 	return files
 }
 
-// look lists the files, and adds those that have appeared.
-func (e *Emitter) look(when occasion) ([]found, error) {
-	files, err := expand(e.dir, e.source.globs)
-	switch {
-	case err != nil:
-	case e.rotates():
-		files = e.withRotated(files)
-		_, err = e.follow(e.ctx, files, when)
-	default:
-		err = e.discover(files, when)
+// announcePoll wakes the callers that wait for the end of a poll.
+func (e *Emitter) announcePoll() {
+	e.looking.Lock()
+	defer e.looking.Unlock()
+	close(e.polled)
+	e.polled = make(chan struct{})
+}
+
+// nextPoll returns a channel that is closed at the end of a poll, which may have begun already.
+func (e *Emitter) nextPoll() <-chan struct{} {
+	e.looking.Lock()
+	defer e.looking.Unlock()
+	return e.polled
+}
+
+// discoverNow adds the files that have appeared. A file that cannot be read while it is written, such as a compressed
+// one, is added only when two polls have found it unchanged. discoverNow waits for those polls. If the file is still
+// being written, it is left out.
+func (e *Emitter) discoverNow(ctx context.Context) error {
+	const mostPolls = 3 // the first may have listed the files already
+	for polls := 0; ; polls++ {
+		polled := e.nextPoll()
+		_, settled, err := e.look(whenNotified)
+		if err == nil && settled || polls == mostPolls {
+			return err
+		}
+		select {
+		case <-polled:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-e.ctx.Done():
+			return context.Cause(e.ctx)
+		}
 	}
-	return files, err
+}
+
+// look lists the files, and adds those that have appeared. settled is false if it has left a new file to a later poll.
+func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
+	e.looking.Lock()
+	defer e.looking.Unlock()
+	if files, err = expand(e.dir, e.source.globs); err != nil {
+		return files, false, err
+	}
+	if e.rotates() {
+		files = e.withRotated(files)
+		settled, err = e.follow(e.ctx, files, when)
+		return files, settled, err
+	}
+	err = e.discover(files, when)
+	return files, e.hasAll(files), err
+}
+
+// hasAll reports whether each file has its partition. Empty files and those with temporary names need none yet.
+func (e *Emitter) hasAll(files []found) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !slices.ContainsFunc(files, func(file found) bool {
+		return e.isNew(file) && file.info.Size() > 0 && !temporary(file.path)
+	})
+}
+
+// isNew reports whether a file exists and has yet to be added or revived. The caller holds e.mu.
+func (e *Emitter) isNew(file found) bool {
+	f := e.parts[e.partitionOf(file.name)]
+	return file.info != nil && (f == nil || f.gone && !f.admitted)
 }
 
 func infosByPath(files []found) map[string]os.FileInfo {
@@ -139,10 +193,7 @@ func (e *Emitter) vanished(f *partition) {
 // discover adds the files that have appeared.
 func (e *Emitter) discover(files []found, when occasion) error {
 	e.mu.Lock()
-	files = slices.DeleteFunc(slices.Clone(files), func(file found) bool {
-		f := e.parts[e.partitionOf(file.name)]
-		return file.info == nil || f != nil && (f.admitted || !f.gone)
-	})
+	files = slices.DeleteFunc(slices.Clone(files), func(file found) bool { return !e.isNew(file) })
 	e.mu.Unlock()
 	seen := e.seen
 	if when == whileRunning {

@@ -150,11 +150,14 @@ func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]ep
 }
 
 // Ends queries the leaders for the current end of every partition: the last stable offset, or the high watermark under
-// read_uncommitted. It includes known partitions that are not admitted yet, so that a run that must catch up does not
-// skip one whose leader was unavailable at startup.
+// read_uncommitted. It includes the partitions that are not admitted yet: those that have just been created, and those
+// whose leader was unavailable at startup.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
+	if err := e.retryWithMetadata(ctx, func() error { return e.checkAllKnown(ctx) }); err != nil {
+		return nil, err
+	}
 	e.mu.RLock()
 	left := make([]batch.Partition, len(e.sorted))
 	for i, p := range e.sorted {
@@ -162,19 +165,53 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	}
 	e.mu.RUnlock()
 	ends := make(map[batch.Partition]int64, len(left))
+	err := e.retryWithMetadata(ctx, func() (err error) {
+		left, err = e.endsOnce(ctx, left, ends)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return ends, nil
+}
+
+// retryWithMetadata calls try until it succeeds, the emitter fails or ctx is done. It requests new metadata after each
+// failure.
+func (e *Emitter) retryWithMetadata(ctx context.Context, try func() error) error {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		var err error
-		if left, err = e.endsOnce(ctx, left, ends); err == nil {
-			return ends, nil
+		err := try()
+		if err == nil {
+			return nil
 		}
 		if fatal := e.Err(); fatal != nil {
-			return nil, fatal
+			return fatal
 		}
 		e.askMetadata()
-		if serr := delay.Sleep(ctx, pause); serr != nil {
-			return nil, err
+		if delay.Sleep(ctx, pause) != nil {
+			return err
 		}
 	}
+}
+
+// checkAllKnown fails if the cluster has a partition of the source that the emitter has not discovered. It leaves the
+// discovery to watch, so that an older response is never applied after a newer one.
+func (e *Emitter) checkAllKnown(ctx context.Context) error {
+	topics, err := e.wanted(ctx, nil)
+	if err != nil {
+		if fatal := unretriable("metadata", err); fatal != nil {
+			e.report(fatal)
+		}
+		return transient("metadata", err)
+	}
+	for _, name := range sortedKeys(topics) {
+		for _, p := range topics[name].Partitions {
+			id := batch.Partition{Source: e.id, Topic: name, Number: p.Partition}
+			if e.partition(id) == nil {
+				return transient("metadata", errors.New("the partition is new, and is not read yet")).At(id, batch.NoOffset)
+			}
+		}
+	}
+	return nil
 }
 
 // endsOnce asks each leader once. It returns the partitions that are still to be asked, with the error of the first.

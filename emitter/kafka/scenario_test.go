@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,7 @@ var scenarios = map[string]func(*testing.T, *cluster){
 	"OpenTransaction":          openTransaction,
 	"AbortedTransactions":      abortedTransactions,
 	"CompactionGaps":           compactionGaps,
+	"EndsOfNewPartitions":      endsOfNewPartitions,
 	"PartitionAdded":           partitionAdded,
 	"TopicMadeAgain":           topicMadeAgain,
 	"TopicMadeAgainAndRunning": topicMadeAgainAndRunning,
@@ -304,6 +306,27 @@ func topicMissing(t *testing.T, c *cluster) {
 	if topics.Has("lins") {
 		t.Fatal("the topic was created by asking for it")
 	}
+}
+
+func endsOfNewPartitions(t *testing.T, c *cluster) {
+	c.create("fresh-a", 1, nil)
+	cfg := c.config()
+	cfg.Pattern = "fresh-.*"
+	cfg.DiscoverEvery = time.Hour
+	s := open(t, cfg)
+	c.grow("fresh-a", 2)
+	c.create("fresh-b", 1, nil)
+	c.produce("fresh-a", 1, "one")
+	c.produce("fresh-b", 0, "one", "two")
+	want := map[batch.Partition]int64{part("fresh-a", 0): 0, part("fresh-a", 1): 1, part("fresh-b", 0): 2}
+	if ends, err := s.Ends(t.Context()); err != nil || !maps.Equal(ends, want) {
+		t.Fatalf("the ends are %v (%v), want %v", ends, err, want)
+	}
+	var joined []batch.Position
+	s.eventually("new partitions", func() bool {
+		joined = append(joined, s.Discovered()...)
+		return len(joined) == 2
+	})
 }
 
 func topicUnderPattern(t *testing.T, c *cluster) {

@@ -114,7 +114,7 @@ func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*watermark.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, end := range ends { // order: a conjunction
-		if saved, ok := l.positions[p]; !ok || saved.Next < end {
+		if l.positions[p].Next < end { // a new partition need not be admitted while it is empty
 			return nil, false
 		}
 	}
