@@ -83,6 +83,9 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		return t
 	}
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
+	if source := s.runsInSource(); source != nil {
+		x.LatestOf = source.ID
+	}
 	t.moving = x.OwnState()
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail}
 	index := len(p.exchanges)
@@ -99,6 +102,14 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		return l.add
 	})
 	return t
+}
+
+// runsInSource returns the source whose tasks produce all values of the stream, or nil if there is none.
+func (s Stream[T]) runsInSource() *plan.Source {
+	if len(s.sources) == 1 && len(s.at) == 1 && s.at[0] == &s.sources[0].plan.Parallel {
+		return s.sources[0].plan
+	}
+	return nil
 }
 
 // needsLatest reports a table that is not one of latest rows, unless its declaration has failed.

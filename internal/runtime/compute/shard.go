@@ -143,6 +143,8 @@ type shardBatch struct {
 	legacy   plan.Legacy    // of the job
 	sends    bool           // see shardInput.sends
 
+	sawMovedKey bool // see warnOfMovedKey
+
 	inTask  bool // a task of the next stage has begun, and has not ended
 	mem     arena
 	lists   writeLists
@@ -223,6 +225,7 @@ func (w *shardWorker) loadDeltas(out *shardOutput) error {
 		return w.sorted.LoadSpilled(w.job.Space, w.in.spilled, out.shard)
 	case !w.exchange.IsLookup() && w.in.closed == nil:
 		w.sorted.Load(out.senders, out.shard)
+		w.warnOfMovedKey()
 	}
 	return nil
 }
