@@ -61,6 +61,11 @@ type Legacy struct {
 	IgnoresSQLTypes bool
 	// NullsLostColumns reads null for a column that change events have ceased to have, and does not note their columns.
 	NullsLostColumns bool
+
+	// Behaviours of versions 1 to 4.
+
+	// IgnoresTombstoneKeys rejects a tombstone of a table in SQL whose primary key has fields of the record's value.
+	IgnoresTombstoneKeys bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -89,6 +94,9 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	if Predates(version, txstate.Semantics4) {
 		l.IgnoresSQLTypes = true
 		l.NullsLostColumns = true
+	}
+	if Predates(version, txstate.Semantics5) {
+		l.IgnoresTombstoneKeys = true
 	}
 	return l
 }

@@ -11,7 +11,7 @@ var Properties = []struct {
 	types.Field
 	Doc string // for the reference, in Markdown
 }{
-	{types.Field{Name: "_key", Type: types.Bytes}, "the record key, or null. With `decode_key`, its fields are `_key.NAME`"},
+	{types.Field{Name: RecordKey, Type: types.Bytes}, "the record key, or null. With `decode_key`, its fields are `_key.NAME`"},
 	{types.Field{Name: "_topic", Type: types.String.NotNull()}, "the topic, or the file path as given"},
 	{types.Field{Name: "_partition", Type: types.Int.NotNull()}, "the partition; 0 for a file"},
 	{types.Field{Name: "_offset", Type: types.Int.NotNull()}, "the offset; a file's records are numbered from 0"},
@@ -25,6 +25,8 @@ var Properties = []struct {
 
 const (
 	headers = "_headers"
+	// RecordKey is the property that holds the key of a record.
+	RecordKey = "_key"
 	// KeyPrefix leads the names of the fields of a decoded key.
 	KeyPrefix = "_key."
 )

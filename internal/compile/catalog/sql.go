@@ -34,3 +34,13 @@ func (f *Format) DeclareSQL(c SQLColumn) {
 		of.Types = append(of.Types, types.Field{Name: name, Type: decoded})
 	}
 }
+
+// SpelledProperty returns the declaration of the record's key or of a header, if SQL gives it another type than bytea.
+// Its bytes are then the text of a value of that type. It returns nil for any other name.
+func (f *Format) SpelledProperty(name string) *SQLColumn {
+	_, isHeader := HeaderOf(name)
+	if c := f.SQL[name]; c != nil && (isHeader || name == RecordKey) && !c.Type.Is(sqlfunc.Bytea) {
+		return c
+	}
+	return nil
+}

@@ -61,7 +61,7 @@ func (b *Builder) Source(name string, f *catalog.Format) *Source {
 	s := b.newSource(name, f)
 	for _, p := range catalog.Properties {
 		if _, header := catalog.HeaderOf(p.Name); !header {
-			s.column(p.Name, p.Type, rel.FromRecord)
+			s.property(p.Name, p.Type)
 		}
 	}
 	if f.Key != nil {
@@ -116,6 +116,14 @@ func (s *Source) ComputeTime(x *scalar.Expr) {
 	s.Scan.Columns = append(s.Scan.Columns, rel.SourceColumn{Column: c, Origin: rel.FromExpr})
 }
 
+// property returns the column of a record property. It has the type t, unless SQL declares another.
+func (s *Source) property(name string, t types.Type) *rel.SourceColumn {
+	if declared := s.Format.SpelledProperty(name); declared != nil {
+		t = types.Of(declared.Type.Decoded().Kind)
+	}
+	return s.column(name, t, rel.FromRecord)
+}
+
 // keyField returns the column of a field of the record's decoded key.
 func (s *Source) keyField(path string) *rel.SourceColumn {
 	return s.column(catalog.KeyPrefix+path, s.Format.Key.TypeOf(path), rel.FromRecord)
@@ -140,7 +148,7 @@ func (s *Source) resolve(name string) (rel.Column, bool) {
 	switch path, inKey := catalog.KeyPath(name); {
 	case s.arguments:
 	case header:
-		return s.column(name, types.Bytes, rel.FromRecord).Column, true
+		return s.property(name, types.Bytes).Column, true
 	case inKey:
 		if s.Format.Key != nil && s.Format.Key.MayHave(path) {
 			return s.keyField(path).Column, true

@@ -77,7 +77,7 @@ func WithoutSQL(fields []catalog.Target) []catalog.Target {
 	return fields
 }
 
-// plainDecoder is for values that are a single field, which SetProperty fills.
+// plainDecoder is for values that are a single field, which a Property fills.
 type plainDecoder struct{}
 
 func (plainDecoder) Header([]string) error           { return nil }

@@ -11,15 +11,31 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
 
-// SetProperty stores a property of a record in row i of a column.
-func SetProperty(name string, c *vec.Column, i int, r *batch.Record, p *batch.Partition) error {
+// Property fills the column of a record property.
+type Property struct {
+	catalog.Target
+	spelled *sqlReader // nil unless it is a catalog.Format.SpelledProperty
+}
+
+// NewProperty returns the Property of a target. It may allocate values in mem.
+func NewProperty(f *catalog.Format, target catalog.Target, mem *vec.Arena) Property {
+	p := Property{Target: target}
+	if f.SpelledProperty(target.Name) != nil {
+		p.spelled = newSQLReader(target, mem, nil)
+	}
+	return p
+}
+
+// Set fills row i from a record.
+func (p *Property) Set(i int, r *batch.Record, from *batch.Partition) error {
+	name, c := p.Name, p.Column
 	switch name {
-	case "_key":
-		setBytes(c, i, r.Key)
+	case catalog.RecordKey:
+		return p.setBytes(i, r.Key)
 	case "_topic":
-		c.Str[i] = vec.Raw(p.Topic)
+		c.Str[i] = vec.Raw(from.Topic)
 	case "_partition":
-		c.Int[i] = int64(p.Number)
+		c.Int[i] = int64(from.Number)
 	case "_offset":
 		c.Int[i] = r.Offset
 	case "_timestamp":
@@ -39,28 +55,37 @@ func SetProperty(name string, c *vec.Column, i int, r *batch.Record, p *batch.Pa
 		if c.Type.Kind == vec.String && !utf8.Valid(b) {
 			return fmt.Errorf("field %s: %s is not UTF-8", name, clip(b))
 		}
-		setBytes(c, i, b)
+		return p.setBytes(i, b)
 	default:
 		header, ok := catalog.HeaderOf(name)
 		if !ok {
 			panic("decode: no property " + name)
 		}
-		c.SetNull(i)
-		for _, h := range slices.Backward(r.Headers) {
-			if h.Key == header {
-				c.Null[i] = h.Value == nil
-				c.Str[i] = h.Value
-				break
-			}
+		return p.setBytes(i, lastHeader(r, header))
+	}
+	return nil
+}
+
+// lastHeader returns the value of the last header with a name, or nil.
+func lastHeader(r *batch.Record, name string) []byte {
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key == name {
+			return h.Value
 		}
 	}
 	return nil
 }
 
-func setBytes(c *vec.Column, i int, b []byte) {
-	if b == nil {
-		c.SetNull(i)
-		return
+func (p *Property) setBytes(i int, b []byte) error {
+	switch {
+	case b == nil:
+		p.Column.SetNull(i)
+	case p.spelled == nil:
+		p.Column.Str[i] = b
+	default:
+		if err := p.spelled.setText(p.Column, i, b); err != nil {
+			return batch.WithRemedy(fmt.Errorf("field %s: %w", p.Name, err), "declare the column as bytea to read any bytes")
+		}
 	}
-	c.Str[i] = b
+	return nil
 }

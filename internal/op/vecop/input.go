@@ -27,6 +27,7 @@ type recordInput struct {
 	mem        vec.Arena        // values that cannot point into the record
 	fields     []catalog.Target // decoded from the value
 	properties []catalog.Target
+	setters    []decode.Property // as properties
 	key        decode.Key
 	time       *setStep // computes the event time; nil if that is a field
 
@@ -40,6 +41,9 @@ type recordInput struct {
 	tombstones     bool    // a record without a value deletes a row of a table
 	deleted        []int32 // those records of the block
 	skipTombstones bool    // other branches ignore such a record
+
+	primaryKey     *decode.PrimaryKey // see newPrimaryKey
+	keyedOtherwise bool               // see checkRecordKeys
 }
 
 // newRecordInput returns the input of a task whose branches have been created.
@@ -57,11 +61,13 @@ func newRecordInput(t *task) *recordInput {
 			in.key.Fields = append(in.key.Fields, target)
 		case c.Origin == rel.FromRecord:
 			in.properties = append(in.properties, target)
+			in.setters = append(in.setters, decode.NewProperty(format, target, &in.mem))
 		case c.Origin == rel.FromValue:
 			in.fields = append(in.fields, target)
 		}
 	}
 	in.openDecoders()
+	in.primaryKey = in.newPrimaryKey()
 	if scan.TimeExpr != nil {
 		in.time = newSet(site{t, t.root, plan.EventTimeStep}, []*scalar.Expr{scan.TimeExpr}, t.times)
 	}
@@ -160,6 +166,9 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 			t.rejectUndecodable(i, err)
 		}
 	}
+	if in.readsPrimaryKey() {
+		in.checkRecordKeys(records, sel)
+	}
 	t.sel = sel
 	t.tc.Rows.Emitted += int64(len(records) - len(t.rejected))
 	if t.times != nil {
@@ -193,6 +202,11 @@ func (in *recordInput) tombstone(rec *batch.Record, i int) error {
 	if in.tombstones {
 		if err := in.setProperties(rec, i); err != nil {
 			return err
+		}
+		if in.readsPrimaryKey() {
+			if err := in.primaryKey.Decode(rec, i); err != nil {
+				return err
+			}
 		}
 		in.deleted = append(in.deleted, int32(i))
 		if len(t.branches) == len(t.tombstones) {
@@ -240,9 +254,8 @@ func (in *recordInput) timeName() string {
 }
 
 func (in *recordInput) setProperties(rec *batch.Record, i int) error {
-	for k := range in.properties {
-		p := &in.properties[k]
-		if err := decode.SetProperty(p.Name, p.Column, i, rec, &in.t.tc.Partition); err != nil {
+	for k := range in.setters {
+		if err := in.setters[k].Set(i, rec, &in.t.tc.Partition); err != nil {
 			return err
 		}
 	}

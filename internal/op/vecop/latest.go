@@ -129,6 +129,7 @@ type upsertStep struct {
 	path  int
 
 	keyPrograms []*scalar.Program
+	keyColumns  []*vec.Column // that keyPrograms read
 	keys        []vec.Column
 	remove      *scalar.Program // nil for none
 	values      []*vec.Column
@@ -156,7 +157,9 @@ func newUpsert(at site, d *stages.Step, to *rel.Latest) *upsertStep {
 	s.values, s.remove = s.f.columns(d.Input.Fields), s.f.compile(d.Input.Remove)
 	s.stored = slices.Clone(s.values)
 	for k, x := range d.Input.KeyExprs {
-		s.stored, s.keyPrograms = append(s.stored, &s.keys[k]), append(s.keyPrograms, s.f.compile(x))
+		s.stored = append(s.stored, &s.keys[k])
+		s.keyPrograms = append(s.keyPrograms, s.f.compile(x))
+		s.keyColumns = append(s.keyColumns, s.f.columns(x.Columns())...)
 	}
 	if out.expires || to.History > 0 {
 		s.times = t.times
@@ -191,7 +194,7 @@ func (s *upsertStep) run(sel []int32) []int32 {
 // delete takes records without a value.
 func (s *upsertStep) delete(sel []int32) {
 	s.t.countSent(s.out.to.Slot, len(sel))
-	if !s.table.KeyWithoutValue {
+	if !s.table.KeyWithoutValue && !s.t.input.readsPrimaryKey() {
 		for _, i := range sel {
 			s.reject(i, "the value is null, and the key of the row to remove is a field of it")
 		}

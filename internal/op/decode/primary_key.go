@@ -1,0 +1,160 @@
+package decode
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+)
+
+// PrimaryKey reads the primary key of a table in SQL from the keys of records. A tombstone needs that if the columns
+// are fields of the value, which it lacks.
+//
+// It reads the keys that a sink writes: the text of a single column, or a JSON object with a member for each column.
+// If the table declares a format for its keys, it reads that instead.
+type PrimaryKey struct {
+	columns []catalog.Target // of the table
+	found   []catalog.Target // as columns, each with one row
+	conform Conformer        // of found
+
+	members Key // reads an object or a record with a field for each column
+	// One of these reads a key that is just a value, unless there are several columns.
+	single Key
+	text   *sqlReader
+
+	own, other []byte // for Matches
+}
+
+// singleField is the name that a decoder gives to a key which is a single value.
+const singleField = "value"
+
+var (
+	errNullKey   = errors.New("it is null")
+	errTaggedKey = errors.New("it begins with a schema ID")
+)
+
+// PrimaryKeyRemedy is the advice for records whose keys do not hold the primary key.
+const PrimaryKeyRemedy = "make the PRIMARY KEY what the records are keyed by, such as the column _key text, " +
+	"or name the format of the keys in the option decode_key"
+
+// NewPrimaryKey returns the reader of some columns of a format's values. It may allocate values in mem.
+func NewPrimaryKey(f *catalog.Format, columns []catalog.Target, mem *vec.Arena) *PrimaryKey {
+	k := &PrimaryKey{columns: columns, found: slices.Clone(columns)}
+	for n := range k.found {
+		k.found[n].Column = new(vec.Column)
+	}
+	k.conform = NewConformer(k.found)
+	keys := catalog.Format{Encoding: catalog.JSON}
+	if f.Key != nil {
+		keys = *f.Key
+	}
+	keys.Times = f.Times
+	if len(columns) == 1 && f.Key != nil {
+		whole := k.found[0]
+		whole.Name = singleField
+		k.single = newKey(&keys, []catalog.Target{whole}, mem)
+	}
+	k.members = newKey(&keys, k.found, mem)
+	if len(columns) == 1 && f.Key == nil {
+		k.text = newSQLReader(k.found[0], mem, nil)
+	}
+	return k
+}
+
+// newKey returns the zero Key if the format lacks one of the fields.
+func newKey(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) Key {
+	if slices.ContainsFunc(fields, func(t catalog.Target) bool { return !f.MayHave(t.Name) }) {
+		return Key{}
+	}
+	return Key{Decoder: New(f, fields, mem, nil), Fields: fields}
+}
+
+// Decode fills row i of the table's columns from the key of a tombstone.
+func (k *PrimaryKey) Decode(rec *batch.Record, i int) error {
+	if err := k.read(rec); err != nil {
+		return batch.WithRemedy(fmt.Errorf("the key of a tombstone is not a valid primary key: %w", err), PrimaryKeyRemedy)
+	}
+	for n, c := range k.columns {
+		if err := c.Column.SetValue(i, k.found[n].Column.Value(0)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Matches reports whether a tombstone with the key of a record would delete row i, which holds that record's value.
+func (k *PrimaryKey) Matches(rec *batch.Record, i int) bool {
+	if k.read(rec) != nil {
+		return false
+	}
+	k.own = k.own[:0]
+	k.other = k.other[:0]
+	for n, c := range k.columns {
+		k.own = value.AppendKey(k.own, c.Column.Value(i))
+		k.other = value.AppendKey(k.other, k.found[n].Column.Value(0))
+	}
+	return bytes.Equal(k.own, k.other)
+}
+
+// read fills k.found.
+func (k *PrimaryKey) read(rec *batch.Record) error {
+	if rec.Key == nil {
+		return errNullKey
+	}
+	var err error
+	if k.text != nil {
+		err = k.readUndeclared(rec)
+	} else {
+		err = k.readFields(&k.members, rec)
+		if err != nil && k.readFields(&k.single, rec) == nil {
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return k.conform.Row(0)
+}
+
+// readUndeclared reads a key of one column whose format is not declared.
+func (k *PrimaryKey) readUndeclared(rec *batch.Record) error {
+	column := k.found[0]
+	document, tagged := schemaid.Trim(rec.Key)
+	if !tagged {
+		document = rec.Key
+	}
+	mayBeObject := firstByte(document) == '{' && !column.SQL.Type.IsDocument()
+	switch {
+	case mayBeObject && k.readFields(&k.members, rec) == nil:
+		return nil
+	case tagged:
+		return errTaggedKey
+	}
+	column.Column.Reset(column.Type, 1)
+	return k.text.setText(column.Column, 0, rec.Key)
+}
+
+// readFields fails unless a decoder finds a value for each column.
+func (k *PrimaryKey) readFields(key *Key, rec *batch.Record) error {
+	if key.Decoder == nil {
+		return errors.New("its schema lacks a column")
+	}
+	for _, f := range k.found {
+		f.Column.Reset(f.Type, 1)
+	}
+	if err := key.Decode(rec, 0); err != nil {
+		return err
+	}
+	for _, f := range k.found {
+		if f.Column.IsNull(0) {
+			return fmt.Errorf("it lacks the column %s", f.Name)
+		}
+	}
+	return nil
+}
