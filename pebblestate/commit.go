@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -310,7 +311,7 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 				return err
 			}
 			t.prefix = rowPrefix(t.id)
-			t.cache = newCache(w.db.rec.budget, w.shards)
+			t.cache = cache.New(w.db.rec.budget, w.shards)
 		}
 		states[s.Name] = t
 		return w.set(stateKey(s.Name), appendState(nil, t.id, &s))
@@ -399,42 +400,26 @@ func commitWrite(db *DB, w *write) error {
 	if err := db.floor.write(floorMark{txid: w.committed.txid}); err != nil {
 		db.opts.Logger.Warn("writing the floor file", "error", err)
 	}
-	w.splitGaps()
+	for i := range w.commits {
+		for _, set := range w.commits[i].Sets {
+			w.states[set.State].cache.SplitGaps(set, w.committed.txid)
+		}
+	}
 	number := db.current.Load().number + 1
-	db.residency.updating.Store(number)
+	db.residency.BeginCommit(number)
 	// The order of these two is what keeps stale values out of the cache.
 	if err := db.publish(w.committed.txid, w.states); err != nil {
 		return err
 	}
 	db.rec.committed = w.committed
 	db.rec.forget(w.committed.txid)
-	db.updateCaches(number, w.states, w.commits)
-	db.residency.updating.Store(0)
-	return nil
-}
-
-// updateCaches takes over what commits have written, in txid order. number is that of their version.
-func (db *DB) updateCaches(number uint64, states map[string]*table, commits []Commit) {
-	for i := range commits {
-		for _, set := range commits[i].Sets {
-			c := states[set.State].cache
-			if set.Spilled != nil {
-				c.forget()
-				continue
-			}
-			c.queues.commit(set)
-			prefetched := 0
-			for shard, writes := range set.Shards {
-				if len(writes) == 0 && len(set.DropWindows) == 0 {
-					continue
-				}
-				if shard >= prefetched {
-					prefetched = c.prefetchWrites(set.Shards, shard)
-				}
-				c.commit(number, shard, set.DropWindows, writes)
-			}
+	for i := range w.commits {
+		for _, set := range w.commits[i].Sets {
+			w.states[set.State].cache.Commit(number, set)
 		}
 	}
+	db.residency.EndCommit()
+	return nil
 }
 
 // failureGrace is how long a write under way may still end after the database has failed in the background.

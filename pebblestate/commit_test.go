@@ -153,7 +153,7 @@ func TestModel(t *testing.T) {
 				}
 			},
 			"": func(rt *rapid.T) {
-				if used := db.rec.budget.used.Load(); used < 0 || used > o.CacheBytes {
+				if used := db.rec.budget.Used(); used < 0 || used > o.CacheBytes {
 					rt.Fatalf("the caches use %d of %d bytes", used, o.CacheBytes)
 				}
 			},
@@ -485,9 +485,9 @@ func TestFillOfAnOlderVersion(t *testing.T) {
 	c, key := old.states["s"].cache, []byte("k")
 	shard := state.ShardOf(key, db.format.Shards)
 	fill := func(v *version) (kept bool) {
-		_, _, at := c.get(shard, key)
-		c.fill(shard, key, num(1), at, func() bool { return db.current.Load() == v })
-		_, kept, _ = c.get(shard, key)
+		_, _, at := c.Get(shard, key)
+		c.Fill(shard, key, num(1), at, func() bool { return db.current.Load() == v })
+		_, kept, _ = c.Get(shard, key)
 		return kept
 	}
 	if err := db.publish(db.rec.committed.txid, old.states); err != nil {
@@ -505,7 +505,7 @@ func TestFillOfAnOlderVersion(t *testing.T) {
 // one older than a commit that had returned before it asked. A cache that takes a stale fill fails this.
 func TestConcurrentReads(t *testing.T) {
 	o := testOptions(vfs.NewMem())
-	o.CacheBytes = 3 * cachedOverhead // most reads miss, many fills are evicted
+	o.CacheBytes = 72 // most reads miss, many fills are evicted
 	db := mustOpen(t, o)
 	defer mustClose(t, db)
 	keys := []string{"a", "b", "c", "d", "e", "f"}

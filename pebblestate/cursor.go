@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -19,13 +20,13 @@ type Cursor struct {
 	table *table    // nil if the state has no rows
 	it    io.Closer // see iteratorOf; nil before the first seek
 	shard int
-	lead  int    // the length of what precedes a row's key in Pebble
-	buf   []byte // the key of a seek in Pebble
-	limit []byte // and its limit
-	gaps  []gap  // of the shard
-	steps int    // that the iterator has taken over Pebble's entries
+	lead  int         // the length of what precedes a row's key in Pebble
+	buf   []byte      // the key of a seek in Pebble
+	limit []byte      // and its limit
+	gaps  []cache.Gap // of the shard
+	steps int         // that the iterator has taken over Pebble's entries
 
-	resident residentCursor // answers instead of the iterator where it can
+	resident cache.Cursor // answers instead of the iterator where it can
 
 	// After a Seek, key is the first row from from on; nil if there is none.
 	sought           bool
@@ -36,7 +37,7 @@ type Cursor struct {
 func (s *Snapshot) Cursor(name string) *Cursor {
 	c := &Cursor{snap: s, table: s.v.states[name], shard: -1}
 	if c.table != nil {
-		c.resident = residentCursor{cache: c.table.cache, version: s.v.number, shard: -1}
+		c.resident = c.table.cache.Cursor(s.v.number)
 	}
 	return c
 }
@@ -46,10 +47,10 @@ func (c *Cursor) Close() error {
 	if c.it == nil {
 		return nil
 	}
-	c.resident.reportMisses()
+	c.resident.Close()
 	stats := iteratorOf(c).Stats()
-	c.snap.db.upkeep.noteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
-	c.snap.db.upkeep.noteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
+	c.snap.db.upkeep.NoteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
+	c.snap.db.upkeep.NoteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
 	return c.snap.db.closed(c.it, nil)
 }
 
@@ -59,8 +60,9 @@ func (c *Cursor) enter(shard int) error {
 		return nil
 	}
 	c.buf = appendShard(append(c.buf[:0], c.table.prefix...), shard)
-	c.lead, c.sought, c.gaps = len(c.buf), false, c.table.cache.gaps(shard, c.snap.v.txid)
-	upper, lower := enc.PrefixEnd(c.buf), append(slices.Clone(c.buf), state.IndexMark)
+	c.lead, c.sought, c.gaps = len(c.buf), false, c.table.cache.Gaps(shard, c.snap.v.txid)
+	upper := enc.PrefixEnd(c.buf)
+	lower := append(slices.Clone(c.buf), state.IndexMark)
 	if c.it != nil {
 		iteratorOf(c).SetBounds(lower, upper)
 	} else {
@@ -89,7 +91,7 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	if c.table == nil {
 		return nil, nil, nil
 	}
-	if key, value, ok := c.resident.seek(shard, from); ok {
+	if key, value, ok := c.resident.Seek(shard, from); ok {
 		return key, value, nil
 	}
 	if err := c.enter(shard); err != nil {
@@ -101,7 +103,7 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	next := c.sought && c.key != nil && len(from) == len(c.key)+1 && from[len(c.key)] == 0 && bytes.HasPrefix(from, c.key)
 	c.from = append(c.from[:0], from...)
 	if !next {
-		c.resident.misses++
+		c.resident.Missed()
 	}
 	valid, skipped := c.advance(next)
 	if err := c.load(valid); err != nil {
@@ -118,6 +120,9 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	return c.key, c.value, nil
 }
 
+// minGapEntries is the least number of entries in a gap. Fewer are stepped over in about the time of a seek.
+const minGapEntries = 32
+
 // wasCostly reports whether the range that the last seek has crossed is worth remembering as one gap.
 func (c *Cursor) wasCostly(skippedGaps int) bool {
 	stats, before := iteratorOf(c).Stats(), c.steps
@@ -128,15 +133,15 @@ func (c *Cursor) wasCostly(skippedGaps int) bool {
 // advance moves the iterator to the first row from c.from on, and returns how many gaps it has skipped. next says that
 // the iterator is at the row before.
 func (c *Cursor) advance(next bool) (valid bool, skipped int) {
-	from, ahead := c.from, c.gaps[firstGapAfter(c.gaps, c.from):]
+	from, ahead := c.from, c.gaps[cache.FirstGapAfter(c.gaps, c.from):]
 	for {
-		if len(ahead) > 0 && bytes.Compare(ahead[0].from, from) <= 0 {
-			from, ahead, next, skipped = ahead[0].to, ahead[1:], false, skipped+1
+		if len(ahead) > 0 && bytes.Compare(ahead[0].From, from) <= 0 {
+			from, ahead, next, skipped = ahead[0].To, ahead[1:], false, skipped+1
 			continue
 		}
 		var limit []byte
 		if len(ahead) > 0 {
-			limit = c.limitAt(ahead[0].from)
+			limit = c.limitAt(ahead[0].From)
 		}
 		var found pebble.IterValidityState
 		if next {
@@ -147,16 +152,16 @@ func (c *Cursor) advance(next bool) (valid bool, skipped int) {
 		if found != pebble.IterAtLimit {
 			return found == pebble.IterValid, skipped
 		}
-		from = ahead[0].from
+		from = ahead[0].From
 	}
 }
 
 // noteGap remembers that the shard has no row in a range.
 func (c *Cursor) noteGap(from, to []byte) {
 	if bytes.Compare(from, to) < 0 {
-		g := gap{from: from, to: to, since: c.snap.v.txid}
-		c.gaps = withGap(c.gaps, g)
-		c.table.cache.addGap(c.shard, g)
+		g := cache.Gap{From: from, To: to, Since: c.snap.v.txid}
+		c.gaps = cache.WithGap(c.gaps, g)
+		c.table.cache.AddGap(c.shard, g)
 	}
 }
 
@@ -165,13 +170,13 @@ func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, err error)
 	if c.table == nil {
 		return nil, nil, nil
 	}
-	if key, value, ok := c.resident.seekBefore(shard, to); ok {
+	if key, value, ok := c.resident.SeekBefore(shard, to); ok {
 		return key, value, nil
 	}
 	if err := c.enter(shard); err != nil {
 		return nil, nil, err
 	}
-	c.resident.misses++
+	c.resident.Missed()
 	valid, skipped := c.retreat(to)
 	if err := c.load(valid); err != nil {
 		return nil, nil, err
@@ -189,17 +194,17 @@ func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, err error)
 // retreat is advance for the last row before to.
 func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 	previous := iteratorOf(c).Valid() && bytes.Equal(iteratorOf(c).Key()[c.lead:], to)
-	behind := c.gaps[:sort.Search(len(c.gaps), func(i int) bool { return bytes.Compare(c.gaps[i].from, to) >= 0 })]
+	behind := c.gaps[:sort.Search(len(c.gaps), func(i int) bool { return bytes.Compare(c.gaps[i].From, to) >= 0 })]
 	for {
 		var limit []byte
 		last := len(behind) - 1
 		switch {
 		case last < 0:
-		case bytes.Compare(behind[last].to, to) >= 0:
-			to, behind, previous, skipped = behind[last].from, behind[:last], false, skipped+1
+		case bytes.Compare(behind[last].To, to) >= 0:
+			to, behind, previous, skipped = behind[last].From, behind[:last], false, skipped+1
 			continue
 		default:
-			limit = c.limitAt(behind[last].to)
+			limit = c.limitAt(behind[last].To)
 		}
 		var found pebble.IterValidityState
 		if previous {
@@ -210,7 +215,7 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 		if found != pebble.IterAtLimit {
 			return found == pebble.IterValid, skipped
 		}
-		to = behind[last].to
+		to = behind[last].To
 	}
 }
 
@@ -226,4 +231,9 @@ func (c *Cursor) load(valid bool) (err error) {
 	}
 	c.key = iteratorOf(c).Key()[c.lead:]
 	return c.snap.db.failedRead(err)
+}
+
+// afterIndexKeys returns a key that is greater than all keys of the rows of an index in a shard.
+func afterIndexKeys(shard int) []byte {
+	return append(appendShard([]byte{state.IndexMark}, shard), 0xff)
 }

@@ -123,7 +123,7 @@ func TestGapsHideNoRow(t *testing.T) {
 		w.readBack(w.snapshot(), w.want, rng.IntN(2000))
 		w.read(old, wasWanted, 0)
 		w.readBack(old, wasWanted, 2000)
-		hadGaps = hadGaps || len(old.v.states["s"].cache.gaps(0, w.txid)) > 1
+		hadGaps = hadGaps || len(old.v.states["s"].cache.Gaps(0, w.txid)) > 1
 	}
 	if !hadGaps {
 		t.Error("no gaps were found")
@@ -155,15 +155,5 @@ func TestAscendingReadsBackwardDoNotRepeatDeletedRows(t *testing.T) {
 	}
 	if steps > minGapEntries*rows {
 		t.Errorf("%d reads took %d steps", rows, steps)
-	}
-}
-
-func TestANewGapReplacesTheOldest(t *testing.T) {
-	var gaps []gap
-	for n := range maxGaps + 1 {
-		gaps = withGap(gaps, gap{indexKey(2 * n), indexKey(2*n + 1), batch.Txid(1 + (n+maxGaps-6)%(maxGaps+1))})
-	}
-	if len(gaps) != maxGaps || slices.ContainsFunc(gaps, func(g gap) bool { return g.since == 1 }) {
-		t.Errorf("%d gaps are left, the oldest among them", len(gaps))
 	}
 }

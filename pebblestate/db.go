@@ -15,7 +15,6 @@
 package pebblestate
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +26,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
+	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -69,9 +70,9 @@ type DB struct {
 	reshaped, behind atomic.Bool
 	again            atomic.Pointer[func()] // set before behind is
 
-	upkeep    upkeep
-	cacheSize cacheSize
-	residency residency
+	upkeep    *upkeep.Upkeep
+	cacheSize upkeep.CacheSize
+	residency *cache.Residency
 
 	// basing is held while bases are made or removed; taken before writing.
 	basing sync.Mutex
@@ -99,7 +100,7 @@ type table struct {
 	id     uint64
 	prefix []byte
 	schema state.Schema
-	cache  *cache
+	cache  *cache.Cache
 }
 
 // Pipeline returns the name of the pipeline that the database belongs to.
@@ -179,7 +180,7 @@ func (db *DB) release(v *version) {
 	if v.refs.Add(-1) > 0 {
 		return
 	}
-	db.upkeep.noteReads(v.probes.reads.Load())
+	db.upkeep.NoteReads(v.probes.reads.Load())
 	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
 	go func() {
 		defer db.versions.Done()
@@ -216,11 +217,11 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	db.versions.Add(1)
 	db.current.Store(v)
 	if old != nil {
-		db.residency.evictUnused(old, v)
+		db.evictUnused(old, v)
 		old.probes.superseded.Store(true)
 		db.discardProbes(old)
 	}
-	db.upkeep.noteCommitted(txid)
+	db.upkeep.NoteCommitted(txid)
 	return nil
 }
 
@@ -244,7 +245,7 @@ func (db *DB) close(hurry <-chan struct{}) error {
 	if db.journal != nil {
 		db.journal.close()
 	}
-	db.stopUpkeep()
+	db.upkeep.Stop()
 	db.writing.Lock() // a write under way ends soon even if the database has failed
 	defer db.writing.Unlock()
 	if db.failure.Load() != nil {
@@ -325,61 +326,6 @@ func (db *DB) unlock() error {
 		err = db.disown()
 	}
 	return errors.Join(err, db.lock.Close())
-}
-
-// State returns a cached reader of a state's committed values. The reader is safe for concurrent use, and the values
-// that it returns are never modified. A state that no batch has written yet is empty.
-func (db *DB) State(name string) (state.Reader, error) {
-	if db.current.Load() == nil {
-		return nil, ErrClosed
-	}
-	return &reader{db: db, name: name}, nil
-}
-
-type reader struct {
-	db   *DB
-	name string
-}
-
-func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
-	v := r.db.current.Load() // only its states are used, so it needs no reference
-	if v == nil {
-		return nil, false, ErrClosed
-	}
-	t := v.states[r.name]
-	if t == nil {
-		return nil, false, nil
-	}
-	if slots, at := (&Snapshot{db: r.db, v: v}).remote(r.name); slots != nil {
-		return slots.Get(ctx, at, r.name, key)
-	}
-	shard := state.ShardOf(key, r.db.format.Shards)
-	value, found, at := t.cache.get(shard, key)
-	if found {
-		return value, value != nil, nil
-	}
-	// The version may be older than what the cache has seen since; it must not be older than at.
-	now, err := r.db.acquire()
-	if err != nil {
-		return nil, false, err
-	}
-	defer r.db.release(now)
-	value, ok, err := r.db.get(now, t, shard, key)
-	if err != nil {
-		return nil, false, err
-	}
-	r.db.noteSize(t)
-	current := func() bool { return r.db.current.Load() == now }
-	if limit := t.cache.fill(shard, key, value, at, current); limit > 0 {
-		hashes, complete, err := r.db.keyHashes(now, t, shard, limit)
-		if err != nil {
-			return nil, false, err
-		}
-		if complete {
-			t.cache.fillKeys(shard, hashes, at, current)
-		}
-	}
-	return value, ok, nil
 }
 
 // get reads a key of a state; a value that exists is never nil, and is the caller's own.

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -113,7 +114,7 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 func (w *writer) migrateRows(writes map[string][]state.Write, states map[string]*table) error {
 	for _, name := range slices.Sorted(maps.Keys(writes)) {
 		t := states[name]
-		t.cache = newCache(w.db.rec.budget, w.shards)
+		t.cache = cache.New(w.db.rec.budget, w.shards)
 		for _, write := range writes[name] {
 			w.key = t.appendKey(w.key[:0], write.Key, w.shards)
 			if err := addWrite(w.b, w.key, write); err != nil {
@@ -127,13 +128,13 @@ func (w *writer) migrateRows(writes map[string][]state.Write, states map[string]
 // releaseCaches returns the memory of the caches that are no longer used to their budget.
 func releaseCaches(before, after map[string]*table) {
 	for _, c := range unusedCaches(before, after) {
-		c.release()
+		c.Release()
 	}
 }
 
 // unusedCaches returns the caches that only the earlier states have, in any order.
-func unusedCaches(before, after map[string]*table) (unused []*cache) {
-	used := map[*cache]bool{}
+func unusedCaches(before, after map[string]*table) (unused []*cache.Cache) {
+	used := map[*cache.Cache]bool{}
 	for _, t := range after { // order: a set
 		used[t.cache] = true
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/malloc"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
+	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -83,8 +85,8 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		}
 	}
 	db := &DB{opts: o, lock: lock, failed: make(chan struct{})}
-	db.upkeep.init()
-	db.residency.limit, db.residency.merge, db.residency.signal = o.ResidentBytes, o.merge, db.upkeep.signal
+	db.upkeep = upkeep.New()
+	db.residency = cache.NewResidency(o.ResidentBytes, o.merge, db.upkeep.Wake)
 	if err := db.open(ctx); err != nil {
 		return nil, adviseRepair(ctx, o, err)
 	}
@@ -210,10 +212,9 @@ func openPebble(dir string, o *pebble.Options) (p *pebble.DB, err error) {
 			p, err = nil, fmt.Errorf("Pebble panicked: %v", r)
 		}
 	}()
-	later := new(compactions)
-	o.Experimental.CompactionScheduler = later
+	startCompactions := upkeep.DelayCompactions(o)
 	if p, err = pebble.Open(dir, o); err == nil {
-		later.start()
+		startCompactions()
 	}
 	return p, err
 }
@@ -281,7 +282,9 @@ func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files m
 	malloc.ReturnLarge()
 	db.fence = newFence(&db.opts, db.pebbleDir(), db.fail)
 	po := pebbleOptions(&db.opts, db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
-	po.ReadOnly, po.Cache = readOnly, newBlockCache(&db.cacheSize, &db.opts)
+	po.ReadOnly = readOnly
+	extra := db.opts.blockCacheBytes() - db.opts.CacheBytes
+	po.Cache = upkeep.NewBlockCache(&db.cacheSize, db.opts.CacheBytes, db.opts.MaxCacheBytes, extra)
 	db.tables = stagedOptions(po)
 	db.manifested.Store(false)
 	db.reshaped.Store(true)
@@ -356,7 +359,7 @@ func (db *DB) load() (map[string]*table, error) {
 	rangeDeletions := db.rec.rangeDeletions.Load() // a follower loads after each write
 	db.rec = record{format: f}
 	db.rec.rangeDeletions.Store(rangeDeletions)
-	db.rec.budget = &budget{limit: &db.cacheSize.bytes, residency: &db.residency}
+	db.rec.budget = cache.NewBudget(db.cacheSize.Bytes(), db.residency)
 	if db.rec.mark, err = markOf(db, pebbleOf(db)); err != nil {
 		return nil, err
 	}
@@ -404,7 +407,7 @@ func (db *DB) load() (map[string]*table, error) {
 		}
 		id, schema, err := decodeState(value)
 		states[string(key[1:])] = &table{
-			id: id, prefix: rowPrefix(id), schema: schema, cache: newCache(db.rec.budget, db.format.Shards),
+			id: id, prefix: rowPrefix(id), schema: schema, cache: cache.New(db.rec.budget, db.format.Shards),
 		}
 		return err
 	})

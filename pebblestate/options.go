@@ -290,9 +290,9 @@ func (db *DB) listener() *pebble.EventListener {
 		},
 		FlushEnd:        func(pebble.FlushInfo) { db.reshape() },
 		TableIngested:   func(pebble.TableIngestInfo) { db.reshape() },
-		CompactionBegin: func(pebble.CompactionInfo) { db.upkeep.noteCompactionBegun() },
+		CompactionBegin: func(pebble.CompactionInfo) { db.upkeep.NoteCompactionBegun() },
 		CompactionEnd: func(pebble.CompactionInfo) {
-			db.upkeep.running.Add(-1)
+			db.upkeep.NoteCompactionEnded()
 			db.reshape()
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) { db.fail(db.damagedBy(info.Path, info.Details)) },

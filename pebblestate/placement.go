@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -150,7 +151,7 @@ func (w *writer) place(p Placement, states map[string]*table) (err error) {
 	for name, t := range states { // order: each state by itself
 		if p.remote(name) != db.rec.placement.remote(name) {
 			moved := *t
-			moved.cache = newCache(db.rec.budget, w.shards)
+			moved.cache = cache.New(db.rec.budget, w.shards)
 			states[name] = &moved
 		}
 	}

@@ -63,10 +63,10 @@ func TestALargeValueIsCachedOnceItIsRead(t *testing.T) {
 	for i, c := range []struct {
 		size   int
 		cached bool
-	}{{1, false}, {2, true}, {2 * largeValue, false}, {3 * largeValue, true}} {
+	}{{1, false}, {2, true}, {4 << 10, false}, {6 << 10, true}} {
 		want := strings.Repeat("x", c.size)
 		mustCommit(t, db, commitOf(batch.Txid(i+1), setOf("s", 1, set("k", want))))
-		if _, cached, _ := db.current.Load().states["s"].cache.get(0, []byte("k")); cached != c.cached {
+		if _, cached, _ := db.current.Load().states["s"].cache.Get(0, []byte("k")); cached != c.cached {
 			t.Errorf("%d bytes: cached is %t", c.size, cached)
 		}
 		if got, _, err := r.Get(t.Context(), []byte("k")); err != nil || string(got) != want {

@@ -20,7 +20,7 @@ func TestQueueHeadsFollowCommits(t *testing.T) {
 	defer mustClose(t, db)
 	rng := rand.New(rand.NewPCG(1, 2))
 	keyAt := func(n int) string { return fmt.Sprintf("q%06d", n) }
-	queued, scans := map[string]bool{}, 0
+	queued := map[string]bool{}
 	var due []string
 	const rounds = 40
 	for n := range rounds {
@@ -44,12 +44,7 @@ func TestQueueHeadsFollowCommits(t *testing.T) {
 		if n == 20 {
 			from = "q" // below the cached head
 		}
-		q := &db.current.Load().states["s"].cache.queues
-		before := q.get([]byte("q"))
 		keys, next, err := db.QueueHead(t.Context(), "s", []byte("q"), []byte(from), []byte(to))
-		if q.get([]byte("q")) != before {
-			scans++
-		}
 		all := slices.Sorted(maps.Keys(queued))
 		stop, _ := slices.BinarySearch(all, to)
 		due = all[:stop]
@@ -58,19 +53,8 @@ func TestQueueHeadsFollowCommits(t *testing.T) {
 			t.Fatalf("round %d: %d keys and then %q, want %d and %q: %v", n, len(keys), next, len(due), want, err)
 		}
 	}
+	scans := db.current.Load().states["s"].cache.Stats().QueueScans
 	if len(queued) > 0 || scans < 3 || scans > rounds/4 {
 		t.Errorf("%d scans; %d keys are left", scans, len(queued))
-	}
-}
-
-// The scan has seen the first of the commits that overlap it, and not the second.
-func TestAQueueScanCatchesUp(t *testing.T) {
-	var q queues
-	scan := q.begin([]byte("a"), []byte("z"))
-	q.commit(setOf("s", 2, set("b", ""), set("c", ""), del("d")))
-	q.commit(setOf("s", 2, del("b"), set("d", ""), set("x", "")))
-	q.end(scan, nil, &queueHead{from: []byte("a"), to: []byte("m"), keys: [][]byte{[]byte("b"), []byte("c"), []byte("e")}, limit: 9})
-	if got := fmt.Sprintf("%s", q.get(nil).keys); got != "[c d e]" {
-		t.Errorf("the head is %s", got)
 	}
 }

@@ -18,81 +18,20 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-func TestSortedRowsEqualAMap(t *testing.T) {
-	// The last prefix gives all keys the same head.
-	for seed, prefix := range []string{"", "\x00", strings.Repeat("p", 20)} {
-		rng := rand.New(rand.NewPCG(1, uint64(seed)))
-		randomKey := func() []byte {
-			return append(fmt.Append([]byte(prefix), rng.IntN(200)), make([]byte, rng.IntN(3))...)
-		}
-		r, want := new(sortedRows), map[string]string{}
-		for i := range 100 {
-			key := fmt.Sprintf("%s1%02d", prefix, i)
-			r.add([]byte(key), []byte("added"))
-			want[key] = "added"
-		}
-		for step := range 6000 {
-			key := randomKey()
-			if deletes := []int{2, 10, 5}[step/2000]; rng.IntN(10) < deletes {
-				r.delete(key)
-				delete(want, string(key))
-			} else {
-				value := bytes.Repeat([]byte{byte(step)}, rng.IntN([]int{1, 30, 30, 30, 1000}[rng.IntN(5)]))
-				r.put(key, value)
-				want[string(key)] = string(value)
-			}
-			if step%10 == 0 && len(want) > 0 {
-				checkSortedRows(t, r, want, randomKey(), randomKey())
-			}
-		}
-		for key := range want {
-			r.delete([]byte(key))
-		}
-		if r.bytes != 0 || len(r.leaves) != 0 || cap(r.leaves) > 2 || r.get(randomKey()) != nil {
-			t.Errorf("without rows, %d of %d leaves take %d bytes", len(r.leaves), cap(r.leaves), r.bytes)
-		}
-	}
-}
-
-func checkSortedRows(t *testing.T, r *sortedRows, want map[string]string, a, b []byte) {
-	t.Helper()
-	if bytes.Compare(a, b) > 0 {
-		a, b = b, a
-	}
-	keys := slices.Sorted(maps.Keys(want))
-	check := func(what string, i int, key, value []byte) {
-		t.Helper()
-		exists := i >= 0 && i < len(keys)
-		if exists != (key != nil) || exists && (string(key) != keys[i] || string(value) != want[keys[i]]) {
-			t.Fatalf("%s %q is %q, want row %d of %q", what, b, key, i, keys)
-		}
-	}
-	start, _ := r.find(a)
-	p, found := r.findFrom(start, b)
-	i, exists := slices.BinarySearch(keys, string(b))
-	key, value := r.from(p)
-	check("the row from", i, key, value)
-	key, value = r.before(p)
-	check("the row before", i-1, key, value)
-	if got := r.get(b); found != exists || (got != nil) != exists || string(got) != want[string(b)] {
-		t.Fatalf("%q has the value %q, want %q", b, got, want[string(b)])
-	}
-}
-
-// shardsWith counts the shards of a state for which a condition holds.
-func shardsWith(db *DB, name string, condition func(*cacheShard) bool) (n int) {
-	shards := db.current.Load().states[name].cache.shards
-	for i := range shards {
-		shards[i].mu.Lock()
-		if condition(&shards[i]) {
+// residentShards counts those of a state.
+func residentShards(db *DB, name string) (n int) {
+	for _, shard := range db.current.Load().states[name].cache.Stats().Shards {
+		if shard.Resident {
 			n++
 		}
-		shards[i].mu.Unlock()
 	}
 	return n
 }
 
-func isResident(s *cacheShard) bool { return s.resident }
+func loadShard(t *testing.T, db *DB, name string, shard int) (loaded bool, _ error) {
+	table := db.current.Load().states[name]
+	return table.cache.LoadShard(t.Context(), storedState{db, name, table}, shard)
+}
 
 // TestResidentShardsEqualPebble loads and reads shards concurrently with commits.
 func TestResidentShardsEqualPebble(t *testing.T) {
@@ -129,12 +68,8 @@ func TestResidentShardsEqualPebble(t *testing.T) {
 	load := func(shard int) (err error) {
 		loading.Lock()
 		defer loading.Unlock()
-		s := &table.cache.shards[shard]
-		s.mu.Lock()
-		resident := s.resident
-		s.mu.Unlock()
-		if !resident {
-			_, err = db.loadShard(t.Context(), "s", table, shard)
+		if !table.cache.Stats().Shards[shard].Resident {
+			_, err = loadShard(t, db, "s", shard)
 		}
 		return err
 	}
@@ -191,7 +126,7 @@ func TestResidentShardsEqualPebble(t *testing.T) {
 		mustCommit(t, db, commitOf(txid, s))
 		m.apply(s)
 		if txid%7 == 5 {
-			if err := also(also(load(0), load(1)), compare(rng)); err != nil || shardsWith(db, "s", isResident) != o.Shards {
+			if err := also(also(load(0), load(1)), compare(rng)); err != nil || residentShards(db, "s") != o.Shards {
 				t.Fatalf("at txid %d, not all shards are resident and right: %v", txid, err)
 			}
 		}
@@ -222,8 +157,8 @@ func TestShardsThatAreReadBecomeResidentWithinTheLimit(t *testing.T) {
 		want := func(when string, least, most int) {
 			t.Helper()
 			l.depth()
-			n, used := shardsWith(l.DB, "s", isResident), l.residency.used.Load()
-			if n < least || n > most || used > l.residency.limit || (n == 0) != (used == 0) {
+			n, used := residentShards(l.DB, "s"), l.residency.Used()
+			if n < least || n > most || used > l.opts.ResidentBytes || (n == 0) != (used == 0) {
 				t.Fatalf("%s, %d shards are resident in %d bytes", when, n, used)
 			}
 		}
@@ -235,7 +170,7 @@ func TestShardsThatAreReadBecomeResidentWithinTheLimit(t *testing.T) {
 
 		var large []state.Write
 		for i := range 100 {
-			large = append(large, set(fmt.Sprint("large", i), strings.Repeat("x", maxRowBytes)))
+			large = append(large, set(fmt.Sprint("large", i), strings.Repeat("x", 4<<10)))
 		}
 		l.txid++
 		mustCommit(t, l.DB, commitOf(l.txid, setOf("s", shards, large...)))
@@ -277,7 +212,7 @@ func TestALoadIsDroppedIfOtherShardsHaveTakenItsRoom(t *testing.T) {
 	defer mustClose(t, db)
 	rows := func(name string, n int64) *state.WriteSet { return setOf(name, 1, counts(n, 1)...) }
 	load := func(name string) bool {
-		loaded, err := db.loadShard(t.Context(), name, db.current.Load().states[name], 0)
+		loaded, err := loadShard(t, db, name, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -290,7 +225,7 @@ func TestALoadIsDroppedIfOtherShardsHaveTakenItsRoom(t *testing.T) {
 	}
 	duringRead.Store(new(func() { mustCommit(t, db, commitOf(3, rows("growing", 1700))) }))
 	loaded := load("loading")
-	if used := db.residency.used.Load(); loaded || used == 0 || used > o.ResidentBytes {
+	if used := db.residency.Used(); loaded || used == 0 || used > o.ResidentBytes {
 		t.Fatalf("the shard is loaded: %t; resident shards take %d of %d bytes", loaded, used, o.ResidentBytes)
 	}
 }
@@ -305,7 +240,7 @@ func TestTheCachesOfATemporaryPartDoNotGrow(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer mustClose(t, part.DB)
-	if size := part.cacheSize.most + part.residency.limit; size != o.CacheBytes {
+	if size := part.opts.MaxCacheBytes + part.opts.ResidentBytes; size != o.CacheBytes {
 		t.Fatalf("its caches may take %d bytes, want %d", size, o.CacheBytes)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -79,8 +80,8 @@ func (s *staging) reserve(v *version, states []state.Schema) error {
 		return err
 	}
 	for _, schema := range states {
-		cache := newCache(s.db.rec.budget, s.db.format.Shards)
-		s.staged[schema.Name] = &table{id: next, prefix: rowPrefix(next), schema: schema, cache: cache}
+		c := cache.New(s.db.rec.budget, s.db.format.Shards)
+		s.staged[schema.Name] = &table{id: next, prefix: rowPrefix(next), schema: schema, cache: c}
 		next++
 	}
 	return s.b.Set(keyStates, enc.AppendUvarint(nil, next-1), nil)

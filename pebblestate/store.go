@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -24,7 +25,7 @@ type record struct {
 	mark      txstate.Mark    // of the journal that the database is a copy of; zero: of none
 	hasParts  bool            // keys of kindPart may be stored
 	placement Placement
-	budget    *budget // of the caches; those of earlier loads keep their own
+	budget    *cache.Budget // of the caches; those of earlier loads keep their own
 	// rangeDeletions counts those since limitRangeDeletions last started a flush.
 	rangeDeletions atomic.Int64
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -63,7 +64,7 @@ func TestTheEndOfABacklogCompacts(t *testing.T) {
 		}
 
 		l.NoteBacklog(l.txid+1, false)
-		time.Sleep(backlogGrace / 2)
+		time.Sleep(upkeep.BacklogGrace / 2)
 		l.load(1, 128<<10, true)
 		if depth := l.depth(); depth < 8 {
 			t.Fatalf("after a pause in the backlog, level 0 is only %d deep", depth)
@@ -105,7 +106,7 @@ func TestReadsPayForACompaction(t *testing.T) {
 	for name, read := range map[string]func(*Snapshot, int) error{"seeks": seek, "gets": get} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				const tables, enough = 16, compactionBytes / probeBytes / 16 * 3 / 2
+				const tables, enough = 16, upkeep.CompactionBytes / upkeep.ProbeBytes / 16 * 3 / 2
 				l := openLoaded(t, func(*Options) {})
 				l.load(tables, 1<<10, false)
 				for _, reads := range []int{enough / 4, enough} {
@@ -160,7 +161,7 @@ func TestCompactForReadsWaitsForTheCompactionsThatFollow(t *testing.T) {
 			if err := l.CompactForReads(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if m := pebbleOf(l.DB).Metrics(); callsForCompaction(m) {
+			if m := pebbleOf(l.DB).Metrics(); upkeep.CallsForCompaction(m) {
 				t.Fatalf("compactions are left to do:\n%s", m)
 			}
 		}
@@ -178,42 +179,18 @@ func (s slowCompactions) Create(name string, c vfs.DiskWriteCategory) (vfs.File,
 	return s.FS.Create(name, c)
 }
 
-func TestCachesGrowAfterABacklog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := openLoaded(t, func(o *Options) { o.MaxCacheBytes = 1 << 40 })
-		start := l.cacheSize.bytes.Load()
-		for _, step := range []struct {
-			store    int64
-			caughtUp bool
-			want     int64
-		}{
-			{start, false, start},
-			{2 * start * storePerCache, false, 2 * start},
-			{start, true, start * cachePerStore},
-			{start, false, start * cachePerStore},
-			{1 << 40, true, 1 << 40},
-		} {
-			synctest.Wait()
-			l.cacheSize.grow(step.store, step.caughtUp)
-			if got := l.rec.budget.limit.Load(); got != step.want {
-				t.Errorf("after %+v, the caches have %d bytes", step, got)
-			}
-		}
-	})
-}
-
 func TestTheBlockCacheFillsOnlyItsCurrentSize(t *testing.T) {
 	o := testOptions(vfs.NewMem())
 	o.MaxCacheBytes = 64 << 20
 	db := mustOpen(t, o)
 	defer mustClose(t, db)
-	db.stopUpkeep()
-	db.cacheSize.set(o.CacheBytes)
+	db.upkeep.Stop()
+	db.cacheSize.Set(o.CacheBytes)
 	fillTables(t, db, 8<<20)
 	if first, second := missesOfScan(t, db), missesOfScan(t, db); second < first/2 {
 		t.Errorf("two scans of 8 MiB missed a cache of 1 MiB %d and %d times", first, second)
 	}
-	db.cacheSize.grow(8<<20, true)
+	db.cacheSize.Set(o.MaxCacheBytes)
 	if first, second := missesOfScan(t, db), missesOfScan(t, db); second > first/10 {
 		t.Errorf("two scans missed the grown cache %d and %d times", first, second)
 	}

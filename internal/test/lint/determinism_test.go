@@ -19,7 +19,7 @@ var pure = []string{
 }
 
 // ordered are the packages that may use a clock, but in which the order of a map's keys must not show either.
-var ordered = []string{"emitter/file", "emitter/gen", "engine", "pebblestate"}
+var ordered = []string{"emitter/file", "emitter/gen", "engine", "pebblestate/"}
 
 // exempt are the packages in those folders to which neither rule applies.
 var exempt = []string{

@@ -1,4 +1,4 @@
-package pebblestate
+package cache
 
 import (
 	"bytes"
@@ -11,15 +11,15 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// cache keeps committed values of one state, by shard. It is filled by commits, after their sync has returned, and by
+// Cache keeps committed values of one state, by shard. It is filled by commits, after their sync has returned, and by
 // reads of committed versions. A nil value says that the key is absent.
 //
 // A read that began before a commit must not put back what the commit replaced. Each shard counts the commits that
 // touched it, and a fill that began at another count is dropped. For this to hold a commit publishes its version
 // before it touches the cache. Between the two a read of the version before must not put its value over one that a
 // read of the new version has put and returned: a fill from a version that is no longer current is dropped, too.
-type cache struct {
-	budget *budget
+type Cache struct {
+	budget *Budget
 	shards []cacheShard
 	queues queues
 	sized  sync.Once
@@ -28,19 +28,28 @@ type cache struct {
 	wanted     atomic.Bool // some shard is due to become resident
 }
 
-// budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
-type budget struct {
+// Budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
+type Budget struct {
 	limit   *atomic.Int64 // it never falls
 	used    atomic.Int64  // by values
 	filters atomic.Int64  // by key filters
 	readers atomic.Int64  // the number of cache shards that have been read
 
-	residency *residency // has a limit of its own
+	residency *Residency // has a limit of its own
 }
+
+// NewBudget returns a budget of limit bytes. The caller may raise the limit.
+func NewBudget(limit *atomic.Int64, r *Residency) *Budget { return &Budget{limit: limit, residency: r} }
+
+// Used returns the bytes that cached values take.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// rowOverhead is about what a copy of a row takes beyond its key and value.
+const rowOverhead = 48
 
 // resize changes a shard's share from had to at most want bytes, and returns the new share. When memory is short, a
 // shard that has more than the average gives some up, so that no state keeps the others out.
-func (b *budget) resize(had, want int64) int64 {
+func (b *Budget) resize(had, want int64) int64 {
 	for {
 		used, limit := b.used.Load(), b.limit.Load()
 		got := want
@@ -65,16 +74,17 @@ type cacheShard struct {
 	unread  int
 	values  valueLog
 	keys    keyFilter
-	gaps    []gap      // sorted; replaced, never modified
+	gaps    []Gap      // sorted; replaced, never modified
 	indexed batch.Txid // the last commit that has written rows of an index
 }
 
-func newCache(b *budget, shards int) *cache {
-	return &cache{budget: b, shards: make([]cacheShard, shards)}
+// New returns an empty cache.
+func New(b *Budget, shards int) *Cache {
+	return &Cache{budget: b, shards: make([]cacheShard, shards)}
 }
 
-// get returns the value of key if it is known, or else what fill must be given.
-func (c *cache) get(shard int, key []byte) (value []byte, found bool, at uint64) {
+// Get returns the value of key if it is known, or else what Fill must be given.
+func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,10 +110,10 @@ func (c *cache) get(shard int, key []byte) (value []byte, found bool, at uint64)
 	return value, found, s.commits
 }
 
-// fill takes the value that a read found, unless a commit has touched the shard since get, or current reports that the
-// version that was read has been followed by another. If the caller should now build the shard's key filter, fill
+// Fill takes the value that a read found, unless a commit has touched the shard since Get, or current reports that the
+// version that was read has been followed by another. If the caller should now build the shard's key filter, Fill
 // returns the most keys that it may scan for that, and otherwise 0.
-func (c *cache) fill(shard int, key, value []byte, at uint64, current func() bool) (scan int) {
+func (c *Cache) Fill(shard int, key, value []byte, at uint64, current func() bool) (scan int) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,11 +125,17 @@ func (c *cache) fill(shard int, key, value []byte, at uint64, current func() boo
 		s.unread = 0
 		return 0
 	}
-	return s.keys.missed(c.shardBytes.Load())
+	// The hashes alone must not exceed the budget.
+	return min(s.keys.missed(c.shardBytes.Load()), int(c.budget.limit.Load()/8))
 }
 
-// fillKeys is fill for the hashes of all keys of the shard.
-func (c *cache) fillKeys(shard int, hashes []uint64, at uint64, current func() bool) {
+// NoteSize calls storedBytes, once, for the size of the state on disk. That decides when a key filter pays.
+func (c *Cache) NoteSize(storedBytes func() int64) {
+	c.sized.Do(func() { c.shardBytes.Store(storedBytes() / int64(len(c.shards))) })
+}
+
+// FillKeys is Fill for the hashes of all keys of the shard.
+func (c *Cache) FillKeys(shard int, hashes []uint64, at uint64, current func() bool) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,9 +151,29 @@ const largeValue = 2 << 10
 // maxUnread bounds cacheShard.unread. A commit that begins below it caches all its values.
 const maxUnread = 128
 
-// commit applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is that of
+// Commit applies what a batch has written. It must follow the publication of the version with the given number, and the
+// calls must be in txid order.
+func (c *Cache) Commit(version uint64, set *state.WriteSet) {
+	if set.Spilled != nil {
+		c.forget()
+		return
+	}
+	c.queues.commit(set)
+	prefetched := 0
+	for shard, writes := range set.Shards {
+		if len(writes) == 0 && len(set.DropWindows) == 0 {
+			continue
+		}
+		if shard >= prefetched {
+			prefetched = c.prefetchWrites(set.Shards, shard)
+		}
+		c.commitShard(version, shard, set.DropWindows, writes)
+	}
+}
+
+// commitShard applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is that of
 // its version.
-func (c *cache) commit(number uint64, shard int, dropped [][]byte, writes []state.Write) {
+func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes []state.Write) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,7 +215,7 @@ func (c *cache) commit(number uint64, shard int, dropped [][]byte, writes []stat
 }
 
 // forget empties the cache after a commit whose writes are not at hand.
-func (c *cache) forget() {
+func (c *Cache) forget() {
 	c.queues.forget()
 	for i := range c.shards {
 		s := &c.shards[i]
@@ -191,15 +227,15 @@ func (c *cache) forget() {
 }
 
 // forgetValues empties the cached values and the key filter, and drops the fills that are under way.
-func (s *cacheShard) forgetValues(b *budget) {
+func (s *cacheShard) forgetValues(b *Budget) {
 	s.commits++
 	s.values = valueLog{share: b.resize(s.values.share, 0)}
 	b.filters.Add(-8 * int64(len(s.keys.words)))
 	s.keys = keyFilter{}
 }
 
-// release gives up the share of the budget that the cache of a dropped state has.
-func (c *cache) release() {
+// Release gives up the share of the budget that the cache of a dropped state has.
+func (c *Cache) Release() {
 	c.forget()
 	for i := range c.shards {
 		s := &c.shards[i]

@@ -1,4 +1,4 @@
-package pebblestate
+package upkeep
 
 import (
 	"runtime"
@@ -7,12 +7,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// cacheSize is the size that the value cache, and also the block cache, may fill. It never shrinks.
+// CacheSize is the size that the value cache, and also the block cache, may fill. It never shrinks.
 //
 // A backlog needs its memory for batches, and gains little from caches, because each batch reads its keys in order. So
 // the size starts at Options.CacheBytes, and during a backlog grows only to a fraction of the store. Once the pipeline
 // has caught up, it may hold the whole store, up to Options.MaxCacheBytes.
-type cacheSize struct {
+type CacheSize struct {
 	bytes atomic.Int64
 	most  int64
 
@@ -31,28 +31,34 @@ const (
 	minCachePerCore = 4 * (4 << 20)
 )
 
-// newBlockCache resets the size, and returns a block cache that follows it. The caller must release that with Unref.
-func newBlockCache(s *cacheSize, o *Options) *pebble.Cache {
-	s.most = o.MaxCacheBytes
-	s.bytes.Store(min(max(o.CacheBytes, minCachePerCore*int64(runtime.GOMAXPROCS(0))), s.most))
-	c := pebble.NewCache(o.blockCacheBytes() + s.most - o.CacheBytes)
-	s.reserve, s.unreserve = c.Reserve, c.Reserve(int(s.most-s.bytes.Load()))
+// NewBlockCache resets the size to least, from which it can grow to most, and returns a block cache that follows it. That
+// has room for extra bytes more. The caller must release it with Unref.
+func NewBlockCache(s *CacheSize, least, most, extra int64) *pebble.Cache {
+	s.most = most
+	s.bytes.Store(min(max(least, minCachePerCore*int64(runtime.GOMAXPROCS(0))), most))
+	c := pebble.NewCache(most + extra)
+	s.reserve = c.Reserve
+	s.unreserve = c.Reserve(int(most - s.bytes.Load()))
 	return c
 }
 
+// Bytes returns the variable that holds the size. The caller must only read it.
+func (s *CacheSize) Bytes() *atomic.Int64 { return &s.bytes }
+
 // grow adapts the size to that of the store's tables. Only the upkeep calls it.
-func (s *cacheSize) grow(storeBytes int64, caughtUp bool) {
+func (s *CacheSize) grow(storeBytes int64, caughtUp bool) {
 	size := storeBytes / storePerCache
 	if caughtUp {
 		size = storeBytes * cachePerStore
 	}
 	size = min(size, s.most)
 	if size > s.bytes.Load() {
-		s.set(size)
+		s.Set(size)
 	}
 }
 
-func (s *cacheSize) set(size int64) {
+// Set changes the size. While an upkeep runs, only that may call it.
+func (s *CacheSize) Set(size int64) {
 	s.bytes.Store(size)
 	s.unreserve()
 	s.unreserve = s.reserve(int(s.most - size))

@@ -1,4 +1,4 @@
-package pebblestate
+package cache
 
 import (
 	"math/bits"
@@ -21,20 +21,8 @@ type ShardKey struct {
 	Key   []byte
 }
 
-// Prefetch speeds up reads that the calling goroutine is about to make with a reader from DB.State. It takes up to
-// PrefetchKeys keys, of which those of a shard are adjacent.
-func Prefetch(from state.Reader, keys []ShardKey) {
-	r, ok := from.(*reader)
-	if !ok || r.db.residency.used.Load() == 0 {
-		return
-	}
-	if v := r.db.current.Load(); v != nil && v.states[r.name] != nil {
-		v.states[r.name].cache.prefetch(keys)
-	}
-}
-
 // prefetchWrites prefetches the keys of a few shards from first on, and returns the shard that follows those.
-func (c *cache) prefetchWrites(shards [][]state.Write, first int) (end int) {
+func (c *Cache) prefetchWrites(shards [][]state.Write, first int) (end int) {
 	if c.budget.residency.used.Load() == 0 {
 		return len(shards)
 	}
@@ -44,7 +32,7 @@ func (c *cache) prefetchWrites(shards [][]state.Write, first int) (end int) {
 			keys = append(keys, ShardKey{end, shards[end][i].Key})
 		}
 	}
-	c.prefetch(keys)
+	c.Prefetch(keys)
 	return end
 }
 
@@ -55,8 +43,8 @@ type leafSearch struct {
 	low, size int
 }
 
-// prefetch loads the leaves of some keys. It skips the shards that are locked, so it cannot deadlock.
-func (c *cache) prefetch(keys []ShardKey) {
+// Prefetch loads the leaves of some keys. It skips the shards that are locked, so it cannot deadlock.
+func (c *Cache) Prefetch(keys []ShardKey) {
 	searches := make([]leafSearch, 0, PrefetchKeys)
 	var locked *cacheShard // the last one
 	for _, k := range keys {

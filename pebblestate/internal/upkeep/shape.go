@@ -1,4 +1,4 @@
-package pebblestate
+package upkeep
 
 import (
 	"bytes"
@@ -10,11 +10,18 @@ import (
 
 // Costs are in bytes of tables that a compaction rewrites.
 const (
-	// probeBytes is what a read pays for each further table that it must consult.
-	probeBytes = 20
-	// compactionBytes is the fixed cost of a compaction: a flush, new files, and their syncs.
-	compactionBytes = 1 << 20
+	// ProbeBytes is what a read pays for each further table that it must consult.
+	ProbeBytes = 20
+	// CompactionBytes is the fixed cost of a compaction: a flush, new files, and their syncs.
+	CompactionBytes = 1 << 20
 )
+
+// Layout has the settings of a store that decide the shape of its tables.
+type Layout struct {
+	FirstRow       []byte // no row of a state has a smaller key
+	BaseLevelBytes int64  // Pebble's LBaseMaxBytes
+	MaxLevel0      int    // Pebble's L0CompactionFileThreshold
+}
 
 // shape says what compacting level 0 into the level below it would cost, and what it would save.
 type shape struct {
@@ -29,8 +36,8 @@ type shape struct {
 }
 
 // shapeOf computes the shape of Pebble's tables, which are given by level.
-func shapeOf(levels [][]pebble.SSTableInfo, baseLevelBytes int64) shape {
-	s := shape{cost: compactionBytes + sizeOfLevel(levels[0])}
+func shapeOf(levels [][]pebble.SSTableInfo, layout Layout) shape {
+	s := shape{cost: CompactionBytes + sizeOfLevel(levels[0])}
 	var base int64
 	for _, level := range levels {
 		s.size += sizeOfLevel(level)
@@ -39,17 +46,17 @@ func shapeOf(levels [][]pebble.SSTableInfo, baseLevelBytes int64) shape {
 		base = cmp.Or(base, sizeOfLevel(level))
 	}
 	var bottom int64 // the depth of a table that overlaps no older one in level 0
-	// Above a level that has outgrown baseLevelBytes, Pebble starts a new one.
-	if base > 0 && base <= baseLevelBytes {
+	// Above a level that has outgrown BaseLevelBytes, Pebble starts a new one.
+	if base > 0 && base <= layout.BaseLevelBytes {
 		s.cost, bottom = s.cost+base, 1
 	}
-	if len(levels[0]) > l0FileThreshold { // Pebble compacts it anyway
+	if len(levels[0]) > layout.MaxLevel0 { // Pebble compacts it anyway
 		return s
 	}
 
 	// Each start leaves a small table without rows, which reads of states skip by its bounds.
 	tables := slices.DeleteFunc(slices.Clone(levels[0]), func(t pebble.SSTableInfo) bool {
-		return bytes.Compare(t.Largest.UserKey, []byte{kindRow}) < 0
+		return bytes.Compare(t.Largest.UserKey, layout.FirstRow) < 0
 	})
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return cmp.Compare(a.LargestSeqNum, b.LargestSeqNum) })
 	depths := make([]int64, len(tables))

@@ -1,4 +1,4 @@
-package pebblestate
+package cache
 
 import (
 	"bytes"
@@ -223,7 +223,8 @@ func (r *sortedRows) deleteLeaf(i int) {
 	r.bytes -= int64(cap(r.leaves[i])) + leafOverhead
 	r.heads, r.leaves = slices.Delete(r.heads, i, i+1), slices.Delete(r.leaves, i, i+1)
 	if len(r.leaves) < cap(r.leaves)/3 { // bytes counts only a little spare capacity
-		r.heads, r.leaves = append([]keyHead(nil), r.heads...), append([][]byte(nil), r.leaves...)
+		r.heads = append([]keyHead(nil), r.heads...)
+		r.leaves = append([][]byte(nil), r.leaves...)
 	}
 }
 

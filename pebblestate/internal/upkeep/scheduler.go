@@ -1,4 +1,4 @@
-package pebblestate
+package upkeep
 
 import (
 	"sync"
@@ -7,39 +7,15 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Behind reports whether Options.MaxSublevels are waiting for compaction. A caller that then holds back further batches
-// avoids a write stall in Commit, and with it a wait in Close. If the result is true, again is called when it is worth
-// checking again, and must not block. Behind is cheap, and is not safe for concurrent use.
-func (db *DB) Behind(again func()) bool {
-	db.again.Store(&again)
-	// Loop, because a change that happened before behind was stored did not trigger the callback.
-	for db.reshaped.Swap(false) {
-		err := db.background(func() error {
-			db.behind.Store(int64(pebbleOf(db).Metrics().Levels[0].Sublevels) >= db.opts.MaxSublevels)
-			return nil
-		})
-		if err != nil {
-			return false // the next write tells of it
-		}
-	}
-	return db.behind.Load() && db.Err() == nil
+// DelayCompactions keeps the database that is opened with the options from compacting until start is called. Opening
+// flushes the log, which may call for a compaction, and would wait for the end of that: seconds in a large store.
+func DelayCompactions(o *pebble.Options) (start func()) {
+	c := new(compactions)
+	o.Experimental.CompactionScheduler = c
+	return c.start
 }
 
-// reshape notes that tables have come or gone: the answer of Behind and the shape may have changed, and probes may hold
-// obsolete files. Pebble's mutex may be held.
-func (db *DB) reshape() {
-	db.reshaped.Store(true)
-	db.upkeep.signal()
-	if v, err := db.acquire(); err == nil {
-		db.discardProbes(v)
-	}
-	if db.behind.Load() {
-		(*db.again.Load())()
-	}
-}
-
-// compactions lets as many run as Pebble's own scheduler would, but none before start. Opening flushes the log, which may call for a
-// compaction, and would wait for the end of that: seconds in a large store, before the first batch.
+// compactions lets as many run as Pebble's own scheduler would, but none before start.
 //
 // One that was refused is asked for again by start or by the end of one that runs, so none is forgotten.
 type compactions struct {

@@ -1,4 +1,4 @@
-package pebblestate
+package cache
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 
 func TestPrefetchFindsTheLeavesThatReadsUse(t *testing.T) {
 	keyOf := func(n int) []byte { return fmt.Appendf(nil, "%06d", n) }
-	c := &cache{shards: make([]cacheShard, 5)}
+	c := &Cache{shards: make([]cacheShard, 5)}
 	for shard, rows := range []int{0, 1, 40, 1000, 5000} {
 		for n := range rows {
 			c.shards[shard].rows.put(keyOf(2*n+1), []byte("a value"))
@@ -33,7 +33,7 @@ func TestPrefetchFindsTheLeavesThatReadsUse(t *testing.T) {
 	for i := range 2 * len(c.shards) {
 		keys = append(keys, ShardKey{i / 2, keyOf(i)})
 	}
-	c.prefetch(keys)
+	c.Prefetch(keys)
 	for shard := range c.shards {
 		if free := c.shards[shard].mu.TryLock(); free == (shard == busy) {
 			t.Errorf("after a prefetch, shard %d is unlocked: %t", shard, free)

@@ -1,4 +1,4 @@
-package pebblestate
+package cache
 
 import (
 	"bytes"
@@ -66,7 +66,7 @@ func (l *valueLog) find(hash uint64, key []byte) (slot, at int) {
 	return slot, -1
 }
 
-func (l *valueLog) get(b *budget, hash uint64, key []byte) (value []byte, found bool) {
+func (l *valueLog) get(b *Budget, hash uint64, key []byte) (value []byte, found bool) {
 	_, at := l.find(hash, key)
 	if at < 0 {
 		return nil, false
@@ -95,7 +95,7 @@ func (l *valueLog) sizeOf(hash uint64, key []byte) int {
 }
 
 // put copies a key and its value, if the budget has room for them.
-func (l *valueLog) put(b *budget, hash uint64, key, value []byte) {
+func (l *valueLog) put(b *Budget, hash uint64, key, value []byte) {
 	slot, at := l.find(hash, key)
 	if at >= 0 {
 		l.kill(at)
@@ -158,7 +158,7 @@ func (l *valueLog) liveBytes() int64 { return int64(l.live + 2*slotBytes*l.count
 
 // move starts a new log that is at most half full with the newest entries and a further one of size bytes. It leaves the
 // log as it is if the budget has no room for that one.
-func (l *valueLog) move(b *budget, size int) {
+func (l *valueLog) move(b *Budget, size int) {
 	least := 2 * int64(size-entryHeader+cachedOverhead)
 	if least > min(b.limit.Load(), maxLogBytes) {
 		return

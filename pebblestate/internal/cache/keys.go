@@ -1,13 +1,4 @@
-package pebblestate
-
-import (
-	"slices"
-
-	"github.com/cespare/xxhash/v2"
-	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/tridentd/tridentd/internal/base/enc"
-)
+package cache
 
 // keyFilter is a Bloom filter of all stored keys of one shard of a state. It answers most reads of new keys, for which
 // Pebble would open an iterator on a table of each level.
@@ -84,7 +75,7 @@ func (f *keyFilter) missed(shardBytes int64) (scan int) {
 
 // build makes the filter from the hashes of all keys. It grows by at most its part of the free memory, because the
 // filters of a state's other shards are about to grow too.
-func (f *keyFilter) build(b *budget, hashes []uint64, shards int) {
+func (f *keyFilter) build(b *Budget, hashes []uint64, shards int) {
 	if f.hasRoom() {
 		return
 	}
@@ -101,30 +92,4 @@ func (f *keyFilter) build(b *budget, hashes []uint64, shards int) {
 	if f.hasRoom() {
 		f.patience = 0
 	}
-}
-
-// noteSize finds out, once, how large a state is. The caller holds a version.
-func (db *DB) noteSize(t *table) {
-	t.cache.sized.Do(func() {
-		_ = db.background(func() error { // the read reports a failure of the database
-			size, err := pebbleOf(db).EstimateDiskUsage(t.prefix, appendShard(slices.Clone(t.prefix), MaxShards-1))
-			t.cache.shardBytes.Store(int64(size) / int64(db.format.Shards))
-			return err
-		})
-	})
-}
-
-// keyHashes returns the hashes of all keys of a shard. complete is false if there are more than limit.
-func (db *DB) keyHashes(v *version, t *table, shard, limit int) (hashes []uint64, complete bool, err error) {
-	limit = min(limit, int(t.cache.budget.limit.Load()/8)) // the hashes alone must not exceed the budget
-	prefix := appendShard(slices.Clone(t.prefix), shard)
-	it, err := snapshotOf(v).NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
-	if err != nil {
-		return nil, false, db.failedRead(err)
-	}
-	for it.First(); it.Valid() && len(hashes) < limit; it.Next() {
-		hashes = append(hashes, xxhash.Sum64(it.Key()[len(prefix):]))
-	}
-	complete = !it.Valid()
-	return hashes, complete, db.closed(it, db.failedRead(it.Error()))
 }

@@ -1,0 +1,131 @@
+// Package upkeep adapts a store to a pipeline that has caught up (ADR 0042).
+//
+// Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The upkeep
+// compacts level 0 when that costs less than it saves reads, makes shards resident, and lets the caches grow. It runs
+// only after tables have changed, reads have added up, or a backlog has ended.
+package upkeep
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// BacklogGrace is how long after the end of a backlog the upkeep waits, in case the source has only paused.
+const BacklogGrace = 200 * time.Millisecond
+
+// loadPause is the least time between two rounds of loading shards.
+const loadPause = 100 * time.Millisecond
+
+// backlogMarkup multiplies the price of a compaction during a backlog, when further tables are about to undo its
+// effect.
+const backlogMarkup = 4
+
+// endless is Upkeep.backlogEnd while the end is not known.
+const endless = math.MaxUint64
+
+// Upkeep receives the events of a store, and passes them to the goroutine that Start begins. Its methods are safe for
+// concurrent use, and only Compact and Stop block.
+type Upkeep struct {
+	wake     chan struct{}   // has room for one signal
+	requests chan chan error // requests of Compact
+	stop     context.CancelFunc
+	stopped  chan struct{}
+
+	backlogEnd atomic.Uint64 // the txid of the last batch of the latest backlog
+	reached    atomic.Uint64 // equals backlogEnd once that batch has committed
+
+	// wasted is what reads have paid for the depth of level 0 since it was last compacted, and due is the amount at
+	// which they have paid for a compaction. excess is that of the current shape.
+	wasted, due, excess atomic.Int64
+
+	running atomic.Int64                       // compactions
+	begun   atomic.Pointer[context.CancelFunc] // is called when one begins
+}
+
+// New returns an upkeep that assumes a backlog. It takes events before it is started.
+func New() *Upkeep {
+	u := &Upkeep{wake: make(chan struct{}, 1), requests: make(chan chan error), stopped: make(chan struct{})}
+	u.backlogEnd.Store(endless)
+	u.reached.Store(endless)
+	return u
+}
+
+// Stop ends the goroutine, if it was started. It leaves a compaction that has begun to Pebble.
+func (u *Upkeep) Stop() {
+	if u.stop != nil {
+		u.stop()
+		<-u.stopped
+	}
+}
+
+// Wake makes the upkeep inspect the store.
+func (u *Upkeep) Wake() {
+	select {
+	case u.wake <- struct{}{}:
+	default:
+	}
+}
+
+// NoteReads counts seeks in Pebble.
+func (u *Upkeep) NoteReads(n int64) {
+	waste := n * u.excess.Load() * ProbeBytes
+	if waste == 0 {
+		return
+	}
+	if total, due := u.wasted.Add(waste), u.due.Load(); total >= due && total-waste < due {
+		u.Wake()
+	}
+}
+
+// NoteCommitted ends the backlog if its last batch has committed.
+func (u *Upkeep) NoteCommitted(txid batch.Txid) {
+	if end := u.backlogEnd.Load(); uint64(txid) >= end && u.reached.Swap(end) != end {
+		u.Wake()
+	}
+}
+
+// NoteCompactionBegun is called for Pebble's event.
+func (u *Upkeep) NoteCompactionBegun() {
+	u.running.Add(1)
+	if begun := u.begun.Load(); begun != nil {
+		(*begun)()
+	}
+}
+
+// NoteCompactionEnded is called for Pebble's event.
+func (u *Upkeep) NoteCompactionEnded() { u.running.Add(-1) }
+
+// BeginBacklog notes a backlog whose end is not known.
+func (u *Upkeep) BeginBacklog() { u.backlogEnd.Store(endless) }
+
+// EndBacklog notes the last batch of the current backlog, if there is one.
+func (u *Upkeep) EndBacklog(last batch.Txid) { u.backlogEnd.CompareAndSwap(endless, uint64(last)) }
+
+// InBacklog reports whether there is a backlog whose end is not known.
+func (u *Upkeep) InBacklog() bool { return u.backlogEnd.Load() == endless }
+
+// ErrStopped means that the upkeep has ended, because its store was closed or has failed.
+var ErrStopped = errors.New("the upkeep has stopped")
+
+// Compact compacts as at the end of a backlog, and waits until no compaction is left to do.
+func (u *Upkeep) Compact(ctx context.Context) error {
+	done := make(chan error, 1)
+	select {
+	case u.requests <- done:
+	case <-u.stopped:
+		return ErrStopped
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
