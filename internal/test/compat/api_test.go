@@ -47,7 +47,12 @@ func publicPackages(t *testing.T) []string {
 // currentAPI returns the stub of this tree's public packages.
 func currentAPI(t *testing.T) []byte {
 	t.Helper()
-	paths, exports := publicPackages(t), map[string]string{}
+	// A package that only registers a driver has no API, and may take minutes to compile.
+	paths := slices.DeleteFunc(publicPackages(t), func(path string) bool {
+		files := parsePackage(t, filepath.Join(rootDir, strings.TrimPrefix(path, module)))
+		return !slices.ContainsFunc(files, ast.FileExports)
+	})
+	exports := map[string]string{}
 	list := append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)
 	for _, line := range output(t, rootDir, "go", list...) {
 		path, file, _ := strings.Cut(line, " ")
@@ -68,6 +73,12 @@ func currentAPI(t *testing.T) []byte {
 // incompatible returns the incompatible changes that apidiff finds between two stubs.
 func incompatible(t *testing.T, before, after []byte) []string {
 	t.Helper()
+	return compareStubs(t, before, after, "-incompatible")
+}
+
+// compareStubs returns the lines of apidiff's report.
+func compareStubs(t *testing.T, before, after []byte, flags ...string) []string {
+	t.Helper()
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "go.mod"), []byte("module api\n\ngo 1.26\n"))
 	for name, stub := range map[string][]byte{"before": before, "after": after} {
@@ -75,7 +86,7 @@ func incompatible(t *testing.T, before, after []byte) []string {
 		writeFile(t, filepath.Join(dir, name, "api.go"), append([]byte("package api\n"), bodies...))
 	}
 	apidiff := output(t, filepath.Join(rootDir, "tools"), "go", "tool", "-n", "apidiff")[0]
-	return output(t, dir, apidiff, "-incompatible", "./before", "./after")
+	return output(t, dir, apidiff, append(flags, "./before", "./after")...)
 }
 
 // growing matches the constants whose values change by design: a release may raise the semantics and the store's format.

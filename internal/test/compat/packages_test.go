@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"go/ast"
 	"go/build"
 	"go/parser"
 	"go/token"
@@ -45,13 +46,21 @@ func TestThePageClassifiesEveryPublicPackage(t *testing.T) {
 
 func packageComment(t *testing.T, dir string) (comment string) {
 	t.Helper()
+	for _, file := range parsePackage(t, dir) {
+		comment += file.Doc.Text()
+	}
+	return comment
+}
+
+func parsePackage(t *testing.T, dir string) (files []*ast.File) {
+	t.Helper()
 	p, err := build.ImportDir(dir, 0)
 	check(t, err)
 	for _, name := range p.GoFiles {
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(dir, name), nil,
-			parser.PackageClauseOnly|parser.ParseComments)
+			parser.SkipObjectResolution|parser.ParseComments)
 		check(t, err)
-		comment += file.Doc.Text()
+		files = append(files, file)
 	}
-	return comment
+	return files
 }

@@ -14,6 +14,8 @@ import (
 )
 
 const (
+	// pipelinesDir holds the pipelines that exist only for the fixtures.
+	pipelinesDir = "testdata/pipelines"
 	// sourcesFile holds a release's pipeline files by their paths in the repository, so that the originals may change.
 	sourcesFile = "pipelines.txtar"
 	// plansFile holds the planRecord of each pipeline.

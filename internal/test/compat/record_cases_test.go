@@ -3,8 +3,10 @@
 package compat
 
 import (
+	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +25,9 @@ func TestRecordCases(t *testing.T) {
 	check(t, err)
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".txtar")
+		if isEarlierFault(name) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRecorder(t)
@@ -30,6 +35,14 @@ func TestRecordCases(t *testing.T) {
 			r.finish(name, func() {})
 		})
 	}
+}
+
+// isEarlierFault reports whether a case shows a wrong result of an earlier release, which the latest has corrected.
+func isEarlierFault(name string) bool {
+	return strings.HasPrefix(name, faultPrefix) && slices.ContainsFunc(releases[:len(releases)-1], func(r *release) bool {
+		_, err := os.Stat(r.path(name + ".tar.zst"))
+		return err == nil
+	})
 }
 
 func (r *recorder) runCase(archive *txtar.Archive) {

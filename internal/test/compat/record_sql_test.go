@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 func TestRecordPostgresFixtures(t *testing.T) {
@@ -24,6 +25,18 @@ CREATE TABLE totals WITH (connector = 'postgres', url = '${DATABASE_URL}', table
 			r.dump()
 			check(t, os.RemoveAll(r.path(dataDir)))
 		})
+	})
+	t.Run("source", func(t *testing.T) {
+		r := newRecorder(t)
+		due := time.Now().Add(30 * time.Second)
+		writeFile(t, filepath.Join(r.root, dumpFile), []byte(r.follow(due)))
+		if time.Until(due) < time.Second {
+			t.Fatal("the order became overdue before the store was complete")
+		}
+		r.checkRows()
+		r.also(indexedRead)
+		r.allChange = true
+		r.finish(postgresPrefix+"source", func() { time.Sleep(time.Until(due)) })
 	})
 }
 

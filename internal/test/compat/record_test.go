@@ -25,8 +25,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-const pipelinesDir = "testdata/pipelines"
-
 // record writes a file to the release's directory in the tree from which regenerate was called.
 func record(t *testing.T, name string, content []byte) {
 	t.Helper()
@@ -63,7 +61,8 @@ func TestRecordPlans(t *testing.T) {
 	sources := &txtar.Archive{}
 	for _, pattern := range []string{
 		"examples/*/*.yaml", "examples/*/pipelines/*.yaml", "bench/nexmark/queries/*.yaml",
-		"examples/cdc/revenue.sql", "bench/nexmark/sql/*.sql", "internal/test/compat/" + pipelinesDir + "/*",
+		"examples/cdc/revenue.sql", "daemon/demo.sql", "bench/nexmark/sql/*.sql",
+		"internal/test/compat/" + pipelinesDir + "/*",
 	} {
 		files, err := fs.Glob(os.DirFS(rootDir), pattern)
 		check(t, err)
@@ -91,7 +90,6 @@ func TestRecordFixtures(t *testing.T) {
 	for name, build := range map[string]func(*recorder){
 		"operators-yaml": func(r *recorder) { r.operators("tridentd", "operators.yaml") },
 		"updating-yaml":  func(r *recorder) { r.updating("tridentd", "updating.yaml") },
-		"updating-go":    func(r *recorder) { r.updating("updating", "updating") },
 		"relational-sql": (*recorder).relational,
 		"capture-yaml":   func(r *recorder) { r.capture("tridentd", "capture.yaml") },
 		"large-yaml":     func(r *recorder) { r.large("tridentd", "large.yaml") },
@@ -133,6 +131,7 @@ func (r *recorder) finish(name string, seal func()) {
 	check(r.t, os.CopyFS(resumed.root, os.DirFS(r.root)))
 	resumed.startKafka()
 	resumed.resume()
+	resumed.Failing = nil
 	resumed.verify()
 	r.Resumed = resumed.readAll()
 	changed := false
@@ -191,6 +190,9 @@ func (r *recorder) states() (tables []string) {
 	}
 	r.inspect(func(_ *pebblestate.DB, _ *pebblestate.Snapshot, schemas []state.Schema) {
 		for _, s := range schemas {
+			if r.Failing[s.Name] != "" {
+				continue
+			}
 			if s.Name == "_rejected" || s.Name[0] != '_' && !strings.Contains(s.Name, ".") && s.Kind != "opaque" {
 				tables = append(tables, "state "+s.Name)
 			}

@@ -27,7 +27,7 @@ import (
 type row map[string]json.RawMessage
 
 // tables holds rows by where they come from: "state NAME", "files DIRECTORY", "sqlite TABLE", "postgres TABLE",
-// "topic NAME" or "command LINE".
+// "topic NAME", "sql QUERY" or "command LINE".
 type tables map[string][]row
 
 // read returns the current rows of a table.
@@ -43,6 +43,9 @@ func (w *workspace) read(table string) []row {
 			w.t.Fatalf("query %s: exit code %d\n%s", name, code, &errs)
 		}
 		return parseRows(w.t, out.Bytes())
+	case "sql":
+		out, _ := w.exitsWith(0, "query", "PIPELINE", "--format", "json", "--sql", name)
+		return parseRows(w.t, []byte(out))
 	case "files":
 		return w.readFiles(name)
 	case "topic":
@@ -139,6 +142,17 @@ func openPostgres(t *testing.T) *sql.DB {
 	config, err := pgx.ParseConfig(os.Getenv(databaseVar))
 	check(t, err)
 	return stdlib.OpenDB(*config)
+}
+
+// databasePrefix marks an input that consists of statements for that database.
+const databasePrefix = "database/"
+
+func execPostgres(t *testing.T, statements string) {
+	t.Helper()
+	db := openPostgres(t)
+	defer db.Close()
+	_, err := db.ExecContext(t.Context(), statements)
+	check(t, err)
 }
 
 // selectAll returns the rows of a table in a fixed order.

@@ -15,10 +15,7 @@ const dumpFile = "postgres.sql"
 func useDatabase(t *testing.T, statements []byte) {
 	t.Helper()
 	t.Setenv(databaseVar, testenv.Postgres(t).Database(t))
-	db := openPostgres(t)
-	defer db.Close()
-	_, err := db.ExecContext(t.Context(), string(statements))
-	check(t, err)
+	execPostgres(t, string(statements))
 }
 
 // The journal fixture has no data directory: its store exists only in the database.

@@ -49,6 +49,7 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
+		"d8447103/operators-yaml",
 	} {
 		t.Run(name+"/exported", func(t *testing.T) {
 			t.Parallel()
@@ -90,6 +91,11 @@ func (w *workspace) checkStored() {
 // checkRows checks that the stored data gives the release's rows.
 func (w *workspace) checkRows() {
 	w.t.Helper()
+	for view, cause := range w.Failing {
+		if out, err := w.command("query", "PIPELINE", view).CombinedOutput(); err == nil || !bytes.Contains(out, []byte(cause)) {
+			w.t.Errorf("as stored, reading %s does not fail with %q:\n%s", view, cause, out)
+		}
+	}
 	for _, table := range slices.Sorted(maps.Keys(w.Stored)) {
 		if d := difference(w.read(table), w.Stored[table], nil); d != "" {
 			w.t.Errorf("as stored, %s: %s", table, d)

@@ -294,6 +294,7 @@ var routes = []route{
 	{pattern: "DELETE /api/v1/session"},
 	{pattern: "GET /api/v1/events"},
 	{pattern: "GET /api/v1/history", varies: true},
+	{pattern: "GET /api/v1/catalog"},
 	{pattern: "GET /api/v1/graph"},
 	{pattern: "GET /api/v1/operators"},
 	{pattern: "GET /api/v1/streams"},
@@ -321,6 +322,8 @@ var routes = []route{
 	{pattern: "POST /api/v1/pause"},
 	{pattern: "POST /api/v1/resume"},
 	{pattern: "POST /api/v1/checkpoint", query: "?dir=COPY"},
+	{pattern: "POST /api/v1/resync"},
+	{pattern: "POST /api/v1/reload"},
 	{pattern: "POST /api/v1/stop"},
 }
 

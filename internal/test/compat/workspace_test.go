@@ -3,6 +3,7 @@ package compat
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -42,6 +43,8 @@ type manifest struct {
 	Stored   tables // the rows of the stored data
 	Resumed  tables // the rows after all rounds
 
+	// Failing has the error of each view that has a failing row in the stored data. Resuming corrects these rows.
+	Failing map[string]string
 	// Volatile lists, by table, the columns that depend on the clock or the seed of a resumed batch.
 	Volatile map[string][]string
 	// Expiring is true if closed windows have the default retention, so that a later run may drop them.
@@ -55,7 +58,8 @@ type workspace struct {
 	root string
 	env  []string // additional variables for the program
 
-	broker *kfake.Cluster // nil unless the fixture needs Kafka
+	executable string         // runs instead of the test binary, if it is set
+	broker     *kfake.Cluster // nil unless the fixture needs Kafka
 }
 
 // unpack extracts a fixture, such as "f7d0d45/orders-go", into a temporary directory.
@@ -101,7 +105,7 @@ func (w *workspace) command(args ...string) *exec.Cmd {
 	}
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	w.t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, self, args...)
+	cmd := exec.CommandContext(ctx, cmp.Or(w.executable, self), args...)
 	cmd.Dir = w.path()
 	cmd.Env = append(cmd.Environ(), programVar+"="+w.Program,
 		"TRIDENTD_DATA_DIR=", "READINGS_DIR=", "GORACE=atexit_sleep_ms=0")
@@ -115,12 +119,18 @@ func (w *workspace) command(args ...string) *exec.Cmd {
 // exits runs a command line, which must end with the exit code, and returns its standard output and error.
 func (w *workspace) exits(code int, line string) (stdout, stderr string) {
 	w.t.Helper()
-	cmd := w.command(strings.Fields(line)...)
+	return w.exitsWith(code, strings.Fields(line)...)
+}
+
+// exitsWith is exits for arguments that may contain spaces.
+func (w *workspace) exitsWith(code int, args ...string) (stdout, stderr string) {
+	w.t.Helper()
+	cmd := w.command(args...)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
 	if got := cmd.ProcessState.ExitCode(); got != code {
-		w.t.Fatalf("%s: exit code %d (%v), want %d\n%s%s", line, got, err, code, &out, &errs)
+		w.t.Fatalf("%s: exit code %d (%v), want %d\n%s%s", args, got, err, code, &out, &errs)
 	}
 	return out.String(), errs.String()
 }
@@ -152,9 +162,13 @@ func (w *workspace) resume() {
 	}
 }
 
-// grow appends to an input file or topic.
+// grow appends to an input file or topic, or changes the database.
 func (w *workspace) grow(file string, content []byte) {
 	w.t.Helper()
+	if strings.HasPrefix(file, databasePrefix) {
+		execPostgres(w.t, string(content))
+		return
+	}
 	if topic, ok := strings.CutPrefix(file, topicPrefix); ok {
 		w.produce(topic, content)
 		return

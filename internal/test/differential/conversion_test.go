@@ -32,7 +32,7 @@ func TestKilledConversionsKeepTheResultsOfSQL(t *testing.T) {
 	}
 	released := *release
 	if released == "" && testenv.Full() {
-		released = testenv.BuildRelease(t)
+		released = testenv.BuildRelease(t, testenv.FirstFormatRelease)
 	}
 	if released == "" {
 		t.Skip("it needs a full run or -release; package compat kills the conversion of stores that the release has written")

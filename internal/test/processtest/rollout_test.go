@@ -50,19 +50,19 @@ func TestRollout(t *testing.T) {
 	k.TopicNamed(t, d.topic("matched"), 1, nil)
 	d.program = *release
 	if d.program == "" && testenv.Full() {
-		d.program = testenv.BuildRelease(t)
+		d.program = testenv.BuildRelease(t, testenv.FirstFormatRelease)
 	}
 	finishLoad := d.startLoad()
 	d.rollOut()
 	stopClient := d.startClient()
 
 	if d.program != "" {
-		t.Log("an upgrade from", testenv.LastRelease)
+		t.Log("an upgrade from", testenv.FirstFormatRelease)
 		d.stopStandbys() // as CHANGELOG.md requires: they cannot read the converted store
 		d.program = ""
 		d.rollOut()
 	} else {
-		t.Logf("no upgrade from %s: that needs %s=1 or -release", testenv.LastRelease, testenv.FullVar)
+		t.Logf("no upgrade from %s: that needs %s=1 or -release", testenv.FirstFormatRelease, testenv.FullVar)
 	}
 
 	t.Log("a compatible change")
