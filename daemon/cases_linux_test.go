@@ -43,7 +43,7 @@ func TestRemedyForStoreFull(t *testing.T) {
 		}
 		return
 	}
-	total := int64(3_000_000) // more than the device has room for
+	total := int64(1_000_000_000) // more than the device has room for, however well compactions keep up
 	orders := func(rate int) string {
 		return fmt.Sprintf(`pipeline: orders
 batch: {max_records: 20000}
@@ -62,7 +62,7 @@ streams:
       - aggregate: {n: count()}
 `, total, rate)
 	}
-	j := newJob(t, nil, orders(200_000))
+	j := newJob(t, nil, orders(20_000))
 	j.data = filepath.Join(t.TempDir(), "volume")
 	if err := os.Mkdir(j.data, 0o700); err != nil {
 		t.Fatal(err)

@@ -18,16 +18,29 @@ func startSQLDemo(j *job) (log *lockedBuffer, stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(j.t.Context()))
 	var running sync.WaitGroup
 	running.Go(func() {
-		args := []string{"demo", "--sql", "--dir", j.dir, "--rate", "1000", "--listen", "127.0.0.1:0", anyPostgresPort}
+		args := []string{"demo", "--sql", "--dir", j.dir, "--rate", "200", "--listen", "127.0.0.1:0", anyPostgresPort}
 		if exit := daemon.Execute(ctx, args, log, log); exit != 0 || j.t.Failed() {
 			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
 	})
-	stop = func() {
+	end := func() {
 		cancel()
 		running.Wait()
 	}
-	j.t.Cleanup(stop)
+	j.t.Cleanup(end)
+	// A stop gives the batches in flight a fixed time. The pause lets them finish first, however slow the machine is.
+	stop = func() {
+		client, err := server.Dial(j.store())
+		if err != nil {
+			j.t.Fatal(err)
+		}
+		defer client.Close()
+		if _, err := client.Pause(ctx); err != nil {
+			j.t.Fatal(err)
+		}
+		j.await("the pause", func(st *server.Status) bool { return st.Paused && len(st.InFlight) == 0 })
+		end()
+	}
 	j.eventually(func() bool { return strings.Contains(log.String(), "the views follow") })
 	return log, stop
 }
