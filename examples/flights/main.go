@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/window"
@@ -72,4 +72,4 @@ func Flights() *engine.Pipeline {
 	return p
 }
 
-func main() { daemon.Main(Flights()) }
+func main() { cli.Main(Flights()) }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
@@ -132,4 +132,4 @@ func Orders() *engine.Pipeline {
 	return p
 }
 
-func main() { daemon.Main(Orders()) }
+func main() { cli.Main(Orders()) }

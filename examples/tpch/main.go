@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/connect/debezium"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
@@ -83,4 +83,4 @@ func write[T any](rows engine.Updating[T], dir, name string) {
 	engine.To(engine.Changes(rows, name+"_changes"), name, filesink.JSON[engine.Change[T]](filepath.Join(dir, name)))
 }
 
-func main() { daemon.Main(Pipeline(cmp.Or(os.Getenv("TPCH_DATA"), "data"), "results")) }
+func main() { cli.Main(Pipeline(cmp.Or(os.Getenv("TPCH_DATA"), "data"), "results")) }

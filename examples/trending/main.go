@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/window"
@@ -53,4 +53,4 @@ func Trending() *engine.Pipeline {
 
 func everything[T any](T) bool { return true }
 
-func main() { daemon.Main(Trending()) }
+func main() { cli.Main(Trending()) }
