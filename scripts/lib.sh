@@ -1,9 +1,8 @@
 # Shared by scripts/test and .ci/run; sourced from the root of the repository, not run.
 
-# A checkout that another user owns (a container's volume) has no version that Go could stamp. With -trimpath, all
-# checkouts share compiled packages.
-# Test binaries are linked without debug information, and compiling without it saves a seventh of the time.
-export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false -trimpath -gcflags=all=-dwarf=false"
+# A checkout that another user owns (a container's volume) has no version that Go could stamp. Add no flag here that
+# changes how packages are compiled: the tests reuse those that a plain go run or go install has built.
+export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false"
 
 # The compiler, the linter and most tests allocate heavily on small heaps. Collecting less often saves CPU time.
 export GOGC=${GOGC:-400}

@@ -41,9 +41,34 @@ type tree struct {
 	all  map[string]*listed
 }
 
+// uncompiled is a package that only registers a driver. No rule needs its types, and compiling that driver takes minutes.
+const uncompiled = module + "/connect/blob/gcs"
+
 var load = sync.OnceValues(func() (*tree, error) {
-	cmd := exec.Command("go", "list", "-e", "-export", "-deps",
-		"-json=ImportPath,Dir,GoFiles,Imports,Export,Error,Module", module+"/...")
+	t, err := list(module + "/...")
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"-export"}
+	for _, p := range t.ours {
+		if p.ImportPath != uncompiled {
+			args = append(args, p.ImportPath)
+		}
+	}
+	compiled, err := list(args...)
+	if err != nil {
+		return nil, err
+	}
+	for path, p := range compiled.all {
+		*t.all[path] = *p
+	}
+	return t, nil
+})
+
+// list returns the packages that go list finds with the arguments, and their dependencies.
+func list(args ...string) (*tree, error) {
+	cmd := exec.Command("go", "list", "-e", "-deps", "-json=ImportPath,Dir,GoFiles,Imports,Export,Error,Module")
+	cmd.Args = append(cmd.Args, args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -63,7 +88,7 @@ var load = sync.OnceValues(func() (*tree, error) {
 			t.ours = append(t.ours, &p)
 		}
 	}
-})
+}
 
 func loadTree(t *testing.T) *tree {
 	t.Helper()
