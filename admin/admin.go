@@ -86,6 +86,7 @@ func (t *Target) do(ctx context.Context, a access, f func(*datadir.Target) error
 	target, err := t.resolve()
 	switch {
 	case err != nil:
+		return adapt(err)
 	case a == reads:
 		err = target.Reading(ctx, func() error { return f(target) })
 	case target.Live != nil:
@@ -98,7 +99,7 @@ func (t *Target) do(ctx context.Context, a access, f func(*datadir.Target) error
 	default:
 		err = f(target)
 	}
-	return adapt(err)
+	return adapt(target.Plan.Speller().Error(err))
 }
 
 // adapt rewrites an error for Go callers, and gives a code to the mistakes in a request that have none.

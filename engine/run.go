@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -55,9 +56,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	o = o.withDefaults()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), o.CacheBytes, pl.Batch.MaxBytes)
 	h := &Handle{memoryLimit: memory.Limit, schemas: compute.SchemasOf(pl), embedded: embedded.Is(ctx)}
-	if h.embedded {
-		o.Logger = embeddedLogger{o.Logger}
-	}
+	o.Logger = runLogger{o.Logger, pl.Speller(), h.embedded}
 	for _, w := range p.warnings {
 		o.Logger.Warn(w.Subject+": "+w.Text, "pipeline", pl.Name, "remedy", w.Remedy)
 	}
@@ -75,7 +74,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		}
 	}
 	if h.run, err = run.Start(ctx, cfg); err != nil {
-		return nil, h.adapt(err)
+		return nil, adapt(err, pl.Speller(), h.embedded)
 	}
 	return h, nil
 }
@@ -83,9 +82,12 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 // runnable returns the plan that the runtime executes. It reflects the caller's changes to the result of Plan.
 func (p *Pipeline) runnable() (*plan.Plan, error) { return released.Unwrap(p.Plan()) }
 
-// adapt rewrites the remedies in err for a program that has no command line.
-func (h *Handle) adapt(err error) error {
-	if h.embedded {
+func (h *Handle) adapt(err error) error { return adapt(err, run.PlanOf(h.run).Speller(), h.embedded) }
+
+// adapt spells err for a pipeline, and rewrites its remedies if the program has no command line.
+func adapt(err error, s phrase.Speller, isEmbedded bool) error {
+	err = s.Error(err)
+	if isEmbedded {
 		return embedded.Remedies(err)
 	}
 	return err

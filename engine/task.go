@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -62,7 +63,7 @@ func (rc *rec) bad(step string, cause error) {
 		if rc.from != nil && !rc.from.record {
 			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
 		}
-		rc.rejectWith(plan.Rejected{Kind: plan.RejectBad, Step: step, Cause: cause.Error(), Remedy: batch.RemedyOf(cause)})
+		rc.rejectWith(plan.Rejected{Kind: plan.RejectBad, Step: step, Cause: cause.Error(), Remedy: inGo.RemedyOf(cause)})
 		return
 	}
 	if rc.key != nil {
@@ -317,3 +318,6 @@ func (t *sourceTask[T]) ChangeDecoder() *debezium.Decoder {
 	}
 	return nil
 }
+
+// inGo spells the remedies of decoders.
+var inGo = phrase.Speller{Language: phrase.Go}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -145,7 +146,7 @@ func (s *Server) streamRows(w http.ResponseWriter, r *http.Request, encode func(
 		s.fail(w, err)
 	default:
 		s.log.Debug("a response failed after its first rows", "route", r.Pattern, "error", err)
-		rows.fail(err)
+		rows.fail(s.spelled(err))
 	}
 }
 
@@ -236,6 +237,14 @@ func failureOf(err error) failure {
 	return f
 }
 
+// spelled returns an error in the terms of the pipeline, which the client may not know.
+func (s *Server) spelled(err error) error {
+	if b, ok := s.backend.(interface{ Speller() phrase.Speller }); ok {
+		return b.Speller().Error(err)
+	}
+	return err
+}
+
 func (s *Server) fail(w http.ResponseWriter, err error) {
 	code := http.StatusInternalServerError
 	switch with, ok := errors.AsType[*statusError](err); {
@@ -255,7 +264,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	case batch.KindOf(err) == batch.Transient:
 		code = http.StatusServiceUnavailable
 	}
-	s.writeJSON(w, code, failureOf(err))
+	s.writeJSON(w, code, failureOf(s.spelled(err)))
 }
 
 // jsonList writes the brackets and commas of a JSON array.

@@ -42,7 +42,7 @@ func (s *Server) streamEvents(until context.Context, w http.ResponseWriter, r *h
 	out := &eventStream{s: s, w: w, r: r}
 	err = f(ctx, out)
 	if out.begun {
-		_ = out.write(event("failure", ErrorStatusOf(err, time.Time{}))) // the client may have gone
+		_ = out.write(event("failure", ErrorStatusOf(s.spelled(err), time.Time{}))) // the client may have gone
 	} else {
 		s.fail(w, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/txstate/kafkagroup"
@@ -57,7 +58,7 @@ func checkShown(ctx context.Context, cfg kafka.Config, group string, env doctor.
 	defer m.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it has been told nothing
 	shown, err := m.(txstate.Showing).Shown(ctx)
 	if err != nil {
-		f := doctor.Of(groupSubject(group), err)
+		f := doctor.Of(groupSubject(group), phrase.FromContext(ctx).Error(err))
 		f.Level = doctor.Warn // the run tries again
 		return []doctor.Finding{f}
 	}

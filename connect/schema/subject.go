@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Subject is a writer schema under a name in a registry. Its ID is the prefix of each record.
@@ -84,13 +85,15 @@ func (s *Subject) id(ctx context.Context, register bool) (int, error) {
 
 // failure tells what an error of the client means for a schema that is to be written by.
 func (s *Subject) failure(err error) error {
-	wrong := func(cause error, remedy string) error {
+	wrong := func(cause error, remedy string) *batch.Error {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry: "+s.op(), cause, remedy)
 	}
 	e, ok := errors.AsType[*sr.ResponseError](err)
 	switch {
 	case ok && (e.ErrorCode == sr.ErrSubjectNotFound.Code || e.ErrorCode == sr.ErrSchemaNotFound.Code):
-		return wrong(fmt.Errorf("it doesn't hold the schema of the file: %w", err), "register the schema, name the subject that holds it, or let the sink do it: register: true")
+		return phrase.Advise(wrong(fmt.Errorf("it doesn't hold the schema of the file: %w", err), ""),
+			phrase.Of("register the schema, name the subject that holds it, or let the sink do it: %s",
+				phrase.Option("register", "true").InGo("schema.Format.Register")))
 	case ok && e.StatusCode == http.StatusConflict:
 		return wrong(fmt.Errorf("the file's schema is incompatible with the registered versions: %w", err), "change the file so that it is compatible with them, or write to another subject")
 	case ok && e.StatusCode == http.StatusUnprocessableEntity:
@@ -109,5 +112,5 @@ func (s *Subject) Check(ctx context.Context, _ doctor.Env) []doctor.Finding {
 	if e, ok := errors.AsType[*sr.ResponseError](err); s.register && ok && e.StatusCode == http.StatusNotFound {
 		return []doctor.Finding{{Subject: subject, Text: "doesn't hold the schema yet; the first run registers it"}}
 	}
-	return []doctor.Finding{doctor.Of(subject, err)}
+	return []doctor.Finding{doctor.Of(subject, phrase.FromContext(ctx).Error(err))}
 }

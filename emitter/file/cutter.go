@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // cutter reads a file from its beginning and cuts it into records. Between two calls it may be detached from the file
@@ -366,10 +368,10 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 			return nil, readErr
 		case c.pos > before:
 		case full && c.container != nil:
-			return nil, malformed(0, fmt.Errorf("a row of more than %d bytes", c.record), "write the file without its largest values")
+			return nil, malformed(0, fmt.Errorf("a row of more than %d bytes", c.record), phrase.Plain("write the file without its largest values"))
 		case full:
 			return nil, malformed(c.lines+1, fmt.Errorf("a record of more than %d bytes at byte %d of the file", c.record, c.pos),
-				"check the file's line ends, and the settings line_end and layout")
+				phrase.Plain("check the file's line ends, and the settings line_end and layout"))
 		default:
 			c.resize(2 * len(c.buf))
 		}

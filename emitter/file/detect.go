@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
@@ -45,7 +46,7 @@ func (c *cutter) detect(whole bool) error {
 	sample := sampleOf(c.have)
 	whole = whole && len(sample) == len(c.have)
 	if what, remedy := foreignFormat(sample); what != "" {
-		return configuration(fmt.Errorf("the file is %s, not text", what), remedy)
+		return misconfigured(fmt.Errorf("the file is %s, not text", what), remedy)
 	}
 	sample = bytes.TrimPrefix(sample, byteOrderMark)
 	var d dialect
@@ -58,7 +59,7 @@ func (c *cutter) detect(whole bool) error {
 		if t.repeatsNames {
 			line := t.rows[1].line + 1
 			return malformed(int64(line), errors.New("the setting columns says that there is no header, but this line has the same names"),
-				fmt.Sprintf("remove columns, or set header_line: %d as well", line))
+				phrase.Of("remove %s, or %s as well", columnsSetting, phrase.Set(headerLineSetting(line))))
 		}
 		if c.assumedHeader, err = t.checkHeader(known); err != nil {
 			return err
@@ -73,20 +74,23 @@ func (c *cutter) detect(whole bool) error {
 }
 
 // foreignFormat names a binary format that is recognized by its first bytes, and what to do about it.
-func foreignFormat(head []byte) (what, remedy string) {
-	for _, f := range []struct{ magic, what, remedy string }{
-		{"PAR1\x15", "Parquet", "set decode: parquet"},
-		{"Obj\x01", "Avro", "set decode: avro"},
-		{"PK\x03\x04", "a ZIP archive or an Excel workbook", "extract the archive, or save the workbook as CSV"},
-		{"\xd0\xcf\x11\xe0", "an Excel workbook", "save it as CSV"},
-		{"\xfd7zXZ\x00", "compressed with xz", "decompress it, or compress it with gzip, zstd, bzip2 or lz4"},
-		{"\x1f\x8b\x08", "compressed with gzip", "remove the setting compression, or decompress the file once"},
+func foreignFormat(head []byte) (what string, remedy phrase.Phrase) {
+	for _, f := range []struct {
+		magic, what string
+		remedy      phrase.Phrase
+	}{
+		{"PAR1\x15", "Parquet", readAsContainer("parquet")},
+		{"Obj\x01", "Avro", readAsContainer("avro")},
+		{"PK\x03\x04", "a ZIP archive or an Excel workbook", phrase.Plain("extract the archive, or save the workbook as CSV")},
+		{"\xd0\xcf\x11\xe0", "an Excel workbook", phrase.Plain("save it as CSV")},
+		{"\xfd7zXZ\x00", "compressed with xz", phrase.Plain("decompress it, or compress it with gzip, zstd, bzip2 or lz4")},
+		{"\x1f\x8b\x08", "compressed with gzip", phrase.Plain("remove the setting compression, or decompress the file once")},
 	} {
 		if bytes.HasPrefix(head, []byte(f.magic)) {
 			return f.what, f.remedy
 		}
 	}
-	return "", ""
+	return "", nil
 }
 
 // clues are what is known about a CSV file before it is read.
@@ -169,12 +173,13 @@ func bestTable(sample []byte, whole, cr bool, f clues) (*table, error) {
 	case best.compare(tables[1]) == 0:
 		return best, malformed(int64(best.rows[best.header].line+1),
 			fmt.Errorf("the separator is ambiguous: %q and %q both give %d columns", best.scan.Sep(), tables[1].scan.Sep(), best.width()),
-			"set separator under file")
+			phrase.Set(separatorSetting))
 	}
 	if best.unsure {
 		line := best.rows[best.header].line + 1
 		return best, malformed(int64(line), errors.New("the header is ambiguous: it may be this line or the first one"),
-			fmt.Sprintf("set header_line: %d under file if the lines above are titles, or else header_line: 1", line))
+			phrase.Of("%s if the lines above are titles, or else %s",
+				phrase.Set(headerLineSetting(line).Where("under file")), headerLineSetting(1)))
 	}
 	return best, nil
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
@@ -66,13 +67,18 @@ func configuration(err error, advice string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, advice)
 }
 
+// misconfigured is like configuration, for advice that mentions a setting.
+func misconfigured(err error, advice phrase.Phrase) error {
+	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, advice)
+}
+
 func unreplayable(err error, advice string) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, advice)
 }
 
 // malformed is the error for text at a line, from 1, after which no further record can be found.
-func malformed(line int64, err error, advice string) *batch.Error {
-	e := batch.NewError(batch.Permanent, batch.CodeBadRecord, "read", err, advice)
+func malformed(line int64, err error, advice phrase.Phrase) *batch.Error {
+	e := phrase.NewError(batch.Permanent, batch.CodeBadRecord, "read", err, advice)
 	e.Line = line
 	return e
 }
@@ -100,13 +106,14 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 	if ch, ok := errors.AsType[*changed](err); ok {
 		advice := "put the file back as it was (it may have grown at its end); if it now holds only new records, " +
 			"give it another name or read it from its start with " + remedy.RereadTopic(p)
-		if !ch.tail {
-			advice = "if it is a rotated log, set rotate: true; otherwise " + advice
-		}
 		if ch.revised {
 			advice += misreadAdvice
 		}
-		return permanent(batch.CodeFileChanged, err, advice+remedy.OrStartOver)
+		e := permanent(batch.CodeFileChanged, err, advice+remedy.OrStartOver)
+		if ch.tail {
+			return e
+		}
+		return phrase.Advise(e, phrase.Of("if it is a rotated log, %s; otherwise %s", phrase.Set(rotateOn), e.Remedy))
 	}
 	if isDamage(err) {
 		switch {

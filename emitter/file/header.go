@@ -43,9 +43,6 @@ func (t *table) findHeader(c clues) {
 	t.countAgreeing()
 }
 
-const headerRemedy = "if the file has no header, name its columns with the setting columns (WithColumns in Go); " +
-	"otherwise set header_line"
-
 // checkHeader looks for signs that the header is a row of data, which would be lost. A column that the pipeline names
 // or a setting settles the question. It fails if the header has a number or a date above one, and nothing speaks for it.
 // assumed says that the signs are missing or disagree.

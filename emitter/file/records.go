@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
@@ -246,7 +247,7 @@ func (c *cutter) headerMissing(end ending) error {
 	if end != final || c.pos == 0 && len(c.have) == 0 {
 		return nil
 	}
-	return malformed(0, fmt.Errorf("the file ends before line %d, its header line", c.form.skip+1), "correct the setting header_line")
+	return malformed(0, fmt.Errorf("the file ends before line %d, its header line", c.form.skip+1), phrase.Plain("correct the setting header_line"))
 }
 
 // cutOpen decides about the record at byte at of c.have, which is incomplete or was given up before. If a quote in its
@@ -273,7 +274,7 @@ func (c *cutter) cutOpen(scan csvscan.Cutter, at int, end ending, full bool) (li
 	}
 	if len(c.form.quotes) >= maxOpenQuotes {
 		return nil, 0, malformed(c.lineAt(at), fmt.Errorf("more than %d quotes in this file are never closed", maxOpenQuotes),
-			"close the quote, and correct the program that writes the file")
+			phrase.Plain("close the quote, and correct the program that writes the file"))
 	}
 	c.form.quotes = append(slices.Clip(c.form.quotes), pos)
 	slices.Sort(c.form.quotes)
@@ -285,7 +286,7 @@ func (c *cutter) readHeader(rec []byte, at int) error {
 	d := c.form.csv
 	if n := bytes.Count(rec, []byte{d.Sep()}); n >= maxColumns {
 		return malformed(c.lineAt(at), fmt.Errorf("the header line has more than %d columns", maxColumns),
-			"check the file's line ends, and the settings separator and line_end")
+			phrase.Plain("check the file's line ends, and the settings separator and line_end"))
 	}
 	fields, _, err := d.Split(rec, nil, nil)
 	if err != nil && c.form.syntax != plain {
@@ -293,12 +294,12 @@ func (c *cutter) readHeader(rec []byte, at int) error {
 		fields, _, err = d.Split(rec, nil, nil)
 	}
 	if err != nil {
-		return malformed(c.lineAt(at), fmt.Errorf("header line: %w", err), "correct the line, or set header_line, separator, quotes or escape")
+		return malformed(c.lineAt(at), fmt.Errorf("header line: %w", err), phrase.Plain("correct the line, or set header_line, separator, quotes or escape"))
 	}
 	if names := splitColumns(c.form.columns); names != nil {
 		if len(names) != len(fields) {
 			return malformed(c.lineAt(at), fmt.Errorf("the header line has %d columns, and the setting columns has %d", len(fields), len(names)),
-				"list one name for each column")
+				phrase.Plain("list one name for each column"))
 		}
 		c.header = names
 		return nil
@@ -320,7 +321,7 @@ func (c *cutter) cutJSON(b *block, at int, end ending) (int, error) {
 			var ok bool
 			if start, open, ok = skipArrayPunctuation(data, at, b.next() > 0); !ok {
 				return at, malformed(c.lineAt(start), fmt.Errorf("unexpected %q in or after the JSON array", data[start:start+1]),
-					"correct the file, or set layout: lines or layout: values")
+					phrase.Of("correct the file, or %s", phrase.Set(otherLayout)))
 			}
 		}
 		size := 0

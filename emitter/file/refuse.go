@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // refuseRotated fails if a new file repeats the records of a file of which it may be the rotated form: one that is
@@ -48,9 +49,10 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		at := location{p.Topic, resolve(e.dir, p.Topic)}
 		err := e.source.checkCompression(p.Topic)
 		if g := e.source.repeated(ctx, at, replaced, related); g != nil {
-			err = batch.NewError(batch.Permanent, batch.CodeFileChanged, "open",
+			err = phrase.NewError(batch.Permanent, batch.CodeFileChanged, "open",
 				fmt.Errorf("this new file starts with the records of %q, which would be counted twice", g.id.Topic),
-				"set rotate: true to follow rotated files, or move the file away; set rotate: false if its records are new")
+				phrase.Of("%s to follow rotated files, or move the file away; %s if its records are new",
+					phrase.Set(rotateOn), phrase.Set(rotateOff)))
 		}
 		if err != nil {
 			return at.located("open", p.Partition, batch.NoOffset, err)
@@ -89,8 +91,8 @@ func (r *reading) checkCompression(name string) error {
 		return configuration(fmt.Errorf("%s files cannot be decompressed", ext),
 			"decompress the file or move it away, and compress rotated files with gzip or zstd")
 	case known != "" && !r.sniff && r.compressionOf(name, nil) == "":
-		return configuration(fmt.Errorf("%s files are not decompressed for this decoder", ext),
-			"set compression: "+known+", or rotate: true if it is a rotated log")
+		return misconfigured(fmt.Errorf("%s files are not decompressed for this decoder", ext),
+			phrase.Of("%s, or %s if it is a rotated log", phrase.Set(compressionSetting(known)), rotateOn))
 	}
 	return nil
 }

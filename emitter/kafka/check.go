@@ -21,6 +21,8 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
@@ -241,11 +243,11 @@ func (c *checker) group(ctx context.Context) []doctor.Finding {
 	})
 	switch {
 	case err != nil:
-		f = c.groupFault(f.Subject, err)
+		f = c.groupFault(phrase.FromContext(ctx), f.Subject, err)
 	case len(members) > 0:
 		f.Level, f.Code = doctor.Warn, batch.CodeGroupMembers
 		f.Text = fmt.Sprintf("has %s (%s): the brokers accept offset commits only from members, so the pipeline's commits are rejected", count(len(members), "member"), strings.Join(members, ", "))
-		f.Remedy = "stop the consumers in the group, or give the pipeline a group of its own (group: NAME); batches continue meanwhile"
+		f.Remedy = remedy.GroupMembers.Spell(phrase.FromContext(ctx))
 	}
 	findings := []doctor.Finding{f}
 	if c.opts.TransactionalID != "" {
@@ -270,15 +272,16 @@ func patiently(ctx context.Context, ask func() error) error {
 
 // groupFault explains why a group can't be used. A run retries failed commits, so most faults are warnings, but a
 // missing permission must be fixed.
-func (c *checker) groupFault(subject string, err error) doctor.Finding {
+func (c *checker) groupFault(speller phrase.Speller, subject string, err error) doctor.Finding {
 	f := doctor.Finding{Level: doctor.Warn, Subject: subject, Code: batch.CodeGroupCoordinator, Text: "cannot be queried: " + plainText(err)}
 	f.Remedy = "check the brokers that host the topic __consumer_offsets"
 	switch {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		f.Level, f.Code, f.Text = doctor.Error, batch.CodeUnauthorized, "this user may not read and write the group's offsets"
-		f.Remedy = fmt.Sprintf("grant the user Read on group %s, or switch the mirror off (group: off)", c.opts.Group)
+		f.Remedy = remedy.GroupDenied(c.opts.Group).Spell(speller)
 	case errors.Is(err, kerr.InvalidGroupID):
-		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, batch.CodeConfiguration, "the brokers don't accept the name", "name another group (group: NAME)"
+		f.Level, f.Code, f.Text = doctor.Error, batch.CodeConfiguration, "the brokers don't accept the name"
+		f.Remedy = remedy.OtherGroup.Spell(speller)
 	case timedOut(err):
 		f.Code, f.Text = batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", c.step)
 	}

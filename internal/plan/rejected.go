@@ -67,7 +67,7 @@ type rejectedSize struct {
 
 var rejectedRows = spill.Content{
 	Op: "process", What: "the rejected rows of the batch",
-	Remedy: "fix the step that rejects them, or " + spill.SmallerBatches,
+	Remedy: "fix what rejects them, or " + spill.SmallerBatches,
 }
 
 // CheckRejected refuses the batch if its rejected rows, which stay in memory, take too much of it. A task calls it

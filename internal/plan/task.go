@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -87,6 +88,8 @@ type TaskContext struct {
 	// Space accounts for the memory of the task's buffers, and holds on disk what does not fit. It is nil if there is
 	// no memory limit.
 	Space *spill.Space
+	// Speller spells the texts of Warnings and Rejected, which can go to another worker.
+	Speller phrase.Speller
 	// Silent makes the task drop the rows that it rejects, instead of adding them to Rejected. A task of
 	// Exchange.Retract has it set, because those rows were rejected when they were inserted.
 	Silent bool

@@ -3,6 +3,7 @@ package filesink
 import (
 	"bytes"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
@@ -71,7 +72,8 @@ func (c *csvRows) text(i int, text []byte) {
 func (s *Sink) warnOfFormula(column string) {
 	s.formula.Do(func() {
 		s.log.Warn("a text starts with =, +, - or @, and a spreadsheet would run it as a formula", "column", column,
-			"remedy", "if people open these files, turn on the sink's setting escape_formulas (EscapeFormulas in Go)")
+			"remedy", phrase.Of("if people open these files, turn on the sink's setting %s",
+				phrase.Option("escape_formulas").InGo("filesink.Target.EscapeFormulas")))
 	})
 }
 

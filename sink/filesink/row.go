@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
@@ -181,7 +182,8 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		}
 		nanos, err := value.Nanos(at)
 		if err != nil {
-			err = fmt.Errorf("%w of a nanosecond column; set time_unit: us (in Go, Microseconds)", err)
+			err = phrase.Errorf("%w of a nanosecond column; %s", err,
+				phrase.Set(phrase.Option("time_unit", "us").InGo("filesink.Target.Microseconds")))
 		}
 		return value.IntOf(nanos), err
 	}

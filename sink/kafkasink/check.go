@@ -16,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // checkTimeout bounds all of a check.
@@ -45,7 +46,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 		err = found[cfg.Topic].Err
 	}
 	if err != nil {
-		return append(all, doctor.Of(topic, s.failure("metadata", err)))
+		return append(all, doctor.Of(topic, phrase.FromContext(ctx).Error(s.failure("metadata", err))))
 	}
 	all = append(all, s.checkTopic(describeTopic(ctx, client, cfg.Topic), topic, len(found[cfg.Topic].Partitions))...)
 	if cfg.Plain {
@@ -56,7 +57,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	}
 	p, err := s.fetch(ctx, client, false)
 	if err != nil {
-		return append(all, doctor.Of(progress, s.failure("reading the progress", err)))
+		return append(all, doctor.Of(progress, phrase.FromContext(ctx).Error(s.failure("reading the progress", err))))
 	}
 	return append(all, doctor.Finding{Subject: progress, Text: p.Text()})
 }
@@ -119,7 +120,7 @@ func (s *Sink) checkTransactions(ctx context.Context, adm *kadm.Client, client *
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
-		f := doctor.Of(subject, s.failure("permission to use transactions", err))
+		f := doctor.Of(subject, phrase.FromContext(ctx).Error(s.failure("permission to use transactions", err)))
 		return &f
 	}
 	return nil

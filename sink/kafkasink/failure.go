@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 const (
@@ -23,17 +24,18 @@ const (
 
 // diagnosis is the classification of an error.
 type diagnosis struct {
-	kind         batch.Kind
-	code         batch.Code
-	text, remedy string
+	kind   batch.Kind
+	code   batch.Code
+	text   string
+	remedy phrase.Phrase
 }
 
 func transient(code batch.Code, text, remedy string) diagnosis {
-	return diagnosis{batch.Transient, code, text, remedy}
+	return diagnosis{batch.Transient, code, text, phrase.Plain(remedy)}
 }
 
 func permanent(code batch.Code, text, remedy string) diagnosis {
-	return diagnosis{batch.Permanent, code, text, remedy}
+	return diagnosis{batch.Permanent, code, text, phrase.Plain(remedy)}
 }
 
 // denied is a refusal of access. It is a mistake in the settings, and permanent, unless the same access has worked
@@ -64,10 +66,15 @@ func (s *Sink) topicFailure(op, topic string, err error) *batch.Error {
 	if d.text != "" {
 		err = fmt.Errorf("%s: %w", d.text, err)
 	}
-	return batch.NewError(d.kind, d.code, op, fmt.Errorf("%s: %w", op, err), d.remedy)
+	return phrase.NewError(d.kind, d.code, op, fmt.Errorf("%s: %w", op, err), d.remedy)
 }
 
-const versionRemedy = "use Kafka 0.11 or newer; if the cluster has no transactions, set transactions: off"
+// tooOld is the diagnosis of brokers that lack a request that the sink needs.
+var tooOld = diagnosis{
+	kind: batch.Permanent, code: batch.CodeConfiguration,
+	remedy: phrase.Of("use Kafka 0.11 or newer; if the cluster has no transactions, %s",
+		phrase.Set(phrase.Option("transactions", "off").InGo("kafka.Target.NoTransactions"))),
+}
 
 // diagnoseClient classifies an error that no broker has sent.
 func (s *Sink) diagnoseClient(err error) diagnosis {
@@ -86,7 +93,7 @@ func (s *Sink) diagnoseClient(err error) diagnosis {
 			"check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), "+
 				"and the user and the password")
 	case strings.Contains(err.Error(), "broker is too old"): // franz-go does not export this error
-		return permanent(batch.CodeConfiguration, "", versionRemedy)
+		return tooOld
 	}
 	return transient(batch.CodeUnavailable, "", reach)
 }
@@ -116,7 +123,7 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 	case kerr.UnsupportedCompressionType:
 		return permanent(batch.CodeConfiguration, "", "choose another compression")
 	case kerr.UnsupportedVersion, kerr.UnsupportedForMessageFormat:
-		return permanent(batch.CodeConfiguration, "", versionRemedy)
+		return tooOld
 	case kerr.OffsetMetadataTooLarge:
 		return permanent(batch.CodeConfiguration, "the brokers' offset.metadata.max.bytes is too low",
 			"raise it to 512 at least")

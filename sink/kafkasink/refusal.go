@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -79,7 +80,7 @@ func (s *Sink) checkRecord(ctx context.Context, r *sink.Record, batchTime, now t
 	topic, size := s.topicOf(r), s.size(r)
 	refuse := func(as *kerr.Error, format string, args ...any) *batch.Error {
 		d := s.diagnoseBroker(as, topic)
-		return batch.NewError(d.kind, d.code, "sending", fmt.Errorf(format, args...), d.remedy)
+		return phrase.NewError(d.kind, d.code, "sending", fmt.Errorf(format, args...), d.remedy)
 	}
 	switch {
 	case size+lengthBytes > int(s.cfg.MaxRecordBytes):

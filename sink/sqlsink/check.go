@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -40,7 +41,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	all := []doctor.Finding{{Subject: server, Text: version}}
 	findings, err := s.checkTable(ctx, table)
 	if err != nil {
-		findings = []doctor.Finding{doctor.Of(table, s.failure("looking at the table", err))}
+		findings = []doctor.Finding{doctor.Of(table, phrase.FromContext(ctx).Error(s.failure("looking at the table", err)))}
 	}
 	all = append(all, findings...)
 	p, readErr := s.read(ctx, s.db)

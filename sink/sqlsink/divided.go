@@ -14,6 +14,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
@@ -91,13 +92,18 @@ func appendCanonical(dst, text []byte) []byte {
 var routableTypes = regexp.MustCompile(`^(text|character( varying)?(\(\d+\))?|bpchar|bytea|uuid|boolean|smallint|integer|bigint|` +
 	`numeric(\(.*\))?|double precision|date|timestamp(\(6\))? with(out)? time zone)$`)
 
-const undividedRemedy = "remove delivered_by: slots from the sink"
+var bySlots = phrase.Option("delivered_by", "slots").InGo("engine.DeliveredBySlots")
+
+// undividable is configError for a table that only the master can write to.
+func undividable(remedy, format string, args ...any) error {
+	return phrase.Advise(configError("", format, args...), phrase.Of("%s, or remove %s from the sink", remedy, bySlots))
+}
 
 // checkDivided fails if the rows of one slot can affect those of another.
 func (s *Sink) checkDivided(ctx context.Context, q Queryer, t *shape) error {
 	for _, i := range t.key {
 		if c := t.columns[i]; c.Folds || !routableTypes.MatchString(c.BaseType()) {
-			return configError("give the column another type, or "+undividedRemedy, "slots cannot write to table %s: "+
+			return undividable("give the column another type", "slots cannot write to table %s: "+
 				"they cannot tell which values of the key's column %s (%s) are equal", s.cfg.Table, c.Name, collated(c.Type, c))
 		}
 	}
@@ -119,7 +125,7 @@ LIMIT 1`, sqldb.Quote(s.cfg.Table), append([]string{}, s.cfg.Key...), s.cfg.Colu
 	} else if err != nil {
 		return err
 	}
-	return configError("drop it, or "+undividedRemedy,
+	return undividable("drop it",
 		"slots cannot write to table %s: its %s can involve the rows of several slots", s.cfg.Table, what)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -19,8 +20,8 @@ const slotLockWait = time.Second
 
 const lockNotAvailable = "55P03"
 
-const remedyPool = "if a pooler such as PgBouncer is in between, give its pool at least cluster.slots + 1 connections " +
-	"for each sink with delivered_by: slots, or remove that setting; otherwise check the load of the server"
+var remedyPool = phrase.Of("if a pooler such as PgBouncer is in between, give its pool at least cluster.slots + 1 connections "+
+	"for each sink with %s, or remove that setting; otherwise check the load of the server", bySlots)
 
 // limitLockWaits applies slotLockWait to the rest of a divided sink's transaction.
 func (s *Sink) limitLockWaits(ctx context.Context, tx *transaction) error {
@@ -78,7 +79,7 @@ func (s *Sink) explainWait(op string, err error) *batch.Error {
 				op, s.cfg.Table, err),
 			"if this persists, find that session in pg_stat_activity and pg_locks")
 	case replied && reply.Message == "query_wait_timeout", errors.Is(err, context.DeadlineExceeded):
-		return batch.NewError(batch.Transient, batch.CodeTimeout, op,
+		return phrase.NewError(batch.Transient, batch.CodeTimeout, op,
 			fmt.Errorf("%s: no answer in time, perhaps for lack of connections: all slots and the master need one at once: %w",
 				op, err),
 			remedyPool)

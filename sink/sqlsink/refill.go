@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -146,9 +148,9 @@ func (f *filler) flush(ctx context.Context) error {
 		return err
 	}
 	if f.refused == nil && len(refusals) > 0 && (f.final || len(refusals) >= limit) {
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "refill",
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "refill",
 			fmt.Errorf("key %s: %s", rows[refusals[0].Index].Key, refusals[0].Cause),
-			"change the table so that it accepts the row, or set on_bad_record: skip or dead_letter")
+			phrase.Of("change the table so that it accepts the row, or %s", remedy.SkipBad))
 	}
 	var keys chunk
 	for i, r := range rows {

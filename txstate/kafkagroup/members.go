@@ -11,13 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
-// The cause and the remedy for a group with members.
-const (
-	membersText   = "the group has members, whose offsets aren't overwritten"
-	membersRemedy = "stop the consumers in the group, or give the pipeline a group of its own (group: NAME); batches continue meanwhile"
-)
+// membersText is the cause for a group with members.
+const membersText = "the group has members, whose offsets aren't overwritten"
 
 // unshared fails if the group has members. A broker itself refuses a plain commit of offsets from outside to such a group, but lets
 // one through that belongs to a transaction. Who joins between the answer and the commit isn't seen.
@@ -28,7 +27,8 @@ func unshared(ctx context.Context, client *kgo.Client, group string) error {
 		if len(members) > 1 {
 			more = fmt.Sprintf(" and %d more", len(members)-1)
 		}
-		err = batch.NewError(batch.Transient, batch.CodeGroupMembers, "mirror", fmt.Errorf("consumer group %s: %s (%s%s)", group, membersText, members[0], more), membersRemedy)
+		err = phrase.NewError(batch.Transient, batch.CodeGroupMembers, "mirror", fmt.Errorf("consumer group %s: %s (%s%s)", group, membersText, members[0], more),
+			remedy.GroupMembers)
 	}
 	return err
 }

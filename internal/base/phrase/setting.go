@@ -151,3 +151,8 @@ func (a set) Spell(s Speller) string {
 }
 
 func (a set) String() string { return a.Spell(Speller{}) }
+
+// Under names the setting in which something is to be listed, with a preposition.
+func Under(x Setting) Phrase {
+	return Of("%s %s", ByLanguage{YAML: "under", SQL: "in the option", Go: "in"}, x)
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 const (
@@ -34,6 +35,26 @@ const (
 	Overflow = "nothing of this batch was applied: filter out the values that are too large, then keep the state's rows " +
 		"with `tridentd migrate FILE --accept`"
 )
+
+var (
+	// SkipBad is the advice to continue without the records that fail.
+	SkipBad = phrase.Set(phrase.Global("on_bad_record", "skip", "dead_letter").
+		InGo("engine.OnBadRecord with engine.Skip or engine.DeadLetter"))
+
+	// OtherGroup is the remedy for a name that cannot be used for a consumer group.
+	OtherGroup = phrase.Of("name another group (%s)", groupName)
+	// GroupMembers is the remedy for a consumer group that other clients have joined.
+	GroupMembers = phrase.Of("stop the consumers in the group, or give the pipeline a group of its own (%s); "+
+		"batches continue meanwhile", groupName)
+
+	groupName = phrase.Option("group", "NAME").InGo("kafka.Source.Group")
+)
+
+// GroupDenied is the remedy for a consumer group that the user has no permission for.
+func GroupDenied(group string) phrase.Phrase {
+	return phrase.Of("grant the user Read on group %s, or switch the mirror off (%s)",
+		group, phrase.Option("group", "off").InGo("kafka.Source.NoMirror"))
+}
 
 // RereadTopic returns the command that moves every partition of p's topic, or file, to its first record.
 func RereadTopic(p batch.Partition) string {

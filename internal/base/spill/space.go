@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Limits bound the buffers of batches, in bytes. The zero value means no limit.
@@ -296,9 +297,10 @@ func (a *Account) pin(size int, what *Content) error {
 
 // Content describes data that must be in memory at once, for the error that refuses it.
 type Content struct {
-	Op     string // the step or the sink
-	What   string // a noun phrase
-	Remedy string // what helps besides a higher limit; may be empty
+	Op     string        // the step or the sink
+	Of     phrase.Phrase // the stream or the key that the data belongs to; may be nil
+	What   string        // a noun phrase
+	Remedy string        // what helps besides a higher limit; may be empty
 }
 
 // SmallerBatches is the remedy for content that grows with the number of records in a batch.
@@ -310,9 +312,12 @@ func (c *Content) Refusal(limit int64) error {
 	if c.Remedy != "" {
 		remedy += ", or " + c.Remedy
 	}
-	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, c.Op,
-		fmt.Errorf("%s cannot be processed in pieces, and would take more than the %d MiB that the memory limit allows for that",
-			c.What, limit>>20), remedy)
+	err := fmt.Errorf("%s cannot be processed in pieces, and would take more than the %d MiB that the memory limit allows for that",
+		c.What, limit>>20)
+	if c.Of != nil {
+		err = phrase.Errorf("%s: %w", c.Of, err)
+	}
+	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, c.Op, err, remedy)
 }
 
 // Ceiling returns Limits.Ceiling.

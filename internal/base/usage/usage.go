@@ -4,9 +4,9 @@ package usage
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 type marked struct{ error }
@@ -21,8 +21,8 @@ func Wrap(err error) error {
 	return &marked{err}
 }
 
-// Errorf is like fmt.Errorf, and marks the result.
-func Errorf(format string, args ...any) error { return &marked{fmt.Errorf(format, args...)} }
+// Errorf is like phrase.Errorf, and marks the result.
+func Errorf(format string, args ...any) error { return &marked{phrase.Errorf(format, args...)} }
 
 // IfConfiguration marks err if it is a permanent configuration error, and otherwise returns it unchanged.
 func IfConfiguration(err error) error {

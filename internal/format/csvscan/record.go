@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // DialectOf returns the dialect that a record carries.
@@ -19,16 +20,28 @@ func DialectOf(r *batch.Record) Dialect {
 	return Dialect{}
 }
 
+// These are the settings of a file source that can make a record readable.
+var (
+	backslashes  = phrase.Option("escape", "backslash").Where(ofFile).InGo(`file.Format.Escape = "backslash"`)
+	bareQuotes   = phrase.Option("quotes", "bare").Where(ofFile).InGo(`file.Format.Quotes = "bare"`)
+	noQuotes     = phrase.Option("quotes", "none").Where(ofFile).InGo(`file.Format.Quotes = "none"`)
+	decimalMark  = phrase.Option("decimal", ".", ",").Where(ofFile).InGo(`file.Format.Decimal "." or ","`)
+	someEncoding = phrase.Option("encoding", "windows-1252").Where(ofFile).InGo(`file.Format.Encoding = "windows-1252"`)
+)
+
+const ofFile = "in the file settings"
+
 // RecordError returns an error of Split or Count about a record, with the setting that helps if there is one.
 func (d Dialect) RecordError(raw []byte, err error) error {
 	syntax, isSyntax := errors.AsType[*Error](err)
 	switch {
 	case !d.Backslash && (bytes.Contains(raw, []byte(`\"`)) || bytes.Contains(raw, []byte{'\\', d.Sep()})):
-		return batch.WithRemedy(err, "set escape: backslash in the file settings if a backslash escapes the next character")
+		return phrase.WithRemedy(err, phrase.Of("%s if a backslash escapes the next character", phrase.Set(backslashes)))
 	case isSyntax && syntax.Msg == msgBareQuote:
-		return batch.WithRemedy(err, "set quotes: bare in the file settings if such a quote is text")
+		return phrase.WithRemedy(err, phrase.Of("%s if such a quote is text", phrase.Set(bareQuotes)))
 	case isSyntax && syntax.Msg == msgAfterQuote:
-		return batch.WithRemedy(err, "correct the record, or set quotes: none in the file settings if the file never quotes fields")
+		return phrase.WithRemedy(err,
+			phrase.Of("correct the record, or %s if the file never quotes fields", phrase.Set(noQuotes)))
 	}
 	return err
 }
@@ -37,10 +50,10 @@ func (d Dialect) RecordError(raw []byte, err error) error {
 func FieldError(name string, cell []byte, err error) error {
 	err = fmt.Errorf("field %s: %w", name, err)
 	if _, ok := errors.AsType[*MarkError](err); ok {
-		return batch.WithRemedy(err, `set the decimal mark in the file settings: decimal: "." or decimal: ","`)
+		return phrase.WithRemedy(err, phrase.Set(decimalMark))
 	}
 	if !utf8.Valid(cell) {
-		return batch.WithRemedy(err, "save the file as UTF-8, or name its encoding in the file settings, as in encoding: windows-1252")
+		return phrase.WithRemedy(err, phrase.Of("save the file as UTF-8, or name its encoding, as in %s", someEncoding))
 	}
 	return err
 }

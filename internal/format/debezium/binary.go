@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // BinaryModes are the values of the connector's binary.handling.mode that send bytes as text.
 var BinaryModes = []string{"base64", "base64-url-safe", "hex"}
 
 // BinaryRemedy says what to do about bytes whose encoding is in doubt.
-const BinaryRemedy = "set binary under decode (Binary in Go) to the connector's binary.handling.mode; " +
-	"for its default mode, set it to base64"
+var BinaryRemedy = phrase.Of("set %s to the connector's binary.handling.mode; for its default mode, set it to base64",
+	phrase.Option("binary").Where("under decode").InGo("debezium.Format.Binary"))
 
 // textBytes decodes a string in a column of bytes. No schema says how it is encoded.
 func (c *Column) textBytes(text string) (b []byte, err error) {
@@ -29,7 +29,7 @@ func (c *Column) textBytes(text string) (b []byte, err error) {
 		b, err = base64.StdEncoding.Strict().DecodeString(text)
 	}
 	if err != nil {
-		return nil, batch.WithRemedy(fmt.Errorf("%.40q is not %s", text, mode), BinaryRemedy)
+		return nil, phrase.WithRemedy(fmt.Errorf("%.40q is not %s", text, mode), BinaryRemedy)
 	}
 	if c.binary == "" && text != "" && strings.TrimLeft(text, "0123456789abcdef") == "" {
 		c.hexLike = true

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
@@ -225,9 +226,9 @@ var operations = map[string]Op{
 	"t": OpTruncate,
 }
 
-var errNoOp = batch.WithRemedy(errors.New("the record is not a Debezium change event: it has no op"),
-	"read only the topics of tables; "+
-		"if ExtractNewRecordState has flattened the events, set flattened: true (Flattened in Go)")
+var errNoOp = phrase.WithRemedy(errors.New("the record is not a Debezium change event: it has no op"),
+	phrase.Of("read only the topics of tables; if ExtractNewRecordState has flattened the events, %s",
+		phrase.Set(phrase.Option("flattened", "true").InGo("debezium.Format.Flattened"))))
 
 // Decode decodes a record.
 func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {

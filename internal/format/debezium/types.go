@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -118,8 +119,9 @@ func (o Options) assumedType(c Column) Type {
 	return Type{}
 }
 
-var errUnit = batch.WithRemedy(errors.New("the event has no schema, so the unit of this time is unknown"),
-	"declare its unit, as in timestamp_us, or list it under the dates of decode")
+var errUnit = phrase.WithRemedy(errors.New("the event has no schema, so the unit of this time is unknown"),
+	phrase.Of("declare its unit, as in timestamp_us, or list it in %s",
+		phrase.Option("dates").Where("under decode").InGo("debezium.Format.Dates")))
 
 // StringError is the failure to convert a string. It has the text of Err.
 type StringError struct {
@@ -247,11 +249,13 @@ func (t *Type) logical(v value.Value, want vec.Kind) (value.Value, error) {
 	return v, nil
 }
 
+var remedyScale = phrase.Of("list the column in %s; if the connector has decimal.handling.mode=string, %s instead",
+	phrase.Option("scales").Where("under decode").InGo("debezium.Format.Scale"),
+	phrase.Set(phrase.Option("decimals", "string").Where("there").InGo("debezium.Format.TextDecimals")))
+
 // decimalText parses a decimal of an event without a schema. Text such as "1234" or "12E4" is also base64, for another
 // number, so it is accepted only if the options say that decimals are text.
 func (t *Type) decimalText(v value.Value) (value.Value, error) {
-	const remedy = "list the column under the scales of decode; " +
-		"if the connector has decimal.handling.mode=string, set decimals: string there instead (TextDecimals in Go)"
 	d, err := decimal.Parse(v.Str())
 	switch {
 	case err == nil:
@@ -261,12 +265,12 @@ func (t *Type) decimalText(v value.Value) (value.Value, error) {
 		return v, fmt.Errorf("%.40q is not a decimal number", v.Str())
 	default:
 		err = fmt.Errorf("%.40q is not a decimal number, and the event has no schema", v.Str())
-		return v, batch.WithRemedy(err, remedy)
+		return v, phrase.WithRemedy(err, remedyScale)
 	}
 	if t.form == asSomeExact {
 		if _, err := binary(v); err == nil {
 			err = fmt.Errorf("the decimal %.40q can be text or base64, and the event has no schema", v.Str())
-			return v, batch.WithRemedy(err, remedy)
+			return v, phrase.WithRemedy(err, remedyScale)
 		}
 	}
 	return value.DecimalOf(d), nil

@@ -1,22 +1,32 @@
 package connectors
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // NoConnectionError is the error of a connector that names no server when `connections` has none for it either.
 type NoConnectionError struct {
-	Kind    string // the key under `connections`
-	Setting string // names the server
-	Example string // of that setting's value
+	Kind    string         // the key under `connections`
+	Setting string         // names the server
+	Example phrase.Setting // that setting with a value
 }
 
-// Error returns a message that lacks its subject: the source, sink or state.
-func (e *NoConnectionError) Error() string {
-	return fmt.Sprintf("names no %s, and there is no %s under connections", e.Setting, e.Kind)
+// Message returns a message that lacks its subject: the source, sink or state.
+func (e *NoConnectionError) Message() phrase.Phrase {
+	return phrase.Of("names no %s, and %s", e.Setting, NoConnection(e.Kind))
+}
+
+func (e *NoConnectionError) Error() string { return e.Message().String() }
+
+// NoConnection says that the file declares no shared connection of a kind.
+func NoConnection(kind string) phrase.Phrase {
+	return phrase.ByLanguage{
+		YAML: "there is no " + kind + " under connections",
+		SQL:  "connections." + kind + " is not set",
+	}
 }
 
 // firstSet returns own, or shared if the file omits own.
@@ -33,7 +43,7 @@ func databaseURL(c connector.Config) (url, passwordFile string, err error) {
 	if !c.Get("url").Set {
 		from = c.Connections.Get(c.Key)
 		if !from.Set {
-			return "", "", &NoConnectionError{c.Key, "url", "${" + strings.ToUpper(c.Key) + "_URL}"}
+			return "", "", &NoConnectionError{c.Key, "url", phrase.Option("url", "${"+strings.ToUpper(c.Key)+"_URL}")}
 		}
 	}
 	return from.Get("url").Text, firstSet(c.Get("password_file"), from.Get("password_file")).Text, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -227,7 +228,7 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 	if !c.Get("brokers").Set {
 		from = c.Connections.Get("kafka")
 		if !from.Set {
-			return cfg, from, &NoConnectionError{"kafka", "brokers", `["${KAFKA_BROKERS}"]`}
+			return cfg, from, &NoConnectionError{"kafka", "brokers", phrase.Option("brokers", "${KAFKA_BROKERS}").List()}
 		}
 	}
 	for _, list := range from.Get("brokers").Texts() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -110,12 +111,12 @@ func (c *connecting) constructorError(u connectorUse, err error) {
 		}
 	} else if e, ok := errors.AsType[*connectors.NoConnectionError](err); ok {
 		if c.d.connections().Get(e.Kind) == nil { // otherwise it is incomplete, which the parser has reported
-			c.Add(u.at, "for example "+e.Setting+": "+e.Example, "%s %v", u.label, e)
+			c.Advise(u.at, phrase.Of("for example %s", e.Example), "%s %s", u.label, e.Message())
 		}
 	} else if e, ok := errors.AsType[*connector.Error](err); ok {
 		c.Add(cmp.Or(diag.Pos{Line: e.At.Line, Column: e.At.Column}, u.settings.KeyAt), e.Hint, "%v", err)
 	} else {
-		msg, hint := diag.MessageAndHint(err)
+		msg, hint := diag.MessageAndHint(c.Speller.Error(err))
 		c.Add(u.settings.KeyAt, hint, "%s", msg)
 	}
 }

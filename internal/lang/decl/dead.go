@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -78,19 +79,21 @@ type DeadLetterUse struct {
 func (d *Declaration) CheckDeadLetters(r *diag.Reporter, step DeadLetterUse, incomplete bool) {
 	use := step
 	if i := slices.IndexFunc(d.Sources, func(s *Source) bool { return s.OnBad == plan.DeadLetter }); i >= 0 {
-		use = DeadLetterUse{What: "source " + d.Sources[i].Name, At: d.Sources[i].At}
+		use = DeadLetterUse{What: phrase.Source(d.Sources[i].Name).Spell(r.Speller), At: d.Sources[i].At}
 	}
 	if d.Dead == nil {
 		if use.What != "" && !d.Settings.Has("dead_letters") {
-			r.Add(use.At, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}",
-				"%s uses on_bad_record: dead_letter, but dead_letters is not configured", use.What)
+			r.Advise(use.At, phrase.Of("%s, or %s",
+				phrase.Global("dead_letters.kafka.topic", "…"), phrase.Global("dead_letters.file.dir", "…")),
+				"%s has the policy dead_letter, but dead_letters is not configured", use.What)
 		}
 		return
 	}
 	at := d.Dead.Sink.At
 	if use.What == "" && !incomplete {
-		r.Add(at, "set on_bad_record: dead_letter",
-			"dead_letters is unused: no source or step has the policy dead_letter")
+		r.Advise(at, phrase.Set(phrase.Global("on_bad_record", "dead_letter")),
+			"dead_letters is unused: no %s has the policy dead_letter",
+			phrase.ByLanguage{YAML: "source or step", SQL: "table"})
 	}
 	for _, s := range d.Sinks {
 		if s.Name == plan.DeadLettersSink {

@@ -7,6 +7,7 @@ import (
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -41,7 +42,8 @@ type Declaration struct {
 	Journal plan.JournalService // nil: the store is only in the data directory
 
 	// Notes are remarks about the pipeline that are not errors.
-	Notes []string
+	Notes   []string
+	speller phrase.Speller // for Notes
 
 	// Settings is the whole tree that the declaration was read from.
 	Settings *setting.Node
@@ -76,7 +78,7 @@ func (d *Declaration) Static(name string) *Static {
 // Read returns the declaration in the settings of a file, in the order of the file. Relative paths are
 // relative to dir.
 func Read(r *ExprReader, root *setting.Node, dir string) *Declaration {
-	d := &Declaration{Name: root.Get("pipeline").Str(), Dir: dir, Settings: root}
+	d := &Declaration{Name: root.Get("pipeline").Str(), Dir: dir, Settings: root, speller: r.Speller}
 	b := &reader{ExprReader: r, d: d}
 	b.readSettings(root)
 	for name, n := range root.Get("sources").All() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -91,7 +92,7 @@ func (b *reader) decode(n *setting.Node, what string) Decode {
 	}
 	ofValue := func(name string) bool { _, inKey := catalog.KeyPath(name); return !inKey }
 	if (d.Kind == "string" || d.Kind == "bytes") && slices.ContainsFunc(types.Keys, ofValue) {
-		b.Add(types.KeyAt, "", "%s: types are for json and csv; decode: %s gives the field value", what, d.Kind)
+		b.Add(types.KeyAt, "", "%s: types are for json and csv; %s gives the field value", what, phrase.Decode(d.Kind))
 		return d
 	}
 	for _, name := range types.Keys {

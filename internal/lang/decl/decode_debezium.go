@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -105,14 +106,14 @@ func (b *reader) readDebezium(s *Source, dir string) {
 	switch format := n.Get("format"); {
 	case format.Str() != "avro":
 		if r := n.Get("registry"); r != nil {
-			b.Add(r.KeyAt, "format: avro", "source %s: JSON events need no registry", s.Name)
+			b.Advise(r.KeyAt, eventFormat("avro"), "%s: JSON events need no registry", phrase.Source(s.Name))
 		}
 	case s.connector != "kafka" && s.connector != "":
-		b.Add(format.At, "format: json", "avro needs binary records, which a %s source does not have", s.connector)
+		b.Advise(format.At, eventFormat("json"), "avro needs binary records, which a %s source does not have", s.connector)
 	case !n.Has("registry") && !b.d.connections().Has("registry"):
-		b.Add(format.At, "registry: {url: http://127.0.0.1:8081}", "source %s: Avro events need a registry", s.Name)
+		b.Advise(format.At, exampleRegistry, "%s: Avro events need a registry", phrase.Source(s.Name))
 	default:
-		d.Schema = b.schema("avro", n, d.at, dir, "source "+s.Name)
+		d.Schema = b.schema("avro", n, d.at, dir, phrase.Source(s.Name).Spell(b.Speller))
 	}
 }
 
@@ -178,4 +179,9 @@ func (d *Declaration) HasCommits(source string) bool {
 	return slices.ContainsFunc(d.Sources, func(s *Source) bool {
 		return s.Decode.Changes != nil && s.Decode.Settings.Get("transactions").Str() == source
 	})
+}
+
+// eventFormat returns the setting that says how change events are encoded.
+func eventFormat(name string) phrase.Setting {
+	return phrase.Option("format", name).InSQL("debezium.format")
 }

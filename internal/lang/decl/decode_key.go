@@ -1,6 +1,7 @@
 package decl
 
 import (
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -41,7 +42,7 @@ func (b *reader) readKeySchema(s *Source, dir string) {
 	switch d := s.Decode.key; {
 	case d == nil:
 	case s.connector == "file":
-		b.Add(d.at, "remove decode_key", "source %s: the records of files have no keys", s.Name)
+		b.Add(d.at, "remove decode_key", "%s: the records of files have no keys", phrase.Source(s.Name))
 	case d.Kind == "avro" || d.Kind == "protobuf":
 		d.Schema = b.schema(d.Kind, d.Settings, d.at, dir, "the key of source "+s.Name)
 	}

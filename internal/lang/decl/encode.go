@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
@@ -95,12 +96,12 @@ func (b *reader) encodeSchema(s *Sink, dir string) {
 	switch {
 	case d.Form != "avro" && d.Form != "protobuf" && !d.Plain():
 	case s.Connector != "kafka" && s.Connector != "":
-		b.Add(d.At, "encode: json", "sink %s: %s is a binary format, which only Kafka sinks support", s.Name, d.Form)
+		b.Advise(d.At, phrase.Encode("json"),
+			"sink %s: %s is a binary format, which only Kafka sinks support", s.Name, d.Form)
 	case d.Plain():
 	case d.settings == nil:
-		b.Add(d.At, "encode: {"+d.Form+": {schema: order."+map[string]string{
-			"avro": "avsc", "protobuf": "proto",
-		}[d.Form]+"}}",
+		file := map[string]string{"avro": "order.avsc", "protobuf": "order.proto"}[d.Form]
+		b.Advise(d.At, phrase.Option("encode."+d.Form+".schema", file).InSQL("schema"),
 			"sink %s: %s needs a schema", s.Name, d.Form)
 	case d.settings.Get("schema") != nil:
 		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
@@ -115,7 +116,7 @@ func (b *reader) subject(s *Sink) *schema.Subject {
 	if !n.Has("registry") {
 		for _, name := range []string{"subject", "register"} {
 			if c := n.Get(name); c != nil {
-				b.Add(c.At, "registry: shared, or registry: {url: http://127.0.0.1:8081}",
+				b.Advise(c.At, phrase.Of("%s, or %s", phrase.Option("registry", "shared"), exampleRegistry),
 					"sink %s: %s needs a registry, and none is set", s.Name, name)
 			}
 		}
@@ -180,7 +181,10 @@ func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 	for _, err := range all {
 		hint := ""
 		if len(s.Fields) == 0 && strings.Contains(err.Error(), "has no such field") {
-			hint = "select the fields to write with fields: [a, b]"
+			hint = phrase.ByLanguage{
+				YAML: "select the fields to write with fields: [a, b]",
+				SQL:  "select only the columns that the schema has",
+			}.Spell(r.Speller)
 		}
 		r.Add(s.Encode.settings.Get("schema").At, hint, "sink %s: %v", s.Name, err)
 	}

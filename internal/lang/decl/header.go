@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
@@ -41,7 +43,8 @@ func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelli
 	var inputs []fileInput
 	for _, s := range d.Sources {
 		if s.connector == "file" {
-			inputs = append(inputs, fileInput{"source " + s.Name, s.Settings, &s.Decode, nil, &s.Header, s.Named})
+			what := phrase.Source(s.Name).Spell(d.speller)
+			inputs = append(inputs, fileInput{what, s.Settings, &s.Decode, nil, &s.Header, s.Named})
 		}
 	}
 	for _, s := range d.Statics {
@@ -135,7 +138,8 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 		case s.Err != nil:
 			found = fmt.Sprintf("can't be read yet: %v", cmp.Or(errors.Unwrap(s.Err), s.Err))
 		case s.OtherHeaderLine > 0:
-			found += fmt.Sprintf("; if line %d is the header, set header_line: %[1]d", s.OtherHeaderLine)
+			found += d.speller.Sprintf("; if line %d is the header, %s",
+				s.OtherHeaderLine, phrase.Set(phrase.Option("header_line", strconv.Itoa(s.OtherHeaderLine))))
 		case s.AssumedHeader:
 			found += fmt.Sprintf("; line %d is taken for the header, so set columns if it is a row, or else header_line", max(s.Format.HeaderLine, 1))
 		case s.Format == file.Format{}:
@@ -212,13 +216,13 @@ func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
 	}
 	// An unnamed column at the end is usually a separator that ends each line. The run warns if it has values.
 	if i := slices.Index(header, ""); i >= 0 && i < len(header)-1 && len(header) == len(all) {
-		d.Notes = append(d.Notes, fmt.Sprintf("%s: column %d has no name; to read it, declare it under types as %s",
-			in.what, i+1, csvscan.Name("", i)))
+		d.Notes = append(d.Notes, d.speller.Sprintf("%s: column %d has no name; to read it, %s as %s",
+			in.what, i+1, phrase.ByLanguage{YAML: "declare it under types", SQL: "declare it"}, csvscan.Name("", i)))
 	}
 	partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" })
 	if len(partial) > 0 {
-		d.Notes = append(d.Notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
-			in.what, csvscan.List(partial)))
+		d.Notes = append(d.Notes, d.speller.Sprintf("%s: only some files have the columns %s; to read them, list them %s",
+			in.what, csvscan.List(partial), phrase.Under(phrase.Option("optional_columns"))))
 	}
 	return header
 }

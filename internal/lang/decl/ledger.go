@@ -1,6 +1,7 @@
 package decl
 
 import (
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -99,7 +100,8 @@ func (c *connecting) journal(ledger *setting.Node) plan.JournalService {
 		c.Add(n.KeyAt, hint, "%s", msg)
 	}
 	if role := c.d.Settings.Get("zookeeper").Get("role"); role.Str() == "lock" {
-		c.Add(role.At, "write role: record", "a ledger in %s already provides the pipeline's lock", kind)
+		c.Advise(role.At, phrase.Of("write %s", phrase.Global("role", "record").InSQL("zookeeper.role")),
+			"a ledger in %s already provides the pipeline's lock", kind)
 	}
 	return place
 }

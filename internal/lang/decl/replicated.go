@@ -3,6 +3,7 @@ package decl
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -29,7 +30,10 @@ func (b *reader) readReplicated(s *Source, n *setting.Node) {
 		b.Add(v.KeyAt, "group by the time column instead of using a window", "a table of the connector %s cannot have an event time", s.connector)
 	}
 	if len(s.Decode.Types) == 0 {
-		b.Add(n.KeyAt, "list its columns under types", "source %s has no columns", s.Name)
+		b.Advise(n.KeyAt, phrase.ByLanguage{
+			YAML: "list its columns under types",
+			SQL:  "as in (id bigint PRIMARY KEY, name text)",
+		}, "%s has no columns", phrase.Source(s.Name))
 	}
 }
 

@@ -11,8 +11,10 @@ import (
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/op/schemadecode"
@@ -143,16 +145,17 @@ func (b *reader) readSchemas(dir string) {
 	for _, s := range b.d.Sources {
 		d := &s.Decode
 		b.readKeySchema(s, dir)
-		switch what := "source " + s.Name; {
+		switch what := phrase.Source(s.Name).Spell(b.Speller); {
 		case d.Kind == "debezium":
 			b.readDebezium(s, dir)
 		case encodings[d.Kind] != catalog.BySchema || s.connector == "" || s.Replicated():
 		case s.connector == "file" && d.Kind != "protobuf":
 			b.readContainerSchema(d, dir, what)
 		case d.Kind == "parquet":
-			b.Add(d.at, "decode: json", "parquet needs files, which a %s source does not read", s.connector)
+			b.Advise(d.at, phrase.Decode("json"), "parquet needs files, which a %s source does not read", s.connector)
 		case s.connector != "kafka":
-			b.Add(d.at, "decode: json", "%s needs binary records, which a %s source does not have", d.Kind, s.connector)
+			b.Advise(d.at, phrase.Decode("json"),
+				"%s needs binary records, which a %s source does not have", d.Kind, s.connector)
 		default:
 			d.Schema = b.schema(d.Kind, d.Settings, d.at, dir, what)
 		}
@@ -177,11 +180,12 @@ func (b *reader) schema(format string, n *setting.Node, at diag.Pos, dir, what s
 	case reg != nil && reg.Text != sharedRegistry:
 		d.Registry = b.registry(reg)
 	case reg != nil && shared == nil:
-		b.Add(reg.At, "name it under connections: registry", "%s: there is no registry under connections", what)
+		b.Advise(reg.At, phrase.Set(phrase.Global("connections.registry.url", "http://…")),
+			"%s: %s", what, connectors.NoConnection("registry"))
 	case reg != nil, file == nil && shared != nil:
 		d.Registry = b.registry(shared)
 	case file == nil && !n.Has("registry") && !n.Has("schema"):
-		b.Add(at, "for example schema: order.avsc, or registry: {url: http://127.0.0.1:8081}",
+		b.Advise(at, phrase.Of("for example %s, or %s", phrase.Option("schema", "order.avsc"), exampleRegistry),
 			"%s: %s needs a schema or a registry", what, format)
 	}
 	if file == nil {
@@ -283,3 +287,6 @@ func (d *Schema) Schemas() schemadecode.Schemas {
 		Protobuf: d.format == "protobuf", Avro: d.avro, Proto: d.proto, Registry: d.Registry, Container: d.container,
 	}
 }
+
+// exampleRegistry is the hint for a format that lacks its schema registry.
+var exampleRegistry = phrase.Option("registry.url", "http://127.0.0.1:8081")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
@@ -106,7 +107,7 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 	}
 	form := n.Get("encode")
 	if s.File == nil && (form.Str() == "csv" || form.Str() == "parquet") {
-		b.Add(form.At, "encode: json", "%s is only for file sinks", form.Text)
+		b.Advise(form.At, phrase.Encode("json"), "%s is only for file sinks", form.Text)
 	}
 	if !s.Table {
 		s.Encode = encodeOf(form)
@@ -223,7 +224,7 @@ func (b *reader) tableRows(s *Sink, entry *setting.Node) {
 	if r := s.Settings.Get("delete_if"); r != nil {
 		s.Remove = &b.AppendExpr(nil, "delete_if", r)[0]
 		if !s.Settings.Has("key") {
-			b.Add(r.KeyAt, "key: id", "delete_if needs a key to find the row to delete")
+			b.Advise(r.KeyAt, phrase.Option("key", "id"), "delete_if needs a key to find the row to delete")
 		}
 	}
 }

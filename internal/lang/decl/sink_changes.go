@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -60,11 +61,15 @@ func (b *reader) readChanges(s *Sink, n *setting.Node) {
 	case s.Connector == "": // it is invalid, which has been reported
 		return
 	case !s.canUpsert():
-		b.Add(n.At, "changes: {op: op}", "sink %s: the connector %s cannot delete by key", s.Name, s.Connector)
+		b.Advise(n.At, phrase.Option("changes.op", "op"),
+			"sink %s: the connector %s cannot delete by key", s.Name, s.Connector)
 		return
 	case c.Key == nil:
 		if !s.Settings.Has("key") {
-			b.Add(n.At, "add key: to the settings of "+s.Connector, "sink %s: changes: upsert needs a key", s.Name)
+			b.Advise(n.At, phrase.ByLanguage{
+				YAML: "add key: to the settings of " + s.Connector,
+				SQL:  "add the option key for the connector " + s.Connector,
+			}, "sink %s: %s needs a key", s.Name, phrase.Option("changes", "upsert"))
 		}
 		return
 	case s.Table:
@@ -115,12 +120,12 @@ func (s *Sink) notNullKeys(n int) int {
 // canUpsert reports whether the sink's connector can replace and delete by key.
 func (s *Sink) canUpsert() bool { return s.Table || s.Connector == "kafka" }
 
-// SuggestedChanges returns the value of `changes` that suits the sink.
-func (s *Sink) SuggestedChanges() string {
+// SuggestedChanges returns the setting `changes` that suits the sink.
+func (s *Sink) SuggestedChanges() phrase.Setting {
 	if s.canUpsert() && s.Settings.Has("key") {
-		return "upsert"
+		return phrase.Option("changes", "upsert")
 	}
-	return "{op: op}"
+	return phrase.Option("changes.op", "op")
 }
 
 // Hides reports whether a field exists only for the sink's own use.

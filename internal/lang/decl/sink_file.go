@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -33,25 +34,25 @@ func (b *reader) fileRows(s *Sink, entry *setting.Node) {
 		d.By, d.Unit = by.Get("field"), filesink.Unit(by.Get("unit").Str())
 	}
 	if c := n.Get("compression"); c.Str() == "snappy" && d.format.Form != filesink.FormParquet {
-		b.Add(c.At, "compression: zstd", "only Parquet has snappy")
+		b.Advise(c.At, phrase.Option("compression", "zstd"), "only Parquet has snappy")
 	}
 	if e := n.Get("escape_formulas"); e != nil {
 		d.format.EscapeFormulas = e.Bool
 		if e.Bool && d.format.Form != filesink.FormCSV {
-			b.Add(e.KeyAt, "encode: csv", "escape_formulas applies only to CSV")
+			b.Advise(e.KeyAt, phrase.Encode("csv"), "escape_formulas applies only to CSV")
 		}
 	}
 	if u := n.Get("time_unit"); u != nil {
 		d.micros = u.Text == "us"
 		if d.format.Form != filesink.FormParquet {
-			b.Add(u.KeyAt, "encode: parquet", "time_unit applies only to Parquet")
+			b.Advise(u.KeyAt, phrase.Encode("parquet"), "time_unit applies only to Parquet")
 		}
 	}
 	if sc := n.Get("scale"); sc != nil {
 		d.scale = int(sc.Int)
 		switch {
 		case d.format.Form != filesink.FormParquet:
-			b.Add(sc.KeyAt, "encode: parquet", "scale applies only to Parquet")
+			b.Advise(sc.KeyAt, phrase.Encode("parquet"), "scale applies only to Parquet")
 		case sc.Int > filesink.MaxScale:
 			b.Add(sc.At, "", "scale is above %d", filesink.MaxScale)
 		}

@@ -1,5 +1,7 @@
 package decl
 
+import "github.com/tridentd/tridentd/internal/base/phrase"
+
 // Record holds the expressions that compute the parts of a Kafka record other than its key and value.
 type Record struct {
 	Topic, Timestamp, Tombstone *Expr // nil if not set
@@ -24,7 +26,7 @@ func (b *reader) kafkaRecord(s *Sink) {
 		}
 	}
 	if d.Tombstone != nil && !s.Settings.Has("key") {
-		b.Add(d.Tombstone.Node.At, "key: id",
+		b.Advise(d.Tombstone.Node.At, phrase.Option("key", "id"),
 			"sink %s: delete_if needs a key, because a tombstone deletes by key", s.Name)
 	}
 }

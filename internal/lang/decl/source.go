@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -98,17 +99,19 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 	}
 	s.connector, s.Settings = n.Operator()
 	s.Load = n.Get("load") != nil
-	s.Decode = b.decode(n, "source "+name)
+	s.Decode = b.decode(n, phrase.Source(name).Spell(b.Speller))
 	switch d, traits := n.Get("decode"), connectors.TraitsOf(s.connector); {
 	case traits.Replicates:
 		b.readReplicated(s, n)
 		return s
 	case d != nil && s.Decode.Kind == "csv" && !traits.CSV && s.connector != "":
-		b.Add(d.At, "decode: json", "csv needs a file with a header line; %s records have none", s.connector)
+		b.Advise(d.At, phrase.Decode("json"),
+			"csv needs a file with a header line; %s records have none", s.connector)
 	case d == nil && traits.Decode != nil:
 		s.Decode.Kind = traits.Decode(s.Settings.ConnectorValue(s.connector))
 	case d == nil && s.connector != "" && !n.Has("decode"):
-		b.Add(n.KeyAt, "", "source %s needs decode: json, csv, avro, protobuf, string or bytes", name)
+		b.Add(n.KeyAt, "", "%s needs %s: json, csv, avro, protobuf, string or bytes",
+			phrase.Source(name), phrase.ByLanguage{YAML: "decode", SQL: "a format"})
 	}
 	if t := n.Get("time"); t != nil && b.eventTime(s, t) {
 		s.Time = &plan.EventTime{}
@@ -165,7 +168,8 @@ func inputOf(src emitter.Source) Input {
 
 // connectSource constructs the connector of a source.
 func (c *connecting) connectSource(d *Source) Input {
-	src, ok := constructEntry(c, connector.Sources, connectorUse{d.Name, "source " + d.Name, d.At, d.Settings})
+	label := phrase.Source(d.Name).Spell(c.Speller)
+	src, ok := constructEntry(c, connector.Sources, connectorUse{d.Name, label, d.At, d.Settings})
 	if !ok {
 		return Input{}
 	}
@@ -184,7 +188,7 @@ func (c *connecting) connectSource(d *Source) Input {
 func (c *connecting) unshared(d *Source, mirrored []string) {
 	for _, what := range mirrored {
 		if other, ok := c.mirrored[what]; ok {
-			c.Add(d.At, "give one of them group: NAME, or group: off",
+			c.Advise(d.At, phrase.Of("give one of them %s, or %s", phrase.Option("group", "NAME"), phrase.Option("group", "off")),
 				"sources %s and %s would both write %s", other, d.Name, what)
 			return
 		}

@@ -3,6 +3,7 @@ package decl
 import (
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -42,7 +43,7 @@ func (b *reader) static(name string, n, settings *setting.Node) *Static {
 	s := &Static{Name: name, At: n.KeyAt, Key: settings.Get("key"), file: settings.Get("file")}
 	s.Decode = b.decode(settings, "state "+name)
 	if !settings.Has("decode") {
-		b.Add(settings.KeyAt, "", "state %s needs decode: csv or json", name)
+		b.Add(settings.KeyAt, "", "state %s needs %s", name, phrase.Decode("csv", "json"))
 	}
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -74,7 +75,7 @@ func (b *reader) table(name string, n, settings *setting.Node) *Table {
 // tableKey parses the key of a table and names its columns.
 func (b *reader) tableKey(key *setting.Node) []Expr {
 	if len(key.List) == 0 {
-		b.Add(key.KeyAt, "as in key: id", "a table needs a key")
+		b.Advise(key.KeyAt, phrase.ByLanguage{YAML: "as in key: id", SQL: "declare a PRIMARY KEY"}, "a table needs a key")
 	}
 	var all []Expr
 	for i, n := range key.List {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -80,7 +81,8 @@ func (b *reader) declaredType(name string, n *setting.Node) Type {
 		if f.Layout, err = timefmt.NewParseLayout(layout.Text); err != nil {
 			b.Add(layout.At, "", "%v", err)
 		} else if hasUnit {
-			b.Add(layout.KeyAt, "write type: timestamp", "a field has either a layout or a unit")
+			b.Advise(layout.KeyAt, phrase.Of("write %s", phrase.Option("type", "timestamp").InSQL("types.COLUMN.type")),
+				"a field has either a layout or a unit")
 		}
 		t.settings += fmt.Sprintf(" layout %q", layout.Text)
 	}

@@ -61,6 +61,7 @@ func NewReporter(name string, src []byte, d Dialect) (*Reporter, error) {
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(string(src), "\ufeff"))
 	r := &Reporter{File: name, Text: text, Lines: strings.Split(text, "\n"), dialect: d}
+	r.Speller.Language = d.Language
 	for i, line := range r.Lines {
 		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
 			r.Add(Pos{Line: i + 1, Column: 1}, "save the file as UTF-8", "the line is not UTF-8 text")

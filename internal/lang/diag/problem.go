@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/secret"
 	"github.com/tridentd/tridentd/internal/base/sorting"
@@ -117,6 +118,8 @@ type Dialect struct {
 	Redact func(r *Reporter, n int) (line string, secrets []string)
 	// Reword, if set, translates a message and its hint into the terms of the language.
 	Reword func(msg, hint string) (string, string)
+	// Language selects the spelling of phrases.
+	Language phrase.Language
 	// Diagnose, if set, is called for a file that has problems, and may report their likely cause.
 	Diagnose func(r *Reporter)
 	// Large is for a language in which a file may hold the whole schema of a database.
@@ -126,8 +129,9 @@ type Dialect struct {
 // Reporter collects the problems of one file.
 type Reporter struct {
 	File     string
-	Text     string   // in UTF-8, with line feeds
-	Lines    []string // of text
+	Text     string         // in UTF-8, with line feeds
+	Lines    []string       // of text
+	Speller  phrase.Speller // for the language of the file
 	dialect  Dialect
 	problems Problems
 	added    int // problems, including repeated ones
@@ -169,14 +173,20 @@ func (r *Reporter) Problem(at Pos, hint, msg string) Problem {
 }
 
 // Add records a problem. The same message at the same position, as of a step that two streams share, counts once.
+// The arguments may be phrases.
 func (r *Reporter) Add(at Pos, hint, format string, args ...any) {
 	r.added++
 	if len(r.problems) >= maxProblems || len(r.problems) > 0 && r.added > 10*maxProblems {
 		return
 	}
-	if p := r.Problem(at, hint, fmt.Sprintf(format, args...)); !slices.Contains(r.problems, p) {
+	if p := r.Problem(at, hint, r.Speller.Sprintf(format, args...)); !slices.Contains(r.problems, p) {
 		r.problems = append(r.problems, p)
 	}
+}
+
+// Advise is like Add, with a hint that is a phrase.
+func (r *Reporter) Advise(at Pos, hint phrase.Phrase, format string, args ...any) {
+	r.Add(at, hint.Spell(r.Speller), format, args...)
 }
 
 // Failed reports whether the file has a problem so far.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -89,11 +90,13 @@ func (b *Binder) sinkFields(s *decl.Sink, e *bind.Env) []string {
 			all = append(all, f.Text)
 		}
 	case e.Open() && src != nil && len(src.Format.Types) == 0:
-		b.Add(s.At, "fields: [a, b]", "sink %s: the fields of the documents of %s are unknown", s.Name, src.Scan.Source)
+		b.Advise(s.At, phrase.Option("fields", "a", "b").List(),
+			"sink %s: the fields of the documents of %s are unknown", s.Name, src.Scan.Source)
 	default:
 		all = slices.DeleteFunc(slices.DeleteFunc(e.Scope.Names(), catalog.IsProperty), s.Hides)
 		if len(all) == 0 {
-			b.Add(s.At, "fields: [_offset]", "sink %s: the rows have no fields", s.Name)
+			b.Advise(s.At, phrase.ByLanguage{YAML: "fields: [_offset]", SQL: "select a column"},
+				"sink %s: the rows have no fields", s.Name)
 		}
 	}
 	return all
@@ -106,7 +109,10 @@ func (b *Binder) folderTime(by *setting.Node, e *bind.Env) rel.ColumnID {
 	case !ok:
 		b.Add(by.At, NearestField(by.Text, e), "there is no field %s here", by.Text)
 	case f.Type.Kind != vec.Time:
-		b.Add(by.At, "declare it under types, or set: {"+by.Text+": timestamp("+by.Text+")}",
+		b.Advise(by.At, phrase.ByLanguage{
+			YAML: "declare it under types, or set: {" + by.Text + ": timestamp(" + by.Text + ")}",
+			SQL:  "cast it to timestamptz in the query",
+		},
 			"partitioning into directories needs a timestamp, %s is %s", by.Text, TypeText(f.Type))
 	}
 	return f.ID
@@ -142,8 +148,8 @@ func (b *Binder) plainField(s *decl.Sink, e *bind.Env) []string {
 	}
 	all := b.sinkFields(s, e)
 	if len(all) > 1 {
-		b.Add(s.Encode.At, "fields: ["+all[0]+"]",
-			"sink %s: encode: %s writes one field, and there are %d", s.Name, s.Encode.Form, len(all))
+		b.Advise(s.Encode.At, phrase.ByLanguage{YAML: "fields: [" + all[0] + "]", SQL: "select a single column"},
+			"sink %s: %s writes one field, and there are %d", s.Name, phrase.Encode(s.Encode.Form), len(all))
 	}
 	return all
 }
@@ -155,10 +161,10 @@ func (b *Binder) warnOfDeletes(s *decl.Sink, e *bind.Env) {
 		return ok && !b.Builder.Retracted(a) && a.State.TTL == nil && !a.Windows.Keyed()
 	})
 	if len(deleting) > 0 {
-		b.Warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s, "+
+		b.Warn("%s receives the new rows of %s but not their deletes; to get those, %s, "+
 			"and if the pipeline has run before, then run tridentd migrate --backfill %s.changes.events, "+
 			"which does not remove the rows whose deletes the sink has missed",
-			s.Label(), ProducerNames(deleting), s.SuggestedChanges(), s.Name)
+			s.Label(), ProducerNames(deleting), phrase.Set(s.SuggestedChanges()), s.Name)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/bind"
@@ -38,9 +39,13 @@ func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 	}
 	switch f, ok := s.Env().Column(n.Text); {
 	case !ok:
-		b.Add(n.At, diag.Nearest(n.Text, s.Scan.Columns.Names()), "source %s has no field %s", d.Name, n.Text)
+		b.Add(n.At, diag.Nearest(n.Text, s.Scan.Columns.Names()),
+			"%s has no field %s", phrase.Source(d.Name), n.Text)
 	case f.Type.Kind != vec.Time:
-		hint := "declare it: types: {" + n.Text + ": timestamp}"
+		hint := phrase.ByLanguage{
+			YAML: "declare it: types: {" + n.Text + ": timestamp}",
+			SQL:  "declare it as timestamptz",
+		}.Spell(b.Speller)
 		if catalog.IsProperty(n.Text) {
 			hint = ""
 		}
@@ -102,7 +107,7 @@ func (b *Binder) checkTransactions(s *decl.Source) {
 	case commits == nil:
 		b.Add(n.At, hint, "there is no source %s", n.Text)
 	case commits.Decode.Changes != nil:
-		b.Add(n.At, hint, "source %s has change events, not the records of the transaction topic", n.Text)
+		b.Add(n.At, hint, "%s has change events, not the records of the transaction topic", phrase.Source(n.Text))
 	case s.Decode.Changes.Flattened:
 		b.Add(n.KeyAt, "remove the transform from the connector",
 			"flattened events do not say which transaction they belong to")
@@ -110,11 +115,12 @@ func (b *Binder) checkTransactions(s *decl.Source) {
 }
 
 // TTLInEventTime is the reason that NeedsSourceTime gives for a TTL.
-const TTLInEventTime = "ttl (without ttl_by: batch)"
+var TTLInEventTime = phrase.Of("ttl (without %s)", phrase.Option("ttl_by", "batch"))
 
 // NeedsSourceTime reports that the records of a source lack the event time which something needs. what names that.
 func (b *Binder) NeedsSourceTime(what string, at diag.Pos, s *bind.Source) {
 	if d := b.Decl.Source(s.Scan.Source); d.TimeField == nil { // otherwise the field is invalid, which has been reported
-		b.Add(at, "", "%s needs event time, and source %s (line %d) has no time:", what, d.Name, d.At.Line)
+		b.Add(at, "", "%s needs event time, and %s (line %d) has no %s",
+			what, phrase.Source(d.Name), d.At.Line, phrase.ByLanguage{YAML: "time:", SQL: "event_time"})
 	}
 }

@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
@@ -17,7 +16,7 @@ import (
 
 // Warn adds a warning that validate shows, once.
 func (b *Binder) Warn(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(b.Report.Warnings, text) {
+	if text := b.Speller.Sprintf(format, args...); !slices.Contains(b.Report.Warnings, text) {
 		b.Report.Warnings = append(b.Report.Warnings, text)
 	}
 }

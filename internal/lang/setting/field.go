@@ -30,6 +30,8 @@ type Field struct {
 	Kind    Kind
 	Doc     string
 	Default string // the default, as the reference shows it
+	// NameInSQL replaces Name in the messages about a file in SQL. It may be empty.
+	NameInSQL string
 	// Example is shown by the reference, as YAML.
 	Example string
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
@@ -48,6 +49,8 @@ type Raw struct {
 	Members iter.Seq[Member]
 	// Prefix is what the file writes before each key of a mapping, in a language that spells out paths.
 	Prefix string
+	// Global says that SQL has the mapping in SET statements.
+	Global bool
 }
 
 // Member is an item of a list, or an entry of a mapping.
@@ -113,14 +116,15 @@ func (r *Reader) object(n *Node, what string, v Raw) *Node {
 		c := f.Child(m.Key)
 		if c == nil {
 			broken = true
-			r.Add(m.At, cmp.Or(m.Hint, unknownKeyHint(f, m.Key)), "unknown field %s", strconv.Quote(m.Key))
+			r.Add(m.At, cmp.Or(m.Hint, unknownKeyHint(f, m.Key)), "unknown %s %s",
+				phrase.ByLanguage{YAML: "field", SQL: "setting"}, strconv.Quote(m.Key))
 			continue
 		}
 		if c.Operator {
 			operators = append(operators, m)
 		}
 		r.within = f.Name
-		child := m.Read(c, m.Key, m.At)
+		child := m.Read(c, r.nameOf(c), m.At)
 		switch {
 		case r.Stopped:
 			return nil
@@ -144,9 +148,14 @@ func (r *Reader) object(n *Node, what string, v Raw) *Node {
 		return nil
 	}
 	if complete {
-		r.checkRequired(n, what, v.Prefix, given)
+		r.checkRequired(n, what, v, given)
 	}
 	return n
+}
+
+// nameOf returns the name that the file's language has for a setting.
+func (r *Reader) nameOf(f *Field) string {
+	return phrase.ByLanguage{YAML: f.Name, SQL: f.NameInSQL}.Spell(r.Speller)
 }
 
 func unknownKeyHint(object *Field, key string) string {
@@ -167,7 +176,7 @@ func (r *Reader) checkOptions(object *Field, operator string, given map[string]d
 }
 
 // checkRequired reports the required settings that are not given.
-func (r *Reader) checkRequired(n *Node, what, prefix string, given map[string]diag.Pos) {
+func (r *Reader) checkRequired(n *Node, what string, v Raw, given map[string]diag.Pos) {
 	var missing []string
 	for _, c := range n.Field.Fields {
 		if _, ok := given[c.Name]; !ok && c.Required && !c.Operator {
@@ -179,7 +188,7 @@ func (r *Reader) checkRequired(n *Node, what, prefix string, given map[string]di
 	}
 	hint := ""
 	if len(missing) == 1 {
-		hint = exampleOf(prefix, n.Field.Child(missing[0]))
+		hint = r.exampleOf(v, n.Field.Child(missing[0]))
 	}
 	r.Add(n.KeyAt, hint, "%s needs %s", what, strings.Join(missing, ", "))
 }
@@ -198,7 +207,7 @@ func (r *Reader) mapping(n *Node, what string, v Raw) *Node {
 		if err != nil {
 			r.Add(m.At, "", "%s: %v", strconv.Quote(m.Key), err)
 		}
-		item := m.Read(f.Item, itemName(f, m.Key), m.At)
+		item := m.Read(f.Item, r.itemName(f, m.Key), m.At)
 		switch {
 		case r.Stopped:
 			return nil
@@ -258,16 +267,45 @@ func (r *Reader) list(n *Node, what string, v Raw) *Node {
 	return n
 }
 
-func exampleOf(prefix string, f *Field) string {
+// exampleOf returns the hint for a setting that a mapping lacks.
+func (r *Reader) exampleOf(in Raw, f *Field) string {
 	if f.Example == "" || strings.Contains(f.Example, "\n") {
 		return ""
 	}
-	return "for example " + prefix + f.Example
+	if r.Speller.Language == phrase.YAML {
+		return "for example " + f.Example
+	}
+	example := phrase.Option
+	if in.Global {
+		example = phrase.Global
+	}
+	values := exampleValues(f)
+	if values == nil {
+		return ""
+	}
+	return r.Speller.Sprintf("for example %s", example(in.Prefix+f.Name, values...).List())
 }
 
-func itemName(f *Field, key string) string {
+// exampleValues returns the value of a field's example, or the items of its list. It returns nil for a mapping. Examples
+// are YAML because connectors supply them that way: see connector.Setting.
+func exampleValues(f *Field) (values []string) {
+	text, ok := strings.CutPrefix(f.Example, f.Name+": ")
+	if !ok || strings.Contains(text, ": ") {
+		return nil
+	}
+	items := []string{text}
+	if f.Kind == List {
+		items = strings.Split(strings.Trim(text, "[]"), ", ")
+	}
+	for _, item := range items {
+		values = append(values, strings.Trim(item, `"'`))
+	}
+	return values
+}
+
+func (r *Reader) itemName(f *Field, key string) string {
 	if f.Item.Name != "" {
-		return f.Item.Name + " " + key
+		return r.nameOf(f.Item) + " " + key
 	}
 	return key
 }

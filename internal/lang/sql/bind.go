@@ -147,7 +147,7 @@ func (s *script) addTable(t *decl.Table, source *bind.Source) *rel.Latest {
 	l := pipeline.NewTable(t, rel.Exchange{Name: stream.name, Stream: stream.name, State: &rel.State{Name: t.Name}})
 	l.State.TTL = t.TTL.Check(s.Reporter)
 	if timed := e.Rows().Timed; l.State.TTL.ByEventTime() && !timed {
-		b.NeedsSourceTime(pipeline.TTLInEventTime, t.Settings.KeyAt, source)
+		b.NeedsSourceTime(pipeline.TTLInEventTime.Spell(b.Speller), t.Settings.KeyAt, source)
 	}
 	e.DefineMembers(stream.label, t.Named())
 	b.AddTableInput(l, t, e, e.Exit(stream.label), nil) // the table lists all its columns

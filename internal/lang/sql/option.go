@@ -16,6 +16,7 @@ import (
 type option struct {
 	key      string
 	written  string // its name in the file, with the parts before it; empty if it is only implied
+	global   bool   // it is written in a SET statement
 	at       int
 	values   []sqlfile.Literal
 	children []*option
@@ -64,7 +65,9 @@ func (s *script) put(to *option, o sqlfile.Option) {
 	}
 	to.below(o.At, o.Path...).values = o.Values
 	for i := range o.Path {
-		to.find(o.Path[:i+1]...).written = strings.Join(o.Path[:i+1], ".")
+		part := to.find(o.Path[:i+1]...)
+		part.written = strings.Join(o.Path[:i+1], ".")
+		part.global = to.key == "" // only the root has no key
 	}
 }
 
@@ -121,6 +124,7 @@ func (s *script) mapping(r *setting.Reader, o *option) setting.Raw {
 	}
 	if o.written != "" {
 		v.Prefix = o.written + "."
+		v.Global = o.global
 	}
 	if len(members) > 0 {
 		v.At = members[0].At

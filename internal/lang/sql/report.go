@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -103,7 +104,7 @@ func (s *script) reportQueries() {
 			if s.binder.Builder.Of(op).Bounded {
 				s.binder.Report.BatchDependent = append(s.binder.Report.BatchDependent, plan.Remark{
 					What: q.label(),
-					Says: "rows wait for the watermark in " + op.Base().Name + ", and " + pipeline.LateByBatches,
+					Says: "rows wait for the watermark in its " + cmp.Or(s.roleOf(op), "query") + ", and " + pipeline.LateByBatches,
 				})
 			}
 		}

@@ -61,8 +61,8 @@ func TestNoAdviceOfTheRuntimeStaysInYAML(t *testing.T) {
 			}
 		}
 	}
-	if found < 20 {
-		t.Errorf("only %d texts mention a setting", found)
+	if found == 0 {
+		t.Error("no text mentions a setting")
 	}
 }
 

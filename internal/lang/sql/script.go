@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/planner"
@@ -28,7 +29,7 @@ const (
 // Parse checks the pipeline in src. Messages use name as the file name.
 func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
 	return pipeline.Parse(pipeline.Language{
-		Dialect: diag.Dialect{Redact: redact, Reword: reword, Large: true}, Read: read,
+		Dialect: diag.Dialect{Redact: redact, Reword: reword, Language: phrase.SQL, Large: true}, Read: read,
 	}, name, src, opts)
 }
 

@@ -28,6 +28,10 @@ func grammar() *setting.Field {
 	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
 	allowAnyName(g)
+	source, sink := g.Child("sources").Item, g.Child("sinks").Item
+	source.NameInSQL = "table"
+	source.Child("decode").NameInSQL = "format"
+	sink.Child("encode").NameInSQL = "format"
 	for _, policy := range []*setting.Field{g.Child("on_bad_record"), g.Child("sources").Item.Child("on_bad_record")} {
 		policy.Enum = append(policy.Enum, decl.FailView)
 	}

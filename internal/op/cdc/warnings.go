@@ -30,7 +30,7 @@ func WarnOfHex(tc *plan.TaskContext, d *debezium.Decoder) {
 			Subject: "source " + tc.Partition.Source + ", bytes of " + column,
 			Text: "a value was read as base64, but is also hexadecimal; the bytes are wrong if the connector has " +
 				"binary.handling.mode=hex",
-			Remedy: debezium.BinaryRemedy,
+			Remedy: debezium.BinaryRemedy.Spell(tc.Speller),
 		})
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
@@ -25,17 +25,27 @@ func IsEventTime(t value.Instant) bool {
 	return t.Era == 0 && t.Nanos >= minMillis*1e6 && t.Nanos < (maxMillis+1)*1e6
 }
 
+// RemedyUnit is the remedy for times that are numbers of an unknown unit.
+var RemedyUnit = phrase.Of("%s timestamp_s, timestamp_ms, timestamp_us or timestamp_ns",
+	phrase.ByLanguage{YAML: "declare the field under types as", SQL: "set the option types.COLUMN to"})
+
 // timeRemedy adds the setting that would make a time readable to the error that refused it.
 func timeRemedy(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, timefmt.ErrNeedsLayout):
-		return batch.WithRemedy(err, `set the field's layout under types, as in {type: timestamp, layout: "%d/%m/%Y %H:%M"}`)
+		return phrase.WithRemedy(err, phrase.ByLanguage{
+			YAML: `set the field's layout under types, as in {type: timestamp, layout: "%d/%m/%Y %H:%M"}`,
+			SQL:  `set the column's layout, as in "types.COLUMN.layout" = '%d/%m/%Y %H:%M'`,
+		})
 	case errors.Is(err, timefmt.ErrNeedsUnit):
-		return batch.WithRemedy(err, "declare the field under types as timestamp_s, timestamp_ms, timestamp_us or timestamp_ns")
+		return phrase.WithRemedy(err, RemedyUnit)
 	case errors.Is(err, timefmt.ErrNeedsZone):
-		return batch.WithRemedy(err, "set the field's zone under types, as in {type: timestamp, zone: America/Chicago}")
+		return phrase.WithRemedy(err, phrase.ByLanguage{
+			YAML: "set the field's zone under types, as in {type: timestamp, zone: America/Chicago}",
+			SQL:  "name the time zone, as in SET timezone = 'America/Chicago'",
+		})
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
@@ -46,13 +47,17 @@ type unnamedColumn struct {
 	warning plan.Warning // for a record that has a value in it
 }
 
-func headerError(err error, remedy string) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode", err, remedy)
+func optionalColumns(names ...string) phrase.Setting {
+	return phrase.Option("optional_columns", names...).List().Where("in the file settings")
+}
+
+func headerError(err error, remedy phrase.Phrase) *batch.Error {
+	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "decode", err, remedy)
 }
 
 func (d *csvDecoder) Header(columns []string) error {
 	if columns == nil {
-		return headerError(errors.New("the source has no columns"), "read csv from files with a header line")
+		return headerError(errors.New("the source has no columns"), phrase.Plain("read csv from files with a header line"))
 	}
 	header := csvscan.NewHeader(columns)
 	d.columns, d.at = len(columns), d.at[:0]
@@ -60,13 +65,15 @@ func (d *csvDecoder) Header(columns []string) error {
 		i := header.Find(f.Name)
 		switch {
 		case i == csvscan.Twice:
-			return headerError(fmt.Errorf("the header line has the column %s twice", f.Name), "name each column once")
+			return headerError(fmt.Errorf("the header line has the column %s twice", f.Name),
+				phrase.Plain("name each column once"))
 		case i == csvscan.Missing && !slices.Contains(d.format.Optional, f.Name):
-			remedy := "add the column to the file, or list it under optional_columns in the file settings"
+			remedy := phrase.Of("add the column to the file, or list it %s", phrase.Under(optionalColumns()))
 			if near, ok := names.Nearest(f.Name, columns); ok {
-				remedy = fmt.Sprintf("write %s if that is meant; otherwise %s", csvscan.List([]string{near}), remedy)
+				remedy = phrase.Of("write %s if that is meant; otherwise %s", csvscan.List([]string{near}), remedy)
 			} else {
-				remedy += "; if the file has no header line, name its columns under columns"
+				remedy = phrase.Of("%s; if the file has no header line, name its columns %s",
+					remedy, phrase.Under(phrase.Option("columns")))
 			}
 			return headerError(fmt.Errorf("the header line has no column %s: %s", f.Name, csvscan.List(columns)), remedy)
 		}
@@ -84,7 +91,8 @@ func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []unnamedColumn) 
 			unnamed = append(unnamed, unnamedColumn{i, plan.Warning{
 				Subject: fmt.Sprintf("source %s, column %d", d.task.Context.Partition.Source, i+1),
 				Text:    "it has values but no name in the header line, so sink " + d.format.WholeTo + " does not write it",
-				Remedy:  "declare it as types: {" + name + ": string} to write it, or list the sink's fields",
+				Remedy: d.task.Context.Speller.Sprintf("declare it as %s to write it, or list the sink's fields",
+					phrase.Option("types."+name, "string")),
 			}})
 		}
 	}
@@ -109,7 +117,8 @@ func (d *csvDecoder) droppedBySink(columns []string) error {
 	list := csvscan.List(unknown)
 	return headerError(
 		fmt.Errorf("sink %s has no list of fields, and would lose the columns that not all files had at the start: %s", d.format.WholeTo, list),
-		fmt.Sprintf("add optional_columns: [%s] to the file settings to write them, as null where a file lacks them; or list the sink's fields", list))
+		phrase.Of("add %s to write them, as null where a file lacks them; or list the sink's fields",
+			optionalColumns(unknown...)))
 }
 
 // initial reports whether the batch has the initial semantics, which read cells only as they are written.

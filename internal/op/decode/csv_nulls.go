@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
@@ -15,7 +16,6 @@ import (
 type csvNulls struct {
 	texts    []string // that stand for null
 	unquoted bool     // they do so only without quotes
-	inSQL    bool
 
 	record  []byte
 	dialect csvscan.Dialect
@@ -27,7 +27,7 @@ type csvNulls struct {
 }
 
 func newCSVNulls(f *catalog.Format) csvNulls {
-	n := csvNulls{texts: f.Nulls, unquoted: f.UnquotedNulls, inSQL: f.SQL != nil}
+	n := csvNulls{texts: f.Nulls, unquoted: f.UnquotedNulls}
 	if n.unquoted && len(n.texts) == 0 {
 		n.texts = []string{""}
 	}
@@ -70,18 +70,16 @@ func (n *csvNulls) noteEmpty(cell int, tc *plan.TaskContext) {
 	}
 	if n.seenBare && n.seenInQuote {
 		n.seenBare, n.seenInQuote = false, false
-		tc.Warn(n.warning())
+		tc.Warn(n.warning(tc.Speller))
 	}
 }
 
-func (n *csvNulls) warning() plan.Warning {
-	w := plan.Warning{
+func (n *csvNulls) warning(s phrase.Speller) plan.Warning {
+	return plan.Warning{
 		Subject: "source " + n.file.Source + ", empty cells",
 		Text:    n.file.Topic + ` has both empty cells and "", as PostgreSQL writes null and the empty text; both are read as the empty text`,
-		Remedy:  `set decode: {csv: {nulls: unquoted}} to read only the empty cells as null, or null_values: [""] there to read both as null`,
+		Remedy: s.Sprintf("%s to read only the empty cells as null, or %s to read both as null",
+			phrase.Set(phrase.Option("decode.csv.nulls", "unquoted").InSQL("nulls")),
+			phrase.Option("null_values", "").List().Where("there")),
 	}
-	if n.inSQL {
-		w.Remedy = "add the option nulls = 'unquoted' to read only the empty cells as null, or null_values = '' to read both as null"
-	}
-	return w
 }

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 )
@@ -27,7 +27,10 @@ func spellsNull(text string) bool {
 	return len(text) <= longest && slices.Contains(nullSpellings, strings.ToLower(text))
 }
 
-const orSkip = "; otherwise fix the record, or set on_bad_record: skip or dead_letter"
+// advise adds a remedy to the error for a text that looks like a null.
+func advise(err error, format string, args ...any) error {
+	return phrase.WithRemedy(err, phrase.Of("%s; otherwise fix the record, or %s", phrase.Of(format, args...), remedy.SkipBad))
+}
 
 // explain adds the setting that reads a cell as null to the error for that cell, if it looks like a null.
 func (n *csvNulls) explain(err error, cell int, text []byte) error {
@@ -36,27 +39,15 @@ func (n *csvNulls) explain(err error, cell int, text []byte) error {
 	case !spellsNull(spelling):
 		return err
 	case n.unquoted && n.isQuoted(cell):
-		return batch.WithRemedy(err, fmt.Sprintf("if %q stands for null, list it in null_values and remove the setting nulls, "+
-			"under which no cell in quotes is null", spelling)+orSkip)
+		return advise(err, "if %q stands for null, list it in null_values and remove the setting nulls, "+
+			"under which no cell in quotes is null", spelling)
 	}
-	var spelled []string
-	for _, text := range append(slices.Clone(n.texts), strings.TrimSpace(spelling)) {
-		if n.inSQL {
-			spelled = append(spelled, "null_values = '"+strings.ReplaceAll(text, "'", "''")+"'")
-		} else {
-			spelled = append(spelled, strconv.Quote(text))
-		}
+	texts := append(slices.Clone(n.texts), strings.TrimSpace(spelling))
+	setting := phrase.Option("decode.csv.null_values", texts...).List().InSQL("null_values")
+	if n.unquoted {
+		setting = phrase.Option("null_values", texts...).List().Where("next to nulls")
 	}
-	setting := strings.Join(spelled, ", ")
-	switch {
-	case n.inSQL:
-		setting = "give the table the option " + setting
-	case n.unquoted:
-		setting = "set decode: {csv: {nulls: unquoted, null_values: [" + setting + "]}}"
-	default:
-		setting = "set decode: {csv: {null_values: [" + setting + "]}}"
-	}
-	return batch.WithRemedy(err, "if that stands for null, "+setting+orSkip)
+	return advise(err, "if that stands for null, %s", phrase.Set(setting))
 }
 
 // explainNull is csvNulls.explain for a string in a format that has a null of its own. r is nil outside SQL.
@@ -68,7 +59,7 @@ func explainNull(err error, text string, r *sqlReader) error {
 	if r != nil {
 		convert = convertInQuery(r.name, text, r.declared)
 	}
-	return batch.WithRemedy(err, fmt.Sprintf("if %q stands for null, %s, because null_values is only for CSV", text, convert)+orSkip)
+	return advise(err, "if %q stands for null, %s, because null_values is only for CSV", text, convert)
 }
 
 func convertInQuery(column, text string, to fmt.Stringer) string {
@@ -88,8 +79,8 @@ func (f *conformed) explainNull(err error, v value.Value) error {
 	if v.Kind() != value.String || !spellsNull(v.Str()) {
 		return err
 	}
-	return batch.WithRemedy(err, fmt.Sprintf("if that stands for null, give a table of CSV the option null_values = '%s', or else %s",
-		v.Str(), convertInQuery(f.Name, v.Str(), f.Type))+orSkip)
+	return advise(err, "if that stands for null, give a table of CSV the option null_values = '%s', or else %s",
+		v.Str(), convertInQuery(f.Name, v.Str(), f.Type))
 }
 
 // explainNull is for a string that the decoder of change events has refused.

@@ -1,13 +1,13 @@
 package encode
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -105,7 +105,7 @@ func recordTime(v value.Value) (int64, error) {
 	return v.Time().UnixMilli(), nil
 }
 
-var errNotUTF8 = errors.New("the value is not UTF-8: use encode: bytes")
+var errNotUTF8 = phrase.Errorf("the value is not UTF-8: use %s", phrase.Encode("bytes"))
 
 // appendPlain appends a field as a record's whole value.
 func appendPlain(dst []byte, v value.Value, text bool) ([]byte, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/console"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
@@ -108,6 +109,9 @@ func forClient(err error) error {
 	}
 	return err
 }
+
+// Speller lets the server spell errors for the running version of the pipeline.
+func (b *Backend) Speller() phrase.Speller { return run.PlanOf(b.h.Supervisor()).Speller() }
 
 func notFound(format string, args ...any) error {
 	return server.NotFound(forClient(usage.Errorf(format, args...)))

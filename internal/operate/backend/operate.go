@@ -153,7 +153,7 @@ func (v *verifier) run(ctx context.Context, t datadir.Target) {
 		case ok:
 			now.State, now.Difference = "different", different.Error()
 		default:
-			now.State, now.Error = "failed", server.ErrorStatusOf(err, time.Time{})
+			now.State, now.Error = "failed", server.ErrorStatusOf(t.Plan.Speller().Error(err), time.Time{})
 		}
 	})
 }

@@ -45,6 +45,7 @@ func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	defer f.reloading.Unlock()
 	content, was := f.Content(), run.PlanOf(b.h.Supervisor())
 	result, err := b.reload(context.WithoutCancel(ctx), content)
+	err = was.Speller().Error(err)
 	adopted := run.PlanOf(b.h.Supervisor()) != was
 	f.reloaded(content, adopted, err)
 	if err != nil && !adopted {
@@ -89,9 +90,9 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 		}
 	}
 	if done.Stalled != nil {
-		result.Stalled = server.ErrorStatusOf(done.Stalled, time.Now())
+		result.Stalled = server.ErrorStatusOf(p.Speller().Error(done.Stalled), time.Now())
 	}
-	return result, err
+	return result, p.Speller().Error(err)
 }
 
 // describedSections are those of a pipeline file whose changes a migration describes, or that change nothing that runs.

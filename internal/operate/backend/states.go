@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -62,7 +63,7 @@ func (v *version) findStored(snap *pebblestate.Snapshot, name string) (*query.Ta
 		return t, err
 	}
 	if t, err = query.NewAnswers(nil).Table(snap, name); err != nil {
-		return nil, forClient(usage.Errorf("the rows of stream %s are computed when they are read, so it has no recorded changes", name))
+		return nil, forClient(usage.Errorf("the rows of %s are computed when they are read, so it has no recorded changes", phrase.Stream(name)))
 	}
 	return t, nil
 }
@@ -106,7 +107,7 @@ func (b *Backend) withView(
 	v.Containing(sel.Contains)
 	if v.table.Stream != nil { // its rows need not be in key order
 		if sel.Until != nil {
-			return forClient(usage.Errorf("until does not apply to stream %s, whose ids need not ascend", sel.State))
+			return forClient(usage.Errorf("until does not apply to %s, whose ids need not ascend", phrase.Stream(sel.State)))
 		}
 		v.start, sel.Cursor = sel.Cursor, nil
 	}

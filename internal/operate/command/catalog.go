@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -33,8 +34,9 @@ type catalog struct {
 	accessed *datadir.Target
 	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
 	named, data string
-	outline     *plan.Outline // of that pipeline
-	internals   bool          // the value of --internals
+	outline     *plan.Outline   // of that pipeline
+	language    phrase.Language // of that pipeline
+	internals   bool            // the value of --internals
 
 	// loadOffline is Program.LoadOffline for a command that may not connect to the pipeline's servers, and otherwise
 	// nil.
@@ -57,8 +59,12 @@ func (c *catalog) words() *plan.Outline {
 	return c.outline
 }
 
-// complete words a message as the pipeline's file does, and fills the pipeline's arguments into the commands that it
-// names.
+// speller returns the speller for the command's messages.
+func (c *catalog) speller() phrase.Speller {
+	return phrase.Speller{Language: c.language, Labels: c.words()}
+}
+
+// complete fills the pipeline's arguments into the commands that a message names.
 func (c *catalog) complete(text string) string {
 	if c.named == "" {
 		return text
@@ -80,7 +86,8 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 		t = c.accessed
 	}
 	t.Notify = c.notify
-	c.named, c.data, c.outline = p.Name(), data, t.Plan.Outline
+	c.named, c.data = p.Name(), data
+	c.outline, c.language = t.Plan.Outline, t.Plan.Speller().Language
 	if len(rest) < len(args) {
 		c.named = args[0]
 	}

@@ -66,6 +66,7 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 	if err == nil {
 		return exitDone
 	}
+	err = a.speller().Error(err)
 	text := maskArguments(a.complete(errorLine(err)), args)
 	if logsJSON(cmd) {
 		logLastError(stderr, text, err)

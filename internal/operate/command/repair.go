@@ -58,7 +58,7 @@ func (a *app) printLoss(t *datadir.Target, l datadir.Loss) {
 		fmt.Fprintf(a.err, "sink %s is at least once, and may receive their output twice\n", sink)
 	}
 	for _, err := range l.Refusals {
-		fmt.Fprintln(a.err, a.complete("the next run will be refused: "+err.Error()))
+		fmt.Fprintln(a.err, a.complete(a.speller().Sprintf("the next run will be refused: %v", err)))
 	}
 	if t.Plan.Coordination != nil && l.Committed > l.Intact {
 		fmt.Fprintln(a.err, a.complete("ZooKeeper may be ahead of the store: after the repair, run "+

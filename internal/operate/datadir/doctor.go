@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
@@ -28,7 +29,7 @@ func ExamineRunning(ctx context.Context, t *Target, st *server.Status, timeout t
 
 func examine(ctx context.Context, t *Target, timeout time.Duration, checkData func(context.Context, *Target) store) []doctor.Finding {
 	pl := t.Plan
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(phrase.NewContext(ctx, pl.Speller()), timeout)
 	defer cancel()
 	// The checks of the sources need the store's positions, so the store comes first. A hanging disk must not use up
 	// their time.
@@ -99,10 +100,6 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 		findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool {
 			return f.Code == batch.CodeStoreMissing && !slices.Contains(s.findings, f)
 		})
-	}
-	for i := range findings {
-		f := &findings[i]
-		f.Text, f.Remedy = pl.Outline.Reword(f.Text), pl.Outline.Reword(f.Remedy)
 	}
 	return distinct(findings)
 }

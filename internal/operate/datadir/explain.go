@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -57,7 +58,7 @@ func (h *history) explain(
 	}
 	keyValues, err := query.Key(schema, key)
 	if err != nil || len(keyValues) != len(schema.Key) {
-		return x, usage.Errorf("%x is not the id of a row of state %s", key, schema.Name)
+		return x, usage.Errorf("%x is not the id of a row of %s", key, phrase.State(schema.Name))
 	}
 	if rows.texts != nil {
 		rows.texts.Convert(keyValues)
@@ -135,7 +136,7 @@ func findRow(
 		for _, c := range s.Key {
 			names = append(names, c.Name)
 		}
-		return nil, nil, usage.Errorf("pass one value for each key column of state %s: %s", s.Name, strings.Join(names, ", "))
+		return nil, nil, usage.Errorf("pass one value for each key column of %s: %s", phrase.State(s.Name), strings.Join(names, ", "))
 	default:
 		if keys, err = query.Prefixes(s, q.Keys); err != nil {
 			return nil, nil, err

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -40,7 +41,7 @@ func importedStates(
 		}
 		f, err := os.Open(files[name])
 		if err != nil {
-			return nil, usage.Errorf("state %s: %w", name, err)
+			return nil, usage.Errorf("%s: %w", phrase.State(name), err)
 		}
 		rows, err := readRows(f, files[name], enc, form, current)
 		if err = errors.Join(err, f.Close()); err != nil {
@@ -62,10 +63,10 @@ func tridentTxid(pl *plan.Plan, schema state.Schema, moves []ImportMove) (int64,
 		case first == nil:
 			first = m.Found
 		case first.Current != m.Found.Current:
-			return 0, usage.Errorf("state %s is computed from topics %s and %s, whose Trident streams are at txids %d and "+
+			return 0, usage.Errorf("%s is computed from topics %s and %s, whose Trident streams are at txids %d and "+
 				"%d, so its values cannot be matched with the offsets. Deactivate the topology, wait until no batch is in "+
 				"flight, and import the current values with --state-format plain",
-				schema.Name, first.Topic, m.Found.Topic, first.Current, m.Found.Current)
+				phrase.State(schema.Name), first.Topic, m.Found.Topic, first.Current, m.Found.Current)
 		}
 	}
 	if first == nil {

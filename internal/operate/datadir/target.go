@@ -12,7 +12,6 @@ package datadir
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,7 +65,7 @@ func NewTarget(p *engine.Pipeline, root string) (*Target, error) {
 
 func (t *Target) notef(format string, args ...any) {
 	if t.Notify != nil {
-		t.Notify(fmt.Sprintf(format, args...))
+		t.Notify(t.Plan.Speller().Sprintf(format, args...))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -30,6 +31,7 @@ type Config struct {
 	// MaxBytes bounds the records of one transaction, which are all in memory at once.
 	MaxBytes int64
 	Logger   hclog.Logger
+	Speller  phrase.Speller
 }
 
 // Group chooses the ranges of the sources of one plan.Transactions. Choose, Stale and Reset must not be called
@@ -259,8 +261,14 @@ func (g *Group) blocker() *transaction {
 	return nil
 }
 
-const remedyIncomplete = "if events were filtered out, or lost before this pipeline read them, set transaction_timeout " +
-	"(TransactionTimeout in Go) on the source: what has arrived of such a transaction is then applied, with a warning"
+// These are the settings that help with a transaction that does not complete.
+var (
+	timeoutSetting = phrase.Option("transaction_timeout").Where("on the source").InGo("debezium.Format.TransactionTimeout")
+	underTables    = phrase.Under(phrase.Option("tables").InGo("debezium.Format.Tables"))
+)
+
+var remedyIncomplete = phrase.Of("if events were filtered out, or lost before this pipeline read them, %s: "+
+	"what has arrived of such a transaction is then applied, with a warning", phrase.Set(timeoutSetting))
 
 // stall is called when nothing can be taken. It reports whether it has given up on a transaction.
 func (g *Group) stall() (gaveUp bool, _ error) {
@@ -301,13 +309,14 @@ func (g *Group) check(t *transaction) (cause string, _ error) {
 	cause, code, remedy := g.hopeless(t), batch.CodeIncompleteTransaction, remedyIncomplete
 	if g.isTooLarge(t) {
 		cause = fmt.Sprintf("its events and the records between them have more than %d bytes, and one batch must hold them all", g.cfg.MaxBytes)
-		code, remedy = batch.CodeBatchTooLarge, "raise memory_limit and batch.max_bytes; with transaction_timeout "+
-			"(TransactionTimeout in Go) on the source, such a transaction is applied in several batches"
+		code = batch.CodeBatchTooLarge
+		remedy = phrase.Of("raise memory_limit and batch.max_bytes; with %s, such a transaction is applied in several batches",
+			timeoutSetting)
 	}
 	switch {
 	case cause != "" && g.timeout == 0:
 		at := t.location()
-		return "", batch.NewError(batch.Permanent, code, "plan",
+		return "", phrase.NewError(batch.Permanent, code, "plan",
 			fmt.Errorf("source transaction %s cannot be applied whole: %s", t.id, cause), remedy).At(at.Partition, at.Offset)
 	case cause == "" && g.timeout > 0 && g.now.Sub(g.since) >= g.timeout:
 		return g.describe(t), nil
@@ -358,13 +367,13 @@ func (g *Group) describe(t *transaction) string {
 	}
 	for m := range t.missing(g.sources) {
 		if s := m.source; len(s.declared)+len(s.seen) == 0 {
-			return m.String() + "; if the source has another table of that name, list it under tables (Tables in Go)"
+			return g.cfg.Speller.Sprintf("%s; if the source has another table of that name, list it %s", m, underTables)
 		}
 		return m.String()
 	}
 	if s := g.absent(t); s != nil {
-		return fmt.Sprintf("source %s has no topic or file yet, and may get some of its events; "+
-			"list that source's tables under tables (Tables in Go)", s.ID())
+		return g.cfg.Speller.Sprintf("source %s has no topic or file yet, and may get some of its events; "+
+			"list that source's tables %s", s.ID(), underTables)
 	}
 	if p := g.unread(t); p != nil {
 		return fmt.Sprintf("%s may have more of its events", p.id)

@@ -98,7 +98,8 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 	if known < 0 {
 		if t == nil && m.ID != "" && !s.reads(m.Table) {
 			g.cfg.Logger.Warn("a source transaction has been applied without its events for a table, because nothing showed "+
-				"that the source reads it; list such tables in the setting tables (Tables in Go)", "source", s.ID(), "table", m.Table)
+				"that the source reads it; list such tables "+underTables.Spell(g.cfg.Speller),
+				"source", s.ID(), "table", m.Table)
 		}
 		if err := g.cfg.Learn(ctx, s.ID(), len(s.seen), strings.Clone(m.Table)); err != nil {
 			return nil, err

@@ -283,7 +283,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 			if errors.Is(failure, deliver.ErrFenced) || errors.Is(failure, deliver.ErrMissing) {
 				return failure
 			}
-			reply = remote.AppendError(nil, failure)
+			reply = remote.AppendError(nil, t.worker.cfg.Plan.Speller().Error(failure))
 		}
 		return nil
 	}, func() {

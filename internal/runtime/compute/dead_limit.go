@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -83,9 +84,10 @@ func checkDeadLimit(l plan.DeadLimit, sum deadPeriod, last *deadletter.Letter) e
 	default:
 		return nil
 	}
-	return batch.NewError(batch.Permanent, batch.CodeDeadLetters, last.Step,
+	return phrase.NewError(batch.Permanent, batch.CodeDeadLetters, last.Step,
 		fmt.Errorf("%d of %d records within %s of batch time would be dead letters, the limit is %s; the cause of the last: %s", sum.Bad, sum.Records, l.Within, limit, last.Cause),
-		"fix the step or the producer, or raise dead_letters.limit to accept the loss; "+
-			"nothing of this batch was applied or sent").
+		phrase.Of("fix the %s or the producer, or raise %s to accept the loss; "+
+			"nothing of this batch was applied or sent",
+			phrase.Step, phrase.Global("dead_letters.limit").InGo("engine.DeadLimit"))).
 		At(last.Partition, last.Offset)
 }

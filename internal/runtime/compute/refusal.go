@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/sink"
@@ -111,11 +113,10 @@ func (p *Program) refusedStateRows(j *Job) (tasks []Task, _ error) {
 }
 
 // RemedyRefused is the remedy for a refused row that stops the pipeline.
-const RemedyRefused = "change the table or topic so that it accepts the row and start again, " +
-	"or set on_bad_record: skip or dead_letter"
+var RemedyRefused = phrase.Of("change the table or topic so that it accepts the row and start again, or %s", remedy.SkipBad)
 
 func refusedError(op, cause string) error {
-	return batch.NewError(batch.Permanent, batch.CodeBadRecord, op, errors.New(cause), RemedyRefused)
+	return phrase.NewError(batch.Permanent, batch.CodeBadRecord, op, errors.New(cause), RemedyRefused)
 }
 
 // Bookkeeping reports whether a state is one of the engine's own that refusals change.

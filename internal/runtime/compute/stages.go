@@ -141,7 +141,7 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 	}
 	*tc = plan.TaskContext{
 		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
-		Watermarks: before.Marks, Statics: j.Tables,
+		Watermarks: before.Marks, Statics: j.Tables, Speller: s.plan.Speller(),
 		EventTime: txstate.NoTime, Persist: tc.Persist, Sinks: tc.Sinks, Space: j.Space,
 	}
 	tc.Refused = s.refusedIn(j, tc)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -172,7 +173,7 @@ func (w *worker) explain(name string, key []byte, err error) error {
 		return err
 	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "convert",
-		fmt.Errorf("state %s, key %s: %w", name, value.KeyText(key), err), remedy.Restore+"; or rebuild the state with tridentd migrate --rebuild")
+		phrase.Errorf("%s, key %s: %w", phrase.State(name), value.KeyText(key), err), remedy.Restore+"; or rebuild the state with tridentd migrate --rebuild")
 }
 
 // put writes a new row. It does nothing after an error, which it returns again.

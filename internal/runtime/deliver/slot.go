@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
@@ -234,7 +235,7 @@ func (s *Slot) prepare(ctx context.Context, t *slotTarget, out *sink.Output, lim
 
 // refusedAt is the error for a refusal that stops the pipeline.
 func refusedAt(out *sink.Output, r sink.Refusal) error {
-	e := batch.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New(r.Cause), compute.RemedyRefused)
+	e := phrase.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New(r.Cause), compute.RemedyRefused)
 	for _, p := range out.Parts {
 		if r.Index >= 0 && r.Index < len(p.Records) {
 			return e.At(p.Partition, p.Records[r.Index].Offset)

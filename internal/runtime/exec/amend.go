@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
@@ -59,9 +60,7 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	}()
 	res, err := x.recompute(ctx, &j, head.Carry)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeBadRecord {
-		stop := *e
-		stop.Remedy = compute.RemedyRefused
-		return &stop
+		return phrase.Advise(e, compute.RemedyRefused)
 	}
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (p Aligner) beginAligning(saved []txstate.SavedPosition) {
 	for _, t := range p.plan.Transactions {
 		p.groups = append(p.groups, align.NewGroup(align.Config{
 			Transactions: t, Emitters: p.sources.emitters, Cursor: p.cursorOf, Tables: tables, Logger: p.log,
-			MaxBytes: transactionBatches * p.maxBytes(),
+			MaxBytes: transactionBatches * p.maxBytes(), Speller: p.plan.Speller(),
 			Learn: func(ctx context.Context, source string, n int, table string) error {
 				mark := batch.Position{Partition: tableMark(source, n), Identity: table, LeaderEpoch: batch.NoEpoch}
 				if _, saved := p.line.position(mark.Partition); saved { // by a write that has reported failure

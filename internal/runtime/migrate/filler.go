@@ -2,12 +2,12 @@ package migrate
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -143,7 +143,7 @@ func (f *filler) put(put pebblestate.PutWrite) error {
 			return put(s.Name, state.Write{Op: state.Set, Key: key, Value: val})
 		})
 		if err != nil {
-			return fmt.Errorf("state %s: %w", s.Name, err)
+			return phrase.Errorf("%s: %w", phrase.State(s.Name), err)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
@@ -33,13 +34,13 @@ func NewEncoder(s state.Schema, zero func() []byte) (*Encoder, error) {
 	e := &Encoder{schema: s, wanted: map[string]bool{}}
 	switch {
 	case s.Kind == "opaque":
-		return nil, fmt.Errorf("state %s holds values in a custom encoding", s.Name)
+		return nil, phrase.Errorf("%s holds values in a custom encoding", phrase.State(s.Name))
 	case s.Window != nil || len(s.Key) > 1 && s.Key[0].Name == "window_start" && s.Key[1].Name == "window_end":
-		return nil, fmt.Errorf("state %s has windows: its rows do not show which have closed and been emitted", s.Name)
+		return nil, phrase.Errorf("%s has windows: its rows do not show which have closed and been emitted", phrase.State(s.Name))
 	case s.Kind == "aggregate":
 		e.zero = zero()
 		if err := agg.Restatable(e.zero, s.Values); err != nil {
-			return nil, fmt.Errorf("state %s: %w", s.Name, err)
+			return nil, phrase.Errorf("%s: %w", phrase.State(s.Name), err)
 		}
 		e.shown = make([]agg.Shown, len(s.Values))
 	}
@@ -56,7 +57,7 @@ func (e *Encoder) Values() []state.Column { return e.schema.Values }
 func (e *Encoder) Row(fields map[string]json.RawMessage) (key, val []byte, err error) {
 	for name := range fields { // order: any that is wrong will do; there is one in most cases
 		if !e.wanted[name] {
-			return nil, nil, fmt.Errorf("state %s has no column %q", e.schema.Name, name)
+			return nil, nil, phrase.Errorf("%s has no column %q", phrase.State(e.schema.Name), name)
 		}
 	}
 	for _, c := range e.schema.Key {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -21,14 +22,14 @@ import (
 func Prefixes(s state.Schema, keys []string) ([][]byte, error) {
 	if len(keys) > len(s.Key) {
 		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
-			fmt.Errorf("%d key values for state %s, whose key has %d columns", len(keys), s.Name, len(s.Key)), "")
+			phrase.Errorf("%d key values for %s, whose key has %d columns", len(keys), phrase.State(s.Name), len(s.Key)), "")
 	}
 	all := [][]byte{nil}
 	for i, text := range keys {
 		values, err := parse(s.Key[i].Type, text)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
-				fmt.Errorf("key column %s of state %s: %w", s.Key[i].Name, s.Name, err), "")
+				phrase.Errorf("key column %s of %s: %w", s.Key[i].Name, phrase.State(s.Name), err), "")
 		}
 		longer := make([][]byte, 0, len(all)*len(values))
 		for _, p := range all {

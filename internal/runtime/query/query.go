@@ -6,11 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/ttl"
@@ -50,7 +50,7 @@ func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, 
 	}
 	if err != nil {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
-			fmt.Errorf("state %s, key %x: %w", s.Name, key, err), remedy.Restore)
+			phrase.Errorf("%s, key %x: %w", phrase.State(s.Name), key, err), remedy.Restore)
 	}
 	return row, err
 }

@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -157,7 +157,7 @@ func (n *enumerator) results(key, val []byte) error {
 
 func (n *enumerator) damaged(key []byte, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read",
-		fmt.Errorf("state %s, key %s: %w", n.e.OwnState().Schema.Name, value.KeyText(key), err), remedy.Restore)
+		phrase.Errorf("%s, key %s: %w", phrase.State(n.e.OwnState().Schema.Name), value.KeyText(key), err), remedy.Restore)
 }
 
 // indexedKeys emits the results of each key that has rows in the first two parts of the index, which are the sides of a

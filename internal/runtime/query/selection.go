@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -55,7 +56,7 @@ func Select(s state.Schema, keys []string) (*Selection, error) {
 
 func (s *Selection) errorf(format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
-		fmt.Errorf("state %s: "+format, append([]any{s.schema.Name}, args...)...), "")
+		phrase.Errorf("%s: %w", phrase.State(s.schema.Name), fmt.Errorf(format, args...)), "")
 }
 
 // Between keeps the encoded keys with from <= key < to. A nil bound is none.

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -41,7 +42,7 @@ func (t *Table) Check() error {
 		return err
 	}
 	refuse := func(cause, remedy string) error {
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", fmt.Errorf("stream %s: %s", t.Schema.Name, cause), remedy)
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", phrase.Errorf("%s: %s", phrase.Stream(t.Schema.Name), cause), remedy)
 	}
 	for _, p := range t.Stream.Parts {
 		own := p.Exchange.Rows().Schema

@@ -3,11 +3,11 @@ package replay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -35,7 +35,7 @@ func Schemas(was, now *pebblestate.Snapshot, name string) (before, after state.S
 		_, err = query.Schema(now, name)
 	} else if !slices.Equal(before.Key, after.Key) {
 		err = batch.NewError(batch.Permanent, batch.CodePlanChanged, "diff",
-			fmt.Errorf("state %s has other key columns at txid %d than at txid %d, so its rows can't be matched", name, now.Txid(), was.Txid()),
+			phrase.Errorf("%s has other key columns at txid %d than at txid %d, so its rows can't be matched", phrase.State(name), now.Txid(), was.Txid()),
 			"query it at each of them")
 	}
 	return before, after, err

@@ -3,11 +3,11 @@ package replay
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -72,7 +72,7 @@ func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]tx
 		order, fits := plandiff.Fit(cmp.Or(i.schema, &schemas[at]), &schemas[at])
 		if !fits {
 			return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay",
-				fmt.Errorf("the rows that txid %d imported into state %s have other columns than it has now", i.txid, i.state),
+				phrase.Errorf("the rows that txid %d imported into %s have other columns than it has now", i.txid, phrase.State(i.state)),
 				"rename the state and backfill it, which leaves out the imported rows")
 		}
 		t, _, err := r.o.Store.StaticWith(ctx, i.table.Name, i.table.Digest) // one that is gone is missed when its turn comes
@@ -81,7 +81,7 @@ func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]tx
 		}
 		if order != nil {
 			if err := compute.ReorderImport(&t, order); err != nil {
-				return nil, fmt.Errorf("what txid %d imported into state %s: %w", i.txid, i.state, err)
+				return nil, phrase.Errorf("what txid %d imported into %s: %w", i.txid, phrase.State(i.state), err)
 			}
 		}
 		i.table.Name = compute.ImportTable(i.state)

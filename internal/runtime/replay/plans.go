@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -299,8 +300,8 @@ func (r *run) noBeginning() error {
 	}
 	remedy := remedyTrimmed
 	if len(bases) > 0 {
-		remedy = fmt.Sprintf("ask for txid %d or a later one, ", bases[0].Txid+1) + remedy
+		remedy = phrase.Of("ask for txid %d or a later one, %s", bases[0].Txid+1, remedy)
 	}
-	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
+	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
 		fmt.Errorf("the ledger begins at txid %d, as earlier entries have been trimmed, %s", r.first, have), remedy)
 }

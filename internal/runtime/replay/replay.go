@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -210,20 +211,22 @@ func (r *run) begin(ctx context.Context, db *pebblestate.DB) error {
 			continue
 		}
 		if e.Txid != next {
-			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
+			return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
 				fmt.Errorf("the ledger begins at txid %d, and the replay would begin at txid %d: the entries between them have been trimmed", e.Txid, next), remedyTrimmed)
 		}
 		next++
 		r.outline.take(&e, r.o.From)
 	}
 	if next <= r.o.To {
-		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
+		return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
 			fmt.Errorf("the ledger doesn't hold txids %d to %d any more: they have been trimmed", r.base+1, r.o.To), remedyTrimmed)
 	}
 	return nil
 }
 
-const remedyTrimmed = "keep the ledger longer (ledger: retention), or schedule savepoints (savepoints: every)"
+var remedyTrimmed = phrase.Of("keep the ledger longer (%s), or schedule savepoints (%s)",
+	phrase.Global("ledger.retention").InGo("engine.WithLedger"),
+	phrase.Global("savepoints.every").InGo("engine.WithSavepoints"))
 
 func usage(format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay", fmt.Errorf(format, args...), "choose among the txids that the ledger lists")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -21,9 +22,10 @@ const (
 const lossGrace = 5 * time.Second
 
 func errNoLock(pipeline string) error {
-	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
+	e := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
 		errors.New("the pipeline has no lock that decides which process leads"),
-		"configure zookeeper with role: lock or a ledger in kafka or postgres, or start it without --standby")
+		phrase.Of("%s, or keep the ledger in kafka or postgres, or start it without --standby",
+			phrase.Set(phrase.Global("zookeeper.role", "lock").InGo("zookeeper.Keeper.Lock"))))
 	e.Pipeline = pipeline
 	return e
 }

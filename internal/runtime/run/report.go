@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator/runner"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -79,7 +80,25 @@ func (s *Supervisor) Status() Status {
 	if s.member != nil {
 		s.member.addMasterPause(&st)
 	}
+	st.spell(PlanOf(s).Speller())
 	return st
+}
+
+// spell puts the errors of a status in the terms of the pipeline.
+func (st *Status) spell(speller phrase.Speller) {
+	if st.Failure != nil {
+		reason := slices.Index(st.Reasons, st.Failure.Error())
+		st.Failure = speller.Error(st.Failure)
+		if reason >= 0 {
+			st.Reasons[reason] = st.Failure.Error()
+		}
+	}
+	for i, m := range st.Mirrors {
+		st.Mirrors[i].Err = speller.Error(m.Err)
+	}
+	if st.Savepoints != nil {
+		st.Savepoints.Err = speller.Error(st.Savepoints.Err)
+	}
 }
 
 // locate names the file and the line of a record of the batch that has just committed, if it has them.

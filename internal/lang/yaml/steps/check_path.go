@@ -138,7 +138,7 @@ func (c *typeChecker) checkTTL(d decl.TTL, st *stepDecl, p *path) *plan.TTL {
 	case ttl != nil && p.window != nil:
 		c.Add(d.After.KeyAt, "set the window's retention", "the rows of windows have no ttl")
 	case ttl.ByEventTime():
-		c.needsTime(pipeline.TTLInEventTime, st, p)
+		c.needsTime(pipeline.TTLInEventTime.String(), st, p)
 	}
 	return ttl
 }

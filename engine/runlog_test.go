@@ -17,7 +17,7 @@ func TestEmbeddedLogNamesFieldsAndFunctions(t *testing.T) {
 	check := func(to hclog.Logger, want ...string) {
 		t.Helper()
 		out.Reset()
-		l := embeddedLogger{to}.With("pipeline", "p").Named("exec")
+		l := runLogger{Logger: to, embedded: true}.With("pipeline", "p").Named("exec")
 		l.Warn("start with --fresh", "remedy", "run tridentd migrate", "record", "--data")
 		l.Error("failed", "error", batch.NewError(batch.Permanent, batch.CodeLockHeld, "", errors.New("held"), "use --standby"))
 		for _, text := range append(want, "Options.Fresh", "call admin.Migrate", "record=--data", "Options.Standby") {
@@ -27,5 +27,5 @@ func TestEmbeddedLogNamesFieldsAndFunctions(t *testing.T) {
 		}
 	}
 	check(hclog.New(&hclog.LoggerOptions{Output: &out}))
-	check(SlogLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{AddSource: true}))), "embeddedlog_test.go")
+	check(SlogLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{AddSource: true}))), "runlog_test.go")
 }
