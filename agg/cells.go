@@ -28,6 +28,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -105,8 +106,8 @@ func (t tag) exact() bool {
 var (
 	errCut       = errors.New("it is cut off")
 	errTooMany   = errors.New("more values than an int64 counts")
-	errWide      = errors.New("it is beyond 128 bits")
-	errCount     = errors.New("it is beyond int64")
+	errWide      = pgerror.New(pgerror.NumericValueOutOfRange, "it is beyond 128 bits")
+	errCount     = pgerror.New(pgerror.NumericValueOutOfRange, "it is beyond int64")
 	errNotMerged = errors.New("only its pipeline can combine it")
 )
 

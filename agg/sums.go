@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -121,7 +122,8 @@ func readFloatSum(b []byte) (s floatSum, rest []byte, err error) {
 // than 10^20 such sums stay within decimal.MaxDigits, so that a store that merges them later can't fail.
 const maxSumDigits = decimal.MaxDigits - 20
 
-var errSumDigits = fmt.Errorf("the sum has more than %d digits before the decimal point", maxSumDigits)
+var errSumDigits = pgerror.Errorf(pgerror.NumericValueOutOfRange,
+	"the sum has more than %d digits before the decimal point", maxSumDigits)
 
 // AddDecimal adds d to a combiner's sum for one partition, for AppendSumDecimal and AppendAvgDecimal. It fails before
 // the sum becomes too large for a state to merge.

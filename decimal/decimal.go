@@ -13,6 +13,8 @@ import (
 	"math/big"
 	"math/bits"
 	"strconv"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // MaxDigits bounds the digits on each side of the decimal point.
@@ -20,9 +22,10 @@ const MaxDigits = 1000
 
 // Errors that results wrap.
 var (
-	ErrSyntax         = errors.New("not a decimal number")
-	ErrRange          = fmt.Errorf("more than %d digits before or after the decimal point", MaxDigits)
-	ErrDivisionByZero = errors.New("division by zero")
+	ErrSyntax = pgerror.New(pgerror.InvalidTextRepresentation, "not a decimal number")
+	ErrRange  = pgerror.Errorf(pgerror.NumericValueOutOfRange,
+		"more than %d digits before or after the decimal point", MaxDigits)
+	ErrDivisionByZero = pgerror.New(pgerror.DivisionByZero, "division by zero")
 )
 
 // Decimal is an exact decimal number. The zero value is 0. A Decimal is immutable; copies may be used by many

@@ -1,7 +1,6 @@
 package value
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"math/bits"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // Instant is a time in the years 1 to 9999: Era * 2^64 + Nanos nanoseconds since 1970-01-01T00:00:00Z. Era is 0 from
@@ -29,7 +29,7 @@ var (
 func (t Instant) IsInfinite() bool { return t == Infinity || t == NegativeInfinity }
 
 // ErrTimeRange is the error for a time that an Instant cannot hold.
-var ErrTimeRange = errors.New("the time is outside the years 1 to 9999")
+var ErrTimeRange = pgerror.New(pgerror.DatetimeFieldOverflow, "the time is outside the years 1 to 9999")
 
 // The range of instants, in seconds since 1970.
 const (

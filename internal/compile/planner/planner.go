@@ -6,9 +6,9 @@
 package planner
 
 import (
-	"errors"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -55,7 +55,7 @@ const MaxNodes = 5000
 const MaxWork = 10 * MaxNodes
 
 // ErrTooLarge is returned for a query whose plan exceeds MaxNodes.
-var ErrTooLarge = errors.New("the query's plan has more than 5,000 steps")
+var ErrTooLarge = pgerror.New(pgerror.StatementTooComplex, "the query's plan has more than 5,000 steps")
 
 // Plan applies all rules to a query and to its shared subtrees. The result has no correlated subqueries, and only nodes that
 // package lower takes.
@@ -84,7 +84,8 @@ func applyRules(root *node, columns *algebra.Columns) (*node, error) {
 }
 
 // ErrImpureJoin is returned for a query whose join would have to give the same answer twice, and may not.
-var ErrImpureJoin = errors.New("the condition of an outer join or of a subquery calls a function that is not pure")
+var ErrImpureJoin = pgerror.New(pgerror.FeatureNotSupported,
+	"the condition of an outer join or of a subquery calls a function that is not pure")
 
 func isImpureJoin(n *node) bool {
 	return n.Op == algebra.Join && slices.ContainsFunc(n.Exprs, func(e *expr) bool { return !e.Deterministic() })

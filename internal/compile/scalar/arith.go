@@ -1,11 +1,11 @@
 package scalar
 
 import (
-	"errors"
 	"math"
 	"math/bits"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -26,8 +26,8 @@ var (
 func params(ts ...vec.Type) []vec.Type { return ts }
 
 var (
-	errOverflow = errors.New("the result leaves the range of 64-bit integers")
-	errZero     = errors.New("division by zero")
+	errOverflow = pgerror.New(pgerror.NumericValueOutOfRange, "the result leaves the range of 64-bit integers")
+	errZero     = pgerror.New(pgerror.DivisionByZero, "division by zero")
 )
 
 // Scalar operations on ints; ok is false where the result doesn't fit.

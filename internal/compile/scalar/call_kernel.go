@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -117,7 +118,7 @@ func (k *callKernel) fail(r int32, err error) {
 	if !k.f.custom {
 		cause = k.inView // the message says the rest
 	}
-	k.m.failWith(r, cause, func() string { return k.text + ": " + err.Error() })
+	k.m.failWith(r, pgerror.CodeOf(err), cause, func() string { return k.text + ": " + err.Error() })
 }
 
 // dynamicCall calls an overload as the types of a row's arguments turn out to be, for all rows of the same types at

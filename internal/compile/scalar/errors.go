@@ -4,15 +4,21 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // Error is one mistake in an expression.
 type Error struct {
-	Offset int    // in bytes from the beginning of the source
-	Msg    string // what is wrong
-	Hint   string // what to write instead; may be empty
-	Cause  error  // identifies the kind of mistake for callers that treat it specially; comparable, and usually nil
+	Offset int          // in bytes from the beginning of the source
+	Msg    string       // what is wrong
+	Hint   string       // what to write instead; may be empty
+	Cause  error        // identifies the kind of mistake for callers that treat it specially; comparable, and usually nil
+	Code   pgerror.Code // set for a mistake in SQL
 }
+
+// SQLState implements pgerror.Coded.
+func (e *Error) SQLState() pgerror.Code { return e.Code }
 
 func (e *Error) Error() string {
 	if e.Hint == "" {

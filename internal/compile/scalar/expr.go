@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -76,6 +77,8 @@ type Source struct {
 	Text string // shortened if it is long
 	// View names the plain view that has the node, in an ad hoc query. A call then fails with a ViewError.
 	View string `json:"-"`
+	// Code is that of a node that always fails. A stored plan lacks it.
+	Code pgerror.Code `json:"-"`
 
 	// These are needed only by the Builder.
 	Start, At int    `json:"-"` // the byte offsets of the node's first token, and of its operator or name

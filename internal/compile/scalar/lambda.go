@@ -130,7 +130,7 @@ func (k *lambdaKernel) evalBody(m *machine, lists *vec.Column) *vec.Column {
 	k.sel = vec.Iota(k.sel, k.rows.N)
 	results := k.body.eval(&k.inner, k.sel, &k.bufBody)
 	for _, e := range k.ctx.Errs {
-		m.failWith(k.parents[e.Row], e.Err, func() string { return e.Msg })
+		m.failWith(k.parents[e.Row], e.Code, e.Err, func() string { return e.Msg })
 	}
 	return results
 }

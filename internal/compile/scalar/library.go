@@ -3,6 +3,7 @@ package scalar
 import (
 	"errors"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -95,5 +96,5 @@ func Evaluate(e *Expr) (*Expr, error) {
 	case errors.Is(ctx.Errs[0].Err, ErrLimit):
 		return nil, ErrLimit
 	}
-	return nil, errors.New(ctx.Errs[0].Msg)
+	return nil, pgerror.New(ctx.Errs[0].Code, ctx.Errs[0].Msg)
 }

@@ -1,12 +1,13 @@
 package scalar
 
 import (
-	"errors"
 	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // ErrLimit is the failure of every row of an evaluation that its Limit has ended.
-var ErrLimit = errors.New("the evaluation was stopped")
+var ErrLimit = pgerror.New(pgerror.QueryCanceled, "the evaluation was stopped")
 
 // Limit ends evaluations early. Kernels check it between small pieces of work, also within one costly call. A nil Limit
 // is never reached, and the zero value is reached when Stop is called.
@@ -57,7 +58,7 @@ func (p *Program) within(sel []int32, evaluate func()) (finished bool) {
 		case nil:
 		case limitReached{}:
 			for _, r := range p.begun {
-				p.m.failWith(r, ErrLimit, ErrLimit.Error)
+				p.m.failWith(r, pgerror.QueryCanceled, ErrLimit, ErrLimit.Error)
 			}
 		default:
 			panic(cause)

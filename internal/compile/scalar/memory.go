@@ -1,9 +1,7 @@
 package scalar
 
 import (
-	"errors"
-	"fmt"
-
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
@@ -20,9 +18,11 @@ const (
 )
 
 // ErrTooLarge is the RowError.Err of a row whose record has exceeded MaxMemory or MaxTotalMemory.
-var ErrTooLarge = errors.New("the values built for one record take more than 32 MiB in one expression, or 64 MiB in all")
+var ErrTooLarge = pgerror.New(pgerror.ProgramLimitExceeded,
+	"the values built for one record take more than 32 MiB in one expression, or 64 MiB in all")
 
-var errTooDeep = fmt.Errorf("lists and objects are nested more than %d deep", value.MaxNesting)
+var errTooDeep = pgerror.Errorf(pgerror.ProgramLimitExceeded,
+	"lists and objects are nested more than %d deep", value.MaxNesting)
 
 // budget counts the bytes that one evaluation has built.
 type budget struct {
@@ -70,7 +70,7 @@ func (m *machine) charge(row int32, n int, out *vec.Column) bool {
 	}
 	b.spent[record] = MaxMemory + 1
 	out.SetNull(int(row))
-	m.failWith(row, ErrTooLarge, ErrTooLarge.Error)
+	m.failWith(row, pgerror.ProgramLimitExceeded, ErrTooLarge, ErrTooLarge.Error)
 	return false
 }
 

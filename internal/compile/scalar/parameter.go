@@ -1,6 +1,7 @@
 package scalar
 
 import (
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -9,9 +10,8 @@ import (
 // Argument is the value of a Parameter in one run of a query.
 type Argument struct {
 	Value value.Value
-	// Failure, if it is not empty, is the message with which each row fails that evaluates the parameter. Value is then
-	// null.
-	Failure string
+	// Failure, if set, is the error with which each row fails that evaluates the parameter. Value is then null.
+	Failure error
 
 	set *inSet // once an In has needed it
 }
@@ -38,9 +38,9 @@ type parameterKernel struct {
 
 func (k *parameterKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 	a := &m.ctx.Parameters[k.n]
-	if a.Failure != "" {
+	if a.Failure != nil {
 		for _, r := range sel {
-			m.fail(r, func() string { return a.Failure })
+			m.failWith(r, pgerror.CodeOf(a.Failure), nil, a.Failure.Error)
 		}
 	}
 	k.constant.v = a.Value

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -37,9 +38,10 @@ type Context struct {
 
 // RowError is the failure of one row.
 type RowError struct {
-	Row int32
-	Msg string
-	Err error // returned by a user's function, ErrTooLarge or ErrLimit; nil otherwise
+	Row  int32
+	Msg  string
+	Err  error        // returned by a user's function, ErrTooLarge or ErrLimit; nil otherwise
+	Code pgerror.Code // set by the functions of SQL
 }
 
 // Program is a compiled expression with its scratch memory. Each task needs its own.
@@ -137,9 +139,9 @@ func (m *machine) begin(ctx *Context, in *vec.Rows, b *budget) {
 }
 
 // fail reports the failure of a row, the first one only. The kernel makes the row's value null.
-func (m *machine) fail(row int32, msg func() string) { m.failWith(row, nil, msg) }
+func (m *machine) fail(row int32, msg func() string) { m.failWith(row, "", nil, msg) }
 
-func (m *machine) failWith(row int32, err error, msg func() string) {
+func (m *machine) failWith(row int32, code pgerror.Code, err error, msg func() string) {
 	if len(m.failed) == 0 {
 		m.failed = slices.Grow(m.failed, m.n)[:m.n]
 		clear(m.failed)
@@ -148,7 +150,7 @@ func (m *machine) failWith(row int32, err error, msg func() string) {
 		return
 	}
 	m.failed[row] = true
-	m.ctx.Errs = append(m.ctx.Errs, RowError{Row: row, Msg: msg(), Err: err})
+	m.ctx.Errs = append(m.ctx.Errs, RowError{Row: row, Msg: msg(), Err: err, Code: code})
 }
 
 // kernel computes a value for the rows in sel, which are valid at their original indexes in the result. The result is

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -212,7 +213,7 @@ func (a *aggregation) buildCount() (Value, error) {
 		}
 		return a.count(a.Args[0]), nil
 	}
-	return Value{}, mistake("", "count takes * or one argument")
+	return Value{}, mistake(pgerror.UndefinedFunction, "", "count takes * or one argument")
 }
 
 // some is bool_or.

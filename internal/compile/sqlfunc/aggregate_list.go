@@ -3,12 +3,12 @@ package sqlfunc
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -133,13 +133,13 @@ func init() {
 	aggregate("string_agg", (*aggregation).buildStringAgg, "text,text")
 	aggregate("jsonb_agg", func(a *aggregation) (Value, error) {
 		if len(a.Args) != 1 {
-			return Value{}, mistake("", "jsonb_agg takes one argument")
+			return Value{}, mistake(pgerror.UndefinedFunction, "", "jsonb_agg takes one argument")
 		}
 		return toJSON(a.sorted(toJSON(a.Args[0]))), nil
 	})
 	aggregate("jsonb_object_agg", func(a *aggregation) (Value, error) {
 		if len(a.Args) != 2 {
-			return Value{}, mistake("", "jsonb_object_agg takes a name and a value")
+			return Value{}, mistake(pgerror.UndefinedFunction, "", "jsonb_object_agg takes a name and a value")
 		}
 		member, err := buildObject(a.Args)
 		if err != nil {
@@ -150,7 +150,8 @@ func init() {
 
 	aggregate("mode", func(a *aggregation) (Value, error) {
 		if len(a.Args) != 0 {
-			return Value{}, mistake("write mode() WITHIN GROUP (ORDER BY x)", "mode takes no argument")
+			return Value{}, mistake(pgerror.UndefinedFunction, "write mode() WITHIN GROUP (ORDER BY x)",
+				"mode takes no argument")
 		}
 		return a.pick(mostFrequent), nil
 	})
@@ -253,7 +254,7 @@ func (a *aggregation) pick(f *function) Value {
 
 func checkShare(share float64) error {
 	if !(share >= 0 && share <= 1) {
-		return errors.New("a percentile is between 0 and 1")
+		return pgerror.New(pgerror.NumericValueOutOfRange, "a percentile is between 0 and 1")
 	}
 	return nil
 }

@@ -1,10 +1,9 @@
 package sqlfunc
 
 import (
-	"errors"
-
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -40,7 +39,8 @@ var (
 	exactly = helper("exactly(float8) numeric!", fn1(func(f float64) (decimal.Decimal, error) {
 		d, err := decimal.FromFloat(f)
 		if err != nil {
-			return d, errors.New("a correlation or regression cannot take NaN or infinity; leave them out with FILTER")
+			return d, pgerror.New(pgerror.FeatureNotSupported,
+				"a correlation or regression cannot take NaN or infinity; leave them out with FILTER")
 		}
 		return d, nil
 	}))
@@ -116,7 +116,8 @@ func ratio(a, b Value) Value { return convert(op("/", op("+", a, manyZeros), non
 
 func (a *aggregation) refuseDistinct() error {
 	if a.Distinct {
-		return mistake("use SELECT DISTINCT in a subquery", "DISTINCT is not supported in %s", a.Name)
+		return mistake(pgerror.FeatureNotSupported, "use SELECT DISTINCT in a subquery",
+			"DISTINCT is not supported in %s", a.Name)
 	}
 	return nil
 }

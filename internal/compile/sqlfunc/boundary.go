@@ -1,10 +1,10 @@
 package sqlfunc
 
 import (
-	"fmt"
 	"strconv"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -122,7 +122,8 @@ func importValue(v value.Value, t Type) (value.Value, error) {
 	case kind == value.Bool && t == Bool, kind == value.Bytes && t == Bytea:
 		return v, nil
 	}
-	return v, fmt.Errorf("%s is not a valid %s", scalar.Cut(string(value.AppendJSON(nil, v))), t)
+	return v, pgerror.Errorf(pgerror.InvalidTextRepresentation,
+		"%s is not a valid %s", scalar.Cut(string(value.AppendJSON(nil, v))), t)
 }
 
 // numbersUnquoted makes the decimals in a value print as JSON numbers.

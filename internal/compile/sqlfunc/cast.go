@@ -1,12 +1,12 @@
 package sqlfunc
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -44,9 +44,10 @@ func needs(from, to Type) Coercion {
 func Cast(v Value, to Type, how Coercion) (Value, error) {
 	switch need := needs(v.Type, to); {
 	case need == never:
-		return Value{}, mistake("", "%s cannot be cast to %s", v.Type, to)
+		return Value{}, mistake(pgerror.CannotCoerce, "", "%s cannot be cast to %s", v.Type, to)
 	case need > how:
-		return Value{}, mistake("add a cast, as in x::"+to.String(), "%s is %s, but %s is needed", v.X.Subject(), v.Type, to)
+		return Value{}, mistake(pgerror.DatatypeMismatch, "add a cast, as in x::"+to.String(),
+			"%s is %s, but %s is needed", v.X.Subject(), v.Type, to)
 	}
 	if to == anyEnum {
 		return v, nil
@@ -173,11 +174,14 @@ var (
 	numberOfJSON = helper("numeric(jsonb) scaled!", fn1(jsonNumber))
 )
 
-func outOfRange(t Type) error { return fmt.Errorf("%s out of range", t) }
+func outOfRange(t Type) error {
+	return pgerror.Errorf(pgerror.NumericValueOutOfRange, "%s out of range", t)
+}
 
 func jsonNumber(j pgtext.JSON) (pgtext.Numeric, error) {
 	if j.Kind() != "number" {
-		return pgtext.Numeric{}, fmt.Errorf("a jsonb %s cannot be cast to a number", j.Kind())
+		return pgtext.Numeric{}, pgerror.Errorf(pgerror.InvalidParameterValue,
+			"a jsonb %s cannot be cast to a number", j.Kind())
 	}
 	return parseScaled(string(j)), nil
 }
@@ -223,7 +227,7 @@ func castValue(v value.Value, from, to Type) (value.Value, error) {
 		return value.StringOf(textOf(v, from)), nil
 	case from == JSONB && to == Bool:
 		if j := document(v.Str()); j.Kind() != "boolean" {
-			return v, fmt.Errorf("a jsonb %s cannot be cast to boolean", j.Kind())
+			return v, pgerror.Errorf(pgerror.InvalidParameterValue, "a jsonb %s cannot be cast to boolean", j.Kind())
 		}
 		return value.BoolOf(v.Str() == "true"), nil
 	case from == JSONB:
@@ -311,7 +315,7 @@ func fitValue(v value.Value, t Type, truncate bool) (value.Value, error) {
 	case t.isString():
 		n := offsetOf(v.Str(), int64(t.Precision))
 		if !truncate && strings.TrimRight(v.Str()[n:], " ") != "" {
-			return v, fmt.Errorf("the text is too long for %s", t)
+			return v, pgerror.Errorf(pgerror.StringDataRightTruncation, "the text is too long for %s", t)
 		}
 		if t.Is(Char) {
 			return value.StringOf(padTo(v.Str()[:n], t.Precision)), nil
@@ -332,7 +336,7 @@ func fitValue(v value.Value, t Type, truncate bool) (value.Value, error) {
 func fitDecimal(d decimal.Decimal, t Type) (decimal.Decimal, error) {
 	rounded, err := round(d, int64(t.Scale))
 	if err != nil || rounded.IntDigits() > t.Precision-t.Scale {
-		return d, fmt.Errorf("%.40s is too large for %s", d, t)
+		return d, pgerror.Errorf(pgerror.NumericValueOutOfRange, "%.40s is too large for %s", d, t)
 	}
 	return rounded, nil
 }

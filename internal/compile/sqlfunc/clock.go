@@ -1,13 +1,13 @@
 package sqlfunc
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -19,14 +19,18 @@ import (
 // condition into an operator, which evaluates it with a Forecast and adds its outcome to the row.
 
 // placeholder is the kernel of the leaves that only a Forecast evaluates.
-var placeholder = fnN(func(list) (bool, error) { return false, errors.New("the value is not known here") })
+var placeholder = fnN(func(list) (bool, error) {
+	return false, pgerror.New(pgerror.InternalError,
+		"the value is not known here")
+})
 
 var (
 	clockLeaf    = helper("now() timestamptz", placeholder)
 	argumentLeaf = helper("argument() any?", placeholder)
 	outcomeOf    = helper("outcome(text) bool!", fn1(func(outcome string) (bool, error) {
 		if outcome != OutcomeTrue && outcome != OutcomeFalse {
-			return false, errors.New(strings.TrimLeft(strings.TrimPrefix(outcome, OutcomeFailed), ": "))
+			message := strings.TrimLeft(strings.TrimPrefix(outcome, OutcomeFailed), ": ")
+			return false, pgerror.New(pgerror.OfStored(message), message)
 		}
 		return outcome == OutcomeTrue, nil
 	}))

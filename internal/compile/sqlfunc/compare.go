@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -45,9 +46,10 @@ func compareNode(name string, meaning int, l, r *scalar.Expr) *scalar.Expr {
 func CheckComparable(t Type) error {
 	switch {
 	case t.Kind == JSON.Kind:
-		return mistake("cast it to jsonb or to text", "values of type %s cannot be compared, sorted or grouped", t)
+		return mistake(pgerror.UndefinedFunction, "cast it to jsonb or to text",
+			"values of type %s cannot be compared, sorted or grouped", t)
 	case t.Elem().IsOpaque():
-		return mistake("cast it to text, which is compared byte by byte",
+		return mistake(pgerror.FeatureNotSupported, "cast it to text, which is compared byte by byte",
 			"values of type %s are only carried as text, and cannot be compared, sorted or grouped", t)
 	}
 	return nil
@@ -90,7 +92,8 @@ func Comparable(op string, l, r Value) (_, _ Value, err error) {
 		l, r = comparableWithChar(l, r)
 		return l, r, nil
 	case conflict >= 0 || a.Array && b.Array && !a.Is(b):
-		return l, r, mistake("cast one side, as in x::"+a.Plain().String(), "%s cannot compare %s with %s", op, a, b)
+		return l, r, mistake(pgerror.UndefinedFunction, "cast one side, as in x::"+a.Plain().String(),
+			"%s cannot compare %s with %s", op, a, b)
 	case a != Unknown && b != Unknown && a.Column() == b.Column():
 		return l, r, nil
 	case a != Unknown && b != Unknown && t.isFloat():
@@ -174,7 +177,8 @@ func (l Locale) Quantified(op string, all bool, x, array Value) (Value, error) {
 		return Value{}, err
 	}
 	if test.Type != Bool {
-		return Value{}, mistake("", "ANY and ALL need an operator that gives a boolean, and %s gives %s", op, test.Type)
+		return Value{}, mistake(pgerror.WrongObjectType, "",
+			"ANY and ALL need an operator that gives a boolean, and %s gives %s", op, test.Type)
 	}
 	negateIfAll := func(e *scalar.Expr) *scalar.Expr {
 		if all {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -89,7 +90,8 @@ func Array(all ...Value) (Value, error) {
 func Subscript(v, index Value) (Value, error) {
 	if v.Type == JSONB {
 		if !index.Type.Is(Text) && index.Type != Unknown && index.Type != Int2 && index.Type != Int4 {
-			return Value{}, mistake("cast it to text or integer", "a subscript of jsonb cannot be %s", index.Type)
+			return Value{}, mistake(pgerror.DatatypeMismatch, "cast it to text or integer",
+				"a subscript of jsonb cannot be %s", index.Type)
 		}
 		return Call("jsonb_extract_path", v, unlessNull(v, must(Cast(index, Text, Explicit))))
 	}
@@ -105,7 +107,8 @@ func Subscript(v, index Value) (Value, error) {
 // Slice is v[from:to]. A bound that was left out is a bad Value.
 func Slice(v, from, to Value) (Value, error) {
 	if v.Type.IsVector() {
-		return Value{}, mistake("use unnest", "a slice of %s is not supported", v.Type.Name())
+		return Value{}, mistake(pgerror.FeatureNotSupported, "use unnest",
+			"a slice of %s is not supported", v.Type.Name())
 	}
 	if from.Bad() {
 		from = integer(1)
@@ -118,7 +121,8 @@ func Slice(v, from, to Value) (Value, error) {
 
 func subscripted(f *function, result Type, v Value, indexes ...Value) (Value, error) {
 	if !v.Type.Array {
-		return Value{}, mistake("", "%s is %s, which takes no such subscript", v.X.Subject(), v.Type)
+		return Value{}, mistake(pgerror.DatatypeMismatch, "",
+			"%s is %s, which takes no such subscript", v.X.Subject(), v.Type)
 	}
 	xs := []*scalar.Expr{v.X}
 	for _, i := range indexes {

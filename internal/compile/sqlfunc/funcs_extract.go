@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -103,17 +104,20 @@ func init() {
 func extract(args []Value) (Value, error) {
 	word, ok := args[0].known()
 	if !ok {
-		return Value{}, mistake("write a constant such as 'year', and use CASE to choose", "the field to extract must be a constant")
+		return Value{}, mistake(pgerror.FeatureNotSupported, "write a constant such as 'year', and use CASE to choose",
+			"the field to extract must be a constant")
 	}
 	name, from := pgtext.Unit(word.Str()), args[1]
 	f, known := fields[name]
 	switch {
 	case !known:
-		return Value{}, mistake("use one of "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "), "the field %.20q is not supported", word.Str())
+		return Value{}, mistake(pgerror.InvalidParameterValue,
+			"use one of "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "),
+			"the field %.20q is not supported", word.Str())
 	case from.Type == Date && f.clock, from.Type == Interval && f.ofInterval == nil && name != "epoch":
-		return Value{}, mistake("", "a value of type %s has no field %s", from.Type, name)
+		return Value{}, mistake(pgerror.FeatureNotSupported, "", "a value of type %s has no field %s", from.Type, name)
 	case from.Type == Time && !f.clock && name != "epoch":
-		return Value{}, mistake("", "a value of type time has no field %s", name)
+		return Value{}, mistake(pgerror.FeatureNotSupported, "", "a value of type time has no field %s", name)
 	case isInfinite(from) && !slices.Contains(growingFields, name):
 		return Null(numericOf(f.scale)), nil
 	case from.Type == Time:

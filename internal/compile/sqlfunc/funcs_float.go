@@ -1,17 +1,20 @@
 package sqlfunc
 
 import (
-	"errors"
 	"fmt"
 	"math"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 var (
-	errOverflow  = errors.New("value out of range: overflow")
-	errUnderflow = errors.New("value out of range: underflow")
-	errDomain    = errors.New("the argument is outside the function's domain")
+	errOverflow  = pgerror.New(pgerror.NumericValueOutOfRange, "value out of range: overflow")
+	errUnderflow = pgerror.New(pgerror.NumericValueOutOfRange, "value out of range: underflow")
+
+	errDomain    = pgerror.New(pgerror.NumericValueOutOfRange, "the argument is outside the function's domain")
+	errLogarithm = pgerror.Wrap(pgerror.InvalidArgumentForLogarithm, errDomain)
+	errPower     = pgerror.Wrap(pgerror.InvalidArgumentForPower, errDomain)
 )
 
 func init() {
@@ -39,7 +42,7 @@ func init() {
 		return math.Copysign(1, f)
 	}))
 
-	define("sqrt(float8) float8!", partial(math.Sqrt))
+	define("sqrt(float8) float8!", partial(math.Sqrt, errPower))
 	define("cbrt(float8) float8", pure1(math.Cbrt))
 	define("exp(float8) float8!", fn1(func(f float64) (float64, error) {
 		return checkFloat(exp(wide{f, 0}), math.IsInf(f, 0), math.IsInf(f, 0))
@@ -55,11 +58,11 @@ func init() {
 	rewrite("pi() float8", func([]Value) (Value, error) { return Constant(Float8, value.FloatOf(math.Pi)), nil })
 	alias("radians(float8) float8", "*", Constant(Float8, value.FloatOf(degree)))
 	alias("degrees(float8) float8", "/", Constant(Float8, value.FloatOf(degree)))
-	define("sin(float8) float8!", partial(math.Sin))
-	define("cos(float8) float8!", partial(math.Cos))
-	define("tan(float8) float8!", partial(math.Tan))
-	define("asin(float8) float8!", partial(math.Asin))
-	define("acos(float8) float8!", partial(math.Acos))
+	define("sin(float8) float8!", partial(math.Sin, errDomain))
+	define("cos(float8) float8!", partial(math.Cos, errDomain))
+	define("tan(float8) float8!", partial(math.Tan, errDomain))
+	define("asin(float8) float8!", partial(math.Asin, errDomain))
+	define("acos(float8) float8!", partial(math.Acos, errDomain))
 	define("atan(float8) float8", pure1(math.Atan))
 	define("atan2(float8,float8) float8", pure2(math.Atan2))
 }
@@ -99,11 +102,11 @@ func checkFloat(f float64, mayBeInfinite, mayBeZero bool) (float64, error) {
 }
 
 // partial is a function that fails where Go's gives NaN.
-func partial(f func(float64) float64) kernel {
+func partial(f func(float64) float64, outside error) kernel {
 	return fn1(func(x float64) (float64, error) {
 		y := f(x)
 		if math.IsNaN(y) && !math.IsNaN(x) {
-			return 0, errDomain
+			return 0, outside
 		}
 		return y, nil
 	})
@@ -113,7 +116,7 @@ func logarithm(factor wide) kernel {
 	return fn1(func(f float64) (float64, error) {
 		switch {
 		case f <= 0:
-			return 0, errDomain
+			return 0, errLogarithm
 		case math.IsNaN(f) || math.IsInf(f, 0):
 			return f, nil
 		}
@@ -126,7 +129,7 @@ func power(x, y float64) (float64, error) {
 	case math.IsNaN(x) || math.IsNaN(y):
 		return math.Pow(x, y), nil
 	case x == 0 && y < 0, x < 0 && y != math.Floor(y):
-		return 0, errDomain
+		return 0, errPower
 	case x == 0 || math.Abs(x) == 1 || math.IsInf(x, 0) || math.IsInf(y, 0):
 		return math.Pow(x, y), nil
 	case y == 2:

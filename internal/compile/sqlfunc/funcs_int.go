@@ -1,17 +1,17 @@
 package sqlfunc
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"math/bits"
 	"strconv"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
-var errDivision = errors.New("division by zero")
+var errDivision = pgerror.New(pgerror.DivisionByZero, "division by zero")
 
 var intTypes = []Type{Int2, Int4, Int8}
 

@@ -1,12 +1,11 @@
 package sqlfunc
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -81,7 +80,7 @@ func init() {
 
 	define("jsonb_set(jsonb,text[],jsonb,bool) jsonb!", fnN(func(a list) (jsonb, error) {
 		if isJSONScalar(document(a[0].Str())) {
-			return "", errors.New("a path cannot be set in a scalar")
+			return "", pgerror.New(pgerror.InvalidParameterValue, "a path cannot be set in a scalar")
 		}
 		return setPath(jsonb(a[0].Str()), a[1].List(), document(a[2].Str()), a[3].Bool())
 	}))
@@ -93,7 +92,8 @@ func init() {
 
 	variadics["to_jsonb"] = func(args []Value) (Value, error) {
 		if len(args) != 1 || args[0].Type == Unknown {
-			return Value{}, mistake("write a literal with its type, as in 'a'::text", "to_jsonb needs one argument of a known type")
+			return Value{}, mistake(pgerror.DatatypeMismatch, "write a literal with its type, as in 'a'::text",
+				"to_jsonb needs one argument of a known type")
 		}
 		return toJSON(args[0]), nil
 	}
@@ -166,7 +166,8 @@ func toJSON(v Value) Value {
 // memberName converts a value to the name of a member.
 func memberName(v Value) (Value, error) {
 	if v.Type.Array || v.Type.IsDocument() {
-		return Value{}, mistake("cast it to text", "the name of a member cannot be %s", v.Type)
+		return Value{}, mistake(pgerror.InvalidParameterValue, "cast it to text",
+			"the name of a member cannot be %s", v.Type)
 	}
 	if v.Type.isFloat() {
 		return outputText(v), nil
@@ -176,7 +177,7 @@ func memberName(v Value) (Value, error) {
 
 func buildObject(args []Value) (Value, error) {
 	if len(args)%2 != 0 {
-		return Value{}, mistake("", "jsonb_build_object needs names and values in turn")
+		return Value{}, mistake(pgerror.InvalidParameterValue, "", "jsonb_build_object needs names and values in turn")
 	}
 	if len(args) == 0 {
 		return Constant(JSONB, value.StringOf("{}")), nil
@@ -196,7 +197,7 @@ func objectOfPairs(pairs list) (jsonb, error) {
 	var all []pgtext.Member
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[0].IsNull() {
-			return "", errors.New("the name of a member cannot be null")
+			return "", pgerror.New(pgerror.InvalidParameterValue, "the name of a member cannot be null")
 		}
 		all = append(all, pgtext.Member{Name: pair[0].Str(), Value: jsonOf(pair[1], JSONB)})
 	}
@@ -205,7 +206,8 @@ func objectOfPairs(pairs list) (jsonb, error) {
 
 func extractPath(op string, of Type, args []Value) (_ Value, err error) {
 	if len(args) < 2 {
-		return Value{}, mistake("", "%s_extract_path needs a value and at least one step", of)
+		return Value{}, mistake(pgerror.UndefinedFunction, "",
+			"%s_extract_path needs a value and at least one step", of)
 	}
 	from, err := Cast(args[0], of, Implicit)
 	if err != nil {
@@ -224,7 +226,7 @@ func isJSONScalar(j jsonb) bool { return j[0] != '{' && j[0] != '[' }
 
 func expect(j jsonb, kind string) error {
 	if j.Kind() != kind {
-		return fmt.Errorf("the jsonb value is of type %s, not %s", j.Kind(), kind)
+		return pgerror.Errorf(pgerror.InvalidParameterValue, "the jsonb value is of type %s, not %s", j.Kind(), kind)
 	}
 	return nil
 }
@@ -281,7 +283,7 @@ func setPath(j jsonb, path list, v jsonb, create bool) (_ jsonb, err error) {
 	case len(path) == 0, !create && (j == "{}" || j == "[]"):
 		return j, nil
 	case path[0].IsNull():
-		return "", errors.New("a step of the path is null")
+		return "", pgerror.New(pgerror.NullValueNotAllowed, "a step of the path is null")
 	case isJSONScalar(j):
 		return j, nil
 	}

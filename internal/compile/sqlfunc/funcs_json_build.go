@@ -1,10 +1,10 @@
 package sqlfunc
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -42,13 +42,15 @@ var (
 func init() {
 	variadics["to_json"] = func(args []Value) (Value, error) {
 		if len(args) != 1 || args[0].Type == Unknown {
-			return Value{}, mistake("write a literal with its type, as in 'a'::text", "to_json needs one argument of a known type")
+			return Value{}, mistake(pgerror.DatatypeMismatch, "write a literal with its type, as in 'a'::text",
+				"to_json needs one argument of a known type")
 		}
 		return toRawJSON(args[0]), nil
 	}
 	variadics["array_to_json"] = arrayToJSON
 	variadics["row_to_json"] = func([]Value) (Value, error) { // a call with a row is bound by RowJSON
-		return Value{}, mistake("use to_json for any other value", "row_to_json needs the name of a table, or ROW(…)")
+		return Value{}, mistake(pgerror.UndefinedFunction, "use to_json for any other value",
+			"row_to_json needs the name of a table, or ROW(…)")
 	}
 	variadics["json_build_array"] = func(args []Value) (Value, error) {
 		var xs []*scalar.Expr
@@ -62,7 +64,7 @@ func init() {
 	define("json_object(text[]) json!", fn1(objectOfTexts))
 	define("json_object(text[],text[]) json!", fn2(func(names, values list) (string, error) {
 		if len(names) != len(values) {
-			return "", errors.New("there must be as many names as values")
+			return "", pgerror.New(pgerror.ArraySubscriptError, "there must be as many names as values")
 		}
 		var pairs list
 		for i, name := range names {
@@ -76,7 +78,7 @@ func init() {
 
 	aggregate("json_agg", func(a *aggregation) (Value, error) {
 		if len(a.Args) != 1 {
-			return Value{}, mistake("", "json_agg takes one argument")
+			return Value{}, mistake(pgerror.UndefinedFunction, "", "json_agg takes one argument")
 		}
 		name := "spaced"
 		if a.OfRows || a.Args[0].Type.Array {
@@ -86,7 +88,7 @@ func init() {
 	})
 	aggregate("json_object_agg", func(a *aggregation) (Value, error) {
 		if len(a.Args) != 2 {
-			return Value{}, mistake("", "json_object_agg takes a name and a value")
+			return Value{}, mistake(pgerror.UndefinedFunction, "", "json_object_agg takes a name and a value")
 		}
 		member, err := buildRawObject("member", a.Args)
 		if err != nil {
@@ -112,7 +114,7 @@ func (l layout) write(parts list) (string, error) {
 		}
 		switch {
 		case isName && part.IsNull():
-			return "", errors.New("the name of a member cannot be null")
+			return "", pgerror.New(pgerror.InvalidParameterValue, "the name of a member cannot be null")
 		case isName:
 			out.WriteString(string(pgtext.JSONString(part.Str())))
 		default:
@@ -165,7 +167,8 @@ var elementsAsRawJSON = helper("each_to_json(any[]) json[]", generically(func(t 
 
 func arrayToJSON(args []Value) (Value, error) {
 	if len(args) == 0 || len(args) > 2 || !args[0].Type.Array {
-		return Value{}, mistake("", "array_to_json takes an array, and optionally whether to break lines")
+		return Value{}, mistake(pgerror.UndefinedFunction, "",
+			"array_to_json takes an array, and optionally whether to break lines")
 	}
 	if len(args) == 1 {
 		return toRawJSON(args[0]), nil
@@ -193,7 +196,7 @@ var eitherForm = helper("either(bool,json,json) json", fn3(func(first bool, a, b
 
 func buildRawObject(layout string, args []Value) (Value, error) {
 	if len(args)%2 != 0 {
-		return Value{}, mistake("", "json_build_object needs names and values in turn")
+		return Value{}, mistake(pgerror.InvalidParameterValue, "", "json_build_object needs names and values in turn")
 	}
 	var xs []*scalar.Expr
 	for pair := range slices.Chunk(args, 2) {
@@ -208,7 +211,7 @@ func buildRawObject(layout string, args []Value) (Value, error) {
 
 func objectOfTexts(pairs list) (string, error) {
 	if len(pairs)%2 != 0 {
-		return "", errors.New("the array must have names and values in turn")
+		return "", pgerror.New(pgerror.ArraySubscriptError, "the array must have names and values in turn")
 	}
 	pairs = slices.Clone(pairs)
 	for i := 1; i < len(pairs); i += 2 {

@@ -1,9 +1,9 @@
 package sqlfunc
 
 import (
-	"errors"
 	"fmt"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
@@ -41,7 +41,7 @@ func columnText(j rawJSON, t Type) (value.Value, error) {
 	case t.Array && kind == "array":
 		return elementTexts(j, t.Elem())
 	case t.Array && kind != "string":
-		return value.Value{}, errors.New("the value is not an array")
+		return value.Value{}, pgerror.New(pgerror.InvalidTextRepresentation, "the value is not an array")
 	}
 	text, err := j.Text()
 	if err != nil || !t.Array {

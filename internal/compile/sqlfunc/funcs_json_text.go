@@ -1,11 +1,11 @@
 package sqlfunc
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -69,7 +69,7 @@ func rawUnquoted(v Value) Value { return Value{X: rawText.node(v.X), Type: Text}
 
 func expectRaw(j rawJSON, kind string) error {
 	if j.Kind() != kind {
-		return fmt.Errorf("the json value is of type %s, not %s", j.Kind(), kind)
+		return pgerror.Errorf(pgerror.InvalidParameterValue, "the json value is of type %s, not %s", j.Kind(), kind)
 	}
 	return nil
 }

@@ -1,11 +1,11 @@
 package sqlfunc
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
@@ -39,7 +39,7 @@ func negated(name string) {
 	})
 }
 
-var errUnfinished = errors.New("a LIKE pattern must not end with the escape character")
+var errUnfinished = pgerror.New(pgerror.InvalidEscapeSequence, "a LIKE pattern must not end with the escape character")
 
 // constantLike is LIKE with a constant pattern, which cannot fail.
 var constantLike = helper("like(text,text) bool", perCall(func(call *scalar.Expr) kernel {
@@ -150,7 +150,7 @@ func (p *likePattern) cutThrough(c scalar.Caller, s, part string) (rest string, 
 	return s, part == ""
 }
 
-var errEscape = errors.New("ESCAPE needs one character, or none")
+var errEscape = pgerror.New(pgerror.InvalidEscapeSequence, "ESCAPE needs one character, or none")
 
 // likeEscape rewrites a pattern so that its escape character is the backslash.
 func likeEscape(pattern, escape string) (string, error) {

@@ -235,7 +235,7 @@ func squareRoot(d decimal.Decimal, scale int) (pgtext.Numeric, error) {
 		return pgtext.NaN, nil
 	}
 	if d.Sign() < 0 {
-		return pgtext.Numeric{}, errDomain
+		return pgtext.Numeric{}, errPower
 	}
 	n := d.Coefficient()
 	n.Sqrt(n.Mul(n, powerOfTen(int(d.Exponent())+2*(scale+1))))

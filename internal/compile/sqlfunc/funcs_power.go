@@ -5,6 +5,7 @@ import (
 	"math/big"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
@@ -24,7 +25,7 @@ func init() {
 			return x, nil
 		}
 		if x.Sign() <= 0 {
-			return x, errDomain
+			return x, errLogarithm
 		}
 		scale := scaleFor(sizeOfLn(x.Decimal), x)
 		return rounded(bigLn(x.Decimal, bitsFor(scale)), scale)
@@ -70,8 +71,11 @@ func numericLog(base, x pgtext.Numeric) (pgtext.Numeric, error) {
 	if base.IsNaN() || x.IsNaN() {
 		return pgtext.NaN, nil
 	}
-	if base.Sign() <= 0 || x.Sign() <= 0 || base.Equal(decimal.FromInt(1)) {
-		return x, errDomain
+	if base.Sign() <= 0 || x.Sign() <= 0 {
+		return x, errLogarithm
+	}
+	if base.Equal(decimal.FromInt(1)) {
+		return x, pgerror.Wrap(pgerror.DivisionByZero, errDomain)
 	}
 	scale := scaleFor(sizeOfLn(x.Decimal)-sizeOfLn(base.Decimal), base, x)
 	bits := bitsFor(scale + 2*base.Scale) // a base near 1 has a small logarithm
@@ -88,7 +92,7 @@ func numericPower(x, y pgtext.Numeric) (pgtext.Numeric, error) {
 	case x.IsNaN() || y.IsNaN():
 		return pgtext.NaN, nil
 	case x.IsZero() && y.Sign() < 0, x.Sign() < 0 && !y.IsInt():
-		return x, errDomain
+		return x, errPower
 	case whole && max(n, -n)*int64(x.IntDigits()+x.Scale+1) < decimal.MaxDigits:
 		return exactPower(x.Decimal, n, scale)
 	case x.IsZero() && whole:

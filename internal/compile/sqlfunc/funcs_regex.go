@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
@@ -104,7 +105,7 @@ func regexHelper(signature string, valid regexCheck, run regexRun) *function {
 func prepareRegex(compile func(string) (*regex, error), valid regexCheck, args []value.Value) (*regex, error) {
 	flags := args[len(args)-1].Str()
 	if strings.Contains(flags, " ") {
-		return nil, errors.New("a space is not a flag")
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "a space is not a flag")
 	}
 	re, err := compile(flags + " " + args[1].Str())
 	if err != nil {
@@ -131,7 +132,7 @@ func checkRegex(compile func(string) (*regex, error), valid regexCheck, args []V
 
 func noGlobal(re *regex, _ []value.Value) error {
 	if re.global {
-		return errors.New("only regexp_replace and regexp_matches take the flag g")
+		return pgerror.New(pgerror.InvalidParameterValue, "only regexp_replace and regexp_matches take the flag g")
 	}
 	return nil
 }
@@ -145,7 +146,8 @@ func withGroups(re *regex, args []value.Value) error {
 
 func noEmptyMatches(re *regex) error {
 	if re.global && re.empty { // Go skips an empty match right after another match, and PostgreSQL does not
-		return errors.New("the flag g is not supported for a pattern that can match an empty text; write + in place of *")
+		return pgerror.New(pgerror.FeatureNotSupported,
+			"the flag g is not supported for a pattern that can match an empty text; write + in place of *")
 	}
 	return nil
 }
@@ -233,7 +235,8 @@ func similarToRegex(pattern, escape string) (string, error) {
 		text := string(r)
 		switch {
 		case escaped && r == '"', inBrackets && r == '[':
-			return "", errors.New(`SIMILAR TO does not support \" or nested brackets; use a regular expression`)
+			return "", pgerror.New(pgerror.FeatureNotSupported,
+				`SIMILAR TO does not support \" or nested brackets; use a regular expression`)
 		case escaped:
 			text, escaped = `\`+text, false
 		case text == escape:

@@ -5,13 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -107,7 +107,7 @@ func init() {
 	}))
 	define("chr(int4) text!", fn1(func(n int64) (string, error) {
 		if n == 0 || !utf8.ValidRune(rune(n)) {
-			return "", fmt.Errorf("there is no character %d", n)
+			return "", pgerror.Errorf(pgerror.ProgramLimitExceeded, "there is no character %d", n)
 		}
 		return string(rune(n)), nil
 	}))
@@ -192,7 +192,7 @@ func initcap(s string) string {
 
 func substring(s string, from, n int64) (string, error) {
 	if n < 0 {
-		return "", errors.New("the length of a substring cannot be negative")
+		return "", pgerror.New(pgerror.SubstringError, "the length of a substring cannot be negative")
 	}
 	s = s[offsetOf(s, from-1):]
 	return s[:offsetOf(s, n+min(from-1, 0))], nil
@@ -200,7 +200,7 @@ func substring(s string, from, n int64) (string, error) {
 
 func overlay(s, with string, from, n int64) (string, error) {
 	if from < 1 || from+n > math.MaxInt32 {
-		return "", errors.New("the position is out of range")
+		return "", pgerror.New(pgerror.SubstringError, "the position is out of range")
 	}
 	return s[:offsetOf(s, from-1)] + with + s[offsetOf(s, from+n-1):], nil
 }
@@ -208,7 +208,7 @@ func overlay(s, with string, from, n int64) (string, error) {
 func splitPart(s, separator string, n int64) (string, error) {
 	switch {
 	case n == 0:
-		return "", errors.New("the position of a field cannot be zero")
+		return "", pgerror.New(pgerror.InvalidParameterValue, "the position of a field cannot be zero")
 	case separator == "" && (n == 1 || n == -1):
 		return s, nil
 	case separator == "":
@@ -280,7 +280,7 @@ func join(parts []string, separator string) (string, error) {
 // concat joins the arguments after the first, which is the separator.
 func concat(name string, args []Value) (Value, error) {
 	if len(args) < 2 {
-		return Value{}, mistake("", "%s needs a value to join", name)
+		return Value{}, mistake(pgerror.UndefinedFunction, "", "%s needs a value to join", name)
 	}
 	separator, err := Cast(args[0], Text, Implicit)
 	if err != nil {
@@ -295,7 +295,8 @@ func concat(name string, args []Value) (Value, error) {
 
 // format supports %s and %% in a constant format, which makes it a form of concat.
 func format(args []Value) (Value, error) {
-	unsupported := mistake("join the parts with || or concat", "format needs a constant text with one %%s for each further argument")
+	unsupported := mistake(pgerror.FeatureNotSupported, "join the parts with || or concat",
+		"format needs a constant text with one %%s for each further argument")
 	if len(args) == 0 || args[0].Type != Unknown && !args[0].Type.Is(Text) {
 		return Value{}, unsupported
 	}
@@ -347,7 +348,8 @@ func encode(s, encoding string) (string, error) {
 		}
 		return vec.Text(out), nil
 	}
-	return "", fmt.Errorf("the encoding %.20q is not supported; use hex or base64", encoding)
+	return "", pgerror.Errorf(pgerror.InvalidParameterValue,
+		"the encoding %.20q is not supported; use hex or base64", encoding)
 }
 
 func decode(s, encoding string) (string, error) {
@@ -357,7 +359,7 @@ func decode(s, encoding string) (string, error) {
 		return vec.Text(b), err
 	case "base64":
 		b, err := base64.StdEncoding.DecodeString(strings.ReplaceAll(strings.ReplaceAll(s, " ", ""), "\t", ""))
-		return vec.Text(b), err
+		return vec.Text(b), pgerror.Wrap(pgerror.InvalidParameterValue, err)
 	}
 	return encode("", encoding)
 }
@@ -365,9 +367,10 @@ func decode(s, encoding string) (string, error) {
 func recode(s, encoding string) (string, error) {
 	switch {
 	case lower(encoding) != "utf8" && lower(encoding) != "utf-8":
-		return "", fmt.Errorf("the encoding %.20q is not supported; use UTF8", encoding)
+		return "", pgerror.Errorf(pgerror.InvalidParameterValue,
+			"the encoding %.20q is not supported; use UTF8", encoding)
 	case !utf8.ValidString(s) || strings.Contains(s, "\x00"):
-		return "", errors.New("the bytes are not valid UTF-8, or one is zero")
+		return "", pgerror.New(pgerror.CharacterNotInRepertoire, "the bytes are not valid UTF-8, or one is zero")
 	}
 	return s, nil
 }

@@ -1,11 +1,11 @@
 package sqlfunc
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -217,7 +217,7 @@ func calendarDifference(a, b stamp) interval {
 func dateBin(stride interval, s, origin stamp) (stamp, error) {
 	length := float64(stride.Days)*pgtext.Day + float64(stride.Micros)
 	if stride.Months != 0 || length <= 0 || length > 1<<62 {
-		return 0, errors.New("the stride must be positive, and have no months or years")
+		return 0, pgerror.New(pgerror.DatetimeFieldOverflow, "the stride must be positive, and have no months or years")
 	}
 	return origin + (s - origin).Floor(stride.Days*pgtext.Day+stride.Micros), nil
 }
@@ -247,13 +247,15 @@ func truncation(word string) (func(stamp) stamp, error) {
 			return pgtext.StampOf(time.Date(u[1], time.Month(months+1), 1, 0, 0, 0, 0, time.UTC))
 		}, nil
 	}
-	return nil, fmt.Errorf("%.20q is not a unit such as minute, day, week or month", word)
+	return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
+		"%.20q is not a unit such as minute, day, week or month", word)
 }
 
 func makeDate(year, month, day int64) (stamp, error) {
 	s, ok := pgtext.MakeDate(int(year), int(month), int(day))
 	if !ok {
-		return 0, fmt.Errorf("there is no date %d-%02d-%02d in the years 1 to 9999", year, month, day)
+		return 0, pgerror.Errorf(pgerror.DatetimeFieldOverflow,
+			"there is no date %d-%02d-%02d in the years 1 to 9999", year, month, day)
 	}
 	return s, nil
 }
@@ -263,7 +265,7 @@ func makeTimestamp(a []value.Value) (stamp, error) {
 	hour, minute, micros := a[3].Int(), a[4].Int(), math.RoundToEven(a[5].Float()*pgtext.Second)
 	clock := hour*pgtext.Hour + minute*pgtext.Minute + int64(micros)
 	if min(hour, minute) < 0 || minute > 59 || !(micros >= 0 && micros <= pgtext.Minute) || clock > pgtext.Day {
-		return 0, errors.New("the time of day is out of range")
+		return 0, pgerror.New(pgerror.DatetimeFieldOverflow, "the time of day is out of range")
 	}
 	return s + stamp(clock), err
 }

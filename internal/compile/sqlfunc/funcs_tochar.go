@@ -1,13 +1,13 @@
 package sqlfunc
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -128,12 +128,14 @@ func templateOf(patterns []pattern, text string) (parts template, err error) {
 		case text[0] == '"':
 			literal, text, _ = strings.Cut(text[1:], `"`)
 		case isLetter(text[0]):
-			return nil, fmt.Errorf(`the pattern at %.12q is not supported; put literal letters in double quotes, as in "T"`, text)
+			return nil, pgerror.Errorf(pgerror.FeatureNotSupported,
+				`the pattern at %.12q is not supported; put literal letters in double quotes, as in "T"`, text)
 		default:
 			text = text[1:]
 		}
 		if strings.Contains(literal, `\`) {
-			return nil, errors.New("a backslash in a format is not supported; join the parts with ||")
+			return nil, pgerror.New(pgerror.FeatureNotSupported,
+				"a backslash in a format is not supported; join the parts with ||")
 		}
 		parts = append(parts, func(dst []byte, _ time.Time) []byte { return append(dst, literal...) })
 	}

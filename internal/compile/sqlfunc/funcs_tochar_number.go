@@ -1,14 +1,13 @@
 package sqlfunc
 
 import (
-	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
@@ -100,7 +99,8 @@ func numberKeywordAt(text string) (keyword string, length int) {
 
 func compileNumberFormat(text string) (*numberFormat, error) {
 	if len(text) > decimal.MaxDigits || strings.Contains(text, `\`) {
-		return nil, fmt.Errorf("a format can have at most %d characters, and no backslash", decimal.MaxDigits)
+		return nil, pgerror.Errorf(pgerror.FeatureNotSupported,
+			"a format can have at most %d characters, and no backslash", decimal.MaxDigits)
 	}
 	f := &numberFormat{firstZero: math.MaxInt}
 	for text != "" {
@@ -112,7 +112,8 @@ func compileNumberFormat(text string) (*numberFormat, error) {
 		case text[0] == '"':
 			literal, text, _ = strings.Cut(text[1:], `"`)
 		case isLetter(text[0]):
-			return nil, fmt.Errorf(`the pattern at %.12q is not supported; put literal letters in double quotes, as in "kg"`, text)
+			return nil, pgerror.Errorf(pgerror.FeatureNotSupported,
+				`the pattern at %.12q is not supported; put literal letters in double quotes, as in "kg"`, text)
 		default:
 			literal, text = text[:1], text[1:]
 		}
@@ -121,7 +122,8 @@ func compileNumberFormat(text string) (*numberFormat, error) {
 		}
 	}
 	if f.whole == 0 || f.point && f.scale == 0 {
-		return nil, errors.New("the format needs a 9 or a 0, on each side of its point if it has one")
+		return nil, pgerror.New(pgerror.FeatureNotSupported,
+			"the format needs a 9 or a 0, on each side of its point if it has one")
 	}
 	return f, nil
 }
@@ -131,9 +133,10 @@ func (f *numberFormat) add(item numberItem) error {
 	isDigit, isSign := k == "9" || k == "0", slices.Contains(signKeywords, k)
 	switch {
 	case (k == "." || k == ",") && f.point:
-		return errors.New("the format has a point or a comma after its point")
+		return pgerror.New(pgerror.SyntaxError, "the format has a point or a comma after its point")
 	case isSign && f.sign != "", (isDigit || k == ".") && f.signFollows, k == "PR" && f.whole == 0, k == "S" && f.point && f.scale == 0:
-		return errors.New("a format can have one sign, before or after all digits; PR goes after them")
+		return pgerror.New(pgerror.SyntaxError,
+			"a format can have one sign, before or after all digits; PR goes after them")
 	case isSign:
 		f.sign, f.signFollows = k, f.whole > 0
 	case k == "FM":

@@ -2,8 +2,6 @@ package sqlfunc
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -11,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
@@ -141,7 +140,7 @@ func isSpace(c byte) bool     { return strings.IndexByte(pgtext.Spaces, c) >= 0 
 
 func compileTimeFormat(text string) (items timeFormat, err error) {
 	if strings.Contains(text, `\`) {
-		return nil, errors.New("a backslash in a format is not supported")
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "a backslash in a format is not supported")
 	}
 	for text != "" {
 		rest, unpadded := strings.CutPrefix(text, "FM")
@@ -152,7 +151,8 @@ func compileTimeFormat(text string) (items timeFormat, err error) {
 			items = append(items, formatItem{keyword: k, numeric: k.digits > 0 && !strings.HasPrefix(k.name, "FF") && k.part != partZoneHour, unpadded: unpadded})
 			text = rest[len(k.name):]
 		case isLetter(text[0]):
-			return nil, fmt.Errorf(`the pattern at %.12q is not supported; put literal letters in double quotes, as in "T"`, text)
+			return nil, pgerror.Errorf(pgerror.FeatureNotSupported,
+				`the pattern at %.12q is not supported; put literal letters in double quotes, as in "T"`, text)
 		case text[0] == '"':
 			var quoted string
 			quoted, text, _ = strings.Cut(text[1:], `"`)
@@ -182,11 +182,13 @@ func (f timeFormat) check() error {
 	byMonths := count[partMonth]+count[partDay] > 0
 	switch {
 	case slices.Max(count[:]) > 1, count[partHour]+count[partHour12] > 1, count[partISODay]+count[partWeekday] > 1:
-		return errors.New("the format has a field twice")
+		return pgerror.New(pgerror.InvalidDatetimeFormat, "the format has a field twice")
 	case byWeeks && (byMonths || count[partYear]+count[partDayOfYear] > 0), byMonths && count[partDayOfYear] > 0:
-		return errors.New("the format mixes two ways to give a date; use months and days, the day of the year, or ISO weeks")
+		return pgerror.New(pgerror.InvalidDatetimeFormat,
+			"the format mixes two ways to give a date; use months and days, the day of the year, or ISO weeks")
 	case count[partYear]+count[partISOYear] == 0:
-		return errors.New("the format needs a year, because times are in the years 1 to 9999")
+		return pgerror.New(pgerror.FeatureNotSupported,
+			"the format needs a year, because times are in the years 1 to 9999")
 	}
 	return nil
 }
@@ -215,12 +217,14 @@ func readTime(compile func(string) (timeFormat, error), text, format string) (pg
 			r.skipSpaces()
 		}
 		if !r.read(item) {
-			return pgtext.Timestamp{}, fmt.Errorf("%.60q does not match %s in the format %.60q", text, item.keyword.name, format)
+			return pgtext.Timestamp{}, pgerror.Errorf(pgerror.InvalidDatetimeFormat,
+				"%.60q does not match %s in the format %.60q", text, item.keyword.name, format)
 		}
 	}
 	written, ok := r.result()
 	if !ok {
-		return written, fmt.Errorf("%.60q has a field that is out of range for the format %.60q, in the years 1 to 9999", text, format)
+		return written, pgerror.Errorf(pgerror.DatetimeFieldOverflow,
+			"%.60q has a field that is out of range for the format %.60q, in the years 1 to 9999", text, format)
 	}
 	return written, nil
 }

@@ -2,10 +2,10 @@ package sqlfunc
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
@@ -13,7 +13,8 @@ import (
 // The kernels of functions over dates and timestamps see only finite ones. This file decides the other rows for them.
 
 // errInfinite ends the error of a function that has no result for an infinite argument.
-var errInfinite = errors.New("an infinite date or timestamp; test it with isfinite() in a CASE")
+var errInfinite = pgerror.New(pgerror.DatetimeFieldOverflow,
+	"an infinite date or timestamp; test it with isfinite() in a CASE")
 
 // growingFields are the fields of extract that PostgreSQL makes an infinite numeric. The others are null.
 var growingFields = []string{"year", "isoyear", "decade", "century", "millennium", "epoch"}

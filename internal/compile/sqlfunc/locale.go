@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
@@ -49,7 +50,8 @@ func (l Locale) WithCtype(name string) (Locale, error) {
 	case "c.utf-8", "c.utf8":
 		l.Unicode = true
 	default:
-		return l, mistake("write 'C.UTF-8', which gives all letters a case, or 'C'", "the locale %.40q is not supported", name)
+		return l, mistake(pgerror.FeatureNotSupported, "write 'C.UTF-8', which gives all letters a case, or 'C'",
+			"the locale %.40q is not supported", name)
 	}
 	return l, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -143,14 +144,19 @@ func True() *scalar.Expr { return Truth(true) }
 func False() *scalar.Expr { return Truth(false) }
 
 var failure = helper("fail() any!", perCall(func(call *scalar.Expr) kernel {
-	err := errors.New(call.Name)
+	code := call.Code
+	if code == "" {
+		code = pgerror.OfStored(call.Name)
+	}
+	err := pgerror.New(code, call.Name)
 	return fnN(func(list) (bool, error) { return false, err })
 }))
 
-// Fail returns an expression that fails, with the given message, for each row that evaluates it.
-func Fail(message string, t vec.Type) *scalar.Expr {
+// Fail returns an expression that fails, with the given code and message, for each row that evaluates it.
+func Fail(code pgerror.Code, message string, t vec.Type) *scalar.Expr {
 	e := failure.call(message, t, nil)
 	e.Text = "the row is not valid"
+	e.Code = code
 	return e
 }
 

@@ -1,10 +1,10 @@
 package sqlfunc
 
 import (
-	"fmt"
 	"net/url"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -68,7 +68,8 @@ func (t Type) position(label string) int {
 
 func parseLabel(s string, t Type) (value.Value, error) {
 	if t.position(s) < 0 {
-		return value.Value{}, fmt.Errorf("%.60q is not a label of the enum %s; if it is a new one, add it to CREATE TYPE", s, t)
+		return value.Value{}, pgerror.Errorf(pgerror.InvalidTextRepresentation,
+			"%.60q is not a label of the enum %s; if it is a new one, add it to CREATE TYPE", s, t)
 	}
 	return value.StringOf(s), nil
 }
@@ -101,7 +102,8 @@ func enumFunction(name string, result func(t Type, labels list) Value) {
 			labels = append(labels, value.StringOf(label))
 		}
 		if labels == nil {
-			return Value{}, mistake("write NULL::name, with the name of an enum", "%s needs an enum that has labels", name)
+			return Value{}, mistake(pgerror.ObjectNotInPrerequisiteState, "write NULL::name, with the name of an enum",
+				"%s needs an enum that has labels", name)
 		}
 		return result(t, labels), nil
 	})

@@ -1,13 +1,14 @@
 package sqlfunc
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // regex is one of PostgreSQL's regular expressions, translated for Go's engine.
@@ -41,10 +42,12 @@ func regexCompiler(unicode bool) func(string) (*regex, error) {
 func compileRegex(text string, unicode bool) (*regex, error) {
 	flags, pattern, _ := strings.Cut(text, " ")
 	if strings.Trim(flags, "gic") != "" {
-		return nil, fmt.Errorf("the flags %.20q are not supported; use i, c or g", flags)
+		return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
+			"the flags %.20q are not supported; use i, c or g", flags)
 	}
 	if len(pattern) > maxPattern {
-		return nil, fmt.Errorf("the regular expression is longer than %d bytes", maxPattern)
+		return nil, pgerror.Errorf(pgerror.ProgramLimitExceeded,
+			"the regular expression is longer than %d bytes", maxPattern)
 	}
 	t := translator{rest: pattern, unicode: unicode, fold: strings.LastIndexByte(flags, 'i') > strings.LastIndexByte(flags, 'c')}
 	if rest, ok := strings.CutPrefix(pattern, "(?i)"); ok {
@@ -52,14 +55,15 @@ func compileRegex(text string, unicode bool) (*regex, error) {
 	}
 	whole := t.alternatives()
 	if t.rest != "" {
-		t.fail("has unbalanced parentheses")
+		t.fail(pgerror.InvalidRegularExpression, "has unbalanced parentheses")
 	}
 	if t.err != nil {
 		return nil, fmt.Errorf("the regular expression %.60q %w", pattern, t.err)
 	}
 	re, err := regexp.Compile("(?s)" + whole.text)
 	if err != nil {
-		return nil, fmt.Errorf("the regular expression %.60q is invalid or too complex", pattern)
+		return nil, pgerror.Errorf(pgerror.InvalidRegularExpression,
+			"the regular expression %.60q is invalid or too complex", pattern)
 	}
 	// A single lazy quantifier has the shortest match, which is what Go finds by default.
 	if t.lazy == 0 {
@@ -75,10 +79,12 @@ func compileRegex(text string, unicode bool) (*regex, error) {
 func (re *regex) extracts(groups bool) error {
 	switch {
 	case re.lazy:
-		return errors.New("a lazy quantifier beside other quantifiers or alternatives is supported only in a test; write [^x]* for .*?x")
+		return pgerror.New(pgerror.FeatureNotSupported,
+			"a lazy quantifier beside other quantifiers or alternatives is supported only in a test; write [^x]* for .*?x")
 	case groups && re.ambiguous && re.NumSubexp() > 0:
-		return errors.New("groups are not supported where alternatives begin alike, or where a repeated group is nested or varies in " +
-			"length; use character classes")
+		return pgerror.New(pgerror.FeatureNotSupported,
+			"groups are not supported where alternatives begin alike, or where a repeated group is nested or varies in "+
+				"length; use character classes")
 	}
 	return nil
 }
@@ -106,10 +112,10 @@ type piece struct {
 	starts string
 }
 
-func (t *translator) fail(reason string) {
+func (t *translator) fail(code pgerror.Code, reason string) {
 	t.rest = ""
 	if t.err == nil {
-		t.err = errors.New(reason)
+		t.err = pgerror.New(code, reason)
 	}
 }
 
@@ -122,7 +128,7 @@ func (t *translator) next() rune {
 	r, size := utf8.DecodeRuneInString(t.rest)
 	t.rest = t.rest[size:]
 	if size == 0 {
-		t.fail("ends too early")
+		t.fail(pgerror.InvalidRegularExpression, "ends too early")
 	}
 	return r
 }
@@ -182,7 +188,7 @@ func (t *translator) quantified(p piece) piece {
 	least, _ := strconv.Atoi(m[1])
 	most, _ := strconv.Atoi(m[3])
 	if p.anchor || max(least, most) > 255 || len(m[1]) > 1 && m[1][0] == '0' || len(m[3]) > 1 && m[3][0] == '0' {
-		t.fail("has an invalid quantifier")
+		t.fail(pgerror.InvalidRegularExpression, "has an invalid quantifier")
 	}
 	fixed := m[1] != "" && m[2] == ""
 	t.ambiguous = t.ambiguous || p.group && (t.depth > 0 || p.empty || p.varies && m[0] != "?") || p.starts != ""
@@ -217,10 +223,10 @@ func (t *translator) atom() piece {
 	case '^', '$':
 		return piece{text: string(r), empty: true, anchor: true}
 	case '*', '+', '?':
-		t.fail("has a quantifier without an operand")
+		t.fail(pgerror.InvalidRegularExpression, "has a quantifier without an operand")
 	case '{':
 		if t.rest != "" && t.rest[0]-'0' < 10 {
-			t.fail("has an invalid quantifier")
+			t.fail(pgerror.InvalidRegularExpression, "has an invalid quantifier")
 		}
 	case '\\':
 		r = t.next()
@@ -228,7 +234,8 @@ func (t *translator) atom() piece {
 			return piece{text: "[" + t.class(classes[r]) + "]"}
 		}
 		if t.unicode && (r == 'y' || r == 'Y') {
-			t.fail(`has a word boundary, which is not supported with lc_ctype = 'C.UTF-8'; write (?:^|\W) or (?:\W|$)`)
+			t.fail(pgerror.FeatureNotSupported,
+				`has a word boundary, which is not supported with lc_ctype = 'C.UTF-8'; write (?:^|\W) or (?:\W|$)`)
 		}
 		if constraints[r] != "" {
 			return piece{text: constraints[r], empty: true, anchor: true}
@@ -253,9 +260,10 @@ func (t *translator) class(class string) string {
 	t.classes++
 	switch {
 	case !ok:
-		t.fail("has the class " + class + ", which is not supported with lc_ctype = 'C.UTF-8'; list the characters")
+		t.fail(pgerror.FeatureNotSupported,
+			"has the class "+class+", which is not supported with lc_ctype = 'C.UTF-8'; list the characters")
 	case t.classes > maxUnicodeClasses:
-		t.fail("has too many classes")
+		t.fail(pgerror.InvalidRegularExpression, "has too many classes")
 	}
 	return ranges
 }
@@ -265,16 +273,16 @@ func (t *translator) group() piece {
 	if t.skip("?:") {
 		open = "(?:"
 	} else if t.skip("?") {
-		t.fail("has a lookahead, a lookbehind or an option, which are not supported")
+		t.fail(pgerror.FeatureNotSupported, "has a lookahead, a lookbehind or an option, which are not supported")
 	}
 	t.depth++
 	if t.depth > 100 {
-		t.fail("is nested too deeply")
+		t.fail(pgerror.InvalidRegularExpression, "is nested too deeply")
 	}
 	p := t.alternatives()
 	t.depth--
 	if !t.skip(")") {
-		t.fail("has unbalanced parentheses")
+		t.fail(pgerror.InvalidRegularExpression, "has unbalanced parentheses")
 	}
 	p.text, p.group, p.anchor = open+p.text+")", true, false
 	return p
@@ -286,7 +294,7 @@ func (t *translator) escaped(r rune) rune {
 		return c
 	}
 	if r < utf8.RuneSelf && isAlphanumeric(byte(r)) {
-		t.fail(`has the escape \` + string(r) + ", which is not supported")
+		t.fail(pgerror.FeatureNotSupported, `has the escape \`+string(r)+", which is not supported")
 	}
 	return r
 }
@@ -317,7 +325,7 @@ func (t *translator) bracket() string {
 			var other string
 			to, other = t.member()
 			if class+other != "" || to < from || strings.HasPrefix(t.rest, "-") && !strings.HasPrefix(t.rest, "-]") {
-				t.fail("has an invalid range")
+				t.fail(pgerror.InvalidRegularExpression, "has an invalid range")
 			}
 		}
 		text.WriteString(class)
@@ -341,7 +349,7 @@ func (t *translator) member() (r rune, class string) {
 		return 0, t.class(class)
 	}
 	if t.skip("[:") || t.skip("[.") || t.skip("[=") {
-		t.fail("has a class that is not supported")
+		t.fail(pgerror.InvalidRegularExpression, "has a class that is not supported")
 	}
 	r = t.next()
 	if r != '\\' {

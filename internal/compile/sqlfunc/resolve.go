@@ -3,6 +3,8 @@ package sqlfunc
 import (
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // Call is Locale.Call in the zero Locale.
@@ -163,7 +165,8 @@ func narrow(name string, all []*function, args []Type) []*function {
 
 func unresolved(name string, overloads []*function, args []Type, ambiguous bool) error {
 	if ambiguous {
-		return mistake("cast an argument to the type that you mean", "%s is ambiguous", describeCall(name, args))
+		return mistake(pgerror.AmbiguousFunction, "cast an argument to the type that you mean",
+			"%s is ambiguous", describeCall(name, args))
 	}
 	hint := "cast an argument"
 	var forms []string
@@ -177,9 +180,9 @@ func unresolved(name string, overloads []*function, args []Type, ambiguous bool)
 		hint = "write " + strings.Join(forms[:min(len(forms), 6)], " or ") + ", with a cast if needed"
 	}
 	if isOperator(name) {
-		return mistake(hint, "there is no operator %s", describeCall(name, args))
+		return mistake(pgerror.UndefinedFunction, hint, "there is no operator %s", describeCall(name, args))
 	}
-	return mistake(hint, "there is no function %s", describeCall(name, args))
+	return mistake(pgerror.UndefinedFunction, hint, "there is no function %s", describeCall(name, args))
 }
 
 func describeCall(name string, args []Type) string {

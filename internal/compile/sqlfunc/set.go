@@ -1,10 +1,10 @@
 package sqlfunc
 
 import (
-	"errors"
 	"maps"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -112,7 +112,8 @@ func SetNames() []string {
 func (l Locale) NewSet(name string, args ...Value) (*Set, error) {
 	s := setFunctions[name]
 	if name == "unnest" && len(args) == 1 && args[0].Type == Unknown {
-		return nil, mistake("add a cast, as in '{1,2}'::int[]", "the type of the array is unknown")
+		return nil, mistake(pgerror.AmbiguousFunction, "add a cast, as in '{1,2}'::int[]",
+			"the type of the array is unknown")
 	}
 	f, args, element, err := l.resolve(name, s.overloads, args)
 	if err != nil {
@@ -133,7 +134,7 @@ func Series(from, to *scalar.Expr) *scalar.Expr {
 	return set.List
 }
 
-var errStep = errors.New("the step cannot be zero")
+var errStep = pgerror.New(pgerror.InvalidParameterValue, "the step cannot be zero")
 
 func intSeries(from, to, step int64) (all list, err error) {
 	distance, stride := uint64(to-from), uint64(step)

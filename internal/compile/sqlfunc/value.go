@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -33,8 +34,8 @@ type Mistake struct{ Msg, Hint string }
 
 func (m *Mistake) Error() string { return m.Msg }
 
-func mistake(hint, format string, args ...any) error {
-	return &Mistake{Msg: fmt.Sprintf(format, args...), Hint: hint}
+func mistake(code pgerror.Code, hint, format string, args ...any) error {
+	return pgerror.Wrap(code, &Mistake{Msg: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 // Column returns a reference to a column that has the representation of t.

@@ -1,12 +1,14 @@
 package pgtext
 
 import (
-	"errors"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // ErrDimensions is the error for an array of arrays.
-var ErrDimensions = errors.New("an array has one dimension here, and starts at index 1; use jsonb for nested lists")
+var ErrDimensions = pgerror.New(pgerror.FeatureNotSupported,
+	"an array has one dimension here, and starts at index 1; use jsonb for nested lists")
 
 // ParseArray reads the elements of an array literal such as {a,"b c",NULL}. A null element is nil.
 func ParseArray(s string) (elements []*string, err error) {

@@ -1,12 +1,13 @@
 package pgtext
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // Interval is a length of time. Its parts are separate, because months and days have no fixed length.
@@ -16,7 +17,7 @@ type Interval struct {
 }
 
 // ErrIntervalRange is the error for an interval whose parts do not fit.
-var ErrIntervalRange = errors.New("interval out of range")
+var ErrIntervalRange = pgerror.New(pgerror.DatetimeFieldOverflow, "interval out of range")
 
 // IntervalOf returns n units, rounded to microseconds. The unit is a nanosecond, a day, or a number of microseconds.
 func IntervalOf(n int64, unit time.Duration) (Interval, error) {
@@ -137,7 +138,8 @@ func ParseInterval(s, bare string) (Interval, error) {
 		ok = p.verbose(bare)
 	}
 	if !ok || len(p.seen) == 0 {
-		return Interval{}, fmt.Errorf("%.60q is not an interval of the form 1 year 2 months 3 days 04:05:06", s)
+		return Interval{}, pgerror.Errorf(pgerror.InvalidDatetimeFormat,
+			"%.60q is not an interval of the form 1 year 2 months 3 days 04:05:06", s)
 	}
 	return p.sum, p.err
 }

@@ -2,7 +2,6 @@ package pgtext
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -170,7 +170,8 @@ func appendJSONString(dst []byte, s string) []byte {
 // maxJSON bounds what ParseJSON builds. A number with an exponent can grow two hundred times.
 const maxJSON = 32 << 20
 
-var errJSONSize = errors.New("the JSON is nested more than 512 levels deep, or is larger than 32 MiB")
+var errJSONSize = pgerror.New(pgerror.ProgramLimitExceeded,
+	"the JSON is nested more than 512 levels deep, or is larger than 32 MiB")
 
 // ParseJSON reads any JSON text.
 func ParseJSON(s string) (JSON, error) {

@@ -2,10 +2,10 @@ package pgtext
 
 import (
 	"encoding/json"
-	"errors"
 	"iter"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -99,7 +99,8 @@ func (j JSONText) Text() (string, error) {
 	return s, CheckNoZero(string(j))
 }
 
-var errJSONZero = errors.New(`the JSON has the escape \u0000, which cannot be converted to text`)
+var errJSONZero = pgerror.New(pgerror.UntranslatableCharacter,
+	`the JSON has the escape \u0000, which cannot be converted to text`)
 
 // CheckNoZero fails if JSON text has the escape for the character zero, which PostgreSQL's text and jsonb cannot hold.
 func CheckNoZero(s string) error {

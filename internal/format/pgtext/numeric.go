@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // Numeric is a number with the digits that it shows after the point. PostgreSQL tells 1.5 from 1.50 when it writes the
@@ -24,7 +25,7 @@ func Scaled(d decimal.Decimal, scale int) Numeric {
 }
 
 // ErrNotFinite is the error for a numeric that is infinite.
-var ErrNotFinite = errors.New("a numeric cannot be infinite here; use double precision")
+var ErrNotFinite = pgerror.New(pgerror.FeatureNotSupported, "a numeric cannot be infinite here; use double precision")
 
 // NaN is the numeric that is not a number.
 var NaN = Numeric{Decimal: decimal.NaN()}

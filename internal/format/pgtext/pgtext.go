@@ -6,16 +6,20 @@ package pgtext
 import (
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // Spaces are the characters that PostgreSQL ignores around a value.
 const Spaces = " \t\n\r\v\f"
 
-func invalid(s, kind string) error { return fmt.Errorf("%.60q is not a valid %s", s, kind) }
+func invalid(s, kind string) error {
+	return pgerror.Errorf(pgerror.InvalidTextRepresentation,
+		"%.60q is not a valid %s", s, kind)
+}
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
@@ -45,7 +49,8 @@ func ParseInt(s string, bits int) (int64, error) {
 	n, err := strconv.ParseInt(strings.Trim(s, Spaces), 10, bits)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
-		return 0, fmt.Errorf("%.60q is out of range for an integer of %d bits", s, bits)
+		return 0, pgerror.Errorf(pgerror.NumericValueOutOfRange,
+			"%.60q is out of range for an integer of %d bits", s, bits)
 	case err != nil:
 		return 0, invalid(s, "integer")
 	}
@@ -64,7 +69,8 @@ func ParseFloat(s string, bits int) (float64, error) {
 	case strings.ContainsAny(t, "_xX") || errors.Is(err, strconv.ErrSyntax):
 		return 0, invalid(s, "floating-point number")
 	case err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789"):
-		return 0, fmt.Errorf("%.60q is out of range for a float of %d bits", s, bits)
+		return 0, pgerror.Errorf(pgerror.NumericValueOutOfRange,
+			"%.60q is out of range for a float of %d bits", s, bits)
 	}
 	return f, nil
 }
@@ -144,7 +150,7 @@ func ParseBytea(s string) ([]byte, error) {
 func ParseHex(s string) (out []byte, err error) {
 	for part := range strings.FieldsFuncSeq(s, func(r rune) bool { return strings.ContainsRune(" \t\n\r", r) }) {
 		if out, err = hex.AppendDecode(out, []byte(part)); err != nil {
-			return nil, invalid(s, "hexadecimal text")
+			return nil, pgerror.Wrap(pgerror.InvalidParameterValue, invalid(s, "hexadecimal text"))
 		}
 	}
 	return out, nil

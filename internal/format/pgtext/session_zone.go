@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
 
@@ -45,7 +46,8 @@ func SessionZone(text string) (shown, name string, _ error) {
 	if west, ok := offsetIn(posixOffset, text); ok && west%60 == 0 {
 		return strings.ToUpper(text), offsetName(-west), nil
 	}
-	return "", "", fmt.Errorf("unknown time zone %.40q; use a name such as Europe/Paris, or a number of hours", text)
+	return "", "", pgerror.Errorf(pgerror.InvalidParameterValue,
+		"unknown time zone %.40q; use a name such as Europe/Paris, or a number of hours", text)
 }
 
 // LoadSessionZone is LoadZone that also takes the names which SessionZone returns.

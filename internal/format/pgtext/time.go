@@ -1,12 +1,12 @@
 package pgtext
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -109,7 +109,8 @@ func ParseTimestamp(s string) (t Timestamp, err error) {
 	}
 	t.Wall = t.Date + Stamp(clock)
 	if !ok || r.rest != "" {
-		return t, fmt.Errorf("%.60q is not a date or a timestamp of the form 2024-12-31 23:59:59+01, in the years 1 to 9999", s)
+		return t, pgerror.Errorf(pgerror.InvalidDatetimeFormat,
+			"%.60q is not a date or a timestamp of the form 2024-12-31 23:59:59+01, in the years 1 to 9999", s)
 	}
 	return t, nil
 }

@@ -1,8 +1,9 @@
 package pgtext
 
 import (
-	"fmt"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // TimeOfDay is a value of the type time, in microseconds from 0 to Day.
@@ -36,7 +37,7 @@ func ParseTimeOfDay(s string) (TimeOfDay, error) {
 		_, ok = r.zone()
 	}
 	if !ok || !valid || r.rest != "" {
-		return 0, fmt.Errorf("%.60q is not a time of the form 23:59:59.999999", s)
+		return 0, pgerror.Errorf(pgerror.InvalidDatetimeFormat, "%.60q is not a time of the form 23:59:59.999999", s)
 	}
 	return TimeOfDay(micros), nil
 }

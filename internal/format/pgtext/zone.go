@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
 
@@ -23,7 +24,8 @@ func LoadZone(name string) (*time.Location, error) {
 			return zone, nil
 		}
 	}
-	return nil, fmt.Errorf("unknown time zone %.40q; use UTC or a name such as Europe/Paris", name)
+	return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
+		"unknown time zone %.40q; use UTC or a name such as Europe/Paris", name)
 }
 
 var (

@@ -1,13 +1,13 @@
 package accum
 
 import (
-	"errors"
 	"fmt"
 	"math"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
@@ -103,7 +103,7 @@ func (a *intSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 		}
 		s := &a.s[groups[k]]
 		if !s.sum.Add(c.Int[i]) {
-			return groups[k], errors.New("the sum is beyond 128 bits")
+			return groups[k], pgerror.New(pgerror.NumericValueOutOfRange, "the sum is beyond 128 bits")
 		}
 		s.n++
 	}
@@ -198,7 +198,8 @@ func (a *decimalSumAcc) Append(dst []byte, g int) []byte {
 // sum stays within decimal.MaxDigits.
 const maxTermDigits = decimal.MaxDigits - 19
 
-var errTermDigits = fmt.Errorf("a value has more than %d digits before the decimal point", maxTermDigits)
+var errTermDigits = pgerror.Errorf(pgerror.NumericValueOutOfRange,
+	"a value has more than %d digits before the decimal point", maxTermDigits)
 
 // addTerm adds a value to a sum. Unlike agg.AddDecimal it bounds the value and not the sum, because which values a task
 // adds up depends on the schedule and on the memory limit.

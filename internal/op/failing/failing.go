@@ -8,8 +8,9 @@
 // # Stored layout
 //
 // The state has one key, which is empty. Its value is a count and a description: the uvarint number of failing rows,
-// then Row.Where and Row.Cause of the first, each with its length. The value is absent if no row fails. Part 0 of the
-// key's index (package index) has such a value for each Row.ID.
+// then Row.Where and Row.Cause of the first, each with its length, and Row.Code. Earlier releases neither write nor
+// read the code. The value is absent if no row fails. Part 0 of the key's index (package index) has such a value for
+// each Row.ID.
 package failing
 
 import (
@@ -19,6 +20,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -28,6 +30,8 @@ type Row struct {
 	ID []byte
 	// Where identifies the row for people, and Cause is the message of the expression.
 	Where, Cause string
+	// Code is the SQLSTATE of the failure, if it has one.
+	Code pgerror.Code
 }
 
 // These limit the size of a Row, whatever the size of the row that it describes.
@@ -47,7 +51,8 @@ func AppendID(dst, key, content []byte) []byte {
 func (r Row) Append(dst []byte) []byte {
 	dst = enc.AppendBytes(dst, r.ID)
 	dst = enc.AppendBytes(dst, shorten(r.Where))
-	return enc.AppendBytes(dst, shorten(r.Cause))
+	dst = enc.AppendBytes(dst, shorten(r.Cause))
+	return append(dst, r.Code...)
 }
 
 // Delta returns the delta that adds copies of the row to a failure state, or retracts them. Its key is Key.

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/state"
 )
@@ -15,9 +16,13 @@ import (
 // Error describes the failing rows of one failure state.
 type Error struct {
 	Rows int64
-	// Where and Cause are those of the first Row.
+	// Where, Cause and Code are those of the first Row.
 	Where, Cause string
+	Code         pgerror.Code
 }
+
+// SQLState implements pgerror.Coded.
+func (e *Error) SQLState() pgerror.Code { return e.Code }
 
 func (e *Error) Error() string {
 	text := e.Cause
@@ -46,6 +51,10 @@ func Read(ctx context.Context, snap Snapshot, name string) (_ *Error, ok bool, _
 	if err := r.Err(); err != nil {
 		err = fmt.Errorf("state %s: %w", name, err)
 		return nil, false, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
+	}
+	failed.Code = pgerror.Code(r.Rest())
+	if failed.Code == "" {
+		failed.Code = pgerror.OfStored(failed.Cause)
 	}
 	return failed, true, nil
 }

@@ -147,6 +147,7 @@ func (t *task) sendFailures() {
 func (t *task) sendFailure(to *stages.Operator, r *rejection) (err error) {
 	row := t.feeder.describe(to, r.record)
 	row.Cause = r.cause
+	row.Code = r.code
 	if copied := to.Retractor; copied != nil {
 		tracked := appendTracked(nil, copied, t.identity(true, r.record))
 		err = t.tc.Out[copied.Slot].Add(tracked, updating.AppendFailure(nil, row.Append(nil)))

@@ -63,7 +63,7 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 	case t.catalog.IsTransient != nil && t.catalog.IsTransient(t.ctx.Errs[0].Err):
 		return false, batch.NewError(batch.Transient, batch.CodeUserError, t.ctx.Step, errors.New(cause), "")
 	case t.operator.KeepsFailures() && pairs != 0:
-		return false, t.sendFailure(c, slices.Concat(left, right), pairs, cause)
+		return false, t.sendFailure(c, slices.Concat(left, right), pairs, t.ctx.Errs[0])
 	case pairs <= 0: // the failure was reported when the pair was added
 	case c.OnBad == plan.Stop:
 		remedy := t.stopRemedy(t.operator)
@@ -78,12 +78,14 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 }
 
 // sendFailure adds the current pair, whose encoded rows are content, to the join's failure state, or retracts it.
-func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs int64, cause string) error {
+func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs int64, cause scalar.RowError) error {
 	fields := namedColumns{columns: t.pair.Cols}
 	for _, f := range t.join.Fields {
 		fields.names = append(fields.names, f.Name)
 	}
-	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: fields.describe(c.Key, 0), Cause: cause}
+	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: fields.describe(c.Key, 0)}
+	row.Cause = cause.Msg
+	row.Code = cause.Code
 	if err := c.Send(t.operator.Failures.Slot, failing.Key, row.Delta(pairs)); err != nil {
 		return tooLarge("stream "+t.operator.Stream, err)
 	}

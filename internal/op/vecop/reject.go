@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -19,7 +20,8 @@ type rejection struct {
 	kind   plan.RejectKind
 	step   string
 	cause  string
-	err    error // returned by a decoder or a user's function; may be nil
+	code   pgerror.Code // of an expression in SQL
+	err    error        // returned by a decoder or a user's function; may be nil
 	// showsRow reports the fields of a row that comes from no single record as its value.
 	showsRow bool
 	// to lists the operators that an updating row was going to. It is empty for other rows: see blame.
@@ -77,7 +79,7 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 			tooLarge = append(tooLarge, f.records[e.Row])
 		}
 		t.rejected = append(t.rejected, rejection{
-			record: f.records[e.Row], kind: plan.RejectBad, step: t.ctx.Step, cause: e.Msg, err: e.Err,
+			record: f.records[e.Row], kind: plan.RejectBad, step: t.ctx.Step, cause: e.Msg, code: e.Code, err: e.Err,
 		})
 	}
 	t.ctx.Errs = t.ctx.Errs[:0]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -85,9 +86,11 @@ func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string, f for
 	}
 	switch {
 	case len(p.Params) > 0:
-		return nil, execute.Invalid(errors.New("parameters are supported only over PostgreSQL's protocol"), "write the value")
+		return nil, execute.Invalid(pgerror.New(pgerror.FeatureNotSupported,
+			"parameters are supported only over PostgreSQL's protocol"), "write the value")
 	case len(p.Columns) == 0:
-		return nil, execute.Invalid(errors.New("the query has no columns"), "list some after SELECT")
+		return nil, execute.Invalid(pgerror.New(pgerror.FeatureNotSupported,
+			"the query has no columns"), "list some after SELECT")
 	}
 	return p, nil
 }

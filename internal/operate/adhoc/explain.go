@@ -8,6 +8,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
@@ -28,7 +29,8 @@ func (s *statement) readExplainOptions(options []*ast.Node) error {
 		case o.Defname == "format" && word == "text", slices.Contains(ignoredOptions, o.Defname):
 		default:
 			m := &parse.Error{
-				Offset: max(int(o.Location), 0), Msg: "this option of EXPLAIN is not supported", Hint: "write EXPLAIN or EXPLAIN ANALYZE",
+				Code: pgerror.FeatureNotSupported, Offset: max(int(o.Location), 0),
+				Msg: "this option of EXPLAIN is not supported", Hint: "write EXPLAIN or EXPLAIN ANALYZE",
 			}
 			return execute.Invalid(&mistakeList{m.Msg + ": " + o.Defname, s.file, []*parse.Error{m}}, m.Hint)
 		}

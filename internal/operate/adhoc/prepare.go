@@ -3,13 +3,13 @@ package adhoc
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -135,7 +135,8 @@ func (e *Engine) prepare(ctx context.Context, c *Catalog, s statement, stmt *ast
 	return p, nil
 }
 
-var errNoQuery = execute.Invalid(errors.New("a query is one SELECT, and cannot change anything"), "write SELECT columns FROM state")
+var errNoQuery = execute.Invalid(pgerror.New(pgerror.FeatureNotSupported,
+	"a query is one SELECT, and cannot change anything"), "write SELECT columns FROM state")
 
 // read finds the query of a statement.
 func (s *statement) read(stmt *ast.Node) error {
@@ -218,7 +219,7 @@ func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scal
 
 // ErrResultChanged is wrapped by the error of a prepared statement whose tables have changed so that its result has
 // other types.
-var ErrResultChanged = errors.New("cached plan must not change result type")
+var ErrResultChanged = pgerror.New(pgerror.FeatureNotSupported, "cached plan must not change result type")
 
 // compiledFor returns the plan for one run of a statement.
 func (e *Engine) compiledFor(

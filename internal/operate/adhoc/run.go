@@ -3,10 +3,10 @@ package adhoc
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
@@ -36,7 +36,8 @@ func (e *Engine) runPrepared(
 ) (err error) {
 	defer guard(&err)
 	if len(args) != len(p.Params) {
-		return execute.Invalid(fmt.Errorf("the query has the parameter $%d, and %d values are given", len(p.Params), len(args)),
+		return execute.Invalid(pgerror.Errorf(pgerror.UndefinedParameter,
+			"the query has the parameter $%d, and %d values are given", len(p.Params), len(args)),
 			"write the values")
 	}
 	q, err := e.compiledFor(ctx, snap, p, args, now)

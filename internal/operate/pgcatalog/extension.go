@@ -1,12 +1,11 @@
 package pgcatalog
 
 import (
-	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -147,7 +146,8 @@ func (x *extension) quoted(v sqlfunc.Value, asIdentifier bool) (sqlfunc.Value, e
 	return sqlfunc.Closure("quote", sqlfunc.Text, []sqlfunc.Value{text}, func(args []value.Value) (value.Value, error) {
 		switch {
 		case asIdentifier && args[0].IsNull():
-			return args[0], errors.New("null values cannot be formatted as an SQL identifier")
+			return args[0], pgerror.New(pgerror.NullValueNotAllowed,
+				"null values cannot be formatted as an SQL identifier")
 		case asIdentifier:
 			return value.StringOf(QuoteIdent(args[0].Str())), nil
 		case args[0].IsNull():
@@ -197,7 +197,8 @@ func (x *extension) call(name string, overloads []*function, args []sqlfunc.Valu
 	for _, a := range args {
 		types = append(types, a.Type.String())
 	}
-	return sqlfunc.Value{}, fmt.Errorf("there is no function %s(%s)", name, strings.Join(types, ", "))
+	return sqlfunc.Value{}, pgerror.Errorf(pgerror.UndefinedFunction,
+		"there is no function %s(%s)", name, strings.Join(types, ", "))
 }
 
 func (f *function) accepts(args []sqlfunc.Value) bool {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
@@ -119,7 +120,8 @@ func (l library) addNames() {
 	l.add("parse_ident", "text", "text[]", func(_ *env, args []value.Value) (any, error) {
 		parts, err := SplitIdentifiers(args[0].Str(), '.')
 		if err != nil || len(parts) == 0 {
-			return nil, fmt.Errorf("invalid value for an identifier: %.60q", args[0].Str())
+			return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
+				"invalid value for an identifier: %.60q", args[0].Str())
 		}
 		return parts, nil
 	})

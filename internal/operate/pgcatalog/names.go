@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,6 +8,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -116,9 +115,17 @@ func (s *scope) plainNames(t sqlfunc.Type) ([]string, func(string) uint32) {
 	return nil, nil
 }
 
-var nouns = map[sqlfunc.Type]string{
-	sqlfunc.RegClass: "relation", sqlfunc.RegType: "type", sqlfunc.RegRole: "role", sqlfunc.RegNamespace: "schema",
-	sqlfunc.RegProc: "function", sqlfunc.RegProcedure: "function",
+// referents has what each type of references refers to, and the code for a name that does not exist.
+var referents = map[sqlfunc.Type]struct {
+	noun      string
+	undefined pgerror.Code
+}{
+	sqlfunc.RegClass:     {"relation", pgerror.UndefinedTable},
+	sqlfunc.RegType:      {"type", pgerror.UndefinedObject},
+	sqlfunc.RegRole:      {"role", pgerror.UndefinedObject},
+	sqlfunc.RegNamespace: {"schema", pgerror.InvalidSchemaName},
+	sqlfunc.RegProc:      {"function", pgerror.UndefinedFunction},
+	sqlfunc.RegProcedure: {"function", pgerror.UndefinedFunction},
 }
 
 // Find implements pgvalue.Names.
@@ -141,7 +148,7 @@ func (s *scope) Find(t sqlfunc.Type, text string) (uint32, error) {
 		oid = oidOf(parts[len(parts)-1])
 	}
 	if oid == 0 {
-		return 0, fmt.Errorf("%s %.200q does not exist", nouns[t], text)
+		return 0, pgerror.Errorf(referents[t].undefined, "%s %.200q does not exist", referents[t].noun, text)
 	}
 	return oid, nil
 }
@@ -191,7 +198,7 @@ func quoteLiteral(text string) string {
 
 var (
 	firstIdentifier = regexp.MustCompile(`^\s*(?:"((?:[^"]|"")*)"|([^\s",.]+))\s*`)
-	errNames        = errors.New("the text is not a list of names")
+	errNames        = pgerror.New(pgerror.InvalidName, "the text is not a list of names")
 )
 
 // SplitIdentifiers returns the names in a list. Those without quotes are put in lower case.

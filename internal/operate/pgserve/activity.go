@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 )
 
@@ -94,7 +95,7 @@ func (s *session) interrupt(cause error) {
 	}
 }
 
-var errStatementTimeout = failure(queryCanceled, "canceling statement due to statement timeout")
+var errStatementTimeout = failure(pgerror.QueryCanceled, "canceling statement due to statement timeout")
 
 // work runs f for the statement with the given text. Its context ends with a cancel request, with the
 // statement_timeout, and when the client hangs up.
@@ -161,7 +162,7 @@ func (s *session) runStatement(text string, f func(context.Context) error) error
 		now := s.activity.get()
 		q := pgport.SlowQuery{Client: now.Client, Ended: time.Now().UTC(), Seconds: took.Seconds(), Query: now.Query}
 		if err != nil {
-			q.SQLState = explain(err).code
+			q.SQLState = string(explain(err).code)
 		}
 		s.server.noteSlow(q)
 	}

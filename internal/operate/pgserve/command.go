@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
@@ -50,11 +51,7 @@ func (s *session) commandsOf(ctx context.Context, text string, given []sqlfunc.T
 	}
 	file, mistakes := parse.Verbatim("query", text)
 	if len(mistakes) > 0 {
-		e := *explain(locate(mistakes[0], text))
-		if e.code != invalidEncoding && !strings.HasPrefix(e.code, "54") || strings.HasPrefix(e.message, "syntax error") {
-			e.code = syntaxError
-		}
-		return nil, &e
+		return nil, locate(mistakes[0], text)
 	}
 	if replacement := pgcatalog.WithoutRecursion(file); replacement != "" {
 		return s.commandsOf(ctx, replacement, given)
@@ -124,7 +121,7 @@ func readOnly(verb string) error {
 	if verb == "REFRESH" {
 		hint = "views follow their sources without it; to have a query wait for the latest changes, SET tridentd.read_after = 'now'"
 	}
-	return failure(readOnlyTransaction, "cannot execute this %s: the server is read-only", verb).withHint(hint)
+	return failure(pgerror.ReadOnlyTransaction, "cannot execute this %s: the server is read-only", verb).withHint(hint)
 }
 
 // source returns the text of a command that has been parsed.
@@ -156,7 +153,7 @@ func (s *session) mayRun(c *command) error {
 	return nil
 }
 
-var errFailedTransaction = failure(inFailedTransaction,
+var errFailedTransaction = failure(pgerror.InFailedTransaction,
 	"current transaction is aborted, commands ignored until end of transaction block")
 
 // utility runs a command that returns no rows, and returns its tag.
@@ -183,10 +180,10 @@ func (s *session) utility(ctx context.Context, p *portal) (tag string, err error
 	case *ast.Node_UnlistenStmt: // no session listens
 		return "UNLISTEN", nil
 	case *ast.Node_ListenStmt, *ast.Node_NotifyStmt:
-		return "", failure(featureNotSupported, "%s is not supported", p.verb()).
+		return "", failure(pgerror.FeatureNotSupported, "%s is not supported", p.verb()).
 			withHint("follow a view with the route /api/v1/states/NAME/changes")
 	case *ast.Node_DoStmt, *ast.Node_CallStmt, *ast.Node_LoadStmt, *ast.Node_LockStmt, *ast.Node_ConstraintsSetStmt:
-		return "", failure(featureNotSupported, "%s is not supported", p.verb())
+		return "", failure(pgerror.FeatureNotSupported, "%s is not supported", p.verb())
 	}
 	return "", readOnly(p.verb())
 }
@@ -197,7 +194,7 @@ func (s *session) discard(n *ast.DiscardStmt) (tag string, err error) {
 		return tag, nil
 	}
 	if s.tx.explicit {
-		return "", failure(activeTransaction, "DISCARD ALL cannot run inside a transaction block")
+		return "", failure(pgerror.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 	}
 	s.dropPortals(func(p *portal) bool { return p.isCursor })
 	s.dropNamedStatements()

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -39,7 +40,7 @@ func (s *session) copyOut(ctx context.Context, p *portal, n *ast.CopyStmt) (tag 
 	case n.IsFrom:
 		return "", readOnly("COPY FROM")
 	case n.Filename != "" || n.IsProgram:
-		return "", failure(featureNotSupported, "COPY to a file or a program of the server is not supported").
+		return "", failure(pgerror.FeatureNotSupported, "COPY to a file or a program of the server is not supported").
 			withHint(`write TO STDOUT, or use psql's \copy`)
 	}
 	v, err := s.planned(ctx, p.command, p.args)
@@ -99,7 +100,7 @@ func copyFormatOf(list []*ast.Node, columns []adhoc.Column) (*copyFormat, error)
 	for _, n := range list {
 		o := n.GetDefElem()
 		if _, twice := options[o.Defname]; twice {
-			return nil, failure(syntaxError, "the COPY option %s is given twice", o.Defname)
+			return nil, failure(pgerror.SyntaxError, "the COPY option %s is given twice", o.Defname)
 		}
 		options[o.Defname] = o.Arg
 	}
@@ -116,12 +117,13 @@ func copyFormatOf(list []*ast.Node, columns []adhoc.Column) (*copyFormat, error)
 		f.delimiter, f.quote, f.null = ',', '"', ""
 		allowed = append(allowed, "delimiter", "null", "header", "quote", "escape", "force_quote")
 	default:
-		return nil, failure(invalidParameterValue, "COPY format %q not recognized", f.name)
+		return nil, failure(pgerror.InvalidParameterValue, "COPY format %q not recognized", f.name)
 	}
 	for _, n := range list {
 		o := n.GetDefElem()
 		if !slices.Contains(allowed, o.Defname) {
-			return nil, failure(featureNotSupported, "COPY TO in the format %s has no option %s", f.name, o.Defname)
+			return nil, failure(pgerror.FeatureNotSupported,
+				"COPY TO in the format %s has no option %s", f.name, o.Defname)
 		}
 		if err := f.set(o.Defname, o.Arg, columns); err != nil {
 			return nil, err
@@ -153,18 +155,18 @@ func (f *copyFormat) set(name string, arg *ast.Node, columns []adhoc.Column) (er
 	character := map[string]*byte{"delimiter": &f.delimiter, "quote": &f.quote, "escape": &f.escape}[name]
 	switch {
 	case character != nil && len(text) != 1:
-		return failure(featureNotSupported, "COPY %s must be a single one-byte character", name)
+		return failure(pgerror.FeatureNotSupported, "COPY %s must be a single one-byte character", name)
 	case character != nil:
 		*character = text[0]
 	case name == "null":
 		f.null = text
 	case name == "header":
 		if f.header, err = pgtext.ParseBool(text); err != nil {
-			return failure(syntaxError, "header requires a Boolean value")
+			return failure(pgerror.SyntaxError, "header requires a Boolean value")
 		}
 	case name == "encoding":
 		if _, err := encoding(nil, text); err != nil {
-			return failure(featureNotSupported, "COPY encoding %q: %v", text, err)
+			return failure(pgerror.FeatureNotSupported, "COPY encoding %q: %v", text, err)
 		}
 	case name == "force_quote" && arg.GetAStar() != nil:
 		f.forced = slices.Repeat([]bool{true}, len(columns))
@@ -172,7 +174,7 @@ func (f *copyFormat) set(name string, arg *ast.Node, columns []adhoc.Column) (er
 		for _, column := range parse.Names(arg.GetList().GetItems()) {
 			i := slices.IndexFunc(columns, func(c adhoc.Column) bool { return c.Name == column })
 			if i < 0 {
-				return failure(undefinedColumn, "column %q does not exist", column)
+				return failure(pgerror.UndefinedColumn, "column %q does not exist", column)
 			}
 			f.forced[i] = true
 		}
@@ -188,9 +190,10 @@ func (f *copyFormat) check() error {
 	}
 	switch {
 	case strings.IndexByte(unusable, f.delimiter) >= 0:
-		return failure(invalidParameterValue, "COPY delimiter cannot be %q", f.delimiter)
+		return failure(pgerror.InvalidParameterValue, "COPY delimiter cannot be %q", f.delimiter)
 	case strings.ContainsAny(f.null, "\r\n"+string([]byte{f.delimiter, f.quote})):
-		return failure(invalidParameterValue, "the COPY null cannot contain a line break, the delimiter or the quote")
+		return failure(pgerror.InvalidParameterValue,
+			"the COPY null cannot contain a line break, the delimiter or the quote")
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -23,9 +24,10 @@ func (s *session) declare(ctx context.Context, p *portal, n *ast.DeclareCursorSt
 	holds := n.Options&cursorHold != 0
 	switch {
 	case n.Options&cursorScroll != 0:
-		return failure(featureNotSupported, "SCROLL cursors are not supported").withHint("declare it with NO SCROLL")
+		return failure(pgerror.FeatureNotSupported,
+			"SCROLL cursors are not supported").withHint("declare it with NO SCROLL")
 	case !holds && !s.tx.explicit && !s.tx.several:
-		return failure(noActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks")
+		return failure(pgerror.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks")
 	}
 	v, err := s.planned(ctx, p.command, p.args)
 	if err != nil {
@@ -95,7 +97,7 @@ func (s *session) fetch(ctx context.Context, n *ast.FetchStmt) (*fetchedRows, er
 	case c.failed != nil:
 		return nil, c.failed
 	case c.command == nil || !c.isQuery():
-		return nil, failure(wrongState, "portal %q is not a query", n.Portalname)
+		return nil, failure(pgerror.ObjectNotInPrerequisiteState, "portal %q is not a query", n.Portalname)
 	case !c.begun: // a portal of the extended protocol
 		c.begun = true
 		_, err := s.beginQuery(ctx, c, 1)
@@ -120,7 +122,8 @@ func (s *session) fetch(ctx context.Context, n *ast.FetchStmt) (*fetchedRows, er
 	case n.HowMany == 0 && c.position == 0: // it stays before the first row
 		f.take = 0
 	case f.take <= 0 || f.skip < 0 || n.HowMany < 0 && n.Direction != ast.FetchDirection_FETCH_BACKWARD:
-		return nil, failure(wrongState, "cursor can only scan forward").withHint("declare it again")
+		return nil, failure(pgerror.ObjectNotInPrerequisiteState,
+			"cursor can only scan forward").withHint("declare it again")
 	}
 	return f, nil
 }

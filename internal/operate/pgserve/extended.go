@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
@@ -23,7 +24,8 @@ func (s *session) parse(m *pgproto3.Parse) error {
 		var known bool
 		st.given[i], known = pgvalue.Declared(oid)
 		if !known {
-			return failure(undefinedObject, "parameter $%d: there is no type with OID %d", i+1, oid).withHint("send it as text")
+			return failure(pgerror.UndefinedObject,
+				"parameter $%d: there is no type with OID %d", i+1, oid).withHint("send it as text")
 		}
 	}
 	return s.work(m.Query, func(ctx context.Context) error {
@@ -47,7 +49,8 @@ func (s *session) bind(m *pgproto3.Bind) error {
 		return err
 	}
 	if len(m.Parameters) != len(st.params) {
-		return failure(protocolViolation, "bind message supplies %d parameters, but prepared statement %q requires %d",
+		return failure(pgerror.ProtocolViolation,
+			"bind message supplies %d parameters, but prepared statement %q requires %d",
 			len(m.Parameters), m.PreparedStatement, len(st.params))
 	}
 	if err := checkFormats(m.ParameterFormatCodes, len(st.params), "parameters"); err != nil {
@@ -79,11 +82,11 @@ func (s *session) bind(m *pgproto3.Bind) error {
 
 func checkFormats(formats []int16, n int, of string) error {
 	if len(formats) > 1 && len(formats) != n {
-		return failure(protocolViolation, "bind message has %d formats for %d %s", len(formats), n, of)
+		return failure(pgerror.ProtocolViolation, "bind message has %d formats for %d %s", len(formats), n, of)
 	}
 	for _, f := range formats {
 		if f != pgproto3.TextFormat && f != pgproto3.BinaryFormat {
-			return failure(invalidParameterValue, "unsupported format code: %d", f)
+			return failure(pgerror.InvalidParameterValue, "unsupported format code: %d", f)
 		}
 	}
 	return nil
@@ -127,7 +130,7 @@ func (s *session) describe(m *pgproto3.Describe) error {
 		}
 		columns, formats = p.promised, p.formats
 	default:
-		return failure(protocolViolation, "invalid DESCRIBE message subtype %d", m.ObjectType)
+		return failure(pgerror.ProtocolViolation, "invalid DESCRIBE message subtype %d", m.ObjectType)
 	}
 	if columns == nil {
 		s.send(&pgproto3.NoData{})
@@ -141,7 +144,7 @@ func (s *session) portal(name string) (*portal, error) {
 	if p := s.portals[name]; p != nil {
 		return p, nil
 	}
-	return nil, failure(invalidCursorName, "cursor or portal %q does not exist", name)
+	return nil, failure(pgerror.InvalidCursorName, "cursor or portal %q does not exist", name)
 }
 
 func (s *session) execute(m *pgproto3.Execute) error {
@@ -160,7 +163,7 @@ func (s *session) closeObject(m *pgproto3.Close) error {
 	case 'P':
 		s.dropPortal(m.Name)
 	default:
-		return failure(protocolViolation, "invalid CLOSE message subtype %d", m.ObjectType)
+		return failure(pgerror.ProtocolViolation, "invalid CLOSE message subtype %d", m.ObjectType)
 	}
 	s.send(&pgproto3.CloseComplete{})
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 )
@@ -59,7 +60,7 @@ func play(t *testing.T, s *server, input []byte) {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return
 		}
-		if e, ok := m.(*pgproto3.ErrorResponse); err != nil || ok && e.Code == internalError {
+		if e, ok := m.(*pgproto3.ErrorResponse); err != nil || ok && e.Code == pgerror.InternalError {
 			t.Fatalf("%v: %+v", err, m)
 		}
 	}

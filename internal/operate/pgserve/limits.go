@@ -3,6 +3,8 @@ package pgserve
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // limits bound what clients can take. docs/reference/postgres-protocol.md lists the defaults.
@@ -83,7 +85,8 @@ func (a *account) take(n int64) error {
 		}
 		a.used.Add(-more)
 	}
-	return failure(outOfMemory, "out of memory: sessions may hold %d MiB, and one session half of that", a.limit>>20).
+	return failure(pgerror.OutOfMemory,
+		"out of memory: sessions may hold %d MiB, and one session half of that", a.limit>>20).
 		withHint("send shorter messages, close statements and cursors, or raise memory_limit")
 }
 

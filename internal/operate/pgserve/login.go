@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // The codes that a first message has in place of a protocol version.
@@ -41,7 +42,7 @@ func (s *session) login() error {
 	}
 	s.activity.User = clip(parameters["user"], maxName)
 	if err := s.admit(parameters); err != nil {
-		s.server.refused.WithLabelValues(explain(err).code).Inc()
+		s.server.refused.WithLabelValues(string(explain(err).code)).Inc()
 		return err
 	}
 	s.mu.Lock() // other goroutines can find the session now
@@ -56,11 +57,13 @@ func (s *session) login() error {
 func (s *session) admit(parameters map[string]string) error {
 	switch replication := parameters["replication"]; {
 	case s.server.cfg.TLS != nil && s.certificate == nil:
-		return failure(invalidAuthorization, "this server requires TLS").withHint("connect with sslmode=verify-full")
+		return failure(pgerror.InvalidAuthorization,
+			"this server requires TLS").withHint("connect with sslmode=verify-full")
 	case s.activity.User == "":
-		return failure(invalidAuthorization, "the startup message has no user name").withHint("any name is accepted")
+		return failure(pgerror.InvalidAuthorization,
+			"the startup message has no user name").withHint("any name is accepted")
 	case !slices.Contains([]string{"", "0", "false", "off", "no"}, replication):
-		return failure(featureNotSupported, "replication connections are not supported")
+		return failure(pgerror.FeatureNotSupported, "replication connections are not supported")
 	}
 	if err := s.authenticate(); err != nil {
 		return err
@@ -97,7 +100,7 @@ func (s *session) startup() (map[string]string, error) {
 			return nil, err
 		}
 		if n < 4 {
-			return nil, failure(protocolViolation, "invalid startup message")
+			return nil, failure(pgerror.ProtocolViolation, "invalid startup message")
 		}
 		switch code := binary.BigEndian.Uint32(body); {
 		case code == cancelCode:
@@ -106,7 +109,7 @@ func (s *session) startup() (map[string]string, error) {
 		case code != tlsCode && code != gssCode:
 			return s.negotiate(code, body)
 		case asked[code] || s.certificate != nil:
-			return nil, failure(protocolViolation, "encryption has been negotiated already")
+			return nil, failure(pgerror.ProtocolViolation, "encryption has been negotiated already")
 		default:
 			asked[code] = true
 			if err := s.answerEncryption(code == tlsCode && s.server.cfg.TLS != nil); err != nil {
@@ -137,7 +140,7 @@ func (s *session) startTLS() error {
 	s.wire = newWire(conn, s.patience)
 	s.broken = conn.HandshakeContext(s.ctx)
 	if s.broken != nil {
-		s.server.refused.WithLabelValues(invalidAuthorization).Inc()
+		s.server.refused.WithLabelValues(pgerror.InvalidAuthorization).Inc()
 		s.server.log.Debug("TLS handshake with a PostgreSQL client", "client", s.activity.Address, "error", s.broken)
 		return s.broken
 	}
@@ -149,7 +152,8 @@ func (s *session) startTLS() error {
 // negotiate decodes a startup message. If the client asks for more than version 3.0, it replies with what it supports.
 func (s *session) negotiate(version uint32, body []byte) (map[string]string, error) {
 	if version>>16 != 3 {
-		return nil, failure(featureNotSupported, "unsupported protocol %d.%d: this server speaks 3.0", version>>16, version&0xffff)
+		return nil, failure(pgerror.FeatureNotSupported,
+			"unsupported protocol %d.%d: this server speaks 3.0", version>>16, version&0xffff)
 	}
 	binary.BigEndian.PutUint32(body, pgproto3.ProtocolVersion30)
 	var m pgproto3.StartupMessage
@@ -177,7 +181,7 @@ func (s *server) cancel(body []byte) {
 		return
 	}
 	if ses := s.session(int32(m.ProcessID)); ses != nil && subtle.ConstantTimeCompare(ses.secret[:], m.SecretKey) == 1 {
-		ses.interrupt(failure(queryCanceled, "canceling statement due to user request"))
+		ses.interrupt(failure(pgerror.QueryCanceled, "canceling statement due to user request"))
 	}
 }
 
@@ -188,7 +192,7 @@ func (s *session) authenticate() error {
 	address := client.Addr().Unmap()
 	if srv.cfg.Tokens == nil {
 		if !address.IsLoopback() {
-			return failure(invalidAuthorization, "without a token, only loopback clients are served").
+			return failure(pgerror.InvalidAuthorization, "without a token, only loopback clients are served").
 				withHint("start the daemon with --read-token-file")
 		}
 		return nil
@@ -208,7 +212,7 @@ func (s *session) authenticate() error {
 		if srv.failures.count(address, 1) <= srv.limits.freeLogins {
 			srv.log.Warn("PostgreSQL client refused: wrong token", "client", s.activity.Address, "user", s.activity.User)
 		}
-		return failure(invalidPassword, "password authentication failed for user %q", s.activity.User).
+		return failure(pgerror.InvalidPassword, "password authentication failed for user %q", s.activity.User).
 			withHint("the password is a token from the daemon's --read-token-file or --token-file")
 	}
 	s.token = token

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
@@ -158,9 +159,10 @@ func (s *session) addPortal(name string, p *portal) error {
 	if name == "" {
 		s.dropPortal("")
 	} else if s.portals[name] != nil {
-		return failure(duplicateCursor, "cursor %q already exists", name)
+		return failure(pgerror.DuplicateCursor, "cursor %q already exists", name)
 	} else if most := s.server.limits.portals; len(s.portals) >= most {
-		return failure(limitExceeded, "a session can have at most %d cursors and portals", most).withHint("close some")
+		return failure(pgerror.ProgramLimitExceeded,
+			"a session can have at most %d cursors and portals", most).withHint("close some")
 	}
 	p.cost = int64(len(name)) + p.size()
 	if err := s.memory.take(p.cost); err != nil {
@@ -174,7 +176,7 @@ func (s *session) addPortal(name string, p *portal) error {
 func (s *session) dropPortal(name string) {
 	if p := s.portals[name]; p != nil {
 		s.stop(p)
-		p.failed = failure(invalidCursorName, "cursor %q has been closed", name)
+		p.failed = failure(pgerror.InvalidCursorName, "cursor %q has been closed", name)
 		s.memory.give(p.cost)
 		delete(s.portals, name)
 	}
@@ -214,7 +216,8 @@ func (s *session) run(ctx context.Context, p *portal, limit int64) error {
 	return err
 }
 
-var errPortalFailed = failure(wrongState, "the portal or cursor cannot continue after an error")
+var errPortalFailed = failure(pgerror.ObjectNotInPrerequisiteState,
+	"the portal or cursor cannot continue after an error")
 
 func (s *session) advance(ctx context.Context, p *portal, limit int64) error {
 	if !p.begun {
@@ -226,7 +229,7 @@ func (s *session) advance(ctx context.Context, p *portal, limit int64) error {
 		}
 	}
 	if p.tag == "" {
-		return failure(wrongState, "the portal has been run already")
+		return failure(pgerror.ObjectNotInPrerequisiteState, "the portal has been run already")
 	}
 	var sent int64
 	for p.rows != nil {
@@ -300,7 +303,7 @@ func (s *session) warnAbout(plan *adhoc.Prepared) error {
 	for _, text := range warnings {
 		if !slices.Contains(s.warned, text) {
 			s.warned = append(s.warned, text)
-			s.warn(failure(generalWarning, "%s", text))
+			s.warn(failure(pgerror.Warning, "%s", text))
 		}
 	}
 	return err

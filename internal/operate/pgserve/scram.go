@@ -16,6 +16,8 @@ import (
 	"sync"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // This file is the server's side of SCRAM-SHA-256 (RFC 5802 and 7677). The libraries look up one password by the user's
@@ -33,7 +35,7 @@ type exchange struct {
 	proof      []byte
 }
 
-var errScram = failure(protocolViolation, "malformed SCRAM message")
+var errScram = failure(pgerror.ProtocolViolation, "malformed SCRAM message")
 
 // scramExchange asks the client for its proof.
 func (s *session) scramExchange() (exchange, error) {
@@ -57,7 +59,8 @@ func (s *session) scramExchange() (exchange, error) {
 		channel = append(channel, binding...)
 	case first.AuthMechanism == scramPlain && (flag == "n" || flag == "y" && binding == nil):
 	default: // "y" says that the client did not see the offer of scramBound, so someone has removed it
-		return exchange{}, failure(protocolViolation, "the SCRAM mechanism or its channel binding is not one that was offered")
+		return exchange{}, failure(pgerror.ProtocolViolation,
+			"the SCRAM mechanism or its channel binding is not one that was offered")
 	}
 	nonce := fields[1] + rand.Text()
 	challenge := fmt.Sprintf("%s,s=%s,i=%d", nonce, base64.StdEncoding.EncodeToString(s.server.scram.salt), scramIterations)
@@ -71,7 +74,7 @@ func (s *session) scramExchange() (exchange, error) {
 		return exchange{}, errScram
 	}
 	if !strings.HasPrefix(signed+",", "c="+base64.StdEncoding.EncodeToString(channel)+","+nonce+",") {
-		return exchange{}, failure(invalidAuthorization, "the SCRAM nonce or channel binding does not match")
+		return exchange{}, failure(pgerror.InvalidAuthorization, "the SCRAM nonce or channel binding does not match")
 	}
 	return exchange{transcript: bare + "," + challenge + "," + signed, proof: proof}, nil
 }
@@ -87,7 +90,7 @@ func (s *session) ask(request pgproto3.BackendMessage, answer pgproto3.FrontendM
 		return err
 	}
 	if kind != 'p' {
-		return failure(protocolViolation, "expected a SASL response, got a message of type %q", kind)
+		return failure(pgerror.ProtocolViolation, "expected a SASL response, got a message of type %q", kind)
 	}
 	body, err := s.read(n)
 	if err != nil {

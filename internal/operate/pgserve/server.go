@@ -19,6 +19,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
@@ -149,7 +150,7 @@ func (s *server) register(ses *session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.sessions) >= s.limits.sessions {
-		return failure(tooManyConnections, "too many clients: the limit is %d", s.limits.sessions).
+		return failure(pgerror.TooManyConnections, "too many clients: the limit is %d", s.limits.sessions).
 			withHint("close idle connections, or use a smaller pool")
 	}
 	for taken := true; taken; _, taken = s.sessions[s.lastPID] {
@@ -188,28 +189,29 @@ func (s *server) watchTokens() {
 		valid := s.cfg.Tokens()
 		for _, ses := range sessions {
 			if !slices.Contains(valid, ses.token) {
-				ses.end(failure(invalidAuthorization, "the session's token is no longer valid").
+				ses.end(failure(pgerror.InvalidAuthorization, "the session's token is no longer valid").
 					withHint("connect again with a current token"))
 			}
 		}
 	}
 }
 
-var errStoreClosed = failure(cannotConnectNow, "the pipeline's store is closed").
+var errStoreClosed = failure(pgerror.CannotConnectNow, "the pipeline's store is closed").
 	withHint("retry when the pipeline has restarted")
 
 // latest returns the last committed state. The caller closes its snapshot.
 func (s *server) latest() (*view, error) {
 	switch {
 	case s.pipeline == nil:
-		return nil, failure(cannotConnectNow, "the pipeline has failed to start").withHint("tridentd status shows the cause")
+		return nil, failure(pgerror.CannotConnectNow,
+			"the pipeline has failed to start").withHint("tridentd status shows the cause")
 	case s.storeClosed.Load():
 		return nil, errStoreClosed
 	}
 	sql, snap, err := s.pipeline.ReadSQL()
 	if err != nil {
 		e := *explain(err)
-		e.code = cannotConnectNow
+		e.code = pgerror.CannotConnectNow
 		return nil, &e
 	}
 	v := &view{snap: snap, engine: sql.(*adhoc.Engine), catalog: s.catalog.Load()} // this package links adhoc, which has made it
@@ -237,7 +239,7 @@ func (s *server) EndReads() {
 
 // Close implements pgport.Server.
 func (s *server) Close() {
-	s.close(failure(adminShutdown, "the pipeline is shutting down"))
+	s.close(failure(pgerror.AdminShutdown, "the pipeline is shutting down"))
 	s.listener.Close() //nolint:errcheck // it only stops accepting
 	s.running.Wait()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // session is the state of one connection.
@@ -91,7 +92,7 @@ func (s *session) guarded(f func() error) (err error) {
 		if v := recover(); v != nil {
 			s.server.log.Error("a PostgreSQL session has panicked", "panic", v, "stack", string(debug.Stack()))
 			s.out = s.out[:0] // it may end in half a message
-			err = failure(internalError, "internal error: %v", v).
+			err = failure(pgerror.InternalError, "internal error: %v", v).
 				withHint("this is a bug in tridentd: report it with the query; the pipeline is not affected")
 		}
 	}()
@@ -107,7 +108,7 @@ func (s *session) sayGoodbye(err error) {
 	if !ok {
 		return
 	}
-	s.server.log.Debug("ending a PostgreSQL session", "client", s.activity.Address, "sqlstate", e.code, "error", e.message)
+	s.server.log.Debug("ending a PostgreSQL session", "client", s.activity.Address, "sqlstate", string(e.code), "error", e.message)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.patience = lastWrite
@@ -146,10 +147,12 @@ func (s *session) serve() error {
 }
 
 var (
-	errIdleSnapshot = failure(idleInTransactionTimeout, "terminating connection: it has held a snapshot while idle for too long").
-			withHint("end the transaction, or close its cursors, before you pause")
-	errIdleInTransaction = failure(idleInTransactionTimeout, "terminating connection due to idle-in-transaction timeout")
-	errIdleSession       = failure(idleSessionTimeout, "terminating connection due to idle-session timeout")
+	errIdleSnapshot = failure(pgerror.IdleInTransactionTimeout,
+		"terminating connection: it has held a snapshot while idle for too long").
+		withHint("end the transaction, or close its cursors, before you pause")
+	errIdleInTransaction = failure(pgerror.IdleInTransactionTimeout,
+		"terminating connection due to idle-in-transaction timeout")
+	errIdleSession = failure(pgerror.IdleSessionTimeout, "terminating connection due to idle-session timeout")
 )
 
 // idleLimit returns for how long the session waits for a message, and the error after that. The time is 0 for no limit.
@@ -215,7 +218,7 @@ var handlers = map[byte]func(*session, []byte) error{
 	'E': decoded((*session).execute),
 	'C': decoded((*session).closeObject),
 	'F': func(*session, []byte) error {
-		return failure(featureNotSupported, "the function call protocol is not supported")
+		return failure(pgerror.FeatureNotSupported, "the function call protocol is not supported")
 	},
 }
 
@@ -250,7 +253,7 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 	handler := handlers[kind]
 	switch {
 	case handler == nil:
-		return failure(protocolViolation, "invalid message type %q", kind)
+		return failure(pgerror.ProtocolViolation, "invalid message type %q", kind)
 	case s.skipping:
 		return nil
 	}
@@ -280,12 +283,12 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 // report sends an error, and aborts the transaction.
 func (s *session) report(err error) {
 	e := explain(err)
-	if e.code == undefinedTable || e.code == undefinedColumn { // it may be in a file that has been edited
+	if e.code == pgerror.UndefinedTable || e.code == pgerror.UndefinedColumn { // it may be in a file that has been edited
 		if warning := s.server.pipeline.FileWarning(); warning != "" {
 			e = e.withHint(warning)
 		}
 	}
-	s.server.failed.WithLabelValues(e.code[:2]).Inc()
+	s.server.failed.WithLabelValues(e.code.Class()).Inc()
 	s.send(e.response("ERROR"))
 	s.abort()
 }

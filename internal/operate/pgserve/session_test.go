@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/spec"
@@ -108,7 +109,7 @@ func TestEndingAStatement(t *testing.T) {
 	c.expect("ROLLBACK; "+countOrders, "ROLLBACK; "+counted(firstOrders, "I"))
 	const timed = "SET statement_timeout = '50ms'; " + forever
 	c.expect(timed, "SET; ERROR 57014; ready I")
-	if q := s.Status().SlowQueries[0]; q.Query != timed || q.SQLState != queryCanceled || q.Application != "report" {
+	if q := s.Status().SlowQueries[0]; q.Query != timed || q.SQLState != pgerror.QueryCanceled || q.Application != "report" {
 		t.Errorf("the last slow query is %+v", q)
 	}
 
@@ -166,7 +167,7 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 		})
 	})
 	running.expect(countOrders, "ERROR 57P03; ready I")
-	expectRefusal(t, s.url(), cannotConnectNow)
+	expectRefusal(t, s.url(), pgerror.CannotConnectNow)
 
 	s.BeginReads()
 	held.expect(countOrders, "ERROR 40001; ready E")
@@ -220,7 +221,7 @@ func TestLimits(t *testing.T) {
 	if _, err := silent.Read(make([]byte, 1)); err == nil {
 		t.Error("the oldest silent connection is still open")
 	}
-	expectRefusal(t, s.url(), tooManyConnections)
+	expectRefusal(t, s.url(), pgerror.TooManyConnections)
 
 	c.expect("PREPARE a AS SELECT 1; PREPARE b AS SELECT 2; PREPARE c AS SELECT 3", "PREPARE; PREPARE; ERROR 54000; ready I")
 	c.expect("DEALLOCATE a; PREPARE c AS SELECT 3; EXECUTE c", "DEALLOCATE; PREPARE; "+counted(3, "I"))
@@ -304,16 +305,16 @@ func TestMalformedInputEndsOnlyItsConnection(t *testing.T) {
 func TestWhatIsRefused(t *testing.T) {
 	c := connect(t, newWorld(t).serve(nil).url())
 	for code, texts := range map[string][]string{
-		readOnlyTransaction: {
+		pgerror.ReadOnlyTransaction: {
 			"DELETE FROM orders", "CREATE TABLE t (a int)", "SELECT * FROM orders FOR UPDATE", "SELECT 1 INTO t", "COPY orders FROM STDIN",
 			"WITH d AS (DELETE FROM orders RETURNING id) SELECT * FROM d", "EXPLAIN UPDATE orders SET id = 1", "VACUUM",
 			"PREPARE p AS DELETE FROM orders", "COPY (DELETE FROM orders RETURNING id) TO STDOUT",
 		},
-		featureNotSupported: {
+		pgerror.FeatureNotSupported: {
 			"LISTEN x", "COPY orders TO 'file'", "COPY orders TO PROGRAM 'true'", "DECLARE c SCROLL CURSOR WITH HOLD FOR SELECT 1",
 			"DO ''", "PREPARE TRANSACTION 'x'", "WITH RECURSIVE r AS (SELECT 1 UNION SELECT * FROM r) SELECT * FROM r",
 		},
-		invalidParameterValue: {"SET DateStyle = German", "SET client_encoding = LATIN1", "SET bytea_output = escape", "SET extra_float_digits = 0"},
+		pgerror.InvalidParameterValue: {"SET DateStyle = German", "SET client_encoding = LATIN1", "SET bytea_output = escape", "SET extra_float_digits = 0"},
 	} {
 		for _, text := range texts {
 			c.expect(text, "ERROR "+code+"; ready I")
@@ -367,7 +368,7 @@ func TestActivityAndMetrics(t *testing.T) {
 	other.expect("BEGIN; SELECT 1 / 0", "BEGIN; ERROR 22012; ready E")
 	c.expect("SELECT application_name, state, query FROM pg_stat_activity WHERE pid <> pg_backend_pid()",
 		`"other","idle in transaction (aborted)","BEGIN; SELECT 1 / 0"; SELECT 1; ready I`)
-	expectRefusal(t, s.url()+"&nonsense=1", undefinedObject)
+	expectRefusal(t, s.url()+"&nonsense=1", pgerror.UndefinedObject)
 
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(s)

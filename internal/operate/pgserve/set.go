@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
@@ -44,7 +45,8 @@ func (s *session) assign(a assignment) error {
 // set runs SET and RESET.
 func (s *session) set(n *ast.VariableSetStmt) (tag string, err error) {
 	if (n.IsLocal || n.Name == "TRANSACTION") && !s.tx.explicit && !s.tx.several {
-		s.warn(failure(noActiveTransaction, "SET LOCAL and SET TRANSACTION can only be used in transaction blocks"))
+		s.warn(failure(pgerror.NoActiveTransaction,
+			"SET LOCAL and SET TRANSACTION can only be used in transaction blocks"))
 	}
 	a := assignment{name: n.Name, local: n.IsLocal}
 	switch n.Kind {
@@ -59,7 +61,7 @@ func (s *session) set(n *ast.VariableSetStmt) (tag string, err error) {
 		a.name, a.value = "transaction_isolation", isolationIn(n.Args)
 		switch {
 		case n.Name == "TRANSACTION SNAPSHOT":
-			return "", failure(featureNotSupported, "SET TRANSACTION SNAPSHOT is not supported")
+			return "", failure(pgerror.FeatureNotSupported, "SET TRANSACTION SNAPSHOT is not supported")
 		case a.value == "":
 			return "SET", nil
 		case n.Name != "TRANSACTION":
@@ -106,7 +108,7 @@ func settingText(n *ast.VariableSetStmt) (string, error) {
 		case n.Name == "timezone" && offset != "":
 			parts = append(parts, "INTERVAL '"+offset+"'")
 		default:
-			return "", failure(featureNotSupported, "SET %s takes only names, numbers and strings", n.Name)
+			return "", failure(pgerror.FeatureNotSupported, "SET %s takes only names, numbers and strings", n.Name)
 		}
 	}
 	return strings.Join(parts, ", "), nil

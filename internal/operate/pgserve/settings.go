@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
@@ -162,14 +163,17 @@ func parameterNames() (all []string) {
 }
 
 func unknownSetting(name string) error {
-	return failure(undefinedObject, "unrecognized configuration parameter %q", name).withHint("SHOW ALL lists them")
+	return failure(pgerror.UndefinedObject,
+		"unrecognized configuration parameter %q", name).withHint("SHOW ALL lists them")
 }
 
 func invalidSetting(name, text string, cause error) error {
-	return failure(invalidParameterValue, "invalid value for parameter %q: %q", name, text).withHint(cause.Error())
+	return failure(pgerror.InvalidParameterValue,
+		"invalid value for parameter %q: %q", name, text).withHint(cause.Error())
 }
 
-var errTooManySettings = failure(limitExceeded, "a session can set at most %d parameters, of %d bytes each", maxSettings, maxSetting)
+var errTooManySettings = failure(pgerror.ProgramLimitExceeded,
+	"a session can set at most %d parameters, of %d bytes each", maxSettings, maxSetting)
 
 func (s *settings) get(name string) (string, error) {
 	if p := findParameter(name); p != nil {
@@ -196,12 +200,12 @@ func (s *settings) with(name, text string) (*settings, error) {
 	case len(name) > maxSetting || len(text) > maxSetting:
 		return nil, errTooManySettings
 	case !utf8.ValidString(name+text) || strings.Contains(text, "\x00"):
-		return nil, failure(invalidEncoding, "a setting is not valid UTF-8, or has a zero byte")
+		return nil, failure(pgerror.CharacterNotInRepertoire, "a setting is not valid UTF-8, or has a zero byte")
 	case p == nil && (!strings.Contains(name, ".") || strings.HasPrefix(name, "tridentd.")):
 		return nil, unknownSetting(name)
 	case p == nil:
 	case p.apply == nil:
-		return nil, failure(cannotChangeSetting, "parameter %q cannot be changed", name)
+		return nil, failure(pgerror.CannotChangeParameter, "parameter %q cannot be changed", name)
 	default:
 		shown, err := p.apply(&changed, text)
 		if err != nil {
@@ -267,7 +271,8 @@ func commandLineSettings(options string) (all []assignment, _ error) {
 		}
 		name, text, ok := strings.Cut(escaped.ReplaceAllString(word, "$1"), "=")
 		if !ok || !strings.HasPrefix(name, "-c") && !strings.HasPrefix(name, "--") {
-			return nil, failure(syntaxError, "invalid command-line argument for server process: %s", word).withHint("write -c name=value")
+			return nil, failure(pgerror.SyntaxError,
+				"invalid command-line argument for server process: %s", word).withHint("write -c name=value")
 		}
 		all = append(all, assignment{name: strings.ReplaceAll(name[2:], "-", "_"), value: text})
 	}

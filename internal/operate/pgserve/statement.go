@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -34,15 +35,15 @@ func (s *session) statement(name string) (*statement, error) {
 	if st := s.statements[name]; st != nil {
 		return st, nil
 	}
-	return nil, failure(invalidStatementName, "prepared statement %q does not exist", name)
+	return nil, failure(pgerror.InvalidStatementName, "prepared statement %q does not exist", name)
 }
 
 func (s *session) addStatement(name string, st *statement) error {
 	if s.statements[name] != nil {
-		return failure(duplicateStatement, "prepared statement %q already exists", name)
+		return failure(pgerror.DuplicateStatement, "prepared statement %q already exists", name)
 	}
 	if most := s.server.limits.statements; name != "" && len(s.statements) >= most {
-		return failure(limitExceeded, "a session can have at most %d prepared statements", most).
+		return failure(pgerror.ProgramLimitExceeded, "a session can have at most %d prepared statements", most).
 			withHint("deallocate some, or make the driver's statement cache smaller")
 	}
 	if err := s.memory.take(st.cost(name)); err != nil {
@@ -74,7 +75,7 @@ func (s *session) commandOf(ctx context.Context, st *statement) (*command, error
 	case err != nil || len(all) == 0:
 		return nil, err
 	case len(all) > 1:
-		return nil, failure(syntaxError, "cannot insert multiple commands into a prepared statement")
+		return nil, failure(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
 	if st.inSQL {
 		all[0].node = all[0].node.GetPrepareStmt().Query
@@ -174,7 +175,8 @@ func (s *session) executed(ctx context.Context, c *command, n *ast.ExecuteStmt) 
 		return nil, nil, err
 	}
 	if len(n.Params) != len(st.params) {
-		return nil, nil, failure(syntaxError, "prepared statement %q has %d parameters, not %d", n.Name, len(st.params), len(n.Params))
+		return nil, nil, failure(pgerror.SyntaxError,
+			"prepared statement %q has %d parameters, not %d", n.Name, len(st.params), len(n.Params))
 	}
 	args, err := s.evaluate(ctx, c, n.Params, st.params)
 	if err != nil {
@@ -182,7 +184,7 @@ func (s *session) executed(ctx context.Context, c *command, n *ast.ExecuteStmt) 
 	}
 	target, err := s.commandOf(ctx, st)
 	if err == nil && (target == nil || !target.isQuery()) {
-		err = failure(featureNotSupported, "EXECUTE is supported only for a query")
+		err = failure(pgerror.FeatureNotSupported, "EXECUTE is supported only for a query")
 	}
 	return target, args, err
 }

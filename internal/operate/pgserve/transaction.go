@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // transaction is the current transaction of a session. Nothing is written, so it decides only which txid statements
@@ -122,13 +124,13 @@ func (s *session) transactionCommand(n *ast.TransactionStmt) (tag string, err er
 		}
 		return "ROLLBACK", err
 	default:
-		return "", failure(featureNotSupported, "prepared transactions are not supported")
+		return "", failure(pgerror.FeatureNotSupported, "prepared transactions are not supported")
 	}
 }
 
 func (s *session) beginBlock(options []*ast.Node) error {
 	if s.tx.explicit {
-		s.warn(failure(activeTransaction, "there is already a transaction in progress"))
+		s.warn(failure(pgerror.ActiveTransaction, "there is already a transaction in progress"))
 	}
 	s.tx.explicit = true
 	if level := isolationIn(options); level != "" {
@@ -154,7 +156,7 @@ func (s *session) setIsolation(text string) error {
 	case err != nil:
 		return invalidSetting("transaction_isolation", text, err)
 	case level != s.tx.isolation && (s.tx.hasRead || len(s.tx.savepoints) > 0):
-		return failure(activeTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
+		return failure(pgerror.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
 	}
 	s.tx.isolation = level
 	return nil
@@ -163,9 +165,9 @@ func (s *session) setIsolation(text string) error {
 func (s *session) endBlock(commit, chain bool) (tag string, err error) {
 	switch {
 	case !s.tx.explicit && chain:
-		return "", failure(noActiveTransaction, "AND CHAIN can only be used in transaction blocks")
+		return "", failure(pgerror.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
 	case !s.tx.explicit:
-		s.warn(failure(noActiveTransaction, "there is no transaction in progress"))
+		s.warn(failure(pgerror.NoActiveTransaction, "there is no transaction in progress"))
 	}
 	isolation := s.tx.isolation
 	s.endTransaction(commit)
@@ -179,14 +181,15 @@ func (s *session) endBlock(commit, chain bool) (tag string, err error) {
 	return "ROLLBACK", nil
 }
 
-var errNoBlock = failure(noActiveTransaction, "savepoints can only be used in transaction blocks")
+var errNoBlock = failure(pgerror.NoActiveTransaction, "savepoints can only be used in transaction blocks")
 
 func (s *session) addSavepoint(name string) error {
 	if !s.tx.explicit {
 		return errNoBlock
 	}
 	if most := s.server.limits.savepoints; len(s.tx.savepoints) >= most {
-		return failure(limitExceeded, "a transaction can have at most %d savepoints", most).withHint("release some")
+		return failure(pgerror.ProgramLimitExceeded,
+			"a transaction can have at most %d savepoints", most).withHint("release some")
 	}
 	p := s.savepoint(strings.Clone(name)) // the name is part of a text that may be long
 	if err := s.memory.take(p.cost()); err != nil {
@@ -206,5 +209,5 @@ func (s *session) findSavepoint(name string) (int, error) {
 			return i, nil
 		}
 	}
-	return 0, failure(invalidSavepoint, "savepoint %q does not exist", name)
+	return 0, failure(pgerror.InvalidSavepoint, "savepoint %q does not exist", name)
 }

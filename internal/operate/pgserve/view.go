@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
@@ -54,7 +55,8 @@ func (s *session) peek() (*view, error) {
 	return v.retain(), nil
 }
 
-var errLostSnapshot = failure(serializationFailure, "the snapshot has been released, because the store was closed").
+var errLostSnapshot = failure(pgerror.SerializationFailure,
+	"the snapshot has been released, because the store was closed").
 	withHint("run the transaction again")
 
 // look returns the view whose rows a statement reads. The caller releases it.
@@ -86,7 +88,7 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 	}
 	limit := s.server.limits.readAfter
 	if s.settings.statementTimeout == 0 {
-		late := failure(queryCanceled, "the pipeline has not reached tridentd.read_after within %s", limit).
+		late := failure(pgerror.QueryCanceled, "the pipeline has not reached tridentd.read_after within %s", limit).
 			withHint("see whether it is paused or lags; set statement_timeout to wait longer")
 		var cancel func()
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, late)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // flushAt is how many bytes of answers are collected before they are written.
@@ -40,9 +42,9 @@ func (w *wire) length(most int) (int, error) {
 	n := int(int32(binary.BigEndian.Uint32(field))) - 4
 	switch {
 	case n < 0:
-		return 0, failure(protocolViolation, "invalid message length")
+		return 0, failure(pgerror.ProtocolViolation, "invalid message length")
 	case n > most:
-		return 0, failure(protocolViolation, "a message of %d bytes is longer than the limit of %d", n, most)
+		return 0, failure(pgerror.ProtocolViolation, "a message of %d bytes is longer than the limit of %d", n, most)
 	}
 	_, err = w.in.Discard(4)
 	return n, err
@@ -73,7 +75,7 @@ func (w *wire) read(n int) ([]byte, error) {
 // decode fills a message from its body.
 func decode(m pgproto3.FrontendMessage, body []byte) error {
 	if err := m.Decode(body); err != nil {
-		return failure(protocolViolation, "invalid message: %v", err)
+		return failure(pgerror.ProtocolViolation, "invalid message: %v", err)
 	}
 	return nil
 }

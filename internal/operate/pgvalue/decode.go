@@ -2,7 +2,6 @@ package pgvalue
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -120,7 +120,7 @@ func (c Codec) fromBinary(data []byte, t sqlfunc.Type) (value.Value, error) {
 		return timeFrom(int64(big.Uint64(data)), math.MaxInt64, 1)
 	case sqlfunc.Time:
 		if big.Uint64(data) > pgtext.Day {
-			return value.Value{}, errors.New("time out of range")
+			return value.Value{}, pgerror.New(pgerror.DatetimeFieldOverflow, "time out of range")
 		}
 		return value.StringOf(pgtext.TimeOfDay(big.Uint64(data)).String()), nil
 	case sqlfunc.Interval:
@@ -148,7 +148,7 @@ func timeFrom(n, infinity, unit int64) (value.Value, error) {
 	case n == -infinity-1:
 		return sqlfunc.StampValue(pgtext.NegativeInfinity)
 	case n > most || n < -most:
-		return value.Value{}, errors.New("timestamp out of range")
+		return value.Value{}, pgerror.New(pgerror.DatetimeFieldOverflow, "timestamp out of range")
 	}
 	s := pgtext.Stamp(n*unit) + origin
 	if err := s.Check(); err != nil {
@@ -198,7 +198,8 @@ func (c Codec) arrayFromBinary(data []byte, t sqlfunc.Type) (v value.Value, err 
 	}
 	sent, _ := Declared(big.Uint32(data[8:]))
 	if sameFormat := sent.Is(t.Elem()) || isText(t.Elem()) && (isText(sent) || sent == sqlfunc.Type{}); !sameFormat {
-		return v, fmt.Errorf("%w: the elements have the type with OID %d, not %s", ErrBinary, big.Uint32(data[8:]), t.Elem())
+		return v, pgerror.Errorf(pgerror.DatatypeMismatch,
+			"%w: the elements have the type with OID %d, not %s", ErrBinary, big.Uint32(data[8:]), t.Elem())
 	}
 	n := int4(data[12:])
 	data = data[header:]

@@ -2,11 +2,11 @@ package pgvalue
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -14,9 +14,9 @@ import (
 
 // The causes of errors.
 var (
-	ErrBinary   = errors.New("incorrect binary data format")
-	ErrEncoding = errors.New("invalid byte sequence for encoding UTF8")
-	ErrNoBinary = errors.New("the binary format is not supported")
+	ErrBinary   = pgerror.New(pgerror.InvalidBinaryRepresentation, "incorrect binary data format")
+	ErrEncoding = pgerror.New(pgerror.CharacterNotInRepertoire, "invalid byte sequence for encoding UTF8")
+	ErrNoBinary = pgerror.New(pgerror.FeatureNotSupported, "the binary format is not supported")
 )
 
 // Names converts between the OIDs and the names of objects, for types such as regclass.

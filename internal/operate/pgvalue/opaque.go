@@ -1,12 +1,12 @@
 package pgvalue
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -30,7 +30,8 @@ func opaqueEncoder(t sqlfunc.Type) Encoder {
 			data, err = types.Encode(oid, pgtype.BinaryFormatCode, decoded, []byte{})
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%.60q is not a valid %s: %w", v.Str(), t, err)
+			return nil, pgerror.Errorf(pgerror.InvalidTextRepresentation,
+				"%.60q is not a valid %s: %w", v.Str(), t, err)
 		}
 		if oid == pgtype.CIDROID && len(data) > 2 {
 			data[2] = 1 // the flag that tells it from an inet
@@ -44,14 +45,14 @@ func appendTimeWithZone(dst []byte, v value.Value) ([]byte, error) {
 	text := v.Str()
 	sign := strings.LastIndexAny(text, "+-")
 	if sign < 0 {
-		return nil, fmt.Errorf("%.60q is not a valid time with time zone", text)
+		return nil, pgerror.Errorf(pgerror.InvalidDatetimeFormat, "%.60q is not a valid time with time zone", text)
 	}
 	clock, err := pgtext.ParseTimeOfDay(text[:sign])
 	west, unit := 0, 3600
 	for part := range strings.SplitSeq(text[sign+1:], ":") {
 		n, bad := strconv.Atoi(part)
 		if bad != nil {
-			return nil, fmt.Errorf("%.60q is not a valid time with time zone", text)
+			return nil, pgerror.Errorf(pgerror.InvalidDatetimeFormat, "%.60q is not a valid time with time zone", text)
 		}
 		west, unit = west+n*unit, unit/60
 	}

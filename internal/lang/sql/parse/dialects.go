@@ -3,6 +3,8 @@ package parse
 import (
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 const (
@@ -108,7 +110,10 @@ func (s statement) foreignJoin() *Error {
 		hint := foreignJoins[t.word]
 		if hint != "" && slices.Contains([]string{"join", "left", "inner"}, s.tokens[i+1].word) &&
 			!slices.Contains([]string{"as", "from", "join", ",", ".", "(", "=", "on", "and", "or"}, s.tokens[i-1].word) {
-			return &Error{Offset: t.start, Msg: "there is no " + strings.ToUpper(t.word) + " JOIN", Hint: hint}
+			return &Error{
+				Code: pgerror.SyntaxError, Offset: t.start,
+				Msg: "there is no " + strings.ToUpper(t.word) + " JOIN", Hint: hint,
+			}
 		}
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 	"github.com/sqlc-dev/oliphant/parser"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
@@ -67,7 +68,10 @@ func parse(name, text string, forPsql bool) (*File, []*Error) {
 		limit = diag.MaxLargeFileBytes
 	}
 	if len(text) > limit {
-		return &File{Name: name}, []*Error{{Msg: fmt.Sprintf("the SQL text is longer than %d KiB", limit>>10), Hint: "shorten it"}}
+		return &File{Name: name}, []*Error{{
+			Code: pgerror.ProgramLimitExceeded,
+			Msg:  fmt.Sprintf("the SQL text is longer than %d KiB", limit>>10), Hint: "shorten it",
+		}}
 	}
 	f := &File{Name: name, Text: text}
 	for i := range len(f.Text) {
@@ -109,7 +113,10 @@ func (f *File) Position(offset int) (line, column int) {
 func checkEncoding(text string) *Error {
 	for i, r := range text {
 		if r == 0 || r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd") {
-			return &Error{Offset: i, Msg: "the SQL text is not valid UTF-8, or has a zero byte", Hint: "save the file as UTF-8"}
+			return &Error{
+				Code: pgerror.CharacterNotInRepertoire, Offset: i,
+				Msg: "the SQL text is not valid UTF-8, or has a zero byte", Hint: "save the file as UTF-8",
+			}
 		}
 	}
 	return nil
@@ -125,7 +132,8 @@ func (s statement) invisible() *Error {
 			}
 			if r >= utf8.RuneSelf && unicode.In(r, unicode.White_Space, unicode.Cf) {
 				return &Error{
-					Offset: t.start + i, Msg: fmt.Sprintf("SQL reads a non-breaking or invisible space (%U) as part of a name", r),
+					Code: pgerror.SyntaxError, Offset: t.start + i,
+					Msg:  fmt.Sprintf("SQL reads a non-breaking or invisible space (%U) as part of a name", r),
 					Hint: "replace each with an ordinary space",
 				}
 			}
@@ -148,7 +156,8 @@ func (s statement) parse(budget *int) ([]*ast.RawStmt, *Error) {
 	for _, raw := range tree.Stmts {
 		if !relocate(raw, s.start()) {
 			return nil, &Error{
-				Offset: s.start(), Msg: fmt.Sprintf("the statement is nested more than %d levels deep", maxTreeDepth),
+				Code: pgerror.StatementTooComplex, Offset: s.start(),
+				Msg:  fmt.Sprintf("the statement is nested more than %d levels deep", maxTreeDepth),
 				Hint: "split it into views, or use IN in place of a long chain of operators",
 			}
 		}
@@ -174,7 +183,10 @@ func (s statement) locate(err error) *Error {
 
 // convert returns the Error for an error of the parser about source, which begins at offset base.
 func convert(err error, source string, base int) *Error {
-	e := &Error{Offset: base, Msg: strings.Replace(err.Error(), "at end of input", "at the end of the query", 1)}
+	e := &Error{
+		Code: pgerror.SyntaxError, Offset: base,
+		Msg: strings.Replace(err.Error(), "at end of input", "at the end of the query", 1),
+	}
 	if before, near, found := strings.Cut(e.Msg, ` at or near "`); found {
 		near, _, _ = strings.Cut(strings.TrimSuffix(near, `"`), "\n")
 		e.Msg = before + ` at "` + scalar.Cut(near) + `"`

@@ -9,6 +9,7 @@ import (
 	"github.com/sqlc-dev/oliphant/parser"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
 )
 
@@ -111,7 +112,8 @@ func (s statement) closing(open int) int {
 func (s statement) checkLimits(budget *int) *Error {
 	if len(s.tokens) > maxTokens {
 		return &Error{
-			Offset: s.start(), Msg: fmt.Sprintf("the statement has more than %d tokens", maxTokens),
+			Code: pgerror.ProgramLimitExceeded, Offset: s.start(),
+			Msg:  fmt.Sprintf("the statement has more than %d tokens", maxTokens),
 			Hint: "split it into views, or read long lists of values from a table",
 		}
 	}
@@ -123,7 +125,10 @@ func (s statement) checkLimits(budget *int) *Error {
 		case t.word == "(" || t.word == "[" || t.word == "case":
 			readings = append(readings, readings[top])
 			if top == maxNesting {
-				return &Error{Offset: t.start, Msg: fmt.Sprintf("the statement is nested more than %d levels deep", maxNesting), Hint: hint}
+				return &Error{
+					Code: pgerror.StatementTooComplex, Offset: t.start,
+					Msg: fmt.Sprintf("the statement is nested more than %d levels deep", maxNesting), Hint: hint,
+				}
 			}
 		case (t.word == ")" || t.word == "]" || t.word == "end") && top > 0:
 			readings = readings[:top]
@@ -138,7 +143,10 @@ func (s statement) checkLimits(budget *int) *Error {
 		}
 		work += readings[len(readings)-1]
 		if work > *budget {
-			return &Error{Offset: t.start, Msg: "the subqueries are nested too deeply", Hint: hint}
+			return &Error{
+				Code: pgerror.StatementTooComplex, Offset: t.start,
+				Msg: "the subqueries are nested too deeply", Hint: hint,
+			}
 		}
 	}
 	*budget -= work

@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -84,7 +85,7 @@ const (
 // exhausted reports whether the binding must end. The reason has then been reported.
 func (b *Binder) exhausted() bool {
 	if b.Limit.Reached() {
-		b.Errorf(0, "", "%v", scalar.ErrLimit)
+		b.Errorf(pgerror.QueryCanceled, 0, "", "%v", scalar.ErrLimit)
 		return true
 	}
 	return b.allNodes > maxAllNodes || b.constantBytes > maxConstantBytes
@@ -106,15 +107,15 @@ func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bi
 }
 
 // Errorf reports a mistake at an offset of the file. hint says what to write instead, and may be empty.
-func (b *Binder) Errorf(offset int, hint, format string, args ...any) sqlfunc.Value {
-	return b.ErrorOf(nil, offset, hint, format, args...)
+func (b *Binder) Errorf(code pgerror.Code, offset int, hint, format string, args ...any) sqlfunc.Value {
+	return b.ErrorOf(code, nil, offset, hint, format, args...)
 }
 
 // ErrorOf is Errorf for a mistake that has a parse.Error.Cause.
-func (b *Binder) ErrorOf(cause error, offset int, hint, format string, args ...any) sqlfunc.Value {
+func (b *Binder) ErrorOf(code pgerror.Code, cause error, offset int, hint, format string, args ...any) sqlfunc.Value {
 	const most = 1000
 	if len(b.errs) < most {
-		b.errs.Add(&parse.Error{Offset: max(offset, 0), Msg: fmt.Sprintf(format, args...), Hint: hint, Cause: cause})
+		b.errs.Add(&parse.Error{Code: code, Offset: max(offset, 0), Msg: fmt.Sprintf(format, args...), Hint: hint, Cause: cause})
 	}
 	return sqlfunc.Value{}
 }
@@ -122,9 +123,9 @@ func (b *Binder) ErrorOf(cause error, offset int, hint, format string, args ...a
 // report reports an error of package sqlfunc, and returns whether there was one.
 func (b *Binder) report(at int, err error) bool {
 	if m, ok := errors.AsType[*sqlfunc.Mistake](err); ok {
-		b.Errorf(at, m.Hint, "%s", m.Msg)
+		b.Errorf(pgerror.CodeOf(err), at, m.Hint, "%s", m.Msg)
 	} else if err != nil {
-		b.Errorf(at, "", "%v", err)
+		b.Errorf(pgerror.CodeOf(err), at, "", "%v", err)
 	}
 	return err != nil
 }
@@ -186,7 +187,8 @@ func (b *Binder) Condition(n *ast.Node, s Scope, clause string) *scalar.Expr {
 func (b *Binder) condition(n *ast.Node, s Scope, clause string) sqlfunc.Value {
 	v := b.bind(n, s)
 	if !v.Bad() && v.Type != sqlfunc.Bool && v.Type != sqlfunc.Unknown {
-		return b.Errorf(parse.Location(n), "compare it with something", "%s needs a boolean, but %s is %s", clause, v.X.Subject(), v.Type)
+		return b.Errorf(pgerror.DatatypeMismatch, parse.Location(n), "compare it with something",
+			"%s needs a boolean, but %s is %s", clause, v.X.Subject(), v.Type)
 	}
 	return b.Cast(v, sqlfunc.Bool, sqlfunc.Implicit, position(n))
 }
@@ -217,9 +219,10 @@ func (b *Binder) checked(v sqlfunc.Value, at int) sqlfunc.Value {
 func (b *Binder) affordable(v sqlfunc.Value, at int) bool {
 	switch {
 	case b.size(v.X, at) > maxNodes || b.size(v.Text, at) > maxNodes || b.allNodes > maxAllNodes:
-		b.Errorf(at, "compute its parts in a subquery", "the expression is too complex")
+		b.Errorf(pgerror.StatementTooComplex, at, "compute its parts in a subquery", "the expression is too complex")
 	case b.constantBytes > maxConstantBytes:
-		b.Errorf(at, "read large values from a table", "the constants take more than %d MiB", maxConstantBytes>>20)
+		b.Errorf(pgerror.ProgramLimitExceeded, at, "read large values from a table",
+			"the constants take more than %d MiB", maxConstantBytes>>20)
 	default:
 		return true
 	}
@@ -344,15 +347,19 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 		if v, ok := s.Other(n); ok {
 			return v
 		}
-		return b.Errorf(position(n), "", "GROUPING is allowed only in the results, HAVING and ORDER BY of a query with GROUP BY")
+		return b.Errorf(pgerror.GroupingError, position(n), "",
+			"GROUPING is allowed only in the results, HAVING and ORDER BY of a query with GROUP BY")
 	case *ast.Node_RowExpr:
-		return b.Errorf(position(n), "use separate columns, or to_jsonb", "a row is supported only in a comparison, or to be converted to JSON")
+		return b.Errorf(pgerror.FeatureNotSupported, position(n), "use separate columns, or to_jsonb",
+			"a row is supported only in a comparison, or to be converted to JSON")
 	case *ast.Node_ParamRef:
 		return b.parameter(x.ParamRef)
 	case *ast.Node_NamedArgExpr:
-		return b.Errorf(position(n), "give the arguments in order", "named arguments are supported only in make_interval")
+		return b.Errorf(pgerror.FeatureNotSupported, position(n), "give the arguments in order",
+			"named arguments are supported only in make_interval")
 	}
-	return b.Errorf(position(n), "for JSON, use the operators and functions of jsonb", "this kind of expression is not supported")
+	return b.Errorf(pgerror.FeatureNotSupported, position(n), "for JSON, use the operators and functions of jsonb",
+		"this kind of expression is not supported")
 }
 
 // Cast converts a value to a type.
@@ -377,7 +384,8 @@ func (b *Binder) Unify(what string, at int, all ...sqlfunc.Value) []sqlfunc.Valu
 	}
 	t, conflict := sqlfunc.CommonType(sqlfunc.Types(all)...)
 	if conflict >= 0 {
-		b.Errorf(at, "cast one of them", "%s cannot combine %s and %s", what, t, all[conflict].Type)
+		b.Errorf(pgerror.DatatypeMismatch, at, "cast one of them",
+			"%s cannot combine %s and %s", what, t, all[conflict].Type)
 		return converted
 	}
 	for i, v := range all {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -53,7 +54,8 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 		if v, ok := s.Other(n); ok {
 			return v
 		}
-		return b.Errorf(at, "call it in FROM, as in FROM t, "+name+"(…) AS s", "%s returns rows, which is not allowed here", name)
+		return b.Errorf(pgerror.FeatureNotSupported, at, "call it in FROM, as in FROM t, "+name+"(…) AS s",
+			"%s returns rows, which is not allowed here", name)
 	case !own && !sqlfunc.Exists(name) && (call.AggStar || call.AggWithinGroup || call.AggOrder != nil || call.AggDistinct || call.AggFilter != nil):
 		return b.unknownFunction(name, at)
 	case !b.isPlain(call):
@@ -72,7 +74,8 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 // isPlain reports the clauses that only an aggregate may have.
 func (b *Binder) isPlain(call *ast.FuncCall) bool {
 	if call.AggStar || call.AggDistinct || call.AggOrder != nil || call.AggFilter != nil {
-		b.Errorf(int(call.Location), "", "%s is not an aggregate, so it takes no *, DISTINCT, ORDER BY or FILTER", FuncName(call))
+		b.Errorf(pgerror.WrongObjectType, int(call.Location), "",
+			"%s is not an aggregate, so it takes no *, DISTINCT, ORDER BY or FILTER", FuncName(call))
 		return false
 	}
 	return b.isPositional(call)
@@ -80,7 +83,7 @@ func (b *Binder) isPlain(call *ast.FuncCall) bool {
 
 func (b *Binder) isPositional(call *ast.FuncCall) bool {
 	if call.FuncVariadic {
-		b.Errorf(int(call.Location), "list the arguments", "VARIADIC is not supported")
+		b.Errorf(pgerror.FeatureNotSupported, int(call.Location), "list the arguments", "VARIADIC is not supported")
 	}
 	return !call.FuncVariadic
 }
@@ -174,10 +177,12 @@ func (b *Binder) keywordFunction(f *ast.SQLValueFunction) sqlfunc.Value {
 		"localtime": sqlfunc.Time,
 	}[word]
 	if word == "current_time" {
-		return b.Errorf(at, "write localtime", "%s is not supported, because its type is time with time zone", word)
+		return b.Errorf(pgerror.FeatureNotSupported, at, "write localtime",
+			"%s is not supported, because its type is time with time zone", word)
 	}
 	if !ok {
-		return b.Errorf(at, "put double quotes around the name if it is a column", "%s is not supported", word)
+		return b.Errorf(pgerror.FeatureNotSupported, at, "put double quotes around the name if it is a column",
+			"%s is not supported", word)
 	}
 	if strings.HasSuffix(f.Op.String(), "_N") && f.Typmod < 6 {
 		t.Precision, t.Scale = 6, int(f.Typmod)
@@ -196,7 +201,8 @@ func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
 			i, n = slices.Index(intervalParameters, named.Name), named.Arg
 		}
 		if i < 0 || i >= len(args) || given[i] {
-			return b.Errorf(position(n), "", "make_interval takes %s, each at most once", strings.Join(intervalParameters, ", "))
+			return b.Errorf(pgerror.UndefinedFunction, position(n), "",
+				"make_interval takes %s, each at most once", strings.Join(intervalParameters, ", "))
 		}
 		args[i], given[i] = b.bind(n, s), true
 	}
@@ -240,7 +246,8 @@ var alternatives = [][2]string{
 
 func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 	if _, ok := RecordFunctionNamed(name); ok {
-		return b.Errorf(at, "call it in FROM", "%s returns several columns, which is not allowed here", name)
+		return b.Errorf(pgerror.FeatureNotSupported, at, "call it in FROM",
+			"%s returns several columns, which is not allowed here", name)
 	}
 	all := slices.Concat(sqlfunc.Names(), sqlfunc.AggregateNames(), sqlfunc.SetNames())
 	for _, own := range b.Functions.Names() {
@@ -255,16 +262,17 @@ func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 		}
 	}
 	if strings.ContainsAny(name, "+-*/<>=~!@#%^&|`?") {
-		return b.Errorf(at, hint, "the operator %s is not supported", name)
+		return b.Errorf(pgerror.UndefinedFunction, at, hint, "the operator %s is not supported", name)
 	}
-	return b.Errorf(at, hint, "the function %s does not exist or is not supported", name)
+	return b.Errorf(pgerror.UndefinedFunction, at, hint, "the function %s does not exist or is not supported", name)
 }
 
 // SetReturning binds a call of a set-returning function. It returns nil after a mistake.
 func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 	name, at := FuncName(call), int(call.Location)
 	if !sqlfunc.IsSetReturning(name) || sqlfunc.IsSystemSet(name) && b.Extension == nil {
-		b.Errorf(at, Suggest(name, sqlfunc.SetNames()), "%s is not a set-returning function that is supported", name)
+		b.Errorf(pgerror.UndefinedFunction, at, Suggest(name, sqlfunc.SetNames()),
+			"%s is not a set-returning function that is supported", name)
 		return nil
 	}
 	args := b.bindAll(call.Args, s)
@@ -326,15 +334,17 @@ func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 	}
 	switch {
 	case call.AggStar != (c.Name == "count" && len(c.Args) == 0):
-		b.Errorf(at, "write count(*), or give a value", "only count takes *, and it needs an argument")
+		b.Errorf(pgerror.UndefinedFunction, at, "write count(*), or give a value",
+			"only count takes *, and it needs an argument")
 	case ordered && (!call.AggWithinGroup || len(c.Order) != 1):
-		b.Errorf(at, "", "%s needs WITHIN GROUP (ORDER BY x), with one value", c.Name)
+		b.Errorf(pgerror.WrongObjectType, at, "", "%s needs WITHIN GROUP (ORDER BY x), with one value", c.Name)
 	case !ordered && call.AggWithinGroup:
-		b.Errorf(at, "write ORDER BY after its arguments", "%s takes no WITHIN GROUP", c.Name)
+		b.Errorf(pgerror.WrongObjectType, at, "write ORDER BY after its arguments", "%s takes no WITHIN GROUP", c.Name)
 	case ordered && slices.ContainsFunc(c.Args, func(a sqlfunc.Value) bool { return a.X.Op != scalar.Constant }):
-		b.Errorf(at, "", "the argument of %s must be a constant", c.Name)
+		b.Errorf(pgerror.FeatureNotSupported, at, "", "the argument of %s must be a constant", c.Name)
 	case c.Distinct && slices.ContainsFunc(c.Order, func(k sqlfunc.SortKey) bool { return !isArgument(k) }):
-		b.Errorf(at, "", "with DISTINCT, %s can be ordered only by its arguments", c.Name)
+		b.Errorf(pgerror.InvalidColumnReference, at, "",
+			"with DISTINCT, %s can be ordered only by its arguments", c.Name)
 	default:
 		return true
 	}
@@ -345,7 +355,8 @@ func (b *Binder) sortKey(by *ast.SortBy, s Scope) sqlfunc.SortKey {
 	k := sqlfunc.SortKey{Value: b.Ordered(b.Value(by.Node, s), position(by.Node)), Descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC}
 	k.NullsFirst = by.SortbyNulls == ast.SortByNulls_SORTBY_NULLS_FIRST || k.Descending && by.SortbyNulls != ast.SortByNulls_SORTBY_NULLS_LAST
 	if by.SortbyDir == ast.SortByDir_SORTBY_USING {
-		k.Value = b.Errorf(parse.Location(by.Node), "write ASC or DESC", "ORDER BY … USING is not supported")
+		k.Value = b.Errorf(pgerror.FeatureNotSupported, parse.Location(by.Node), "write ASC or DESC",
+			"ORDER BY … USING is not supported")
 	}
 	return k
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
@@ -21,11 +22,12 @@ func IsCollationC(c *ast.CollateClause) bool {
 func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	v := b.bind(c.Arg, s)
 	if name := unqualified(c.Collname); !IsCollationC(c) && name != "default" {
-		return b.Errorf(int(c.Location), "leave it out: text is compared byte by byte", "the collation %s is not supported", name)
+		return b.Errorf(pgerror.UndefinedObject, int(c.Location), "leave it out: text is compared byte by byte",
+			"the collation %s is not supported", name)
 	}
 	collatable := []sqlfunc.Kind{sqlfunc.Unknown.Kind, sqlfunc.Text.Kind, sqlfunc.Char.Kind, sqlfunc.Identifier.Kind}
 	if !v.Bad() && !slices.Contains(collatable, v.Type.Kind) {
-		return b.Errorf(int(c.Location), "", "%s has no collation", v.Type)
+		return b.Errorf(pgerror.DatatypeMismatch, int(c.Location), "", "%s has no collation", v.Type)
 	}
 	v.Collated = IsCollationC(c)
 	return v
@@ -48,7 +50,8 @@ func (b *Binder) checkCaseRules(n *ast.Node) {
 	}
 	parse.Walk(n, func(inner *ast.Node) bool {
 		if c := inner.GetCollateClause(); IsCollationC(c) {
-			b.Errorf(int(c.Location), "leave it out, or use translate() to change only A to Z",
+			b.Errorf(pgerror.FeatureNotSupported, int(c.Location),
+				"leave it out, or use translate() to change only A to Z",
 				"COLLATE cannot replace the case rules of lc_ctype")
 		}
 		return inner.GetSubLink() == nil

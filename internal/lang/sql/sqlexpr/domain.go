@@ -5,6 +5,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -21,7 +22,8 @@ func (d *DeclaredType) isConstrained() bool {
 func (b *Binder) asDeclared(v sqlfunc.Value, n *ast.TypeName, s Scope) sqlfunc.Value {
 	_, declared := b.FindType(n.Names)
 	if !v.Bad() && declared.isConstrained() && n.ArrayBounds != nil {
-		return b.Errorf(int(n.Location), "cast to "+v.Type.String(), "a cast to an array of a domain that has constraints is not supported")
+		return b.Errorf(pgerror.FeatureNotSupported, int(n.Location), "cast to "+v.Type.String(),
+			"a cast to an array of a domain that has constraints is not supported")
 	}
 	if declared == nil || declared.origin == nil {
 		return b.inDomain(v, declared, s)
@@ -39,29 +41,31 @@ func (b *Binder) inDomain(v sqlfunc.Value, d *DeclaredType, s Scope) sqlfunc.Val
 		return v
 	}
 	if slices.Contains(b.checking, d) {
-		return b.Errorf(int(d.Checks[0].Location), "", "a constraint of this domain casts to the domain itself")
+		return b.Errorf(pgerror.StatementTooComplex, int(d.Checks[0].Location), "",
+			"a constraint of this domain casts to the domain itself")
 	}
 	v = b.inDomain(v, d.Base, s)
 	b.checking = append(b.checking, d)
 	defer func() { b.checking = b.checking[:len(b.checking)-1] }()
 	subject := v
 	if d.NotNull && !v.Bad() {
-		v = failingIf(sqlfunc.IsNull(v.X), v, "the value is null, and its domain is declared NOT NULL")
+		v = failingIf(sqlfunc.IsNull(v.X), v, pgerror.NotNullViolation, "the value is null, and its domain is declared NOT NULL")
 	}
 	for _, check := range d.Checks {
 		holds := b.condition(check.RawExpr, &domainScope{Scope: s, binder: b, value: subject}, "CHECK")
 		if anyBad(v, holds) {
 			return sqlfunc.Value{}
 		}
-		v = failingIf(sqlfunc.Not(holds.X), v, "the value violates the CHECK constraint "+check.Conname+" of its domain")
+		v = failingIf(sqlfunc.Not(holds.X), v, pgerror.CheckViolation,
+			"the value violates the CHECK constraint "+check.Conname+" of its domain")
 	}
 	return v
 }
 
-func failingIf(condition *scalar.Expr, v sqlfunc.Value, message string) sqlfunc.Value {
-	v.X = sqlfunc.If(condition, sqlfunc.Fail(message, v.X.Type.Type), v.X)
+func failingIf(condition *scalar.Expr, v sqlfunc.Value, code pgerror.Code, message string) sqlfunc.Value {
+	v.X = sqlfunc.If(condition, sqlfunc.Fail(code, message, v.X.Type.Type), v.X)
 	if v.Text != nil {
-		v.Text = sqlfunc.If(condition, sqlfunc.Fail(message, v.Text.Type.Type), v.Text)
+		v.Text = sqlfunc.If(condition, sqlfunc.Fail(code, message, v.Text.Type.Type), v.Text)
 	}
 	return v
 }
@@ -75,7 +79,8 @@ type domainScope struct {
 
 func (s *domainScope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	if !slices.Equal(parse.Names(ref.Fields), []string{"value"}) {
-		return s.binder.Errorf(int(ref.Location), "", "the CHECK of a domain can refer only to VALUE")
+		return s.binder.Errorf(pgerror.UndefinedColumn, int(ref.Location), "",
+			"the CHECK of a domain can refer only to VALUE")
 	}
 	return s.value
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -28,7 +29,8 @@ func (b *Binder) constant(c *ast.A_Const) sqlfunc.Value {
 	case c.GetSval() != nil:
 		return sqlfunc.Constant(sqlfunc.Unknown, value.StringOf(c.GetSval().Sval))
 	}
-	return b.Errorf(int(c.Location), `write bytes as '\x0aff'::bytea`, "bit strings are not supported")
+	return b.Errorf(pgerror.FeatureNotSupported, int(c.Location), `write bytes as '\x0aff'::bytea`,
+		"bit strings are not supported")
 }
 
 // number binds a literal with a point or an exponent, or an integer that the parser has not converted.
@@ -60,7 +62,8 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 	if m := modifiers(c.TypeName); unqualified(c.TypeName.Names) == "interval" && len(m) == 1 && c.TypeName.ArrayBounds == nil {
 		unit, amount := intervalFields[m[0]], c.Arg.GetAConst().GetSval().GetSval()
 		if _, err := pgtext.ParseInt(amount, 64); unit == "" || err != nil {
-			return b.Errorf(at, "write the units inside the quotes, as in interval '1.5 hours'",
+			return b.Errorf(pgerror.FeatureNotSupported, at,
+				"write the units inside the quotes, as in interval '1.5 hours'",
 				"only a whole number and one of %s may be written this way", strings.Join(slices.Sorted(maps.Values(intervalFields)), ", "))
 		}
 		v, err := pgtext.ParseInterval(amount, unit)
@@ -80,7 +83,8 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 func (b *Binder) array(a *ast.A_ArrayExpr, s Scope) sqlfunc.Value {
 	at := int(a.Location)
 	if len(a.Elements) == 0 {
-		return b.Errorf(at, "add a cast, as in ARRAY[]::text[]", "the type of an empty array is unknown")
+		return b.Errorf(pgerror.IndeterminateDatatype, at, "add a cast, as in ARRAY[]::text[]",
+			"the type of an empty array is unknown")
 	}
 	all := b.Unify("ARRAY", at, b.bindAll(a.Elements, s)...)
 	if anyBad(all...) {
@@ -119,7 +123,8 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value
 			continue
 		}
 		if index == nil {
-			return b.Errorf(at, "read a member of jsonb with -> or ->>", "composite types are not supported")
+			return b.Errorf(pgerror.FeatureNotSupported, at, "read a member of jsonb with -> or ->>",
+				"composite types are not supported")
 		}
 		var bounds [2]sqlfunc.Value
 		for i, bound := range []*ast.Node{index.Lidx, index.Uidx} {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
@@ -69,7 +70,7 @@ func (b *Binder) sameLength(l, r operand, at int) bool {
 		return false
 	}
 	if len(l) != len(r) {
-		b.Errorf(at, "", "the two sides have %d and %d values", len(l), len(r))
+		b.Errorf(pgerror.SyntaxError, at, "", "the two sides have %d and %d values", len(l), len(r))
 	}
 	return len(l) == len(r)
 }
@@ -200,7 +201,8 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 		return sqlfunc.Value{}
 	}
 	if !array.Type.Array {
-		return b.Errorf(at, "write x IN (a, b), or ANY (ARRAY[a, b])", "ANY and ALL need an array or a subquery, not %s", array.Type)
+		return b.Errorf(pgerror.WrongObjectType, at, "write x IN (a, b), or ANY (ARRAY[a, b])",
+			"ANY and ALL need an array or a subquery, not %s", array.Type)
 	}
 	b.noteOperator(op, x, array)
 	return b.at(at)(b.Locale.Quantified(op, all, x, array))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
@@ -67,9 +68,9 @@ func (b *Binder) parameter(ref *ast.ParamRef) sqlfunc.Value {
 	p, n, at := b.Parameters, int(ref.Number), int(ref.Location)
 	switch {
 	case p == nil:
-		return b.Errorf(at, "write the value", "parameters are not supported")
+		return b.Errorf(pgerror.UndefinedParameter, at, "write the value", "parameters are not supported")
 	case n < 1, n > maxParameters, !p.generic && n > len(p.constants):
-		return b.Errorf(at, "write the value", "there is no parameter $%d", n)
+		return b.Errorf(pgerror.UndefinedParameter, at, "write the value", "there is no parameter $%d", n)
 	case !p.generic:
 		return p.constants[n-1]
 	}

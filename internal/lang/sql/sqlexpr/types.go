@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -125,10 +126,10 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	case declared != nil:
 		t = declared.Type
 	case replacements[name] != "":
-		b.Errorf(at, "use "+replacements[name], "the type %s is not supported", name)
+		b.Errorf(pgerror.FeatureNotSupported, at, "use "+replacements[name], "the type %s is not supported", name)
 		return t, false
 	case !ok || n.Setof || n.PctType:
-		b.Errorf(at, SuggestSpelled(name, typeNames, AsIs), "there is no type %s", name)
+		b.Errorf(pgerror.UndefinedObject, at, SuggestSpelled(name, typeNames, AsIs), "there is no type %s", name)
 		return t, false
 	}
 	switch {
@@ -153,7 +154,8 @@ func (b *Binder) withModifiers(t sqlfunc.Type, name string, m []int, at int) (sq
 		if t.Precision >= 1 && t.Precision <= decimal.MaxDigits && t.Scale >= 0 && t.Scale <= t.Precision {
 			return t, true
 		}
-		b.Errorf(at, "", "numeric needs a precision from 1 to %d, and a scale from 0 to the precision", decimal.MaxDigits)
+		b.Errorf(pgerror.InvalidParameterValue, at, "",
+			"numeric needs a precision from 1 to %d, and a scale from 0 to the precision", decimal.MaxDigits)
 		return t, false
 	case hasLength && len(m) == 1 && m[0] > 0:
 		t.Precision = m[0]
@@ -163,7 +165,8 @@ func (b *Binder) withModifiers(t sqlfunc.Type, name string, m []int, at int) (sq
 		}
 	case t.Elem().IsOpaque(): // as in geometry(Point, 4326)
 	default:
-		b.Errorf(at, "write "+t.String()+" alone", "this modifier of the type %s is not supported", t)
+		b.Errorf(pgerror.FeatureNotSupported, at, "write "+t.String()+" alone",
+			"this modifier of the type %s is not supported", t)
 		return t, false
 	}
 	return t, true

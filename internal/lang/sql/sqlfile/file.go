@@ -9,6 +9,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -115,7 +116,7 @@ func (r *reader) warnf(format string, args ...any) {
 }
 
 func (r *reader) errorf(at int, hint, format string, args ...any) {
-	r.binder.Errorf(at, hint, format, args...)
+	r.binder.Errorf(pgerror.SyntaxErrorOrAccessRuleViolation, at, hint, format, args...)
 }
 
 func (r *reader) firstPass(n *ast.Node) {

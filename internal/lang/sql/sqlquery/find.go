@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -94,7 +95,7 @@ func (b *binder) noRelation(v *ast.RangeVar, known []string) {
 	hint = cmp.Or(hint, sqlexpr.SuggestSpelled(Written(v), known, spellRelation),
 		"declare it earlier in this file; `tridentd init --sql` writes the CREATE TABLE for a database, a topic or a file")
 	cause := RelationError{Name: relname.Name{Schema: v.Schemaname, Name: v.Relname}.String(), Missing: true}
-	b.ErrorOf(cause, int(v.Location), hint, "there is no table or view %s", Written(v))
+	b.ErrorOf(pgerror.UndefinedTable, cause, int(v.Location), hint, "there is no table or view %s", Written(v))
 }
 
 // schemaOf returns the schema with which a query may qualify a relation in FROM. It is empty for one with an alias.

@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -102,7 +103,7 @@ func (w *windows) frame(def *ast.WindowDef, order []sortKey) frame {
 	}
 	f.start, f.end = w.bound(f.mode, options, def.StartOffset, order), w.bound(f.mode, options>>1, def.EndOffset, order)
 	if f.mode == byGroups && len(order) == 0 {
-		w.Errorf(at, "", "GROUPS needs an ORDER BY")
+		w.Errorf(pgerror.WindowingError, at, "", "GROUPS needs an ORDER BY")
 	}
 	return f
 }
@@ -120,7 +121,8 @@ func (w *windows) bound(mode frameMode, options int32, offset *ast.Node, order [
 		n, _ := w.constant(offset, "the offset of a frame", 0, math.MaxInt32)
 		b.offset = sqlfunc.Constant(sqlfunc.Int8, value.IntOf(n))
 	case len(order) != 1:
-		w.Errorf(w.offset(offset), "", "RANGE with an offset needs exactly one expression in ORDER BY")
+		w.Errorf(pgerror.WindowingError, w.offset(offset), "",
+			"RANGE with an offset needs exactly one expression in ORDER BY")
 	case !order[0].Bad():
 		b.offset = w.distance(offset, order[0].Value)
 	}
@@ -140,12 +142,14 @@ func (w *windows) distance(n *ast.Node, of sqlfunc.Value) sqlfunc.Value {
 	case t.Is(sqlfunc.Numeric):
 		t = sqlfunc.Numeric
 	default:
-		return w.Errorf(at, "use ROWS", "RANGE with an offset needs an order by a number or a time, this is %s", t)
+		return w.Errorf(pgerror.FeatureNotSupported, at, "use ROWS",
+			"RANGE with an offset needs an order by a number or a time, this is %s", t)
 	}
 	v := w.Cast(w.Bind(n, w.scope), t, sqlfunc.Implicit, at)
 	valid := w.Operator(">=", v, w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at), at)
 	if !valid.Bad() && (valid.X.Op != scalar.Constant || valid.X.Value.IsNull() || !valid.X.Value.Bool()) {
-		return w.Errorf(at, "", "the offset of a frame must be a constant that is not negative")
+		return w.Errorf(pgerror.InvalidPrecedingOrFollowingSize, at, "",
+			"the offset of a frame must be a constant that is not negative")
 	}
 	if t == sqlfunc.Int8 { // the edge of a frame may be beyond the range of the type
 		return w.Cast(v, sqlfunc.Numeric, sqlfunc.Implicit, at)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -40,7 +41,8 @@ func (k *block) from() source {
 func (k *block) both(left, right names) names {
 	for _, it := range right.items {
 		if it.name != "" && slices.ContainsFunc(left.items, it.conflicts) {
-			k.Errorf(it.at, "give one of them an alias", "FROM has two tables named %s", it.name)
+			k.Errorf(pgerror.DuplicateAlias, it.at, "give one of them an alias",
+				"FROM has two tables named %s", it.name)
 		}
 	}
 	return names{slices.Concat(left.items, right.items), slices.Concat(left.columns, right.columns), left.unknown || right.unknown}
@@ -62,7 +64,8 @@ func (k *block) fromItem(n *ast.Node, before names) source {
 	case *ast.Node_JoinExpr:
 		return k.join(n.JoinExpr, before)
 	}
-	k.Errorf(k.offset(n), "", "FROM takes only tables, subqueries, functions and joins; TABLESAMPLE, XMLTABLE and JSON_TABLE are not supported")
+	k.Errorf(pgerror.FeatureNotSupported, k.offset(n), "",
+		"FROM takes only tables, subqueries, functions and joins; TABLESAMPLE, XMLTABLE and JSON_TABLE are not supported")
 	return source{single(), names{unknown: true}}
 }
 
@@ -94,7 +97,7 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		k.noRelation(v, known)
 	case found.Unreadable != "":
 		cause := UnreadableError{found}
-		k.ErrorOf(cause, at, "put the query in a view, and read that", "%v", cause)
+		k.ErrorOf(pgerror.WrongObjectType, cause, at, "put the query in a view, and read that", "%v", cause)
 	case found.Broken:
 		k.broken = true
 	case found.Select != nil:
@@ -153,7 +156,8 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 	switch {
 	case k.failed():
 	case (kind == algebra.Full || j.Jointype == ast.JoinType_JOIN_RIGHT) && right.node.Reads(left.node):
-		k.Errorf(at, "use an inner or a left join", "the right side of a right or full join cannot read its left side")
+		k.Errorf(pgerror.InvalidColumnReference, at, "use an inner or a left join",
+			"the right side of a right or full join cannot read its left side")
 	case len(*s.steps) == 0:
 		result.node = algebra.NewJoin(kind, first.node, second.node, on...)
 	case kind == algebra.Inner:
@@ -161,7 +165,8 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 	case kind == algebra.Left:
 		result.node = algebra.NewJoin(kind, first.node, s.steps.over(second.node), on...)
 	default:
-		k.Errorf(k.offset(j.Quals), "compute it in a subquery in FROM", "the condition of a full join cannot have a subquery")
+		k.Errorf(pgerror.FeatureNotSupported, k.offset(j.Quals), "compute it in a subquery in FROM",
+			"the condition of a full join cannot have a subquery")
 	}
 	result = k.merge(result, j, pairs, at)
 	if j.Alias == nil {
@@ -211,14 +216,15 @@ func (k *block) using(j *ast.JoinExpr, left, right names, at int) (on []*expr, p
 	for i, name := range common {
 		switch l, r := called(left.columns, name), called(right.columns, name); {
 		case len(l) > 1 || len(r) > 1 || slices.Contains(common[:i], name):
-			k.Errorf(at, "write the condition with ON", "the join's column %s occurs twice", name)
+			k.Errorf(pgerror.AmbiguousColumn, at, "write the condition with ON",
+				"the join's column %s occurs twice", name)
 		case len(l) == 1 && len(r) == 1:
 			if equal := k.Operator("=", l[0].Value, r[0].Value, at); !equal.Bad() {
 				on = append(on, equal.X)
 			}
 			pairs = append(pairs, [2]*entry{l[0], r[0]})
 		case !left.unknown && !right.unknown:
-			k.Errorf(at, sqlexpr.Suggest(name, namesOf(slices.Concat(left.columns, right.columns))),
+			k.Errorf(pgerror.UndefinedColumn, at, sqlexpr.Suggest(name, namesOf(slices.Concat(left.columns, right.columns))),
 				"USING needs the column %s on both sides of the join", name)
 		}
 	}
@@ -263,7 +269,8 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	case len(f.Functions) == 1 && name == "unnest" && len(call.GetArgs()) > 1 && k.outermost.AdHoc != nil:
 		r = s.unnestSeveral(call, f.Ordinality)
 	case len(f.Functions) > 1 || len(f.Coldeflist) > 0 || name == "unnest" && len(call.GetArgs()) > 1:
-		k.Errorf(at, "call each WITH ORDINALITY, and join them on it", "ROWS FROM, unnest of several arrays and column definitions are not supported")
+		k.Errorf(pgerror.FeatureNotSupported, at, "call each WITH ORDINALITY, and join them on it",
+			"ROWS FROM, unnest of several arrays and column definitions are not supported")
 	case call != nil && (name == "tumble" || name == "hop") && !f.Ordinality:
 		r.columns = s.timeWindows(call, name)
 	case call != nil && k.IsSetReturning(name):
@@ -274,7 +281,7 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 			r.columns = append(r.columns, column{r.order[0].Value, "ordinality", at})
 		}
 	case f.Ordinality:
-		k.Errorf(at, "remove it", "WITH ORDINALITY needs a set-returning function")
+		k.Errorf(pgerror.FeatureNotSupported, at, "remove it", "WITH ORDINALITY needs a set-returning function")
 	default:
 		r.columns = []column{{s.value(n), name, at}}
 	}
@@ -319,7 +326,8 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 		usage, want = "hop(time, slide, size)", 3
 	}
 	if len(call.Args) != want {
-		s.Errorf(at, "as in FROM clicks, tumble(at, interval '1 minute') w", "write %s", usage)
+		s.Errorf(pgerror.UndefinedFunction, at, "as in FROM clicks, tumble(at, interval '1 minute') w",
+			"write %s", usage)
 		return nil
 	}
 	t, w := s.instant(call.Args[0], name), algebra.Windows{Slide: s.length(call.Args[1], name)}
@@ -331,7 +339,7 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 		return nil
 	}
 	if err := window.Sliding(w.Size, w.Slide).Validate(); err != nil {
-		s.Errorf(at, "write "+usage, "%v", err)
+		s.Errorf(pgerror.InvalidParameterValue, at, "write "+usage, "%v", err)
 		return nil
 	}
 	step := &algebra.Node{Op: algebra.Window, Exprs: []*expr{t.X}, Settings: algebra.Settings{Windows: w}}
@@ -350,7 +358,8 @@ func (s *scope) instant(n *ast.Node, function string) sqlfunc.Value {
 	case v.Bad(), v.Type.Is(sqlfunc.Timestamp), v.Type.Is(sqlfunc.Timestamptz):
 		return v
 	default:
-		return s.Errorf(s.offset(n), "cast it to timestamptz", "%s() needs a timestamp, this is %s", function, v.Type)
+		return s.Errorf(pgerror.UndefinedFunction, s.offset(n), "cast it to timestamptz",
+			"%s() needs a timestamp, this is %s", function, v.Type)
 	}
 }
 
@@ -362,7 +371,8 @@ func (s *scope) length(n *ast.Node, function string) time.Duration {
 	}
 	d, ok := sqlfunc.Duration(v)
 	if !ok || d <= 0 {
-		s.Errorf(s.offset(n), "for months or years, group by date_trunc()", "%s() needs a constant interval above 0, without months", function)
+		s.Errorf(pgerror.InvalidParameterValue, s.offset(n), "for months or years, group by date_trunc()",
+			"%s() needs a constant interval above 0, without months", function)
 		return 0
 	}
 	return d

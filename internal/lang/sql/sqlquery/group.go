@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -84,7 +85,8 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 	for _, n := range k.stmt.GroupClause {
 		sets = crossSets(sets, groupingSets(n))
 		if len(sets) > maxGroupingSets {
-			k.Errorf(k.offset(n), "list the sets that you need in GROUPING SETS", "GROUP BY has more than %d grouping sets", maxGroupingSets)
+			k.Errorf(pgerror.StatementTooComplex, k.offset(n), "list the sets that you need in GROUPING SETS",
+				"GROUP BY has more than %d grouping sets", maxGroupingSets)
 			sets = sets[:1]
 		}
 	}
@@ -352,7 +354,8 @@ func (g *grouping) check(read []algebra.ID) (ok bool) {
 	for _, id := range algebra.Distinct(read...) {
 		if g.isUngrouped(id) {
 			c := g.ungrouped[id]
-			g.Errorf(c.at, "add it to GROUP BY, or use an aggregate function such as min("+c.name+")",
+			g.Errorf(pgerror.GroupingError, c.at,
+				"add it to GROUP BY, or use an aggregate function such as min("+c.name+")",
 				"column %s is neither grouped by nor inside an aggregate function", c.name)
 			ok = false
 		}
@@ -373,7 +376,8 @@ func (g *grouping) aggregate(call *ast.FuncCall) sqlfunc.Value {
 	case a == nil:
 		return sqlfunc.Value{}
 	case g.rows.own == own && g.rows.foreign > foreign:
-		return g.Errorf(int(call.Location), "compute it in the enclosing query, in a subquery of its FROM",
+		return g.Errorf(pgerror.FeatureNotSupported, int(call.Location),
+			"compute it in the enclosing query, in a subquery of its FROM",
 			"an aggregate function that reads only the columns of an enclosing query is not supported")
 	}
 	return finish(a, g.call)
@@ -389,7 +393,7 @@ func (g *grouping) mask(f *ast.GroupingFunc) sqlfunc.Value {
 		case v.Bad():
 			return v
 		case len(equal) == 0 || len(f.Args) > 31:
-			return g.Errorf(g.offset(n), "", "GROUPING takes up to 31 expressions of GROUP BY")
+			return g.Errorf(pgerror.GroupingError, g.offset(n), "", "GROUPING takes up to 31 expressions of GROUP BY")
 		}
 		// Of equal keys, PostgreSQL takes the first in GROUP BY here, and not the first in the SELECT list.
 		key := slices.MinFunc(equal, func(a, b *groupKey) int { return cmp.Compare(a.at, b.at) })

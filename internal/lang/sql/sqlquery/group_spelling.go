@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
@@ -61,7 +62,8 @@ func (g *grouping) checkSpellings(sets [][]*ast.Node, mentions map[*ast.Node]men
 			}
 			separates := func(set []int) bool { return slices.Contains(set, i) != slices.Contains(set, j) }
 			if slices.ContainsFunc(has, separates) {
-				g.tolerate(max(m.at, earlier.at), "write both in the same way, and give each an alias if they should be two keys",
+				g.tolerate(pgerror.FeatureNotSupported, max(m.at, earlier.at),
+					"write both in the same way, and give each an alias if they should be two keys",
 					"this key of the grouping sets has the same value as another one that is written differently")
 				return
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -47,7 +48,7 @@ func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlfunc.Value) 
 		o := sortKey{Value: bind(by.Node), descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC, at: s.offset(by.Node)}
 		o.Value = s.Ordered(o.Value, o.at)
 		if by.SortbyDir == ast.SortByDir_SORTBY_USING {
-			s.Errorf(o.at, "write ASC or DESC", "ORDER BY ... USING is not supported")
+			s.Errorf(pgerror.FeatureNotSupported, o.at, "write ASC or DESC", "ORDER BY ... USING is not supported")
 		}
 		o.nullsFirst = by.SortbyNulls == ast.SortByNulls_SORTBY_NULLS_FIRST ||
 			o.descending && by.SortbyNulls != ast.SortByNulls_SORTBY_NULLS_LAST
@@ -66,7 +67,8 @@ func (s *scope) distinctOn(results relation, order []sortKey) (all []sqlfunc.Val
 	missing := slices.Clone(all)
 	for _, o := range order {
 		if len(missing) > 0 && !s.failed() && !slices.ContainsFunc(all, func(v sqlfunc.Value) bool { return same(v, o.Value) }) {
-			s.Errorf(o.at, "list them first", "ORDER BY must begin with the expressions of DISTINCT ON")
+			s.Errorf(pgerror.InvalidColumnReference, o.at, "list them first",
+				"ORDER BY must begin with the expressions of DISTINCT ON")
 		}
 		missing = slices.DeleteFunc(missing, func(v sqlfunc.Value) bool { return same(v, o.Value) })
 	}
@@ -99,7 +101,8 @@ func (k *block) limit(r relation, order []sortKey) relation {
 	if k.stmt.LimitOption == ast.LimitOption_LIMIT_OPTION_WITH_TIES {
 		ranking = algebra.WithGaps
 		if offset > 0 {
-			k.Errorf(k.offset(k.stmt.LimitOffset), "filter on rank() OVER (ORDER BY ...) in a subquery", "OFFSET is not supported with WITH TIES")
+			k.Errorf(pgerror.FeatureNotSupported, k.offset(k.stmt.LimitOffset),
+				"filter on rank() OVER (ORDER BY ...) in a subquery", "OFFSET is not supported with WITH TIES")
 		}
 	}
 	switch {
@@ -130,6 +133,12 @@ func (k *block) rowCount(n *ast.Node, what string) (count int64, ok bool) {
 	return 0, false
 }
 
+// negativeCount has the code for a negative number of rows in each clause.
+var negativeCount = map[string]pgerror.Code{
+	"LIMIT":  pgerror.InvalidRowCountInLimit,
+	"OFFSET": pgerror.InvalidRowCountInOffset,
+}
+
 // rowCountExpr binds a number of rows that may depend on parameters. It returns nil if there is none, or if it is null.
 func (k *block) rowCountExpr(n *ast.Node, what string) *expr {
 	if n == nil {
@@ -144,7 +153,7 @@ func (k *block) rowCountExpr(n *ast.Node, what string) *expr {
 		return v.X
 	case v.X.Value.IsNull():
 	case v.X.Value.Int() < 0:
-		k.Errorf(k.offset(n), "", "%s must not be negative", what)
+		k.Errorf(negativeCount[what], k.offset(n), "", "%s must not be negative", what)
 	default:
 		return v.X
 	}
@@ -152,7 +161,8 @@ func (k *block) rowCountExpr(n *ast.Node, what string) *expr {
 }
 
 func (k *block) rowCountVaries(n *ast.Node, what string) {
-	k.Errorf(k.offset(n), "filter on row_number() OVER (ORDER BY ...) in a subquery", "%s must be a constant", what)
+	k.Errorf(pgerror.FeatureNotSupported, k.offset(n), "filter on row_number() OVER (ORDER BY ...) in a subquery",
+		"%s must be a constant", what)
 }
 
 // top returns an algebra.Rank over the rows of a relation.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -142,12 +143,12 @@ type binder struct {
 }
 
 // tolerate reports a mistake for Query.Tolerated. No store has an ad hoc query, so there it is a mistake like any other.
-func (b *binder) tolerate(offset int, hint, format string, args ...any) {
+func (b *binder) tolerate(code pgerror.Code, offset int, hint, format string, args ...any) {
 	if b.outermost.AdHoc != nil {
-		b.Errorf(offset, hint, format, args...)
+		b.Errorf(code, offset, hint, format, args...)
 		return
 	}
-	b.tolerated = append(b.tolerated, &parse.Error{Offset: offset, Msg: fmt.Sprintf(format, args...), Hint: hint})
+	b.tolerated = append(b.tolerated, &parse.Error{Code: code, Offset: offset, Msg: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 func (b *binder) failed() bool { return b.broken || len(b.Errors()) > 0 }
@@ -185,7 +186,8 @@ func (b *binder) named(r *Relation) relation {
 	result := b.renamed(b.query(r.Select, nil, nil), r.Aliases, r.Name, r.At)
 	b.defining, b.SearchPath = reader, path
 	if r.Columns != nil && !result.unknown && len(result.columns) != len(r.Columns) {
-		b.Errorf(r.At, "list the columns after the table's name", "the query has %d columns, and %d are to be written",
+		b.Errorf(pgerror.SyntaxError, r.At, "list the columns after the table's name",
+			"the query has %d columns, and %d are to be written",
 			len(result.columns), len(r.Columns))
 	}
 	for i, c := range result.columns {
@@ -194,11 +196,11 @@ func (b *binder) named(r *Relation) relation {
 			result.columns[i] = c
 		}
 		if slices.ContainsFunc(result.columns[:i], func(o column) bool { return o.name == c.name }) {
-			b.Errorf(c.at, "rename one with AS", "%s has two columns named %s", r.Name, c.name)
+			b.Errorf(pgerror.DuplicateColumn, c.at, "rename one with AS", "%s has two columns named %s", r.Name, c.name)
 		}
 	}
 	if len(result.columns) == 0 && !result.unknown {
-		b.Errorf(r.At, "", "%s has no columns", r.Name)
+		b.Errorf(pgerror.FeatureNotSupported, r.At, "", "%s has no columns", r.Name)
 	}
 	return b.computed(result)
 }
@@ -225,7 +227,8 @@ func (b *binder) stored(r *Relation, result relation) relation {
 // renamed gives the first columns of a relation other names.
 func (b *binder) renamed(r relation, names []string, what string, at int) relation {
 	if len(names) > len(r.columns) && !r.unknown {
-		b.Errorf(at, "", "%s has %d columns, and %d names are listed", what, len(r.columns), len(names))
+		b.Errorf(pgerror.InvalidColumnReference, at, "",
+			"%s has %d columns, and %d names are listed", what, len(r.columns), len(names))
 	}
 	r.columns = slices.Clone(r.columns)
 	for i := range min(len(names), len(r.columns)) {
@@ -307,7 +310,8 @@ func (b *binder) copyTree(n *algebra.Node) (*algebra.Node, algebra.Renaming) {
 	b.copied += n.Size()
 	if b.copied+b.ids.SharedSize() > planner.MaxWork || n.Size() > planner.MaxNodes {
 		if !b.failed() {
-			b.Errorf(b.at, "split it into smaller views, or refer to each view and WITH query less often", "%v", planner.ErrTooLarge)
+			b.Errorf(pgerror.StatementTooComplex, b.at,
+				"split it into smaller views, or refer to each view and WITH query less often", "%v", planner.ErrTooLarge)
 		}
 		return n, nil
 	}
@@ -344,7 +348,8 @@ func (b *binder) table(t *Relation, alias string) relation {
 		timed := c.Name == t.Time && !t.Changes()
 		checked := timed || slices.Contains(t.Key, c.Name) // the source rejects a record without it
 		if c.NotNull && !checked {
-			x = sqlfunc.Coalesce(x, sqlfunc.Fail("column "+c.Name+" of "+t.Name+" is null, and is declared NOT NULL", into.Type))
+			x = sqlfunc.Coalesce(x, sqlfunc.Fail(pgerror.NotNullViolation,
+				"column "+c.Name+" of "+t.Name+" is null, and is declared NOT NULL", into.Type))
 		}
 		if slices.Contains(t.Key, c.Name) {
 			r.node.Keys = append(r.node.Keys, into.ID)
@@ -375,9 +380,11 @@ type commonTable struct {
 func (b *binder) query(s *ast.SelectStmt, outer *scope, with *commonTable) relation {
 	switch {
 	case s.IntoClause != nil:
-		b.Errorf(int(s.IntoClause.Rel.Location), "write CREATE MATERIALIZED VIEW name AS SELECT ...", "SELECT INTO is not supported")
+		b.Errorf(pgerror.FeatureNotSupported, int(s.IntoClause.Rel.Location),
+			"write CREATE MATERIALIZED VIEW name AS SELECT ...", "SELECT INTO is not supported")
 	case len(s.LockingClause) > 0:
-		b.Errorf(b.locate(s), "remove it", "a view locks no rows, so it takes no FOR UPDATE or FOR SHARE")
+		b.Errorf(pgerror.FeatureNotSupported, b.locate(s), "remove it",
+			"a view locks no rows, so it takes no FOR UPDATE or FOR SHARE")
 	}
 	k := &block{binder: b, stmt: s, outer: outer, with: b.with(s.WithClause, outer, with)}
 	switch {
@@ -395,11 +402,12 @@ func (b *binder) with(clause *ast.WithClause, outer *scope, with *commonTable) *
 		c, r := n.GetCommonTableExpr(), unknownRelation()
 		switch at, s := int(c.Location), c.Ctequery.GetSelectStmt(); {
 		case slices.Contains(names, c.Ctename):
-			b.Errorf(at, "", "WITH has two queries named %s", c.Ctename)
+			b.Errorf(pgerror.DuplicateAlias, at, "", "WITH has two queries named %s", c.Ctename)
 		case s == nil:
-			b.Errorf(at, "", "a WITH query must be a SELECT")
+			b.Errorf(pgerror.FeatureNotSupported, at, "", "a WITH query must be a SELECT")
 		case clause.Recursive && mentions(c.Ctequery, c.Ctename):
-			b.Errorf(at, "for a fixed depth, join the table to itself once for each level", "recursive queries are not supported")
+			b.Errorf(pgerror.FeatureNotSupported, at, "for a fixed depth, join the table to itself once for each level",
+				"recursive queries are not supported")
 		default:
 			r = b.computed(b.renamed(b.query(s, outer, with), parse.Names(c.Aliascolnames), c.Ctename, at))
 		}

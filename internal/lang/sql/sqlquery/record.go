@@ -3,6 +3,7 @@ package sqlquery
 import (
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -16,11 +17,13 @@ func (s *scope) records(f sqlexpr.RecordFunction, call *ast.FuncCall, definition
 	case f.Populates && len(call.Args) == 2 && definitions == nil:
 		table = s.tableOfNull(call.Args[0])
 	case !f.Populates && (len(call.Args) != 1 || definitions == nil):
-		s.Errorf(at, "as in "+name+"(doc) AS r (a integer, b text)", "%s needs one argument, and the definitions of its columns", name)
+		s.Errorf(pgerror.SyntaxError, at, "as in "+name+"(doc) AS r (a integer, b text)",
+			"%s needs one argument, and the definitions of its columns", name)
 		return r
 	}
 	if f.Populates && table == nil {
-		s.Errorf(at, "as in "+name+"(NULL::orders, doc); or use "+f.Input.Name()+"_to_record",
+		s.Errorf(pgerror.FeatureNotSupported, at,
+			"as in "+name+"(NULL::orders, doc); or use "+f.Input.Name()+"_to_record",
 			"%s needs NULL with the name of a table, and the JSON", name)
 		return r
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -126,20 +127,23 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	path, at := parse.Names(ref.Fields), int(ref.Location)
 	switch {
 	case ref.Fields[len(path)-1].GetAStar() != nil:
-		return s.Errorf(at, "list the columns", "%s is allowed only as a whole item of the SELECT list", strings.Join(path, "."))
+		return s.Errorf(pgerror.FeatureNotSupported, at, "list the columns",
+			"%s is allowed only as a whole item of the SELECT list", strings.Join(path, "."))
 	case len(path) > 3:
-		return s.Errorf(at, partsHint, "%s has too many parts", strings.Join(path, "."))
+		return s.Errorf(pgerror.SyntaxError, at, partsHint, "%s has too many parts", strings.Join(path, "."))
 	}
 	for owner := s; owner != nil; owner = owner.parent {
 		found, final := owner.find(path)
 		switch {
 		case len(found) > 1:
-			return s.Errorf(at, qualifiers(found), "column %s is ambiguous", strings.Join(path, "."))
+			return s.Errorf(pgerror.AmbiguousColumn, at, qualifiers(found),
+				"column %s is ambiguous", strings.Join(path, "."))
 		case len(found) == 1:
 			return s.readFrom(owner, found[0], at)
 		case final != nil && !final.unknown:
 			known, name := namesOf(final.columns), path[len(path)-1]
-			return s.Errorf(at, cmp.Or(sqlexpr.Suggest(name, known), "it has "+strings.Join(known, ", ")), "%s has no column %s", final.name, name)
+			return s.Errorf(pgerror.UndefinedColumn, at, cmp.Or(sqlexpr.Suggest(name, known), "it has "+strings.Join(known, ", ")),
+				"%s has no column %s", final.name, name)
 		case final != nil, len(path) == 1 && owner.names.unknown:
 			return sqlfunc.Value{}
 		}
@@ -200,19 +204,23 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 	dotted := slices.IndexFunc(columns, func(name string) bool { return strings.EqualFold(name, strings.Join(path, ".")) })
 	switch {
 	case len(path) > 1 && dotted >= 0:
-		return s.Errorf(at, "write "+parse.Identifier(columns[dotted])+", with the double quotes, for the column of that name",
+		return s.Errorf(pgerror.UndefinedTable, at,
+			"write "+parse.Identifier(columns[dotted])+", with the double quotes, for the column of that name",
 			"there is no table %s here", strings.Join(path[:len(path)-1], "."))
 	case len(path) == 3 && slices.Contains(tables, path[0]):
-		return s.Errorf(at, partsHint, "%s has too many parts", strings.Join(path, "."))
+		return s.Errorf(pgerror.UndefinedTable, at, partsHint, "%s has too many parts", strings.Join(path, "."))
 	case len(path) == 3:
-		return s.Errorf(at, "a table that has an alias is known only by that", "there is no table %s.%s here", path[0], path[1])
+		return s.Errorf(pgerror.UndefinedTable, at, "a table that has an alias is known only by that",
+			"there is no table %s.%s here", path[0], path[1])
 	case len(path) == 2 && slices.Contains(columns, path[0]):
-		return s.Errorf(at, "write "+path[0]+"->'"+path[1]+"' for a member of jsonb", "%s is a column, not a table", path[0])
+		return s.Errorf(pgerror.UndefinedTable, at, "write "+path[0]+"->'"+path[1]+"' for a member of jsonb",
+			"%s is a column, not a table", path[0])
 	case len(path) == 2:
-		return s.Errorf(at, cmp.Or(sqlexpr.Suggest(path[0], tables), "a subquery in FROM sees the tables before it only with LATERAL"),
+		return s.Errorf(pgerror.UndefinedTable, at, cmp.Or(sqlexpr.Suggest(path[0], tables), "a subquery in FROM sees the tables before it only with LATERAL"),
 			"there is no table %s here", path[0])
 	case slices.Contains(tables, path[0]):
-		return s.Errorf(at, "list its columns, or write to_jsonb("+path[0]+")", "%s is a whole row, which can only be converted to JSON", path[0])
+		return s.Errorf(pgerror.FeatureNotSupported, at, "list its columns, or write to_jsonb("+path[0]+")",
+			"%s is a whole row, which can only be converted to JSON", path[0])
 	}
 	hint := sqlexpr.Suggest(path[0], columns)
 	if slices.ContainsFunc(s.stmt.TargetList, func(n *ast.Node) bool { return n.GetResTarget().Name == path[0] }) {
@@ -222,7 +230,7 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 	} else if hint == "" && len(columns) > 0 && s.outermost.AdHoc == nil {
 		hint = "a query sees only the columns that this file declares, here " + firstOf(columns)
 	}
-	return s.ErrorOf(ErrNoColumn, at, hint, "there is no column %s", path[0])
+	return s.ErrorOf(pgerror.UndefinedColumn, ErrNoColumn, at, hint, "there is no column %s", path[0])
 }
 
 func namesOf(all []*entry) (list []string) {
@@ -260,7 +268,8 @@ func (s *scope) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 		if s.clause == "WHERE" {
 			hint = "put the condition in HAVING"
 		}
-		return s.Errorf(int(call.Location), hint, "aggregate functions are not allowed in %s", s.clause)
+		return s.Errorf(pgerror.GroupingError, int(call.Location), hint,
+			"aggregate functions are not allowed in %s", s.clause)
 	}
 	return s.groups.aggregate(call)
 }
@@ -268,7 +277,8 @@ func (s *scope) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 // Window implements sqlexpr.Scope.
 func (s *scope) Window(call *ast.FuncCall) sqlfunc.Value {
 	if s.windows == nil {
-		return s.Errorf(int(call.Location), "compute it in a subquery", "window functions are not allowed in %s", s.clause)
+		return s.Errorf(pgerror.WindowingError, int(call.Location), "compute it in a subquery",
+			"window functions are not allowed in %s", s.clause)
 	}
 	return s.windows.call(call)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -116,7 +117,7 @@ func (k *block) starred(from names, path []string, at int) (_ *item, owner *scop
 	case 0:
 		k.scope(from, "").noColumn(path, at)
 	default:
-		k.Errorf(at, "write its schema before it", "FROM has two tables named %s", path[0])
+		k.Errorf(pgerror.AmbiguousAlias, at, "write its schema before it", "FROM has two tables named %s", path[0])
 	}
 	return &item{unknown: true}, owner
 }
@@ -137,7 +138,7 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 			it, owner = k.starred(from, parse.Names(fields), at)
 			entries, open = it.columns, it.unknown
 		} else if len(k.stmt.FromClause) == 0 {
-			k.Errorf(at, "", "SELECT * needs a FROM clause")
+			k.Errorf(pgerror.SyntaxError, at, "", "SELECT * needs a FROM clause")
 			open = true
 		}
 		for _, e := range entries {
@@ -272,7 +273,8 @@ func (k *block) position(n *ast.Node, results []column, unknown bool, clause str
 			return number - 1, true
 		}
 		if !unknown {
-			k.Errorf(int(c.Location), "", "a constant in %s must be the number of a result, from 1 to %d", clause, len(results))
+			k.Errorf(pgerror.InvalidColumnReference, int(c.Location), "",
+				"a constant in %s must be the number of a result, from 1 to %d", clause, len(results))
 		}
 		return 0, false
 	}
@@ -283,7 +285,8 @@ func (k *block) position(n *ast.Node, results []column, unknown bool, clause str
 		case index < 0:
 			index = i
 		case !same(c.Value, results[index].Value):
-			k.Errorf(k.offset(n), "use its number", "%s in %s is ambiguous", strings.Join(path, "."), clause)
+			k.Errorf(pgerror.AmbiguousColumn, k.offset(n), "use its number",
+				"%s in %s is ambiguous", strings.Join(path, "."), clause)
 			return 0, false
 		}
 	}
@@ -300,7 +303,8 @@ func (k *block) distinct(r relation, order []sortKey) relation {
 		i := slices.IndexFunc(r.columns, func(c column) bool { return same(c.Value, o.Value) })
 		positions = append(positions, i)
 		if i < 0 && !k.failed() {
-			k.Errorf(o.at, "add it to the list, or use GROUP BY", "with SELECT DISTINCT, ORDER BY takes only what the SELECT list has")
+			k.Errorf(pgerror.InvalidColumnReference, o.at, "add it to the list, or use GROUP BY",
+				"with SELECT DISTINCT, ORDER BY takes only what the SELECT list has")
 		}
 	}
 	if k.failed() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -21,7 +22,8 @@ func (s *scope) setResult(call *ast.FuncCall) sqlfunc.Value {
 		set, element, position = s.elements(call)
 		*s.sets = byPosition(position)
 	case s.outermost.AdHoc == nil:
-		return s.Errorf(at, "move them to FROM", "a SELECT list can have only one set-returning function")
+		return s.Errorf(pgerror.FeatureNotSupported, at, "move them to FROM",
+			"a SELECT list can have only one set-returning function")
 	default:
 		set, element = s.besideFirstSet(call)
 	}
@@ -31,7 +33,8 @@ func (s *scope) setResult(call *ast.FuncCall) sqlfunc.Value {
 	case set.Element == sqlfunc.Numbered:
 		return sqlfunc.Value{X: element, Type: set.Element}
 	case len(set.Names) > 1:
-		return s.Errorf(at, "move it to FROM", "%s() has several columns", sqlexpr.FuncName(call))
+		return s.Errorf(pgerror.FeatureNotSupported, at, "move it to FROM",
+			"%s() has several columns", sqlexpr.FuncName(call))
 	}
 	return set.Columns(element)[0]
 }
@@ -46,7 +49,8 @@ func (s *scope) besideFirstSet(call *ast.FuncCall) (_ *sqlfunc.Set, element *exp
 	first := (*s.steps)[len(*s.steps)-1]
 	readsFirst := func(c algebra.Column) bool { return slices.Contains(set.List.Columns(), c.ID) }
 	if first.Op != algebra.Unnest || slices.ContainsFunc(first.Into, readsFirst) {
-		s.Errorf(int(call.Location), "move them to FROM", "set-returning functions that are nested, or have a subquery between them, are not supported")
+		s.Errorf(pgerror.FeatureNotSupported, int(call.Location), "move them to FROM",
+			"set-returning functions that are nested, or have a subquery between them, are not supported")
 		return nil, nil
 	}
 	first.Exprs[0] = set.Beside(first.Exprs[0])

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -19,7 +20,8 @@ func (k *block) valuesList() relation {
 	for row, list := range k.stmt.ValuesLists {
 		items := list.GetList().Items
 		if len(items) != len(first) {
-			k.Errorf(k.offset(items[0]), "", "this row of VALUES has %d values, and the first has %d", len(items), len(first))
+			k.Errorf(pgerror.SyntaxError, k.offset(items[0]), "",
+				"this row of VALUES has %d values, and the first has %d", len(items), len(first))
 			return unknownRelation()
 		}
 		for i, n := range items {
@@ -50,7 +52,7 @@ func (k *block) setOperation() relation {
 	case sides[0].unknown || sides[1].unknown:
 		return unknownRelation()
 	case l != r:
-		k.Errorf(k.locate(k.stmt.Rarg), "", "the queries of %s have %d and %d columns", op, l, r)
+		k.Errorf(pgerror.SyntaxError, k.locate(k.stmt.Rarg), "", "the queries of %s have %d and %d columns", op, l, r)
 		return unknownRelation()
 	}
 	r, isLeft := k.union(op, sides)

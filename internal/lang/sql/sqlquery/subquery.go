@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -55,7 +56,8 @@ func (s *scope) scalarSubquery(link *ast.SubLink) sqlfunc.Value {
 	case r.unknown:
 		return sqlfunc.Value{}
 	case len(r.columns) != 1:
-		return s.Errorf(int(link.Location), "write a subquery for each column, or join it with LATERAL",
+		return s.Errorf(pgerror.SyntaxError, int(link.Location),
+			"write a subquery for each column, or join it with LATERAL",
 			"a subquery that is used as a value must have one column, and this has %d", len(r.columns))
 	}
 	v := s.typed(r.columns[0].Value, r.columns[0].at)
@@ -73,7 +75,8 @@ func (s *scope) scalarSubquery(link *ast.SubLink) sqlfunc.Value {
 	g := &grouping{binder: s.binder, input: r.node}
 	several := sqlfunc.Compare(">", g.call(algebra.Call{Fn: aggfunc.Count.Name}, types.Int), algebra.Int(1))
 	v = finish(sqlfunc.Any(v), g.call)
-	v.X = sqlfunc.If(several, sqlfunc.Fail("a subquery that is used as a value has more than one row", v.X.Type.Type), v.X)
+	v.X = sqlfunc.If(several, sqlfunc.Fail(pgerror.CardinalityViolation,
+		"a subquery that is used as a value has more than one row", v.X.Type.Type), v.X)
 	total := g.groups()
 	total.Total = true
 	s.attach(algebra.Inner, total)
@@ -87,7 +90,8 @@ func (s *scope) arraySubquery(link *ast.SubLink) sqlfunc.Value {
 	case r.unknown:
 		return sqlfunc.Value{}
 	case len(r.columns) != 1:
-		return s.Errorf(at, "combine them with jsonb_build_array", "the subquery of ARRAY must have one column, and this has %d", len(r.columns))
+		return s.Errorf(pgerror.SyntaxError, at, "combine them with jsonb_build_array",
+			"the subquery of ARRAY must have one column, and this has %d", len(r.columns))
 	}
 	element := s.typed(r.columns[0].Value, r.columns[0].at)
 	if s.failed() {
@@ -95,7 +99,7 @@ func (s *scope) arraySubquery(link *ast.SubLink) sqlfunc.Value {
 	}
 	list, err := s.Locale.NewAggregate(sqlfunc.AggregateCall{Name: "array_agg", Args: []sqlfunc.Value{element}, Order: sortKeysOf(r.order)})
 	if err != nil {
-		return s.Errorf(at, "", "%v", err)
+		return s.Errorf(pgerror.CodeOf(err), at, "", "%v", err)
 	}
 	g := &grouping{binder: s.binder, input: r.node}
 	v := finish(list, g.call)
@@ -161,10 +165,12 @@ func (s *scope) quantified(link *ast.SubLink) (q quantifier, ok bool) {
 	case r.unknown:
 		return q, false
 	case len(operands) != len(r.columns):
-		s.Errorf(at, "", "the subquery has %d columns, and is compared with %d", len(r.columns), len(operands))
+		s.Errorf(pgerror.SyntaxError, at, "",
+			"the subquery has %d columns, and is compared with %d", len(r.columns), len(operands))
 		return q, false
 	case len(operands) > 1 && op != "=":
-		s.Errorf(at, "write it with EXISTS", "a row is compared with a subquery only by = and <>")
+		s.Errorf(pgerror.FeatureNotSupported, at, "write it with EXISTS",
+			"a row is compared with a subquery only by = and <>")
 		return q, false
 	}
 	var terms []*expr
@@ -172,7 +178,7 @@ func (s *scope) quantified(link *ast.SubLink) (q quantifier, ok bool) {
 		left := s.checked(s.Bind(n, s))
 		term := s.Operator(op, left, r.columns[i].Value, at)
 		if !term.Bad() && term.Type != sqlfunc.Bool {
-			s.Errorf(at, "", "ANY and ALL need a comparison, and %s gives %s", op, term.Type)
+			s.Errorf(pgerror.DatatypeMismatch, at, "", "ANY and ALL need a comparison, and %s gives %s", op, term.Type)
 		}
 		terms = append(terms, term.X)
 		if len(operands) == 1 && opposites[op] != "" {

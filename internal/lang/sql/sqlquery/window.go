@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -67,13 +68,16 @@ func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 	arity, known := windowFunctions[name]
 	switch {
 	case call.AggDistinct || len(call.AggOrder) > 0:
-		return w.Errorf(at, "aggregate in a subquery, and join it", "a window function takes no DISTINCT or ORDER BY in its arguments")
+		return w.Errorf(pgerror.FeatureNotSupported, at, "aggregate in a subquery, and join it",
+			"a window function takes no DISTINCT or ORDER BY in its arguments")
 	case sqlfunc.IsAggregate(name):
 		return w.aggregate(call, o, f)
 	case !known:
-		return w.Errorf(at, "there are the aggregate functions, "+windowFunctionNames, "%s() is not supported as a window function", name)
+		return w.Errorf(pgerror.FeatureNotSupported, at, "there are the aggregate functions, "+windowFunctionNames,
+			"%s() is not supported as a window function", name)
 	case len(call.Args) < arity[0] || len(call.Args) > arity[1] || call.AggFilter != nil || call.AggStar:
-		return w.Errorf(at, "", "%s, and no FILTER", scalar.Arity(name, arity[0], arity[1], len(call.Args)))
+		return w.Errorf(pgerror.UndefinedFunction, at, "",
+			"%s, and no FILTER", scalar.Arity(name, arity[0], arity[1], len(call.Args)))
 	}
 	switch name {
 	case "lag", "lead":
@@ -99,7 +103,8 @@ func (k *block) checkWindowNames() {
 	for _, n := range k.stmt.WindowClause {
 		def := n.GetWindowDef()
 		if defined[def.Name] {
-			k.tolerate(int(def.Location), "remove or rename this definition", "window %s is already defined", def.Name)
+			k.tolerate(pgerror.WindowingError, int(def.Location), "remove or rename this definition",
+				"window %s is already defined", def.Name)
 		}
 		defined[def.Name] = true
 	}
@@ -116,7 +121,8 @@ func (w *windows) definition(def *ast.WindowDef, visible int) *ast.WindowDef {
 	}
 	i := slices.IndexFunc(w.stmt.WindowClause[:visible], func(n *ast.Node) bool { return n.GetWindowDef().Name == name })
 	if i < 0 {
-		w.Errorf(int(def.Location), "define it in the WINDOW clause", "there is no window %s", name)
+		w.Errorf(pgerror.UndefinedObject, int(def.Location), "define it in the WINDOW clause",
+			"there is no window %s", name)
 		return def
 	}
 	base := w.definition(w.stmt.WindowClause[i].GetWindowDef(), i)
@@ -124,7 +130,8 @@ func (w *windows) definition(def *ast.WindowDef, visible int) *ast.WindowDef {
 		return base
 	}
 	if len(def.PartitionClause) > 0 || len(def.OrderClause) > 0 && len(base.OrderClause) > 0 || base.FrameOptions&frameExplicit != 0 {
-		w.Errorf(int(def.Location), "", "a window can only add an ORDER BY or a frame to %s, which must have no frame", name)
+		w.Errorf(pgerror.WindowingError, int(def.Location), "",
+			"a window can only add an ORDER BY or a frame to %s, which must have no frame", name)
 	}
 	return &ast.WindowDef{
 		PartitionClause: base.PartitionClause, OrderClause: slices.Concat(base.OrderClause, def.OrderClause),
@@ -194,7 +201,7 @@ func (w *windows) constant(n *ast.Node, what string, least, most int64) (_ int64
 	if c := v.X; c.Op == scalar.Constant && !c.Value.IsNull() && c.Value.Int() >= least && c.Value.Int() <= most {
 		return c.Value.Int(), true
 	}
-	w.Errorf(w.offset(n), "", "%s must be a constant from %d to %d", what, least, most)
+	w.Errorf(pgerror.FeatureNotSupported, w.offset(n), "", "%s must be a constant from %d to %d", what, least, most)
 	return 0, false
 }
 
@@ -274,7 +281,8 @@ func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) s
 	t, gap := w.instant(call.Args[0], "session_start"), w.length(call.Args[1], "session_start")
 	switch {
 	case len(def.OrderClause) > 0 || def.FrameOptions&frameExplicit != 0:
-		return w.Errorf(int(def.Location), "remove it", "session_start() orders the rows by its first argument, so it takes only PARTITION BY")
+		return w.Errorf(pgerror.WindowingError, int(def.Location), "remove it",
+			"session_start() orders the rows by its first argument, so it takes only PARTITION BY")
 	case t.Bad() || gap == 0:
 		return sqlfunc.Value{}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 )
@@ -21,7 +22,7 @@ const (
 )
 
 // ErrDisk is wrapped by the error of a query whose temporary files have become too large.
-var ErrDisk = errors.New("disk space that queries may use")
+var ErrDisk = pgerror.New(pgerror.DiskFull, "disk space that queries may use")
 
 // disk accounts for the temporary files of all queries. They take at most half of the space that would be free without
 // them, so that the store can still commit.
@@ -90,7 +91,8 @@ func (f *tempFile) extend(b []byte) (int, error) {
 }
 
 func diskError(err error) error {
-	return Invalid(fmt.Errorf("the query does not fit in memory, and its temporary file fails: %w", err),
+	return Invalid(pgerror.Errorf(pgerror.IOError,
+		"the query does not fit in memory, and its temporary file fails: %w", err),
 		"select fewer rows or columns, or check the device")
 }
 

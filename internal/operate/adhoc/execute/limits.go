@@ -3,12 +3,12 @@ package execute
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
 	"sync/atomic"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
@@ -76,7 +76,7 @@ func (l *Limits) rest() {
 }
 
 // ErrMemory is wrapped by the error of a query that needs more memory than is left.
-var ErrMemory = errors.New("memory that queries may use")
+var ErrMemory = pgerror.New(pgerror.OutOfMemory, "memory that queries may use")
 
 // unaccounted is the size up to which a buffer needs no reservation, so that short queries take none.
 const unaccounted = 64 << 10

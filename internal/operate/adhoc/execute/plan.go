@@ -10,11 +10,11 @@ package execute
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -145,10 +145,10 @@ func (x *instance) execute(emit func(row []value.Value) error) (err error) {
 	if err := x.computeArguments(); err != nil {
 		return err
 	}
-	if x.skip, err = x.rowCount(x.offset, "OFFSET", 0); err != nil {
+	if x.skip, err = x.rowCount(x.offset, "OFFSET", pgerror.InvalidRowCountInOffset, 0); err != nil {
 		return err
 	}
-	if x.take, err = x.rowCount(x.limit, "LIMIT", math.MaxInt64); err != nil || x.take == 0 {
+	if x.take, err = x.rowCount(x.limit, "LIMIT", pgerror.InvalidRowCountInLimit, math.MaxInt64); err != nil || x.take == 0 {
 		return err
 	}
 	x.emit = emit
@@ -161,7 +161,7 @@ func (x *instance) execute(emit func(row []value.Value) error) (err error) {
 }
 
 // rowCount returns the value of OFFSET or LIMIT.
-func (x *instance) rowCount(argument int, what string, otherwise int64) (int64, error) {
+func (x *instance) rowCount(argument int, what string, ifNegative pgerror.Code, otherwise int64) (int64, error) {
 	if argument < 0 {
 		return otherwise, nil
 	}
@@ -170,7 +170,7 @@ func (x *instance) rowCount(argument int, what string, otherwise int64) (int64, 
 	case err != nil || v.IsNull():
 		return otherwise, err
 	case v.Int() < 0:
-		return 0, Invalid(fmt.Errorf("%s must not be negative", what), "")
+		return 0, Invalid(pgerror.Errorf(ifNegative, "%s must not be negative", what), "")
 	}
 	return v.Int(), nil
 }

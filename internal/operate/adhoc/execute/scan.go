@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -319,7 +320,8 @@ func (s *scan) decode(
 	case errors.Is(err, value.ErrCorrupt):
 		return s.damaged(err)
 	}
-	return Invalid(fmt.Errorf("column %s of %s holds a value that is out of range for %s",
+	return Invalid(pgerror.Errorf(pgerror.NumericValueOutOfRange,
+		"column %s of %s holds a value that is out of range for %s",
 		query.Columns(s.table.Schema)[position].Name, s.table.Schema.Name, sqlfunc.TypeOfColumn(c.Type)),
 		"read that column without SQL")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -81,7 +82,7 @@ func (r *run) computeArguments() error {
 			c.program.Eval(&r.exprs, &c.in, allRows[:1], &c.out)
 			a.Value = c.out.Value(0)
 			if len(r.exprs.Errs) > 0 {
-				a.Failure = r.exprs.Errs[0].Msg
+				a.Failure = pgerror.New(r.exprs.Errs[0].Code, r.exprs.Errs[0].Msg)
 			}
 		}
 		r.exprs.Parameters = append(r.exprs.Parameters, a)
@@ -92,8 +93,8 @@ func (r *run) computeArguments() error {
 
 func (r *run) valueOf(argument int) (value.Value, error) {
 	a := &r.exprs.Parameters[argument]
-	if a.Failure != "" {
-		return a.Value, Invalid(errors.New(a.Failure), "")
+	if a.Failure != nil {
+		return a.Value, Invalid(a.Failure, "")
 	}
 	return a.Value, nil
 }
@@ -284,5 +285,6 @@ func (u *unnest) flush(emit consumer) error {
 // failure is the error of an expression.
 type failure scalar.RowError
 
-func (f failure) Error() string { return f.Msg }
-func (f failure) Unwrap() error { return f.Err }
+func (f failure) Error() string          { return f.Msg }
+func (f failure) Unwrap() error          { return f.Err }
+func (f failure) SQLState() pgerror.Code { return f.Code }
