@@ -1,7 +1,6 @@
 package sqlfunc_test
 
 import (
-	"errors"
 	"os"
 	"regexp"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -67,7 +67,7 @@ func evaluate(t *testing.T, question string, asColumns bool) (answers.Result, er
 	binder, scope := &sqlexpr.Binder{File: f}, &literals{t: t, asColumns: asColumns, rows: vec.Rows{N: 2}}
 	v := binder.Value(f.Statements[0].Stmt.GetSelectStmt().TargetList[0].GetResTarget().Val, scope)
 	if mistakes := binder.Errors(); len(mistakes) > 0 {
-		return answers.Result{}, errors.New(mistakes[0].Msg)
+		return answers.Result{}, mistakes[0]
 	}
 	text, err := sqlfunc.Cast(v, sqlfunc.Text, sqlfunc.Explicit)
 	if err != nil {
@@ -81,7 +81,7 @@ func evaluate(t *testing.T, question string, asColumns bool) (answers.Result, er
 			t.Errorf("%s fails, although CanFail says that it cannot", question)
 		}
 		if failure.Row == 1 {
-			return answers.Result{}, errors.New(failure.Msg)
+			return answers.Result{}, pgerror.New(failure.Code, failure.Msg)
 		}
 	}
 	if out.IsNull(1) {

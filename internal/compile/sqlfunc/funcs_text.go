@@ -107,7 +107,11 @@ func init() {
 	}))
 	define("chr(int4) text!", fn1(func(n int64) (string, error) {
 		if n == 0 || !utf8.ValidRune(rune(n)) {
-			return "", pgerror.Errorf(pgerror.ProgramLimitExceeded, "there is no character %d", n)
+			code := pgerror.ProgramLimitExceeded
+			if n < 0 {
+				code = pgerror.InvalidParameterValue
+			}
+			return "", pgerror.Errorf(code, "there is no character %d", n)
 		}
 		return string(rune(n)), nil
 	}))
@@ -200,7 +204,11 @@ func substring(s string, from, n int64) (string, error) {
 
 func overlay(s, with string, from, n int64) (string, error) {
 	if from < 1 || from+n > math.MaxInt32 {
-		return "", pgerror.New(pgerror.SubstringError, "the position is out of range")
+		code := pgerror.SubstringError
+		if from >= 1 {
+			code = pgerror.NumericValueOutOfRange
+		}
+		return "", pgerror.New(code, "the position is out of range")
 	}
 	return s[:offsetOf(s, from-1)] + with + s[offsetOf(s, from+n-1):], nil
 }

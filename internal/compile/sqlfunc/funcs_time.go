@@ -217,7 +217,11 @@ func calendarDifference(a, b stamp) interval {
 func dateBin(stride interval, s, origin stamp) (stamp, error) {
 	length := float64(stride.Days)*pgtext.Day + float64(stride.Micros)
 	if stride.Months != 0 || length <= 0 || length > 1<<62 {
-		return 0, pgerror.New(pgerror.DatetimeFieldOverflow, "the stride must be positive, and have no months or years")
+		code := pgerror.DatetimeFieldOverflow
+		if stride.Months != 0 {
+			code = pgerror.FeatureNotSupported
+		}
+		return 0, pgerror.New(code, "the stride must be positive, and have no months or years")
 	}
 	return origin + (s - origin).Floor(stride.Days*pgtext.Day+stride.Micros), nil
 }

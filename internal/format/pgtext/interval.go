@@ -130,7 +130,7 @@ func Unit(word string) string {
 // ParseInterval reads amounts with units and an optional time, as in "1 day 02:30", or an ISO 8601 duration. bare is the
 // unit of a number that has none.
 func ParseInterval(s, bare string) (Interval, error) {
-	p := intervalParser{cursor: cursor{strings.Trim(s, Spaces)}, seen: map[string]bool{}}
+	p := intervalParser{cursor: cursor{rest: strings.Trim(s, Spaces)}, seen: map[string]bool{}}
 	var ok bool
 	if s == p.rest && p.skip("P") {
 		ok = p.iso()
@@ -138,10 +138,14 @@ func ParseInterval(s, bare string) (Interval, error) {
 		ok = p.verbose(bare)
 	}
 	if !ok || len(p.seen) == 0 {
-		return Interval{}, pgerror.Errorf(pgerror.InvalidDatetimeFormat,
+		code := pgerror.InvalidDatetimeFormat
+		if p.fault != "" {
+			code = pgerror.IntervalFieldOverflow
+		}
+		return Interval{}, pgerror.Errorf(code,
 			"%.60q is not an interval of the form 1 year 2 months 3 days 04:05:06", s)
 	}
-	return p.sum, p.err
+	return p.sum, pgerror.Wrap(pgerror.IntervalFieldOverflow, p.err)
 }
 
 type intervalParser struct {
@@ -164,7 +168,8 @@ func (p *intervalParser) verbose(bare string) bool {
 				p.add("minute", 0, 0) && p.add("second", 0, 0) && p.add("millisecond", 0, 0)
 		case p.skip("-"):
 			months := int64(p.number(1, 2))
-			ok = fraction == 0 && months >= 0 && months < 12 && p.add("month", sign*(12*whole+months), 0)
+			ok = fraction == 0 && months >= 0 && p.require(months < 12, pgerror.IntervalFieldOverflow) &&
+				p.add("month", sign*(12*whole+months), 0)
 		default:
 			p.skipSpaces()
 			rest := strings.TrimLeft(p.rest, "abcdefghijklmnopqrstuvwxyz")

@@ -47,7 +47,7 @@ func (j JSON) Text() string {
 	case strings.IndexByte(string(j), '\\') < 0:
 		return string(j[1 : len(j)-1])
 	}
-	p := jsonParser{cursor: cursor{string(j)}}
+	p := jsonParser{cursor: cursor{rest: string(j)}}
 	s, _ := p.text()
 	return s
 }
@@ -175,7 +175,7 @@ var errJSONSize = pgerror.New(pgerror.ProgramLimitExceeded,
 
 // ParseJSON reads any JSON text.
 func ParseJSON(s string) (JSON, error) {
-	p := jsonParser{cursor: cursor{s}}
+	p := jsonParser{cursor: cursor{rest: s}}
 	j, ok := p.value(0)
 	switch {
 	case p.err != nil:

@@ -91,7 +91,7 @@ func (j JSONText) Text() (string, error) {
 	if !strings.Contains(string(j), `\`) {
 		return JSON(j).Text(), nil
 	}
-	p := jsonParser{cursor: cursor{string(j)}}
+	p := jsonParser{cursor: cursor{rest: string(j)}}
 	s, ok := p.text()
 	if !ok {
 		return "", invalid(string(j), "JSON string: it has half of a surrogate pair")

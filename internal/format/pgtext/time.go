@@ -1,6 +1,7 @@
 package pgtext
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 	"strings"
@@ -87,7 +88,7 @@ func (t Timestamp) Instant() Stamp {
 
 // ParseTimestamp reads an ISO 8601 date, with an optional time of day and zone, or infinity or -infinity.
 func ParseTimestamp(s string) (t Timestamp, err error) {
-	r := cursor{strings.Trim(s, Spaces)}
+	r := cursor{rest: strings.Trim(s, Spaces)}
 	if strings.EqualFold(r.rest, "epoch") {
 		return t, nil
 	}
@@ -109,7 +110,7 @@ func ParseTimestamp(s string) (t Timestamp, err error) {
 	}
 	t.Wall = t.Date + Stamp(clock)
 	if !ok || r.rest != "" {
-		return t, pgerror.Errorf(pgerror.InvalidDatetimeFormat,
+		return t, pgerror.Errorf(r.code(),
 			"%.60q is not a date or a timestamp of the form 2024-12-31 23:59:59+01, in the years 1 to 9999", s)
 	}
 	return t, nil
@@ -124,7 +125,21 @@ func ParseInfinity(s string) (_ Stamp, ok bool) {
 }
 
 // cursor reads a text from left to right.
-type cursor struct{ rest string }
+type cursor struct {
+	rest  string
+	fault pgerror.Code // set if a field has the right form, but an impossible value
+}
+
+// require returns whether the value of a field is possible, and notes the code if it is not.
+func (r *cursor) require(possible bool, code pgerror.Code) bool {
+	if !possible {
+		r.fault = code
+	}
+	return possible
+}
+
+// code returns the SQLSTATE for a text that could not be read.
+func (r *cursor) code() pgerror.Code { return cmp.Or(r.fault, pgerror.InvalidDatetimeFormat) }
 
 func (r *cursor) skip(prefix string) (ok bool) {
 	r.rest, ok = strings.CutPrefix(r.rest, prefix)
@@ -157,13 +172,19 @@ func (r *cursor) fraction() float64 {
 func (r *cursor) date() (Stamp, bool) {
 	year := r.number(4, 4)
 	if !r.skip("-") {
-		return MakeDate(year, r.number(2, 2), r.number(2, 2))
+		return r.dateOf(year, r.number(2, 2), r.number(2, 2))
 	}
 	month := r.number(1, 2)
 	if !r.skip("-") {
 		return 0, false
 	}
-	return MakeDate(year, month, r.number(1, 2))
+	return r.dateOf(year, month, r.number(1, 2))
+}
+
+// dateOf is MakeDate for the results of number.
+func (r *cursor) dateOf(year, month, day int) (Stamp, bool) {
+	date, exists := MakeDate(year, month, day)
+	return date, min(year, month, day) >= 0 && r.require(exists, pgerror.DatetimeFieldOverflow)
 }
 
 // MakeDate returns a date, and whether it exists in the years 1 to 9999.
@@ -177,7 +198,7 @@ func (r *cursor) timeOfDay() (micros int64, ok bool) {
 	hours := r.number(1, 2)
 	micros, ok = r.minutesAndSeconds()
 	micros += int64(hours) * Hour
-	return micros, ok && micros <= Day
+	return micros, ok && r.require(micros <= Day, pgerror.DatetimeFieldOverflow)
 }
 
 // minutesAndSeconds reads :MM or :MM:SS with an optional fraction.
@@ -190,7 +211,8 @@ func (r *cursor) minutesAndSeconds() (micros int64, ok bool) {
 		seconds = r.number(1, 2)
 		micros = int64(math.RoundToEven(r.fraction() * Second))
 	}
-	return micros + int64(minutes)*Minute + int64(seconds)*Second, minutes >= 0 && minutes < 60 && seconds >= 0 && seconds <= 60
+	ok = minutes >= 0 && seconds >= 0 && r.require(minutes < 60 && seconds <= 60, pgerror.DatetimeFieldOverflow)
+	return micros + int64(minutes)*Minute + int64(seconds)*Second, ok
 }
 
 func (r *cursor) zone() (*time.Location, bool) {
@@ -199,6 +221,9 @@ func (r *cursor) zone() (*time.Location, bool) {
 		sign = -1
 	} else if !r.skip("+") {
 		zone, err := LoadZone(r.rest)
+		if err != nil && strings.Contains(r.rest, "/") { // any other word need not be meant as a zone
+			r.fault = pgerror.CodeOf(err)
+		}
 		r.rest = ""
 		return zone, err == nil
 	}
@@ -212,6 +237,7 @@ func (r *cursor) zone() (*time.Location, bool) {
 	if r.skip(":") {
 		seconds = r.number(2, 2)
 	}
-	ok := min(hours, minutes, seconds) >= 0 && hours < 16 && minutes < 60 && seconds < 60
+	ok := min(hours, minutes, seconds) >= 0 &&
+		r.require(hours < 16 && minutes < 60 && seconds < 60, pgerror.InvalidTimeZoneDisplacement)
 	return time.FixedZone("", sign*(hours*3600+minutes*60+seconds)), ok
 }

@@ -60,7 +60,7 @@ func play(t *testing.T, s *server, input []byte) {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return
 		}
-		if e, ok := m.(*pgproto3.ErrorResponse); err != nil || ok && e.Code == pgerror.InternalError {
+		if e, ok := m.(*pgproto3.ErrorResponse); err != nil || ok && e.Code == string(pgerror.InternalError) {
 			t.Fatalf("%v: %+v", err, m)
 		}
 	}

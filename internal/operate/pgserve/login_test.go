@@ -76,12 +76,12 @@ func TestTokensAndTLS(t *testing.T) {
 	old := connect(t, url(readToken)+"&channel_binding=require")
 	next := connect(t, url(nextToken)+"&channel_binding=disable")
 	connect(t, url(operatorToken)+"&sslnegotiation=direct").expect("SHOW ssl", `"on"; SHOW; ready I`)
-	expectRefusal(t, url("not-one-of-the-tokens"), pgerror.InvalidPassword)
+	expectRefusal(t, url("not-one-of-the-tokens"), string(pgerror.InvalidPassword))
 	expectRefusal(t, strings.Split(url(readToken), "?")[0]+"?sslmode=disable", "requires TLS")
 
 	w.write(access.ReadTokenFile, nextToken)
 	old.expectResult("FATAL 28000; closed")
-	expectRefusal(t, url(readToken), pgerror.InvalidPassword)
+	expectRefusal(t, url(readToken), string(pgerror.InvalidPassword))
 	next.expect("SELECT pg_sleep(1.1)", `""; SELECT 1; ready I`) // watching for a hangup must leave TLS usable
 	next.expect("SELECT 1", counted(1, "I"))
 
@@ -103,7 +103,7 @@ func TestFailedLoginsAreSlowedAndLogged(t *testing.T) {
 	}, l)
 	s.start(must(net.Listen("tcp", "127.0.0.1:0")))
 	for range 3 {
-		expectRefusal(t, s.url()+"&password=wrong", pgerror.InvalidPassword)
+		expectRefusal(t, s.url()+"&password=wrong", string(pgerror.InvalidPassword))
 	}
 	began := time.Now()
 	connect(t, s.url()+"&password="+readToken)

@@ -79,6 +79,9 @@ func TestSessionsAgainstPostgreSQL(t *testing.T) {
 	newPair().compare("CR LF in a string", &pgproto3.Query{String: "SELECT 'a\r\nb'"})
 }
 
+// PostgreSQL must give the codes that TestCodesOfErrors expects of us.
+func TestCodesOfErrorsInPostgreSQL(t *testing.T) { expectCodes(connect(t, sameShop(t))) }
+
 func TestTimeZonesOfDrivers(t *testing.T) {
 	ours, theirs := newWorld(t).serve(nil).url(), sameShop(t)
 	const query = `SELECT at, at::text, at::date, at::timestamp, at + interval '6 months', date_trunc('day', at), to_json(at),

@@ -109,7 +109,7 @@ func TestEndingAStatement(t *testing.T) {
 	c.expect("ROLLBACK; "+countOrders, "ROLLBACK; "+counted(firstOrders, "I"))
 	const timed = "SET statement_timeout = '50ms'; " + forever
 	c.expect(timed, "SET; ERROR 57014; ready I")
-	if q := s.Status().SlowQueries[0]; q.Query != timed || q.SQLState != pgerror.QueryCanceled || q.Application != "report" {
+	if q := s.Status().SlowQueries[0]; q.Query != timed || q.SQLState != string(pgerror.QueryCanceled) || q.Application != "report" {
 		t.Errorf("the last slow query is %+v", q)
 	}
 
@@ -167,7 +167,7 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 		})
 	})
 	running.expect(countOrders, "ERROR 57P03; ready I")
-	expectRefusal(t, s.url(), pgerror.CannotConnectNow)
+	expectRefusal(t, s.url(), string(pgerror.CannotConnectNow))
 
 	s.BeginReads()
 	held.expect(countOrders, "ERROR 40001; ready E")
@@ -221,7 +221,7 @@ func TestLimits(t *testing.T) {
 	if _, err := silent.Read(make([]byte, 1)); err == nil {
 		t.Error("the oldest silent connection is still open")
 	}
-	expectRefusal(t, s.url(), pgerror.TooManyConnections)
+	expectRefusal(t, s.url(), string(pgerror.TooManyConnections))
 
 	c.expect("PREPARE a AS SELECT 1; PREPARE b AS SELECT 2; PREPARE c AS SELECT 3", "PREPARE; PREPARE; ERROR 54000; ready I")
 	c.expect("DEALLOCATE a; PREPARE c AS SELECT 3; EXECUTE c", "DEALLOCATE; PREPARE; "+counted(3, "I"))
@@ -304,7 +304,7 @@ func TestMalformedInputEndsOnlyItsConnection(t *testing.T) {
 // PostgreSQL takes these, so it cannot judge the answers.
 func TestWhatIsRefused(t *testing.T) {
 	c := connect(t, newWorld(t).serve(nil).url())
-	for code, texts := range map[string][]string{
+	for code, texts := range map[pgerror.Code][]string{
 		pgerror.ReadOnlyTransaction: {
 			"DELETE FROM orders", "CREATE TABLE t (a int)", "SELECT * FROM orders FOR UPDATE", "SELECT 1 INTO t", "COPY orders FROM STDIN",
 			"WITH d AS (DELETE FROM orders RETURNING id) SELECT * FROM d", "EXPLAIN UPDATE orders SET id = 1", "VACUUM",
@@ -317,7 +317,7 @@ func TestWhatIsRefused(t *testing.T) {
 		pgerror.InvalidParameterValue: {"SET DateStyle = German", "SET client_encoding = LATIN1", "SET bytea_output = escape", "SET extra_float_digits = 0"},
 	} {
 		for _, text := range texts {
-			c.expect(text, "ERROR "+code+"; ready I")
+			c.expect(text, "ERROR "+string(code)+"; ready I")
 		}
 	}
 }
@@ -368,7 +368,7 @@ func TestActivityAndMetrics(t *testing.T) {
 	other.expect("BEGIN; SELECT 1 / 0", "BEGIN; ERROR 22012; ready E")
 	c.expect("SELECT application_name, state, query FROM pg_stat_activity WHERE pid <> pg_backend_pid()",
 		`"other","idle in transaction (aborted)","BEGIN; SELECT 1 / 0"; SELECT 1; ready I`)
-	expectRefusal(t, s.url()+"&nonsense=1", pgerror.UndefinedObject)
+	expectRefusal(t, s.url()+"&nonsense=1", string(pgerror.UndefinedObject))
 
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(s)

@@ -28,13 +28,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
 // TablesFile creates and fills the tables of a package's queries.
 const TablesFile = "testdata/tables.sql"
 
 // errorPrefix begins the answer to a question that fails.
-const errorPrefix = "ERROR: "
+func errorPrefix(err error) string { return "ERROR " + string(pgerror.CodeOf(err)) + ": " }
 
 // Result is the result of a question. That of an expression has one column and one row.
 type Result struct {
@@ -49,7 +51,7 @@ func Value(typeName string, text *string) Result {
 }
 
 // Check compares what compute returns with each answer in the files that match a pattern. The order of rows does not
-// count. Where PostgreSQL has failed, compute must return an error, in any wording.
+// count. Where PostgreSQL has failed, compute must return an error with the same SQLSTATE, in any wording.
 func Check(t *testing.T, pattern string, compute func(question string) (Result, error)) {
 	t.Helper()
 	for _, path := range glob(t, pattern) {
@@ -59,7 +61,7 @@ func Check(t *testing.T, pattern string, compute func(question string) (Result, 
 				continue
 			}
 			result, err := compute(e.question)
-			if err != nil && strings.HasPrefix(e.answer[0], errorPrefix) {
+			if err != nil && strings.HasPrefix(e.answer[0], errorPrefix(err)) {
 				continue
 			}
 			if got := e.format(result, err); !slices.Equal(got, e.answer) {
@@ -95,7 +97,7 @@ func (e *entry) isQuery() bool {
 // format returns the lines of an answer.
 func (e *entry) format(r Result, err error) []string {
 	if err != nil {
-		return []string{errorPrefix + strings.ReplaceAll(err.Error(), "\n", " ")}
+		return []string{errorPrefix(err) + strings.ReplaceAll(err.Error(), "\n", " ")}
 	}
 	if !e.isQuery() {
 		return []string{r.Types[0] + ": " + cell(r.Rows[0][0])}

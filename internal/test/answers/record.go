@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -90,7 +91,7 @@ func (s *server) ask(e *entry) (r Result, err error) {
 	}
 	result := s.run(query)
 	if refusal, ok := errors.AsType[*pgconn.PgError](result.Err); ok {
-		return r, errors.New(refusal.Message)
+		return r, pgerror.New(pgerror.Code(refusal.Code), refusal.Message)
 	}
 	if result.Err != nil {
 		s.t.Fatal(result.Err)

@@ -3,9 +3,9 @@
 package interpret
 
 import (
-	"errors"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -53,7 +53,7 @@ func Open(script string) (*Database, error) {
 func read(script string) (*sqlfile.File, error) {
 	f := sqlfile.Read("test.sql", script, nil, func(string) bool { return false })
 	if len(f.Errors) > 0 {
-		return nil, errors.New(f.Errors[0].Msg)
+		return nil, pgerror.New(f.Errors[0].Code, f.Errors[0].Msg)
 	}
 	return f, nil
 }

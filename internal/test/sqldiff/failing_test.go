@@ -145,8 +145,8 @@ func compareFailures(t *testing.T, pg *pgx.Conn, snap *pebblestate.Snapshot, vie
 			if want := ask(t, pg, statement, columns); !maps.Equal(rows, want) {
 				t.Errorf("txid %d: %s\n%s", snap.Txid(), v.query, difference(rows, want))
 			}
-		case want == nil || got == nil || causes[want.Code] == "" || !strings.Contains(got.Cause, causes[want.Code]):
-			t.Errorf("txid %d: %s\ngot %v; PostgreSQL: %v\n%s", snap.Txid(), v.query, got, err, marshal(content))
+		case want == nil || got == nil || string(got.Code) != want.Code || !strings.Contains(got.Cause, causes[want.Code]):
+			t.Errorf("txid %d: %s\ngot %#v; PostgreSQL: %v\n%s", snap.Txid(), v.query, got, err, marshal(content))
 		}
 	}
 }

@@ -3,11 +3,15 @@
 package sqldiff
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
@@ -37,7 +41,9 @@ func TestFloatOverflow(t *testing.T) {
 			err := run(t.Context(), query.SQLRequest{Text: text, Snapshot: db.Snapshot, Timeout: time.Minute}, got)
 			if wantErr != nil {
 				failures++
-				if !strings.Contains(wantErr.Error(), overflow) || !strings.Contains(fmt.Sprint(err), overflow) {
+				refusal, _ := errors.AsType[*pgconn.PgError](wantErr)
+				sameCode := refusal != nil && refusal.Code == string(pgerror.CodeOf(err))
+				if !sameCode || !strings.Contains(wantErr.Error(), overflow) || !strings.Contains(fmt.Sprint(err), overflow) {
 					t.Errorf("%s: got %v, %v; PostgreSQL: %v", text, got.rows, err, wantErr)
 				}
 			} else if err != nil || "["+strings.Join(got.rows, ", ")+"]" != want {

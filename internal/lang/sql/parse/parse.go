@@ -192,6 +192,9 @@ func convert(err error, source string, base int) *Error {
 		e.Msg = before + ` at "` + scalar.Cut(near) + `"`
 	}
 	if p, ok := errors.AsType[*parser.Error](err); ok {
+		if strings.HasPrefix(p.Message, "frame ") { // the parser drops the codes of PostgreSQL's grammar
+			e.Code = pgerror.WindowingError
+		}
 		for range p.Cursorpos - 1 { // which counts characters from 1
 			_, size := utf8.DecodeRuneInString(source[e.Offset-base:])
 			e.Offset += size

@@ -209,6 +209,9 @@ func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
 	return b.Call("make_interval", int(call.Location), args...)
 }
 
+// windowFunctions can be called only with OVER.
+const windowFunctions = "row_number rank dense_rank lag lead first_value last_value nth_value ntile session_start"
+
 // alternatives has what to write for functions and operators of PostgreSQL and of other systems that are missing.
 var alternatives = [][2]string{
 	{"clock_timestamp timeofday getdate sysdate", "write now()"},
@@ -236,7 +239,7 @@ var alternatives = [][2]string{
 	{"median", "write percentile_cont(0.5) WITHIN GROUP (ORDER BY x)"},
 	{"min_by max_by arg_min arg_max first last", "write SELECT DISTINCT ON (key) … ORDER BY key, x"},
 	{"explode flatten", "write unnest in FROM"},
-	{"row_number rank dense_rank lag lead first_value last_value nth_value ntile session_start", "add OVER (PARTITION BY … ORDER BY …)"},
+	{windowFunctions, "add OVER (PARTITION BY … ORDER BY …)"},
 	{"tumble hop tumble_start tumble_end", "write FROM t, tumble(at, interval '1 minute') w, and read w.window_start"},
 	{"overlaps", "write a_start < b_end AND b_start < a_end"},
 	{"==", "write ="},
@@ -264,7 +267,11 @@ func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 	if strings.ContainsAny(name, "+-*/<>=~!@#%^&|`?") {
 		return b.Errorf(pgerror.UndefinedFunction, at, hint, "the operator %s is not supported", name)
 	}
-	return b.Errorf(pgerror.UndefinedFunction, at, hint, "the function %s does not exist or is not supported", name)
+	code := pgerror.UndefinedFunction
+	if slices.Contains(strings.Fields(windowFunctions), name) {
+		code = pgerror.WrongObjectType
+	}
+	return b.Errorf(code, at, hint, "the function %s does not exist or is not supported", name)
 }
 
 // SetReturning binds a call of a set-returning function. It returns nil after a mistake.
@@ -334,7 +341,11 @@ func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 	}
 	switch {
 	case call.AggStar != (c.Name == "count" && len(c.Args) == 0):
-		b.Errorf(pgerror.UndefinedFunction, at, "write count(*), or give a value",
+		code := pgerror.UndefinedFunction
+		if c.Name == "count" {
+			code = pgerror.WrongObjectType
+		}
+		b.Errorf(code, at, "write count(*), or give a value",
 			"only count takes *, and it needs an argument")
 	case ordered && (!call.AggWithinGroup || len(c.Order) != 1):
 		b.Errorf(pgerror.WrongObjectType, at, "", "%s needs WITHIN GROUP (ORDER BY x), with one value", c.Name)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -119,7 +120,7 @@ func (s *table) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	name := strings.Join(parse.Names(ref.Fields), ".")
 	i := slices.IndexFunc(columns, func(c column) bool { return c.name == name })
 	if i < 0 {
-		return s.Errorf(int(ref.Location), "", "there is no column %s", name)
+		return s.Errorf(pgerror.UndefinedColumn, int(ref.Location), "", "there is no column %s", name)
 	}
 	return sqlfunc.Column(scalar.ColumnID(i+1), name, columnTypes[i], true)
 }
@@ -138,11 +139,11 @@ func (s *table) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 }
 
 func (s *table) Window(call *ast.FuncCall) sqlfunc.Value {
-	return s.Errorf(int(call.Location), "", "no windows")
+	return s.Errorf(pgerror.FeatureNotSupported, int(call.Location), "", "no windows")
 }
 
 func (s *table) Subquery(link *ast.SubLink) sqlfunc.Value {
-	return s.Errorf(int(link.Location), "", "no subqueries")
+	return s.Errorf(pgerror.FeatureNotSupported, int(link.Location), "", "no subqueries")
 }
 func (*table) Other(*ast.Node) (sqlfunc.Value, bool)            { return sqlfunc.Value{}, false }
 func (*table) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value { return v }
@@ -190,13 +191,13 @@ func compile(e *scalar.Expr) *scalar.Program {
 	return scalar.Compile(e, func(id scalar.ColumnID) int { return int(id) - 1 })
 }
 
-// eval returns the value for each row, and the message for each row that fails.
+// eval returns the value for each row, and the SQLSTATE and the message for each row that fails.
 func eval(e *scalar.Expr, rows *vec.Rows) (*vec.Column, map[int]string) {
 	var ctx scalar.Context
 	out, failed := new(vec.Column), map[int]string{}
 	compile(e).Eval(&ctx, rows, nil, out)
 	for _, err := range ctx.Errs {
-		failed[int(err.Row)] = err.Msg
+		failed[int(err.Row)] = string(err.Code) + " " + err.Msg
 	}
 	return out, failed
 }

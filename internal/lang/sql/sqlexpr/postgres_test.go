@@ -3,6 +3,7 @@
 package sqlexpr_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -14,13 +15,16 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -48,7 +52,7 @@ BEGIN
 		BEGIN
 			EXECUTE format('EXECUTE q(%s)', id) INTO answer;
 			RETURN NEXT coalesce(answer, '<null>');
-		EXCEPTION WHEN OTHERS THEN RETURN NEXT '<error> ' || SQLERRM;
+		EXCEPTION WHEN OTHERS THEN RETURN NEXT '<error> ' || SQLSTATE || ' ' || SQLERRM;
 		END;
 	END LOOP;
 	DEALLOCATE q;
@@ -124,7 +128,31 @@ func (j *judge) asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []str
 var limits = regexp.MustCompile(`years 1 to 9999|cannot be infinite|extract cannot take an infinite|has a word boundary|more than 1000 digits|one dimension`)
 
 func agree(got, want string) bool {
-	return got == want || isFailure(got) && (isFailure(want) || limits.MatchString(got))
+	return got == want || isFailure(got) && (codeOf(got) == codeOf(want) || limits.MatchString(got))
+}
+
+// codeOf returns the SQLSTATE of an answer, or none if it is a value.
+func codeOf(answer string) pgerror.Code {
+	failure, ok := strings.CutPrefix(answer, failed)
+	if !ok {
+		return ""
+	}
+	code, _, _ := strings.Cut(failure, " ")
+	return pgerror.Code(code)
+}
+
+// sharesCode reports whether PostgreSQL has refused a query, or failed for a row, with the code of one of the mistakes.
+func sharesCode(mistakes []*parse.Error, answers []string, err error) bool {
+	var codes []pgerror.Code
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		codes = append(codes, pgerror.Code(refusal.Code))
+	}
+	for _, answer := range answers {
+		if isFailure(answer) {
+			codes = append(codes, codeOf(answer))
+		}
+	}
+	return slices.ContainsFunc(mistakes, func(m *parse.Error) bool { return slices.Contains(codes, m.Code) })
 }
 
 // roughly is agree for floats whose last digits may differ.
@@ -143,10 +171,10 @@ func (j *judge) check(t *testing.T, text string, same func(got, want string) boo
 	b := j.bind(text)
 	switch {
 	case len(b.errs) > 0:
-		valid := err == nil && !slices.ContainsFunc(want, isFailure)
+		agreed := sharesCode(b.errs, want, err)
 		unreachable := strings.Contains(b.errs[0].Msg, "has no field") // PostgreSQL says that only for a row that gets there
-		if valid && !unreachable && !limits.MatchString(b.errs[0].Msg) && !j.hasFailingConstant(t, text) {
-			t.Errorf("%s\n\tis refused: %v", text, b.errs[0])
+		if !agreed && !unreachable && !limits.MatchString(b.errs[0].Msg) && !j.hasFailingConstant(t, text) {
+			t.Errorf("%s\n\tis refused with %s: %v; PostgreSQL: %v %q", text, b.errs[0].Code, b.errs[0], err, slices.Compact(want))
 		}
 		return
 	case err != nil && strings.Contains(err.Error(), "character varying[]"): // which we do not tell from text[]

@@ -216,7 +216,11 @@ func (k *block) using(j *ast.JoinExpr, left, right names, at int) (on []*expr, p
 	for i, name := range common {
 		switch l, r := called(left.columns, name), called(right.columns, name); {
 		case len(l) > 1 || len(r) > 1 || slices.Contains(common[:i], name):
-			k.Errorf(pgerror.AmbiguousColumn, at, "write the condition with ON",
+			code := pgerror.AmbiguousColumn
+			if slices.Contains(common[:i], name) {
+				code = pgerror.DuplicateColumn
+			}
+			k.Errorf(code, at, "write the condition with ON",
 				"the join's column %s occurs twice", name)
 		case len(l) == 1 && len(r) == 1:
 			if equal := k.Operator("=", l[0].Value, r[0].Value, at); !equal.Bad() {

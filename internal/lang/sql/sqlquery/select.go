@@ -273,7 +273,11 @@ func (k *block) position(n *ast.Node, results []column, unknown bool, clause str
 			return number - 1, true
 		}
 		if !unknown {
-			k.Errorf(pgerror.InvalidColumnReference, int(c.Location), "",
+			code := pgerror.InvalidColumnReference
+			if c.GetIval() == nil {
+				code = pgerror.SyntaxError
+			}
+			k.Errorf(code, int(c.Location), "",
 				"a constant in %s must be the number of a result, from 1 to %d", clause, len(results))
 		}
 		return 0, false

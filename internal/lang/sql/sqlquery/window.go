@@ -73,10 +73,18 @@ func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 	case sqlfunc.IsAggregate(name):
 		return w.aggregate(call, o, f)
 	case !known:
-		return w.Errorf(pgerror.FeatureNotSupported, at, "there are the aggregate functions, "+windowFunctionNames,
+		code := pgerror.UndefinedFunction
+		if sqlfunc.Exists(name) {
+			code = pgerror.WrongObjectType
+		}
+		return w.Errorf(code, at, "there are the aggregate functions, "+windowFunctionNames,
 			"%s() is not supported as a window function", name)
 	case len(call.Args) < arity[0] || len(call.Args) > arity[1] || call.AggFilter != nil || call.AggStar:
-		return w.Errorf(pgerror.UndefinedFunction, at, "",
+		code := pgerror.UndefinedFunction
+		if call.AggFilter != nil {
+			code = pgerror.FeatureNotSupported
+		}
+		return w.Errorf(code, at, "",
 			"%s, and no FILTER", scalar.Arity(name, arity[0], arity[1], len(call.Args)))
 	}
 	switch name {

@@ -6,43 +6,6 @@ SELECT 1; SELEC 2
 SELECT 1; SELECT nope; SELECT 2
 VALUES (1, NULL); TABLE sales."Big Orders" ORDER BY id LIMIT 1
 
--- SQLSTATEs
-SELECT * FROM nope
-SELECT * FROM nope.orders
-SELECT o.nope FROM orders o
-SELECT x.id FROM orders o
-SELECT id FROM orders a, orders b
-SELECT 1 FROM orders, orders
-SELECT nope(1)
-SELECT lower(1)
-SELECT 1 + true
-SELECT id = customer FROM orders
-SELECT 1::nope
-SELECT at::int FROM orders
-SELECT customer, id FROM orders GROUP BY customer
-SELECT id FROM orders WHERE count(*) > 1
-SELECT id FROM orders WHERE row_number() OVER () > 1
-SELECT id FROM orders WHERE id
-SELECT 1 UNION SELECT true
-SELECT id FROM orders ORDER BY 2
-SELECT $1
-SELECT id / 0 FROM orders
-SELECT customer::int FROM orders
-SELECT 'x'::int
-SELECT 'x'::uuid
-SELECT 'x'::date
-SELECT '{'::jsonb
-SELECT 'glad'::mood
-SELECT (id + 40000)::int2 FROM orders
-SELECT 1000::numeric(3,1)
-SELECT (SELECT id FROM orders)
-SELECT 1 LIMIT -1
-SELECT 'a' ~ '('
-SELECT 'nope'::regclass
-SELECT 'nope'::regtype
-SELECT 'nope'::regnamespace
-SELECT current_setting('nope')
-
 -- Settings
 SHOW TimeZone; SHOW search_path; SHOW DateStyle; SHOW transaction isolation level; SHOW standard_conforming_strings
 SET TIME ZONE 'asia/kolkata'; SELECT at, at::date, at::text, ARRAY[at] FROM orders WHERE id = 1
