@@ -71,7 +71,7 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 // replicatedSource is a source of Replicate. It brings the parsers of its values, which other programs need not link.
 type replicatedSource interface {
 	receiver.Source
-	TypeOf(column state.Column) receiver.Type
+	TypeOf(column state.Column) receiver.Declared
 	NewParser(column state.Column, mem *vec.Arena) replica.Parser
 	IsWrittenAt(url, table string) bool
 }

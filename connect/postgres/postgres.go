@@ -57,7 +57,7 @@ func (d Database) Table(name string) emitter.Source {
 type table struct{ receiver.Source }
 
 // TypeOf returns the type of a field of a Go struct.
-func (table) TypeOf(column state.Column) receiver.Type {
+func (table) TypeOf(column state.Column) receiver.Declared {
 	return decode.PostgresType(nil, column.Name, vec.Type{Kind: types.Named(column.Type)})
 }
 

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -77,11 +78,10 @@ type PlainViews struct {
 	Declarations any
 }
 
-// SQLColumn is the type that a pipeline in SQL declares for a column of a state. See sqlfunc.Type.
+// SQLColumn is a column of a state, as a pipeline in SQL declares it.
 type SQLColumn struct {
-	Name, Kind       string
-	Array            bool
-	Precision, Scale int
-	PrimaryKey       bool
-	NotNull          bool // of a view: its query cannot give null
+	Name       string
+	Type       sqltype.Type
+	PrimaryKey bool
+	NotNull    bool // of a view: its query cannot give null
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
@@ -53,7 +54,7 @@ func (t columnType) secondDigits() int {
 }
 
 // lossOf says how a declared type would change values without an error, or returns "".
-func lossOf(declared receiver.Type, is columnType, isKey bool) string {
+func lossOf(declared receiver.Declared, is columnType, isKey bool) string {
 	precision, scale, limited := is.digits()
 	isTimestamp := is.Kind == "timestamp" || is.Kind == "timestamptz"
 	switch declared.Kind {
@@ -62,7 +63,7 @@ func lossOf(declared receiver.Type, is columnType, isKey bool) string {
 			return "would round its values"
 		}
 	case "float4", "float8":
-		kept := floatDigits[declared.Kind]
+		kept := floatDigits[string(declared.Kind)]
 		if precision > kept || is.Kind == "numeric" && !limited || floatDigits[is.Kind] > kept {
 			return "would round its values"
 		}
@@ -88,10 +89,10 @@ func lossOf(declared receiver.Type, is columnType, isKey bool) string {
 			return "would ignore its trailing spaces"
 		}
 		return ""
-	case "text":
+	case "text", sqltype.KindOpaque, "":
 		return ""
-	case "":
-		if !slices.Equal(common(declared.Labels, is.Labels), common(is.Labels, declared.Labels)) {
+	case sqltype.KindEnum:
+		if !slices.Equal(common(declared.Labels(), is.Labels), common(is.Labels, declared.Labels())) {
 			return "has its labels in another order"
 		}
 		return ""
@@ -108,17 +109,18 @@ func common(a, b []string) []string {
 }
 
 // riskOf says what else can go wrong with a declared type, or returns "".
-func riskOf(declared receiver.Type, is columnType) string {
+func riskOf(declared receiver.Declared, is columnType) string {
 	const tooSmall = "is too small for some values, and a row with one of those is a bad record"
-	lacking := slices.IndexFunc(is.Labels, func(label string) bool { return !slices.Contains(declared.Labels, label) })
+	labels := declared.Labels()
+	lacking := slices.IndexFunc(is.Labels, func(label string) bool { return !slices.Contains(labels, label) })
 	precision, scale, limited := is.digits()
 	isString := declared.Kind == "text" || declared.Kind == "bpchar"
 	switch {
-	case declared.Labels != nil && lacking >= 0:
+	case labels != nil && lacking >= 0:
 		return fmt.Sprintf("lacks the label '%s', and a row with that is a bad record", is.Labels[lacking])
 	case declared.InSQL && declared.Kind == "text" && is.Kind == "bpchar":
 		return "keeps the trailing spaces, which the database ignores"
-	case integerDigits[declared.Kind] > 0 && integerDigits[is.Kind] > integerDigits[declared.Kind]:
+	case integerDigits[string(declared.Kind)] > 0 && integerDigits[is.Kind] > integerDigits[string(declared.Kind)]:
 		return tooSmall
 	case declared.Precision == 0:
 	case declared.Kind == "numeric" && limited && precision-scale > declared.Precision-declared.Scale:
@@ -130,7 +132,7 @@ func riskOf(declared receiver.Type, is columnType) string {
 }
 
 // mismatches describes the columns of a table about whose types compare has something to say.
-func mismatches(t receiver.Table, r *relation, compare func(name string, declared receiver.Type, is columnType) string) (all []warning) {
+func mismatches(t receiver.Table, r *relation, compare func(name string, declared receiver.Declared, is columnType) string) (all []warning) {
 	for _, name := range t.Columns {
 		declared, isDeclared := t.Types[name]
 		is, exists := r.Types[name]
@@ -146,7 +148,7 @@ func mismatches(t receiver.Table, r *relation, compare func(name string, declare
 			remedy = "give it a type that holds all its values, such as decimal or string, and convert it in a later step"
 		}
 		all = append(all, warning{
-			text:   fmt.Sprintf("column %s of %s is %s in the database, and the declared type %s %s", name, t.Name, is.Name, declared.Name, effect),
+			text:   fmt.Sprintf("column %s of %s is %s in the database, and the declared type %s %s", name, t.Name, is.Name, declared.Spelling, effect),
 			remedy: remedy,
 		})
 	}
@@ -155,7 +157,7 @@ func mismatches(t receiver.Table, r *relation, compare func(name string, declare
 
 // typeLosses describes the columns whose declared types would change values without an error.
 func typeLosses(t receiver.Table, r *relation) []warning {
-	return mismatches(t, r, func(name string, declared receiver.Type, is columnType) string {
+	return mismatches(t, r, func(name string, declared receiver.Declared, is columnType) string {
 		return lossOf(declared, is, slices.Contains(t.Key, name))
 	})
 }
@@ -170,7 +172,7 @@ func typeFaults(t receiver.Table, r *relation) (faults []error) {
 
 // typeWarnings describes the columns whose declared types have a risk.
 func typeWarnings(t receiver.Table, r *relation) []warning {
-	return mismatches(t, r, func(_ string, declared receiver.Type, is columnType) string { return riskOf(declared, is) })
+	return mismatches(t, r, func(_ string, declared receiver.Declared, is columnType) string { return riskOf(declared, is) })
 }
 
 // warnOfTypes logs each mismatch of a table once in a run. The caller holds s.mu if the session streams.

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 )
 
 // Source is a source whose records a Receiver delivers. Its own method Open always fails.
@@ -54,24 +55,19 @@ type Table struct {
 	Columns []string // in the order of the cells of its records
 	Key     []string // empty if rows can occur several times
 	// Types has the declared types, by column.
-	Types map[string]Type
+	Types map[string]Declared
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
 	OrderedBy []string
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
 	CheckValue func(column string, text []byte) error
 }
 
-// Type is the declared type of a column. For an array, all fields but Name describe the elements.
-type Type struct {
-	Name  string // in the language of the pipeline
-	InSQL bool
-	// Kind is PostgreSQL's internal name of the type, such as int4, or text for a varchar. It is empty for an enum and
-	// for a type that is carried as text.
-	Kind string
-	// Precision is the declared number of digits or characters. It is 0 if the type has no modifiers. Scale is then
-	// meaningless, and otherwise the number of digits after the point.
-	Precision, Scale int
-	Labels           []string // of an enum, in their order
+// Declared is how a pipeline declares a column.
+type Declared struct {
+	// Type reads the values. It is zero for a list of YAML or Go.
+	sqltype.Type
+	Spelling string // of the type, in the language of the pipeline
+	InSQL    bool
 }
 
 // Receiver reads the transactions of one server.

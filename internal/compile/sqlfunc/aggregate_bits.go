@@ -42,7 +42,7 @@ func (a *aggregation) buildBits() (Value, error) {
 	}
 	t, x := a.Args[0].Type, Value{X: a.Args[0].X, Type: Int8}
 	counts := []*scalar.Expr{a.countIf(present(x.X)).X}
-	for bit := t.info().bits - 1; bit >= 0; bit-- {
+	for bit := t.Bits() - 1; bit >= 0; bit-- {
 		masked := op("&", x, Constant(Int8, value.IntOf(1<<bit)))
 		counts = append(counts, a.countIf(op("<>", masked, integer(0)).X).X)
 	}

@@ -241,7 +241,7 @@ func (a *aggregation) pick(f *function) Value {
 	v := a.Order[0].Value
 	a.Filter = And(a.Filter, NotNull(v.X))
 	one := func(x *scalar.Expr, t Type) *scalar.Expr {
-		return f.typed(t.code(), t, append([]*scalar.Expr{a.sorted(Value{X: x, Type: t}).X}, exprs(a.Args)...)...)
+		return f.typed(t.Encode(), t, append([]*scalar.Expr{a.sorted(Value{X: x, Type: t}).X}, exprs(a.Args)...)...)
 	}
 	switch {
 	case v.Type.Array: // a list cannot hold lists, so the array goes through its text
@@ -273,7 +273,7 @@ func (a *aggregation) sumDistinct(v Value) Value {
 	values.Order, values.Filter = nil, And(a.Filter, present(v.X))
 	defer func() { a.parts = values.parts }()
 	sum := func(x *scalar.Expr, t Type) *scalar.Expr {
-		return sumOfList.typed(t.code(), t, values.sorted(Value{X: x, Type: t}).X)
+		return sumOfList.typed(t.Encode(), t, values.sorted(Value{X: x, Type: t}).X)
 	}
 	v.Type.Precision = 0
 	if v.Type == Numeric {

@@ -127,7 +127,7 @@ func (a *aggregation) spread(sample, root bool) (Value, error) {
 	if err := a.refuseDistinct(); err != nil {
 		return Value{}, err
 	}
-	if x.Type.isFloat() {
+	if x.Type.IsFloat() {
 		return a.floatSpread(x, sample, root), nil
 	}
 	x = convert(x, Numeric)

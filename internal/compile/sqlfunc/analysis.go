@@ -98,7 +98,7 @@ func Readable(e *scalar.Expr) *scalar.Expr {
 					n.Args[i] = spell(n.Args[i], value.Value.Str)
 				}
 			}
-		} else if n.Op == scalar.Compare && n.Args[0].Func == keyOf.scalar && n.Args[0].Name == Interval.code() {
+		} else if n.Op == scalar.Compare && n.Args[0].Func == keyOf.scalar && n.Args[0].Name == Interval.Encode() {
 			// A key has only the length, so there are no months and no days.
 			n.Args[1] = spell(n.Args[1], func(key value.Value) string { return string(key.Bytes()) + "0000000000000000" })
 		}

@@ -19,16 +19,16 @@ func Input(x *scalar.Expr, t Type) Value {
 	v := Value{X: x, Type: t}
 	switch same := x.Type.Type == t.Column(); {
 	case same && t.Is(Numeric) && t.Precision > 0:
-		v.X = fitNumeric.typed(t.code(), t, x)
+		v.X = fitNumeric.typed(t.Encode(), t, x)
 	case same && (t == Int2 || t == Int4):
-		v.X = narrowInt.typed(t.code(), t, x)
-	case same && t.isTime() && t.Precision == 0:
-		v.X = inputTime.typed(t.code(), t, x)
+		v.X = narrowInt.typed(t.Encode(), t, x)
+	case same && t.IsTime() && t.Precision == 0:
+		v.X = inputTime.typed(t.Encode(), t, x)
 	case same && (t == Bool || t == Int8 || t == Float8 || t == Text || t == Bytea || t.Is(Numeric) || t.IsOpaque()):
 	case x.Type.Kind == vec.String:
-		v.X = inputText.typed(t.code(), t, x)
+		v.X = inputText.typed(t.Encode(), t, x)
 	default:
-		v.X = inputAny.typed(t.code(), t, x)
+		v.X = inputAny.typed(t.Encode(), t, x)
 	}
 	return v
 }
@@ -59,7 +59,7 @@ func Output(v Value) *scalar.Expr {
 	default:
 		return v.X
 	}
-	return output.call(v.Type.code(), t, []*scalar.Expr{v.X})
+	return output.call(v.Type.Encode(), t, []*scalar.Expr{v.X})
 }
 
 var (
@@ -109,15 +109,15 @@ func importValue(v value.Value, t Type) (value.Value, error) {
 		return parseText(v.Str(), t)
 	case kind == value.List && t.Array:
 		return eachElement(v, func(e value.Value) (value.Value, error) { return importValue(e, t.Elem()) })
-	case kind == value.Time && t.isTime() && v.Instant().IsInfinite():
+	case kind == value.Time && t.IsTime() && v.Instant().IsInfinite():
 		return v, nil
 	case kind == value.Time && t == Date:
 		return stampValue(pgtext.StampOf(v.Time()).Floor(pgtext.Day))
-	case kind == value.Time && t.isTime():
+	case kind == value.Time && t.IsTime():
 		return stampValue(pgtext.StampOf(v.Time().Round(time.Microsecond)))
-	case kind == value.Float && t.isFloat():
+	case kind == value.Float && t.IsFloat():
 		return castValue(v, Float8, t)
-	case (kind == value.Int || kind == value.Float || kind == value.Decimal) && t.category() == "number":
+	case (kind == value.Int || kind == value.Float || kind == value.Decimal) && t.IsNumber():
 		return parseText(v.String(), t)
 	case kind == value.Bool && t == Bool, kind == value.Bytes && t == Bytea:
 		return v, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -31,10 +32,10 @@ func needs(from, to Type) Coercion {
 		return Implicit
 	case from.Array && to.Array:
 		return needs(from.Elem(), to.Elem())
-	case from.category() == to.category(), to.isString(), to.Is(Time) && hasTimeOfDay(from):
+	case from.Category() == to.Category(), to.IsString(), to.Is(Time) && hasTimeOfDay(from):
 		return Assignment
-	case from.isString(), from == Int4 && to == Bool, from == Bool && to == Int4,
-		from == JSONB && (to == Bool || to.category() == "number"):
+	case from.IsString(), from == Int4 && to == Bool, from == Bool && to == Int4,
+		from == JSONB && (to == Bool || to.IsNumber()):
 		return Explicit
 	}
 	return never
@@ -78,7 +79,7 @@ func Cast(v Value, to Type, how Coercion) (Value, error) {
 // convert converts to a type without modifiers.
 func convert(v Value, to Type) Value {
 	from := v.Type
-	if to.Kind == Numeric.Kind && from.Elem().isInt() {
+	if to.Kind == Numeric.Kind && from.Elem().IsInt() {
 		to.Scale = 0
 	}
 	switch {
@@ -88,14 +89,14 @@ func convert(v Value, to Type) Value {
 	case from.Is(Char) && to == Text:
 		return Value{X: unpadded.node(v.X), Type: to}
 	case from.Is(Char.ArrayOf()) && to == Text.ArrayOf():
-		return Value{X: safeCast.typed(from.code()+" "+to.code(), to, v.X), Type: to}
-	case to == Char && !from.isString():
+		return Value{X: safeCast.typed(from.Encode()+" "+to.Encode(), to, v.X), Type: to}
+	case to == Char && !from.IsString():
 		return Value{X: convert(v, Text).X, Type: to}
-	case to == Time && from.isTime():
+	case to == Time && from.IsTime():
 		return Value{X: timeOfStamp.node(v.X), Type: to}
-	case widens(from, to) && from.Column() == to.Column(), to == Text && isOwnText(from):
+	case sqltype.Widens(from, to) && from.Column() == to.Column(), to == Text && isOwnText(from):
 		return Value{X: v.X, Type: to}
-	case from.isInt() && (to.Is(Numeric) || to == Float8):
+	case from.IsInt() && (to.Is(Numeric) || to == Float8):
 		return Value{X: finish(node(scalar.Convert, to.Column(), v.X.Text, v.X)), Type: to}
 	case from.Is(Numeric) && to == Text:
 		return Value{X: v.scaledText(), Type: to}
@@ -103,12 +104,12 @@ func convert(v Value, to Type) Value {
 		return must(numberOfJSON.apply([]Value{v}, Type{}))
 	case from.Is(Text) && to == Numeric:
 		return must(numberOfText.apply([]Value{v}, Type{}))
-	case from.isInt() && to.isInt():
-		return Value{X: narrowInt.typed(to.code(), to, v.X), Type: to}
-	case to == Text || from.isTime() && to.isTime() || from.isInt() && to == Float4 || from == Bool || from == Int4 && to == Bool:
-		return Value{X: safeCast.typed(from.code()+" "+to.code(), to, v.X), Type: to}
+	case from.IsInt() && to.IsInt():
+		return Value{X: narrowInt.typed(to.Encode(), to, v.X), Type: to}
+	case to == Text || from.IsTime() && to.IsTime() || from.IsInt() && to == Float4 || from == Bool || from == Int4 && to == Bool:
+		return Value{X: safeCast.typed(from.Encode()+" "+to.Encode(), to, v.X), Type: to}
 	}
-	return Value{X: anyCast.typed(from.code()+" "+to.code(), to, v.X), Type: to}
+	return Value{X: anyCast.typed(from.Encode()+" "+to.Encode(), to, v.X), Type: to}
 }
 
 // isOwnText reports whether a cast to text keeps the representation of a value.
@@ -120,11 +121,11 @@ func isOwnText(t Type) bool {
 func restrict(v Value, to Type, truncate bool) Value {
 	switch {
 	case to.Is(Numeric):
-		return Value{X: fitNumeric.typed(to.code(), to, v.X), Type: to}
-	case truncate && to.Elem().isString():
-		return Value{X: cutToType.typed(to.code(), to, v.X), Type: to}
+		return Value{X: fitNumeric.typed(to.Encode(), to, v.X), Type: to}
+	case truncate && to.Elem().IsString():
+		return Value{X: cutToType.typed(to.Encode(), to, v.X), Type: to}
 	}
-	return Value{X: fitType.typed(to.code(), to, v.X), Type: to}
+	return Value{X: fitType.typed(to.Encode(), to, v.X), Type: to}
 }
 
 var (
@@ -133,15 +134,15 @@ var (
 
 	castKernel = perCall(func(call *scalar.Expr) kernel {
 		a, b, _ := strings.Cut(call.Name, " ")
-		from, to := decodeType(a), decodeType(b)
-		if from.isTime() && to == Date {
+		from, to := sqltype.MustDecode(a), sqltype.MustDecode(b)
+		if from.IsTime() && to == Date {
 			return pure1(func(s stamp) stamp { return s.Floor(pgtext.Day) })
 		}
 		return fn1(func(v value.Value) (value.Value, error) { return castValue(v, from, to) })
 	})
 
 	narrowInt = helper("narrow(int8) any!", generically(func(t Type) kernel {
-		unused := uint(64 - t.info().bits)
+		unused := uint(64 - t.Bits())
 		return columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
 			a, o := args[0].Int, out.Int
 			for _, r := range sel {
@@ -206,7 +207,7 @@ func castValue(v value.Value, from, to Type) (value.Value, error) {
 		return eachElement(v, func(e value.Value) (value.Value, error) { return castValue(e, from.Elem(), to.Elem()) })
 	case from.Is(Char) && to.Is(Text):
 		return value.StringOf(unpad(v.Str())), nil
-	case from.isString():
+	case from.IsString():
 		return parseText(v.Str(), to)
 	case to.Is(Char):
 		return castValue(v, from, Text)
@@ -244,15 +245,15 @@ func castValue(v value.Value, from, to Type) (value.Value, error) {
 		return value.BoolOf(v.Int() != 0), nil
 	case to == Date:
 		return stampValue(stampOf(v.Instant()).Floor(pgtext.Day))
-	case to.isTime():
+	case to.IsTime():
 		return v, nil
-	case to.isInt():
+	case to.IsInt():
 		n, err := toInt(v, to)
 		return value.IntOf(n), err
-	case to.isFloat():
+	case to.IsFloat():
 		f, err := toFloat(v, to)
 		return value.FloatOf(f), err
-	case from.isInt():
+	case from.IsInt():
 		return value.DecimalOf(decimal.FromInt(v.Int())), nil
 	}
 	digits := 15 // those that survive any conversion from decimal to binary and back
@@ -275,7 +276,7 @@ func toInt(v value.Value, to Type) (n int64, err error) {
 	default:
 		n = v.Int()
 	}
-	if unused := 64 - to.info().bits; !ok || n<<unused>>unused != n {
+	if unused := 64 - to.Bits(); !ok || n<<unused>>unused != n {
 		return 0, outOfRange(to)
 	}
 	return n, nil
@@ -284,7 +285,7 @@ func toInt(v value.Value, to Type) (n int64, err error) {
 func toFloat(v value.Value, to Type) (float64, error) {
 	switch {
 	case v.Kind() == value.Decimal:
-		return pgtext.ParseFloat(v.Decimal().String(), to.info().bits)
+		return pgtext.ParseFloat(v.Decimal().String(), to.Bits())
 	case v.Kind() == value.Int && to == Float4:
 		return float64(float32(v.Int())), nil
 	case v.Kind() == value.Int:
@@ -312,7 +313,7 @@ func fitValue(v value.Value, t Type, truncate bool) (value.Value, error) {
 		return value.DecimalOf(d), err
 	case t.Is(Time):
 		return value.StringOf(roundTimeOfDay(parseTimeOfDay(v.Str()), t).String()), nil
-	case t.isString():
+	case t.IsString():
 		n := offsetOf(v.Str(), int64(t.Precision))
 		if !truncate && strings.TrimRight(v.Str()[n:], " ") != "" {
 			return v, pgerror.Errorf(pgerror.StringDataRightTruncation, "the text is too long for %s", t)

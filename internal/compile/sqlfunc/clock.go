@@ -203,7 +203,7 @@ func asDifference(e *scalar.Expr) (a, b *scalar.Expr, length time.Duration, ok b
 	}
 	const most = 36525 // days
 	f := byFunc[difference.Func]
-	subtractsTimes := f != nil && f.name == "-" && len(f.params) == 2 && f.params[0].isTime() && f.params[1].isTime()
+	subtractsTimes := f != nil && f.name == "-" && len(f.params) == 2 && f.params[0].IsTime() && f.params[1].IsTime()
 	days := span.Micros / pgtext.Day
 	if !ok || !subtractsTimes || max(span.Days, days) > most || min(span.Days, days) < -most {
 		return nil, nil, 0, false
@@ -211,7 +211,7 @@ func asDifference(e *scalar.Expr) (a, b *scalar.Expr, length time.Duration, ok b
 	return difference.Args[0], difference.Args[1], time.Duration(span.Days*pgtext.Day+span.Micros) * time.Microsecond, true
 }
 
-func isIntervalKey(e *scalar.Expr) bool { return e.Func == keyOf.scalar && e.Name == Interval.code() }
+func isIntervalKey(e *scalar.Expr) bool { return e.Func == keyOf.scalar && e.Name == Interval.Encode() }
 
 // lengthOfKey returns an interval without months and days that has the given Key.
 func lengthOfKey(key value.Value) interval {

@@ -96,11 +96,11 @@ func Comparable(op string, l, r Value) (_, _ Value, err error) {
 			"%s cannot compare %s with %s", op, a, b)
 	case a != Unknown && b != Unknown && a.Column() == b.Column():
 		return l, r, nil
-	case a != Unknown && b != Unknown && t.isFloat():
+	case a != Unknown && b != Unknown && t.IsFloat():
 		t = Float8
 	}
 	widen := func(v Value) (Value, error) {
-		if v.Type.isFloat() {
+		if v.Type.IsFloat() {
 			return v, nil
 		}
 		return Cast(v, t, Implicit)
@@ -127,7 +127,7 @@ func In(x Value, constants []Value) *scalar.Expr {
 			list = append(list, k.Value.Value)
 		}
 	}
-	if len(list) < 2 || x.Type.isFloat() || x.Type.Array { // scalar's In would miss NaN
+	if len(list) < 2 || x.Type.IsFloat() || x.Type.Array { // scalar's In would miss NaN
 		return Or(tests...)
 	}
 	set := scalar.NewConstant(scalar.Source{}, x.Type.ArrayOf().Column(), value.ListOf(list))
@@ -137,7 +137,7 @@ func In(x Value, constants []Value) *scalar.Expr {
 
 // InParameters is In for values that are known only when the query runs. x is not an array.
 func InParameters(x Value, values []Value) (Value, error) {
-	if x.Type.isFloat() { // scalar's In would miss NaN
+	if x.Type.IsFloat() { // scalar's In would miss NaN
 		array, err := Array(values...)
 		if err != nil {
 			return Value{}, err
@@ -210,7 +210,7 @@ func Key(v Value) *scalar.Expr {
 	if v.Type.Is(Char) {
 		return unpadded.node(v.X)
 	}
-	return keyOf.typed(v.Type.Plain().code(), Bytea, v.X)
+	return keyOf.typed(v.Type.Plain().Encode(), Bytea, v.X)
 }
 
 // EqualityKey is Key for where the order does not matter. Only the keys of values of one Type can be compared.
@@ -271,7 +271,7 @@ func appendKey(dst []byte, v value.Value, t Type) []byte {
 	case t.Is(Char):
 		return value.AppendKeyString(dst, unpad(v.Str()))
 	case t.IsEnum():
-		return value.AppendKeyInt(dst, int64(t.position(v.Str())))
+		return value.AppendKeyInt(dst, int64(t.Position(v.Str())))
 	case t == scaled:
 		return value.AppendKeyDecimal(dst, parseScaled(v.Str()).Decimal)
 	case t == JSONB && v.Str() == "[]": // at the top level, PostgreSQL sorts it before all scalars

@@ -46,9 +46,9 @@ func Conforms(t Type) func(c *vec.Column, i int) bool {
 	case t.Is(Char):
 		return func(c *vec.Column, i int) bool { return utf8.RuneCount(c.Str[i]) == t.Precision }
 	case t.IsEnum():
-		return func(c *vec.Column, i int) bool { return t.position(vec.Text(c.Str[i])) >= 0 }
-	case t.isInt():
-		unused := uint(64 - t.info().bits)
+		return func(c *vec.Column, i int) bool { return t.Position(vec.Text(c.Str[i])) >= 0 }
+	case t.IsInt():
+		unused := uint(64 - t.Bits())
 		return func(c *vec.Column, i int) bool { return c.Int[i]<<unused>>unused == c.Int[i] }
 	case t.Is(Numeric):
 		return func(c *vec.Column, i int) bool {
@@ -58,7 +58,7 @@ func Conforms(t Type) func(c *vec.Column, i int) bool {
 		return func(c *vec.Column, i int) bool { return len(c.Str[i]) <= t.Precision }
 	case t == UUID:
 		return func(c *vec.Column, i int) bool { return isCanonicalUUID(c.Str[i]) }
-	case t.isTime():
+	case t.IsTime():
 		unit := int64(resolution(t))
 		return func(c *vec.Column, i int) bool { return len(c.Era) == 0 && c.Int[i]%unit == 0 }
 	}

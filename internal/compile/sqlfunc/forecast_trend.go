@@ -309,7 +309,7 @@ func changesAllTheTime(e *scalar.Expr) bool {
 	case f == clockLeaf:
 		return true
 	case f == nil:
-	case e.Type.Kind == vec.Int, strings.HasSuffix(e.Name, " "+Date.code()):
+	case e.Type.Kind == vec.Int, strings.HasSuffix(e.Name, " "+Date.Encode()):
 		return false
 	case slices.Contains([]string{"date_trunc", "date_bin", "local_trunc", "to_char", "floor", "ceil", "round", "trunc"}, f.name):
 		return false

@@ -22,7 +22,7 @@ func padTo(s string, length int) string { return s + strings.Repeat(" ", length-
 
 // MixesCharAndText reports whether one type is a char and the other a text, or they are arrays of those.
 func MixesCharAndText(a, b Type) bool {
-	return a.Elem().isString() && b.Elem().isString() && a.Array == b.Array && a.Kind != b.Kind
+	return a.Elem().IsString() && b.Elem().IsString() && a.Array == b.Array && a.Kind != b.Kind
 }
 
 // comparableWithChar is Comparable for a char and another string. With a text, both are compared as text, so that its

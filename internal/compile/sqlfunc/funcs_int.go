@@ -45,7 +45,7 @@ func defineInts(w width) {
 	define("~"+one, pure1(func(a int64) int64 { return ^a }))
 
 	// Like the processor, PostgreSQL takes the distance of a shift modulo the width, and shifts a smallint in 32 bits.
-	shift, mask := fmt.Sprintf("(%s,int4) %[1]s", w.t.Kind), int64(max(w.t.info().bits, 32)-1)
+	shift, mask := fmt.Sprintf("(%s,int4) %[1]s", w.t.Kind), int64(max(w.t.Bits(), 32)-1)
 	define("<<"+shift, pure2(func(a, n int64) int64 { return w.wrap(a << (n & mask)) }))
 	define(">>"+shift, pure2(func(a, n int64) int64 { return a >> (n & mask) }))
 }
@@ -58,7 +58,7 @@ type width struct {
 	unused uint // the high bits of an int64 that only repeat the sign
 }
 
-func widthOf(t Type) width { return width{t, uint(64 - t.info().bits)} }
+func widthOf(t Type) width { return width{t, uint(64 - t.Bits())} }
 
 func (w width) wrap(n int64) int64 { return n << (w.unused & 63) >> (w.unused & 63) }
 

@@ -121,13 +121,13 @@ func document(s string) jsonb {
 
 // ParsesJSONB reports whether a cast reads text as jsonb.
 func ParsesJSONB(from, to Type) bool {
-	return to.Kind == JSONB.Kind && (from == Unknown || from.isString() || from.Elem().isString() && to.Array)
+	return to.Kind == JSONB.Kind && (from == Unknown || from.IsString() || from.Elem().IsString() && to.Array)
 }
 
 // WithoutZero returns the operand of a cast for which ParsesJSONB holds. It fails where the JSON has the escape \u0000.
 // Sources may have that in a jsonb, as they may have the character in a text, so the parser itself accepts it.
 func WithoutZero(v Value, to Type) Value {
-	v.X = withoutZero.typed(to.Plain().code(), v.Type, v.X)
+	v.X = withoutZero.typed(to.Plain().Encode(), v.Type, v.X)
 	return v
 }
 
@@ -160,7 +160,7 @@ func toJSON(v Value) Value {
 	case v.Type.Is(Numeric):
 		return Value{X: v.scaledText(), Type: JSONB}
 	}
-	return Value{X: asJSON.typed(v.Type.code(), JSONB, v.X), Type: JSONB}
+	return Value{X: asJSON.typed(v.Type.Encode(), JSONB, v.X), Type: JSONB}
 }
 
 // memberName converts a value to the name of a member.
@@ -169,7 +169,7 @@ func memberName(v Value) (Value, error) {
 		return Value{}, mistake(pgerror.InvalidParameterValue, "cast it to text",
 			"the name of a member cannot be %s", v.Type)
 	}
-	if v.Type.isFloat() {
+	if v.Type.IsFloat() {
 		return outputText(v), nil
 	}
 	return unquoted(toJSON(v)), nil

@@ -143,7 +143,7 @@ func rawJSONOf(v value.Value, t Type) string {
 			elements[i] = rawJSONOf(e, t.Elem())
 		}
 		return "[" + strings.Join(elements, ",") + "]"
-	case t == JSON, t.isFloat() && !isNotFinite(v.Float()):
+	case t == JSON, t.IsFloat() && !isNotFinite(v.Float()):
 		return textOf(v, t)
 	}
 	return string(jsonOf(v, t))
@@ -156,7 +156,7 @@ func toRawJSON(v Value) Value {
 	case v.Type.Is(Numeric):
 		v = toJSON(v) // which keeps its scale
 	}
-	return Value{X: asRawJSON.typed(v.Type.code(), JSON, v.X), Type: JSON}
+	return Value{X: asRawJSON.typed(v.Type.Encode(), JSON, v.X), Type: JSON}
 }
 
 var elementsAsRawJSON = helper("each_to_json(any[]) json[]", generically(func(t Type) kernel {
@@ -173,7 +173,7 @@ func arrayToJSON(args []Value) (Value, error) {
 	if len(args) == 1 {
 		return toRawJSON(args[0]), nil
 	}
-	elements := elementsAsRawJSON.typed(args[0].Type.Elem().code(), JSON.ArrayOf(), args[0].X)
+	elements := elementsAsRawJSON.typed(args[0].Type.Elem().Encode(), JSON.ArrayOf(), args[0].X)
 	return Pretty(args[1], Value{X: layOutElements.typed("pretty", JSON, elements), Type: JSON}, toRawJSON(args[0]))
 }
 

@@ -12,7 +12,7 @@ import (
 // an array. object is a json, which fails unless it is an object.
 func MemberText(object Value, name string, t Type) Value {
 	text := Type{Kind: Text.Kind, Array: t.Array}
-	return Value{X: memberText.typed(t.Plain().code(), text, object.X, literal(name).X), Type: text}
+	return Value{X: memberText.typed(t.Plain().Encode(), text, object.X, literal(name).X), Type: text}
 }
 
 var memberText = helper("member_text(json,text) any?!", generically(func(t Type) kernel {

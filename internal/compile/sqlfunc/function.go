@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -50,11 +51,11 @@ func parseSignature(signature string) (f *function, id string) {
 	id, result, _ := strings.Cut(signature, " ")
 	name, params, _ := strings.Cut(strings.TrimSuffix(id, ")"), "(")
 	f = &function{
-		name: name, id: id, result: decodeType(strings.TrimRight(result, "?!")),
+		name: name, id: id, result: sqltype.MustDecode(strings.TrimRight(result, "?!")),
 		fails: strings.Contains(result, "!"), givesNull: strings.Contains(result, "?"),
 	}
 	for p := range strings.FieldsFuncSeq(params, func(r rune) bool { return r == ',' }) {
-		f.params = append(f.params, decodeType(p))
+		f.params = append(f.params, sqltype.MustDecode(p))
 	}
 	return f, id
 }
@@ -185,7 +186,7 @@ func (f *function) apply(args []Value, element Type) (Value, error) {
 	}
 	switch t := instantiate(f.result, element); {
 	case element != Type{}:
-		return Value{X: f.typed(element.code(), t, xs...), Type: t}, nil
+		return Value{X: f.typed(element.Encode(), t, xs...), Type: t}, nil
 	case f.result != scaled:
 		return Value{X: f.node(xs...), Type: t}, nil
 	case f.plain == nil:

@@ -33,14 +33,14 @@ func init() {
 // isInfinite reports whether v is a constant that is an infinite date or timestamp.
 func isInfinite(v Value) bool {
 	at, ok := v.known()
-	return ok && v.Type.isTime() && at.Instant().IsInfinite()
+	return ok && v.Type.IsTime() && at.Instant().IsInfinite()
 }
 
 // withInfinities returns a kernel that passes only the rows with finite times to k.
 func (f *function) withInfinities(k kernel) kernel {
 	var times []int
 	for i, p := range f.params {
-		if p.isTime() {
+		if p.IsTime() {
 			times = append(times, i)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -140,7 +141,7 @@ func perCall(build func(call *scalar.Expr) kernel) kernel {
 //
 //go:noinline
 func generically(build func(t Type) kernel) kernel {
-	return perCall(func(call *scalar.Expr) kernel { return build(decodeType(call.Name)) })
+	return perCall(func(call *scalar.Expr) kernel { return build(sqltype.MustDecode(call.Name)) })
 }
 
 // costly is a kernel whose work for one row can far exceed the size of its arguments. It must call Spend of the running

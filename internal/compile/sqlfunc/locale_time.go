@@ -145,7 +145,7 @@ func convertIn(zone, v Value, to Type) (Value, error) {
 		other = v.Type
 	}
 	via := Type{Kind: Timestamp.Kind, Array: to.Array || v.Type.Array}
-	if other == Unknown || other.Elem().category() == Text.category() {
+	if other == Unknown || other.Elem().Category() == Text.Category() {
 		via.Kind = Text.Kind
 	}
 	if to.Kind == Timestamptz.Kind {
@@ -155,10 +155,10 @@ func convertIn(zone, v Value, to Type) (Value, error) {
 		}
 		via.Kind = Timestamptz.Kind
 	}
-	if v.Type.isTime() && via.isTime() {
+	if v.Type.IsTime() && via.IsTime() {
 		return Call("timezone", zone, v)
 	}
-	return Value{X: localCast.typed(via.code(), via, zone.X, v.X), Type: via}, nil
+	return Value{X: localCast.typed(via.Encode(), via, zone.X, v.X), Type: via}, nil
 }
 
 // eachTime applies f to a value, or to each element of an array.

@@ -41,7 +41,7 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 
 // concatenands converts a scalar of any type to text if the other operand of || is text.
 func (l Locale) concatenands(x, y Value) []Value {
-	joinsText := func(a, b Type) bool { return !b.Array && (a.isString() || a == Unknown && b != JSONB && b != Bytea) }
+	joinsText := func(a, b Type) bool { return !b.Array && (a.IsString() || a == Unknown && b != JSONB && b != Bytea) }
 	if joinsText(x.Type, y.Type) || joinsText(y.Type, x.Type) {
 		return []Value{must(l.Cast(x, Text, Explicit)), must(l.Cast(y, Text, Explicit))}
 	}
@@ -144,15 +144,15 @@ func narrow(name string, all []*function, args []Type) []*function {
 	}
 	best(func(i int, p Type) bool { return p.Is(args[i]) })
 	best(func(i int, p Type) bool {
-		return p.Is(args[i]) || p.info().preferred && p.category() == args[i].category()
+		return p.Is(args[i]) || p.IsPreferred() && p.Category() == args[i].Category()
 	})
 	for at, a := range args {
 		if a != Unknown || len(all) < 2 {
 			continue
 		}
 		best(func(i int, p Type) bool { return i == at && p.Is(Text) })
-		if !slices.ContainsFunc(all, func(f *function) bool { return f.param(at).category() != all[0].param(at).category() }) {
-			best(func(i int, p Type) bool { return i == at && p.info().preferred })
+		if !slices.ContainsFunc(all, func(f *function) bool { return f.param(at).Category() != all[0].param(at).Category() }) {
+			best(func(i int, p Type) bool { return i == at && p.IsPreferred() })
 		}
 	}
 	if len(all) > 1 && len(known) > 0 && !slices.ContainsFunc(known, func(t Type) bool { return !t.Is(known[0]) }) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -11,63 +12,9 @@ import (
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
-// This file has the types of PostgreSQL's system catalog. Only the queries of a session have them, so they are never
-// stored, and Named does not know them. In a table, a column of such a type is opaque.
-
-const systemPrefix = "system:"
-
-// The types of the system catalog.
-var (
-	OID        = Type{Kind: systemPrefix + "oid"}
-	Identifier = Type{Kind: systemPrefix + "name"}
-	Letter     = Type{Kind: systemPrefix + "char"} // "char"
-	Void       = Type{Kind: systemPrefix + "void"}
-
-	// These hold an OID, and are written as the name of its object. Only a catalog can convert between the two.
-	RegClass     = Type{Kind: systemPrefix + "regclass"}
-	RegType      = Type{Kind: systemPrefix + "regtype"}
-	RegProc      = Type{Kind: systemPrefix + "regproc"}
-	RegProcedure = Type{Kind: systemPrefix + "regprocedure"}
-	RegNamespace = Type{Kind: systemPrefix + "regnamespace"}
-	RegRole      = Type{Kind: systemPrefix + "regrole"}
-
-	// These are arrays whose first index is 0, and which are written with spaces. A cast to an array renumbers them.
-	Int2Vector = Type{Kind: systemPrefix + "int2vector", Array: true}
-	OIDVector  = Type{Kind: systemPrefix + "oidvector", Array: true}
-
-	// Numbered is a row (x, n) of _pg_expandarray. It is an integer with n in its upper half, and x in the lower.
-	Numbered = Type{Kind: systemPrefix + "record"}
-)
-
-// SystemType returns a type of the system catalog by its name.
-func SystemType(name string) (Type, bool) {
-	t := Type{Kind: Kind(systemPrefix + name), Array: strings.HasSuffix(name, "vector")}
-	_, known := kinds[t.Kind]
-	return t, known && t != Numbered
-}
-
-// IsSystem reports whether t, or the type of its elements, is one of the system catalog.
-func (t Type) IsSystem() bool { return strings.HasPrefix(string(t.Kind), systemPrefix) }
-
-// IsReference reports whether t, or the type of its elements, is one of the types such as regclass.
-func (t Type) IsReference() bool { return strings.HasPrefix(string(t.Kind), systemPrefix+"reg") }
-
-// IsVector reports whether t is Int2Vector or OIDVector.
-func (t Type) IsVector() bool { return t == Int2Vector || t == OIDVector }
+// This file has the functions on the types of PostgreSQL's system catalog.
 
 func init() {
-	add := func(info kindInfo, all ...Type) {
-		for _, t := range all {
-			info.title = t.Name()
-			kinds[t.Kind] = info
-		}
-	}
-	add(Int8.info(), OID, RegClass, RegType, RegProc, RegProcedure, RegNamespace, RegRole)
-	add(kindInfo{column: vec.Int, category: "number", bits: 64}, Int2Vector, OIDVector)
-	add(kindInfo{column: vec.String, category: "text", rank: -1}, Identifier, Letter)
-	add(kindInfo{column: vec.String, category: "void"}, Void)
-	add(kindInfo{column: vec.Int, category: "record", bits: 64}, Numbered)
-
 	subscripts := func(param string, first int64) {
 		addSet(helper("generate_subscripts("+param+",int4) int4[]!", fn2(func(a list, dimension int64) (list, error) {
 			if dimension != 1 {
@@ -77,10 +24,10 @@ func init() {
 		}))).system = true
 	}
 	subscripts("any[]", 1)
-	subscripts(Int2Vector.code(), 0)
-	subscripts(OIDVector.code(), 0)
+	subscripts(sqltype.Int2Vector.Encode(), 0)
+	subscripts(sqltype.OIDVector.Encode(), 0)
 
-	s := addSet(helper("_pg_expandarray(int8[]) "+Numbered.ArrayOf().code(), pure1(func(a list) (rows list) {
+	s := addSet(helper("_pg_expandarray(int8[]) "+sqltype.Numbered.ArrayOf().Encode(), pure1(func(a list) (rows list) {
 		for i, x := range a {
 			if !x.IsNull() {
 				rows = append(rows, value.IntOf(int64(i+1)<<32|int64(uint32(x.Int()))))
@@ -100,7 +47,7 @@ var (
 // Field returns a field of a Numbered. It is a bad Value for any other type or name.
 func Field(row Value, name string) Value {
 	f := map[string]*function{"x": lowerHalf, "n": upperHalf}[name]
-	if f == nil || row.Type != Numbered {
+	if f == nil || row.Type != sqltype.Numbered {
 		return Value{}
 	}
 	return Value{X: f.node(row.X), Type: f.result}

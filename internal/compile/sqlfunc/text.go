@@ -97,17 +97,17 @@ func appendText(dst []byte, v value.Value, t Type) []byte {
 		return append(dst, '}')
 	case t == Bool:
 		return append(dst, strconv.FormatBool(v.Bool())[0])
-	case t.isInt():
+	case t.IsInt():
 		return strconv.AppendInt(dst, v.Int(), 10)
-	case t.isFloat():
-		return pgtext.AppendFloat(dst, v.Float(), t.info().bits)
+	case t.IsFloat():
+		return pgtext.AppendFloat(dst, v.Float(), t.Bits())
 	case t.Is(Numeric):
 		return pgtext.Scaled(v.Decimal(), t.Scale).Append(dst)
 	case t == Bytea:
 		return pgtext.AppendBytea(dst, v.Bytes())
 	case t == JSONB:
 		return append(dst, document(v.Str())...)
-	case t == Date, t.isTime() && v.Instant().IsInfinite():
+	case t == Date, t.IsTime() && v.Instant().IsInfinite():
 		return pgtext.AppendDate(dst, stampOf(v.Instant()))
 	case t.Is(Timestamp):
 		return pgtext.AppendTimestamp(dst, stampOf(v.Instant()), ' ')
@@ -136,11 +136,11 @@ func parseText(s string, t Type) (value.Value, error) {
 	case t == Bool:
 		b, err := pgtext.ParseBool(s)
 		return value.BoolOf(b), err
-	case t.isInt():
-		n, err := pgtext.ParseInt(s, t.info().bits)
+	case t.IsInt():
+		n, err := pgtext.ParseInt(s, t.Bits())
 		return value.IntOf(n), err
-	case t.isFloat():
-		f, err := pgtext.ParseFloat(s, t.info().bits)
+	case t.IsFloat():
+		f, err := pgtext.ParseFloat(s, t.Bits())
 		return value.FloatOf(f), err
 	case t.Is(Numeric):
 		n, err := pgtext.ParseNumeric(s)
@@ -151,7 +151,7 @@ func parseText(s string, t Type) (value.Value, error) {
 	case t == UUID:
 		u, err := pgtext.ParseUUID(s)
 		return value.StringOf(u), err
-	case t.isTime():
+	case t.IsTime():
 		return parseTime(s, t)
 	case t == Interval:
 		v, err := pgtext.ParseInterval(s, "second")
@@ -197,10 +197,10 @@ func jsonOf(v value.Value, t Type) pgtext.JSON {
 		return pgtext.JSONArray(elements)
 	case t == Bool:
 		return pgtext.JSON(strconv.FormatBool(v.Bool()))
-	case t == JSONB, t.isInt(), t.Is(Numeric):
+	case t == JSONB, t.IsInt(), t.Is(Numeric):
 		return document(textOf(v, t))
-	case t.isTime() && v.Instant().IsInfinite():
-	case t.isFloat() && !math.IsNaN(v.Float()) && !math.IsInf(v.Float(), 0):
+	case t.IsTime() && v.Instant().IsInfinite():
+	case t.IsFloat() && !math.IsNaN(v.Float()) && !math.IsInf(v.Float(), 0):
 		return pgtext.JSON(parseScaled(textOf(v, t)).String())
 	case t.Is(Timestamp):
 		return pgtext.JSONString(string(pgtext.AppendTimestamp(nil, stampOf(v.Instant()), 'T')))
@@ -208,4 +208,16 @@ func jsonOf(v value.Value, t Type) pgtext.JSON {
 		return pgtext.JSONString(string(pgtext.AppendTimestamp(nil, stampOf(v.Instant()), 'T')) + "+00:00")
 	}
 	return pgtext.JSONString(textOf(v, t))
+}
+
+// AppendText writes a value that is not null as PostgreSQL's output function does, in the time zone UTC.
+func AppendText(dst []byte, v value.Value, t Type) []byte { return appendText(dst, v, t) }
+
+// ParseText reads a value as PostgreSQL's input function does, in the time zone UTC, and applies the type's modifiers.
+func ParseText(s string, t Type) (value.Value, error) {
+	v, err := parseText(s, t)
+	if err != nil {
+		return v, err
+	}
+	return fitValue(v, t, false)
 }

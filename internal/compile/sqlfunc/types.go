@@ -1,249 +1,43 @@
 package sqlfunc
 
-import (
-	"fmt"
-	"slices"
-	"strings"
+import "github.com/tridentd/tridentd/internal/base/sqltype"
 
-	"github.com/tridentd/tridentd/internal/base/vec"
-)
-
-// Kind is PostgreSQL's internal name of a type, such as "int4". For an enum or an opaque type it encodes the whole
-// definition: see named.go.
-type Kind string
-
-// Type is a SQL type with its modifiers.
-type Type struct {
-	Kind  Kind
-	Array bool `json:",omitempty"` // it is an array of Kind
-	// Precision is the limit that was declared: the digits of a numeric, the length of a varchar, a char or a bit, or 6
-	// for a time or a timestamp with a Scale. It is 0 if there is none.
-	Precision int `json:",omitempty"`
-	// Scale is the number of digits after the point. A numeric has one even if none was declared, or else Varying.
-	Scale int `json:",omitempty"`
-}
+// Type is the type of a Value.
+type Type = sqltype.Type
 
 // Varying is the Scale of a numeric whose values differ in theirs.
-const Varying = -1
+const Varying = sqltype.Varying
 
-// The types without modifiers.
+// Short names for the types that functions take and return.
 var (
-	Unknown     = Type{Kind: "unknown"} // of a string literal or NULL, until its use decides
-	Bool        = Type{Kind: "bool"}
-	Int2        = Type{Kind: "int2"}
-	Int4        = Type{Kind: "int4"}
-	Int8        = Type{Kind: "int8"}
-	Float4      = Type{Kind: "float4"}
-	Float8      = Type{Kind: "float8"}
-	Numeric     = Type{Kind: "numeric", Scale: Varying}
-	Text        = Type{Kind: "text"}
-	Bytea       = Type{Kind: "bytea"}
-	UUID        = Type{Kind: "uuid"}
-	Date        = Type{Kind: "date"}
-	Timestamp   = Type{Kind: "timestamp"}
-	Timestamptz = Type{Kind: "timestamptz"}
-	Interval    = Type{Kind: "interval"}
-	JSONB       = Type{Kind: "jsonb"}
-	JSON        = Type{Kind: "json"}
-	Char        = Type{Kind: "bpchar"}
-	Time        = Type{Kind: "time"}
+	Unknown     = sqltype.Unknown
+	Bool        = sqltype.Bool
+	Int2        = sqltype.Int2
+	Int4        = sqltype.Int4
+	Int8        = sqltype.Int8
+	Float4      = sqltype.Float4
+	Float8      = sqltype.Float8
+	Numeric     = sqltype.Numeric
+	Text        = sqltype.Text
+	Bytea       = sqltype.Bytea
+	UUID        = sqltype.UUID
+	Date        = sqltype.Date
+	Timestamp   = sqltype.Timestamp
+	Timestamptz = sqltype.Timestamptz
+	Interval    = sqltype.Interval
+	JSONB       = sqltype.JSONB
+	JSON        = sqltype.JSON
+	Char        = sqltype.Char
+	Time        = sqltype.Time
 
-	// These occur only in signatures.
-	scaled  = Type{Kind: "scaled"} // a numeric that a kernel reads or writes as text, with its trailing zeros
-	generic = Type{Kind: "any"}    // the same type wherever it occurs in the signature
-	anyEnum = Type{Kind: "anyenum"}
+	scaled  = sqltype.Scaled
+	generic = sqltype.Any
+	anyEnum = sqltype.AnyEnum
 )
-
-// kindInfo describes a Kind. Within a category, a type converts implicitly to those of a higher rank.
-type kindInfo struct {
-	title     string // in messages
-	column    vec.Kind
-	category  string
-	rank      int
-	preferred bool // overload resolution favours it within its category
-	bits      int  // of a number
-}
-
-var kinds = map[Kind]kindInfo{
-	"unknown":     {title: "unknown", column: vec.String},
-	"bool":        {title: "boolean", column: vec.Bool, category: "bool", preferred: true},
-	"int2":        {title: "smallint", column: vec.Int, category: "number", rank: 1, bits: 16},
-	"int4":        {title: "integer", column: vec.Int, category: "number", rank: 2, bits: 32},
-	"int8":        {title: "bigint", column: vec.Int, category: "number", rank: 3, bits: 64},
-	"numeric":     {title: "numeric", column: vec.Decimal, category: "number", rank: 4},
-	"float4":      {title: "real", column: vec.Float, category: "number", rank: 5, bits: 32},
-	"float8":      {title: "double precision", column: vec.Float, category: "number", rank: 6, bits: 64, preferred: true},
-	"text":        {title: "text", column: vec.String, category: "text", preferred: true},
-	"bytea":       {title: "bytea", column: vec.Bytes, category: "bytea"},
-	"uuid":        {title: "uuid", column: vec.String, category: "uuid"},
-	"date":        {title: "date", column: vec.Time, category: "time", rank: 1},
-	"timestamp":   {title: "timestamp", column: vec.Time, category: "time", rank: 2},
-	"timestamptz": {title: "timestamptz", column: vec.Time, category: "time", rank: 3, preferred: true},
-	"interval":    {title: "interval", column: vec.String, category: "interval", preferred: true},
-	"jsonb":       {title: "jsonb", column: vec.String, category: "json", preferred: true},
-	"json":        {title: "json", column: vec.String, category: "json"},
-	"bpchar":      {title: "bpchar", column: vec.String, category: "text"},
-	"time":        {title: "time", column: vec.String, category: "time of day"},
-	"anyenum":     {title: "enum", category: "enum"},
-	"scaled":      {title: "numeric", column: vec.String},
-	"any":         {title: "any", category: "any"},
-}
-
-// Named returns the type with one of PostgreSQL's internal names.
-func Named(name string) (Type, bool) {
-	t := Type{Kind: Kind(name)}
-	_, known := kinds[t.Kind]
-	return t.Plain(), known && !t.IsSystem() && t != Unknown && t != scaled && t != generic && t != anyEnum
-}
-
-func (t Type) info() kindInfo {
-	if t.isNamed() {
-		return kindInfo{column: vec.String, category: string(t.Kind)}
-	}
-	return kinds[t.Kind]
-}
-
-func (t Type) category() string {
-	if t.Array {
-		return "array"
-	}
-	return t.info().category
-}
-
-func (t Type) isInt() bool   { return t.Column().Kind == vec.Int }
-func (t Type) isFloat() bool { return t.Column().Kind == vec.Float }
-func (t Type) isTime() bool  { return t.Column().Kind == vec.Time }
-
-// isString reports whether t is a text, a varchar or a char.
-func (t Type) isString() bool { return t.Is(Text) || t.Is(Char) }
-
-// IsDocument reports whether t is json or jsonb.
-func (t Type) IsDocument() bool { return t == JSON || t == JSONB }
-
-// Is reports whether two types are the same but for their modifiers.
-func (t Type) Is(u Type) bool { return t.Kind == u.Kind && t.Array == u.Array }
-
-// Plain returns the type without modifiers.
-func (t Type) Plain() Type {
-	t.Precision, t.Scale = 0, 0
-	if t.Kind == Numeric.Kind {
-		t.Scale = Varying
-	}
-	return t
-}
-
-// Elem returns the type of an array's elements.
-func (t Type) Elem() Type {
-	switch t {
-	case Int2Vector:
-		return Int2
-	case OIDVector:
-		return OID
-	}
-	t.Array = false
-	return t
-}
-
-// ArrayOf returns the type of arrays of t.
-func (t Type) ArrayOf() Type {
-	t.Array = true
-	return t
-}
-
-// Column returns the type of the column that holds values of t.
-func (t Type) Column() vec.Type {
-	if t.Array {
-		return vec.ListOf(t.info().column)
-	}
-	return vec.Type{Kind: t.info().column}
-}
-
-// Decoded returns the type that a source's decoder should produce for Input.
-func (t Type) Decoded() vec.Type {
-	if t.Array || t.IsDocument() {
-		return vec.Type{Kind: vec.Any}
-	}
-	return t.Column()
-}
-
-// IsKey reports whether values are equal and ordered as their representations are.
-func (t Type) IsKey() bool {
-	return !t.Array && t != Interval && !t.IsDocument() && t != scaled && !t.Is(Char) && !t.IsEnum()
-}
-
-// IsEqualityKey reports whether values are equal where their representations are.
-func (t Type) IsEqualityKey() bool { return t.IsKey() || t.IsEnum() || t.Is(Char) && t.Precision > 0 }
-
-// TypeOfColumn returns the SQL type of a column of a YAML or Go pipeline.
-func TypeOfColumn(t vec.Type) Type {
-	all := []Type{Bool, Int8, Float8, Numeric, Text, Bytea, Timestamptz}
-	i := slices.IndexFunc(all, func(u Type) bool { return u.Column() == t || u.ArrayOf().Column() == t })
-	if i < 0 {
-		return JSONB
-	}
-	u := all[i]
-	u.Array = t.Kind == vec.List
-	return u
-}
-
-func (t Type) String() string {
-	switch {
-	case t.Array:
-		return t.Elem().String() + "[]"
-	case t.isNamed() && t.Precision > 0:
-		return fmt.Sprintf("%s(%d)", t.Name(), t.Precision)
-	case t.isNamed():
-		return t.Name()
-	case t.Precision == 0:
-		return t.info().title
-	case t.Is(Numeric):
-		return fmt.Sprintf("numeric(%d,%d)", t.Precision, t.Scale)
-	case t.Is(Char):
-		return fmt.Sprintf("char(%d)", t.Precision)
-	case t.Is(Text):
-		return fmt.Sprintf("varchar(%d)", t.Precision)
-	}
-	return fmt.Sprintf("%s(%d)", t.Kind, t.Scale)
-}
-
-// code writes all of a type, for the parameter of a kernel.
-func (t Type) code() string {
-	code := string(t.Kind)
-	if t != t.Plain() {
-		code += fmt.Sprintf("(%d,%d)", t.Precision, t.Scale)
-	}
-	if t.Array {
-		code += "[]"
-	}
-	return code
-}
-
-// decodeType is the inverse of code. It also reads the types of signatures.
-func decodeType(code string) Type {
-	code, array := strings.CutSuffix(code, "[]")
-	name, modifiers, modified := strings.Cut(code, "(")
-	t := Type{Kind: Kind(name), Array: array}.Plain()
-	if _, known := kinds[t.Kind]; !known && !t.isNamed() {
-		panic("sqlfunc: there is no type " + code)
-	}
-	if modified {
-		_, _ = fmt.Sscanf(modifiers, "%d,%d)", &t.Precision, &t.Scale) // code has written them
-	}
-	return t
-}
-
-// widens reports whether a type converts implicitly to another.
-func widens(from, to Type) bool {
-	a, b := from.info(), to.info()
-	if a.category == JSON.category() {
-		return from.Is(to)
-	}
-	return from == Unknown || from.Array == to.Array && a.category == b.category && a.rank <= b.rank
-}
 
 // coerces reports whether an argument converts implicitly to a parameter. Unlike widens it gives no common type.
 func coerces(from, to Type) bool {
-	return widens(from, to) || from.Is(Time) && to == Interval || from.IsEnum() && to == anyEnum
+	return sqltype.Widens(from, to) || from.Is(Time) && to == Interval || from.IsEnum() && to == anyEnum
 }
 
 // CommonType returns the type that CASE, UNION and the like convert their inputs to. It is Text if all are Unknown. If
@@ -252,8 +46,8 @@ func CommonType(all ...Type) (common Type, conflict int) {
 	common = Unknown
 	for i, t := range all {
 		switch {
-		case widens(t, common):
-		case widens(common, t):
+		case sqltype.Widens(t, common):
+		case sqltype.Widens(common, t):
 			common = t
 		default:
 			return common.Plain(), i

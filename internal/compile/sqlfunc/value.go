@@ -51,7 +51,7 @@ func Constant(t Type, v value.Value) Value {
 	text := "NULL"
 	if !v.IsNull() {
 		text = scalar.Cut(string(appendText(nil, v, t)))
-		if t.category() != "number" {
+		if !t.IsNumber() {
 			text = "'" + text + "'"
 		}
 	}
@@ -183,7 +183,7 @@ func Extreme(greatest bool, all ...Value) Value {
 	if greatest {
 		f = greatestOf
 	}
-	return choose(all, func(t Type, xs []*scalar.Expr) *scalar.Expr { return f.typed(t.Plain().code(), t, xs...) })
+	return choose(all, func(t Type, xs []*scalar.Expr) *scalar.Expr { return f.typed(t.Plain().Encode(), t, xs...) })
 }
 
 // where returns v in the rows where a condition is true, and null in the others.

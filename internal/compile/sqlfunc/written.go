@@ -33,7 +33,7 @@ func DocumentValue(output *scalar.Expr) *scalar.Expr {
 
 // FromOutput reverses Output for a date, a bytea or a real, or an array of them, for a format that has such a type.
 func FromOutput(output *scalar.Expr, t Type) *scalar.Expr {
-	return fromOutput.typed(t.code(), t, output)
+	return fromOutput.typed(t.Encode(), t, output)
 }
 
 var (

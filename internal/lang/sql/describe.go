@@ -56,9 +56,7 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 	add := func(name string, columns []sqlquery.Column, key []string) {
 		for _, c := range columns {
 			all[name] = append(all[name], plan.SQLColumn{
-				Name: c.Name, Kind: string(c.Type.Kind), Array: c.Type.Array, Precision: c.Type.Precision,
-				Scale:      c.Type.Scale,
-				PrimaryKey: slices.Contains(key, c.Name), NotNull: c.NotNull,
+				Name: c.Name, Type: c.Type, PrimaryKey: slices.Contains(key, c.Name), NotNull: c.NotNull,
 			})
 		}
 	}

@@ -15,18 +15,12 @@ var sqlTypes = map[vec.Kind]sqlfunc.Type{
 }
 
 // PostgresType returns the type as which PostgresText reads a field. format may be nil.
-func PostgresType(format *catalog.Format, name string, t vec.Type) receiver.Type {
+func PostgresType(format *catalog.Format, name string, t vec.Type) receiver.Declared {
 	if format == nil || format.SQL[name] == nil {
-		return receiver.Type{Name: t.String(), Kind: string(sqlTypes[t.Kind].Kind)}
+		return receiver.Declared{Type: sqlTypes[t.Kind], Spelling: t.String()}
 	}
-	whole := format.SQL[name].Type
-	declared := receiver.Type{Name: whole.String(), InSQL: true, Precision: whole.Precision, Scale: whole.Scale}
-	if element := whole.Elem(); element.IsEnum() {
-		declared.Labels = element.Labels()
-	} else if !element.IsOpaque() {
-		declared.Kind = string(element.Kind)
-	}
-	return declared
+	declared := format.SQL[name].Type
+	return receiver.Declared{Type: declared, Spelling: declared.String(), InSQL: true}
 }
 
 // PostgresText returns a function that reads the values of a field from the text that PostgreSQL writes for them. A

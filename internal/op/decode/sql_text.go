@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -143,7 +144,7 @@ func (r *sqlReader) literalZone() (_ *time.Location, ok bool) {
 
 // hasEmptyValue reports whether the empty text is a value of a type.
 func hasEmptyValue(t sqlfunc.Type) bool {
-	if _, builtIn := sqlfunc.BuiltIn(t.Name()); builtIn && t.IsOpaque() {
+	if _, builtIn := sqltype.BuiltIn(t.Name()); builtIn && t.IsOpaque() {
 		return slices.Contains([]string{"char", "name", "tsquery", "tsvector", "varbit", "xml"}, t.Name())
 	}
 	_, err := sqlfunc.ParseText("", t)

@@ -28,7 +28,7 @@ type Table struct {
 // Column is a column of the database's table.
 type Column struct {
 	Name string
-	Type receiver.Type
+	Type receiver.Declared
 	// NewParser returns the Parser for one task. Its values may refer to mem.
 	NewParser func(mem *vec.Arena) Parser
 }
@@ -64,7 +64,7 @@ func (t *Table) Describe(src *plan.Source) {
 	received := *src.Received
 	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
 	received.Table.CheckValue = t.checkValue
-	received.Table.Types = map[string]receiver.Type{}
+	received.Table.Types = map[string]receiver.Declared{}
 	for _, c := range slices.Concat(t.Key, t.Values) {
 		received.Table.Types[c.Name] = c.Type
 	}

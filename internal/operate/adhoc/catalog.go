@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -112,8 +113,7 @@ func relationOf(t *query.Table) *sqlquery.Relation {
 	columns := query.Columns(t.Schema)
 	for _, c := range t.SQL {
 		if i := slices.IndexFunc(columns, func(s state.Column) bool { return s.Name == c.Name }); i >= 0 {
-			declared := sqlfunc.Type{Kind: sqlfunc.Kind(c.Kind), Array: c.Array, Precision: c.Precision, Scale: c.Scale}
-			r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: declared, Stored: storedType(columns[i])})
+			r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: c.Type, Stored: storedType(columns[i])})
 			if c.PrimaryKey {
 				r.Key = append(r.Key, c.Name)
 			}
@@ -123,7 +123,7 @@ func relationOf(t *query.Table) *sqlquery.Relation {
 		return r
 	}
 	for _, c := range columns {
-		r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: sqlfunc.TypeOfColumn(storedType(c)), Stored: storedType(c)})
+		r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: sqltype.OfColumn(storedType(c)), Stored: storedType(c)})
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package adhoc
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -53,7 +54,7 @@ func newStoredTexts(t *query.Table) query.Texts {
 	declared := relationOf(t).Columns
 	var types []sqlfunc.Type
 	for _, c := range query.Columns(t.Schema) {
-		typ := sqlfunc.TypeOfColumn(storedType(c)) // a table with duplicate rows has a key that is not declared
+		typ := sqltype.OfColumn(storedType(c)) // a table with duplicate rows has a key that is not declared
 		if i := slices.IndexFunc(declared, func(d sqlquery.Column) bool { return d.Name == c.Name }); i >= 0 {
 			typ = declared[i].Type
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -204,7 +205,7 @@ func collationOf(t sqlfunc.Type) uint32 {
 	switch pgvalue.OID(t.Elem()) {
 	case sqlfunc.Text.OID(), sqlfunc.Char.OID(), varcharOID:
 		return defaultCollation
-	case sqlfunc.Identifier.OID():
+	case sqltype.Identifier.OID():
 		return cCollation
 	}
 	return 0

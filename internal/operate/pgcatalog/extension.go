@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -20,7 +21,7 @@ type extension struct {
 
 // Type implements sqlexpr.Extension.
 func (*extension) Type(name string) (sqlfunc.Type, bool) {
-	if t, ok := sqlfunc.SystemType(name); ok {
+	if t, ok := sqltype.System(name); ok {
 		return t, true
 	}
 	t, ok := domains[strings.TrimPrefix(name, informationSchema+".")]
@@ -29,11 +30,11 @@ func (*extension) Type(name string) (sqlfunc.Type, bool) {
 
 // domains are the types of information_schema.
 var domains = map[string]sqlfunc.Type{
-	"sql_identifier": sqlfunc.Identifier, "character_data": sqlfunc.Text, "yes_or_no": sqlfunc.Text, "cardinal_number": sqlfunc.Int4,
+	"sql_identifier": sqltype.Identifier, "character_data": sqlfunc.Text, "yes_or_no": sqlfunc.Text, "cardinal_number": sqlfunc.Int4,
 }
 
 func isName(t sqlfunc.Type) bool {
-	return t == sqlfunc.Unknown || t.Plain() == sqlfunc.Text || t == sqlfunc.Identifier
+	return t == sqlfunc.Unknown || t.Plain() == sqlfunc.Text || t == sqltype.Identifier
 }
 
 // Cast implements sqlexpr.Extension. It converts between a name and a type such as regclass, and writes an interval in
@@ -94,7 +95,7 @@ func (x *extension) Call(name string, args []sqlfunc.Value) (sqlfunc.Value, erro
 		if args[0].Type == sqlfunc.Unknown {
 			oid = pgvalue.UnknownOID
 		}
-		return sqlfunc.Constant(sqlfunc.RegType, valueOf(oid)), nil
+		return sqlfunc.Constant(sqltype.RegType, valueOf(oid)), nil
 	case (name == "array_lower" || name == "array_upper") && len(args) == 2 && args[0].Type.IsVector():
 		bound, err := sqlfunc.Call(name, args...)
 		if err != nil {

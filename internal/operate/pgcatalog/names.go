@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
@@ -88,9 +89,9 @@ func (s *scope) Name(t sqlfunc.Type, oid uint32) string {
 	switch {
 	case oid == 0:
 		return "-"
-	case t == sqlfunc.RegClass && s.byOID[oid] != nil:
+	case t == sqltype.RegClass && s.byOID[oid] != nil:
 		return s.qualified(s.byOID[oid].Name, s.isVisible(s.byOID[oid]))
-	case t == sqlfunc.RegType && s.typeOf[oid] != nil:
+	case t == sqltype.RegType && s.typeOf[oid] != nil:
 		return s.formatType(oid, nil)
 	}
 	names, oidOf := s.plainNames(t)
@@ -105,11 +106,11 @@ func (s *scope) Name(t sqlfunc.Type, oid uint32) string {
 // plainNames returns the names of the roles, schemas or functions, and the function that gives their OIDs.
 func (s *scope) plainNames(t sqlfunc.Type) ([]string, func(string) uint32) {
 	switch t {
-	case sqlfunc.RegRole:
+	case sqltype.RegRole:
 		return []string{s.user}, func(string) uint32 { return ownerOID }
-	case sqlfunc.RegNamespace:
+	case sqltype.RegNamespace:
 		return s.schemas, schemaOID
-	case sqlfunc.RegProc, sqlfunc.RegProcedure:
+	case sqltype.RegProc, sqltype.RegProcedure:
 		return s.routines, routineOID
 	}
 	return nil, nil
@@ -120,12 +121,12 @@ var referents = map[sqlfunc.Type]struct {
 	noun      string
 	undefined pgerror.Code
 }{
-	sqlfunc.RegClass:     {"relation", pgerror.UndefinedTable},
-	sqlfunc.RegType:      {"type", pgerror.UndefinedObject},
-	sqlfunc.RegRole:      {"role", pgerror.UndefinedObject},
-	sqlfunc.RegNamespace: {"schema", pgerror.InvalidSchemaName},
-	sqlfunc.RegProc:      {"function", pgerror.UndefinedFunction},
-	sqlfunc.RegProcedure: {"function", pgerror.UndefinedFunction},
+	sqltype.RegClass:     {"relation", pgerror.UndefinedTable},
+	sqltype.RegType:      {"type", pgerror.UndefinedObject},
+	sqltype.RegRole:      {"role", pgerror.UndefinedObject},
+	sqltype.RegNamespace: {"schema", pgerror.InvalidSchemaName},
+	sqltype.RegProc:      {"function", pgerror.UndefinedFunction},
+	sqltype.RegProcedure: {"function", pgerror.UndefinedFunction},
 }
 
 // Find implements pgvalue.Names.
@@ -134,15 +135,15 @@ func (s *scope) Find(t sqlfunc.Type, text string) (uint32, error) {
 		return uint32(oid), nil
 	}
 	name := text
-	if t == sqlfunc.RegProcedure { // no two functions have the same name, so the parameters do not matter
+	if t == sqltype.RegProcedure { // no two functions have the same name, so the parameters do not matter
 		name, _, _ = strings.Cut(text, "(")
 	}
 	parts, _ := SplitIdentifiers(name, '.') // a malformed name names nothing
 	var oid uint32
 	switch names, oidOf := s.plainNames(t); {
-	case t == sqlfunc.RegType:
+	case t == sqltype.RegType:
 		oid = s.parseType(text)
-	case t == sqlfunc.RegClass && s.findClass(parts) != nil:
+	case t == sqltype.RegClass && s.findClass(parts) != nil:
 		oid = s.findClass(parts).oid
 	case len(parts) > 0 && slices.Contains(names, parts[len(parts)-1]):
 		oid = oidOf(parts[len(parts)-1])

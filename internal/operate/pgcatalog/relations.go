@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -56,13 +57,13 @@ func parseRelation(text string) *relation {
 // columnType returns the type of a column in relations.txt. It is text for those that only PostgreSQL can read.
 func columnType(name string) sqlfunc.Type {
 	name, array := strings.CutSuffix(name, "[]")
-	t, known := sqlfunc.SystemType(name)
+	t, known := sqltype.System(name)
 	if !known {
-		t, known = sqlfunc.Named(name)
+		t, known = sqltype.Named(name)
 	}
 	switch {
 	case name == "xid":
-		t = sqlfunc.OID
+		t = sqltype.OID
 	case !known:
 		t = sqlfunc.Text
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 )
@@ -43,7 +44,7 @@ func (c *Catalog) addWithArray(t *dataType, arrayOID uint32) {
 func (c *Catalog) addBuiltInTypes() {
 	named := func(name string) relname.Name { return relname.Name{Schema: systemSchema, Name: name} }
 	for _, b := range pgvalue.BuiltIns {
-		sql := sqlfunc.Opaque(b.Name) // which has the OIDs of the name
+		sql := sqltype.Opaque(b.Name) // which has the OIDs of the name
 		t := &dataType{Name: named(b.Name), oid: sql.OID(), kind: "b", category: b.Category, size: int(b.Size), collation: collationOf(sql)}
 		if strings.HasSuffix(b.Name, "multirange") {
 			t.kind = "m"

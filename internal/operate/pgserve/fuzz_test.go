@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
-	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 )
 
@@ -102,7 +102,7 @@ func FuzzParameter(f *testing.F) {
 	s := newWorld(f).serve(quickly)
 	var oids []uint32
 	for _, t := range pgvalue.BuiltIns {
-		oids = append(oids, sqlfunc.Opaque(t.Name).OID(), sqlfunc.Opaque(t.Name).ArrayOf().OID())
+		oids = append(oids, sqltype.Opaque(t.Name).OID(), sqltype.Opaque(t.Name).ArrayOf().OID())
 	}
 	for i, oid := range oids {
 		element := oids[i&^1]

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -23,7 +24,7 @@ const jsonbVersion = 1
 func binaryEncoder(t sqlfunc.Type) Encoder {
 	t = t.Plain()
 	if t.IsReference() {
-		t = sqlfunc.OID
+		t = sqltype.OID
 	}
 	switch t {
 	case sqlfunc.Bool:
@@ -35,7 +36,7 @@ func binaryEncoder(t sqlfunc.Type) Encoder {
 		})
 	case sqlfunc.Int2:
 		return infallible(func(dst []byte, v value.Value) []byte { return big.AppendUint16(dst, uint16(v.Int())) })
-	case sqlfunc.Int4, sqlfunc.OID:
+	case sqlfunc.Int4, sqltype.OID:
 		return infallible(func(dst []byte, v value.Value) []byte { return big.AppendUint32(dst, uint32(v.Int())) })
 	case sqlfunc.Int8:
 		return infallible(func(dst []byte, v value.Value) []byte { return big.AppendUint64(dst, uint64(v.Int())) })
@@ -71,9 +72,9 @@ func binaryEncoder(t sqlfunc.Type) Encoder {
 		})
 	case sqlfunc.JSONB:
 		return infallible(func(dst []byte, v value.Value) []byte { return sqlfunc.AppendText(append(dst, jsonbVersion), v, t) })
-	case sqlfunc.Letter, sqlfunc.Opaque("char"):
+	case sqltype.Letter, sqltype.Opaque("char"):
 		return infallible(func(dst []byte, v value.Value) []byte { return append(dst, (v.Str() + "\x00")[0]) })
-	case sqlfunc.Numbered:
+	case sqltype.Numbered:
 		return func([]byte, value.Value) ([]byte, error) { return nil, noBinary(t) }
 	}
 	if !isText(t) {
@@ -87,7 +88,7 @@ func isText(t sqlfunc.Type) bool {
 	if t.IsOpaque() {
 		return t.OID() == sqlfunc.Text.OID() || slices.Contains([]string{"name", "xml", "refcursor"}, t.Name())
 	}
-	return t.IsEnum() || slices.Contains([]sqlfunc.Type{sqlfunc.Text, sqlfunc.Char, sqlfunc.JSON, sqlfunc.Identifier, sqlfunc.Void}, t)
+	return t.IsEnum() || slices.Contains([]sqlfunc.Type{sqlfunc.Text, sqlfunc.Char, sqlfunc.JSON, sqltype.Identifier, sqltype.Void}, t)
 }
 
 func noBinary(t sqlfunc.Type) error {

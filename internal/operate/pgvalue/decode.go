@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -89,13 +90,13 @@ func (c Codec) fromBinary(data []byte, t sqlfunc.Type) (value.Value, error) {
 		return value.Value{}, noBinary(t)
 	case Size(t) > 0 && len(data) != int(Size(t)):
 		return value.Value{}, malformed(t)
-	case t.IsReference(), t == sqlfunc.OID:
+	case t.IsReference(), t == sqltype.OID:
 		return value.IntOf(int64(big.Uint32(data))), nil
 	}
 	switch t {
 	case sqlfunc.Bool:
 		return value.BoolOf(data[0] != 0), nil
-	case sqlfunc.Letter:
+	case sqltype.Letter:
 		return c.fromText([]byte(strings.TrimSuffix(string(data), "\x00")), t)
 	case sqlfunc.Int2:
 		return value.IntOf(int64(int16(big.Uint16(data)))), nil

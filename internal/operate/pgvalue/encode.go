@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
@@ -82,7 +83,7 @@ func appendUTF8(dst []byte, v value.Value) ([]byte, error) {
 
 func (c Codec) textEncoder(t sqlfunc.Type) Encoder {
 	switch t.Plain() {
-	case sqlfunc.Int2, sqlfunc.Int4, sqlfunc.Int8, sqlfunc.OID:
+	case sqlfunc.Int2, sqlfunc.Int4, sqlfunc.Int8, sqltype.OID:
 		return appendInt
 	case sqlfunc.Numeric:
 		return appendString
@@ -99,7 +100,7 @@ func (c Codec) textEncoder(t sqlfunc.Type) Encoder {
 		if c.ISOIntervals {
 			return infallible(appendISOInterval)
 		}
-	case sqlfunc.Numbered:
+	case sqltype.Numbered:
 		return infallible(func(dst []byte, v value.Value) []byte {
 			return fmt.Appendf(dst, "(%d,%d)", uint32(v.Int()), v.Int()>>32)
 		})

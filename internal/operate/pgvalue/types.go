@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
@@ -88,9 +89,9 @@ func OID(t sqlfunc.Type) uint32 {
 	switch {
 	case t.IsVector():
 		t.Array = false
-	case t == sqlfunc.Void:
+	case t == sqltype.Void:
 		return VoidOID
-	case t == sqlfunc.Numbered:
+	case t == sqltype.Numbered:
 		return RecordOID
 	case t.Elem().IsEnum() && t.Array:
 		return StableOID("array", t.Name())
@@ -117,8 +118,8 @@ func Declared(oid uint32) (_ sqlfunc.Type, known bool) {
 	if oid == 0 || oid == UnknownOID || oid >= firstUserOID {
 		return sqlfunc.Type{}, true
 	}
-	t, known := sqlfunc.TypeOfOID(oid, -1)
-	if system, ok := sqlfunc.SystemType(t.Name()); known && ok && !system.Array {
+	t, known := sqltype.OfOID(oid, -1)
+	if system, ok := sqltype.System(t.Name()); known && ok && !system.Array {
 		system.Array = t.Array
 		return system, true
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -95,7 +96,7 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	if v, ok := b.extendedCall(name, at, args); ok {
 		return v
 	}
-	t, isType := sqlfunc.Named(name)
+	t, isType := sqltype.Named(name)
 	switch {
 	case slices.Contains(clocks, name) && len(args) == 0:
 		return b.now(name+"()", sqlfunc.Timestamptz, at)
@@ -139,7 +140,7 @@ func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []sqlfu
 	if e.Op == scalar.Invalid {
 		return sqlfunc.Value{}
 	}
-	return sqlfunc.Input(e, sqlfunc.TypeOfColumn(e.Type.Type))
+	return sqlfunc.Input(e, sqltype.OfColumn(e.Type.Type))
 }
 
 // takesDecimal reports whether a function takes a decimal as argument i of n. A null fits any other parameter.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
@@ -32,7 +33,7 @@ func TestTypesAreDescribedAsInTheCatalog(t *testing.T) {
 			t.Errorf("%s is %s with the OID %d and the modifier %d, but %s with %d and %d in PostgreSQL",
 				name, ours.Format(), ours.OID(), ours.Modifier(), formatted, f.DataTypeOID, f.TypeModifier)
 		}
-		if back, ok := sqlfunc.TypeOfOID(f.DataTypeOID, f.TypeModifier); !ok || back != ours {
+		if back, ok := sqltype.OfOID(f.DataTypeOID, f.TypeModifier); !ok || back != ours {
 			t.Errorf("the OID and the modifier of %s give %s", name, back)
 		}
 	}

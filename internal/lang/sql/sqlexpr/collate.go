@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
@@ -25,7 +26,7 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 		return b.Errorf(pgerror.UndefinedObject, int(c.Location), "leave it out: text is compared byte by byte",
 			"the collation %s is not supported", name)
 	}
-	collatable := []sqlfunc.Kind{sqlfunc.Unknown.Kind, sqlfunc.Text.Kind, sqlfunc.Char.Kind, sqlfunc.Identifier.Kind}
+	collatable := []sqltype.Kind{sqlfunc.Unknown.Kind, sqlfunc.Text.Kind, sqlfunc.Char.Kind, sqltype.Identifier.Kind}
 	if !v.Bad() && !slices.Contains(collatable, v.Type.Kind) {
 		return b.Errorf(pgerror.DatatypeMismatch, int(c.Location), "", "%s has no collation", v.Type)
 	}

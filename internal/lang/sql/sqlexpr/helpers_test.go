@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -89,7 +90,7 @@ var labels = words("sad|ok|a, b|abc|Happy")
 
 func declaredTypes() sqlexpr.Types {
 	all := sqlexpr.Types{}
-	all.Add(sqlfunc.Enum("mood", labels))
+	all.Add(sqltype.Enum("mood", labels))
 	return all
 }
 

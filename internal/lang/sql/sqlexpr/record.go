@@ -5,6 +5,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
@@ -25,7 +26,7 @@ func RecordFunctionNamed(name string) (_ RecordFunction, ok bool) {
 	if m == nil {
 		return RecordFunction{}, false
 	}
-	input, _ := sqlfunc.Named(m[1])
+	input, _ := sqltype.Named(m[1])
 	return RecordFunction{Input: input, Populates: m[2] == "populate", Set: m[3] != ""}, true
 }
 

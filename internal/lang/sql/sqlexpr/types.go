@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -93,7 +94,7 @@ func (b *Binder) FindType(list []*ast.Node) (relname.Name, *DeclaredType) {
 	} else if len(schemas) == 0 {
 		schemas = []string{relname.Public}
 	}
-	if _, builtIn := sqlfunc.BuiltIn(unqualified(list)); !builtIn {
+	if _, builtIn := sqltype.BuiltIn(unqualified(list)); !builtIn {
 		for _, schema := range schemas {
 			if full := (relname.Name{Schema: schema, Name: name}); b.Types[full] != nil {
 				return full, b.Types[full]
@@ -107,10 +108,10 @@ func (b *Binder) FindType(list []*ast.Node) (relname.Name, *DeclaredType) {
 // its name looks like a mistake.
 func (b *Binder) ColumnType(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name := unqualified(n.Names)
-	_, builtIn := sqlfunc.BuiltIn(name)
+	_, builtIn := sqltype.BuiltIn(name)
 	misspelled := len(n.Names) == 1 && Suggest(name, typeNames) != "" && !slices.Contains(extensionTypes, name)
 	if full, declared := b.FindType(n.Names); declared == nil && !builtIn && !misspelled && replacements[name] == "" {
-		b.Types[full] = &DeclaredType{Type: sqlfunc.Opaque(full.String())}
+		b.Types[full] = &DeclaredType{Type: sqltype.Opaque(full.String())}
 	}
 	return b.Type(n)
 }
@@ -118,7 +119,7 @@ func (b *Binder) ColumnType(n *ast.TypeName) (sqlfunc.Type, bool) {
 // Type resolves the name of a type.
 func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name, at := unqualified(n.Names), int(n.Location)
-	t, ok := sqlfunc.BuiltIn(name)
+	t, ok := sqltype.BuiltIn(name)
 	system, isSystem := b.extendedType(name)
 	switch _, declared := b.FindType(n.Names); {
 	case isSystem:
@@ -135,8 +136,8 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	switch {
 	case len(n.ArrayBounds) > 1:
 		return t, !b.report(at, pgtext.ErrDimensions)
-	case len(n.ArrayBounds) == 1 && (t.Array || t == sqlfunc.Opaque("box")): // its text is not that of a plain array
-		t = sqlfunc.Opaque(name + "[]")
+	case len(n.ArrayBounds) == 1 && (t.Array || t == sqltype.Opaque("box")): // its text is not that of a plain array
+		t = sqltype.Opaque(name + "[]")
 	case len(n.ArrayBounds) == 1:
 		t.Array = true
 	}

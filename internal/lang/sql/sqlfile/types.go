@@ -9,6 +9,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -26,10 +27,10 @@ func (r *reader) typeStatement(n *ast.Node) (done bool) {
 		r.createDomain(s.CreateDomainStmt)
 	case *ast.Node_CompositeTypeStmt:
 		name := r.newName(s.CompositeTypeStmt.Typevar.Schemaname, s.CompositeTypeStmt.Typevar.Relname)
-		r.declareType(name, &sqlexpr.DeclaredType{Type: sqlfunc.Opaque(name.String())})
+		r.declareType(name, &sqlexpr.DeclaredType{Type: sqltype.Opaque(name.String())})
 	case *ast.Node_CreateRangeStmt:
 		name := r.newTypeName(s.CreateRangeStmt.TypeName)
-		r.declareType(name, &sqlexpr.DeclaredType{Type: sqlfunc.Opaque(name.String())})
+		r.declareType(name, &sqlexpr.DeclaredType{Type: sqltype.Opaque(name.String())})
 	case *ast.Node_RenameStmt:
 		return isType(s.RenameStmt.RenameType) && r.moveType(s.RenameStmt.Object, "", s.RenameStmt.Newname)
 	case *ast.Node_AlterObjectSchemaStmt:
@@ -69,7 +70,7 @@ func (r *reader) createEnum(s *ast.CreateEnumStmt) {
 	if len(slices.Compact(slices.Sorted(slices.Values(labels)))) < len(labels) {
 		r.errorf(r.at, "", "the enum %s has a label twice", name)
 	}
-	r.declareType(name, &sqlexpr.DeclaredType{Type: sqlfunc.Enum(name.String(), labels)})
+	r.declareType(name, &sqlexpr.DeclaredType{Type: sqltype.Enum(name.String(), labels)})
 }
 
 // alterEnum reads ADD VALUE and RENAME VALUE.
@@ -98,22 +99,17 @@ func (r *reader) alterEnum(s *ast.AlterEnumStmt) {
 	default:
 		labels = slices.Insert(labels, i, s.NewVal)
 	}
-	r.replaceKind(d.Type.Kind, sqlfunc.Enum(d.Type.Name(), labels).Kind)
+	r.redefine(d.Type, sqltype.Enum(d.Type.Name(), labels))
 }
 
-// replaceKind applies the change of an enum or an opaque type to the columns and the domains that have it.
-func (r *reader) replaceKind(old, changed sqlfunc.Kind) {
-	replace := func(t *sqlfunc.Type) {
-		if t.Kind == old {
-			t.Kind = changed
-		}
-	}
+// redefine applies the change of an enum or an opaque type to the columns and the domains that have it.
+func (r *reader) redefine(old, changed sqltype.Type) {
 	for _, d := range r.types { // order: each is changed by itself
-		replace(&d.Type)
+		d.Type = d.Type.Redefined(old, changed)
 	}
 	for _, rel := range r.catalog {
 		for i := range rel.Columns {
-			replace(&rel.Columns[i].Type)
+			rel.Columns[i].Type = rel.Columns[i].Type.Redefined(old, changed)
 		}
 	}
 }
@@ -130,9 +126,9 @@ func (r *reader) moveType(object *ast.Node, schema, name string) bool {
 	switch t := d.Type; {
 	case t.Name() != old.String(): // a domain
 	case t.IsEnum():
-		r.replaceKind(t.Kind, sqlfunc.Enum(moved.String(), t.Labels()).Kind)
+		r.redefine(t, sqltype.Enum(moved.String(), t.Labels()))
 	case t.IsOpaque():
-		r.replaceKind(t.Kind, sqlfunc.Opaque(moved.String()).Kind)
+		r.redefine(t, sqltype.Opaque(moved.String()))
 	}
 	return true
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -30,7 +31,7 @@ func (s *scope) setResult(call *ast.FuncCall) sqlfunc.Value {
 	switch {
 	case set == nil:
 		return sqlfunc.Value{}
-	case set.Element == sqlfunc.Numbered:
+	case set.Element == sqltype.Numbered:
 		return sqlfunc.Value{X: element, Type: set.Element}
 	case len(set.Names) > 1:
 		return s.Errorf(pgerror.FeatureNotSupported, at, "move it to FROM",

@@ -11,10 +11,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
-	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -322,7 +322,7 @@ func (s *scan) decode(
 	}
 	return Invalid(pgerror.Errorf(pgerror.NumericValueOutOfRange,
 		"column %s of %s holds a value that is out of range for %s",
-		query.Columns(s.table.Schema)[position].Name, s.table.Schema.Name, sqlfunc.TypeOfColumn(c.Type)),
+		query.Columns(s.table.Schema)[position].Name, s.table.Schema.Name, sqltype.OfColumn(c.Type)),
 		"read that column without SQL")
 }
 

@@ -1,11 +1,6 @@
-package sqlfunc
+package sqltype
 
-import (
-	"fmt"
-	"strings"
-
-	"github.com/tridentd/tridentd/internal/base/value"
-)
+import "fmt"
 
 // This file describes types as PostgreSQL's catalog and protocol do.
 
@@ -51,11 +46,11 @@ func BuiltIn(name string) (Type, bool) {
 func (t Type) Name() string {
 	switch {
 	case t.isNamed():
-		return unescape(strings.Split(string(t.Kind), ":")[1])
+		return t.definition.name
 	case t.Kind == Text.Kind && t.Precision > 0:
 		return "varchar"
 	}
-	return strings.TrimPrefix(string(t.Kind), systemPrefix)
+	return string(t.Kind)
 }
 
 // Format returns the type as PostgreSQL's format_type writes it, except that it does not quote a name.
@@ -107,7 +102,7 @@ func (t Type) Modifier() int32 {
 		return -1
 	case t.Is(Numeric):
 		return int32(t.Precision<<16 + t.Scale + headerSize)
-	case t.isString():
+	case t.IsString():
 		return int32(t.Precision + headerSize)
 	case t.IsOpaque():
 		return int32(t.Precision)
@@ -115,8 +110,8 @@ func (t Type) Modifier() int32 {
 	return int32(t.Scale)
 }
 
-// TypeOfOID returns a built-in type. It drops a modifier that a Type cannot hold, such as a negative scale.
-func TypeOfOID(oid uint32, modifier int32) (Type, bool) {
+// OfOID returns a built-in type. It drops a modifier that a Type cannot hold, such as a negative scale.
+func OfOID(oid uint32, modifier int32) (Type, bool) {
 	for name, pair := range oids { // order: one name has the OID
 		if pair[0] == oid || pair[1] == oid {
 			t, _ := BuiltIn(name)
@@ -134,24 +129,12 @@ func withModifier(t Type, modifier int) Type {
 	case modifier < 0:
 	case t.Is(Numeric) && scale <= precision:
 		t.Precision, t.Scale = precision, scale
-	case t.isString():
+	case t.IsString():
 		t.Precision = modifier - headerSize
 	case t == Opaque("bit"):
 		t.Precision = modifier
-	case (t.isTime() || t == Time) && modifier < 6:
+	case (t.IsTime() || t == Time) && modifier < 6:
 		t.Precision, t.Scale = 6, modifier
 	}
 	return t
-}
-
-// AppendText writes a value that is not null as PostgreSQL's output function does, in the time zone UTC.
-func AppendText(dst []byte, v value.Value, t Type) []byte { return appendText(dst, v, t) }
-
-// ParseText reads a value as PostgreSQL's input function does, in the time zone UTC, and applies the type's modifiers.
-func ParseText(s string, t Type) (value.Value, error) {
-	v, err := parseText(s, t)
-	if err != nil {
-		return v, err
-	}
-	return fitValue(v, t, false)
 }
