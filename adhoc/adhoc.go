@@ -8,6 +8,23 @@
 package adhoc
 
 import (
-	_ "github.com/tridentd/tridentd/internal/operate/adhoc"   // it registers itself
-	_ "github.com/tridentd/tridentd/internal/operate/pgserve" // and so does this
+	"net"
+
+	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/operate/adhoc"
+	"github.com/tridentd/tridentd/internal/operate/pgserve"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 )
+
+func init() { query.RegisterSQL(support{}) }
+
+// support implements query.SQLSupport.
+type support struct{}
+
+func (support) NewSQL(a *query.Answers, o query.SQLOptions) query.SQL { return adhoc.New(a, o) }
+
+func (support) NewTexts(t *query.Table) query.Texts { return adhoc.NewTexts(t) }
+
+func (support) Serve(l net.Listener, cfg pgport.Config, p query.Pipeline) pgport.Server {
+	return pgserve.Serve(l, cfg, p)
+}

@@ -27,7 +27,7 @@ func (c Config) checkPostgres(g *guard) error {
 	switch host, err := hostOf("--pg-listen", c.PostgresListen); {
 	case err != nil:
 		return err
-	case pgport.Start == nil:
+	case pgport.Fallback() == nil:
 		return misconfigured("--pg-listen needs SQL, and this program was built without it",
 			`add import _ "github.com/tridentd/tridentd/adhoc" to it`)
 	case g.Authorize != nil && !g.hasTokens():
@@ -52,7 +52,7 @@ func (s *Server) listenPostgres(cfg Config) (net.Listener, error) {
 		return nil, nil
 	case cfg.PostgresListen != "":
 		return listen("--pg-listen", cfg.PostgresListen)
-	case cfg.Listen != "" || pgport.Start == nil || s.guard.Authorize != nil:
+	case cfg.Listen != "" || pgport.Fallback() == nil || s.guard.Authorize != nil:
 		return nil, nil
 	}
 	l, err := listenFrom(DefaultPostgresListen, postgresPortTries)
@@ -68,7 +68,7 @@ func (s *Server) servePostgres(cfg Config) error {
 		return err
 	}
 	st, g := s.backend.Status(context.Background()), s.guard
-	port := pgport.Config{Backend: s.backend, Pipeline: st.Pipeline, Version: st.Version, Logger: s.log}
+	port := pgport.Config{Pipeline: st.Pipeline, Version: st.Version, Logger: s.log}
 	if g.hasTokens() {
 		port.Tokens = func() []string { return append(g.readers.tokens(), g.operators.tokens()...) }
 	}
@@ -78,7 +78,11 @@ func (s *Server) servePostgres(cfg Config) error {
 			return config
 		}
 	}
-	s.postgres = pgport.Start(l, port)
+	host, ok := s.backend.(pgport.Host)
+	if !ok {
+		host = pgport.Fallback()
+	}
+	s.postgres = host.ServePostgres(l, port)
 	s.own.MustRegister(s.postgres.(prometheus.Collector))
 	return nil
 }

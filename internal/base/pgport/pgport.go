@@ -1,5 +1,5 @@
-// Package pgport declares the server of PostgreSQL's protocol. Package pgserve implements it, and registers itself,
-// because only the programs that want SQL should link the parser.
+// Package pgport declares the server of PostgreSQL's protocol. Package pgserve implements it. Only the programs that
+// want SQL link that package and the parser: see query.RegisterSQL.
 package pgport
 
 import (
@@ -10,13 +10,23 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Start serves the connections of a listener in the background. It is nil in a program that was built without SQL.
-var Start func(net.Listener, Config) Server
+// Host starts servers. The backend of a running pipeline is one.
+type Host interface {
+	// ServePostgres serves the connections of a listener in the background. The program must have SQL.
+	ServePostgres(net.Listener, Config) Server
+}
+
+var fallback Host
+
+// Fallback returns the Host for a backend that has no pipeline to read. Its servers refuse every session. It returns
+// nil in a program that was built without SQL.
+func Fallback() Host { return fallback }
+
+// SetFallback is for query.RegisterSQL, whose package the HTTP server must not import.
+func SetFallback(h Host) { fallback = h }
 
 // Config configures a Server.
 type Config struct {
-	// Backend is the pipeline. Unless it implements pgserve.Pipeline, every connection is refused.
-	Backend any
 	// Pipeline names the only database.
 	Pipeline string
 	Version  string // of tridentd

@@ -14,11 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
-func init() {
-	query.NewSQL = func(a *query.Answers, o query.SQLOptions) query.SQL { return New(a, o) }
-	query.NewTexts = newStoredTexts
-}
-
 // Errors that a query's own error may wrap.
 var (
 	// ErrMemory means that the query needs more memory than is left.

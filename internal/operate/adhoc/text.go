@@ -50,7 +50,8 @@ func (t *texts) textOf(column int, v value.Value) value.Value {
 // storedTexts is the query.Texts of a table or a view.
 type storedTexts struct{ *texts }
 
-func newStoredTexts(t *query.Table) query.Texts {
+// NewTexts returns the query.Texts of a table that has SQL types.
+func NewTexts(t *query.Table) query.Texts {
 	declared := relationOf(t).Columns
 	var types []sqlfunc.Type
 	for _, c := range query.Columns(t.Schema) {

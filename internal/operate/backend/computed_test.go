@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/tridentd/tridentd/adhoc"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
-	_ "github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )

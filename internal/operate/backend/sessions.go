@@ -3,14 +3,24 @@ package backend
 import (
 	"context"
 	"encoding/json"
+	"net"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// This file has what the sessions of PostgreSQL's clients need: see pgserve.Pipeline.
+// This file has what the sessions of PostgreSQL's clients need: see query.Pipeline.
+
+var _ pgport.Host = (*Backend)(nil)
+
+// ServePostgres implements pgport.Host.
+func (b *Backend) ServePostgres(l net.Listener, cfg pgport.Config) pgport.Server {
+	return query.Host{Pipeline: b}.ServePostgres(l, cfg)
+}
 
 // FileWarning is empty unless the pipeline's file differs from what is running.
 func (b *Backend) FileWarning() string { return b.File().Warning() }

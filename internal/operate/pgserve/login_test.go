@@ -99,8 +99,8 @@ func TestFailedLoginsAreSlowedAndLogged(t *testing.T) {
 	l.freeLogins, l.loginDelay = 2, 100*time.Millisecond
 	var log bytes.Buffer
 	s := newServer(pgport.Config{
-		Backend: w.backend, Tokens: func() []string { return []string{readToken} }, Logger: hclog.New(&hclog.LoggerOptions{Output: &log}),
-	}, l)
+		Tokens: func() []string { return []string{readToken} }, Logger: hclog.New(&hclog.LoggerOptions{Output: &log}),
+	}, w.backend, l)
 	s.start(must(net.Listen("tcp", "127.0.0.1:0")))
 	for range 3 {
 		expectRefusal(t, s.url()+"&password=wrong", string(pgerror.InvalidPassword))
@@ -166,4 +166,12 @@ func TestVersionsOfTheProtocol(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
+}
+
+func TestBackendWithoutAPipelineRefusesSessions(t *testing.T) {
+	w := newWorld(t)
+	onlyHTTP := struct{ api.Backend }{w.backend}
+	s := must(api.Start(api.Config{Backend: onlyHTTP, Listen: api.ListenOff, PostgresListen: "127.0.0.1:0"}))
+	expectRefusal(t, "postgres://reader@"+s.PostgresAddr()+"/shop?sslmode=disable", string(pgerror.CannotConnectNow))
+	w.check(s.Close(t.Context()))
 }

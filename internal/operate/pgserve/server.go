@@ -17,36 +17,19 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/pebblestate"
 )
 
-func init() {
-	pgport.Start = func(l net.Listener, cfg pgport.Config) pgport.Server {
-		s := newServer(cfg, defaultLimits)
-		s.start(l)
-		return s
-	}
-}
-
-// Pipeline is what sessions read. Its methods are called concurrently.
-type Pipeline interface {
-	// ReadSQL returns the last committed state, and the *adhoc.Engine that queries it. The caller closes the snapshot.
-	ReadSQL() (query.SQL, *pebblestate.Snapshot, error)
-	// WaitFor blocks until a snapshot would have the txid.
-	WaitFor(ctx context.Context, txid batch.Txid) error
-	// CatchUp blocks until a snapshot would have everything that the sources had when it was called.
-	CatchUp(ctx context.Context) error
-	// FileWarning is empty unless the pipeline's file differs from what is running.
-	FileWarning() string
-	// MemoryLimit is that of the process in bytes, or 0 if there is none.
-	MemoryLimit() int64
+// Serve serves the connections of a listener in the background. If the pipeline is nil, it refuses every session.
+func Serve(l net.Listener, cfg pgport.Config, p query.Pipeline) pgport.Server {
+	s := newServer(cfg, p, defaultLimits)
+	s.start(l)
+	return s
 }
 
 // server implements pgport.Server.
@@ -54,7 +37,7 @@ type server struct {
 	*metrics
 	cfg      pgport.Config
 	log      hclog.Logger
-	pipeline Pipeline // nil if it has failed to start
+	pipeline query.Pipeline // nil if it has failed to start
 	limits   limits
 	memory   budget
 	scram    *scramKeys
@@ -76,14 +59,13 @@ type server struct {
 	slow     []pgport.SlowQuery // newest first
 }
 
-func newServer(cfg pgport.Config, l limits) *server {
+func newServer(cfg pgport.Config, p query.Pipeline, l limits) *server {
 	s := &server{
 		cfg: cfg, log: cfg.Logger, limits: l, scram: newScramKeys(), parsing: make(chan struct{}, 1),
-		sessions: map[int32]*session{},
+		pipeline: p, sessions: map[int32]*session{},
 	}
 	s.metrics = newMetrics(s)
 	s.memory.limit = defaultMemory
-	s.pipeline, _ = cfg.Backend.(Pipeline)
 	if s.pipeline != nil && s.pipeline.MemoryLimit() > 0 {
 		s.memory.limit = max(s.pipeline.MemoryLimit()/memoryShare, minMemory)
 	}
@@ -203,8 +185,8 @@ var errStoreClosed = failure(pgerror.CannotConnectNow, "the pipeline's store is 
 func (s *server) latest() (*view, error) {
 	switch {
 	case s.pipeline == nil:
-		return nil, failure(pgerror.CannotConnectNow,
-			"the pipeline has failed to start").withHint("tridentd status shows the cause")
+		return nil, failure(pgerror.CannotConnectNow, "the pipeline has failed to start").
+			withHint("tridentd status shows the cause")
 	case s.storeClosed.Load():
 		return nil, errStoreClosed
 	}

@@ -103,7 +103,7 @@ func (w *world) serve(change func(*limits)) *server {
 	if change != nil {
 		change(&l)
 	}
-	s := newServer(pgport.Config{Backend: w.backend, Pipeline: "shop", Version: "test", Logger: hclog.NewNullLogger()}, l)
+	s := newServer(pgport.Config{Pipeline: "shop", Version: "test", Logger: hclog.NewNullLogger()}, w.backend, l)
 	s.start(must(net.Listen("tcp", "127.0.0.1:0")))
 	w.Cleanup(func() {
 		s.Close()

@@ -11,8 +11,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// This file declares ad hoc queries in SQL. Package operate/adhoc implements them. It registers itself, because only the
-// programs that want them should link the parser.
+// This file declares ad hoc queries in SQL. Package operate/adhoc implements them: see SQLSupport.
 
 // SQL runs ad hoc queries. It is safe for concurrent use.
 type SQL interface {
@@ -46,7 +45,12 @@ type SQLOptions struct {
 }
 
 // NewSQL returns what runs ad hoc queries over what a reads.
-var NewSQL = func(*Answers, SQLOptions) SQL { return withoutSQL{} }
+func NewSQL(a *Answers, o SQLOptions) SQL {
+	if support == nil {
+		return withoutSQL{}
+	}
+	return support.NewSQL(a, o)
+}
 
 type withoutSQL struct{}
 

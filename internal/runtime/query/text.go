@@ -38,18 +38,15 @@ type Texts interface {
 	Parse(column int, text string) (value.Value, error)
 }
 
-// NewTexts returns the Texts of a table that has SQL types. Like NewSQL, package operate/adhoc registers it.
-var NewTexts func(*Table) Texts
-
 // Texts returns nil unless t is a table or a view in SQL, or the rejected rows of such a pipeline.
 func (t *Table) Texts() Texts {
 	if o := t.answers.Outline(); o != nil && t.Schema.Name == compute.RejectedState {
 		return rejectedTexts{o}
 	}
-	if t.SQL == nil || NewTexts == nil {
+	if t.SQL == nil || support == nil {
 		return nil
 	}
-	return NewTexts(t)
+	return support.NewTexts(t)
 }
 
 // TextsOf is Table.Texts for a state with the given schema.

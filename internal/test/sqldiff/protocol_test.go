@@ -24,7 +24,7 @@ import (
 
 // servedStore is a pipeline that has ended. Its sessions never wait for a txid.
 type servedStore struct {
-	pgserve.Pipeline
+	query.Pipeline
 	engine *adhoc.Engine
 	db     *pebblestate.DB
 }
@@ -54,7 +54,7 @@ func serve(t *testing.T, text string, steps []scripted.Step) *pgconn.PgConn {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	store := &servedStore{engine: adhoc.New(query.NewAnswers(pl), query.SQLOptions{}), db: db}
-	t.Cleanup(pgport.Start(l, pgport.Config{Backend: store, Logger: hclog.NewNullLogger()}).Close)
+	t.Cleanup(pgserve.Serve(l, pgport.Config{Logger: hclog.NewNullLogger()}, store).Close)
 	conn, err := pgconn.Connect(t.Context(), "postgres://reader@"+l.Addr().String()+"/p?sslmode=disable")
 	check(err)
 	t.Cleanup(func() { _ = conn.Conn().Close() })

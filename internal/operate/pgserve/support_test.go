@@ -1,0 +1,3 @@
+package pgserve_test
+
+import _ "github.com/tridentd/tridentd/adhoc" // it imports pgserve, so the tests inside the package cannot import it

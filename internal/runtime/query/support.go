@@ -1,0 +1,52 @@
+package query
+
+import (
+	"context"
+	"net"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// SQLSupport is all that needs PostgreSQL's parser or protocol. Only the programs that import the public package adhoc
+// link it.
+type SQLSupport interface {
+	// NewSQL returns what runs ad hoc queries over what the Answers read.
+	NewSQL(*Answers, SQLOptions) SQL
+	// NewTexts returns the Texts of a table that has SQL types.
+	NewTexts(*Table) Texts
+	// Serve serves PostgreSQL's clients in the background. If the Pipeline is nil, it refuses every session.
+	Serve(net.Listener, pgport.Config, Pipeline) pgport.Server
+}
+
+// support is nil in a program that was built without SQL.
+var support SQLSupport
+
+// RegisterSQL adds SQL to the program. It must be called during initialization.
+func RegisterSQL(s SQLSupport) {
+	support = s
+	pgport.SetFallback(Host{})
+}
+
+// Pipeline is what PostgreSQL's clients read. Its methods are called concurrently.
+type Pipeline interface {
+	// ReadSQL returns the last committed state, and the *adhoc.Engine that queries it. The caller closes the snapshot.
+	ReadSQL() (SQL, *pebblestate.Snapshot, error)
+	// WaitFor blocks until a snapshot would have the txid.
+	WaitFor(ctx context.Context, txid batch.Txid) error
+	// CatchUp blocks until a snapshot would have everything that the sources had when it was called.
+	CatchUp(ctx context.Context) error
+	// FileWarning is empty unless the pipeline's file differs from what is running.
+	FileWarning() string
+	// MemoryLimit is that of the process in bytes, or 0 if there is none.
+	MemoryLimit() int64
+}
+
+// Host is the pgport.Host of a pipeline.
+type Host struct{ Pipeline Pipeline }
+
+// ServePostgres implements pgport.Host.
+func (h Host) ServePostgres(l net.Listener, cfg pgport.Config) pgport.Server {
+	return support.Serve(l, cfg, h.Pipeline)
+}
