@@ -45,7 +45,11 @@ func needs(from, to Type) Coercion {
 func Cast(v Value, to Type, how Coercion) (Value, error) {
 	switch need := needs(v.Type, to); {
 	case need == never:
-		return Value{}, mistake(pgerror.CannotCoerce, "", "%s cannot be cast to %s", v.Type, to)
+		code := pgerror.CannotCoerce
+		if how != Explicit {
+			code = pgerror.DatatypeMismatch
+		}
+		return Value{}, mistake(code, "", "%s cannot be cast to %s", v.Type, to)
 	case need > how:
 		return Value{}, mistake(pgerror.DatatypeMismatch, "add a cast, as in x::"+to.String(),
 			"%s is %s, but %s is needed", v.X.Subject(), v.Type, to)
@@ -270,6 +274,9 @@ func toInt(v value.Value, to Type) (n int64, err error) {
 		f := math.RoundToEven(v.Float())
 		n, ok = int64(f), f >= -1<<63 && f < 1<<63
 	case value.Decimal:
+		if v.Decimal().IsNaN() {
+			return 0, pgerror.Wrap(pgerror.FeatureNotSupported, outOfRange(to))
+		}
 		d, err := round(v.Decimal(), 0)
 		n, ok = d.Int64()
 		ok = ok && err == nil

@@ -217,7 +217,8 @@ func objectOfTexts(pairs list) (string, error) {
 	for i := 1; i < len(pairs); i += 2 {
 		pairs[i] = value.StringOf(rawJSONOf(pairs[i], Text))
 	}
-	return layouts["object"].write(pairs)
+	object, err := layouts["object"].write(pairs)
+	return object, pgerror.Wrap(pgerror.NullValueNotAllowed, err) // for a null name
 }
 
 // RowJSON returns a row as a json or a jsonb, whichever its columns have been converted to. breaks puts each member of

@@ -323,6 +323,8 @@ func format(args []Value) (Value, error) {
 			parts = append(parts, literal("%"))
 		case strings.HasPrefix(rest, "s") && len(args) > 1:
 			parts, args = append(parts, args[1]), args[1:]
+		case strings.IndexAny(rest, "IL-*0123456789") != 0: // PostgreSQL refuses it too
+			return Value{}, pgerror.Wrap(pgerror.InvalidParameterValue, unsupported)
 		default:
 			return Value{}, unsupported
 		}

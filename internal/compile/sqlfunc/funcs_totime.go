@@ -2,6 +2,7 @@ package sqlfunc
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -201,6 +202,8 @@ type timeReader struct {
 	parts   [timeParts]int
 	has     [timeParts]bool
 	west    bool // the zone's offset is negative
+
+	overflows bool // the last number was too large to read
 }
 
 func readTime(compile func(string) (timeFormat, error), text, format string) (pgtext.Timestamp, error) {
@@ -217,7 +220,11 @@ func readTime(compile func(string) (timeFormat, error), text, format string) (pg
 			r.skipSpaces()
 		}
 		if !r.read(item) {
-			return pgtext.Timestamp{}, pgerror.Errorf(pgerror.InvalidDatetimeFormat,
+			code := pgerror.InvalidDatetimeFormat
+			if r.overflows {
+				code = pgerror.DatetimeFieldOverflow
+			}
+			return pgtext.Timestamp{}, pgerror.Errorf(code,
 				"%.60q does not match %s in the format %.60q", text, item.keyword.name, format)
 		}
 	}
@@ -310,6 +317,7 @@ func (r *timeReader) number(item formatItem) (int, bool) {
 	}
 	r.at += len(digits)
 	n, err := strconv.ParseInt(digits, 10, 32)
+	r.overflows = errors.Is(err, strconv.ErrRange)
 	return int(n), err == nil
 }
 

@@ -28,6 +28,9 @@ func (*extension) Type(name string) (sqlfunc.Type, bool) {
 	return t, ok && strings.Contains(name, ".")
 }
 
+// HasSchema implements sqlexpr.Extension.
+func (x *extension) HasSchema(name string) bool { return slices.Contains(x.schemas, name) }
+
 // domains are the types of information_schema.
 var domains = map[string]sqlfunc.Type{
 	"sql_identifier": sqltype.Identifier, "character_data": sqlfunc.Text, "yes_or_no": sqlfunc.Text, "cardinal_number": sqlfunc.Int4,

@@ -140,7 +140,7 @@ func (s *session) startTLS() error {
 	s.wire = newWire(conn, s.patience)
 	s.broken = conn.HandshakeContext(s.ctx)
 	if s.broken != nil {
-		s.server.refused.WithLabelValues(pgerror.InvalidAuthorization).Inc()
+		s.server.refused.WithLabelValues(string(pgerror.InvalidAuthorization)).Inc()
 		s.server.log.Debug("TLS handshake with a PostgreSQL client", "client", s.activity.Address, "error", s.broken)
 		return s.broken
 	}

@@ -376,6 +376,18 @@ func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at
 	return b.at(at)(b.Locale.Cast(v, to, how))
 }
 
+// Argument converts a value to the type of a function's parameter. If the types do not fit, there is no such function.
+func (b *Binder) Argument(v sqlfunc.Value, to sqlfunc.Type, at int) sqlfunc.Value {
+	known := len(b.errs)
+	v = b.Cast(v, to, sqlfunc.Implicit, at)
+	for _, m := range b.errs[known:] {
+		if m.Code == pgerror.DatatypeMismatch {
+			m.Code = pgerror.UndefinedFunction
+		}
+	}
+	return v
+}
+
 // Unify converts values to their common type. what names the construct that needs it, such as "UNION".
 func (b *Binder) Unify(what string, at int, all ...sqlfunc.Value) []sqlfunc.Value {
 	converted := make([]sqlfunc.Value, len(all))

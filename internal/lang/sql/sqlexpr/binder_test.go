@@ -171,7 +171,8 @@ func TestInputOfDecodedValues(t *testing.T) {
 		v := sqlfunc.Input(scalar.NewColumn(scalar.Source{Text: "x"}, 1, types.Type{Type: in.Type, Nullable: true}), declared)
 		v, _ = sqlfunc.Cast(v, sqlfunc.Text, sqlfunc.Explicit)
 		out, failures := eval(v.X, &vec.Rows{N: 1, Cols: []*vec.Column{&in}})
-		if failures[0] != "x: "+c.want && out.Value(0).String() != c.want {
+		_, message, _ := strings.Cut(failures[0], " ") // after the code
+		if message != "x: "+c.want && out.Value(0).String() != c.want {
 			t.Errorf("%s from %v: got %v %s, want %s", c.declared, c.decoded, out.Value(0), failures[0], c.want)
 		}
 	}

@@ -47,6 +47,8 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := n.GetFuncCall()
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.Functions.Custom(name) != nil; {
+	case b.lacksSchema(call.Funcname):
+		return b.Errorf(pgerror.InvalidSchemaName, at, "", "there is no schema %s", parse.Names(call.Funcname)[0])
 	case call.Over != nil:
 		return spelledAs(s.Window(call), spellCall(call)+" OVER (…)")
 	case b.IsAggregate(name):
@@ -211,7 +213,8 @@ func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
 }
 
 // windowFunctions can be called only with OVER.
-const windowFunctions = "row_number rank dense_rank lag lead first_value last_value nth_value ntile session_start"
+const windowFunctions = "row_number rank dense_rank percent_rank cume_dist lag lead " +
+	"first_value last_value nth_value ntile session_start"
 
 // alternatives has what to write for functions and operators of PostgreSQL and of other systems that are missing.
 var alternatives = [][2]string{
@@ -349,9 +352,10 @@ func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 		b.Errorf(code, at, "write count(*), or give a value",
 			"only count takes *, and it needs an argument")
 	case ordered && (!call.AggWithinGroup || len(c.Order) != 1):
-		b.Errorf(pgerror.WrongObjectType, at, "", "%s needs WITHIN GROUP (ORDER BY x), with one value", c.Name)
+		b.Errorf(pgerror.UndefinedFunction, at, "", "%s needs WITHIN GROUP (ORDER BY x), with one value", c.Name)
 	case !ordered && call.AggWithinGroup:
-		b.Errorf(pgerror.WrongObjectType, at, "write ORDER BY after its arguments", "%s takes no WITHIN GROUP", c.Name)
+		b.Errorf(pgerror.UndefinedFunction, at, "write ORDER BY after its arguments",
+			"%s takes no WITHIN GROUP", c.Name)
 	case ordered && slices.ContainsFunc(c.Args, func(a sqlfunc.Value) bool { return a.X.Op != scalar.Constant }):
 		b.Errorf(pgerror.FeatureNotSupported, at, "", "the argument of %s must be a constant", c.Name)
 	case c.Distinct && slices.ContainsFunc(c.Order, func(k sqlfunc.SortKey) bool { return !isArgument(k) }):

@@ -1,6 +1,10 @@
 package sqlexpr
 
-import "github.com/tridentd/tridentd/internal/compile/sqlfunc"
+import (
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
 
 // Extension adds the types and functions of a session and its system catalog. The Binder asks it before it looks for
 // its own. A method that has nothing to add returns a bad Value and no error.
@@ -9,6 +13,7 @@ type Extension interface {
 	// Call is also given operators, and keywords such as current_user.
 	Call(name string, args []sqlfunc.Value) (sqlfunc.Value, error)
 	Cast(v sqlfunc.Value, to sqlfunc.Type) (sqlfunc.Value, error)
+	HasSchema(name string) bool
 }
 
 // extendedCall returns the Extension's call. ok is false if there is none, and no mistake has been reported either.
@@ -37,4 +42,9 @@ func (b *Binder) extendedType(name string) (sqlfunc.Type, bool) {
 		return sqlfunc.Type{}, false
 	}
 	return b.Extension.Type(name)
+}
+
+// lacksSchema reports whether a qualified name begins with a schema that the session does not have.
+func (b *Binder) lacksSchema(name []*ast.Node) bool {
+	return b.Extension != nil && len(name) == 2 && !b.Extension.HasSchema(name[0].GetString_().GetSval())
 }

@@ -123,7 +123,11 @@ func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value
 			continue
 		}
 		if index == nil {
-			return b.Errorf(pgerror.FeatureNotSupported, at, "read a member of jsonb with -> or ->>",
+			code := pgerror.FeatureNotSupported
+			if !v.Bad() && !v.Type.IsOpaque() {
+				code = pgerror.WrongObjectType
+			}
+			return b.Errorf(code, at, "read a member of jsonb with -> or ->>",
 				"composite types are not supported")
 		}
 		var bounds [2]sqlfunc.Value

@@ -130,7 +130,11 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 		b.Errorf(pgerror.FeatureNotSupported, at, "use "+replacements[name], "the type %s is not supported", name)
 		return t, false
 	case !ok || n.Setof || n.PctType:
-		b.Errorf(pgerror.UndefinedObject, at, SuggestSpelled(name, typeNames, AsIs), "there is no type %s", name)
+		code := pgerror.UndefinedObject
+		if b.lacksSchema(n.Names) {
+			code = pgerror.InvalidSchemaName
+		}
+		b.Errorf(code, at, SuggestSpelled(name, typeNames, AsIs), "there is no type %s", name)
 		return t, false
 	}
 	switch {
@@ -166,7 +170,7 @@ func (b *Binder) withModifiers(t sqlfunc.Type, name string, m []int, at int) (sq
 		}
 	case t.Elem().IsOpaque(): // as in geometry(Point, 4326)
 	default:
-		b.Errorf(pgerror.FeatureNotSupported, at, "write "+t.String()+" alone",
+		b.Errorf(codeOfModifier(name, m), at, "write "+t.String()+" alone",
 			"this modifier of the type %s is not supported", t)
 		return t, false
 	}
@@ -188,4 +192,15 @@ func modifiers(n *ast.TypeName) (all []int) {
 // Ordered returns a value that is compared, sorted or grouped by. It reports one whose type does not allow that.
 func (b *Binder) Ordered(v sqlfunc.Value, at int) sqlfunc.Value {
 	return b.at(at)(v, sqlfunc.CheckComparable(v.Type))
+}
+
+// codeOfModifier returns the SQLSTATE for the modifiers of a type that have been refused.
+func codeOfModifier(name string, m []int) pgerror.Code {
+	switch {
+	case name == "interval", name == "bpchar" && m[0] > maxLength:
+		return pgerror.FeatureNotSupported
+	case slices.Contains([]string{"numeric", "varchar", "bpchar", "time", "timestamp", "timestamptz"}, name):
+		return pgerror.InvalidParameterValue
+	}
+	return pgerror.SyntaxError // the type takes none
 }

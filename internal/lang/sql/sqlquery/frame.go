@@ -118,7 +118,7 @@ func (w *windows) bound(mode frameMode, options int32, offset *ast.Node, order [
 	switch {
 	case !b.hasOffset():
 	case mode != byRange:
-		n, _ := w.constant(offset, "the offset of a frame", 0, math.MaxInt32)
+		n, _ := w.constant(offset, "the offset of a frame", 0, math.MaxInt32, pgerror.InvalidPrecedingOrFollowingSize)
 		b.offset = sqlfunc.Constant(sqlfunc.Int8, value.IntOf(n))
 	case len(order) != 1:
 		w.Errorf(pgerror.WindowingError, w.offset(offset), "",
@@ -148,7 +148,7 @@ func (w *windows) distance(n *ast.Node, of sqlfunc.Value) sqlfunc.Value {
 	v := w.Cast(w.Bind(n, w.scope), t, sqlfunc.Implicit, at)
 	valid := w.Operator(">=", v, w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at), at)
 	if !valid.Bad() && (valid.X.Op != scalar.Constant || valid.X.Value.IsNull() || !valid.X.Value.Bool()) {
-		return w.Errorf(pgerror.InvalidPrecedingOrFollowingSize, at, "",
+		return w.Errorf(codeOfOffset(v.X), at, "",
 			"the offset of a frame must be a constant that is not negative")
 	}
 	if t == sqlfunc.Int8 { // the edge of a frame may be beyond the range of the type
@@ -461,4 +461,17 @@ func (p *partitions) reaches(row sortKey, other sqlfunc.Value, b bound, inside s
 		return sqlfunc.Or(sqlfunc.IsNull(other.X), within.X)
 	}
 	return sqlfunc.Or(sqlfunc.IsNull(row.X), within.X)
+}
+
+// codeOfOffset returns the SQLSTATE for the offset of a frame that has been refused.
+func codeOfOffset(x *expr) pgerror.Code {
+	switch {
+	case len(x.Columns()) > 0:
+		return pgerror.InvalidColumnReference
+	case x.Op != scalar.Constant:
+		return pgerror.FeatureNotSupported
+	case x.Value.IsNull():
+		return pgerror.NullValueNotAllowed
+	}
+	return pgerror.InvalidPrecedingOrFollowingSize
 }

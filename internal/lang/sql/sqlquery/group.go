@@ -121,6 +121,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 		}
 	}
 	g.rows.clause = "the arguments of an aggregate function"
+	g.rows.inAggregate = true
 	g.listOrder = g.rows.listOrder()
 	return g
 }

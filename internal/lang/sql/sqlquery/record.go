@@ -60,7 +60,7 @@ func (s *scope) tableOfNull(n *ast.Node) *Relation {
 func (s *scope) objects(f sqlexpr.RecordFunction, call *ast.FuncCall) (sqlfunc.Value, []sortKey) {
 	input := call.Args[len(call.Args)-1]
 	if !f.Set {
-		return s.Cast(s.Bind(input, s), f.Input, sqlfunc.Implicit, s.offset(input)), nil
+		return s.Argument(s.Bind(input, s), f.Input, s.offset(input)), nil
 	}
 	name := &ast.Node{Node: &ast.Node_String_{String_: &ast.String{Sval: f.Input.Name() + "_array_elements"}}}
 	elements, position := s.unnest(&ast.FuncCall{Funcname: []*ast.Node{name}, Args: []*ast.Node{input}, Location: call.Location})

@@ -103,10 +103,11 @@ func (s *steps) over(n *algebra.Node) *algebra.Node {
 // scope binds the expressions of one clause. It implements sqlexpr.Scope.
 type scope struct {
 	*block
-	names  names
-	parent *scope
-	clause string // for messages
-	steps  *steps // takes the joins and other nodes that the expressions need
+	names       names
+	parent      *scope
+	clause      string // for messages
+	inAggregate bool   // the scope is that of the arguments of aggregate functions
+	steps       *steps // takes the joins and other nodes that the expressions need
 
 	groups  *grouping  // nil unless the expressions are over groups
 	windows *windows   // nil if window functions are not allowed
@@ -277,7 +278,11 @@ func (s *scope) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 // Window implements sqlexpr.Scope.
 func (s *scope) Window(call *ast.FuncCall) sqlfunc.Value {
 	if s.windows == nil {
-		return s.Errorf(pgerror.WindowingError, int(call.Location), "compute it in a subquery",
+		code := pgerror.WindowingError
+		if s.inAggregate {
+			code = pgerror.GroupingError
+		}
+		return s.Errorf(code, int(call.Location), "compute it in a subquery",
 			"window functions are not allowed in %s", s.clause)
 	}
 	return s.windows.call(call)

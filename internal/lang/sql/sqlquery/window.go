@@ -200,8 +200,8 @@ func (w *windows) aggregate(call *ast.FuncCall, o *ordering, f frame) sqlfunc.Va
 // maxLag is the most rows that the operator looks back.
 const maxLag = 1000
 
-// constant binds an integer argument that must be the same for all rows.
-func (w *windows) constant(n *ast.Node, what string, least, most int64) (_ int64, ok bool) {
+// constant binds an integer argument that must be the same for all rows. tooLow is the code for one below least.
+func (w *windows) constant(n *ast.Node, what string, least, most int64, tooLow pgerror.Code) (_ int64, ok bool) {
 	v := w.Cast(w.Bind(n, w.scope), sqlfunc.Int8, sqlfunc.Implicit, w.offset(n))
 	if v.Bad() {
 		return 0, false
@@ -209,7 +209,16 @@ func (w *windows) constant(n *ast.Node, what string, least, most int64) (_ int64
 	if c := v.X; c.Op == scalar.Constant && !c.Value.IsNull() && c.Value.Int() >= least && c.Value.Int() <= most {
 		return c.Value.Int(), true
 	}
-	w.Errorf(pgerror.FeatureNotSupported, w.offset(n), "", "%s must be a constant from %d to %d", what, least, most)
+	code := pgerror.FeatureNotSupported
+	switch ofFrame := tooLow == pgerror.InvalidPrecedingOrFollowingSize; {
+	case v.X.Op == scalar.Constant && !v.X.Value.IsNull():
+		if v.X.Value.Int() < least {
+			code = tooLow
+		}
+	case ofFrame:
+		code = codeOfOffset(v.X)
+	}
+	w.Errorf(code, w.offset(n), "", "%s must be a constant from %d to %d", what, least, most)
 	return 0, false
 }
 
@@ -217,7 +226,7 @@ func (w *windows) constant(n *ast.Node, what string, least, most int64) (_ int64
 func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.Value {
 	values, n, ok := []sqlfunc.Value{w.value(call.Args[0])}, int64(1), true
 	if len(call.Args) > 1 {
-		n, ok = w.constant(call.Args[1], "the offset", -maxLag, maxLag)
+		n, ok = w.constant(call.Args[1], "the offset", -maxLag, maxLag, pgerror.FeatureNotSupported)
 	}
 	if len(call.Args) > 2 {
 		values = w.Unify(sqlexpr.FuncName(call), w.offset(call.Args[2]), values[0], w.checked(w.Bind(call.Args[2], w.scope)))
@@ -245,7 +254,7 @@ func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.V
 // that number.
 func (w *windows) nth(call *ast.FuncCall, o *ordering, f frame) sqlfunc.Value {
 	v := w.value(call.Args[0])
-	n, ok := w.constant(call.Args[1], "the number of the row", 1, math.MaxInt32)
+	n, ok := w.constant(call.Args[1], "the number of the row", 1, math.MaxInt32, pgerror.InvalidArgumentForNthValue)
 	if v.Bad() || !ok {
 		return sqlfunc.Value{}
 	}
@@ -274,7 +283,7 @@ func (w *windows) share(call *ast.FuncCall, name string, o *ordering) sqlfunc.Va
 	case "percent_rank":
 		return ratio(op(o.rank(algebra.WithGaps), "-", one), sqlexpr.IfValue(op(total, ">", one).X, op(total, "-", one), one))
 	}
-	n, ok := w.constant(call.Args[0], "the number of buckets", 1, 1<<31-1)
+	n, ok := w.constant(call.Args[0], "the number of buckets", 1, 1<<31-1, pgerror.InvalidArgumentForNtile)
 	if !ok {
 		return sqlfunc.Value{}
 	}
