@@ -107,12 +107,6 @@ sinks:
   payments: {from: rows, postgres: {table: payments, columns: [id]}}
 `)
 	j.put("in.jsonl", lines(`{"id":7}`))
-	const remedy = `ALTER TABLE "public"."payments" ALTER CONSTRAINT "payments_id_fkey" DEFERRABLE INITIALLY DEFERRED`
-	code, _, errs := j.command(j.runArgs("--until", "caught-up")...)
-	if code == 0 || !strings.Contains(errs, remedy) {
-		t.Fatalf("exit code %d: %s", code, errs)
-	}
-	db.exec(remedy)
 	j.run(0)
 	db.expect("SELECT id::text FROM payments", "7")
 }

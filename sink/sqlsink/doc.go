@@ -1,6 +1,6 @@
 // Package sqlsink writes a pipeline's output to a table in PostgreSQL, SQLite, or any database with a [Dialect]. A
 // batch's rows and the sink's progress are written in one transaction, so the table receives each batch atomically and
-// exactly once.
+// exactly once. The sinks of a pipeline that have the same connection share that transaction.
 //
 // The progress (pipeline, sink, txid, epoch and chain) is a row of tridentd_sinks, next to the output table. It is
 // updated only if it still holds what this process last read or wrote, which fences a former leader. If the outcome of

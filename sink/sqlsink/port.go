@@ -7,4 +7,7 @@ type port = sinkport.Port
 // abilities has the methods of a Sink that only the runtime calls.
 type abilities struct{ *Sink }
 
-var _ sinkport.Typed = abilities{}
+var (
+	_ sinkport.Typed  = abilities{}
+	_ sinkport.Joiner = abilities{}
+)

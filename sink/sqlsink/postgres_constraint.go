@@ -26,22 +26,29 @@ FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(
 	return l, err
 }
 
-func (postgres) constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error {
+func (postgres) constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) (err error) {
+	own, parent := tableIdentity("to_regclass($1)"), tableIdentity("confrelid")
+	of.parents, err = sqldb.Texts(q.QueryContext(ctx, "SELECT DISTINCT "+parent+
+		" FROM pg_constraint WHERE contype = 'f' AND conrelid = to_regclass($1) AND "+parent+" <> "+own, sqldb.Quote(cfg.Table)))
+	if err != nil {
+		return err
+	}
 	return q.QueryRowContext(ctx, `SELECT
 	coalesce(bool_or(CASE contype WHEN 'f' THEN conrelid = confrelid ELSE condeferrable OR contype = 't' END), false),
 	coalesce(bool_or(contype = 'f' AND condeferred AND conrelid <> confrelid), false),
 	coalesce(bool_or(contype = 't' AND condeferred), false),
 	$2::boolean AND (SELECT count(*) > 1 FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion)),
-	coalesce(`+tableIdentity("to_regclass($1)")+`, '')
+	coalesce(`+own+`, ''), coalesce(to_regclass($1)::oid::text, '')
 FROM pg_constraint WHERE to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(cfg.Table), len(cfg.Key) > 0).
-		Scan(&of.interdependent, &of.linked, &of.triggered, &of.competing, &of.identity)
+		Scan(&of.interdependent, &of.linked, &of.triggered, &of.competing, &of.identity, &of.relation)
 }
 
 // checkDeferred leaves out the constraints that need rows which another sink of the pipeline has prepared: a foreign key
 // to or from its table, and triggers that read it. This transaction sees those rows only after that sink has committed.
-func (postgres) checkDeferred(ctx context.Context, tx Queryer, s *Sink) (unchecked bool, err error) {
+func (postgres) checkDeferred(ctx context.Context, tx *transaction, s *Sink) (unchecked bool, err error) {
 	names := "ALL"
-	if s.shape.linked || s.readsOthers {
+	othersWait := tx.joint != nil && tx.unchecked // ALL would include the constraints of an earlier sink
+	if s.shape.linked || s.readsOthers || othersWait {
 		var others string
 		with, args := preparedTables(s)
 		err := tx.QueryRowContext(ctx, with+`
@@ -50,6 +57,7 @@ SELECT coalesce(bool_or(waits), false), coalesce(string_agg(name, ', ') FILTER (
 		EXISTS (SELECT FROM prepared WHERE contype = 'f' AND relation IN (conrelid, confrelid) OR contype = 't' AND $5::boolean) AS waits
 	FROM pg_constraint WHERE condeferred AND to_regclass($4) IN (conrelid, confrelid)) c`,
 			append(args, sqldb.Quote(s.cfg.Table), s.readsOthers)...).Scan(&unchecked, &others)
+		unchecked = unchecked || othersWait
 		if err != nil || unchecked && others == "" {
 			return unchecked, err
 		}

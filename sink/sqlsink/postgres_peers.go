@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// Each sink writes a batch in its own transaction, and cannot see the rows that the others have prepared. This file
-// finds the constraints that this affects.
+// A sink cannot see the rows that the sinks of other connections have prepared. This file finds the constraints that
+// this affects.
 
 const foreignKeyViolation = "23503"
 
@@ -48,7 +48,7 @@ FROM (SELECT relation FROM prepared UNION SELECT indexrelid FROM pg_index JOIN p
 
 // keyBetweenSinks returns a configuration error if a violated foreign key leads to another sink's table, whose rows of
 // the same batch it cannot see. The violation then says nothing about the row. Only a deferred key to a sink that
-// commits earlier sees them.
+// commits earlier sees them, or a key to one that has already written them in the same transaction.
 func keyBetweenSinks(ctx context.Context, s *search, e *sqldb.PostgresError) error {
 	if len(s.earlier)+len(s.later) == 0 {
 		return nil
@@ -72,14 +72,20 @@ WHERE contype = 'f' AND n.nspname = $1 AND t.relname = $2 AND conname = $3`, e.S
 	}
 	for i, other := range slices.Concat(s.earlier, s.later) {
 		id, first := other.identity.Load(), i < len(s.earlier)
-		if id == nil || *id != far || deferred && first {
+		joined := s.tx.joint != nil && other.cfg.address() == s.cfg.address()
+		switch {
+		case id == nil || *id != far, !joined && deferred && first, joined && !s.tx.joint.awaits(other, far == parent):
 			continue
+		case joined && s.tx.joint.violation != nil:
+			return configError("correct the tables so that they accept the batch, or drop the constraint, and start again",
+				"the batch violates a deferred constraint, and the rows for tables %s and %s cannot be checked separately: %s",
+				s.cfg.Table, other.cfg.Table, s.tx.joint.violation.Error())
 		}
 		table := "ALTER TABLE " + sqldb.QuoteColumn(e.SchemaName) + "." + sqldb.QuoteColumn(e.TableName)
 		name := sqldb.QuoteColumn(e.ConstraintName)
 		deferral := table + " ALTER CONSTRAINT " + name + " DEFERRABLE INITIALLY DEFERRED"
 		remedy := "run: " + deferral
-		if !first {
+		if !first && !joined {
 			remedy = "run: " + table + " DROP CONSTRAINT " + name
 			if far == parent && other.cfg.Make == nil { // a state's table commits after all sinks
 				remedy += "; or drop the batch with `tridentd abandon FILE`, rename the sinks so that " + other.cfg.Sink +

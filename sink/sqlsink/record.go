@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
@@ -48,13 +49,13 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 }
 
 // inOrder yields the records with their positions in Output.All, in the order in which they are applied.
-func (s *Sink) inOrder(out *sink.Output) iter.Seq2[int, *sink.Record] {
+func (s *Sink) inOrder(tx *transaction, out *sink.Output) iter.Seq2[int, *sink.Record] {
 	return func(yield func(int, *sink.Record) bool) {
 		pass := func(selected func(*sink.Record) bool) bool {
 			index := -1
 			for _, r := range out.All() {
 				index++
-				if selected(r) && !yield(index, r) {
+				if selected(r) && (tx.selects == nil || tx.selects(r)) && !yield(index, r) {
 					return false
 				}
 			}
@@ -104,6 +105,11 @@ func (s *Sink) appendFound(dst []byte, keep func(field int) bool) []byte {
 		dst = appendField(append(append(dst, s.names[i]...), ':'), f)
 	}
 	return append(dst, '}')
+}
+
+// foundKey returns an object with the key in s.found.
+func (s *Sink) foundKey() []byte {
+	return s.appendFound(nil, func(i int) bool { return slices.Contains(s.shape.key, i) })
 }
 
 // appendField appends a field's value as JSON.

@@ -120,7 +120,7 @@ func (s *search) keep(ctx context.Context) error {
 // encode returns the records that pass the checks of this process, and refuses the others.
 func (s *search) encode(out *sink.Output) (rows []*row, _ error) {
 	var size int64
-	for index, r := range s.inOrder(out) {
+	for index, r := range s.inOrder(s.tx, out) {
 		if s.full() {
 			break
 		}
@@ -137,7 +137,7 @@ func (s *search) encode(out *sink.Output) (rows []*row, _ error) {
 		}
 		next.object = s.appendFound(nil, func(int) bool { return true })
 		if len(s.shape.key) > 0 {
-			next.key = string(s.appendFound(nil, func(i int) bool { return slices.Contains(s.shape.key, i) }))
+			next.key = string(s.foundKey())
 		}
 		if s.tracksSpellings() {
 			next.spelling, next.regular = spellingOf(next.key), s.isRegular()

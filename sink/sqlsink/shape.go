@@ -3,6 +3,7 @@ package sqlsink
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
@@ -34,8 +35,12 @@ type shape struct {
 	linked bool
 	// triggered is set if the table has a deferred constraint trigger.
 	triggered bool
-	// identity tells the table from all others, whichever connection names it.
+	// identity tells the table from all others, whichever connection names it. A partition has that of its root.
 	identity string
+	// relation is like identity, but differs between partitions. Outside PostgreSQL, both are the table's name.
+	relation string
+	// parents has the identities of the other tables that its foreign keys refer to.
+	parents []string
 }
 
 // layout is the part of a table's definition that is checked again after each write.
@@ -66,7 +71,7 @@ type cataloged interface {
 	// constraints sets the fields from competing on, except layout.
 	constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error
 	// checkDeferred makes the deferred constraints immediate. unchecked reports that some must wait for the commit.
-	checkDeferred(ctx context.Context, tx Queryer, s *Sink) (unchecked bool, err error)
+	checkDeferred(ctx context.Context, tx *transaction, s *Sink) (unchecked bool, err error)
 	// deferAgain undoes checkDeferred.
 	deferAgain(ctx context.Context, tx *transaction, cfg *Config) error
 	// staleReads returns a count that grows when the transaction reads a table that another sink has prepared rows for.
@@ -83,6 +88,8 @@ type explaining interface {
 func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
+	t.identity = strings.ToLower(s.cfg.bareTable())
+	t.relation = t.identity
 	if d, ok := s.dialect.(cataloged); ok {
 		// The layout is read first, so that a concurrent change makes it outdated rather than the columns.
 		if t.layout, err = d.layout(ctx, q, &s.cfg); err != nil {

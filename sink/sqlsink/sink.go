@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -79,70 +78,6 @@ func sqlSinks(all []sink.Sink) (found []*Sink) {
 		}
 	}
 	return found
-}
-
-// transaction is one that outlives the call that began it. No end of it takes longer than the sink's time limit.
-type transaction struct {
-	*sql.Tx
-	limit time.Duration
-	stop  context.CancelFunc
-	// unchecked is set if a deferred constraint can still fail the commit.
-	unchecked bool
-}
-
-// exec runs a statement within the sink's time limit.
-func (t *transaction) exec(ctx context.Context, statement string, args ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, t.limit)
-	defer cancel()
-	_, err := t.ExecContext(ctx, statement, args...)
-	return err
-}
-
-func (s *Sink) begin(ctx context.Context) (*transaction, error) {
-	ctx, cancel := s.limitBegin(ctx)
-	defer cancel()
-	own, stop := context.WithCancel(context.WithoutCancel(ctx))
-	done := context.AfterFunc(ctx, stop)
-	tx, err := s.db.BeginTx(own, nil)
-	if !done() { // ctx has ended, which also rolls the transaction back
-		err = interrupted(ctx, err)
-	}
-	if err != nil {
-		stop()
-		return nil, err
-	}
-	return &transaction{Tx: tx, limit: s.cfg.Timeout, stop: stop}, nil
-}
-
-// commit's outcome is unknown if it fails.
-func (t *transaction) commit() error {
-	limit := time.AfterFunc(t.limit, t.stop)
-	defer t.stop()
-	defer limit.Stop()
-	return t.Commit()
-}
-
-func (t *transaction) rollback() error {
-	limit := time.AfterFunc(t.limit, t.stop)
-	defer t.stop()
-	defer limit.Stop()
-	if err := t.Rollback(); err != nil && !errors.Is(err, sql.ErrTxDone) {
-		return err
-	}
-	return nil
-}
-
-// in runs f in a transaction, which is committed if f succeeds.
-func (s *Sink) in(ctx context.Context, f func(tx *transaction) error) error {
-	tx, err := s.begin(ctx)
-	if err != nil {
-		return err
-	}
-	if err := f(tx); err != nil {
-		tx.rollback() //nolint:errcheck // f's failure is the one to tell of
-		return err
-	}
-	return tx.commit()
 }
 
 func (s *Sink) limit(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -344,19 +279,8 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink
 		return nil, err
 	}
 	s.tx = tx
-	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+	if err := s.enter(ctx, tx); err != nil {
 		return nil, err
-	}
-	if err := s.limitLockWaits(ctx, tx); err != nil {
-		return nil, err
-	}
-	p, err := s.read(ctx, tx)
-	if err != nil {
-		return nil, err
-	}
-	if p != s.progress {
-		return nil, fmt.Errorf("another process has claimed the sink: its progress is txid %d of epoch %d, and was txid %d of epoch %d",
-			p.Txid, p.Epoch, s.progress.Txid, s.progress.Epoch)
 	}
 	refused, err := s.write(ctx, tx, out, limit)
 	if err != nil || len(refused) == 0 && s.dialect.Holds() {
@@ -364,6 +288,25 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink
 	}
 	s.tx = nil
 	return refused, tx.rollback()
+}
+
+// enter takes the sink's lock for a batch, and checks that its claim still holds.
+func (s *Sink) enter(ctx context.Context, tx *transaction) error {
+	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+		return err
+	}
+	if err := s.limitLockWaits(ctx, tx); err != nil {
+		return err
+	}
+	p, err := s.read(ctx, tx)
+	if err != nil {
+		return err
+	}
+	if p != s.progress {
+		return fmt.Errorf("another process has claimed the sink: its progress is txid %d of epoch %d, and was txid %d of epoch %d",
+			p.Txid, p.Epoch, s.progress.Txid, s.progress.Epoch)
+	}
+	return nil
 }
 
 // Commit implements sink.Sink.
@@ -375,7 +318,7 @@ func (s *Sink) Commit(ctx context.Context) error {
 	}
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	next := sink.Progress{Txid: s.out.Txid, Epoch: s.out.Epoch, Chain: s.out.Chain}
+	next := progressAfter(s.out)
 	err := s.commit(ctx, next)
 	if err != nil {
 		return s.abandon("commit", err) // the outcome is the next claim's to find out
@@ -402,6 +345,15 @@ func (s *Sink) commit(ctx context.Context, next sink.Progress) error {
 	if err := s.advance(ctx, s.tx, next); err != nil {
 		return err
 	}
+	return s.publish()
+}
+
+func progressAfter(out *sink.Output) sink.Progress {
+	return sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}
+}
+
+// publish commits the open transaction.
+func (s *Sink) publish() error {
 	err := s.tx.commit()
 	if s.tx.unchecked && s.refuses(err) {
 		return refusedLate(err)

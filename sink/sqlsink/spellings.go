@@ -138,7 +138,8 @@ func (s *search) holder(k *sharedKey) *row {
 		}
 	}
 	candidate := func(r *row) bool { return r.alike && k.listed[r.spelling] == "" }
-	if r := find(func(r *row) bool { return candidate(r) && r.regular }); r != nil || !s.keys.forms.Incomplete {
+	allKnown := !s.keys.forms.Incomplete && (s.tx.joint == nil || !s.hasOtherWriters())
+	if r := find(func(r *row) bool { return candidate(r) && r.regular }); r != nil || allKnown {
 		return r
 	}
 	r := find(candidate)

@@ -63,7 +63,7 @@ func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output, lim
 // staleReads is cataloged.staleReads while it is unknown whether deferred triggers read another sink's table, else 0.
 func (s *Sink) staleReads(ctx context.Context, tx *transaction) (int64, error) {
 	d, ok := s.dialect.(cataloged)
-	if !ok || !s.shape.triggered || s.readsOthers {
+	if !ok || !s.shape.triggered || s.readsOthers || tx.postponesChecks {
 		return 0, nil
 	}
 	ctx, cancel := s.limit(ctx)
@@ -104,7 +104,7 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 		return tx.apply(ctx, statements, deletes, args...)
 	}
 	empty, compare := true, s.comparesAllSpellings()
-	for _, r := range s.inOrder(out) {
+	for _, r := range s.inOrder(tx, out) {
 		object, err := s.object(r)
 		if err != nil || compare || !s.isRegular() { // only the search compares spellings
 			return errSearch
@@ -142,7 +142,7 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 // checkDeferred checks deferred constraints now, so that they cannot fail the commit after another sink has published
 // the batch. Later statements of the transaction check them at once.
 func (s *Sink) checkDeferred(ctx context.Context, tx *transaction) (err error) {
-	if d, ok := s.dialect.(cataloged); ok {
+	if d, ok := s.dialect.(cataloged); ok && !tx.postponesChecks {
 		ctx, cancel := s.limit(ctx)
 		defer cancel()
 		tx.unchecked, err = d.checkDeferred(ctx, tx, s)

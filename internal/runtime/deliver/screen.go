@@ -1,7 +1,6 @@
 package deliver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,26 +52,8 @@ func (c *Targets) MayAmend() bool {
 		slices.ContainsFunc(c.outside, func(t *table) bool { return t.screens() }))
 }
 
-// prepare prepares a delivery, or returns a *RefusedError.
-func (c *Targets) prepare(ctx context.Context, d delivery, j *compute.Job) error {
-	d.claimed = false // unless the call succeeds
-	var found []sink.Refusal
-	var err error
-	switch {
-	case !d.screens():
-		err = d.Prepare(ctx, d.out)
-	case tolerant(c.cfg.Plan):
-		found, err = d.Sink.(sink.Screener).Screen(ctx, d.out, max(firstSearch, len(j.Refusals())))
-	default:
-		found, err = d.Sink.(sink.Screener).Screen(ctx, d.out, 1)
-	}
-	if err = cmp.Or(d.out.Err(), err); err != nil {
-		return sinkError(d.name, err)
-	}
-	d.claimed = true
-	if len(found) == 0 {
-		return nil
-	}
+// refusal returns the *RefusedError for the rows that the target has refused.
+func (d delivery) refusal(found []sink.Refusal, j *compute.Job) error {
 	rows := d.identify(found, compute.ByOutlet(j.Refusals()))
 	if err := d.out.Err(); err != nil {
 		return sinkError(d.name, err)

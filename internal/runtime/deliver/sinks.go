@@ -219,35 +219,17 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	}
 	all = append(all, tables...)
 	sorting.Stable(all, func(a, b delivery) int { return a.rank() - b.rank() })
-	var prepared []delivery
-	undo := func(err error) error {
-		for _, d := range prepared {
-			if aerr := d.Abort(ctx); aerr != nil {
-				c.cfg.Logger.Debug("an abort failed", "sink", d.name, "error", aerr)
-				d.claimed = false
-			}
+	transactions := c.transactionsOf(all, res)
+	for i, tx := range transactions {
+		if err := c.prepare(ctx, tx, res.Job); err != nil {
+			c.abort(ctx, transactions[:i])
+			return err
 		}
-		return err
 	}
-	for _, d := range all {
-		if err := d.inMemory(res.Job.Space); err != nil {
-			return undo(err)
-		}
-		if err := c.prepare(ctx, d, res.Job); err != nil {
-			return undo(err)
-		}
-		prepared = append(prepared, d)
-	}
-	for len(prepared) > 0 {
-		d := prepared[0]
-		prepared = prepared[1:]
-		d.claimed = false
-		if err := d.Commit(ctx); err != nil {
-			return undo(sinkError(d.name, err))
-		}
-		d.claimed, d.progress = true, sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
-		if d.table != nil {
-			d.table.stands = d.progress
+	for i, tx := range transactions {
+		if err := tx.commit(ctx); err != nil {
+			c.abort(ctx, transactions[i+1:])
+			return err
 		}
 	}
 	return nil

@@ -1,0 +1,71 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"fmt"
+	"testing"
+)
+
+func sinkInto(name, table, query string) string {
+	return fmt.Sprintf("CREATE TABLE %s WITH (connector = 'postgres', table = '%s') AS %s;", name, table, query)
+}
+
+func TestSinksFillDifferentColumnsOfARow(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE shops (shop text PRIMARY KEY, orders bigint, most int)")
+	j := salesJob(t, db.setting(),
+		sinkInto("counts", "shops", "SELECT shop, count(*) AS orders FROM sales GROUP BY shop"),
+		sinkInto("peaks", "shops", "SELECT shop, max(units) AS most FROM sales GROUP BY shop"))
+	j.run(0)
+	db.expect("SELECT shops::text FROM shops ORDER BY 1", "(north,2,5)", "(south,1,4)")
+}
+
+func TestARowMovesBetweenSinks(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE orders (id int PRIMARY KEY, shop text, note text)")
+	j := salesJob(t, db.setting(),
+		sinkInto("north", "orders", "SELECT id, shop FROM sales WHERE shop = 'north'"),
+		sinkInto("south", "orders", "SELECT id, shop FROM sales WHERE shop = 'south'"))
+	j.run(0)
+	db.exec("UPDATE orders SET note = 'kept'")
+	j.sells("2", "1,south,tea,2,2026-03-02T09:00:00Z", "2,west,jam,5,2026-03-02T15:00:00Z", "3,north,tea,4,2026-03-03T11:00:00Z")
+	j.run(0)
+	db.expect("SELECT orders::text FROM orders ORDER BY 1", "(1,south,kept)", "(3,north,kept)")
+}
+
+// One batch removes a parent, adds another, and moves a child between them. The child's sink sorts first.
+func TestSinksKeepAForeignKey(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ ofParent, ofKey string }{
+		"immediate":             {},
+		"deferred":              {ofKey: "INITIALLY DEFERRED"},
+		"cascade":               {ofKey: "ON DELETE CASCADE"},
+		"a reused unique value": {ofParent: "UNIQUE", ofKey: "INITIALLY DEFERRED"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := newRefusingDB(t, "CREATE TABLE shops (shop text PRIMARY KEY, orders bigint "+c.ofParent+");"+
+				"CREATE TABLE orders (id int PRIMARY KEY, shop text REFERENCES shops "+c.ofKey+", note text)")
+			j := salesJob(t, db.setting(), sinkInto("orders", "orders", "SELECT id, shop FROM sales"),
+				sinkInto("shops", "shops", "SELECT shop, count(*) AS orders FROM sales GROUP BY shop"))
+			j.run(0)
+			db.exec("UPDATE orders SET note = 'kept'")
+			j.sells("2", "3,west,tea,4,2026-03-03T11:00:00Z")
+			j.run(0)
+			db.expect("SELECT shops::text FROM shops ORDER BY 1", "(north,2)", "(west,1)")
+			db.expect("SELECT orders::text FROM orders ORDER BY 1", "(1,north,kept)", "(2,north,kept)", "(3,west,kept)")
+		})
+	}
+}
+
+func TestOnlyAnOrphanIsRefusedBetweenSinks(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, `CREATE TABLE shops (shop text PRIMARY KEY);
+		CREATE TABLE orders (id int PRIMARY KEY, shop text REFERENCES shops INITIALLY DEFERRED)`)
+	j := salesJob(t, db.setting(), "SET on_bad_record = 'skip';", sinkInto("orders", "orders", "SELECT id, shop FROM sales"),
+		sinkInto("shops", "shops", "SELECT DISTINCT shop FROM sales WHERE shop <> 'south'"))
+	j.run(0)
+	db.expect("SELECT orders::text FROM orders ORDER BY 1", "(1,north)", "(2,north)")
+	j.succeeds("replay", "--verify", "--min-batches", "1")
+}

@@ -1,0 +1,38 @@
+package sinkport
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/sink"
+)
+
+// Joiner is a sink that can write a batch in one transaction with other sinks. Each still keeps its own progress.
+type Joiner interface {
+	// Connection is equal for the sinks that share a transaction, and empty for one that needs its own. It can contain
+	// a password.
+	Connection() string
+	// ScreenJointly is sink.Screener.Screen for claimed sinks with the same Connection, in the order of the pipeline.
+	// After an error, they all need a new claim.
+	ScreenJointly(ctx context.Context, members []Member, limit int) (Screened, error)
+}
+
+// Member is one sink's part of a joint transaction.
+type Member struct {
+	Sink sink.Sink
+	Out  *sink.Output
+	// Held says that the destination has this output already. It then only shows which rows have moved to the sink.
+	Held bool
+}
+
+// Screened is the outcome of Joiner.ScreenJointly.
+type Screened struct {
+	Prepared Prepared // nil after a refusal or an error
+	Member   int      // the index of the member that has refused rows, or has failed
+	Refused  []sink.Refusal
+}
+
+// Prepared is output that readers do not see yet. Its methods are as in sink.Sink.
+type Prepared interface {
+	Commit(ctx context.Context) error
+	Abort(ctx context.Context) error
+}

@@ -1,0 +1,130 @@
+package deliver
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// transaction is the deliveries of a batch that commit together: those that share a connection to a database, or a
+// single one.
+type transaction struct {
+	deliveries []delivery
+	joiner     sinkport.Joiner // nil for a target that has its own transaction
+	held       []sinkport.Member
+	prepared   sinkport.Prepared
+}
+
+// connection returns sinkport.Joiner.Connection of a target, or "". Dead letters commit last, and so alone.
+func (t *target) connection() string {
+	if j, ok := sinkport.As[sinkport.Joiner](t.Sink); ok && t.name != plan.DeadLettersSink {
+		return j.Connection()
+	}
+	return ""
+}
+
+// transactionsOf groups the deliveries of a batch. A group takes the position of its first delivery.
+func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) (all []*transaction) {
+	shared := map[string]*transaction{}
+	for _, d := range deliveries {
+		connection := d.connection()
+		tx := shared[connection]
+		if tx == nil {
+			tx = new(transaction)
+			all = append(all, tx)
+		}
+		if connection != "" {
+			shared[connection] = tx
+			tx.joiner, _ = sinkport.As[sinkport.Joiner](d.Sink)
+		}
+		tx.deliveries = append(tx.deliveries, d)
+	}
+	for i, t := range c.sinks {
+		out := res.Outputs[i]
+		if out == nil || t.progress.Txid != out.Txid || isDivided(t.progress) {
+			continue
+		}
+		if tx := shared[t.connection()]; tx != nil {
+			tx.held = append(tx.held, sinkport.Member{Sink: t.Sink, Out: out, Held: true})
+		}
+	}
+	return all
+}
+
+// prepare prepares a transaction, or returns a *RefusedError.
+func (c *Targets) prepare(ctx context.Context, tx *transaction, j *compute.Job) error {
+	for i := range tx.deliveries {
+		if err := tx.deliveries[i].inMemory(j.Space); err != nil {
+			return err
+		}
+	}
+	limit := 1
+	if tolerant(c.cfg.Plan) {
+		limit = max(firstSearch, len(j.Refusals()))
+	}
+	tx.setClaimed(false) // unless the call succeeds
+	screened, err := tx.screen(ctx, limit)
+	for _, d := range tx.deliveries {
+		err = cmp.Or(d.out.Err(), err)
+	}
+	d := tx.deliveries[screened.Member]
+	if err != nil {
+		return sinkError(d.name, err)
+	}
+	tx.setClaimed(true)
+	if len(screened.Refused) > 0 {
+		return d.refusal(screened.Refused, j)
+	}
+	tx.prepared = screened.Prepared
+	return nil
+}
+
+func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened, error) {
+	switch first := tx.deliveries[0]; {
+	case tx.joiner != nil:
+		var members []sinkport.Member
+		for _, d := range tx.deliveries {
+			members = append(members, sinkport.Member{Sink: d.Sink, Out: d.out})
+		}
+		return tx.joiner.ScreenJointly(ctx, append(members, tx.held...), limit)
+	case first.screens():
+		refused, err := first.Sink.(sink.Screener).Screen(ctx, first.out, limit)
+		return sinkport.Screened{Prepared: first.Sink, Refused: refused}, err
+	default:
+		return sinkport.Screened{Prepared: first.Sink}, first.Prepare(ctx, first.out)
+	}
+}
+
+func (tx *transaction) commit(ctx context.Context) error {
+	if err := tx.prepared.Commit(ctx); err != nil {
+		tx.setClaimed(false)
+		return sinkError(tx.deliveries[0].name, err)
+	}
+	for _, d := range tx.deliveries {
+		d.progress = sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
+		if d.table != nil {
+			d.table.stands = d.progress
+		}
+	}
+	return nil
+}
+
+// abort drops prepared transactions. Where that fails, the next claim does it.
+func (c *Targets) abort(ctx context.Context, prepared []*transaction) {
+	for _, tx := range prepared {
+		if err := tx.prepared.Abort(ctx); err != nil {
+			c.cfg.Logger.Debug("an abort failed", "sink", tx.deliveries[0].name, "error", err)
+			tx.setClaimed(false)
+		}
+	}
+}
+
+func (tx *transaction) setClaimed(claimed bool) {
+	for _, d := range tx.deliveries {
+		d.claimed = claimed
+	}
+}

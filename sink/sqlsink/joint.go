@@ -1,0 +1,254 @@
+package sqlsink
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// The sinks of one connection write a batch in one transaction. They then see each other's rows, and never wait for
+// each other's locks. joint_order.go has the order in which they write.
+
+// address is equal for the sinks that connect to a database in the same way. It is empty if the sink cannot share a
+// transaction.
+func (c *Config) address() string {
+	if c.Divided || c.Dialect != nil {
+		return ""
+	}
+	return c.URL + "\x00" + c.PasswordFile + "\x00" + c.Path
+}
+
+// Connection implements sinkport.Joiner.
+func (s abilities) Connection() string {
+	address := s.cfg.address()
+	var same, others []*Sink
+	for _, peer := range slices.Concat(s.earlier, s.later) {
+		if peer.cfg.address() == address {
+			same = append(same, peer)
+		} else if peer.cfg.URL != "" && !peer.cfg.Divided {
+			others = append(others, peer)
+		}
+	}
+	if len(same) == 0 {
+		return ""
+	}
+	// A constraint that involves a sink of another connection relies on commits in the order of the pipeline.
+	for _, own := range append(same, s.Sink) {
+		if slices.ContainsFunc(others, func(o *Sink) bool { return own.shape.triggered || own.refersTo(o) || o.refersTo(own) }) {
+			return ""
+		}
+	}
+	return address
+}
+
+// joint is the transaction of several sinks.
+type joint struct {
+	members []*member // those that write, in the order of the pipeline
+	held    []*member // those whose tables have the batch already
+	// enter is called for each member when a transaction has begun.
+	enter func(s *Sink, ctx context.Context, tx *transaction) error
+
+	tx        *transaction // nil while none is open
+	current   *member      // the one that a refusal or an error is about
+	remaining []step       // after the one that is being written
+	// deletesFirst makes even the tables that others refer to delete their rows before any are written.
+	deletesFirst bool
+	// violation is the error of a deferred constraint at the end of the batch. Once it is set, each step checks those
+	// constraints, which finds the rows.
+	violation error
+}
+
+// member is a sink with its output for a batch.
+type member struct {
+	*Sink
+	index  int // among the arguments of newJoint
+	output *sink.Output
+	moved  map[string]bool // the keys that it deletes and another member writes
+}
+
+func newJoint(members []sinkport.Member) *joint {
+	j := &joint{enter: (*Sink).enter}
+	for i, m := range members {
+		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out}
+		if m.Held {
+			j.held = append(j.held, next)
+		} else {
+			j.members = append(j.members, next)
+		}
+	}
+	j.current = j.members[0]
+	return j
+}
+
+func (j *joint) lock() (unlock func()) {
+	for _, m := range j.members {
+		m.mu.Lock()
+	}
+	return func() {
+		for _, m := range j.members {
+			m.mu.Unlock()
+		}
+	}
+}
+
+// ScreenJointly implements sinkport.Joiner.
+func (abilities) ScreenJointly(ctx context.Context, members []sinkport.Member, limit int) (sinkport.Screened, error) {
+	j := newJoint(members)
+	defer j.lock()()
+	refused, err := j.write(ctx, limit)
+	if err == nil && (len(refused) > 0 || !j.current.dialect.Holds()) {
+		err = j.rollback()
+	}
+	screened := sinkport.Screened{Member: j.current.index, Refused: refused}
+	if err != nil {
+		return screened, j.current.withGrants(ctx, j.abandon("writing the batch", err))
+	}
+	if len(refused) == 0 {
+		screened.Prepared = j
+	}
+	return screened, nil
+}
+
+// write begins a transaction and writes the batch, until a member refuses rows.
+func (j *joint) write(ctx context.Context, limit int) ([]sink.Refusal, error) {
+	for {
+		if err := j.begin(ctx); err != nil {
+			return nil, err
+		}
+		refused, err := j.writeSteps(ctx, limit)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(refused) > 0 && j.mayNeedDeletes():
+			j.deletesFirst = true
+		case len(refused) > 0, !j.tx.postponesChecks:
+			return refused, nil
+		default:
+			err := j.tx.exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE")
+			if !j.current.refuses(err) {
+				return nil, err
+			}
+			j.violation = err
+		}
+		if err := j.rollback(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (j *joint) begin(ctx context.Context) error {
+	tx, err := j.current.begin(ctx)
+	if err != nil {
+		return err
+	}
+	_, defers := j.current.dialect.(cataloged)
+	tx.joint = j
+	tx.postponesChecks = defers && j.violation == nil && len(j.members) > 1
+	j.setTransaction(tx)
+	for _, j.current = range j.members {
+		if err := j.enter(j.current.Sink, ctx, tx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setTransaction gives each member the transaction, so that claiming or closing any of them ends it.
+func (j *joint) setTransaction(tx *transaction) {
+	j.tx = tx
+	for _, m := range j.members {
+		m.tx = tx
+	}
+}
+
+func (j *joint) writeSteps(ctx context.Context, limit int) ([]sink.Refusal, error) {
+	for _, j.current = range j.members {
+		if err := j.findMoves(j.current); err != nil {
+			return nil, err
+		}
+	}
+	steps := j.steps()
+	for i, st := range steps {
+		j.current, j.remaining = st.member, steps[i+1:]
+		if refused, err := j.writeStep(ctx, st, limit); err != nil || len(refused) > 0 {
+			return refused, err
+		}
+	}
+	return nil, nil
+}
+
+func (j *joint) writeStep(ctx context.Context, st step, limit int) ([]sink.Refusal, error) {
+	if d, ok := st.dialect.(cataloged); ok && j.violation != nil { // the previous step has made them immediate
+		if err := d.deferAgain(ctx, j.tx, &st.cfg); err != nil {
+			return nil, err
+		}
+	}
+	j.tx.selects = st.selects
+	return st.write(ctx, j.tx, st.output, limit)
+}
+
+func (j *joint) rollback() error {
+	tx := j.tx
+	if tx == nil {
+		return nil
+	}
+	j.setTransaction(nil)
+	for _, m := range j.members {
+		m.keys.idle = false // a second step takes the forms that the first has written for committed
+	}
+	return tx.rollback()
+}
+
+// abandon is Sink.abandon for all members.
+func (j *joint) abandon(op string, err error) error {
+	err = j.current.abandon(op, err)
+	for _, m := range j.members {
+		m.drop()
+	}
+	return err
+}
+
+// Commit implements sinkport.Prepared.
+func (j *joint) Commit(ctx context.Context) error {
+	defer j.lock()()
+	if err := j.commit(ctx); err != nil {
+		return j.abandon("commit", err) // the next claims find out the outcome
+	}
+	j.setTransaction(nil)
+	for _, m := range j.members {
+		m.progress = progressAfter(m.output)
+	}
+	return nil
+}
+
+func (j *joint) commit(ctx context.Context) error {
+	if j.tx == nil {
+		refused, err := j.write(ctx, 1)
+		if err != nil {
+			return err
+		}
+		if len(refused) > 0 {
+			return refusedLate(errors.New(refused[0].Cause))
+		}
+	}
+	ctx, cancel := j.current.limit(ctx)
+	defer cancel()
+	for _, m := range j.members {
+		if err := m.advance(ctx, j.tx, progressAfter(m.output)); err != nil {
+			return err
+		}
+	}
+	return j.current.publish()
+}
+
+// Abort implements sinkport.Prepared.
+func (j *joint) Abort(context.Context) error {
+	defer j.lock()()
+	if err := j.rollback(); err != nil {
+		return j.abandon("abort", err)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package sqlsink
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"time"
+
+	"github.com/tridentd/tridentd/sink"
+)
+
+// transaction is one that outlives the call that began it. No end of it takes longer than the sink's time limit.
+type transaction struct {
+	*sql.Tx
+	limit time.Duration
+	stop  context.CancelFunc
+	// unchecked is set if a deferred constraint can still fail the commit.
+	unchecked bool
+
+	// These are set if several sinks share the transaction.
+	joint           *joint
+	selects         func(*sink.Record) bool // the records that a write applies
+	postponesChecks bool                    // deferred constraints are checked after the last write
+}
+
+// exec runs a statement within the sink's time limit.
+func (t *transaction) exec(ctx context.Context, statement string, args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, t.limit)
+	defer cancel()
+	_, err := t.ExecContext(ctx, statement, args...)
+	return err
+}
+
+func (s *Sink) begin(ctx context.Context) (*transaction, error) {
+	ctx, cancel := s.limitBegin(ctx)
+	defer cancel()
+	own, stop := context.WithCancel(context.WithoutCancel(ctx))
+	done := context.AfterFunc(ctx, stop)
+	tx, err := s.db.BeginTx(own, nil)
+	if !done() { // ctx has ended, which also rolls the transaction back
+		err = interrupted(ctx, err)
+	}
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	return &transaction{Tx: tx, limit: s.cfg.Timeout, stop: stop}, nil
+}
+
+// commit's outcome is unknown if it fails.
+func (t *transaction) commit() error {
+	limit := time.AfterFunc(t.limit, t.stop)
+	defer t.stop()
+	defer limit.Stop()
+	return t.Commit()
+}
+
+func (t *transaction) rollback() error {
+	limit := time.AfterFunc(t.limit, t.stop)
+	defer t.stop()
+	defer limit.Stop()
+	if err := t.Rollback(); err != nil && !errors.Is(err, sql.ErrTxDone) {
+		return err
+	}
+	return nil
+}
+
+// in runs f in a transaction, which is committed if f succeeds.
+func (s *Sink) in(ctx context.Context, f func(tx *transaction) error) error {
+	tx, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f(tx); err != nil {
+		tx.rollback() //nolint:errcheck // f's failure is the one to tell of
+		return err
+	}
+	return tx.commit()
+}
