@@ -265,8 +265,9 @@ func TestPostgresValuesThatDoNotFit(t *testing.T) {
 	r.run(0)
 	r.holds("shares", "1,20", "2,25")
 	r.sql("UPDATE t SET n = 'many' WHERE id = 2")
+	r.replace("(connector = 'postgres')", "(connector = 'postgres', on_bad_record = 'stop')")
 	r.haltsWith(batch.CodeBadRecord).says("column n", "many", "on_bad_record")
-	r.replace("(connector = 'postgres')", "(connector = 'postgres', on_bad_record = 'skip')")
+	r.replace("'stop'", "'skip'")
 	r.run(0)
 	r.holds("shares", "1,20")
 	r.tells(strings.Join(r.rows("_rejected"), "\n"), "column n")
@@ -276,7 +277,7 @@ func TestPostgresValuesThatDoNotFit(t *testing.T) {
 func TestPostgresResyncSkipsABadRecord(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, "CREATE TABLE t (id int PRIMARY KEY, n text); INSERT INTO t VALUES (1, 'many')")
-	r.declare("", []string{"t (id int PRIMARY KEY, n int)"}, "v", "SELECT id, n::int FROM t")
+	r.declare("SET on_bad_record = 'stop';", []string{"t (id int PRIMARY KEY, n int)"}, "v", "SELECT id, n::int FROM t")
 	for range 2 { // in the copy, and in the stream
 		advice := r.haltsWith(batch.CodeBadRecord)
 		r.sql("UPDATE t SET n = '7'")

@@ -26,6 +26,7 @@ const (
 	binInteger     // a decimal follows, made as an integer beyond int64
 	binObject      // number, names and values in turn
 	binTimeWide    // era in one byte, then as binTime
+	binUnfit       // length, text: see UnfitError
 )
 
 // AppendBinary appends v in a compact form that DecodeBinary reads. Equal values of a kind have equal bytes, apart
@@ -192,6 +193,15 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 			v.kind, v.raw = String, tag == binJSON
 		}
 		return v, b, nil
+	case binUnfit:
+		if depth > 0 { // only a whole column can be unfit
+			break
+		}
+		text, rest, err := readBytes(b)
+		if err != nil {
+			return Value{}, nil, err
+		}
+		return Value{}, rest, &UnfitError{Text: string(text)}
 	case binList, binObject:
 		n, w := binary.Uvarint(b)
 		if w <= 0 || n > uint64(len(b)-w) {

@@ -26,6 +26,7 @@ func corrupt(format string, args ...any) error {
 const (
 	keyEnd      byte = 0x00
 	keyNull     byte = 0x02
+	keyUnfit    byte = 0x03 // as keyString: see UnfitError
 	keyFalse    byte = 0x04
 	keyTrue     byte = 0x05
 	keyIntLow   byte = 0x08 // below the int64s: 16 bytes
@@ -346,6 +347,15 @@ func decodeKey(b []byte, depth int) (v Value, rest []byte, err error) {
 	switch tag {
 	case keyNull:
 		return Value{}, b, nil
+	case keyUnfit:
+		if depth > 0 { // only a whole column can be unfit
+			break
+		}
+		text, rest, err := decodeEscaped(b)
+		if err != nil {
+			return Value{}, nil, err
+		}
+		return Value{}, rest, &UnfitError{Text: string(text)}
 	case keyFalse, keyTrue:
 		return BoolOf(tag == keyTrue), b, nil
 	case keyInt, keyTime, keyFloat:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"math/bits"
@@ -299,7 +300,9 @@ func KeyText(key []byte) string {
 	var b []byte
 	for rest := key; len(rest) > 0; {
 		v, next, err := DecodeKey(rest)
-		if err != nil {
+		if unfit, is := errors.AsType[*UnfitError](err); is {
+			v = StringOf(unfit.Text)
+		} else if err != nil {
 			return fmt.Sprintf("%x", key)
 		}
 		if len(b) > 0 {

@@ -61,7 +61,7 @@ func (s *counter) Row(id, merged []byte) (err error) {
 	if c.truncated == 0 && c.added != 0 {
 		had, err = s.copies(id)
 	}
-	if had+c.added < 0 && err == nil {
+	if had+c.added < 0 && err == nil && !hasUnfit(c.row) { // such a row may have been skipped
 		s.tc.Warn(plan.Warning{
 			Subject: "table " + s.table.Name, Text: "the database has deleted or updated a row that the table does not have",
 			Remedy: "copy the table again with `tridentd resync FILE`",

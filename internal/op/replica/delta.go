@@ -69,7 +69,7 @@ func tooLarge(err error) error {
 func splitRow(dst [][]byte, row []byte) ([][]byte, error) {
 	for len(row) > 0 {
 		_, rest, err := value.ViewBinary(row)
-		if err != nil {
+		if err != nil && !value.IsUnfit(err) {
 			return dst, err
 		}
 		dst, row = append(dst, row[:len(row)-len(rest)]), rest

@@ -16,4 +16,6 @@
 // # Stored layout
 //
 // The state TABLE.load has one row, with an empty key. It lists the columns with which the table was last copied.
+//
+// Under fail_view, the keys and rows of the table can have unfit values: see Table.KeepsUnfit.
 package replica

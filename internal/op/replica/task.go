@@ -29,6 +29,7 @@ type task struct {
 	load      []byte // the row of the load state, if the batch has a load
 	moves     moves
 	sent      int64
+	onUnfit   onUnfit // for new rows
 
 	// These describe the current record.
 	change            rowchange.Change
@@ -39,16 +40,29 @@ type task struct {
 
 // field reads one column of the records.
 type field struct {
-	name  string
-	parse Parser
-	cell  int // its index in a record; -1 if the records lack it
+	name          string
+	parse         Parser
+	cell          int // its index in a record; -1 if the records lack it
+	mayBeUnfitKey bool
 }
+
+// onUnfit says what becomes of a value that its column's Parser refuses. An old row always takes keepUnfit, because it
+// may have been stored under another policy.
+type onUnfit bool
+
+const (
+	rejectUnfit onUnfit = false
+	keepUnfit   onUnfit = true
+)
+
+// decodeStep labels the task's bad records.
+const decodeStep = "decode"
 
 func newTask(table *Table) *task {
 	t := &task{table: table, unchanged: make([]bool, len(table.Values))}
 	fields := func(columns []Column) (all []field) {
 		for _, c := range columns {
-			all = append(all, field{name: c.Name, parse: c.NewParser(&t.mem)})
+			all = append(all, field{name: c.Name, parse: c.NewParser(&t.mem), mayBeUnfitKey: c.mayBeUnfitKey()})
 		}
 		return all
 	}
@@ -60,6 +74,7 @@ func newTask(table *Table) *task {
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.truncated, t.load, t.sent = tc, 0, nil, 0
 	t.moves.reset(tc.Space)
+	t.onUnfit = onUnfit(t.table.KeepsUnfit && tc.Policy(plan.RejectBad, decodeStep) == plan.Stop)
 	return nil
 }
 
@@ -132,34 +147,32 @@ func (t *task) take(r *batch.Record) (err error) {
 
 // reject applies the source's policy to a bad record. shown is the record for people.
 func (t *task) reject(r *batch.Record, shown []byte, cause error) error {
-	const step = "decode"
-	if t.tc.Policy(plan.RejectBad, step) == plan.Stop {
+	if t.tc.Policy(plan.RejectBad, decodeStep) == plan.Stop {
 		const remedy = "correct the value in the database and run `tridentd resync FILE`, " +
 			"or declare the column with a type that takes it, such as text, or set on_bad_record to skip"
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause, remedy).At(t.tc.Partition, r.Offset)
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, decodeStep, cause, remedy).At(t.tc.Partition, r.Offset)
 	}
 	t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
-		Kind: plan.RejectBad, Offset: r.Offset, Step: step, Cause: cause.Error(), Value: shown,
+		Kind: plan.RejectBad, Offset: r.Offset, Step: decodeStep, Cause: cause.Error(), Value: shown,
 	})
 	return t.tc.CheckRejected()
 }
 
-// sendCounts sends a change of a table without a key. A row that is bad was never added, so its removal is not bad.
+// sendCounts sends a change of a table without a key.
 func (t *task) sendCounts() error {
 	if len(t.change.Old) > 0 {
-		err := t.sendCount(t.change.Old, -1)
-		if _, bad := errors.AsType[badValue](err); err != nil && !bad {
+		if err := t.sendCount(t.change.Old, -1, keepUnfit); err != nil {
 			return err
 		}
 	}
 	if t.change.Op == rowchange.Delete {
 		return nil
 	}
-	return t.sendCount(t.change.New, 1)
+	return t.sendCount(t.change.New, 1, t.onUnfit)
 }
 
-func (t *task) sendCount(cells []rowchange.Cell, added int64) (err error) {
-	if t.body, err = t.appendRow(t.body[:0], cells); err != nil {
+func (t *task) sendCount(cells []rowchange.Cell, added int64, unfit onUnfit) (err error) {
+	if t.body, err = t.appendRow(t.body[:0], cells, unfit); err != nil {
 		return err
 	}
 	t.key = cdc.AppendRowID(t.key[:0], t.body)
@@ -171,7 +184,7 @@ func (t *task) sendCount(cells []rowchange.Cell, added int64) (err error) {
 func (t *task) sendKeyed() error {
 	t.oldKey = t.oldKey[:0]
 	if len(t.change.Old) > 0 {
-		if key, err := t.appendKey(t.oldKey, t.change.Old); err == nil { // otherwise the row was never added
+		if key, err := t.appendKey(t.oldKey, t.change.Old, keepUnfit); err == nil { // otherwise the row was never added
 			t.oldKey = key
 		}
 	}
@@ -179,8 +192,8 @@ func (t *task) sendKeyed() error {
 		return t.remove(t.oldKey)
 	}
 	var err error
-	if t.key, err = t.appendKey(t.key[:0], t.change.New); err != nil {
-		return cmp.Or(t.remove(t.oldKey), err)
+	if t.key, err = t.appendKey(t.key[:0], t.change.New, t.onUnfit); err != nil {
+		return cmp.Or(t.remove(t.oldKey), t.removeUnfitKey(), err)
 	}
 	if bytes.Equal(t.key, t.oldKey) {
 		t.oldKey = t.oldKey[:0]
@@ -207,8 +220,16 @@ func (t *task) remove(key []byte) error {
 	return t.send(t.tc.Out[t.table.Slot], key, delta{kind: kindRemove, turn: t.turn})
 }
 
+// removeUnfitKey removes the row that another policy has stored under the new key, which is rejected now.
+func (t *task) removeUnfitKey() error {
+	if key, err := t.appendKey(t.key[:0], t.change.New, keepUnfit); err == nil {
+		return t.remove(key)
+	}
+	return nil
+}
+
 func (t *task) set() (err error) {
-	if t.body, err = t.appendRow(t.body[:0], t.change.New); err != nil {
+	if t.body, err = t.appendRow(t.body[:0], t.change.New, t.onUnfit); err != nil {
 		return err
 	}
 	if t.table.Check != nil {
@@ -233,7 +254,7 @@ func (t *task) patch() (err error) {
 		case t.unchanged[i]:
 			t.body = append(t.body, modeKept)
 		default:
-			if t.row, err = f.appendValue(t.row[:0], t.change.New); err != nil {
+			if t.row, err = f.appendValue(t.row[:0], t.change.New, t.onUnfit); err != nil {
 				return err
 			}
 			t.body = enc.AppendBytes(append(t.body, modeGiven), t.row)
@@ -259,11 +280,13 @@ func (t *task) requestUnchanged() error {
 	return err
 }
 
-func (t *task) appendKey(dst []byte, cells []rowchange.Cell) ([]byte, error) {
+func (t *task) appendKey(dst []byte, cells []rowchange.Cell, unfit onUnfit) ([]byte, error) {
 	for i := range t.keys {
 		f := &t.keys[i]
 		v, err := f.value(cells)
 		switch kind := v.Kind(); {
+		case err != nil && unfit == keepUnfit && f.mayBeUnfitKey:
+			dst = value.AppendKeyUnfit(dst, cells[f.cell].Text)
 		case err != nil:
 			return dst, err
 		case v.IsNull():
@@ -277,15 +300,18 @@ func (t *task) appendKey(dst []byte, cells []rowchange.Cell) ([]byte, error) {
 	return dst, nil
 }
 
-func (t *task) appendRow(dst []byte, cells []rowchange.Cell) (_ []byte, err error) {
+func (t *task) appendRow(dst []byte, cells []rowchange.Cell, unfit onUnfit) (_ []byte, err error) {
 	for i := 0; i < len(t.values) && err == nil; i++ {
-		dst, err = t.values[i].appendValue(dst, cells)
+		dst, err = t.values[i].appendValue(dst, cells, unfit)
 	}
 	return dst, err
 }
 
-func (f *field) appendValue(dst []byte, cells []rowchange.Cell) ([]byte, error) {
+func (f *field) appendValue(dst []byte, cells []rowchange.Cell, unfit onUnfit) ([]byte, error) {
 	v, err := f.value(cells)
+	if err != nil && unfit == keepUnfit {
+		return value.AppendBinaryUnfit(dst, cells[f.cell].Text), nil
+	}
 	if err != nil {
 		return dst, err
 	}

@@ -165,6 +165,7 @@ func (t *task) sendFailure(to *stages.Operator, r *rejection) (err error) {
 func (s *stage) describe(to *stages.Operator, record int32) failing.Row {
 	read, key := s.readFor(to), s.records[record].Key
 	content := read.appendSorted([]byte(s.exchange.Name), int(record))
+	content = s.unfit.appendTexts(content, record, read.names)
 	row := failing.Row{ID: failing.AppendID(nil, key, content)}
 	switch table, isTable := s.exchange.Node.(*rel.Latest); {
 	case !isTable:

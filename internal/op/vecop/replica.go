@@ -25,7 +25,7 @@ func (c compiler) replicaOf(x *stages.Operator) *replica.Table {
 		}
 		return all
 	}
-	table := &replica.Table{Name: l.State.Name, Slot: x.Slot, Values: columns(l.Values)}
+	table := &replica.Table{Name: l.State.Name, Slot: x.Slot, Values: columns(l.Values), KeepsUnfit: x.Feeders[0].Scan.FailsViews}
 	if !l.Duplicates {
 		table.Key = columns(l.Key)
 	}

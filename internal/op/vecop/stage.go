@@ -33,8 +33,9 @@ type stage struct {
 	identities [][]byte // see changes.go
 	keys       []byte   // the memory of keys and identities
 
-	bad  []bool                            // by row: it has been rejected
-	read map[*stages.Operator]namedColumns // see readFor
+	bad   []bool                            // by row: it has been rejected
+	read  map[*stages.Operator]namedColumns // see readFor
+	unfit unfitValues
 
 	identity, tracked []byte
 	next              *int64 // the number of the next row in this batch and shard
@@ -74,6 +75,7 @@ func (s *stage) End() error {
 func (s *stage) clear() {
 	s.memory = 0
 	clear(s.values)
+	clear(s.unfit)
 	s.identities = s.identities[:0]
 	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
 }

@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -140,7 +141,10 @@ func (s *pairStage) decode(d *joinSide) error {
 		if d.keys {
 			decode = c.DecodeKeys
 		}
-		if i, err := decode(s.columns[k].Type.Type, d.rows); err != nil {
+		i, err := decode(s.columns[k].Type.Type, d.rows)
+		if unfit, is := errors.AsType[vec.UnfitRows](err); is { // only in a table, whose rows are its results
+			s.noteUnfit(&s.columns[k], unfit)
+		} else if err != nil {
 			return s.malformed(s.records[slices.Index(d.picks, int32(i))].Key, err)
 		}
 		if into != nil {

@@ -1,6 +1,8 @@
 package migrate
 
 import (
+	"errors"
+
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -38,14 +40,21 @@ func alterationOf(a plandiff.Alteration) cdc.Alteration {
 		from = append(from, plandiff.ColumnIndex(a.Was.Values, c.Name))
 	}
 	values := make([]value.Value, len(a.Was.Values))
+	unfit := make([]*value.UnfitError, len(values))
 	return cdc.Alteration{From: from, Row: func(row []byte) (_ []byte, err error) {
 		converted := make([]byte, 0, len(row)+len(from))
 		for i := range values {
-			if values[i], row, err = value.ViewBinary(row); err != nil {
+			values[i], row, err = value.ViewBinary(row)
+			unfit[i], _ = errors.AsType[*value.UnfitError](err)
+			if err != nil && unfit[i] == nil {
 				return nil, err
 			}
 		}
 		for column, old := range from {
+			if old >= 0 && unfit[old] != nil { // until the table is copied again with its new columns
+				converted = value.AppendBinaryUnfit(converted, []byte(unfit[old].Text))
+				continue
+			}
 			v := value.NullValue()
 			if old >= 0 {
 				v = widened(values[old], a.Is.Values[column].Type)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -44,7 +45,11 @@ func Rows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, keys 
 
 // Decode appends the columns of a row: its key's, then its values'.
 func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
+	start := len(row)
 	row, err := decode(row, s, key, val)
+	if value.IsUnfit(err) {
+		return row, Unfit(s, len(row)-start, err)
+	}
 	if err == nil && slices.ContainsFunc(row, garbledJSON) {
 		err = errors.New("it holds invalid JSON")
 	}
@@ -53,6 +58,13 @@ func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, 
 			phrase.Errorf("%s, key %x: %w", phrase.State(s.Name), key, err), remedy.Restore)
 	}
 	return row, err
+}
+
+// Unfit returns the error for a read of a value that its declared type cannot hold. column is an index in Columns.
+func Unfit(s state.Schema, column int, cause error) error {
+	return batch.NewError(batch.Permanent, batch.CodeViewFailed, "table "+s.Name,
+		pgerror.Errorf(pgerror.DataException, "column %s: %w", Columns(s)[column].Name, cause),
+		"correct or delete the row in the database, select only other columns, or declare a type that takes the value")
 }
 
 // Key decodes the leading columns of a key, as many as there are.

@@ -307,7 +307,7 @@ func (s *scan) decode(
 	all func(*vec.Column, vec.Type, [][]byte) (int, error), one func([]byte) (value.Value, []byte, error),
 ) (err error) {
 	for i := 0; c == nil && i < len(rows); i++ {
-		if _, rows[i], err = one(rows[i]); err != nil {
+		if _, rows[i], err = one(rows[i]); err != nil && !value.IsUnfit(err) {
 			return s.damaged(err)
 		}
 	}
@@ -317,6 +317,8 @@ func (s *scan) decode(
 	switch _, err = all(c, c.Type, rows); {
 	case err == nil:
 		return nil
+	case value.IsUnfit(err):
+		return query.Unfit(s.table.Schema, position, err)
 	case errors.Is(err, value.ErrCorrupt):
 		return s.damaged(err)
 	}

@@ -135,6 +135,12 @@ func (s *spanner) addSpans() error {
 		}
 		p.narrow(&values, prefix, b.op, v)
 	}
+	if p.mayBeUnfit { // an unfit key is stored before all others, whatever its value. The read must not miss it
+		unfit := value.AppendKeyUnfitPrefix(prefix)
+		if end := enc.PrefixEnd(unfit); bytes.Compare(end, values.From) <= 0 {
+			s.spans = append(s.spans, query.Span{From: unfit, To: end})
+		}
+	}
 	if values.To == nil || bytes.Compare(values.From, values.To) < 0 {
 		s.spans = append(s.spans, values)
 	}

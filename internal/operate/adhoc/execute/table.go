@@ -55,6 +55,8 @@ type part struct {
 	typ     sqlfunc.Type
 	form    form
 	notNull bool
+	// mayBeUnfit is set for a date or a timestamp in the primary key of a table: see value.UnfitError.
+	mayBeUnfit bool
 }
 
 // form says how the stored values of a part relate to the values that queries see.
@@ -95,7 +97,8 @@ func (t *Table) keyPath() *path {
 			break
 		}
 		order := plan.IndexColumn{Name: c.Name, NullsFirst: true}
-		p.parts = append(p.parts, part{IndexColumn: order, typ: c.Type, form: f, notNull: notNull})
+		mayBeUnfit := c.Stored.Kind == vec.Time && slices.ContainsFunc(t.stored.SQL, isPrimaryKey)
+		p.parts = append(p.parts, part{IndexColumn: order, typ: c.Type, form: f, notNull: notNull, mayBeUnfit: mayBeUnfit})
 	}
 	hasOneRowPerKey := t.stored.Stream == nil && schema.Kind != "opaque" && len(schema.Values) > 0
 	p.unique = hasOneRowPerKey && len(p.parts) == len(schema.Key)
