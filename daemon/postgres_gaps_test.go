@@ -199,7 +199,7 @@ func TestPostgresRestoreToALaterTxid(t *testing.T) {
 // The command repairs what no check can see, without stopping the pipeline.
 func TestPostgresResyncWhileRunning(t *testing.T) {
 	t.Parallel()
-	r := loadedShop(t, "SET connections.postgres.check_every = '1h';")
+	r := loadedShop(t, checkNever)
 	r.start()
 	r.sql("DELETE FROM orders WHERE id = 1")
 	r.follows()

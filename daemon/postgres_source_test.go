@@ -145,6 +145,7 @@ func (r *replicated) declare(statements string, tables []string, views ...string
 // Settings for declare.
 const (
 	checkOften  = "SET connections.postgres.check_every = '50ms';"
+	checkNever  = "SET connections.postgres.check_every = '1h';"
 	resyncOnGap = "SET connections.postgres.on_gap = 'resync';"
 )
 

@@ -4,6 +4,7 @@ package daemon_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -74,15 +75,98 @@ func TestPostgresWarnsOfTypesThatHaveGrown(t *testing.T) {
 	if log := r.catchesUp(); strings.Contains(log, "declared type") {
 		t.Errorf("equal types got a warning:\n%s", log)
 	}
-	r.sql("ALTER TYPE mood ADD VALUE 'happy'; ALTER TABLE t ALTER s TYPE varchar(9), ALTER n TYPE numeric")
-	r.tells(r.catchesUp(), "lacks the label 'happy'", "varchar(3) is too small", "numeric(5,2) would round")
+	r.sql("ALTER TYPE mood ADD VALUE 'happy'; ALTER TABLE t ALTER s TYPE varchar(9), ALTER n TYPE numeric(9,2)")
+	r.tells(r.copiesNothing(), "lacks the label 'happy'", "varchar(3) is too small", "numeric(5,2) is too small")
 
-	r.sql("ALTER TABLE t DROP n; ALTER TABLE t ADD n numeric(5,2)")
-	r.does("resync")
-	r.catchesUp()
-	r.sql("INSERT INTO t VALUES (1, 'happy')")
-	r.tells(r.run(4), "the server keeps its log", r.slot())
+	r.sql("INSERT INTO t VALUES (1, 'happy', 'longer')")
+	r.run(0)
+	r.failsWith(batch.CodeViewFailed, "query", "v").says("column m", "happy")
 	r.replace("('sad')", "('sad', 'happy')")
 	r.does("migrate")
 	r.catchesUp()
+
+	// A label that no stored row has yet needs no copy.
+	r.replace("'happy'", "'happy', 'glad'")
+	r.does("migrate")
+	r.sql("ALTER TYPE mood ADD VALUE 'glad'", "UPDATE t SET m = 'glad'")
+	r.copiesNothing()
+}
+
+// A type that the first copy would refuse is refused later too, before a row is read by it.
+func TestRemedyForATypeThatChangesWithoutARewrite(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ was, is, first, second, view, says string }{
+		{"numeric(12,2)", "numeric", "1", "0.004", "SELECT (sum(x) * 1000)::int AS n FROM t", "would round"},
+		{"timestamp", "timestamptz", "2026-01-01", "2026-01-02", "SELECT extract(epoch FROM x)::bigint AS n FROM t", "time zone"},
+	} {
+		t.Run(c.is, func(t *testing.T) {
+			t.Parallel()
+			table := "t (id int PRIMARY KEY, x " + c.was + ")"
+			r := newReplicated(t, "CREATE TABLE "+table)
+			r.declare(checkNever, []string{table}, "v", c.view)
+			r.catchesUp()
+			p := r.spawn(r.runArgs()...)
+			r.sql("INSERT INTO t VALUES (1, '" + c.first + "')")
+			r.follows()
+			r.sql("SET timezone = 'UTC'; ALTER TABLE t ALTER x TYPE " + c.is + "; INSERT INTO t VALUES (2, '" + c.second + "')")
+			r.adviceIn(batch.CodeConfiguration, p.exit(patience), p.errs.String()).says(c.says, "declare it as in the database")
+			if rows := r.rows("t"); len(rows) != 1 {
+				t.Errorf("the table has %q", rows)
+			}
+			r.haltsWith(batch.CodeConfiguration).says(c.says)
+			r.replace("x "+c.was, "x "+c.is)
+			r.haltsWith(batch.CodePlanChanged).follow("migrate")
+			r.catchesUp()
+		})
+	}
+}
+
+func TestPostgresWarnsWhereTextMeansSomethingElse(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, `CREATE EXTENSION citext; CREATE TYPE pair AS (a int, b int);
+		CREATE TABLE t (id int PRIMARY KEY, mail text, p pair, ip inet, s text);
+		INSERT INTO t VALUES (1, 'B', '(,)', '9.0.0.1', 'x'), (2, 'b', '(1,2)', '10.0.0.1', 'y'), (3, 'a', NULL, NULL, 'z')`)
+	queries := []string{
+		"SELECT count(DISTINCT mail) AS n FROM t",
+		"SELECT count(*) AS n FROM (SELECT coalesce(mail, '') AS m FROM t UNION ALL SELECT mail FROM t) u GROUP BY m",
+		"SELECT a.id FROM t a JOIN t b USING (mail)",
+		"SELECT id FROM t WHERE mail IN ('b', 'c')",
+		"SELECT id FROM t WHERE mail IN (SELECT mail FROM t WHERE id = 1)",
+		"SELECT id FROM t WHERE mail LIKE 'b%'",
+		"SELECT id FROM t WHERE mail ~ 'b'",
+		"SELECT min(mail) AS m FROM t",
+		"SELECT string_agg(s, '' ORDER BY mail, id) AS m FROM t",
+		"SELECT id FROM t ORDER BY ip LIMIT 1",
+		"SELECT id FROM t WHERE p IS NULL",
+		"SELECT jsonb_typeof(to_jsonb(p)) AS j FROM t",
+		"SELECT id, mail, ip FROM t WHERE mail IS NOT NULL",
+		"SELECT count(DISTINCT lower(mail)) AS m, count(DISTINCT ip) AS n, min(s) AS s FROM t",
+		"SELECT id FROM t WHERE mail ILIKE 'b'",
+	}
+	var views []string
+	for i, query := range queries {
+		views = append(views, fmt.Sprintf("v%02d", i), query)
+	}
+	r.declare("", []string{"t (id int PRIMARY KEY, mail text, p text, ip text, s text)"}, views...)
+	warnsOfDifferences := func() {
+		t.Helper()
+		log := r.run(0)
+		for name, query := range r.views {
+			differs := !slices.Equal(sortedRows(t, r.succeeds("query", name, "--format", "json")), r.answer(query))
+			if warned := strings.Contains(log, "in view "+name); warned != differs {
+				t.Errorf("%s: differs %t, warned %t\n%s", query, differs, warned, log)
+			}
+		}
+	}
+	warnsOfDifferences()
+	r.sql("ALTER TABLE t ALTER mail TYPE citext")
+	warnsOfDifferences()
+
+	r.does("detach")
+	r.job = r.elsewhere()
+	r.declare("", []string{"t (id int PRIMARY KEY, mail citext)"},
+		"v", "SELECT count(DISTINCT lower(mail::text)) AS m, count(DISTINCT mail::text) AS n FROM t")
+	if log := r.catchesUp(); strings.Contains(log, "citext") {
+		t.Errorf("the remedy leaves a warning:\n%s", log)
+	}
 }

@@ -20,6 +20,8 @@ var catalogQuery string
 type catalog struct {
 	// Synchronous is the setting synchronous_standby_names.
 	Synchronous string `json:"synchronous"`
+	// Horizon is the oldest transaction that was running. The catalog shows the effects of all earlier ones.
+	Horizon uint32 `json:"horizon"`
 	// Publication is nil if it does not exist.
 	Publication *publication `json:"publication"`
 	// Tables is in the order of the receiver's tables. It has nil for one that does not exist.
@@ -75,10 +77,14 @@ type relation struct {
 	Kind string `json:"kind"`
 	// Published identifies the publication and the table's entry in it. It is empty if there is none.
 	Published string `json:"published,omitempty"`
+	// Listed says that the publication names the table itself. The server then refuses to make it unlogged.
+	Listed bool `json:"listed,omitempty"`
 	// Columns has those of the declared columns that exist.
 	Columns map[string]column `json:"columns"`
 	// Parts has the table itself, and then its partitions at any depth.
 	Parts []part `json:"parts"`
+	// Guards has the index.ID of each constraint that makes the declared key unique, sorted.
+	Guards []uint32 `json:"guards,omitempty"`
 
 	// Types has the types of Columns.
 	Types map[string]columnType `json:"types,omitempty"`
@@ -94,10 +100,15 @@ type relation struct {
 type column struct {
 	Number     int               `json:"number"`
 	Type       uint32            `json:"type"`
+	Modifier   int32             `json:"modifier,omitempty"`
 	Version    uint32            `json:"version"`               // the transaction that has last changed its definition
 	HasMissing bool              `json:"has_missing,omitempty"` // old rows lack it, and take its default
 	Generated  string            `json:"generated,omitempty"`   // its expression
-	Labels     map[string]string `json:"labels,omitempty"`      // of its enum, by their OIDs
+	Labels     map[string]string `json:"labels,omitempty"`      // of the enums in it, by their OIDs
+	// LabelVersions has the transaction that has added or last changed each of Labels.
+	LabelVersions map[string]uint32 `json:"label_versions,omitempty"`
+	// Fields identifies the attributes of the composite types in it.
+	Fields string `json:"fields,omitempty"`
 }
 
 // part is a table or one of its partitions.
@@ -121,6 +132,7 @@ type part struct {
 }
 
 type index struct {
+	ID        uint32   `json:"id"` // of its constraint, which outlasts a REINDEX CONCURRENTLY, or else its own
 	Primary   bool     `json:"primary"`
 	Identity  bool     `json:"identity"`
 	Immediate bool     `json:"immediate"`
@@ -129,7 +141,7 @@ type index struct {
 
 // lasting returns a copy with only what later definitions are compared with.
 func (r *relation) lasting() *relation {
-	kept := &relation{OID: r.OID, Kind: r.Kind, Published: r.Published, Columns: r.Columns}
+	kept := &relation{OID: r.OID, Kind: r.Kind, Published: r.Published, Listed: r.Listed, Columns: r.Columns, Guards: r.Guards}
 	for _, p := range r.Parts {
 		kept.Parts = append(kept.Parts, part{
 			OID: p.OID, Name: p.Name, Kind: p.Kind, Link: p.Link, File: p.File, Toast: p.Toast, Version: p.Version,
@@ -137,6 +149,20 @@ func (r *relation) lasting() *relation {
 	}
 	return kept
 }
+
+// guardsOf returns Guards for a key. A deferrable constraint allows duplicates for a moment, and so is none.
+func (r *relation) guardsOf(key []string) (ids []uint32) {
+	for _, x := range r.Parts[0].Unique {
+		if x.Immediate && containsAll(key, x.Columns) {
+			ids = append(ids, x.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// canBeUnlogged reports whether the table's leaves can be made unlogged while it is published.
+func (r *relation) canBeUnlogged() bool { return r.Kind == partitionedTable || !r.Listed }
 
 // leaves returns the parts that have rows.
 func (r *relation) leaves() []part {
@@ -169,7 +195,7 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 	}
 	const op = "read the catalog"
 	parameters := strings.NewReplacer("$publication", sqldb.Literal(publicationName), "$tables", strings.Join(wanted, ", "))
-	row, err := c.values(ctx, op, parameters.Replace(catalogQuery), 1)
+	row, err := c.repeated(ctx, op, parameters.Replace(catalogQuery), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -177,12 +203,14 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 	if err := json.Unmarshal([]byte(row[0]), cat); err != nil {
 		return nil, failure(op, err)
 	}
-	for _, r := range cat.Tables {
+	for i, r := range cat.Tables {
 		if r == nil {
 			continue
 		}
+		r.Guards = r.guardsOf(tables[i].Key)
 		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
 			r.Published = fmt.Sprintf("%s/%d", cat.Publication.Version, m.Entry)
+			r.Listed = m.Entry != 0
 		}
 	}
 	return cat, nil

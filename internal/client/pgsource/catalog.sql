@@ -2,6 +2,7 @@
 -- tables, except on those with generated columns. The parameters are replaced as text.
 SELECT json_build_object(
   'synchronous', current_setting('synchronous_standby_names'),
+  'horizon', pg_snapshot_xmin(pg_current_snapshot())::xid::text::int8,
   'publication', (
     SELECT json_build_object(
       'version', p.oid || '/' || p.xmin, 'all_tables', p.puballtables, 'via_root', p.pubviaroot,
@@ -25,27 +26,39 @@ SELECT json_build_object(
         'columns', (
           SELECT json_object_agg(a.attname, json_build_object(
             'number', a.attnum, 'type', a.atttypid::int8, 'version', a.xmin::text::int8, 'has_missing', a.atthasmissing,
+            'modifier', a.atttypmod, 'labels', inside.labels, 'label_versions', inside.label_versions,
+            'fields', inside.fields,
             'generated', CASE WHEN a.attgenerated <> '' THEN (
-              SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum) END,
-            'labels', CASE WHEN a.atttypid >= 16384 THEN (
-              WITH RECURSIVE types (oid) AS (
-                SELECT a.atttypid
-                UNION
-                SELECT inner_type FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]) inner_type)
-              SELECT json_object_agg(e.oid::text, e.enumlabel) FROM types JOIN pg_enum e ON e.enumtypid = types.oid) END))
+              SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum) END))
           FROM pg_attribute a
+          -- The enums and the composite types that occur anywhere in the column's values.
+          LEFT JOIN LATERAL (
+            WITH RECURSIVE types (oid) AS (
+              SELECT a.atttypid WHERE a.atttypid >= 16384
+              UNION
+              SELECT unnest(ARRAY[y.typbasetype, y.typelem]
+                || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)
+                || ARRAY(SELECT rngsubtype FROM pg_range WHERE y.oid IN (rngtypid, rngmultitypid)))
+              FROM types JOIN pg_type y USING (oid))
+            SELECT json_object_agg(e.oid::text, e.enumlabel) AS labels,
+              json_object_agg(e.oid::text, e.xmin::text::int8) AS label_versions,
+              (SELECT string_agg(attrelid || '.' || attnum, ' ' ORDER BY attrelid, attnum)
+                FROM types JOIN pg_type y USING (oid) JOIN pg_attribute ON attrelid = y.typrelid
+                WHERE attnum > 0 AND NOT attisdropped) AS fields
+            FROM types JOIN pg_enum e ON e.enumtypid = types.oid) inside ON true
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
         'types', (
           SELECT json_object_agg(a.attname, (
-            WITH RECURSIVE chain (oid, modifier, depth) AS (
-              SELECT a.atttypid, a.atttypmod, 0
+            WITH RECURSIVE chain (oid, modifier, depth, arrays) AS (
+              SELECT a.atttypid, a.atttypmod, 0, 0
               UNION ALL
               SELECT CASE y.typtype WHEN 'd' THEN y.typbasetype ELSE y.typelem END,
-                CASE y.typtype WHEN 'd' THEN y.typtypmod ELSE modifier END, depth + 1
+                CASE y.typtype WHEN 'd' THEN y.typtypmod ELSE modifier END, depth + 1, arrays + (y.typtype <> 'd')::int
               FROM chain JOIN pg_type y USING (oid) WHERE y.typtype = 'd' OR y.typcategory = 'A')
             SELECT json_build_object(
               'name', format_type(a.atttypid, a.atttypmod), 'kind', y.typname, 'modifier', modifier,
-              'is_text', y.typcategory = 'S',
+              'is_text', y.typcategory = 'S', 'is_enum', y.typtype = 'e', 'is_composite', y.typtype = 'c',
+              'arrays', arrays,
               'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid))
             FROM chain JOIN pg_type y USING (oid) ORDER BY depth DESC LIMIT 1))
           FROM pg_attribute a
@@ -70,6 +83,9 @@ SELECT json_build_object(
                 AND a.xmin = system.xmin AND a.cmin = system.cmin),
             'unique', (
               SELECT json_agg(json_build_object(
+                'id', coalesce(
+                  (SELECT min(oid) FROM pg_constraint WHERE conrelid = p.oid AND conindid = x.indexrelid AND contype <> 'f'),
+                  x.indexrelid)::int8,
                 'primary', x.indisprimary, 'identity', x.indisreplident, 'immediate', x.indimmediate,
                 'columns', (
                   SELECT json_agg(a.attname ORDER BY k.n)

@@ -266,7 +266,7 @@ func (x *examination) checkFree(freeText string, needed int, setting, what strin
 func (x *examination) checkPublication(ctx context.Context, all *catalog) error {
 	cat := catalog{Publication: all.Publication}
 	for i, r := range all.Tables {
-		if faultsOf(x.tables[i], r, nil, x.control.version, false) == nil {
+		if checkTable(x.tables[i], r, nil, x.control.version, false).faults == nil {
 			cat.Tables = append(cat.Tables, r)
 		}
 	}
@@ -304,10 +304,7 @@ func mayCreatePublication(ctx context.Context, c *conn) (bool, error) {
 // checkTable checks one table. r and p may be nil.
 func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relation, p *publication) error {
 	subject, needsCopy := "table "+t.Source, x.needsCopy(t, r)
-	faults := faultsOf(t, r, p, x.control.version, needsCopy)
-	if !needsCopy && r != nil { // a new declaration is copied too
-		faults = append(faults, typeFaults(t, r)...)
-	}
+	faults := checkTable(t, r, p, x.control.version, needsCopy).faults
 	for _, err := range faults {
 		x.findings = append(x.findings, doctor.Of(subject, err))
 	}
@@ -317,7 +314,7 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.
 		sameColumns := !slices.ContainsFunc(t.Columns, func(name string) bool { return known.Seen.Columns[name].Number == 0 })
-		g, err := (&session{control: x.control}).gapOf(ctx, known, r)
+		g, _, err := compare(ctx, x.control, known, r)
 		if err != nil {
 			return err
 		}

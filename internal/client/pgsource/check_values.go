@@ -24,6 +24,9 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 	for _, w := range typeWarnings(t, r) {
 		warn(batch.CodeBadRecord, w.text, w.remedy)
 	}
+	for _, w := range meaningWarnings(t, r) {
+		warn(doctor.CodeCollation, w.text, w.remedy)
+	}
 	if !x.needsCopy(t, r) {
 		return
 	}
@@ -34,7 +37,7 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 	for i, err := range bad {
 		if err != nil {
 			warn(batch.CodeBadRecord, fmt.Sprintf("column %s: %v", t.Columns[i], err),
-				"declare a type that takes the value, such as text; by default, a row with it stops the run")
+				"declare a type that takes the value, such as text, or correct the value")
 		}
 	}
 }

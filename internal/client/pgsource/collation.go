@@ -104,15 +104,9 @@ func (l collation) affects(tables []receiver.Table) (owner string, queries []str
 	return "the database", slices.Compact(queries)
 }
 
-// warnOfCollations logs the warnings, once in a run.
+// warnOfCollations logs the new warnings. The caller holds s.mu if the session streams.
 func (s *session) warnOfCollations(ctx context.Context, cat *catalog) error {
-	if s.warnedOfCollations {
-		return nil
-	}
 	warnings, err := collationWarnings(ctx, s.control, s.tables, cat)
-	for _, w := range warnings {
-		s.env.Logger.Warn(w.text, "remedy", w.remedy)
-	}
-	s.warnedOfCollations = err == nil
+	s.warnOnce(warnings)
 	return err
 }

@@ -43,6 +43,7 @@ type conn struct {
 	version     int // the server's major version
 	application string
 	user        string
+	prepared    string // the last query of repeated
 }
 
 type purpose bool
@@ -128,6 +129,24 @@ func (c *conn) values(ctx context.Context, op, sql string, n int) ([]string, err
 		return nil, failure(op, fmt.Errorf("the server has answered with %d values instead of %d", len(row), n))
 	}
 	return row, err
+}
+
+// repeated is values for a query that is run often and is costly to plan. The server keeps the plan of the last one.
+func (c *conn) repeated(ctx context.Context, op, query string, n int) ([]string, error) {
+	if c.prepared != query {
+		c.prepared = ""
+		if err := c.exec(ctx, op, "DEALLOCATE ALL; PREPARE repeated AS "+query); err != nil {
+			return nil, err
+		}
+		c.prepared = query
+	}
+	return c.values(ctx, op, "EXECUTE repeated", n)
+}
+
+// holds reports whether a condition is true. It gives up on a table that stays locked.
+func (c *conn) holds(ctx context.Context, op, format string, args ...any) (bool, error) {
+	row, err := c.values(ctx, op, limitLocks+"SELECT "+fmt.Sprintf(format, args...), 1)
+	return err == nil && row[0] == "t", err
 }
 
 // SQLSTATEs that are handled.

@@ -4,13 +4,14 @@
 // A session is one call of Receiver.Run. It takes these steps, each in a file of its own:
 //
 //   - server.go checks that the server can be read without harm, and that it still has the log that we have followed.
-//   - catalog.go reads the definitions of the tables. faults.go says whether they can be published and read, and
-//     gaps.go whether something has changed their rows without sending changes. types.go compares the declared types
-//     with the database's.
+//   - review.go checks the definitions of the tables, which catalog.go reads. faults.go says whether they can be
+//     published and read, and gaps.go whether something has changed their rows without sending changes. Where only the
+//     stream can tell, suspicions.go waits for it. types.go and meaning.go compare the declared types with the
+//     database's.
 //   - slot.go and publication.go create what is missing. The store records their name first.
 //   - load.go copies the tables that need it, from the snapshot of a temporary slot.
-//   - stream.go decodes the slot's changes. Next to it, feedback.go confirms what is durable, watch.go repeats the
-//     checks of the catalog, and sync.go serves Sync.
+//   - stream.go decodes the slot's changes, which routes.go and labels.go compare with the definitions. Next to it,
+//     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync.
 //
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
 //

@@ -17,16 +17,16 @@ import (
 // faults lists all that is wrong with the tables. needsCopy says which of them are about to be copied.
 func (cat *catalog) faults(tables []receiver.Table, version int, needsCopy func(receiver.Table) bool) (all []error) {
 	for i, t := range tables {
-		all = append(all, faultsOf(t, cat.Tables[i], cat.Publication, version, needsCopy(t))...)
+		all = append(all, checkTable(t, cat.Tables[i], cat.Publication, version, needsCopy(t)).faults...)
 	}
 	return all
 }
 
-// faultsOf lists all that is wrong with one table. r and p may be nil.
-func faultsOf(t receiver.Table, r *relation, p *publication, version int, needsCopy bool) []error {
-	c := tableCheck{table: t, relation: r, version: version}
+// checkTable finds all that is wrong with one table. r and p may be nil.
+func checkTable(t receiver.Table, r *relation, p *publication, version int, needsCopy bool) *tableCheck {
+	c := &tableCheck{table: t, relation: r, version: version}
 	c.check(p, needsCopy)
-	return c.faults
+	return c
 }
 
 // tableCheck collects the faults of one table.
@@ -35,6 +35,8 @@ type tableCheck struct {
 	relation *relation
 	version  int
 	faults   []error
+	// gap is set if a fault lets changes get lost or be misread. Removing the fault does not bring those back.
+	gap gap
 }
 
 func (c *tableCheck) add(code batch.Code, remedy, format string, args ...any) {
@@ -43,6 +45,11 @@ func (c *tableCheck) add(code batch.Code, remedy, format string, args ...any) {
 
 func (c *tableCheck) refuse(remedy, format string, args ...any) {
 	c.add(batch.CodeConfiguration, remedy, format, args...)
+}
+
+// loses notes a gap that is due to a fault. The run stops for the fault, and need not stop again for the copy.
+func (c *tableCheck) loses(format string, args ...any) {
+	c.gap = c.gap.or(doubtful(format, args...))
 }
 
 func (c *tableCheck) check(p *publication, needsCopy bool) {
@@ -63,21 +70,24 @@ func (c *tableCheck) check(p *publication, needsCopy bool) {
 			"row-level security would hide rows of %s from the copy, but not from its changes", name)
 	}
 	c.checkColumns()
-	if needsCopy { // a change of type that needs no copy must not stop a run, and gets a warning
-		c.faults = append(c.faults, typeFaults(c.table, r)...)
+	for _, w := range typeLosses(c.table, r) {
+		c.refuse(w.remedy, "%s", w.text)
+		c.loses("a declared type did not match the database's for a while")
 	}
 	before := len(c.faults)
 	for _, leaf := range r.leaves() {
+		if leaf.Kind != plainTable || !leaf.Logged {
+			c.loses("the changes of %s were not in the log for a while", leaf.Name)
+		}
 		if len(c.faults) == before { // partitions tend to share a fault
 			c.checkLeaf(leaf)
 		}
 	}
-	if len(c.faults) == before {
-		c.checkUnique()
-	}
+	c.checkUnique(len(c.faults) > before)
 	for _, part := range r.Parts { // a partition can have an entry of its own
 		if m := p.member(part.OID); m != nil && m.Filtered {
 			c.refuse(remedyWhole, "the publication has a row filter for %s, which would leave out changes", part.Name)
+			c.loses("the publication had a row filter for %s", part.Name)
 		}
 	}
 	if m := p.member(r.OID); m != nil && m.Columns != nil {
@@ -159,9 +169,13 @@ func declaredKey(t receiver.Table) string {
 
 // checkUnique checks that no two rows can have the declared key, even for a moment. With a deferrable key, a swap would
 // arrive as two updates of which the first overwrites a row.
-func (c *tableCheck) checkUnique() {
-	guards := func(x index) bool { return x.Immediate && containsAll(c.table.Key, x.Columns) }
-	if len(c.table.Key) > 0 && !slices.ContainsFunc(c.relation.Parts[0].Unique, guards) {
+// reported says that another fault has named the cause.
+func (c *tableCheck) checkUnique(reported bool) {
+	if len(c.table.Key) == 0 || c.relation.guardsOf(c.table.Key) != nil {
+		return
+	}
+	c.loses("its key had no unique constraint for a while")
+	if !reported {
 		c.refuse("declare a key that has such a constraint, or none, which needs REPLICA IDENTITY FULL",
 			"%s, and %s has no unique constraint on it that is not deferrable", declaredKey(c.table), c.table.Name)
 	}

@@ -30,6 +30,35 @@ func (g gap) or(other gap) gap {
 	return g
 }
 
+// compare finds what has happened to a table since its last check. It has no faults now. The suspicions are new ones,
+// and matter only if there is no gap.
+func compare(ctx context.Context, c *conn, known *tracked, now *relation) (gap, []suspicion, error) {
+	g, attached := gapBetween(known.Seen, now)
+	g = known.gap().or(g)
+	if g.cause != "" && !g.doubtful {
+		return g, nil, nil
+	}
+	for _, p := range attached {
+		more, err := attachedGap(ctx, c, p)
+		if err != nil {
+			return gap{}, nil, err
+		}
+		g = g.or(more)
+	}
+	for _, name := range slices.Sorted(maps.Keys(now.Columns)) {
+		more, err := typeGap(ctx, c, name, known.Seen.Columns[name].Type, now.Columns[name].Type)
+		if err != nil {
+			return gap{}, nil, err
+		}
+		g = g.or(more)
+	}
+	if g.cause != "" {
+		return g, nil, nil
+	}
+	suspicions, err := suspectFiles(ctx, c, known, now)
+	return gap{}, slices.Concat(suspicions, suspectKey(known.Seen, now), suspectLabels(known.Seen, now)), err
+}
+
 // gapBetween compares two definitions of a table. The later one has all declared columns. attached lists the partitions
 // that have been attached since, and may have brought rows.
 func gapBetween(was, is *relation) (g gap, attached []part) {
@@ -65,14 +94,21 @@ func columnGap(name string, was, is *relation) (g gap) {
 			return certain("the label '%s' of its column %s was renamed to '%s'", old.Labels[oid], name, label)
 		}
 	}
-	if old.Version == now.Version {
-		return gap{}
+	for _, oid := range slices.Sorted(maps.Keys(old.LabelVersions)) {
+		if version, exists := now.LabelVersions[oid]; exists && version != old.LabelVersions[oid] {
+			g = doubtful("the label '%s' of its column %s may have had another name for a while", now.Labels[oid], name)
+		}
 	}
-	// The column's definition has changed. ALTER TYPE changes its values only if it also rewrites the table, which
-	// gives that a new file and a new TOAST table. VACUUM FULL, CLUSTER and TRUNCATE keep the TOAST table.
+	if old.Fields != "" && old.Fields != now.Fields {
+		g = doubtful("the attributes of the type of its column %s have changed", name)
+	}
+	if old.Version == now.Version {
+		return g
+	}
+	// The column's definition has changed. ALTER TYPE changes its values only if it also rewrites the table.
 	for _, leaf := range is.leaves() {
 		before := was.part(leaf.OID)
-		if before == nil || before.File == leaf.File || before.Toast != 0 && before.Toast == leaf.Toast {
+		if before == nil || !mayBeRewritten(before, leaf) {
 			continue
 		}
 		// Any rewrite changes the definition of a column that old rows lacked.
@@ -85,20 +121,57 @@ func columnGap(name string, was, is *relation) (g gap) {
 	return g
 }
 
-// attachedGap finds out whether a partition had rows when it was attached.
-func attachedGap(ctx context.Context, c *conn, p part) (gap, error) {
-	const op = "check a new partition"
-	row, err := c.values(ctx, op, limitLocks+fmt.Sprintf(
-		"SELECT pg_relation_size(%[1]d) = 0, has_table_privilege(%[1]d::oid, 'SELECT') AND NOT row_security_active(%[1]d::oid)", p.OID), 2)
-	if err != nil || row[0] == "t" {
+// mayBeRewritten reports whether ALTER TABLE may have rewritten a leaf. before is nil for a new one, whose first file is
+// named after its OID. A rewrite makes a new file and a new TOAST table. VACUUM FULL, CLUSTER and TRUNCATE make a new
+// file too, but keep the TOAST table, if there is one.
+func mayBeRewritten(before *part, leaf part) bool {
+	if before == nil {
+		return leaf.File != leaf.OID
+	}
+	keptToast := before.Toast != 0 && before.Toast == leaf.Toast
+	return before.File != leaf.File && !keptToast
+}
+
+// typeGap finds out whether two types of a column write a stored value as the same text. That need not be so although
+// the change rewrites nothing, as from cidr to inet. A domain has the output function of its base type.
+func typeGap(ctx context.Context, c *conn, column string, was, is uint32) (gap, error) {
+	if was == is {
+		return gap{}, nil
+	}
+	same, err := c.holds(ctx, "compare two types", `was.typoutput = now.typoutput
+	OR ARRAY[was.typoutput, now.typoutput] <@ '{textout,varcharout}'::regproc[]
+	FROM (SELECT) one LEFT JOIN pg_type was ON was.oid = %d LEFT JOIN pg_type now ON now.oid = %d`, was, is)
+	if same || err != nil {
 		return gap{}, err
 	}
-	if row[1] == "t" {
-		row, err = c.values(ctx, op, limitLocks+fmt.Sprintf(
-			"SELECT EXISTS (SELECT FROM ONLY %s WHERE age(xmin) >= age('%d'::xid))", p.Name, p.Link), 1)
-		if err != nil || row[0] == "t" {
-			return certain("the partition %s was attached with rows", p.Name), err
-		}
+	return doubtful("its column %s had another type, whose values may be written differently", column), nil
+}
+
+const opPartition = "check a partition"
+
+// isEmpty reports whether the file of a leaf has no rows, not even deleted ones.
+func isEmpty(ctx context.Context, c *conn, leaf part) (bool, error) {
+	return c.holds(ctx, opPartition, "pg_relation_size(%d) = 0", leaf.OID)
+}
+
+// isReadable reports whether our user sees all rows of a leaf. A grant on a table does not cover its partitions.
+func isReadable(ctx context.Context, c *conn, leaf part) (bool, error) {
+	return c.holds(ctx, opPartition, `has_table_privilege(%[1]d::oid, 'SELECT') AND NOT row_security_active(%[1]d::oid)
+	AND has_schema_privilege((SELECT relnamespace FROM pg_class WHERE oid = %[1]d), 'USAGE')`, leaf.OID)
+}
+
+// attachedGap finds out whether a partition had rows when it was attached.
+func attachedGap(ctx context.Context, c *conn, p part) (gap, error) {
+	if empty, err := isEmpty(ctx, c, p); empty || err != nil {
+		return gap{}, err
 	}
-	return doubtful("the partition %s was attached, and may have had rows", p.Name), nil
+	hadRows := false
+	readable, err := isReadable(ctx, c, p)
+	if readable {
+		hadRows, err = c.holds(ctx, opPartition, "EXISTS (SELECT FROM ONLY %s WHERE age(xmin) >= age('%d'::xid))", p.Name, p.Link)
+	}
+	if hadRows {
+		return certain("the partition %s was attached with rows", p.Name), nil
+	}
+	return doubtful("the partition %s was attached, and may have had rows", p.Name), err
 }

@@ -48,10 +48,14 @@ func (s *session) load(ctx context.Context) error {
 		if err := s.copyTable(ctx, c, t, r, &progress); err != nil {
 			return err
 		}
+		empty, err := emptyLeaves(ctx, c, r)
+		if err != nil {
+			return err
+		}
 		if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(s.position())}); err != nil {
 			return err
 		}
-		s.state.Tables[t.Source] = &tracked{Point: point, Seen: r.lasting()}
+		s.state.Tables[t.Source] = &tracked{Point: point, Seen: r.lasting(), Horizon: cat.Horizon, Empty: empty}
 		if i == len(tables)-1 {
 			s.update(func(st *receiver.Status) { st.Copy = nil })
 		}

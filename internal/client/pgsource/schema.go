@@ -163,7 +163,7 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 			t.Key, t.Member, t.Owned, t.Inherited = r.key(), r.only(), r.Owned, r.Inherited
 		}
 		declared[i].Key = t.Key
-		t.Faults = faultsOf(declared[i], cat.Tables[i], nil, c.version, true)
+		t.Faults = checkTable(declared[i], cat.Tables[i], nil, c.version, true).faults
 	}
 	return nil
 }

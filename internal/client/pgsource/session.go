@@ -3,9 +3,7 @@ package pgsource
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -26,9 +24,8 @@ type Receiver struct {
 	syncs  *syncs
 
 	// Only Run uses these, with session.mu held if the session streams.
-	warnedOfCollations bool
-	warnedOfTypes      map[warning]bool
-	hasLoggedIn        bool
+	warned      map[warning]bool
+	hasLoggedIn bool
 
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status
@@ -200,84 +197,4 @@ func missed(cause string, sources []string) error {
 	}
 	return batch.NewError(batch.Permanent, batch.CodeChangesMissed, "postgres", errors.New("changes may have been missed: "+cause),
 		"copy the rows again with `"+strings.Join(command, " ")+"`, or set on_gap to resync for the connection to have that done automatically")
-}
-
-// review checks the catalog, and saves the tables' definitions if they have changed. If a table must be copied again,
-// it stops tracking that, and returns the catalog with errStartAgain. The caller holds s.mu if the session streams.
-func (s *session) review(ctx context.Context) (*catalog, error) {
-	cat, err := readCatalog(ctx, s.control, s.publicationName(), s.tables)
-	if err != nil {
-		return nil, err
-	}
-	faults := cat.faults(s.tables, s.control.version, s.needsCopy)
-	if err := checkSynchronous(cat.Synchronous, s.stream.application); err != nil {
-		faults = append(faults, err)
-	}
-	if err := together(faults); err != nil {
-		return nil, err
-	}
-	gaps, changed := map[string]gap{}, false
-	for i, t := range s.tables {
-		if s.needsCopy(t) {
-			continue
-		}
-		known, now := s.state.Tables[t.Source], cat.Tables[i].lasting()
-		s.warnOfTypes(t, cat.Tables[i])
-		g, err := s.gapOf(ctx, known, cat.Tables[i])
-		if err != nil {
-			return nil, err
-		}
-		if g.cause != "" {
-			gaps[t.Source] = g
-		} else if !reflect.DeepEqual(known.Seen, now) {
-			known.Seen, changed = now, true
-		}
-	}
-	if len(gaps) > 0 {
-		return cat, s.settle(ctx, gaps)
-	}
-	if changed {
-		return cat, s.save(ctx)
-	}
-	return cat, nil
-}
-
-func (s *session) gapOf(ctx context.Context, known *tracked, now *relation) (gap, error) {
-	if known.Gap != "" {
-		return gap{cause: known.Gap}, nil
-	}
-	g, attached := gapBetween(known.Seen, now)
-	for _, p := range attached {
-		more, err := attachedGap(ctx, s.control, p)
-		if err != nil {
-			return gap{}, err
-		}
-		g = g.or(more)
-	}
-	return g, nil
-}
-
-// settle saves the gaps of some sources. It returns errStartAgain if all their tables are to be copied again, and
-// otherwise the error that stops the run. The caller holds s.mu if the session streams.
-func (s *session) settle(ctx context.Context, gaps map[string]gap) error {
-	var causes, stopped []string
-	for _, source := range slices.Sorted(maps.Keys(gaps)) {
-		g := gaps[source]
-		if g.doubtful || s.db.Resync {
-			s.env.Logger.Warn("changes of a table may have been missed, so it is copied again", "table", source, "cause", g.cause)
-			delete(s.state.Tables, source)
-			continue
-		}
-		if known := s.state.Tables[source]; known != nil {
-			known.Gap = g.cause
-		}
-		causes, stopped = append(causes, fmt.Sprintf("table %s: %s", source, g.cause)), append(stopped, source)
-	}
-	if err := s.save(ctx); err != nil {
-		return err
-	}
-	if stopped == nil {
-		return errStartAgain
-	}
-	return missed(strings.Join(causes, "; "), stopped)
 }

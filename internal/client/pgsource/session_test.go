@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
@@ -83,12 +84,12 @@ func (*memoryInbox) Wait(context.Context) error { return nil }
 // fixture is a database with the tables a and b, and a receiver for them.
 type fixture struct {
 	*Receiver
-	t     *testing.T
+	t     testing.TB
 	admin *conn
 	in    *memoryInbox
 }
 
-func newFixture(t *testing.T, poll time.Duration) *fixture {
+func newFixture(t testing.TB, poll time.Duration) *fixture {
 	t.Helper()
 	db := Database{URL: testenv.Postgres(t).Database(t), Poll: poll}
 	var tables []receiver.Table
@@ -129,16 +130,23 @@ func (f *fixture) until(holds func() bool) {
 	}
 }
 
-// follow runs the receiver until the test ends, and waits until it has caught up.
-func (f *fixture) follow() {
+// follow runs the receiver until the test ends, and waits until it has caught up. The context ends if it fails.
+func (f *fixture) follow() context.Context {
 	f.t.Helper()
 	ctx, fail := context.WithCancelCause(f.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { fail(f.Run(ctx, f.in)) })
+	running.Go(func() {
+		var err error
+		for err == nil {
+			err = f.Run(ctx, f.in)
+		}
+		fail(err)
+	})
 	f.t.Cleanup(running.Wait)
 	if err := f.Sync(ctx); err != nil {
 		f.t.Fatal(err)
 	}
+	return ctx
 }
 
 func (f *fixture) has(want string) {
@@ -283,5 +291,33 @@ func TestTheCommandForAResyncQuotesNames(t *testing.T) {
 	const want = `tridentd resync FILE sales.orders '"it'\''s"'`
 	if err := missed("a gap", []string{"sales.orders", `"it's"`}); !strings.Contains(err.Error(), want) {
 		t.Errorf("%v lacks %s", err, want)
+	}
+}
+
+// The stream says nothing of a table that takes the name of ours, and Sync must not wait for the next check to see it.
+func TestSyncSeesATableSwappedByRenames(t *testing.T) {
+	t.Parallel()
+	for _, resync := range []bool{false, true} {
+		f := newFixture(t, time.Hour)
+		f.db.Resync = resync
+		running := f.follow()
+		f.sql("CREATE TABLE next (id int PRIMARY KEY); INSERT INTO next VALUES (7); " +
+			"ALTER TABLE b RENAME TO old; ALTER TABLE next RENAME TO b")
+		switch err := f.Sync(running); {
+		case resync && err == nil:
+			f.has("0L 0S1 1L 1S2 1L 1S7")
+		case resync || batch.CodeOf(err) != batch.CodeChangesMissed:
+			t.Errorf("with resync %t: %v", resync, err)
+		}
+	}
+}
+
+func BenchmarkSync(b *testing.B) {
+	f := newFixture(b, time.Hour)
+	running := f.follow()
+	for b.Loop() {
+		if err := f.Sync(running); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

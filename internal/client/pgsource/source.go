@@ -41,7 +41,7 @@ func (d Database) Same(other receiver.Server) bool { return other == receiver.Se
 // NewReceiver implements receiver.Server.
 func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receiver.Receiver {
 	d.Poll = cmp.Or(max(d.Poll, 0), DefaultPoll)
-	return &Receiver{db: d, env: env, tables: tables, syncs: newSyncs(), warnedOfTypes: map[warning]bool{}}
+	return &Receiver{db: d, env: env, tables: tables, syncs: newSyncs(), warned: map[warning]bool{}}
 }
 
 // Source returns the source of a table. Its name is written as for relname.Parse, and its schema defaults to public.

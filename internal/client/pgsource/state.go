@@ -1,6 +1,7 @@
 package pgsource
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -37,6 +38,37 @@ type tracked struct {
 	Seen *relation `json:"seen"`
 	// Gap says why changes of the table may have been missed. It stays until the table is copied again.
 	Gap string `json:"gap,omitempty"`
+	// Doubt is like Gap, for a cause that calls for a copy without stopping the run.
+	Doubt string `json:"doubt,omitempty"`
+	// Horizon is the catalog.Horizon of a check that has found Seen, or 0.
+	Horizon uint32 `json:"horizon,omitempty"`
+	// Suspicions are the changes of Seen that the stream has yet to explain.
+	Suspicions []suspicion `json:"suspicions,omitempty"`
+
+	// These record what the copy and the stream have shown.
+
+	// Empty lists parts from which no row has arrived.
+	Empty []uint32 `json:"empty,omitempty"`
+	// Full says that rows have arrived under REPLICA IDENTITY FULL.
+	Full bool `json:"full,omitempty"`
+	// Truncated is the last transaction that has truncated the whole table, if its parts can be made unlogged.
+	Truncated uint32 `json:"truncated,omitempty"`
+
+	types map[string]columnType // of Seen, from the first review of a session on
+}
+
+// gap returns the stored gap.
+func (t *tracked) gap() gap {
+	return gap{cause: t.Gap}.or(gap{cause: t.Doubt, doubtful: true})
+}
+
+// note stores a gap, unless one that is as serious is stored.
+func (t *tracked) note(g gap) {
+	if g.doubtful {
+		t.Doubt = cmp.Or(t.Doubt, g.cause)
+	} else {
+		t.Gap = cmp.Or(t.Gap, g.cause)
+	}
 }
 
 // stateOf returns the saved state, without the tables whose copy has been requested.

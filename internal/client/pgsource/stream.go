@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
@@ -55,6 +54,9 @@ type route struct {
 	keys  []bool       // for each declared column, whether it identifies the row
 	// mismatch says why the changes cannot be used, or is empty.
 	mismatch string
+	// admitted says that decoder.admit has checked the relation, and has set enums.
+	admitted bool
+	enums    []enumColumn
 }
 
 func newDecoder(s *session, f *feedback) *decoder {
@@ -197,6 +199,14 @@ func (d *decoder) takeRow(ctx context.Context) error {
 		if r.mismatch != "" {
 			return d.gap(ctx, r.table, certain("%s", r.mismatch))
 		}
+		if !r.admitted {
+			if err := d.admit(ctx, r, relation); err != nil {
+				return err
+			}
+		}
+		if err := d.checkLabels(ctx, r); err != nil {
+			return err
+		}
 		r.convert(&d.change, m, relation, len(d.tables[r.table].Key) == 0)
 		if err := d.append(ctx, r.table); err != nil {
 			return err
@@ -262,8 +272,11 @@ func (d *decoder) truncate(ctx context.Context) error {
 		if len(spared) > 0 {
 			g := certain("some of its partitions were truncated, and others were not")
 			// The others may not have existed yet.
-			g.doubtful = !slices.ContainsFunc(spared, func(p part) bool { return int32(p.Link-d.xid) < 0 })
+			g.doubtful = !slices.ContainsFunc(spared, func(p part) bool { return precedes(p.Link, d.xid) })
 			return d.gap(ctx, table, g)
+		}
+		if err := d.noteTruncate(ctx, table); err != nil {
+			return err
 		}
 		d.change = rowchange.Change{Op: rowchange.Truncate}
 		if err := d.append(ctx, table); err != nil {
@@ -290,77 +303,31 @@ func (d *decoder) gap(ctx context.Context, table int, g gap) error {
 	if _, err := d.review(ctx); err != nil {
 		return err
 	}
-	return d.settle(ctx, map[string]gap{d.tables[table].Source: g})
+	known, err := d.known(table)
+	if err != nil {
+		return err
+	}
+	known.note(g)
+	return d.settle(ctx)
 }
 
-// findRoutes finds the tables that a relation belongs to. An unknown one may be a new partition.
-func (d *decoder) findRoutes(ctx context.Context, oid uint32, relation *announced) error {
+// known returns the state of a table, unless another goroutine has found a gap. The caller holds d.mu.
+func (d *decoder) known(table int) (*tracked, error) {
+	if known := d.state.Tables[d.tables[table].Source]; known != nil {
+		return known, nil
+	}
+	return nil, errStartAgain
+}
+
+// noteTruncate saves that the current transaction has truncated a table, which explains the new files of its leaves.
+func (d *decoder) noteTruncate(ctx context.Context, table int) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mayBeNewPartition(oid) {
-		if err := d.awaitVisible(ctx); err != nil {
-			return err
-		}
-		if _, err := d.review(ctx); err != nil {
-			return err
-		}
+	known, err := d.known(table)
+	if err != nil || !known.Seen.canBeUnlogged() {
+		return err
 	}
-	for table, t := range d.tables {
-		known := d.state.Tables[t.Source]
-		if known == nil {
-			return errStartAgain
-		}
-		if known.Seen.part(oid) != nil {
-			relation.routes = append(relation.routes, newRoute(table, t, known.Point, relation))
-		}
-	}
-	relation.routed = true
-	return nil
-}
-
-// mayBeNewPartition reports whether a relation is unknown, and a table has partitions. The caller holds d.mu.
-func (d *decoder) mayBeNewPartition(oid uint32) (may bool) {
-	for _, known := range d.state.Tables { // order: a disjunction
-		if known.Seen.part(oid) != nil {
-			return false
-		}
-		may = may || known.Seen.Kind == partitionedTable
-	}
-	return may
-}
-
-// awaitVisible waits until queries see the current transaction. Its commit is in the log a moment earlier, or much
-// earlier if it waits for a standby. The caller holds d.mu.
-func (d *decoder) awaitVisible(ctx context.Context) error {
-	running := fmt.Sprintf("SELECT 1 FROM pg_locks WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock' AND transactionid = '%d'", d.xid)
-	for {
-		row, err := d.control.row(ctx, "wait for a transaction", running)
-		if err != nil || row == nil {
-			return err
-		}
-		if delay.Sleep(ctx, 10*time.Millisecond) != nil {
-			return context.Cause(ctx)
-		}
-	}
-}
-
-func newRoute(table int, t receiver.Table, point pgoutput.LSN, relation *announced) route {
-	r := route{table: table, point: point}
-	var identity []string
-	for _, c := range relation.columns {
-		if c.Key {
-			identity = append(identity, c.Name)
-		}
-	}
-	if !relation.full && (len(identity) == 0 || !sameSet(identity, t.Key)) {
-		r.mismatch = "rows were changed while it had another replica identity"
-	}
-	for _, name := range t.Columns {
-		at := slices.IndexFunc(relation.columns, func(c pgoutput.Column) bool { return c.Name == name })
-		if at < 0 {
-			r.mismatch = "rows were changed while it had no column " + name
-		}
-		r.cells, r.keys = append(r.cells, at), append(r.keys, len(t.Key) == 0 || slices.Contains(t.Key, name))
-	}
-	return r
+	known.Truncated = d.xid
+	known.Suspicions = slices.DeleteFunc(known.Suspicions, known.explainsByTruncate)
+	return d.save(ctx)
 }

@@ -82,27 +82,47 @@ func (s *session) catchUp(ctx context.Context, f *feedback) error {
 	f.awaited.Store(true)
 	defer f.awaited.Store(false)
 	signal(f.hurry)
-	message, err := s.emitMessage(ctx)
+	end, suspects, err := s.markAndReview(ctx)
 	if err != nil {
 		return err
 	}
-	for pgoutput.LSN(f.consistent.Load()) < message {
+	for pgoutput.LSN(f.consistent.Load()) < end {
 		select {
 		case <-f.advanced:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
-	if s.env.Bounded {
+	if suspects || s.env.Bounded {
 		return s.check(ctx)
 	}
 	return nil
 }
 
-func (s *session) emitMessage(ctx context.Context) (pgoutput.LSN, error) {
-	const op = "mark the end of the log"
+// markAndReview commits a message, and reviews the catalog while that is on its way: the stream does not show that
+// another table has been given the name of ours, for example. It returns the position that the stream must reach, and
+// whether there are suspicions to be decided then.
+func (s *session) markAndReview(ctx context.Context) (end pgoutput.LSN, suspects bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if end, err = s.emitMessage(ctx); err != nil {
+		return 0, false, err
+	}
+	if err := s.reviewAll(ctx); err != nil {
+		return 0, false, err
+	}
+	for _, known := range s.state.Tables { // order: a maximum
+		for _, open := range known.Suspicions {
+			end = max(end, open.Until)
+			suspects = true
+		}
+	}
+	return end, suspects, nil
+}
+
+// emitMessage returns a position after all commits so far. The caller holds s.mu if the session streams.
+func (s *session) emitMessage(ctx context.Context) (pgoutput.LSN, error) {
+	const op = "mark the end of the log"
 	row, err := s.control.values(ctx, op, "SELECT pg_logical_emit_message(true, 'tridentd', ''::text)", 1)
 	if err != nil {
 		return 0, err

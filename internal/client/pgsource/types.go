@@ -1,11 +1,9 @@
 package pgsource
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
@@ -21,6 +19,11 @@ type columnType struct {
 	Modifier int      `json:"modifier"` // -1 if there is none
 	IsText   bool     `json:"is_text"`
 	Labels   []string `json:"labels"` // of an enum, in their order
+
+	IsEnum      bool `json:"is_enum"`
+	IsComposite bool `json:"is_composite"`
+	// Arrays counts the arrays around it. Only an array of a domain over an array has more than one.
+	Arrays int `json:"arrays"`
 }
 
 // modifierOffset is added to the modifiers of numbers and texts.
@@ -110,14 +113,14 @@ func common(a, b []string) []string {
 
 // riskOf says what else can go wrong with a declared type, or returns "".
 func riskOf(declared receiver.Declared, is columnType) string {
-	const tooSmall = "is too small for some values, and a row with one of those is a bad record"
+	const tooSmall = "is too small for some values, and a row with one of those fails"
 	labels := declared.Labels()
 	lacking := slices.IndexFunc(is.Labels, func(label string) bool { return !slices.Contains(labels, label) })
 	precision, scale, limited := is.digits()
 	isString := declared.Kind == "text" || declared.Kind == "bpchar"
 	switch {
 	case labels != nil && lacking >= 0:
-		return fmt.Sprintf("lacks the label '%s', and a row with that is a bad record", is.Labels[lacking])
+		return fmt.Sprintf("lacks the label '%s', and a row with that fails", is.Labels[lacking])
 	case declared.InSQL && declared.Kind == "text" && is.Kind == "bpchar":
 		return "keeps the trailing spaces, which the database ignores"
 	case integerDigits[string(declared.Kind)] > 0 && integerDigits[is.Kind] > integerDigits[string(declared.Kind)]:
@@ -162,24 +165,16 @@ func typeLosses(t receiver.Table, r *relation) []warning {
 	})
 }
 
-// typeFaults returns typeLosses as errors.
-func typeFaults(t receiver.Table, r *relation) (faults []error) {
-	for _, w := range typeLosses(t, r) {
-		faults = append(faults, batch.NewError(batch.Permanent, batch.CodeConfiguration, "table "+t.Source, errors.New(w.text), w.remedy))
-	}
-	return faults
-}
-
 // typeWarnings describes the columns whose declared types have a risk.
 func typeWarnings(t receiver.Table, r *relation) []warning {
 	return mismatches(t, r, func(_ string, declared receiver.Declared, is columnType) string { return riskOf(declared, is) })
 }
 
-// warnOfTypes logs each mismatch of a table once in a run. The caller holds s.mu if the session streams.
-func (s *session) warnOfTypes(t receiver.Table, r *relation) {
-	for _, w := range slices.Concat(typeLosses(t, r), typeWarnings(t, r)) {
-		if !s.warnedOfTypes[w] {
-			s.warnedOfTypes[w] = true
+// warnOnce logs the warnings that the run has not logged yet. The caller holds s.mu if the session streams.
+func (s *session) warnOnce(warnings []warning) {
+	for _, w := range warnings {
+		if !s.warned[w] {
+			s.warned[w] = true
 			s.env.Logger.Warn(w.text, "remedy", w.remedy)
 		}
 	}

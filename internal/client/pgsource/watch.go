@@ -45,13 +45,21 @@ func (s *session) check(ctx context.Context) error {
 	defer s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
+	if err := s.reviewAll(ctx); err != nil {
+		return err
+	}
+	return s.measureSlot(ctx)
+}
+
+// reviewAll is review for a session that streams, and so needs all tables. The caller holds s.mu.
+func (s *session) reviewAll(ctx context.Context) error {
 	if _, err := s.review(ctx); err != nil {
 		return err
 	}
 	if len(s.state.Tables) < len(s.tables) { // another goroutine has found a gap
 		return errStartAgain
 	}
-	return s.measureSlot(ctx)
+	return nil
 }
 
 // measureSlot reads our slot, and updates the status. The caller holds s.mu if the session streams.

@@ -42,7 +42,7 @@ type Server interface {
 type Env struct {
 	Pipeline string
 	Logger   hclog.Logger
-	// Bounded is set for a run that ends once it has caught up. Receiver.Sync then also completes any periodic checks.
+	// Bounded is set for a run that ends once it has caught up. Receiver.Sync then also updates the status.
 	Bounded bool
 	// Journaled says that each write to the store is also a write to some server, which may be this one.
 	Journaled bool
@@ -58,9 +58,30 @@ type Table struct {
 	Types map[string]Declared
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
 	OrderedBy []string
+	// TextUses says what the queries do with the columns that they take for text. Only SQL sets it.
+	TextUses []TextUse
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
 	CheckValue func(column string, text []byte) error
 }
+
+// TextUse is an operation of a query on the values of a column.
+type TextUse struct {
+	Query     string // such as "view best"
+	Column    string
+	Operation Operation
+}
+
+// Operation is a kind of operation whose meaning depends on the type of its operand.
+type Operation uint8
+
+// The operations.
+const (
+	Equality Operation = iota // including grouping, DISTINCT and the keys of joins
+	Order
+	NullTest
+	Search // for a pattern or a substring
+	ToJSON
+)
 
 // Declared is how a pipeline declares a column.
 type Declared struct {
@@ -76,7 +97,8 @@ type Receiver interface {
 	// since the last Commit. It calls Run again unless the error is a permanent *batch.Error, and at once if it is nil.
 	Run(ctx context.Context, in Inbox) error
 	// Sync returns once the inbox has a consistent checkpoint that covers all that the server had committed when Sync
-	// was called. It lasts across calls of Run, and is safe for concurrent use.
+	// was called, including changes to the tables' definitions. It lasts across calls of Run, and is safe for concurrent
+	// use.
 	Sync(ctx context.Context) error
 	// Status describes the receiver without doing I/O. It is safe for concurrent use.
 	Status() Status

@@ -61,6 +61,9 @@ const (
 type Column struct {
 	Name string
 	Key  bool // it is part of the replica identity
+	// Type and Modifier are atttypid and atttypmod in pg_attribute.
+	Type     uint32
+	Modifier int32
 }
 
 // Message is a decoded frame. Only the fields of its kind are set.
@@ -153,8 +156,7 @@ func (m *Message) decodeRelation(r *reader) {
 	m.Full, m.Columns = r.byte() == 'f', nil
 	for n := r.uint16(); n > 0 && r.err == nil; n-- {
 		key := r.byte()&1 != 0
-		m.Columns = append(m.Columns, Column{Name: r.string(), Key: key})
-		r.take(4 + 4) // the type and its modifier
+		m.Columns = append(m.Columns, Column{Name: r.string(), Key: key, Type: r.uint32(), Modifier: int32(r.uint32())})
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -79,6 +80,8 @@ type Source struct {
 	SQLColumns []catalog.SQLColumn
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts. Only SQL sets it.
 	OrderedBy []string
+	// TextUses is for receiver.Table. Only SQL sets it.
+	TextUses []receiver.TextUse
 	// Input is set by Declaration.Connect.
 	Input Input
 }

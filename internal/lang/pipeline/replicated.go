@@ -22,7 +22,7 @@ func receivedOf(s *decl.Source) *plan.Received {
 	if !ok {
 		return nil
 	}
-	r := &plan.Received{Table: receiver.Table{Source: s.Name, OrderedBy: s.OrderedBy}, Layout: s.Decode.Text()}
+	r := &plan.Received{Table: receiver.Table{Source: s.Name, OrderedBy: s.OrderedBy, TextUses: s.TextUses}, Layout: s.Decode.Text()}
 	r.Server, r.Table.Name = src.Received()
 	for _, c := range s.SQLColumns {
 		r.Layout += fmt.Sprintf("; %s %s", c.Name, c.Type)

@@ -97,6 +97,7 @@ func (s *script) reportQueries() {
 			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
 		}
 		s.noteOrderOfText(q)
+		s.noteTextUses(q)
 		for _, op := range operators {
 			if q.sink {
 				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)

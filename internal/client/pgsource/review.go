@@ -1,0 +1,121 @@
+package pgsource
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// The callers of this file's methods hold session.mu if the session streams.
+
+// review checks the catalog, and saves the tables' definitions if they have changed. If a table must be copied again,
+// it stops tracking that, and returns the catalog with errStartAgain.
+//
+// It saves each gap that it sees, even if a fault stops the run: the remedy for the fault may remove the evidence.
+func (s *session) review(ctx context.Context) (*catalog, error) {
+	cat, err := readCatalog(ctx, s.control, s.publicationName(), s.tables)
+	if err != nil {
+		return nil, err
+	}
+	var faults []error
+	changed, hasGaps := false, false
+	for i, t := range s.tables {
+		known, now := s.state.Tables[t.Source], cat.Tables[i]
+		check := checkTable(t, now, cat.Publication, s.control.version, known == nil)
+		faults = append(faults, check.faults...)
+		if known == nil {
+			continue
+		}
+		if check.faults == nil {
+			s.warnOnce(slices.Concat(typeWarnings(t, now), meaningWarnings(t, now)))
+			advanced, err := s.advance(ctx, known, now, cat.Horizon)
+			if err != nil {
+				return nil, err
+			}
+			changed = changed || advanced
+		} else if check.gap.cause != "" {
+			known.note(check.gap)
+			if err := s.save(ctx); err != nil {
+				return nil, err
+			}
+		}
+		hasGaps = hasGaps || known.gap().cause != ""
+	}
+	if changed {
+		if err := s.save(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := checkSynchronous(cat.Synchronous, s.stream.application); err != nil {
+		faults = append(faults, err)
+	}
+	switch {
+	case faults != nil:
+		return nil, together(faults)
+	case hasGaps:
+		return cat, s.settle(ctx)
+	case changed:
+		return cat, s.warnOfCollations(ctx, cat)
+	}
+	return cat, nil
+}
+
+// advance brings the state of a table without faults to its present definition, or else notes a gap. It reports whether
+// the state must be saved.
+func (s *session) advance(ctx context.Context, known *tracked, now *relation, horizon uint32) (changed bool, _ error) {
+	changed = known.decideSuspicions(s.position())
+	g, suspicions, err := compare(ctx, s.control, known, now)
+	if err != nil {
+		return false, err
+	}
+	if g.cause != "" {
+		known.note(g)
+		return true, nil
+	}
+	if len(suspicions) > 0 {
+		until, err := s.emitMessage(ctx)
+		if err != nil {
+			return false, err
+		}
+		known.suspect(suspicions, until)
+	}
+	if seen := now.lasting(); !reflect.DeepEqual(known.Seen, seen) {
+		for _, leaf := range seen.leaves() {
+			if known.Seen.part(leaf.OID) == nil {
+				known.Empty = append(known.Empty, leaf.OID)
+			}
+		}
+		known.Seen = seen
+		changed = true
+	}
+	known.Horizon = horizon // not worth a write, because an older one is right too
+	known.types = now.Types
+	return changed, nil
+}
+
+// settle acts on the gaps that have been noted. It returns errStartAgain if all their tables are to be copied again, and
+// otherwise the error that stops the run.
+func (s *session) settle(ctx context.Context) error {
+	var causes, stopped []string
+	for _, source := range slices.Sorted(maps.Keys(s.state.Tables)) {
+		switch g := s.state.Tables[source].gap(); {
+		case g.cause == "":
+		case g.doubtful || s.db.Resync:
+			s.env.Logger.Warn("changes of a table may have been missed, so it is copied again", "table", source, "cause", g.cause)
+			delete(s.state.Tables, source)
+		default:
+			causes = append(causes, fmt.Sprintf("table %s: %s", source, g.cause))
+			stopped = append(stopped, source)
+		}
+	}
+	if err := s.save(ctx); err != nil {
+		return err
+	}
+	if stopped == nil {
+		return errStartAgain
+	}
+	return missed(strings.Join(causes, "; "), stopped)
+}
