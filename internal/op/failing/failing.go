@@ -55,6 +55,12 @@ func (r Row) Append(dst []byte) []byte {
 	return append(dst, r.Code...)
 }
 
+// IDOf returns the ID of a row that Append has encoded.
+func IDOf(row []byte) []byte {
+	r := enc.NewReader(row)
+	return r.Bytes()
+}
+
 // Delta returns the delta that adds copies of the row to a failure state, or retracts them. Its key is Key.
 func (r Row) Delta(copies int64) []byte {
 	return plan.Change{Row: r.Append(nil), Weight: copies}.Append(nil)

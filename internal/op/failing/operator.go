@@ -89,3 +89,10 @@ func splitCount(val []byte) (count int64, description []byte) {
 	r := enc.NewReader(val)
 	return int64(r.Uvarint()), r.Rest()
 }
+
+// SameValue reports whether two values of a failure state count the same rows. Releases may describe those differently.
+func SameValue(a, b []byte) bool {
+	countA, _ := splitCount(a)
+	countB, _ := splitCount(b)
+	return countA == countB
+}

@@ -2,13 +2,13 @@ package failing
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/state"
 )
@@ -49,7 +49,7 @@ func Read(ctx context.Context, snap Snapshot, name string) (_ *Error, ok bool, _
 	r := enc.NewReader(val)
 	failed := &Error{Rows: int64(r.Uvarint()), Where: string(r.Bytes()), Cause: string(r.Bytes())}
 	if err := r.Err(); err != nil {
-		err = fmt.Errorf("state %s: %w", name, err)
+		err = phrase.Errorf("%s: %w", phrase.State(name), err)
 		return nil, false, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
 	}
 	failed.Code = pgerror.Code(r.Rest())

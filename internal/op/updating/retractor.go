@@ -2,6 +2,7 @@ package updating
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -168,6 +169,22 @@ func (o *Retractor) replace(c *plan.KeyContext, from, to []byte) (err error) {
 
 func (r keyedRow) equal(o keyedRow) bool {
 	return bytes.Equal(r.key, o.key) && bytes.Equal(r.row, o.row)
+}
+
+// SameValue reports whether two values of a Retractor hold the same rows, whatever the descriptions of failing ones.
+func SameValue(a, b []byte) bool {
+	finalA, a := splitFinal(a)
+	finalB, b := splitFinal(b)
+	rowsA, errA := readKeyed(nil, a)
+	rowsB, errB := readKeyed(nil, b)
+	return errA == nil && errB == nil && finalA == finalB && slices.EqualFunc(rowsA, rowsB, keyedRow.same)
+}
+
+func (r keyedRow) same(o keyedRow) bool {
+	if bytes.Equal(r.key, failureKey) && bytes.Equal(o.key, failureKey) {
+		return bytes.Equal(failing.IDOf(r.row), failing.IDOf(o.row))
+	}
+	return r.equal(o)
 }
 
 func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, weight int64) error {

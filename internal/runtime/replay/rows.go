@@ -12,6 +12,9 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -23,7 +26,7 @@ import (
 
 // tolerated says which differences between two stores were not counted.
 type tolerated struct {
-	text    bool // of rejected rows
+	text    bool // of rejected and failing rows
 	private bool // rows of operators whose layout has changed
 }
 
@@ -70,7 +73,7 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 				skipped.private = true
 				break
 			}
-			if p.was != nil && p.is != nil && compute.SameValue(name, p.was, p.is) {
+			if p.was != nil && p.is != nil && r.sameValue(name, p.was, p.is) {
 				skipped.text = true
 				continue
 			}
@@ -83,6 +86,17 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 		}
 	}
 	return keys, skipped, r.lastWriters(ctx, keys, raw)
+}
+
+// sameValue reports whether two values of a state differ at most in the text of messages.
+func (r *run) sameValue(name string, was, is []byte) bool {
+	switch roles := r.plan.Roles(); {
+	case roles.Is(name, plan.RoleFailures):
+		return failing.SameValue(was, is)
+	case roles.Is(name, plan.RoleInputs):
+		return updating.SameValue(was, is)
+	}
+	return compute.SameValue(name, was, is)
 }
 
 // rawKey is a key as it is stored.
