@@ -63,7 +63,9 @@ func (rc *rec) bad(step string, cause error) {
 		if rc.from != nil && !rc.from.record {
 			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
 		}
-		rc.rejectWith(plan.Rejected{Kind: plan.RejectBad, Step: step, Cause: cause.Error(), Remedy: inGo.RemedyOf(cause)})
+		rc.rejectWith(plan.Rejected{
+			Kind: plan.RejectBad, Step: step, Cause: inGo.Error(cause).Error(), Remedy: inGo.RemedyOf(cause),
+		})
 		return
 	}
 	if rc.key != nil {
@@ -319,5 +321,5 @@ func (t *sourceTask[T]) ChangeDecoder() *debezium.Decoder {
 	return nil
 }
 
-// inGo spells the remedies of decoders.
+// inGo spells the errors of decoders and encoders for rejected rows, which keep them as text.
 var inGo = phrase.Speller{Language: phrase.Go}

@@ -28,6 +28,7 @@ func TestEachLanguageSpellsAPhrase(t *testing.T) {
 		{State("groups.1"), "state groups.1", "the GROUP BY in view v", ""},
 		{Name("a b"), "a b", "table a b", ""},
 		{State("_rejected"), "state _rejected", "state _rejected", ""},
+		{Names{"a b", "c", "c"}, "a b, c", "table a b, c", ""},
 		{Source("s"), "source s", "table s", ""},
 		{rotate, "set rotate: true", "set rotate = 'true'", "use file.Source.Rotate(true)"},
 		{Set(Global("policy", "a", "b")), "set policy: a or b", "SET policy = 'a' or 'b'", ""},

@@ -1,5 +1,10 @@
 package phrase
 
+import (
+	"slices"
+	"strings"
+)
+
 // Subject is the part of a pipeline that a message is about. YAML and Go call it by its kind and name, as in "state
 // totals". SQL calls it by the table or view that it serves.
 type Subject struct{ kind, name string }
@@ -38,3 +43,19 @@ func (x Subject) String() string {
 
 // Source names a source, which SQL declares as a table.
 func Source(name string) Phrase { return ByLanguage{YAML: "source " + name, SQL: "table " + name} }
+
+// Names lists states or exchanges as Name does, each description once.
+type Names []string
+
+// Spell implements Phrase.
+func (names Names) Spell(s Speller) string {
+	var all []string
+	for _, name := range names {
+		if text := Name(name).Spell(s); !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+func (names Names) String() string { return names.Spell(Speller{}) }

@@ -116,8 +116,6 @@ const (
 type Dialect struct {
 	// Redact returns line n with its secrets masked, and the parts of those that a message could quote.
 	Redact func(r *Reporter, n int) (line string, secrets []string)
-	// Reword, if set, translates a message and its hint into the terms of the language.
-	Reword func(msg, hint string) (string, string)
 	// Language selects the spelling of phrases.
 	Language phrase.Language
 	// Diagnose, if set, is called for a file that has problems, and may report their likely cause.
@@ -165,9 +163,6 @@ func (r *Reporter) RestOfLine(at Pos) string {
 // Problem returns a problem that shows no secret.
 func (r *Reporter) Problem(at Pos, hint, msg string) Problem {
 	source, secrets := r.dialect.Redact(r, at.Line)
-	if r.dialect.Reword != nil {
-		msg, hint = r.dialect.Reword(msg, hint)
-	}
 	msg, hint = secret.MaskPasswords(secret.Remove(msg, secrets)), secret.Remove(hint, secrets)
 	return Problem{File: r.File, Line: at.Line, Column: at.Column, Msg: msg, Hint: hint, Source: source}
 }

@@ -34,16 +34,3 @@ func redact(r *diag.Reporter, n int) (line string, secrets []string) {
 	}
 	return secret.MaskAddresses(b.String() + text[done:]), secrets
 }
-
-// reword implements diag.Dialect.Reword.
-func reword(msg, hint string) (string, string) {
-	if rest, ok := strings.CutPrefix(msg, "source "); ok {
-		msg = "table " + rest
-	}
-	return spellSettings(messageInSQL.Replace(msg)), spellHint(hint)
-}
-
-// messageInSQL gives the settings that SQL has other names for those names.
-var messageInSQL = strings.NewReplacer(
-	"needs decode: ", "needs a format: ", "decode: ", "format: ", "encode: ", "format: ", "unknown field ", "unknown setting ",
-)

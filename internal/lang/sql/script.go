@@ -29,7 +29,7 @@ const (
 // Parse checks the pipeline in src. Messages use name as the file name.
 func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
 	return pipeline.Parse(pipeline.Language{
-		Dialect: diag.Dialect{Redact: redact, Reword: reword, Language: phrase.SQL, Large: true}, Read: read,
+		Dialect: diag.Dialect{Redact: redact, Language: phrase.SQL, Large: true}, Read: read,
 	}, name, src, opts)
 }
 

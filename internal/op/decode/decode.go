@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
@@ -20,8 +21,9 @@ import (
 var ErrNull = errors.New("the value is null")
 
 // ErrTombstone is ErrNull for a record of a source, which has a setting for it.
-var ErrTombstone = batch.WithRemedy(fmt.Errorf("%w (a tombstone)", ErrNull),
-	"set tombstones: skip on the source to ignore records without a value")
+var ErrTombstone = phrase.WithRemedy(fmt.Errorf("%w (a tombstone)", ErrNull),
+	phrase.Of("%s to ignore records without a value",
+		phrase.Set(phrase.Option("tombstones", "skip").Where("on the source"))))
 
 // Tagged retries a JSON record that d has refused with err, if the record starts with a schema ID. No JSON text
 // starts like an ID, so records without one pay nothing for this.

@@ -111,7 +111,7 @@ func TestWhatGoesOnAndWhatDoesNot(t *testing.T) {
 			d.States = append(d.States, plan.StateDefinition{Schema: schema("c", "max")})
 		}, Nothing, "state c: added"},
 		{"a state less", func(d *plan.Definition) { d.States = d.States[:1] }, Nothing, "state b: removed"},
-		{"a new name", func(d *plan.Definition) { d.States[0].Schema.Name = "a2" }, Rename, "it looks like state a, which is gone"},
+		{"a new name", func(d *plan.Definition) { d.States[0].Schema.Name = "a2" }, Rename, "it looks like a, which is gone"},
 		{"a new source", func(d *plan.Definition) { d.Sources = append(d.Sources, source("third", "topic t")) }, Nothing, "source third: added: topic t"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -257,15 +258,15 @@ func (r *resolver) renames() error {
 		case twice:
 			errs = append(errs, fmt.Errorf("states %s and %s can't both become %s: each has rows of its own", first, old, name))
 		case slices.Contains(r.d.Drop, old):
-			errs = append(errs, fmt.Errorf("state %s can't be both dropped and renamed to %s: choose one", old, name))
+			errs = append(errs, phrase.Errorf("%s can't be both dropped and renamed to %s: choose one", phrase.State(old), name))
 		case i < 0:
 			errs = append(errs, r.noSuchState(old, "the store", r.storedNames()))
 		case plan.IsEngineState(old):
-			errs = append(errs, fmt.Errorf("state %s is internal to the engine", old))
+			errs = append(errs, phrase.Errorf("%s is internal to the engine", phrase.State(old)))
 		case r.is.State(name) == nil:
 			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.holds(name) && !r.leaves(name):
-			errs = append(errs, fmt.Errorf("state %s can't become %s: the store holds a state of that name; drop it, or rename it, too", old, name))
+			errs = append(errs, phrase.Errorf("%s can't become %s: the store holds a state of that name; drop it, or rename it, too", phrase.State(old), name))
 		default:
 			if at := slices.IndexFunc(r.was.States, func(s plan.StateDefinition) bool { return s.Schema.Name == old }); at >= 0 {
 				w.States[at].Schema.Name = name
@@ -312,7 +313,7 @@ func (r *resolver) check() error {
 		case r.is.State(name) == nil:
 			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.was.State(name) == nil && !r.holds(name):
-			errs = append(errs, fmt.Errorf("state %s is new: backfill it", name))
+			errs = append(errs, phrase.Errorf("%s is new: backfill it", phrase.State(name)))
 		}
 	}
 	for _, name := range r.d.Backfill {
@@ -320,7 +321,7 @@ func (r *resolver) check() error {
 		case r.is.State(name) == nil:
 			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.was.State(name) != nil:
-			errs = append(errs, fmt.Errorf("state %s isn't new: rebuild it", name))
+			errs = append(errs, phrase.Errorf("%s isn't new: rebuild it", phrase.State(name)))
 		}
 	}
 	for _, name := range r.d.Drop {
@@ -329,17 +330,18 @@ func (r *resolver) check() error {
 		case !r.holds(name):
 			errs = append(errs, r.noSuchState(name, "the store", r.storedNames()))
 		case plan.IsEngineState(name):
-			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
+			errs = append(errs, phrase.Errorf("%s is internal to the engine", phrase.State(name)))
 		case r.is.State(name) != nil && r.was.State(name) != nil && !renamed:
-			errs = append(errs, fmt.Errorf("state %s is still in the pipeline: remove it there first", name))
+			errs = append(errs, phrase.Errorf("%s is still in the pipeline: remove it there first", phrase.State(name)))
 		case r.holdsListsOfKeptOwner(name):
-			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, r.roles.Owner(name)))
+			errs = append(errs, phrase.Errorf("%s may hold the lists of %s: drop both or neither", phrase.State(name), phrase.State(r.roles.Owner(name))))
 		}
 	}
 	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {
 		owner := r.roles.Owner(old)
 		if r.holdsListsOfKeptOwner(old) && r.d.Rename[old] != plan.RoleOpen.Of(r.newName(owner)) {
-			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: rename %[2]s instead", old, owner))
+			errs = append(errs, phrase.Errorf("%s may hold the lists of %s: rename %s instead",
+				phrase.State(old), phrase.State(owner), owner))
 		}
 	}
 	return errors.Join(errs...)
@@ -404,7 +406,7 @@ func (r *resolver) settle(d *Difference) {
 	case d.Kind == Sink && r.d.Accept:
 		r.step(Step{Action: ActionAccept, Kind: Sink, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Need == Accept && r.d.Accept:
-		r.step(Step{Action: ActionAccept, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: "existing states keep their rows", Difference: d})
+		r.step(Step{Action: ActionAccept, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: "the stored rows stay as they are", Difference: d})
 	default:
 		r.out.Open = append(r.out.Open, *d)
 	}

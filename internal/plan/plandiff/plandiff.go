@@ -121,7 +121,7 @@ func (c *comparison) parts(kind string, was, is []plan.Part) {
 			d := Difference{Kind: kind, Name: name, Aspect: "added", Is: settingText(i, "input"), Means: "it begins as its start setting says"}
 			if like := removedSource(was, is, i); like != "" {
 				c.like[name] = like
-				d.Need, d.Like, d.Means = Rename, like, fmt.Sprintf("it reads what source %s read, which is gone", like)
+				d.Need, d.Like, d.Means = Rename, like, fmt.Sprintf("it reads what %s read, which is gone", like)
 			}
 			c.add(d)
 		case w == nil:
@@ -206,7 +206,7 @@ func (c *comparison) states() {
 			}
 			if like := c.removedLike(i); like != "" && sinkWith(&c.is, c.is.Roles.Owner(name)) == nil { // the destination may be another one
 				d.Need, d.Like = Rename, like
-				d.Means = fmt.Sprintf("it looks like state %s, which is gone", like)
+				d.Means = fmt.Sprintf("it looks like %s, which is gone", like)
 			}
 			c.add(d)
 		case i == nil:

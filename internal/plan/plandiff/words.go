@@ -46,14 +46,6 @@ func (w Wording) subject(kind, name string) (_, _ string) {
 	return view, name
 }
 
-// meansInSQL rewords the Means of steps and differences.
-var meansInSQL = strings.NewReplacer(
-	"the stored states upstream", "stored rows",
-	"existing states keep their rows", "the stored rows stay as they are",
-	"it looks like state ", "it looks like ",
-	"it reads what source ", "it reads what table ",
-)
-
 // Differences rewords differences, and leaves out those that follow from others. The result is empty only if all is.
 func (w Wording) Differences(all []Difference) []Difference {
 	if !w.isSQL() {
@@ -112,7 +104,6 @@ func (w Wording) Steps(all []Step) []Step {
 			continue
 		}
 		s.Kind, s.Subject = kind, name
-		s.Means = meansInSQL.Replace(s.Means)
 		if s.Difference != nil {
 			d, _ := w.difference(*s.Difference)
 			s.Difference = &d
@@ -140,7 +131,7 @@ func (w Wording) difference(d Difference) (_ Difference, named bool) {
 		return d, true
 	}
 	d.Kind, d.Name = w.subject(d.Kind, d.Name)
-	d.Means, d.States = meansInSQL.Replace(d.Means), w.readers(d.States, stored)
+	d.States = w.readers(d.States, stored)
 	columns := w.changedColumns(stored)
 	switch comesOrGoes := slices.Contains([]string{"added", "removed", "back again"}, d.Aspect); {
 	case d.Kind == "":

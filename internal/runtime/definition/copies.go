@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -58,10 +59,11 @@ func checkCopies(p *plan.Plan, was *plan.Definition, stored []state.Schema) erro
 		switch {
 		case !holds(c.Owner) || holds(c.Schema.Name):
 		case c.Needed != "":
-			problems = append(problems, "state "+c.Owner+" now needs a copy of its input: "+c.Needed)
+			problems = append(problems,
+				p.Speller().Sprintf("%s now needs a copy of its input: %s", phrase.State(c.Owner), c.Needed))
 		case known && !slices.Equal(producers, c.Producers):
-			problems = append(problems, "state "+c.Owner+" was computed from "+strings.Join(producers, ", ")+
-				", and is now computed from "+strings.Join(c.Producers, ", "))
+			problems = append(problems, p.Speller().Sprintf("%s was computed from %s, and is now computed from %s",
+				phrase.State(c.Owner), phrase.Names(producers), phrase.Names(c.Producers)))
 		}
 	}
 	if len(problems) == 0 {

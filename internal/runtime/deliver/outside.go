@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -38,7 +39,7 @@ type table struct {
 func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err error) {
 	for _, name := range c.cfg.Refill {
 		if !slices.ContainsFunc(c.cfg.Plan.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name }) {
-			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("there is no external state %s", name), "name a state that is written through")
+			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("there is no external state %q", name), "name a state that is written through")
 		}
 	}
 	for _, o := range c.cfg.Plan.ExternalStates {
@@ -289,7 +290,7 @@ func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestat
 		}
 		start, _, err := value.DecodeKey(row.Key)
 		if err != nil {
-			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", fmt.Errorf("state %s, key %x: %w", o.Schema.Name, row.Key, err), remedy.Restore)
+			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", phrase.Errorf("%s, key %x: %w", phrase.State(o.Schema.Name), row.Key, err), remedy.Restore)
 		}
 		first = min(first, start.Nanos())
 		break

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -27,8 +28,8 @@ func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *
 		s := &is.States[i]
 		old, kept := keptFrom(r, s.Schema.Name)
 		if kept && s.Cells != nil && !mayHaveCells(ctx, snap, old, s.Cells) {
-			return usage.Errorf("the argument of an aggregate of state %s has another type than its stored values, "+
-				"which cannot be combined with new ones: add --rebuild %[1]s", s.Schema.Name)
+			return usage.Errorf("the argument of an aggregate of %s has another type than its stored values, "+
+				"which cannot be combined with new ones: add --rebuild %s", phrase.State(s.Schema.Name), s.Schema.Name)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -58,8 +59,9 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 			}
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
 		case p.was.Producers[old] == nil || p.plan.Deriver == nil:
-			return e, usage.Errorf("state %s cannot keep its rows: it has no copy of the rows that it has received, and the "+
-				"steps that it received them through are not known any more: add --rebuild %[1]s", p.r.Roles.Owner(name))
+			owner := p.r.Roles.Owner(name)
+			return e, usage.Errorf("%s cannot keep its rows: it has no copy of the rows that it has received, and the "+
+				"steps that it received them through are not known any more: add --rebuild %s", phrase.State(owner), owner)
 		default:
 			names = append(names, old)
 			p.r.Steps = append(p.r.Steps, plandiff.Step{
@@ -72,8 +74,9 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 		return e, nil
 	}
 	if e.write, err = p.plan.Deriver.Copies(p.was.Logical, names); err != nil {
-		return e, usage.Errorf("the previous pipeline cannot compute the rows that state %s has received: %v: "+
-			"register the functions that it called, or add --rebuild %[1]s", p.r.Roles.Owner(names[0]), err)
+		owner := p.r.Roles.Owner(names[0])
+		return e, usage.Errorf("the previous pipeline cannot compute the rows that %s has received: %v: "+
+			"register the functions that it called, or add --rebuild %s", phrase.State(owner), err, owner)
 	}
 	for _, s := range p.was.States {
 		if slices.Contains(names, s.Schema.Name) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -74,7 +75,7 @@ func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) er
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
 	if _, err := db.Load(ctx, s, snap.Scan(ctx, s.Name, nil, nil)); err != nil {
-		return fmt.Errorf("state %s: %w", s.Name, err)
+		return phrase.Errorf("%s: %w", phrase.State(s.Name), err)
 	}
 	return nil
 }

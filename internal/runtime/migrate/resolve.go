@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -141,8 +142,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		}
 		for _, i := range e.OwnState().TimeSources {
 			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
-				return nil, usage.Errorf("the event time of source %s is recomputed, but the kept state %s "+
-					"depends on the previous event time: add --rebuild %[2]s", id, r.Roles.Owner(e.OwnState().Schema.Name))
+				owner := r.Roles.Owner(e.OwnState().Schema.Name)
+				return nil, usage.Errorf("the event time of %s is recomputed, but %s is kept and "+
+					"depends on the previous event time: add --rebuild %s", phrase.Source(id), phrase.State(owner), owner)
 			}
 		}
 	}
@@ -185,7 +187,7 @@ func (r *resolution) derivedFrom(name string) string {
 	if r.rereading.Covers(name) {
 		return "corrected from its stored rows, or from the recorded batches if those leave a doubt"
 	}
-	return "computed from the stored states upstream"
+	return "computed from stored rows"
 }
 
 // decisions converts the options, and determines whether each rename is of a state or of a source.

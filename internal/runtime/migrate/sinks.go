@@ -2,8 +2,8 @@ package migrate
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
@@ -64,7 +64,7 @@ func (t *Target) reportSinks(r *plandiff.Resolution) {
 			t.notef("warning: sink %s is downstream of %s and is not corrected: what it has written stays, including "+
 				"rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
 				"destinations of all sinks, move %s away and use run --fresh, which reads what the sources still hold",
-				s.Name, strings.Join(slices.Compact(states), ", "), t.Dir)
+				s.Name, phrase.Names(states), t.Dir)
 		}
 	}
 }

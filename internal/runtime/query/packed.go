@@ -2,11 +2,11 @@ package query
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -33,7 +33,7 @@ func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Sche
 			}
 			if len(row.Key) > len(prefix) {
 				return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
-					fmt.Errorf("state %s is an operator's internal buffer, and its rows cannot be listed by key", s.Name),
+					phrase.Errorf("%s is an operator's internal buffer, and its rows cannot be listed by key", phrase.State(s.Name)),
 					"query a state that holds the results, or send the operator's input to a sink")
 			}
 		}

@@ -2,10 +2,10 @@ package remote
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
@@ -198,7 +198,7 @@ func (r *jobRun) takeReplies(slot int, in *enc.Reader) error {
 		for _, to := range reply.fed {
 			if p := &r.exchanges[to.exchange]; p.finished || p.op != opNone && (to.exchange <= i || to.slot != slot || !p.involves(slot)) {
 				all := r.master.plan.Exchanges
-				return malformed(fmt.Errorf("exchange %s has not waited for the deltas of %s", all[to.exchange].Name, all[i].Name))
+				return malformed(phrase.Errorf("%s has not waited for the deltas of %s", phrase.Exchange(all[to.exchange].Name), all[i].Name))
 			}
 		}
 		if x.op != opExchange {

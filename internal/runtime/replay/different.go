@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
@@ -28,6 +29,9 @@ type Different struct {
 	Keys   []Key
 	Writes bool
 	Causes []string // likely ones, the likeliest first
+
+	state   string // if that is What differs
+	speller phrase.Speller
 }
 
 // Key is one key that differs, with its values as text; empty where there is none.
@@ -45,13 +49,17 @@ const shownKeys = 5
 
 func (d *Different) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "txid %d: %s: recorded %s, now %s", d.Txid, d.What, d.Want, d.Got)
+	what := d.What
+	if d.state != "" {
+		what = phrase.State(d.state).Spell(d.speller)
+	}
+	fmt.Fprintf(&b, "txid %d: %s: recorded %s, now %s", d.Txid, what, d.Want, d.Got)
 	none := "no row"
 	if d.Writes {
 		none = "no write"
 	}
 	for _, k := range d.Keys {
-		fmt.Fprintf(&b, "\n  state %s, key %s", k.State, k.Key)
+		fmt.Fprintf(&b, "\n  %s, key %s", phrase.State(k.State).Spell(d.speller), k.Key)
 		lead := " of "
 		for _, p := range k.From {
 			b.WriteString(lead + p.String())
@@ -71,6 +79,8 @@ func (d *Different) Error() string {
 // told puts a difference into words.
 func (r *run) told(ctx context.Context, d *verify.Difference) *Different {
 	t := &Different{Txid: d.Txid, What: d.What, Want: d.Want, Got: d.Got, Causes: r.causes(ctx, d)}
+	t.state = d.State
+	t.speller = r.plan.Speller()
 	if len(d.Keys) > 0 {
 		t.Writes = true
 		t.Keys = r.writtenKeys(d.Keys)
@@ -209,7 +219,8 @@ func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint
 	}
 	d := &Different{
 		Txid: r.last, What: "the final states", Want: fmt.Sprintf("digest %016x", want), Got: fmt.Sprintf("digest %016x", got), Keys: keys,
-		Causes: []string{"all batches match, so the states were changed outside a batch (disk corruption or a manual edit)"},
+		Causes:  []string{"all batches match, so the states were changed outside a batch (disk corruption or a manual edit)"},
+		speller: r.plan.Speller(),
 	}
 	if r.before != nil {
 		d.Causes = []string{fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid)}

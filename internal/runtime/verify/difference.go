@@ -15,8 +15,10 @@ import (
 type Difference struct {
 	Txid batch.Txid
 	What string // "state <name>", "counts", …
-	Want string
-	Got  string
+	// State names the state if that is What differs.
+	State string
+	Want  string
+	Got   string
 	// Keys are the first writes that differ, by state and key, where the recorded ones had been kept.
 	Keys []KeyDifference
 	// Kept says that the batch came out as its entry says: only the changes kept beside it differ.
@@ -41,6 +43,9 @@ func Entry(got, want *txstate.Entry, before uint64) *Difference {
 			return diff("sink "+name, w, g)
 		}
 	}
+	inState := func(name, was, now string) *Difference {
+		return &Difference{Txid: got.Txid, What: "state " + name, State: name, Want: was, Got: now}
+	}
 	digests := map[string]txstate.StateDigest{}
 	for _, s := range got.States {
 		digests[s.State] = s
@@ -48,13 +53,13 @@ func Entry(got, want *txstate.Entry, before uint64) *Difference {
 	for _, w := range want.States {
 		g, ok := digests[w.State]
 		if !ok || g != w {
-			return diff("state "+w.State, fmt.Sprintf("%d writes, digest %016x", w.Writes, w.Digest), fmt.Sprintf("%d writes, digest %016x", g.Writes, g.Digest))
+			return inState(w.State, fmt.Sprintf("%d writes, digest %016x", w.Writes, w.Digest), fmt.Sprintf("%d writes, digest %016x", g.Writes, g.Digest))
 		}
 		delete(digests, w.State)
 	}
 	for _, s := range got.States {
 		if _, extra := digests[s.State]; extra {
-			return diff("state "+s.State, "no write", fmt.Sprintf("%d writes", s.Writes))
+			return inState(s.State, "no write", fmt.Sprintf("%d writes", s.Writes))
 		}
 	}
 	if want.Counts.Filtered == txstate.Uncounted {

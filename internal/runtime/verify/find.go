@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -103,7 +104,7 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 			d.first, d.second = cellsText(nil, first, inA), cellsText(nil, second, inB)
 			return d
 		}
-		d.what = "state " + e.OwnState().Schema.Name
+		d.what = c.nameState(e.OwnState().Schema.Name)
 		d.key = keyText(&e.OwnState().Schema, []byte(k))
 		d.first, d.second = cellsText(&e.OwnState().Schema, first, inA), cellsText(&e.OwnState().Schema, second, inB)
 		// What the row becomes says more than what one partition adds to it.
@@ -151,7 +152,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 		u, v := c.written(s.Name, k)
 		if u == nil || v == nil || !sameWrite(*u, *v) {
 			return &finding{
-				what: "state " + s.Name, key: keyText(s, k), first: writeText(s, u), second: writeText(s, v), offset: batch.NoOffset, ranged: -1,
+				what: c.nameState(s.Name), key: keyText(s, k), first: writeText(s, u), second: writeText(s, v), offset: batch.NoOffset, ranged: -1,
 			}
 		}
 	}
@@ -164,7 +165,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 	}
 	if !slices.EqualFunc(dropA, dropB, bytes.Equal) {
 		return &finding{
-			what: "windows dropped of state " + s.Name, first: fmt.Sprintf("%x", dropA), second: fmt.Sprintf("%x", dropB), offset: batch.NoOffset, ranged: -1,
+			what: "windows dropped of " + c.nameState(s.Name), first: fmt.Sprintf("%x", dropA), second: fmt.Sprintf("%x", dropB), offset: batch.NoOffset, ranged: -1,
 		}
 	}
 	return nil
@@ -238,3 +239,5 @@ func cellsText(s *state.Schema, cells []byte, ok bool) string {
 	}
 	return strings.Join(text, " ")
 }
+
+func (c *comparison) nameState(name string) string { return phrase.State(name).Spell(c.plan.Speller()) }
