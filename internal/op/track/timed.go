@@ -33,7 +33,8 @@ func newTimed(s Settings) *timed {
 	for i, test := range s.Tests {
 		f := sqlfunc.NewForecast(test)
 		f.Args = make([]sqlfunc.Result, s.Arguments[i])
-		o.tests, o.width = append(o.tests, f), o.width+s.Arguments[i]
+		o.tests = append(o.tests, f)
+		o.width += s.Arguments[i]
 	}
 	return o
 }

@@ -126,7 +126,8 @@ func (in *input) add(s *plan.Source, g batch.Range, most int64) {
 	if s.LoadFirst {
 		ph = &in.phases[0]
 	}
-	ph.ranges, ph.batches = append(ph.ranges, g), max(ph.batches, (g.End-g.Start-1)/most+1)
+	ph.ranges = append(ph.ranges, g)
+	ph.batches = max(ph.batches, (g.End-g.Start-1)/most+1)
 	in.joined = append(in.joined, batch.Position{Partition: g.Partition, Next: g.Start, Identity: g.Identity, LeaderEpoch: batch.NoEpoch})
 	if g.Start == g.End {
 		in.idle = append(in.idle, g.Partition)
