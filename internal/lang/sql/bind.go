@@ -30,6 +30,7 @@ type stream struct {
 // sinks.
 func (s *script) Bind(b *pipeline.Binder) {
 	s.binder = b
+	s.checkReservedNames()
 	tables := map[string]lower.Table{}
 	for _, d := range b.Decl.Sources {
 		tables[d.Name] = s.addSource(d, s.table(d.Name))

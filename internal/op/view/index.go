@@ -33,7 +33,7 @@ func AddIndexes(p *plan.Plan, name string, indexes []Index) {
 			continue
 		}
 		bySlot[len(p.Exchanges)] = x
-		p.Exchanges = append(p.Exchanges, x.exchange(at))
+		p.Exchanges = append(p.Exchanges, x.exchange(p, at))
 	}
 	e.Next = func() plan.StageTask { return noRows{} }
 	e.Process().NewOperator = func() plan.Operator {
@@ -64,8 +64,11 @@ func (x *Index) describe(rows state.Schema) plan.Index {
 }
 
 // exchange returns the exchange that stores the index. The view has the given slot.
-func (x *Index) exchange(view int) *plan.Exchange {
+func (x *Index) exchange(p *plan.Plan, view int) *plan.Exchange {
 	e := plan.NewExchange("index "+x.Name, nil)
+	if slices.ContainsFunc(p.Exchanges, func(other *plan.Exchange) bool { return other.Name == e.Name }) {
+		e.Name = x.State // an index in another schema can have the same name
+	}
 	e.Upstream = &plan.Upstream{Exchanges: []int{view}}
 	e.Kind = &plan.Process{
 		State: &plan.State{Schema: x.Schema()}, IndexOnly: true, Changes: plan.Consolidated,

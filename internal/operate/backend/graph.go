@@ -162,7 +162,7 @@ func (g *grapher) addOperator(op, was *run.Operator) {
 		subject = "persist "
 	}
 	n := g.node(g.add(op.Kind, op.Stage, subject+op.Stage, flow))
-	if op.Kind == run.KindOperator {
+	if op.Kind == run.KindOperator && !p.IsSQL() {
 		n.Name = stepOfStream.ReplaceAllString(op.Stage, "$1 step $2")
 	}
 	n.Seconds, n.Busy = op.Took.Seconds(), perSecond((op.Took-was.Took).Seconds(), g.before, g.now)
@@ -193,7 +193,8 @@ func (g *grapher) connect(from, to string, flow server.Flow) *server.Edge {
 	}
 	i := slices.IndexFunc(g.Edges, func(e server.Edge) bool { return e.From == from && e.To == to })
 	if i < 0 {
-		i, g.Edges = len(g.Edges), append(g.Edges, server.Edge{From: from, To: to})
+		i = len(g.Edges)
+		g.Edges = append(g.Edges, server.Edge{From: from, To: to})
 	}
 	addFlow(&g.Edges[i].Flow, flow)
 	return &g.Edges[i]

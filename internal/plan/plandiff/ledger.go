@@ -139,11 +139,24 @@ func WithoutInternals(migrated []string) []string {
 		names = append(names, steps[i].Name)
 	}
 	roles := plan.LedgerRoles(names)
-	steps = slices.DeleteFunc(steps, func(s LedgerStep) bool {
-		return s.Action == ActionCopy || roles.IsOperator(s.Name) || roles.IsCompanion(s.Name)
-	})
+	steps = slices.DeleteFunc(steps, func(s LedgerStep) bool { return s.isInternal(roles) })
 	if len(steps) == 0 {
 		return migrated
 	}
 	return EncodeSteps(steps)
+}
+
+// isInternal reports whether a step concerns an operator or a companion.
+func (s LedgerStep) isInternal(roles plan.Roles) bool {
+	switch {
+	case s.Action == ActionCopy:
+		return true
+	case s.Action == ActionAlter, s.Action == ActionRenameSource, s.Action == ActionAccept && s.Kind != State:
+		return false
+	case roles.Is(plan.RoleCopies.Of(s.Name), plan.RoleCopies): // only views and tables have copies
+		return false
+	case s.Action == ActionBegin, s.Action == ActionKeep: // these are not recorded for companions
+		return roles.IsOperator(s.Name)
+	}
+	return roles.IsOperator(s.Name) || roles.IsCompanion(s.Name)
 }

@@ -3,6 +3,7 @@ package plandiff
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -36,14 +37,18 @@ func ShortNames(d *plan.Definition, states []string) []string {
 	return names
 }
 
-// followSinks undoes ShortNames in the decisions.
+// followSinks undoes ShortNames in the decisions. It also takes a name with the schema public.
 func (r *resolver) followSinks() {
 	for _, names := range []*[]string{&r.d.Rebuild, &r.d.Backfill} {
 		*names = slices.Clone(*names)
 		for i, name := range *names {
-			if s := r.is.Sink(name); s != nil && s.State != "" {
-				(*names)[i] = s.State
+			if short := relname.Canonical(name); r.is.State(name) == nil && (r.is.State(short) != nil || r.is.Sink(short) != nil) {
+				name = short
 			}
+			if s := r.is.Sink(name); s != nil && s.State != "" {
+				name = s.State
+			}
+			(*names)[i] = name
 		}
 	}
 }

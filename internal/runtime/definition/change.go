@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -333,6 +334,9 @@ func inputNeeded(d plandiff.Decisions, rereads bool) string {
 func (c *Change) migrationOf(d plandiff.Decisions) plan.Migration {
 	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop}
 	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
+	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.IsSQL() { // a view has that name
+		m.Rebuild[i] = relname.Public + "." + plan.EveryState
+	}
 	if d.RebuildAll {
 		m.Rebuild = []string{plan.EveryState}
 	}

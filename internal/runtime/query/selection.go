@@ -129,9 +129,15 @@ func parseBound(typ, text string) (value.Value, error) {
 
 // Match keeps the keys that meet a condition COLUMN=TEXT.
 func (s *Selection) Match(condition string) error {
-	name, text, ok := strings.Cut(condition, "=")
-	m := match{column: slices.IndexFunc(s.schema.Key, func(c state.Column) bool { return c.Name == name })}
-	if !ok || m.column < 0 {
+	var name, text string
+	m := match{column: -1}
+	for i, c := range s.schema.Key { // the longest name that fits, because a name may contain an equals sign
+		if rest, ok := strings.CutPrefix(condition, c.Name+"="); ok && (m.column < 0 || len(c.Name) > len(name)) {
+			name, text = c.Name, rest
+			m.column = i
+		}
+	}
+	if m.column < 0 {
 		return s.errorf("%q is not COLUMN=TEXT for a key column", condition)
 	}
 	values, err := parse(s.schema.Key[m.column].Type, text)

@@ -1,0 +1,29 @@
+//go:build !record
+
+package compat
+
+import (
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+)
+
+// A store does not record roles, so reading it must recover those that the front ends declare.
+func TestRecoveredRolesAreTheDeclaredOnes(t *testing.T) {
+	t.Parallel()
+	r := releases[len(releases)-1]
+	for name, p := range pipelinesOf(t, r, txtar.Parse(readFile(t, r.path(sourcesFile))).Files) {
+		pl, err := released.Unwrap(p.Plan())
+		check(t, err)
+		stored, err := definition.Decode(definition.PlanFor(0, definition.Of(pl)).Definition)
+		check(t, err)
+		for state, recovered := range stored.Roles {
+			if declared, ok := pl.Roles()[state]; !ok || declared != recovered {
+				t.Errorf("%s: state %s is read as %+v, and declared (%t) as %+v", name, state, recovered, ok, declared)
+			}
+		}
+	}
+}
