@@ -80,15 +80,9 @@ func TestPostgresWarnsOfTypesThatHaveGrown(t *testing.T) {
 
 	r.sql("INSERT INTO t VALUES (1, 'happy', 'longer')")
 	r.run(0)
-	r.failsWith(batch.CodeViewFailed, "query", "v").says("column m", "happy")
+	r.failsWith(batch.CodeViewFailed, "query", "v").says("happy")
 	r.replace("('sad')", "('sad', 'happy')")
 	r.does("migrate")
-	r.catchesUp()
-
-	// A label that no stored row has yet needs no copy.
-	r.replace("'happy'", "'happy', 'glad'")
-	r.does("migrate")
-	r.sql("ALTER TYPE mood ADD VALUE 'glad'", "UPDATE t SET m = 'glad'")
 	r.copiesNothing()
 }
 

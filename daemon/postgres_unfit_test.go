@@ -96,9 +96,32 @@ func TestPostgresReloadHealsUnfitValues(t *testing.T) {
 		{"ALTER TABLE t ALTER s TYPE varchar(9)", "UPDATE t SET s = 'longer'", "varchar(3)", "varchar(9)"},
 	} {
 		r.sql(c.alter, c.write)
-		r.until("the view fails", func() bool { return strings.Contains(r.difference(), "cannot hold the value") })
+		r.until("the view fails", func() bool { return strings.Contains(r.difference(), "view_failed") })
 		r.replace(c.was, c.is)
 		r.does("reload")
 		r.follows()
 	}
+}
+
+// Raising a limit of a column that no view reads needs no migration, so the earlier batches must still verify.
+func TestPostgresValuesBeyondALimitOutlastIt(t *testing.T) {
+	t.Parallel()
+	const wide = "t (id bigint PRIMARY KEY, m mood, ms mood[], s text, n numeric(9,2), ns bigint[])"
+	const narrow = "t (id int PRIMARY KEY, m mood, ms mood[], s varchar(3), n numeric(3,2), ns int[])"
+	r := newReplicated(t, "CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TABLE "+wide+
+		"; INSERT INTO t VALUES (5000000000, 'ok', '{sad,ok}', 'longer', 123.5, '{6000000000}')")
+	r.declare("", []string{narrow}, "v", "SELECT count(*) AS n FROM t")
+	r.replace("CREATE TABLE", "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE")
+	r.catchesUp()
+	values := []string{"5000000000", "{sad,ok}", "longer", "123.50", "{6000000000}"}
+	for _, column := range []string{"id", "m", "ms", "s", "n", "ns"} {
+		if code, out, _ := r.command("query", "--sql", "SELECT "+column+" FROM t"); code == 0 {
+			t.Errorf("column %s can be read:\n%s", column, out)
+		}
+	}
+	r.replace("('sad')", "('sad', 'ok')")
+	r.replace(narrow, wide)
+	r.catchesUp()
+	r.tells(r.succeeds("query", "--sql", "TABLE t"), values...)
+	r.tells(r.does("replay", "--verify", "--from", "1"), "final state equal")
 }

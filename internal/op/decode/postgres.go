@@ -30,6 +30,34 @@ func PostgresText(format *catalog.Format, name string, t vec.Type, mem *vec.Aren
 	if format != nil {
 		field.SQL, field.Column.TimeFormat = format.SQL[name], format.TimeFormat(name)
 	}
+	return postgresText(field, mem)
+}
+
+// PostgresUnlimited is PostgresText for the widest type that is stored like the field's: text for a varchar or an enum,
+// bigint for an integer, and numeric for one with a precision. It returns nil if the field has no such type.
+func PostgresUnlimited(format *catalog.Format, name string, t vec.Type, mem *vec.Arena) func(text []byte) (value.Value, error) {
+	declared := PostgresType(format, name, t)
+	var widest sqlfunc.Type
+	switch element := declared.Elem(); {
+	case element.IsInt():
+		widest = sqlfunc.Int8
+	case element.Is(sqlfunc.Text), element.IsEnum():
+		widest = sqlfunc.Text
+	case element.Is(sqlfunc.Numeric):
+		widest = sqlfunc.Numeric
+	default:
+		return nil
+	}
+	widest.Array = declared.Array
+	if widest == declared.Type {
+		return nil
+	}
+	column := &catalog.SQLColumn{Name: name, Type: widest, Stored: true}
+	return postgresText(catalog.Target{Name: name, Type: t, Column: new(vec.Column), SQL: column}, mem)
+}
+
+func postgresText(field catalog.Target, mem *vec.Arena) func(text []byte) (value.Value, error) {
+	name, t := field.Name, field.Type
 	inSQL := field.SQL != nil
 	if !inSQL {
 		field.SQL = &catalog.SQLColumn{Name: name, Type: sqlTypes[t.Kind]}

@@ -15,17 +15,19 @@ type count struct {
 	truncated uint64 // the turn of the last truncate before it in the batch, or 0
 	turn      uint64
 	added     int64
+	unfit     bool // a declared type refuses the row, so it may have been skipped
 	row       []byte
 }
 
 func (c count) append(dst []byte) []byte {
 	dst = enc.AppendUvarint(enc.AppendUvarint(dst, c.truncated), c.turn)
-	return append(enc.AppendVarint(dst, c.added), c.row...)
+	dst = enc.AppendBool(enc.AppendVarint(dst, c.added), c.unfit)
+	return append(dst, c.row...)
 }
 
 func readCount(b []byte) count {
 	r := enc.NewReader(b)
-	return count{truncated: r.Uvarint(), turn: r.Uvarint(), added: r.Varint(), row: r.Rest()}
+	return count{truncated: r.Uvarint(), turn: r.Uvarint(), added: r.Varint(), unfit: r.Bool(), row: r.Rest()}
 }
 
 // mergeCounts is a plan.MergeFunc.
@@ -61,7 +63,7 @@ func (s *counter) Row(id, merged []byte) (err error) {
 	if c.truncated == 0 && c.added != 0 {
 		had, err = s.copies(id)
 	}
-	if had+c.added < 0 && err == nil && !hasUnfit(c.row) { // such a row may have been skipped
+	if had+c.added < 0 && err == nil && !c.unfit {
 		s.tc.Warn(plan.Warning{
 			Subject: "table " + s.table.Name, Text: "the database has deleted or updated a row that the table does not have",
 			Remedy: "copy the table again with `tridentd resync FILE`",

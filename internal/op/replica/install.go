@@ -21,8 +21,8 @@ type Table struct {
 	// Key and Values are the columns of the state. A column may be in both. Key is empty if the database's table has no
 	// key. The state's key is then the hash of a row and the number of its copy, as in package cdc.
 	Key, Values []Column
-	// KeepsUnfit makes the table store a value that its column's Parser refuses as an unfit one, instead of stopping the
-	// run. Only what reads that value then fails: see value.UnfitError.
+	// KeepsUnfit makes the table store a value that its column's Parser refuses, instead of stopping the run. Only what
+	// reads that value then fails: see Column.NewUnlimited and value.UnfitError.
 	KeepsUnfit bool
 	// Check, if set, gets the encoded key and row of each record that has a whole row. An error makes the record bad.
 	Check func(key, row []byte) error
@@ -34,12 +34,10 @@ type Column struct {
 	Type receiver.Declared
 	// NewParser returns the Parser for one task. Its values may refer to mem.
 	NewParser func(mem *vec.Arena) Parser
-}
-
-// mayBeUnfitKey reports whether a key column can store unfit values. A lookup of such a key would not find its row, so
-// that is limited to the types whose unfit values no query can spell. A bigint can be compared with an int, for example.
-func (c *Column) mayBeUnfitKey() bool {
-	return c.Type.IsTime() || c.Type.IsEnum()
+	// NewUnlimited, if set, returns nil or a Parser that ignores the limits of the type, such as the length of a varchar
+	// or the labels of an enum. Under Table.KeepsUnfit, a value that only exceeds those is stored like any other, because
+	// each query checks them again. So the stored rows stay right, and old batches replay alike, when a limit is raised.
+	NewUnlimited func(mem *vec.Arena) Parser
 }
 
 // Parser converts the text of a value, which is not null.

@@ -40,9 +40,12 @@ type task struct {
 
 // field reads one column of the records.
 type field struct {
-	name          string
-	parse         Parser
-	cell          int // its index in a record; -1 if the records lack it
+	name  string
+	parse Parser
+	cell  int // its index in a record; -1 if the records lack it
+	// unlimited may be nil: see Column.NewUnlimited.
+	unlimited Parser
+	// mayBeUnfitKey is set for dates and timestamps. Only for those does a read of a range of keys look for unfit ones.
 	mayBeUnfitKey bool
 }
 
@@ -62,7 +65,11 @@ func newTask(table *Table) *task {
 	t := &task{table: table, unchanged: make([]bool, len(table.Values))}
 	fields := func(columns []Column) (all []field) {
 		for _, c := range columns {
-			all = append(all, field{name: c.Name, parse: c.NewParser(&t.mem), mayBeUnfitKey: c.mayBeUnfitKey()})
+			f := field{name: c.Name, parse: c.NewParser(&t.mem), mayBeUnfitKey: c.Type.IsTime()}
+			if c.NewUnlimited != nil {
+				f.unlimited = c.NewUnlimited(&t.mem)
+			}
+			all = append(all, f)
 		}
 		return all
 	}
@@ -172,11 +179,16 @@ func (t *task) sendCounts() error {
 }
 
 func (t *task) sendCount(cells []rowchange.Cell, added int64, unfit onUnfit) (err error) {
-	if t.body, err = t.appendRow(t.body[:0], cells, unfit); err != nil {
+	t.body, err = t.appendRow(t.body[:0], cells, rejectUnfit)
+	isUnfit := err != nil
+	if isUnfit {
+		t.body, err = t.appendRow(t.body[:0], cells, unfit)
+	}
+	if err != nil {
 		return err
 	}
 	t.key = cdc.AppendRowID(t.key[:0], t.body)
-	t.row = count{truncated: t.truncated, turn: t.turn, added: added, row: t.body}.append(t.row[:0])
+	t.row = count{truncated: t.truncated, turn: t.turn, added: added, unfit: isUnfit, row: t.body}.append(t.row[:0])
 	return tooLarge(t.tc.Out[t.table.Slot-1].Add(t.key, t.row))
 }
 
@@ -283,7 +295,7 @@ func (t *task) requestUnchanged() error {
 func (t *task) appendKey(dst []byte, cells []rowchange.Cell, unfit onUnfit) ([]byte, error) {
 	for i := range t.keys {
 		f := &t.keys[i]
-		v, err := f.value(cells)
+		v, err := f.value(cells, unfit)
 		switch kind := v.Kind(); {
 		case err != nil && unfit == keepUnfit && f.mayBeUnfitKey:
 			dst = value.AppendKeyUnfit(dst, cells[f.cell].Text)
@@ -308,7 +320,7 @@ func (t *task) appendRow(dst []byte, cells []rowchange.Cell, unfit onUnfit) (_ [
 }
 
 func (f *field) appendValue(dst []byte, cells []rowchange.Cell, unfit onUnfit) ([]byte, error) {
-	v, err := f.value(cells)
+	v, err := f.value(cells, unfit)
 	if err != nil && unfit == keepUnfit {
 		return value.AppendBinaryUnfit(dst, cells[f.cell].Text), nil
 	}
@@ -318,11 +330,14 @@ func (f *field) appendValue(dst []byte, cells []rowchange.Cell, unfit onUnfit) (
 	return value.AppendBinary(dst, v), nil
 }
 
-func (f *field) value(cells []rowchange.Cell) (value.Value, error) {
+func (f *field) value(cells []rowchange.Cell, unfit onUnfit) (value.Value, error) {
 	if f.cell < 0 || cells[f.cell].Text == nil {
 		return value.NullValue(), nil
 	}
 	v, err := f.parse(cells[f.cell].Text)
+	if err != nil && unfit == keepUnfit && f.unlimited != nil {
+		v, err = f.unlimited(cells[f.cell].Text)
+	}
 	if err != nil {
 		return v, badValue{fmt.Errorf("column %s: %w", f.name, err)}
 	}

@@ -21,6 +21,9 @@ func (c compiler) replicaOf(x *stages.Operator) *replica.Table {
 			all = append(all, replica.Column{
 				Name: f.Name, Type: decode.PostgresType(format, f.Name, f.Type.Type),
 				NewParser: func(mem *vec.Arena) replica.Parser { return decode.PostgresText(format, f.Name, f.Type.Type, mem) },
+				NewUnlimited: func(mem *vec.Arena) replica.Parser {
+					return decode.PostgresUnlimited(format, f.Name, f.Type.Type, mem)
+				},
 			})
 		}
 		return all

@@ -191,17 +191,11 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		emptied := len(unloaded) > 0 && l.committed > was.Since // by a migration
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
 		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.committed
-		needsLoad, labels := was.Layout != layout || emptied || superseded, labelsOf(table)
-		if !needsLoad && was.Labels != "" && was.Labels != labels {
-			if needsLoad, err = hasValuesThatFitNow(ctx, snap, l.source); err != nil {
-				return err
-			}
-		}
 		l.since = was.Since
-		if needsLoad {
+		if was.Layout != layout || emptied || superseded {
 			l.since = l.end
 		}
-		tables[table.Source] = declared{Layout: layout, Since: l.since, Labels: labels}
+		tables[table.Source] = declared{Layout: layout, Since: l.since}
 	}
 	in.note.Tables = tables
 	return nil

@@ -33,7 +33,6 @@ type note struct {
 type declared struct {
 	Layout string `json:"layout"`
 	Since  int64  `json:"since"`
-	Labels string `json:"labels,omitempty"` // see labelsOf
 }
 
 func (n *note) encode() []byte {
