@@ -40,7 +40,7 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 		if err := p.beginLoading(ctx, saved); err != nil {
 			return err
 		}
-		if err := p.findNewTotals(ctx); err != nil {
+		if err := p.findFirstBatch(ctx, saved); err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,7 @@ func (p *planner) nextDue() time.Time {
 	if flying > 0 || p.drained.Load() || p.sources.inboxes.loading() {
 		return time.Time{}
 	}
-	if head.Txid == p.beforeFirst && !p.first.recheck.IsZero() && !p.draining.Load() {
+	if head.Txid == p.firstBatch.after && !p.first.recheck.IsZero() && !p.draining.Load() {
 		return p.first.recheck
 	}
 	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
@@ -72,7 +72,7 @@ func (p *planner) paced(st *plan.State, wake int64, last time.Time) int64 {
 // needsFirstBatch reports whether the pipeline has results even without input, and has not committed them yet.
 func (p *planner) needsFirstBatch() bool {
 	head, _ := p.line.state()
-	return head.Txid == p.beforeFirst && p.plan.StartsWithoutInput()
+	return head.Txid == p.firstBatch.after && !p.firstBatch.totalsExist && p.plan.StartsWithoutInput()
 }
 
 // dueWithoutData reports whether batch b, which has no ranges, would close a window or fire a timer.

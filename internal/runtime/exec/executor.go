@@ -356,6 +356,7 @@ func (x *Executor) Reached(ends map[batch.Partition]int64) bool { return x.plann
 // Unlike Reached it has no effect on the run.
 func (x *Executor) CommittedThrough(ends map[batch.Partition]int64) (batch.Txid, bool) {
 	_, through := x.line.committedThrough(x.planner.aligner().reachable(ends))
+	through = through && !x.planner.needsFirstBatch() // totals have no rows before it
 	head, _ := x.line.state()
 	return head.Txid, through
 }

@@ -7,11 +7,14 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/align"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // The first batch of a pipeline has input from every source that has some. Sources fetch in the background, so without
-// that rule a view could be computed over a table that only looks empty, and divide by its count.
+// that rule a view could be computed over a table that only looks empty, and divide by its count. The rule applies again
+// after a table has been added, where a sink would otherwise get rows that were never true.
 
 const (
 	// maxFirstWait limits how long the first batch waits for a source, so that one which is stuck does not block the
@@ -28,29 +31,69 @@ type firstWait struct {
 	expired bool
 }
 
-// findNewTotals makes the next batch count as the first if a total has no row yet, because its table has been added.
-func (p *planner) findNewTotals(ctx context.Context) error {
-	for _, e := range p.plan.Exchanges {
-		if e.Total == nil || !e.Total.Eager || p.remote != nil {
-			continue
+// firstBatch says which batch counts as the first. The zero value is that of a new pipeline.
+type firstBatch struct {
+	after       batch.Txid      // the txid that precedes it
+	read        map[string]bool // the sources that earlier batches have read
+	totalsExist bool            // earlier batches or a migration have given each total its row
+}
+
+// findFirstBatch makes the next batch count as the first if a source has been added, if a total has no row yet, or if
+// that batch corrects the sinks after a migration.
+func (p *planner) findFirstBatch(ctx context.Context, saved []txstate.SavedPosition) error {
+	head, _ := p.line.state()
+	if head.Txid == 0 {
+		return nil
+	}
+	read := map[string]bool{}
+	for _, at := range saved {
+		if at.Txid > 0 {
+			read[at.Source] = true
 		}
-		rows, err := p.db().State(e.Rows().Schema.Name)
+	}
+	added := slices.ContainsFunc(p.plan.Sources, func(s *plan.Source) bool { return !read[s.ID] })
+	lacksTotal, err := p.lacksTotal(ctx, added)
+	if err != nil {
+		return err
+	}
+	correctsSinks := false
+	for last, err := range p.db().Store().Entries(ctx, head.Txid, head.Txid) {
 		if err != nil {
 			return err
 		}
-		if _, exists, err := rows.Get(ctx, e.Total.Key); err != nil || !exists {
-			head, _ := p.line.state()
-			p.beforeFirst = head.Txid
-			return err
-		}
+		correctsSinks = len(last.Migrated) > 0 && len(p.plan.Sinks) > 0
+	}
+	if added || lacksTotal || correctsSinks {
+		p.firstBatch = firstBatch{after: head.Txid, read: read, totalsExist: !lacksTotal}
 	}
 	return nil
 }
 
+// lacksTotal reports whether a total has no row yet, because its table has been added. The master of a cluster cannot
+// read the slots yet, and assumes so whenever a source has been added.
+func (p *planner) lacksTotal(ctx context.Context, addedSource bool) (bool, error) {
+	if p.remote != nil {
+		return addedSource, nil
+	}
+	for _, e := range p.plan.Exchanges {
+		if e.Total == nil || !e.Total.Eager {
+			continue
+		}
+		rows, err := p.db().State(e.Rows().Schema.Name)
+		if err != nil {
+			return false, err
+		}
+		if _, exists, err := rows.Get(ctx, e.Total.Key); err != nil || !exists {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
 // waitsForFirstInput reports whether b is the first batch, and must wait for a source to fetch its first records.
 func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
-	runsOnlyWithInput := len(p.sources.emitters) == 1 && !p.plan.StartsWithoutInput()
-	if b.Txid != p.beforeFirst+1 || runsOnlyWithInput {
+	runsOnlyWithInput := b.Txid == 1 && len(p.sources.emitters) == 1 && !p.plan.StartsWithoutInput()
+	if b.Txid != p.firstBatch.after+1 || runsOnlyWithInput {
 		return false
 	}
 	for _, em := range p.sources.emitters {
@@ -70,7 +113,7 @@ func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
 // waitsForFirstTransaction reports whether b is the first batch, and must wait for the rest of a source transaction that
 // is still being fetched. The groups have chosen their ranges.
 func (p *planner) waitsForFirstTransaction(b *batch.Batch) bool {
-	if b.Txid != p.beforeFirst+1 {
+	if b.Txid != p.firstBatch.after+1 {
 		return false
 	}
 	for _, em := range p.sources.emitters {
@@ -96,12 +139,14 @@ func (p *planner) hasFetched(em emitter.Emitter) bool {
 }
 
 // mayHaveInput reports whether a source that has fetched nothing has records, or does not know yet. A partition that
-// cannot be read counts only if the pipeline has totals, which would be computed without it.
+// cannot be read counts only if its source is new, and totals or the rows of a migrated sink would be computed without it.
 func (p *planner) mayHaveInput(ctx context.Context, em emitter.Emitter) bool {
+	addedForSinks := p.firstBatch.after > 0 && len(p.plan.Sinks) > 0
+	needed := !p.firstBatch.read[em.ID()] && (p.plan.StartsWithoutInput() || addedForSinks)
 	failing := false
 	for _, s := range em.Status() {
 		unread := s.End > p.cursorOf(s.Partition) || s.End < 0 && !s.AtEnd
-		if unread && (s.Err == nil || p.plan.StartsWithoutInput()) {
+		if unread && (s.Err == nil || needed) {
 			return true
 		}
 		failing = failing || s.Err != nil

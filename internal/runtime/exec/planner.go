@@ -31,8 +31,8 @@ type planner struct {
 	sources *sources
 	groups  []*align.Group // as Plan.Transactions; fixed once open has returned
 	backlog backlog
-	// beforeFirst is the txid after which the first batch comes: see findNewTotals. It is fixed once open has returned.
-	beforeFirst batch.Txid
+	// firstBatch is fixed once open has returned.
+	firstBatch firstBatch
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
 	draining, drained atomic.Bool
 
@@ -77,7 +77,7 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 // planBatch chooses b's ranges, or adopts recorded ones, and puts the batch in flight.
 func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
 	began := p.cfg.Now()
-	if b.Txid == p.beforeFirst+1 { // it must have the input of every source, even before that has signalled
+	if b.Txid == p.firstBatch.after+1 { // it must have the input of every source, even before that has signalled
 		p.sources.wakeAll()
 	}
 	p.awake = p.sources.appendAwake(p.awake[:0])
