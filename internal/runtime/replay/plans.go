@@ -37,7 +37,7 @@ func (c *PlanChange) String() string {
 
 // stretch is what of the ledger can be run.
 type stretch struct {
-	first, last   batch.Txid // last is first-1 where nothing has been committed since a migration
+	first, last   batch.Txid // last is first-1 where nothing has been committed since a change
 	held          batch.Txid // the first that the ledger holds
 	since, behind *PlanChange
 }
@@ -76,9 +76,16 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 			}
 		}
 	}
+	stored, _, err := r.o.Store.Plan(ctx)
+	if err != nil {
+		return s, err
+	}
 	switch {
 	case !found && barrier == nil: // nothing but resets
 		s.first, s.last = s.held, to
+	case !found && open && stored.Sum == r.sum: // a start has adopted a compatible change, and no batch has followed
+		s.first, s.last = to+1, to
+		since = barrier
 	case !found:
 		return s, r.foreign(ctx, barrier, "none of the ledger's batches was made by this pipeline as it is now")
 	case s.last < to && behind != nil && !open:
