@@ -264,10 +264,10 @@ func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	put := func(name string, rows []Row) error {
-		t := s.v.states[name]
-		if t == nil || !s.v.placement.remote(name) {
+		t := s.v.states[name] // an earlier release may have run it without placing it
+		if t == nil {
 			return batch.NewError(batch.Permanent, batch.CodeInternal, "checkpoint",
-				fmt.Errorf("a slot has rows of state %s, which the store has not placed", name), "")
+				fmt.Errorf("a slot has rows of state %s, which the store does not have", name), "")
 		}
 		if err := errors.Join(setRows(b, t, s.db.format.Shards, rows), checkFree(o, int64(b.Len()))); err != nil {
 			return err

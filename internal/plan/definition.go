@@ -49,6 +49,9 @@ type Definition struct {
 	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
 	// Migrations, it belongs to the store.
 	RemovedViews map[string]string `json:"removed_views,omitempty"`
+	// Split names the states that a cluster of an earlier release has continued without their rows, until they are
+	// rebuilt. It belongs to the store too.
+	Split []string `json:"split,omitempty"`
 	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }

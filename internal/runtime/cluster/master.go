@@ -11,8 +11,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -27,6 +29,8 @@ const (
 
 // MasterConfig configures a Master.
 type MasterConfig struct {
+	// Plan is the one that continues the store. It can have other states than the worker's, which suits a new store.
+	Plan *plan.Plan
 	// DB returns the master's store, whose journal's lock the caller holds.
 	DB func() (*pebblestate.DB, error)
 	// ServeTable is the executor's.
@@ -42,7 +46,8 @@ type MasterConfig struct {
 type Master struct {
 	worker *Worker
 	cfg    MasterConfig
-	stop   func() // set by Start
+	homes  map[string]func(key []byte) int // of cfg.Plan
+	stop   func()                          // set by Start
 	closed chan struct{}
 	pauses pauseRequests
 
@@ -62,7 +67,7 @@ func (w *Worker) NewMaster(cfg MasterConfig) *Master {
 	return &Master{
 		worker: w, cfg: cfg, stop: func() {}, attempts: map[batch.Txid]batch.Attempt{},
 		calls: map[protocol.Run]chan protocol.Completion{}, awaited: make([]time.Time, w.slots),
-		reported: make(chan struct{}, 1), closed: make(chan struct{}),
+		reported: make(chan struct{}, 1), closed: make(chan struct{}), homes: compute.Homes(cfg.Plan, plan.DefaultShards),
 	}
 }
 
@@ -78,7 +83,7 @@ func (m *Master) Start(ctx context.Context, epoch batch.Epoch) error {
 	}
 	m.attempts[committed.Txid], m.last = committed.Attempt, committed.Txid
 	var placement protocol.Placement
-	if p := db.Placement(); m.worker.continues(p) {
+	if p := db.Placement(); m.continues(p) {
 		placement = protocol.Placement{Generation: p.Generation, Seeded: p.Seeded, Delivered: p.Delivered}
 	}
 	stopListening, err := m.worker.post.listen(ctx, protocol.ToMaster, epoch, m)
@@ -194,7 +199,7 @@ func (m *Master) answer(ctx context.Context, about subject, request []byte) ([]b
 		if err != nil {
 			return nil, errNotYet
 		}
-		return share.ServeSeed(ctx, db, m.worker.homes, request)
+		return share.ServeSeed(ctx, db, m.homes, request)
 	case askTable:
 		return m.cfg.ServeTable(request)
 	case askPause:

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -44,11 +45,11 @@ func CheckPlacement(db placed, p *plan.Plan) error {
 }
 
 // states lists the states whose rows the slots hold.
-func (w *Worker) states() []string { return slices.Sorted(maps.Keys(w.homes)) }
+func (m *Master) states() []string { return slices.Sorted(maps.Keys(m.homes)) }
 
-// continues reports whether a placement is complete, or can be completed by this worker's plan.
-func (w *Worker) continues(p pebblestate.Placement) bool {
-	return p.Seeded || p.Generation != 0 && p.Slots == w.slots && slices.Equal(p.States, w.states())
+// continues reports whether a placement is complete, or can be completed by this master's plan.
+func (m *Master) continues(p pebblestate.Placement) bool {
+	return p.Seeded || p.Generation != 0 && p.Slots == m.worker.slots && slices.Equal(p.States, m.states())
 }
 
 // Place moves the rows of a whole store to the slots, and returns when they all have them. For a store that has been
@@ -60,19 +61,14 @@ func (m *Master) Place(ctx context.Context, fresh bool) error {
 	}
 	w, p := m.worker, db.Placement()
 	if p.Seeded {
-		states := slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.States, w.states()))))
-		if len(states) == len(p.States) {
-			return nil
-		}
-		p.States = states
-		return db.Place(ctx, p)
+		return m.placeNewStates(ctx, db)
 	}
-	if !w.continues(p) {
+	if !m.continues(p) {
 		generation, err := m.nextGeneration(ctx, db, fresh)
 		if err != nil {
 			return err
 		}
-		p = pebblestate.Placement{Generation: generation, Slots: w.slots, States: w.states()}
+		p = pebblestate.Placement{Generation: generation, Slots: w.slots, States: m.states()}
 		if err := m.announce(ctx, db, p); err != nil {
 			return err
 		}
@@ -83,6 +79,23 @@ func (m *Master) Place(ctx context.Context, fresh bool) error {
 	}
 	p.Seeded = true
 	return m.announce(ctx, db, p)
+}
+
+// placeNewStates adds the plan's new states to a seeded placement. A split state stays as it is until it is rebuilt.
+func (m *Master) placeNewStates(ctx context.Context, db *pebblestate.DB) error {
+	stored, _, err := definition.Stored(ctx, db, plan.Definition{})
+	if err != nil {
+		return err
+	}
+	p := db.Placement()
+	added := slices.DeleteFunc(m.states(), func(name string) bool {
+		return slices.Contains(p.States, name) || slices.Contains(stored.Split, name)
+	})
+	if len(added) == 0 {
+		return nil
+	}
+	p.States = append(p.States, added...)
+	return db.Place(ctx, p)
 }
 
 // AwaitSlots waits until all slots are restored, if they hold rows.

@@ -61,7 +61,6 @@ type Worker struct {
 	log    hclog.Logger
 	slots  int
 	fabric fabric.Versioned
-	homes  map[string]func(key []byte) int
 	exec   *remote.Worker
 	post   *post
 
@@ -112,7 +111,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, fmt.Errorf("a cluster cannot run on a %T, which does not tell the versions of its workers apart", opened)
 	}
 	w := &Worker{
-		cfg: cfg, log: cfg.Logger, slots: options.Slots, fabric: f, homes: compute.Homes(p, plan.DefaultShards),
+		cfg: cfg, log: cfg.Logger, slots: options.Slots, fabric: f,
 		owners: map[int]*owner{}, version: options.Version, regrouped: make(chan struct{}, 1), fetching: make(pool.Permits, 1),
 		bulletin: bulletin{doubted: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
 		fitness:  fitness{changed: make(chan struct{}, 1), streaks: map[string]streak{}},
@@ -133,18 +132,18 @@ func (w *Worker) Ledger() (txstate.Journal, error) { return w.fabric.Ledger() }
 
 // Remote reads the rows that the slots hold.
 func (w *Worker) Remote() pebblestate.Remote {
-	homes := map[string]func([]byte) int{}
-	for name, home := range w.homes { // order: each state by itself
-		homes[name] = func(key []byte) int {
-			if w.Standing() != fabric.Running { // the version that runs may place the row elsewhere
-				return share.UnknownHome
-			}
-			return home(key)
-		}
-	}
-	return share.NewRemote(w.slots, homes, func(ctx context.Context, slot int, request []byte) ([]byte, error) {
+	return share.NewRemote(w.slots, w.home, func(ctx context.Context, slot int, request []byte) ([]byte, error) {
 		return w.post.ask(ctx, slot, askRows, request)
 	})
+}
+
+// home is a share.Home.
+func (w *Worker) home(name string, key []byte) int {
+	home := w.exec.Homes()[name]
+	if home == nil || w.Standing() != fabric.Running { // the version that runs may place the row elsewhere
+		return share.UnknownHome
+	}
+	return home(key)
 }
 
 // Gather moves the rows of the slots into the master's store, whose journal's lock the caller holds. Master.Place

@@ -63,6 +63,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Logical, d.Producers, d.Migrations = was.Logical, was.Producers, was.Migrations
 	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
+	d.Split = was.Split
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
@@ -178,6 +179,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	txid := a.Txid
 	c.Is.Migrations, c.Is.RemovedViews = c.Was.Migrations, c.RemovedViews(func(string) bool { return true })
 	c.Is.SinkHistories = c.Was.SinkHistories
+	c.Is.Split = c.Was.Split
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()
 	}

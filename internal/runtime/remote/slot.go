@@ -21,7 +21,6 @@ import (
 type Worker struct {
 	cfg      WorkerConfig
 	variants variants
-	homes    map[string]func(key []byte) int
 	received pool.List[*plan.Deltas]
 	buffers  pool.Usage
 	memory   memory
@@ -49,7 +48,7 @@ type WorkerConfig struct {
 // NewWorker returns a worker. It opens a source when the first range of it is read.
 func NewWorker(cfg WorkerConfig) *Worker {
 	return &Worker{
-		cfg: cfg, homes: compute.Homes(cfg.Plan, cfg.Stages.Program.Shards), memory: memory{runs: map[protocol.Run]*runMemory{}},
+		cfg: cfg, memory: memory{runs: map[protocol.Run]*runMemory{}},
 		opening: make(pool.Permits, 1), readers: make([]emitter.Emitter, len(cfg.Plan.Sources)),
 		loading: make(pool.Permits, 1), tables: make([]*compute.TableVersion, len(cfg.Plan.Statics)),
 	}

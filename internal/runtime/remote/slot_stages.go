@@ -336,7 +336,7 @@ func addUp(all []taskDeltas, combine func(dst, a, b []byte) ([]byte, error)) (_ 
 
 // ask sends each key of a lookup to the slot that holds its row, once.
 func (r *slotRun) ask(exchange int, d *plan.Deltas) {
-	inbox, home := &r.inputs[exchange], r.worker.homes[r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State]
+	inbox, home := &r.inputs[exchange], r.homes[r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State]
 	for key := range d.Keys() {
 		if inbox.found.Has(key) {
 			continue

@@ -37,6 +37,7 @@ type variant struct {
 	plan    *plan.Plan
 	program *compute.Program
 	stages  *compute.Stages
+	homes   map[string]func(key []byte) int
 }
 
 func (v *variant) follows(c plan.Choices) bool {
@@ -64,8 +65,15 @@ func (w *Worker) variantFor(c plan.Choices) (variant, error) {
 	if p != w.cfg.Plan {
 		cfg.Program = compute.NewProgram(p, cfg.Program.Shards)
 	}
-	w.variants.last = variant{c, p, cfg.Program, compute.NewStages(cfg, w.read)}
+	w.variants.last = variant{c, p, cfg.Program, compute.NewStages(cfg, w.read), compute.Homes(p, cfg.Program.Shards)}
 	return w.variants.last, nil
+}
+
+// Homes returns compute.Homes of the plan that the worker has run last, or nil before its first batch.
+func (w *Worker) Homes() map[string]func(key []byte) int {
+	w.variants.mu.Lock()
+	defer w.variants.mu.Unlock()
+	return w.variants.last.homes
 }
 
 // dropIdleTasks frees the tasks and the buffers that earlier runs have left.

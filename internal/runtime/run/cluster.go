@@ -240,6 +240,7 @@ func (m *membership) addMasterPause(st *Status) {
 // after a failure.
 func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Executor, m *cluster.Master, snap txstate.Snapshot, err error) {
 	m = t.s.member.NewMaster(cluster.MasterConfig{
+		Plan:       cfg.Plan,
 		DB:         t.s.store.current,
 		ServeTable: func(request []byte) ([]byte, error) { return x.ServeTable(request) },
 		Conflict: func(ctx context.Context, err error) {

@@ -228,6 +228,12 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {
 			return err
 		}
+		if err := definition.MarkSplit(ctx, db); err != nil {
+			return err
+		}
+		if err := definition.WarnOfSplit(ctx, db, cfg.Plan, s.log); err != nil {
+			return err
+		}
 		if err := t.convertStore(ctx, db, cfg.Plan); err != nil {
 			return err
 		}

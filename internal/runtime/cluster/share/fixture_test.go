@@ -156,7 +156,13 @@ func storeOn(fs vfs.FS, dir string) pebblestate.Options {
 func newCluster(t *testing.T, seed uint64) *cluster {
 	c := &cluster{t: t, rand: rand.New(rand.NewPCG(seed, 1)), want: rows{"counts": {}, "nodes": {}, "local": {}}}
 	o := storeOn(vfs.NewMem(), "/master")
-	o.Remote = NewRemote(testSlots, testHomes, func(ctx context.Context, slot int, request []byte) ([]byte, error) {
+	home := func(name string, key []byte) int {
+		if testHomes[name] == nil {
+			return UnknownHome
+		}
+		return testHomes[name](key)
+	}
+	o.Remote = NewRemote(testSlots, home, func(ctx context.Context, slot int, request []byte) ([]byte, error) {
 		return c.shares[slot].Serve(ctx, request)
 	})
 	var err error

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -19,6 +20,9 @@ const gatherDir = "gathering"
 // journals. After an error or a crash, the store is still placed and Gather can be repeated. If the cluster is running
 // and a journal has moved past that batch, the error is transient. f is used only if the store is seeded.
 func Gather(ctx context.Context, db *pebblestate.DB, f fabric.Fabric) error {
+	if err := definition.MarkSplit(ctx, db); err != nil {
+		return err
+	}
 	placed := db.Placement()
 	var last protocol.Ref
 	if _, txid := db.Ledger(); txid > 0 {

@@ -18,22 +18,25 @@ const (
 	maxPageRows   = 32 << 10
 )
 
+// Home returns the shard that writes a row of a state, or UnknownHome.
+type Home func(name string, key []byte) int
+
 // UnknownHome is the home of a row that any slot may have.
 const UnknownHome = -1
 
 // remote reads the shares of all slots.
 type remote struct {
 	slots int
-	homes map[string]func([]byte) int
+	home  Home
 	ask   func(ctx context.Context, slot int, request []byte) ([]byte, error)
 }
 
 // NewRemote returns a reader of a cluster's rows. ask passes a request to a slot's Share.Serve, and must be safe for
 // concurrent use. Shard s belongs to slot s % slots.
 func NewRemote(
-	slots int, homes map[string]func([]byte) int, ask func(ctx context.Context, slot int, request []byte) ([]byte, error),
+	slots int, home Home, ask func(ctx context.Context, slot int, request []byte) ([]byte, error),
 ) pebblestate.Remote {
-	return &remote{slots, homes, ask}
+	return &remote{slots, home, ask}
 }
 
 func (r *remote) fetch(ctx context.Context, slot int, q request) (page, error) {
@@ -73,11 +76,7 @@ func (r *remote) fetchAll(ctx context.Context, q request) ([]page, error) {
 func (r *remote) Get(ctx context.Context, at pebblestate.Point, name string, key []byte) ([]byte, bool, error) {
 	var err error
 	q, pages := request{op: opGet, at: at, cursor: cursor{state: name, key: key}}, make([]page, 1)
-	shard := UnknownHome // if the plan no longer has the state
-	if home := r.homes[name]; home != nil {
-		shard = home(key)
-	}
-	if shard != UnknownHome {
+	if shard := r.home(name, key); shard != UnknownHome {
 		pages[0], err = r.fetch(ctx, shard%r.slots, q)
 	} else {
 		pages, err = r.fetchAll(ctx, q)

@@ -1,0 +1,91 @@
+package definition
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// A state is split if a cluster has run it without placing it. The slots then began it empty, while its earlier rows
+// stayed in the master's store, so its results are wrong. Releases up to d8447103 did that to the operators that only a
+// stored plan has.
+
+// MarkSplit records the split states of a store in its definition. Only the placement shows which those are, so it must
+// be called before the placement or the definition changes.
+func MarkSplit(ctx context.Context, db Store) error {
+	stored, known, err := db.Plan(ctx)
+	if err != nil || !known {
+		return err
+	}
+	var was plan.Definition // not through Decode, because the store may not be converted yet
+	if err := json.Unmarshal(stored.Definition, &was); err != nil {
+		return undecodable(stored.Sum, err)
+	}
+	found, err := unmarkedSplit(ctx, db, &was)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	was.Split = append(was.Split, found...)
+	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
+}
+
+// unmarkedSplit returns the states of a definition that still have rows in the store of a cluster's master.
+func unmarkedSplit(ctx context.Context, db Reader, was *plan.Definition) (found []string, _ error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	if !snap.Placement().Seeded {
+		return nil, nil
+	}
+	for _, s := range was.States {
+		name := s.Schema.Name
+		if pebblestate.InSlots(snap, name) || slices.Contains(was.Split, name) {
+			continue
+		}
+		last, err := snap.LastKey(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if last != nil {
+			found = append(found, name)
+		}
+	}
+	return found, nil
+}
+
+// SplitAfter returns the states that are still split after a migration, by their new names.
+func (c *Change) SplitAfter(r *plandiff.Resolution) (split []string) {
+	for _, old := range c.Was.Split {
+		if name := r.NewName(old); r.OldName(name) == old && !slices.Contains(r.Refill, name) {
+			split = append(split, name)
+		}
+	}
+	return split
+}
+
+// WarnOfSplit logs the migration that corrects the results which p computes from split states. p is a result of PlanOn.
+func WarnOfSplit(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) error {
+	c, err := ChangeOf(ctx, db, p)
+	if err != nil {
+		return err
+	}
+	used := slices.DeleteFunc(slices.Clone(c.Was.Split), func(name string) bool { return c.Is.State(name) == nil })
+	if len(used) == 0 {
+		return nil
+	}
+	wrong := withDownstream(c.Is, &c.Was, used)
+	d, rereads, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
+	log.Warn("some results are wrong until they are rebuilt: after a change of the pipeline, a cluster of an earlier release "+
+		"continued them without their earlier rows",
+		"results", strings.Join(wrong, ", "), "remedy", c.spell(d, inputNeeded(d, rereads)))
+	return nil
+}
