@@ -1,0 +1,135 @@
+//go:build realkafka && realsql
+
+package processtest
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// This file has fixed sequences of steps, with the checks of TestRandomEdits.
+
+// viewOnView returns a scenario that is not deployed yet. The view big reads totals, which aggregates the stream t1.
+func viewOnView(t *testing.T, m mode) *scenario {
+	s := &scenario{t: t, mode: m, rng: rand.New(rand.NewPCG(1, 0))}
+	s.data = newDataset(t, testenv.Kafka(t), testenv.Postgres(t).Database(t, testenv.CollationC))
+	for _, name := range tableNames {
+		s.data.createTable(name, appendedEvents)
+	}
+	s.data.write(s.rng, "t1", 12)
+	s.file = s.emptyFile()
+	s.file.statements = []statement{
+		s.data.declaration("t1"),
+		{kind: viewStatement, name: "totals", query: shape{"a.k AS id, count(*) AS k, min(a.v) AS v", "max(a.id)", "t1 a GROUP BY a.k"}},
+		{kind: viewStatement, name: "big", query: shape{columns: "id, k, v", from: "totals WHERE k > 1"}},
+	}
+	return s
+}
+
+// mustEdit applies an edit that may not be refused.
+func (s *scenario) mustEdit(by func(*sqlFile) error, edit func(*sqlFile)) {
+	s.t.Helper()
+	edited := s.file.clone()
+	edit(edited)
+	s.must(by(edited))
+	s.adopt(edited)
+}
+
+func widenTotals(f *sqlFile) { f.statements[1].wide = true }
+
+// splitWarning returns the running processes' warning about split states, or "".
+func (s *scenario) splitWarning() string {
+	s.leader()
+	for _, r := range s.replicas {
+		for line := range strings.Lines(r.output()[r.logStart:]) {
+			if strings.Contains(line, "wrong until they are rebuilt") {
+				return line
+			}
+		}
+	}
+	return ""
+}
+
+func (s *scenario) wantSplit(remedy string) {
+	s.t.Helper()
+	if warning := s.splitWarning(); !strings.Contains(warning, remedy) {
+		s.t.Fatalf("the warning is %q, want the remedy %s", warning, remedy)
+	}
+}
+
+func (s *scenario) wantNoSplit() {
+	s.t.Helper()
+	if warning := s.splitWarning(); warning != "" {
+		s.t.Fatalf("the log has %s", warning)
+	}
+}
+
+// After the edit, big keeps an aggregate that a new store would not have. The slots must get its rows too.
+func TestClusterPlacesTheStatesOfStoredPlans(t *testing.T) {
+	t.Parallel()
+	s := viewOnView(t, onCluster)
+	s.deploy()
+	s.checkViews()
+	s.mustEdit(s.rollOut, widenTotals)
+	s.take(writeStep)
+	s.wantNoSplit()
+}
+
+func TestSplitStatesAreReportedUntilTheyAreRebuilt(t *testing.T) {
+	t.Parallel()
+	s := viewOnView(t, alone)
+	s.deploy()
+	s.checkViews()
+	r := s.replicas[0]
+	s.stop(r)
+
+	// This is the store of a cluster that has placed none of its states, and has then been gathered.
+	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: filepath.Join(r.dir, s.data.name), Pipeline: s.data.name})
+	s.must(err)
+	s.must(db.Place(t.Context(), pebblestate.Placement{Generation: 1, Seeded: true}))
+	s.must(cmp.Or(share.Gather(t.Context(), db, nil), db.Close()))
+
+	s.must(s.start(r, s.file))
+	s.wantSplit("--rebuild")
+	s.mustEdit(s.rollOut, func(f *sqlFile) { f.statements[1].index = "k" })
+	s.wantSplit("--rebuild")
+	s.mustEdit(s.rollOut, func(f *sqlFile) { f.declare("rebuild = 'big', 'totals'") })
+	s.wantNoSplit()
+}
+
+func TestSinkWaitsForTheTableThatIsAddedWithIt(t *testing.T) {
+	t.Parallel()
+	s := viewOnView(t, alone)
+	s.deploy()
+	s.checkViews()
+	s.data.write(s.rng, "t2", 2)
+	to := s.data.changeTable("unmatched")
+	s.data.destinations["unmatched"] = to
+	quietly := func(f *sqlFile) error { return s.refusalOf(s.replicas[0], "reload", f) }
+	s.mustEdit(quietly, func(f *sqlFile) {
+		unmatched := shape{columns: "id, k, v", from: "totals a WHERE NOT EXISTS (SELECT 1 FROM t2 b WHERE b.id = a.id)"}
+		sink := statement{kind: sinkStatement, name: "unmatched", options: to.options, query: unmatched}
+		f.statements = append(f.statements, s.data.declaration("t2"), sink)
+	})
+	s.check()
+}
+
+// Such a change has no ledger entry, so the ledger has nothing of the new version until its first batch.
+func TestReplayDirectlyAfterACompatibleChange(t *testing.T) {
+	t.Parallel()
+	s := viewOnView(t, alone)
+	s.file.statements = append(s.file.statements, s.data.declaration("t2"))
+	s.deploy()
+	s.checkViews()
+	r := s.replicas[0]
+	s.stop(r)
+	s.mustEdit(func(f *sqlFile) error { return s.start(r, f) }, func(f *sqlFile) { remove(f, "t2") })
+	s.check()
+}
