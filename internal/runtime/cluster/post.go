@@ -63,6 +63,7 @@ type post struct {
 	// version tags the envelopes. Those of other versions are dropped, so that no batch mixes two pipelines.
 	version uint64
 	hear    func(broadcast []byte)
+	serving sync.Map // has the ids of the questions that this process is answering
 
 	mu          sync.Mutex    // guards the fields below; a leaf
 	member      fabric.Member // nil before open
@@ -238,6 +239,11 @@ func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in 
 	if in.Err() != nil || inbox <= uint64(p.slots) || inbox > uint64(2*p.slots) {
 		return
 	}
+	// An answer that is slow would otherwise be computed again for each repetition, and so become slower still.
+	if _, repeated := p.serving.LoadOrStore(id, true); repeated {
+		return
+	}
+	defer p.serving.Delete(id)
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	body, err := r.answer(ctx, about, in.Rest())
