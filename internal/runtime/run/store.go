@@ -77,7 +77,7 @@ func (s *Store) useJournal(j txstate.Journal) { s.options.Journal = &pacedJourna
 func (s *Store) openWith(
 	ctx context.Context, open func(context.Context, pebblestate.Options) (*pebblestate.DB, error),
 ) (*pebblestate.DB, error) {
-	if err := pebblestate.CheckAside(s.Dir()); err != nil {
+	if err := s.checkAside(ctx); err != nil {
 		return nil, err
 	}
 	o := s.options
@@ -85,6 +85,24 @@ func (s *Store) openWith(
 		s.tune(&o)
 	}
 	return open(ctx, o)
+}
+
+// checkAside is pebblestate.CheckAside, unless a journal has the store. The directory is then only a copy, and holds no
+// data whenever loading the journal's image was interrupted.
+func (s *Store) checkAside(ctx context.Context) error {
+	refusal := pebblestate.CheckAside(s.Dir())
+	if refusal == nil || s.options.Journal == nil {
+		return refusal
+	}
+	empty := false
+	err := s.options.Journal.Read(ctx, func(v txstate.JournalView) error {
+		empty = v.Head().Empty()
+		return nil
+	})
+	if err == nil && empty {
+		return refusal
+	}
+	return err
 }
 
 // open opens the database for a term and returns what it holds.

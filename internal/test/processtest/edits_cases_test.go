@@ -5,6 +5,7 @@ package processtest
 import (
 	"cmp"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -132,4 +133,19 @@ func TestReplayDirectlyAfterACompatibleChange(t *testing.T) {
 	s.stop(r)
 	s.mustEdit(func(f *sqlFile) error { return s.start(r, f) }, func(f *sqlFile) { remove(f, "t2") })
 	s.check()
+}
+
+// A migration leaves the previous directory next to the new one. That must not look like an interrupted restore.
+func TestReplicaThatHasMigratedLoadsTheJournalAgain(t *testing.T) {
+	t.Parallel()
+	s := viewOnView(t, withStandby)
+	s.deploy()
+	s.checkViews()
+	s.mustEdit(s.migrate, func(f *sqlFile) { f.declare("rebuild = 'big'") })
+	for _, r := range s.replicas {
+		s.stop(r)
+		s.must(os.RemoveAll(filepath.Join(r.dir, s.data.name)))
+		s.must(s.start(r, s.file))
+	}
+	s.checkViews()
 }
