@@ -7,6 +7,8 @@
 // The engine calls Open once, then Plan for one batch at a time. Meanwhile it calls Read from any number of goroutines:
 // several ranges of one partition may be read concurrently, also while a later one is planned. The subdirectories hold
 // the implementations, and each passes the conformance suite in emittertest.
+//
+// For a source of your own, start with package polled, which needs two methods.
 package emitter
 
 import (

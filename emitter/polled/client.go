@@ -1,0 +1,150 @@
+package polled
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+const callTimeout = 30 * time.Second
+
+// client calls a Log, and checks that its answers keep to the contract.
+type client struct {
+	log           Log
+	source, topic string
+}
+
+func (c client) owns(p batch.Partition) bool { return p.Source == c.source && p.Topic == c.topic }
+
+// listing is one answer of Log.Partitions.
+type listing map[batch.Partition]Partition
+
+func (c client) list(ctx context.Context) (listing, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	all, err := c.log.Partitions(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("listing the partitions of %s: %w", c.topic, err)
+	}
+	listed := make(listing, len(all))
+	for _, p := range all {
+		id := batch.Partition{Source: c.source, Topic: c.topic, Number: p.Number}
+		if _, twice := listed[id]; twice {
+			return nil, brokenContract(id, "Partitions lists it twice")
+		}
+		if p.Number < 0 || p.Start < 0 || p.End < p.Start {
+			return nil, brokenContract(id, "Partitions returned the invalid partition %+v", p)
+		}
+		listed[id] = p
+	}
+	return listed, nil
+}
+
+// read returns at least one and at most n records, from an offset on.
+func (c client) read(ctx context.Context, p batch.Partition, start, n int64) ([]batch.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	records, err := c.log.Read(ctx, p.Number, start, start+n)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s from offset %d: %w", p, start, err)
+	}
+	if len(records) == 0 || int64(len(records)) > n {
+		return nil, brokenContract(p, "Read returned %d records for the offsets [%d,%d)", len(records), start, start+n)
+	}
+	for i := range records {
+		if want := start + int64(i); records[i].Offset != want {
+			return nil, brokenContract(p, "Read returned the offset %d in place of %d", records[i].Offset, want)
+		}
+	}
+	return records, nil
+}
+
+// reread passes the records of a range to yield, straight from the log.
+func (c client) reread(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
+	listed, err := c.list(ctx)
+	if err != nil {
+		return err
+	}
+	if lost := listed.check(r); lost != nil {
+		cause := fmt.Errorf("the offsets [%d,%d) cannot be read again: %w", r.Start, r.End, lost.Err)
+		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", cause, "restore the log's records").
+			At(r.Partition, r.Start)
+	}
+	page := int64(firstPage)
+	for at := r.Start; at < r.End; {
+		records, err := c.read(ctx, r.Partition, at, min(page, r.End-at))
+		if err != nil {
+			return err
+		}
+		if err := yield(&batch.Chunk{Records: records}); err != nil {
+			return err
+		}
+		at += int64(len(records))
+		page = nextPage(page, records, pageBytes)
+	}
+	return nil
+}
+
+// check returns the reason why the log does not hold a range, or nil. The range may be empty.
+func (l listing) check(r batch.Range) *batch.Error {
+	lost := func(code batch.Code, format string, args ...any) *batch.Error {
+		const remedy = "restore the log, or choose where to continue with tridentd offsets reset"
+		return batch.NewError(batch.Permanent, code, "read", fmt.Errorf(format, args...), remedy).At(r.Partition, r.Start)
+	}
+	switch p, exists := l[r.Partition]; {
+	case !exists:
+		err := lost(batch.CodeTopicMissing, "the log no longer lists the partition")
+		err.Remedy = "list it again, with Start equal to End if its records are gone"
+		return err
+	case r.Identity != "" && r.Identity != p.Identity:
+		return lost(batch.CodeTopicChanged, "the partition was recreated: its identity was %q, and is %q", r.Identity, p.Identity)
+	case p.End < r.End:
+		return lost(batch.CodeLogTruncated, "the partition had reached offset %d, and now ends at %d", r.End, p.End)
+	case p.Start > r.Start:
+		return lost(batch.CodeOutOfRange, "the partition now starts at offset %d", p.Start)
+	}
+	return nil
+}
+
+// rangeAt returns the empty range at a position.
+func rangeAt(at batch.Position) batch.Range {
+	return batch.Range{Partition: at.Partition, Start: at.Next, End: at.Next, Identity: at.Identity}
+}
+
+func brokenContract(p batch.Partition, format string, args ...any) error {
+	return batch.NewError(batch.Permanent, batch.CodeUserError, "read", fmt.Errorf(format, args...),
+		"correct the implementation of polled.Log").At(p, batch.NoOffset)
+}
+
+// A page is the number of records that one call of Log.Read asks for. Their size is not known in advance, so pages start
+// small and grow.
+const (
+	firstPage = 4
+	maxPage   = 4096
+	pageBytes = 1 << 20
+)
+
+// nextPage returns the page that should take about the given memory, judging by the records of the last one.
+func nextPage(page int64, last []batch.Record, bytes int64) int64 {
+	fitting := bytes * int64(len(last)) / memoryOf(last)
+	return max(1, min(fitting, 4*page, maxPage))
+}
+
+// sizeOf is the size of a record as emitter.Limit counts it.
+func sizeOf(r *batch.Record) int64 {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return int64(size)
+}
+
+func memoryOf(records []batch.Record) (bytes int64) {
+	const perRecord = 88 // the size of a batch.Record
+	for i := range records {
+		bytes += perRecord + sizeOf(&records[i])
+	}
+	return bytes
+}
