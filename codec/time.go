@@ -50,7 +50,9 @@ func readTime(format *timefmt.Format, text []byte) (time.Time, error) {
 	}
 	switch {
 	case errors.Is(err, timefmt.ErrNeedsLayout):
-		err = batch.WithRemedy(err, `set the field's layout with a struct tag such as `+layoutTag+`:"%d/%m/%Y %H:%M"`)
+		err = batch.WithRemedy(err, timefmt.LayoutRemedy(err, func(layout string) string {
+			return fmt.Sprintf("the struct tag %s:%q", layoutTag, layout)
+		}))
 	case errors.Is(err, timefmt.ErrNeedsUnit):
 		err = batch.WithRemedy(err, `set the field's unit with the struct tag `+unitTag+`:"s", "ms", "us" or "ns"`)
 	case errors.Is(err, timefmt.ErrNeedsZone):

@@ -146,6 +146,9 @@ func refused(text []byte, err error) error {
 	if len(text) > most {
 		return fmt.Errorf("%q… %w", string(text[:most]), err)
 	}
+	if errors.Is(err, ErrNeedsLayout) {
+		err = &unreadText{err, string(text)}
+	}
 	return fmt.Errorf("%q %w", string(text), err)
 }
 

@@ -36,8 +36,12 @@ func timeRemedy(err error) error {
 		return nil
 	case errors.Is(err, timefmt.ErrNeedsLayout):
 		return phrase.WithRemedy(err, phrase.ByLanguage{
-			YAML: `set the field's layout under types, as in {type: timestamp, layout: "%d/%m/%Y %H:%M"}`,
-			SQL:  `set the column's layout, as in "types.COLUMN.layout" = '%d/%m/%Y %H:%M'`,
+			YAML: timefmt.LayoutRemedy(err, func(layout string) string {
+				return `{type: timestamp, layout: "` + layout + `"} under types`
+			}),
+			SQL: timefmt.LayoutRemedy(err, func(layout string) string {
+				return `the option "types.COLUMN.layout" = '` + layout + `'`
+			}),
 		})
 	case errors.Is(err, timefmt.ErrNeedsUnit):
 		return phrase.WithRemedy(err, RemedyUnit)

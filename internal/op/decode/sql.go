@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -170,7 +171,7 @@ func (r *sqlReader) unitWarning() plan.Warning {
 		Subject: subject,
 		Text:    "integers are read as milliseconds since 1970, so both 19000 and 20240229 become 1970-01-01",
 		Remedy: fmt.Sprintf(`add the option %s for days since 1970, "types.%s.layout" = '%%Y%%m%%d' for 20240229, or %s`,
-			r.option("timestamp_days"), r.name, r.option("timestamp_ms")),
+			r.option("timestamp_days"), r.name, r.option("timestamp_ms")) + r.spreadsheetRemedy(),
 	}
 }
 
@@ -181,15 +182,23 @@ func (r *sqlReader) unitRemedy() string {
 	return "add the option " + r.option("timestamp_s") + ", or the same with _ms, _us, _ns or _days"
 }
 
+// spreadsheetRemedy follows each offer of timestamp_days for a date, which would read such numbers 70 years late.
+func (r *sqlReader) spreadsheetRemedy() string {
+	return "; a spreadsheet's day numbers, such as 46023 for 2026-01-01, do not count from 1970: " +
+		"declare the column as numeric, and select timestamp '1899-12-30' + " + relname.Quote(r.name) + " * interval '1 day'"
+}
+
 // inSQL replaces a remedy that names a setting of YAML with one that names the option.
 func (r *sqlReader) inSQL(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, timefmt.ErrNeedsLayout):
-		return batch.WithRemedy(err, `add an option such as "types.`+r.name+`.layout" = '%d/%m/%Y %H:%M'`)
+		return batch.WithRemedy(err, timefmt.LayoutRemedy(err, func(layout string) string {
+			return fmt.Sprintf(`the option "types.%s.layout" = '%s'`, r.name, layout)
+		}))
 	case errors.Is(err, timefmt.ErrNeedsUnit):
-		return batch.WithRemedy(err, r.unitRemedy())
+		return batch.WithRemedy(err, r.unitRemedy()+" since 1970"+r.spreadsheetRemedy())
 	case errors.Is(err, timefmt.ErrNeedsZone):
 		return batch.WithRemedy(err, `add an option such as "types.`+r.name+`.zone" = 'America/Chicago'`)
 	}
