@@ -12,7 +12,7 @@ type Purity = scalar.Purity
 // The purities.
 const (
 	// Pure means that the result depends only on the arguments. The function may be called repeatedly for the same row,
-	// and in any order.
+	// and in any order. Ad hoc queries can call it too, with any arguments.
 	Pure = scalar.Pure
 	// OfBatch means that the result depends only on the arguments and on the recorded values that a *Call provides.
 	OfBatch = scalar.OfBatch
@@ -27,7 +27,14 @@ const (
 //	Rand() *batch.Rand  random numbers for this call and record; each call of Rand restarts the sequence
 type Call = scalar.Call
 
-// Func is a Go function that expressions in a pipeline file can call by name. [Function] makes one.
+// Func is a Go function that expressions in a pipeline file can call by name. [Function] makes one. It has this
+// method:
+//
+//	Version(version string) Func
+//
+// Version returns the function with a version, which is part of the plan; the default is empty. Set a new one whenever
+// the function's results change. The views and states that call it then count as changed, and need a migration.
+// Otherwise they would silently mix the results of the old and the new code.
 type Func = pipeline.Func
 
 // Function registers a Go function: Function("country", func(ip string) (string, error) { … }, Pure) lets expressions

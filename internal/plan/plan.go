@@ -72,6 +72,9 @@ type Computation struct {
 	SQLColumns map[string][]SQLColumn
 	// PlainViews describes the views of a pipeline in SQL that are not stored.
 	PlainViews PlainViews
+	// Functions are the Go functions that the program has registered, for ad hoc queries. It is nil or a
+	// *scalar.Functions, which this package cannot import.
+	Functions any
 	// Indexes holds those of each view, by the name of its state.
 	Indexes map[string][]Index
 

@@ -170,9 +170,12 @@ func (r *Rows) Set(row, value []byte) { r.write(state.Set, row, r.index.join(val
 // Delete removes a row.
 func (r *Rows) Delete(row []byte) { r.write(state.Delete, row, nil) }
 
-// ErrNotInserted can only result from a store whose states do not belong together.
+// ErrNotInserted results from a store whose states do not belong together, or from a Go function that no longer gives
+// the result with which the row was inserted.
 var ErrNotInserted = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "retract",
-	errors.New("a row is retracted that the state does not hold"), "rebuild the state with tridentd migrate --rebuild")
+	errors.New("a row is retracted that the state does not hold; "+
+		"if the pipeline calls a Go function, the likely cause is that its code has changed or that it is not pure"),
+	"rebuild the state with tridentd migrate --rebuild, and give a spec.Function a new Version whenever its results change")
 
 // Add adds to the weight of a row. A weight below zero is an error.
 func (r *Rows) Add(row []byte, n int64) {

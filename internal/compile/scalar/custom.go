@@ -56,8 +56,33 @@ func (c *Custom) Name() string { return c.f.name }
 // Purity is what its result depends on.
 func (c *Custom) Purity() Purity { return c.purity }
 
+// WithVersion returns the same function with a version, which becomes part of each plan that calls it.
+func (c *Custom) WithVersion(version string) *Custom {
+	f := *c.f
+	f.version = version
+	return &Custom{f: &f, text: c.text, purity: c.purity}
+}
+
 // String describes it in one line: geo(string, int) string.
-func (c *Custom) String() string { return c.text }
+func (c *Custom) String() string {
+	if c.f.version == "" {
+		return c.text
+	}
+	return fmt.Sprintf("%s, version %q", c.text, c.f.version)
+}
+
+// Versions returns what the plan text of a step appends for the functions that it calls. That is empty if none of them
+// has a version.
+func Versions(called []*Custom) string {
+	var all []string
+	for _, c := range called {
+		if c.f.version != "" {
+			all = append(all, fmt.Sprintf(" [%s version %q]", c.Name(), c.f.version))
+		}
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), "")
+}
 
 // Functions are the Go functions that the expressions of a pipeline may call besides the built-in ones. nil: none.
 type Functions struct{ byName map[string]*Custom }

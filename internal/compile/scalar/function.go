@@ -26,6 +26,7 @@ type Function struct {
 	nulls     nullRule
 	impure    bool   // depends on more than its arguments
 	custom    bool   // a user's function, which is never called at compile time
+	version   string // of a custom function; may be empty
 	nullable  bool   // can return null although no argument is null
 	extra     bool   // see registerExtra
 	reduces   bool   // with more than two arguments of one type, it is applied to them in turn

@@ -79,8 +79,9 @@ func (l *Literal) UnmarshalJSON(text []byte) (err error) {
 // functionRef is the stored form of a Function.
 type functionRef struct {
 	Name             string
-	Operator, Custom bool `json:",omitempty"`
-	Defined          bool `json:",omitempty"` // Name is the ID of a Definition
+	Operator, Custom bool   `json:",omitempty"`
+	Defined          bool   `json:",omitempty"` // Name is the ID of a Definition
+	Version          string `json:",omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -88,21 +89,22 @@ func (f *Function) MarshalJSON() ([]byte, error) {
 	if f.defined != nil {
 		return json.Marshal(functionRef{Name: f.defined.ID, Defined: true})
 	}
-	return json.Marshal(functionRef{Name: f.name, Operator: f.operator, Custom: f.custom})
+	return json.Marshal(functionRef{Name: f.name, Operator: f.operator, Custom: f.custom, Version: f.version})
 }
 
 // UnmarshalJSON implements json.Unmarshaler. It reads only what Functions.Link needs.
 func (f *Function) UnmarshalJSON(text []byte) error {
 	var r functionRef
 	err := json.Unmarshal(text, &r)
-	*f = (Function{name: r.Name, operator: r.Operator, custom: r.Custom})
+	*f = (Function{name: r.Name, operator: r.Operator, custom: r.Custom, version: r.Version})
 	if r.Defined {
 		f.defined = &Definition{ID: r.Name}
 	}
 	return err
 }
 
-// Link completes an expression that has just been read from JSON. It returns an error if a function is unknown.
+// Link completes an expression that has just been read from JSON. It returns an error if a function is unknown,
+// or has another version.
 func (fs *Functions) Link(e *Expr) error {
 	for n := range e.Nodes() {
 		if n.Op != Apply {
@@ -124,6 +126,9 @@ func (fs *Functions) Link(e *Expr) error {
 		}
 		if n.Func == nil {
 			return fmt.Errorf("there is no function %s", ref.title())
+		}
+		if n.Func.version != ref.version {
+			return fmt.Errorf("function %s had the version %q, and now has %q", ref.name, ref.version, n.Func.version)
 		}
 	}
 	return nil

@@ -31,6 +31,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 		return nil, err
 	}
 	p.correctColumnNames(pl)
+	pl.Functions = p.functions
 	d := p.Decl
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory = d.Name, d.Limits, d.Ledger, d.Memory
 	pl.Savepoints, pl.Migration = saves, d.Migration

@@ -33,7 +33,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 		}
 		if t := s.Time; t != nil {
 			part.Settings = append(part.Settings,
-				plan.Setting{Name: "time", Value: s.TimeField.Text},
+				plan.Setting{Name: "time", Value: s.TimeField.Text + Versions(s.TimeExpr)},
 				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
 				plan.Setting{Name: "idle", Value: cmp.Or(t.Idle, plan.DefaultIdle).String(), Policy: true},
 				plan.Setting{Name: "future", Value: cmp.Or(t.Future, plan.DefaultFuture).String(), Policy: true})
@@ -59,7 +59,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 func (p *Pipeline) flows() []plan.Flow {
 	var all []plan.Flow
 	for _, s := range p.Decl.Sinks {
-		all = append(all, plan.Flow{Name: "sink " + s.Name, Text: s.Text()})
+		all = append(all, plan.Flow{Name: "sink " + s.Name, Text: s.Text() + Versions(s.Key, s.Remove)})
 	}
 	if p.Decl.Dead != nil {
 		all = append(all, plan.Flow{Name: "dead letters", Text: p.Decl.Dead.Sink.Describe})

@@ -22,6 +22,25 @@ func Function(name string, f any, purity scalar.Purity) Func {
 	return Func{c, err}
 }
 
+// Version is documented at spec.Func.
+func (f Func) Version(version string) Func {
+	if f.custom != nil {
+		f.custom = f.custom.WithVersion(version)
+	}
+	return f
+}
+
+// Versions is scalar.Versions for the functions that some expressions call. An expression may be nil.
+func Versions(exprs ...*decl.Expr) string {
+	var called []*scalar.Custom
+	for _, x := range exprs {
+		if x != nil {
+			called = append(called, x.Parsed.Customs()...)
+		}
+	}
+	return scalar.Versions(called)
+}
+
 // functions are those of the options, or what is wrong with them.
 func (o *Options) functions(file string) (*scalar.Functions, diag.Problems) {
 	var all []*scalar.Custom

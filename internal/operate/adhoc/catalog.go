@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -27,8 +28,9 @@ type Catalog struct {
 
 	relations []*sqlquery.Relation // of Tables
 	byName    map[string]*Table
-	types     sqlexpr.Types // those that the pipeline declares
-	outline   *plan.Outline // nil unless the pipeline is in SQL
+	types     sqlexpr.Types     // those that the pipeline declares
+	outline   *plan.Outline     // nil unless the pipeline is in SQL
+	functions *scalar.Functions // the program's own; may be nil
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -77,6 +79,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	d := e.answers.Definition()
 	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
 	c.outline = e.answers.Outline()
+	c.functions, _ = e.answers.Functions().(*scalar.Functions)
 	c.plans.limit = e.limits.Memory() / cacheShare
 	for _, inSnapshot := range all {
 		stored := new(inSnapshot.At(nil))

@@ -52,6 +52,7 @@ func (b *binding) supplied() []*Supplied {
 func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 	exprs := &sqlexpr.Binder{
 		File: b.file, Now: &b.now, Limit: b.limit, Locale: b.catalog.Locale, Types: b.catalog.types, Parameters: params,
+		Functions: b.catalog.functions, AdHoc: true,
 	}
 	var volatile func() bool
 	if b.env != nil && b.env.Configure != nil {

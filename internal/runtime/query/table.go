@@ -43,6 +43,9 @@ func (a *Answers) Definition() *plan.Definition {
 // PlainViews returns those of the plan.
 func (a *Answers) PlainViews() plan.PlainViews { return a.plan.PlainViews }
 
+// Functions returns those of the plan.
+func (a *Answers) Functions() any { return a.plan.Functions }
+
 // Streams returns the streams of the plan, also those that are unreadable.
 func (a *Answers) Streams() []*plan.Stream {
 	if a.plan.Streams == nil {

@@ -41,6 +41,8 @@ type Binder struct {
 	Locale    sqlfunc.Locale    // the time zone and the case rules
 	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
 
+	// AdHoc is set for a query that a reader has sent. It may call only those of Functions that are pure.
+	AdHoc bool
 	// SearchPath lists the schemas in which a name without one is looked up. Nil means public.
 	SearchPath []string
 	// Parameters is nil where $1 is not allowed.

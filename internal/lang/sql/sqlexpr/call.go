@@ -32,7 +32,20 @@ var reserved = strings.Fields(`
 
 // MeansGo reports whether a name refers to one of the program's functions.
 func (b *Binder) MeansGo(name string) bool {
-	return b.Functions.Custom(name) != nil && !slices.Contains(reserved, name)
+	return b.hasGoFunction(name) && !slices.Contains(reserved, name)
+}
+
+// prefersBuiltins reports whether a built-in function hides a Go function of the same name. It does in the text of a
+// reader, such as psql, which knows nothing of the program. In the pipeline's file it is the other way round.
+func (b *Binder) prefersBuiltins() bool { return b.AdHoc && b.View == "" }
+
+func (b *Binder) hasGoFunction(name string) bool {
+	if b.Functions.Custom(name) == nil {
+		return false
+	}
+	_, isType := sqltype.Named(name)
+	isBuiltin := isType || sqlfunc.Exists(name) || sqlfunc.IsAggregate(name) || sqlfunc.IsSetReturning(name)
+	return !isBuiltin || !b.prefersBuiltins()
 }
 
 // IsAggregate reports whether a name refers to an aggregate.
@@ -46,7 +59,7 @@ func (b *Binder) IsSetReturning(name string) bool {
 func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := n.GetFuncCall()
 	name, at := FuncName(call), int(call.Location)
-	switch own := b.Functions.Custom(name) != nil; {
+	switch own := b.hasGoFunction(name); {
 	case b.lacksSchema(call.Funcname):
 		return b.Errorf(pgerror.InvalidSchemaName, at, "", "there is no schema %s", parse.Names(call.Funcname)[0])
 	case call.Over != nil:
@@ -119,6 +132,15 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []sqlfunc.Value) sqlfunc.Value {
 	if anyBad(args...) {
 		return sqlfunc.Value{}
+	}
+	if b.prefersBuiltins() {
+		if v, ok := b.extendedCall(name, at, args); ok {
+			return v
+		}
+	}
+	if b.AdHoc && b.Functions.Custom(name).Purity() != scalar.Pure {
+		return b.Errorf(pgerror.FeatureNotSupported, at, "call it in the pipeline, and query the stored result",
+			"a query cannot call the Go function %s, which is not declared as spec.Pure", name)
 	}
 	f, xs := b.Functions.Lookup(name), make([]*scalar.Expr, len(args))
 	for i, a := range args {

@@ -52,7 +52,7 @@ func (b *binder) plainView(v *Relation, at int) relation {
 	var r relation
 	b.Within(d.File, d.Locale, d.Types, func() { r = b.named(&own) }, func(m *parse.Error) {
 		m.Offset, m.Msg, m.Cause = at, "in view "+v.Name+": "+m.Msg, RelationError{Name: v.Name}
-		m.Hint = "a query can read only views over tables and materialized views that call no Go function; " +
+		m.Hint = "a query can read only views over tables and materialized views that call no impure Go function; " +
 			"store its rows with CREATE MATERIALIZED VIEW"
 	})
 	b.catalog, b.View = catalog, outer

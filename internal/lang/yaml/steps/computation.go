@@ -26,16 +26,25 @@ func (c *typeChecker) Finish() {
 func (c *typeChecker) Customs() (all []*scalar.Custom) {
 	for _, s := range c.m.streams {
 		for _, st := range s.steps {
-			for _, x := range st.exprs {
-				all = append(all, x.Parsed.Customs()...)
-			}
-			for _, e := range st.arguments() {
-				all = append(all, e.Customs()...)
-			}
+			all = append(all, st.customs()...)
 		}
 	}
 	return all
 }
+
+// customs lists the Go functions that a step calls.
+func (st *stepDecl) customs() (all []*scalar.Custom) {
+	for _, x := range st.exprs {
+		all = append(all, x.Parsed.Customs()...)
+	}
+	for _, e := range st.arguments() {
+		all = append(all, e.Customs()...)
+	}
+	return all
+}
+
+// versions follows the text of a step, so that a new version of a Go function changes the steps that call it.
+func (st *stepDecl) versions() string { return scalar.Versions(st.customs()) }
 
 const lostColumnRemedy = "if it was renamed, set renamed: {%[1]s: NEW_NAME} under decode.debezium of source %[2]s; " +
 	"if it was dropped, set dropped: [%[1]s] there to read it as null"

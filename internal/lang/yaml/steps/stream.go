@@ -89,7 +89,7 @@ func (s *streamDecl) inputs() []*setting.Node {
 func (s *streamDecl) text() string {
 	var steps []string
 	for _, st := range s.steps {
-		steps = append(steps, st.op.text())
+		steps = append(steps, st.op.text()+st.versions())
 	}
 	return pipeline.StreamText(s.name, setting.TextsOf(s.from), steps)
 }

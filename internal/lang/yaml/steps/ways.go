@@ -107,8 +107,12 @@ func extendWays(ways []plan.Path, steps ...string) []plan.Path {
 // stepDefinition is the text of a step without the settings that may change while its state is kept, such as retention
 // or where its rows go. An operator with such settings has a method definition.
 func stepDefinition(st *stepDecl) string {
+	text := st.op.text()
 	if d, ok := st.op.(interface{ definition() string }); ok {
-		return d.definition()
+		text = d.definition()
 	}
-	return st.op.text()
+	if text == "" { // the step has no effect on any state
+		return ""
+	}
+	return text + st.versions()
 }
