@@ -79,11 +79,11 @@ func load(file string, options spec.Options) (*engine.Pipeline, error) {
 	if err != nil {
 		return nil, err
 	}
-	pl, err := p.Plan()
-	if err != nil {
+	compiled := engine.FromSpec(p)
+	if err := compiled.Validate(); err != nil {
 		return nil, err
 	}
-	return engine.Wrap(pl), nil
+	return compiled, nil
 }
 
 func dialZooKeeper(servers []string, user, password string) (datadir.ZooKeeper, error) {

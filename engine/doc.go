@@ -1,8 +1,9 @@
-// Package engine defines pipelines in Go and runs them.
+// Package engine defines and runs pipelines of transactional micro-batches, in the style of Apache Storm's Trident.
 //
 // A pipeline reads its sources in batches with transaction ids (txids) 1, 2, 3, … and keeps the results of its
 // aggregates in states. Every record counts exactly once: a batch's results, offsets and txid reach the store in one
-// atomic write, and after a crash the pipeline resumes from the store.
+// atomic write, and after a crash the pipeline resumes from the store. The ledger records the offset ranges of each
+// batch, so a replay gives the same bytes.
 //
 //	p := engine.New("words")
 //	lines := engine.From(p, "lines", kafka.New("127.0.0.1:9092").Topics("lines"), codec.String())
@@ -14,7 +15,8 @@
 // [Updating] stream.
 //
 // In a service, [Start] runs the pipeline in the background and a [Reader] reads or follows its states. Package admin
-// has migrations, savepoints and the HTTP API.
+// has migrations, savepoints and the HTTP API. [FromSpec] embeds a pipeline in SQL or YAML, and [ReadView] and
+// [FollowView] give the rows of its views as structs.
 //
 // # Rules for functions
 //

@@ -73,7 +73,8 @@ type Pipeline struct {
 	tags
 	report report
 
-	compiled *released.Plan
+	compiled   *released.Plan
+	compileErr error // of FromSpec
 
 	replicated []readTable
 	written    []writtenTable
@@ -195,7 +196,7 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 // Wrap returns a Pipeline for a plan that was compiled elsewhere.
 //
 // Deprecated: its signature has a type that only this module can use. Build a pipeline with [New], or run a
-// pipeline file with package daemon.
+// pipeline file with [FromSpec].
 func Wrap(pl *released.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: pl} }
 
 // Name returns the pipeline's name.
@@ -273,8 +274,8 @@ func (p *Pipeline) Validate() error {
 //	Text  string    a canonical description of everything that determines the results
 //	Sum() uint64    the hash of Text, which the ledger records
 func (p *Pipeline) Plan() (*released.Plan, error) {
-	if p.compiled != nil {
-		return p.compiled, nil
+	if p.compiled != nil || p.compileErr != nil {
+		return p.compiled, p.compileErr
 	}
 	errs := p.errs
 	if len(p.sources) == 0 {

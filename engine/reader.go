@@ -40,13 +40,16 @@ type Reader[K comparable, V any] struct {
 // NewReader returns a reader of all rows of a state. K is the type of the group's key, without the window. V is the
 // value of a state with one aggregate, a struct of accumulators as given to agg.Fields, a struct with a plain field for
 // each column, or the row type of Latest or PartitionPersist. NewReader fails if the pipeline has no such state or the
-// types do not fit it.
+// types do not fit it. For a view in SQL, whose key the planner chooses, use [ReadView] or [FollowView].
 func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], error) {
 	schema, err := findSchema(h.schemas, name)
 	if err != nil {
 		return nil, err
 	}
 	d, err := newRowDecoder[K, V](schema)
+	if err != nil && run.PlanOf(h.run).IsSQL() {
+		return nil, viewError(name, err, "use engine.ReadView or engine.FollowView, which match columns by name")
+	}
 	if err != nil {
 		return nil, readError(name, err)
 	}

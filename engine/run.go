@@ -6,6 +6,7 @@ import (
 	"iter"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/embedded"
@@ -14,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -39,7 +41,9 @@ type Handle struct {
 	run         *run.Supervisor
 	memoryLimit int64
 	schemas     []state.Schema
-	embedded    bool // remedies must name Go functions and fields, not commands and flags
+	freshness   *run.Freshness
+	sql         func() query.SQL // for plain views; its queries share their limits
+	embedded    bool             // remedies must name Go functions and fields, not commands and flags
 }
 
 // Start opens the store and runs the pipeline in the background. It returns errors in the pipeline's definition, errors
@@ -76,6 +80,10 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	if h.run, err = run.Start(ctx, cfg); err != nil {
 		return nil, adapt(err, pl.Speller(), h.embedded)
 	}
+	h.freshness = run.NewFreshness(h.run)
+	h.sql = sync.OnceValue(func() query.SQL {
+		return query.NewSQL(query.NewAnswers(pl), query.SQLOptions{Dir: h.Dir(), Memory: query.SQLMemory(memory.Limit)})
+	})
 	return h, nil
 }
 
@@ -102,6 +110,19 @@ func (h *Handle) Done() <-chan struct{} { return h.run.Done() }
 // WaitFor blocks until txid has committed. It returns an error if the run or ctx ends first.
 func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error {
 	return h.adapt(h.run.WaitFor(ctx, txid))
+}
+
+// WaitCaughtUp blocks until everything that the sources held when it was called has committed. A read after it sees the
+// program's own earlier writes to a source. It fails if a source cannot be queried, and on a standby.
+func (h *Handle) WaitCaughtUp(ctx context.Context) error {
+	ends, err := h.freshness.Ends(ctx)
+	if err == nil {
+		err = h.freshness.Await(ctx, ends)
+	}
+	if failure := h.Status().Failure; err != nil && failure != nil && batch.KindOf(failure) == batch.Permanent {
+		return failure // it is why the sources are no longer read
+	}
+	return h.adapt(err)
 }
 
 // Drain starts a graceful shutdown: the batches in flight finish and no other begins. Batches that do not finish

@@ -23,7 +23,8 @@ type Browser interface {
 	Page(ctx context.Context, sel Selection, limit int) (Page, error)
 	// Scan writes all rows of a selection to w.
 	Scan(ctx context.Context, sel Selection, w RowWriter) error
-	// Watch follows a selection. Changes to more than limit rows are reported as a reset.
+	// Watch follows a selection. Changes to more than limit rows are reported as a reset, or with
+	// Selection.Initial in several parts.
 	Watch(ctx context.Context, sel Selection, limit int) (ChangeFeed, error)
 }
 
@@ -39,6 +40,8 @@ type Selection struct {
 	Cursor, Until    RowID    // Cursor <= id < Until
 	// Text makes Page and Watch return the values of a table or a view in SQL as strings, as psql shows them.
 	Text bool
+	// Initial makes Watch return all selected rows with each reset, the first one included.
+	Initial bool
 }
 
 // RowID is the encoded key of a row. Its text is hexadecimal.
@@ -108,6 +111,13 @@ type Changes struct {
 	Dropped []RowID    `json:"dropped"`
 	Deleted []RowID    `json:"deleted"`
 	Rows    []Row      `json:"rows"`
+
+	// The remaining fields are set only with Selection.Initial.
+
+	// More means that the next Changes continue these, with the same txid. Only the first part of a reset has Reset.
+	More bool `json:"more,omitempty"`
+	// Columns describes the cells. It comes with Reset.
+	Columns []state.Column `json:"columns,omitempty"`
 }
 
 func (p *params) selection() Selection {

@@ -130,6 +130,7 @@ func (s *Server) changes(b Browser, w http.ResponseWriter, r *http.Request) {
 	s.streamEvents(s.untilClosed(), w, r, func(ctx context.Context, out *eventStream) error {
 		p := paramsOf(r)
 		sel, limit := p.selection(), int(p.number("limit", 1000, 1, MaxLimit))
+		sel.Initial = p.choice("initial", "true", "false") == "true"
 		if p.err != nil {
 			return p.err
 		}
@@ -144,11 +145,11 @@ func (s *Server) changes(b Browser, w http.ResponseWriter, r *http.Request) {
 			cancel()
 			switch {
 			case err == nil:
-				err = out.send(event("changes", changes))
+				err = out.sendChanges(ctx, changes)
 			case errors.Is(err, context.DeadlineExceeded):
 				err = out.send(":\n\n")
 			}
-			if err == nil {
+			if err == nil && !changes.More {
 				err = delay.Sleep(ctx, changesEvery)
 			}
 			if err != nil {
@@ -156,4 +157,23 @@ func (s *Server) changes(b Browser, w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	})
+}
+
+// sendChanges sends one event. While more parts follow, the feed holds a snapshot for which a shutdown waits. The end of
+// ctx then also ends a write to a client that has stalled.
+func (e *eventStream) sendChanges(ctx context.Context, c Changes) error {
+	text := event("changes", c)
+	if c.More {
+		interrupted := make(chan struct{})
+		stop := context.AfterFunc(ctx, func() {
+			defer close(interrupted)
+			_ = http.NewResponseController(e.w).SetWriteDeadline(time.Now()) // as in extendWriteDeadline
+		})
+		defer func() {
+			if !stop() {
+				<-interrupted // the writer must not be used after the handler has returned
+			}
+		}()
+	}
+	return e.send(text)
 }

@@ -290,6 +290,9 @@ paths:
         The first event has `reset`: read the rows then, and apply later events whose txid is above the page's. An
         event covers all batches since the previous one, and at most four are sent per second. If more than `limit`
         rows changed, it has `reset` and no rows. The event `failure` ends the stream.
+
+        With `initial=true`, no other request is needed: each `reset` comes with all selected rows as of its txid. More
+        than `limit` rows or changes are sent as several events of one txid, all but the last with `more`.
       x-role: reader
       x-events: {changes: {$ref: "#/components/schemas/Changes"}, failure: {$ref: "#/components/schemas/Error"}}
       parameters:
@@ -303,6 +306,7 @@ paths:
         - {$ref: "#/components/parameters/windows"}
         - {$ref: "#/components/parameters/cursor"}
         - {$ref: "#/components/parameters/until"}
+        - {name: initial, in: query, description: Send the rows with each reset, schema: {type: boolean, default: false}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {$ref: "#/components/parameters/text"}
       responses:
@@ -1189,6 +1193,8 @@ components:
         dropped: {type: array, items: {type: string}, description: Expired windows. First remove the rows whose id starts with one.}
         deleted: {type: array, items: {type: string}, description: Row ids}
         rows: {type: array, items: {$ref: "#/components/schemas/Row"}, description: The written rows with their new values}
+        more: {type: boolean, description: The next event continues this one}
+        columns: {$ref: "#/components/schemas/Columns", description: Sent with each reset if initial is true}
     Diff:
       type: object
       required: [from_txid, to_txid, columns, rows, more]

@@ -10,5 +10,6 @@
 // sections or in batch limits have the same plan, with the same text and results.
 //
 // [Function] lets a file call functions written in Go, and package connector adds sources, sinks and external states.
-// [LoadTests] reads the tests of a pipeline, which package spectest runs. Package daemon runs pipeline files.
+// [LoadTests] reads the tests of a pipeline, which package spectest runs. engine.FromSpec runs a loaded pipeline inside
+// your program, and package daemon gives a program the commands that run pipeline files.
 package spec

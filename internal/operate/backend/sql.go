@@ -16,18 +16,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Ad hoc queries get a share of the run's memory limit, and at least minSQLMemory.
-const (
-	sqlShare     = 8
-	minSQLMemory = 16 << 20
-)
-
 func newSQL(h *engine.Handle, answers *query.Answers) query.SQL {
 	clustered := run.PlanOf(h.Supervisor()).Cluster != nil // only the master knows which batches are in flight
 	o := query.SQLOptions{Dir: h.Dir(), Busy: func() bool { return clustered || len(h.Status().InFlight) > 0 }}
-	if limit := h.MemoryLimit(); limit > 0 {
-		o.Memory = max(limit/sqlShare, minSQLMemory)
-	}
+	o.Memory = query.SQLMemory(h.MemoryLimit())
 	return query.NewSQL(answers, o)
 }
 

@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -11,18 +10,13 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
-const (
-	// maxExamined limits the rows that one page may filter.
-	maxExamined = 200_000
-	// watchBytes limits the keys that commits copy for one event.
-	watchBytes = 1 << 20
-)
+// maxExamined limits the rows that one page may filter.
+const maxExamined = 200_000
 
 // view is a selection of the rows of a state or a stream.
 type view struct {
@@ -182,94 +176,6 @@ func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWr
 		}
 		return nil
 	})
-}
-
-// Watch implements server.Browser.
-func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (server.ChangeFeed, error) {
-	feed := &changeFeed{limit: limit}
-	err := b.withView(ctx, (*version).findStored, sel, func(v view) (err error) {
-		o := run.WatchOptions{State: sel.State, MaxBytes: watchBytes}
-		o.From, o.To = v.Bounds()
-		feed.view = v
-		feed.watcher, err = b.h.Supervisor().Watch(o)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return feed, nil
-}
-
-type changeFeed struct {
-	view    view
-	watcher *run.Watcher
-	limit   int
-	stored  bool // the store has had the state
-}
-
-// checkColumns ends a feed whose state a reload has removed or has given other columns.
-func (f *changeFeed) checkColumns(snap *pebblestate.Snapshot) error {
-	stored, err := snap.Schemas()
-	if err != nil {
-		return err
-	}
-	was := &f.view.schema
-	i := slices.IndexFunc(stored, func(s state.Schema) bool { return s.Name == was.Name })
-	if i < 0 && !f.stored || i >= 0 && slices.Equal(stored[i].Key, was.Key) && slices.Equal(stored[i].Values, was.Values) {
-		f.stored = i >= 0
-		return nil
-	}
-	return batch.NewError(batch.Transient, batch.CodeUnavailable, "watch",
-		fmt.Errorf("a reload has changed or removed %s", was.Name), "request its changes again")
-}
-
-func (f *changeFeed) Close() { f.watcher.Close() }
-
-func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
-	u, err := f.watcher.NextReadable(ctx)
-	if err != nil {
-		return server.Changes{}, err
-	}
-	defer u.Snapshot.Close() //nolint:errcheck // nothing was written; it is closed early because the client may be slow
-	if u.Reset {
-		if err := f.checkColumns(u.Snapshot); err != nil {
-			return server.Changes{}, err
-		}
-	}
-	c := server.Changes{
-		Txid: u.Snapshot.Txid(), Dropped: []server.RowID{}, Deleted: []server.RowID{}, Rows: []server.Row{},
-	}
-	reset := c
-	reset.Reset = true
-	keys := slices.DeleteFunc(u.Keys, func(key []byte) bool { return !f.view.Has(key) })
-	if u.Reset || len(keys) > f.limit {
-		return reset, nil
-	}
-	for _, prefix := range u.Dropped {
-		c.Dropped = append(c.Dropped, prefix)
-	}
-	bytes := 0
-	for _, key := range keys {
-		stored, ok, err := u.Snapshot.Get(ctx, f.view.schema.Name, key)
-		if err != nil {
-			return c, err
-		}
-		if !ok {
-			c.Deleted = append(c.Deleted, key)
-			continue
-		}
-		row, err := query.Decode(nil, f.view.schema, key, stored)
-		if err != nil {
-			return c, err
-		}
-		cells := f.view.cells(row)
-		c.Rows = append(c.Rows, server.Row{ID: key, Cells: cells})
-		bytes += cells.Size()
-		if bytes > server.MaxResultBytes {
-			return reset, nil
-		}
-	}
-	return c, nil
 }
 
 // Diff implements server.Historian.

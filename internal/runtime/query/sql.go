@@ -36,6 +36,14 @@ type RowWriter interface {
 	Row(values []value.Value) error
 }
 
+// SQLMemory returns the part of a run's memory limit that ad hoc queries get, or 0 if the run has no limit.
+func SQLMemory(limit int64) int64 {
+	if limit == 0 {
+		return 0
+	}
+	return max(limit/8, 16<<20)
+}
+
 // SQLOptions limit all ad hoc queries of a process together.
 type SQLOptions struct {
 	Memory int64  // in bytes; 0 for a default

@@ -1,0 +1,151 @@
+package engine
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"iter"
+
+	"github.com/tridentd/tridentd/internal/format/gostruct"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// FollowView yields all rows of a materialized view as of one txid, and then their changes in txid order. It also follows
+// a table with a primary key, and the states of other pipelines. T is as for [ReadView].
+//
+// The Key of a row is an opaque ID, the same as in the HTTP API. Equal rows have different IDs. After each turn of this
+// loop, rows equals the view as of d.Txid:
+//
+//	for d, err := range engine.FollowView[Revenue](ctx, h, "revenue") {
+//		if err != nil {
+//			return err
+//		}
+//		if d.Reset {
+//			clear(rows)
+//		}
+//		for _, r := range d.Deleted {
+//			delete(rows, r.Key)
+//		}
+//		for _, r := range d.Rows {
+//			rows[r.Key] = r.Value
+//		}
+//	}
+//
+// A Delta covers whole batches. Commits never wait for the loop, so it may have the net effect of several. If the changed
+// rows are not known, as after a migration, when windows expire or in a cluster, it is a Reset. Expired is never set.
+// The iteration ends as that of [Reader.Subscribe] does.
+func FollowView[T any](ctx context.Context, h *Handle, name string) iter.Seq2[Delta[string, T], error] {
+	return func(yield func(Delta[string, T], error) bool) {
+		f := &follower[T]{h: h}
+		if err := f.follow(ctx, name, yield); err != nil {
+			yield(Delta[string, T]{}, h.adapt(err))
+		}
+	}
+}
+
+type follower[T any] struct {
+	h *Handle
+	// These are as of the last reset, because a migration can change the columns.
+	schema  state.Schema
+	decoder *gostruct.Decoder[T]
+}
+
+func (f *follower[T]) follow(ctx context.Context, name string, yield func(Delta[string, T], error) bool) error {
+	err := f.h.whenLoaded(ctx, func(answers *query.Answers, snap *pebblestate.Snapshot) error {
+		return f.bind(answers, snap, name)
+	})
+	if err != nil {
+		return err
+	}
+	w, err := f.h.run.Watch(run.WatchOptions{State: f.schema.Name})
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	for {
+		u, err := w.NextReadable(ctx)
+		if err != nil {
+			return err
+		}
+		d := Delta[string, T]{Txid: u.Snapshot.Txid(), Reset: u.Reset || len(u.Dropped) > 0}
+		if d.Reset {
+			err = f.addAll(ctx, &d, u.Snapshot)
+		} else {
+			err = f.addChanged(ctx, &d, u)
+		}
+		u.Snapshot.Close() //nolint:errcheck // it only reads; a slow loop must not delay a shutdown
+		if err != nil || !yield(d, nil) {
+			return err
+		}
+	}
+}
+
+var errNotStored = errors.New("its rows are computed when they are read, so it has no changes to follow")
+
+// bind finds the view, and matches its columns with T.
+func (f *follower[T]) bind(answers *query.Answers, snap *pebblestate.Snapshot, name string) error {
+	if isPlainView(answers, name) {
+		return viewError(name, errNotStored, "declare it with CREATE MATERIALIZED VIEW")
+	}
+	t, err := findView(answers, snap, name)
+	if err != nil {
+		return err
+	}
+	if t.Stream != nil {
+		return viewError(name, errNotStored, "keep its rows in a table, and follow that")
+	}
+	f.schema = t.Schema
+	if f.decoder, err = gostruct.NewDecoder[T](query.Columns(t.Schema)); err != nil {
+		return viewError(name, err, "")
+	}
+	return t.Check()
+}
+
+func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], snap *pebblestate.Snapshot) error {
+	if err := f.bind(query.NewAnswers(run.PlanOf(f.h.run)), snap, f.schema.Name); err != nil {
+		return err
+	}
+	if err := query.CheckListable(ctx, snap, f.schema); err != nil {
+		return err
+	}
+	for row, err := range snap.Scan(ctx, f.schema.Name, nil, nil) {
+		if err != nil {
+			return err
+		}
+		if err := f.add(d, row.Key, row.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *follower[T]) addChanged(ctx context.Context, d *Delta[string, T], u *run.Update) error {
+	for _, key := range u.Keys {
+		stored, exists, err := u.Snapshot.Get(ctx, f.schema.Name, key)
+		if err != nil {
+			return err
+		}
+		if !exists {
+			d.Deleted = append(d.Deleted, Result[string, T]{Key: hex.EncodeToString(key)})
+		} else if err := f.add(d, key, stored); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *follower[T]) add(d *Delta[string, T], key, stored []byte) error {
+	values, err := query.Decode(nil, f.schema, key, stored)
+	if err != nil {
+		return err
+	}
+	row, err := f.decoder.Decode(values)
+	if err != nil {
+		return viewError(f.schema.Name, err, "")
+	}
+	d.Rows = append(d.Rows, Result[string, T]{Key: hex.EncodeToString(key), Value: row})
+	return nil
+}
