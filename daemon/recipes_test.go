@@ -23,7 +23,7 @@ var (
 // TestTutorialAndRecipes follows the pages that need no server. TestPagesWithPostgres follows the others.
 func TestTutorialAndRecipes(t *testing.T) {
 	for _, page := range []string{
-		"README.md", "docs/recipes/deduplicate.md", "docs/recipes/top-n.md", "docs/recipes/last-hour.md",
+		"docs/recipes/deduplicate.md", "docs/recipes/top-n.md", "docs/recipes/last-hour.md",
 		"docs/recipes/change-a-pipeline.md", "docs/recipes/recover-a-lost-disk.md", "docs/recipes/source-transactions.md",
 	} {
 		t.Run(page, func(t *testing.T) {

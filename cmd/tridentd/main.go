@@ -1,4 +1,5 @@
-// Command tridentd runs pipelines declared in YAML and answers questions about them.
+// Command tridentd is the daemon of a Trident-style transactional micro-batch engine. It runs pipelines in SQL or YAML,
+// serves their results, and verifies them by replay. Package engine is the same engine for programs in Go.
 package main
 
 import (

@@ -6,11 +6,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const rootHelp = `tridentd keeps the results of SQL queries up to date as their data changes. It follows a PostgreSQL database, Kafka
-topics or files, and serves the results to psql, applications and dashboards. Every record counts exactly once, also
-after a crash.
+const rootHelp = `tridentd is a transactional micro-batch engine in the style of Apache Storm's Trident. Batches commit in the order of
+their transaction ids (txids), each with its results and offsets in one write. So every record counts exactly once, and
+a replay of the recorded offset ranges gives the same bytes.
 
-A pipeline is one FILE that declares tables and views in SQL. It can also be written in YAML.`
+Its main use is live SQL views over PostgreSQL, Kafka or files, which it serves to psql, applications and dashboards.
+A pipeline is one FILE in SQL or YAML, or a Go program that uses github.com/tridentd/tridentd/engine.`
 
 const rootExample = `  tridentd demo --sql              # see live views and the console
   tridentd init --sql orders.csv   # write orders.sql for your own data
