@@ -52,7 +52,7 @@ type clusterService interface {
 func (p *Plan) SetCluster(s ClusterSettings) error {
 	in, ok := s.In.(clusterService)
 	if !ok {
-		return clusterError("set Ledger.In to the Journal of a Kafka cluster", "a cluster keeps its ledger in Kafka")
+		return clusterError("set Ledger.In to the Journal of a Kafka cluster", "a cluster keeps its journal in Kafka")
 	}
 	c := &Cluster{Slots: s.Slots, Open: in.Fabric, Remarks: []Remark{
 		{"slots", fmt.Sprintf("%d, divided among the workers; more workers than that stay idle", s.Slots)},

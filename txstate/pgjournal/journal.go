@@ -70,7 +70,7 @@ func (j *journal) row(ctx context.Context, op, query string, args []any, into ..
 
 func (j *journal) failure(op string, err error) error {
 	e := j.db.Failure(op, err)
-	e.Op, e.Pipeline = "ledger in postgres "+j.db.Place, j.pipeline
+	e.Op, e.Pipeline = "journal in postgres "+j.db.Place, j.pipeline
 	return e
 }
 

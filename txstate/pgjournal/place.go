@@ -95,7 +95,7 @@ func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 		return []doctor.Finding{doctor.Of("ledger", err)}
 	}
 	defer j.db.Close() //nolint:errcheck // it has been asked only
-	subject := "ledger in postgres " + j.db.Place
+	subject := "journal in postgres " + j.db.Place
 	var standby, durable, allowed bool
 	_, err = j.row(ctx, "querying the server's status", `SELECT pg_is_in_recovery(), current_setting('fsync') = 'on' AND current_setting('synchronous_commit') <> 'off',
 		coalesce(bool_and(has_table_privilege(to_regclass(t), p)), has_schema_privilege(current_schema(), 'CREATE'), false)

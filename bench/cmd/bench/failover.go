@@ -22,7 +22,7 @@ import (
 // failoverRate is the number of records per second that arrive during failovers.
 const failoverRate = 10_000
 
-// failover fills a state with many keys under a ledger in Kafka, and keeps records arriving. In each round it kills the
+// failover fills a state with many keys under a journal in Kafka, and keeps records arriving. In each round it kills the
 // leader and measures the time to the hot standby's first commit, less the group's session timeout. The next standby
 // uses the directory of the killed process.
 func failover(ctx context.Context, b *bench) (err error) {

@@ -15,19 +15,19 @@ const journalLease = 6 * time.Second
 // journalTopic is the journal of the plain job.
 var journalTopic = kafkajournal.Name("bench-yaml")
 
-// kafkaLedger is the setting that puts the ledger in Kafka.
+// kafkaLedger is the setting that puts the journal in Kafka.
 func (b *bench) kafkaLedger() string {
 	return fmt.Sprintf("ledger: {kafka: {brokers: [%q], lease: %s}}", b.kafka.address, journalLease)
 }
 
-// journal measures the plain job with its ledger in Kafka and in PostgreSQL, against the local store alone.
+// journal measures the plain job with its journal in Kafka and in PostgreSQL, against the local store alone.
 func journal(ctx context.Context, b *bench) error {
-	inKafka := b.withSetting("ledger in Kafka", b.kafkaLedger)
+	inKafka := b.withSetting("journal in Kafka", b.kafkaLedger)
 	inKafka.prepare = func(ctx context.Context) (func(workload.Expected) error, error) {
 		drop := func(workload.Expected) error { return b.dropTopics(context.WithoutCancel(ctx), journalTopic) }
 		return drop, b.dropTopics(ctx, journalTopic)
 	}
-	inPostgres := b.withSetting("ledger in PostgreSQL", func() string {
+	inPostgres := b.withSetting("journal in PostgreSQL", func() string {
 		return fmt.Sprintf("ledger: {postgres: {url: %q}}", b.beside.address)
 	})
 	inPostgres.needs = postgres

@@ -27,7 +27,7 @@ var scenarios = []scenario{
 	{"costs", "what the group's mirror, ZooKeeper, metrics and kept changes cost", costs},
 	{"digests", "the cost of input and change digests, compared with a build without them", digests},
 	{"outside", "the plain job with its updates sent to Kafka, and with its state in PostgreSQL", outside},
-	{"journal", "the plain job with its ledger in Kafka and in PostgreSQL", journal},
+	{"journal", "the plain job with its journal in Kafka and in PostgreSQL", journal},
 	{"failover", "from the group timeout to the first commit of a hot standby with many keys", failover},
 	{"replay", "replay and verification of the committed batches", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},

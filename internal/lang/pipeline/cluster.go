@@ -22,7 +22,7 @@ func (p *Pipeline) checkCluster() {
 	}
 	if other := p.Decl.Settings.Get("ledger").Get("postgres"); other != nil {
 		p.Binder.Add(other.KeyAt, "remove postgres; a savepoint carries an existing pipeline's data over",
-			"a cluster keeps its ledger in Kafka")
+			"a cluster keeps its journal in Kafka")
 	}
 	for _, s := range p.Decl.Sources {
 		if s.Replicated() {

@@ -85,7 +85,7 @@ func runCommand(a *app) *cobra.Command {
 		flags.BoolVar(&r.drain, "drain", false,
 			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
 		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
-			"directory, then take over; needs zookeeper with role: lock, or a ledger in kafka or postgres")
+			"directory, then take over; needs zookeeper with role: lock, or a journal (ledger.kafka or ledger.postgres)")
 		flags.StringVar(&r.Worker, "worker", "",
 			"name of this worker in the status of a cluster (default: host name and process ID)")
 		flags.StringVar(&r.revision, "revision", "",

@@ -126,7 +126,7 @@ func (s *Supervisor) cannotTakeOver(refusal error) error {
 	e := batch.NewError(batch.Permanent, batch.CodeOf(refusal), "standby",
 		fmt.Errorf("this standby can never take over, because it does not share the leader's data directory: %w", cause),
 		"pass the leader's directory with --data, on the same machine or a shared file system; "+
-			"for standbys with their own disks, keep the ledger in PostgreSQL or Kafka")
+			"for standbys with their own disks, keep a journal in PostgreSQL or Kafka")
 	e.Pipeline = s.cfg.Plan.Name
 	return e
 }
