@@ -30,7 +30,7 @@ func TestWithClusterRefusesWhatItCannotRun(t *testing.T) {
 	engine.PartitionPersist(s, "seen", func(*engine.Batch, []word, *engine.KV[string, int64]) error { return nil })
 	for want, p := range map[string]*engine.Pipeline{
 		"1 to 256 slots, not 0 (at cluster_test.go:":                      pipeline(build(k.Topics("t"), inKafka, slots(0))),
-		"a cluster keeps its journal in Kafka":                             pipeline(build(k.Topics("t"), slots(4))),
+		"a cluster keeps its journal in Kafka":                            pipeline(build(k.Topics("t"), slots(4))),
 		"source in cannot be read by several workers (at cluster_test.go": pipeline(build(file.Paths("in"), inKafka, slots(4))),
 		"PartitionPersist cannot run on a cluster (at cluster_test.go:":   persisting,
 	} {

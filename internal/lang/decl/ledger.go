@@ -80,7 +80,7 @@ func (c *connecting) journal(ledger *setting.Node) plan.JournalService {
 	kind, build := "postgres", connectors.NewPostgresJournal
 	if k := ledger.Get("kafka"); k != nil {
 		if ledger.Get("postgres") != nil {
-			c.Add(k.KeyAt, "remove one of them", "the ledger is in either postgres or kafka")
+			c.Add(k.KeyAt, "remove one of them", "the journal is in either postgres or kafka")
 		}
 		kind, build = "kafka", connectors.NewKafkaJournal
 	}
@@ -101,7 +101,7 @@ func (c *connecting) journal(ledger *setting.Node) plan.JournalService {
 	}
 	if role := c.d.Settings.Get("zookeeper").Get("role"); role.Str() == "lock" {
 		c.Advise(role.At, phrase.Of("write %s", phrase.Global("role", "record").InSQL("zookeeper.role")),
-			"a ledger in %s already provides the pipeline's lock", kind)
+			"a journal in %s already provides the pipeline's lock", kind)
 	}
 	return place
 }

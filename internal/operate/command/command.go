@@ -103,7 +103,7 @@ func (p Program) newApp(c console) *app {
 func (p Program) root(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:               "tridentd",
-		Short:             "Keep the results of SQL queries up to date",
+		Short:             "A transactional micro-batch engine with live SQL views",
 		Long:              rootHelp,
 		Example:           rootExample,
 		SilenceUsage:      true,
