@@ -24,7 +24,7 @@ const lossGrace = 5 * time.Second
 func errNoLock(pipeline string) error {
 	e := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
 		errors.New("the pipeline has no lock that decides which process leads"),
-		phrase.Of("%s, or keep the ledger in kafka or postgres, or start it without --standby",
+		phrase.Of("%s, or keep a journal (ledger.kafka or ledger.postgres), or start it without --standby",
 			phrase.Set(phrase.Global("zookeeper.role", "lock").InGo("zookeeper.Keeper.Lock"))))
 	e.Pipeline = pipeline
 	return e
