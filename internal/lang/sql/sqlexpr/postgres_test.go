@@ -189,12 +189,25 @@ func (j *judge) check(t *testing.T, text string, same func(got, want string) boo
 	}
 	got := j.asText(t, b.Value, j.rows)
 	for i := range got {
-		if !same(got[i], want[i]) && (isFailure(got[i]) == isFailure(want[i]) || !j.skipsOperands(text, b)) {
+		switch {
+		case same(got[i], want[i]):
+		case isFailure(got[i]) != isFailure(want[i]) && j.skipsOperands(text, b):
+		case isFailure(got[i]) && isFailure(want[i]) && j.hasFailingPart(t, text, i, codeOf(got[i])):
+		default:
 			t.Errorf("%s\n\tis %q, but %q in PostgreSQL, for%s", text, got[i], want[i], j.describeRow(b.X, i))
 			return
 		}
 	}
 	checkProperties(t, text, b.Value, j.rows, got)
+}
+
+// hasFailingPart reports whether PostgreSQL gives a code for a part of an expression in parentheses. If several operands
+// fail for a row, SQL does not say which error comes first.
+func (j *judge) hasFailingPart(t *testing.T, text string, row int, code pgerror.Code) bool {
+	return slices.ContainsFunc(parenthesized(text), func(part string) bool {
+		want, err := j.answers(t, "SELECT "+part+"::text FROM sample WHERE id = $1", row+1)
+		return err == nil && codeOf(want[row]) == code
+	})
 }
 
 // hasFailingConstant reports whether a part of an expression in parentheses fails for every row, both here and in
