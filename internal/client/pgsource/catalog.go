@@ -107,8 +107,9 @@ type column struct {
 	Labels     map[string]string `json:"labels,omitempty"`      // of the enums in it, by their OIDs
 	// LabelVersions has the transaction that has added or last changed each of Labels.
 	LabelVersions map[string]uint32 `json:"label_versions,omitempty"`
-	// Fields identifies the attributes of the composite types in it.
-	Fields string `json:"fields,omitempty"`
+	// Composites has the pg_class OIDs of the composite types in it, and Fields identifies their attributes.
+	Composites []uint32 `json:"composites,omitempty"`
+	Fields     string   `json:"fields,omitempty"`
 }
 
 // part is a table or one of its partitions.
@@ -195,7 +196,7 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 	}
 	const op = "read the catalog"
 	parameters := strings.NewReplacer("$publication", sqldb.Literal(publicationName), "$tables", strings.Join(wanted, ", "))
-	row, err := c.repeated(ctx, op, parameters.Replace(catalogQuery), 1)
+	row, err := c.repeated(ctx, op, "definitions", parameters.Replace(catalogQuery))
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ SELECT json_build_object(
           SELECT json_object_agg(a.attname, json_build_object(
             'number', a.attnum, 'type', a.atttypid::int8, 'version', a.xmin::text::int8, 'has_missing', a.atthasmissing,
             'modifier', a.atttypmod, 'labels', inside.labels, 'label_versions', inside.label_versions,
-            'fields', inside.fields,
+            'fields', inside.fields, 'composites', inside.composites,
             'generated', CASE WHEN a.attgenerated <> '' THEN (
               SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum) END))
           FROM pg_attribute a
@@ -44,7 +44,9 @@ SELECT json_build_object(
               json_object_agg(e.oid::text, e.xmin::text::int8) AS label_versions,
               (SELECT string_agg(attrelid || '.' || attnum, ' ' ORDER BY attrelid, attnum)
                 FROM types JOIN pg_type y USING (oid) JOIN pg_attribute ON attrelid = y.typrelid
-                WHERE attnum > 0 AND NOT attisdropped) AS fields
+                WHERE attnum > 0 AND NOT attisdropped) AS fields,
+              (SELECT json_agg(typrelid::int8 ORDER BY typrelid) FROM types JOIN pg_type USING (oid)
+                WHERE typrelid <> 0) AS composites
             FROM types JOIN pg_enum e ON e.enumtypid = types.oid) inside ON true
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
         'types', (

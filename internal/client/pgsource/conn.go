@@ -43,7 +43,7 @@ type conn struct {
 	version     int // the server's major version
 	application string
 	user        string
-	prepared    string // the last query of repeated
+	prepared    map[string]string // see repeated
 }
 
 type purpose bool
@@ -69,7 +69,7 @@ func (d Database) connect(ctx context.Context, p purpose) (*conn, error) {
 	if err != nil {
 		return nil, failure("connect", err)
 	}
-	c := &conn{PgConn: pg, application: cfg.RuntimeParams["application_name"], user: cfg.User}
+	c := &conn{PgConn: pg, application: cfg.RuntimeParams["application_name"], user: cfg.User, prepared: map[string]string{}}
 	if err := c.adaptToVersion(ctx); err != nil {
 		c.close()
 		return nil, err
@@ -131,16 +131,26 @@ func (c *conn) values(ctx context.Context, op, sql string, n int) ([]string, err
 	return row, err
 }
 
-// repeated is values for a query that is run often and is costly to plan. The server keeps the plan of the last one.
-func (c *conn) repeated(ctx context.Context, op, query string, n int) ([]string, error) {
-	if c.prepared != query {
-		c.prepared = ""
-		if err := c.exec(ctx, op, "DEALLOCATE ALL; PREPARE repeated AS "+query); err != nil {
+// byIndex makes the rest of a transaction look rows up. The planner overestimates the recursive queries of the catalog,
+// and would scan pg_type for each column.
+const byIndex = "SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; "
+
+// repeated is values for a frequent query of the catalog. The server keeps the plan of the last query of each name.
+func (c *conn) repeated(ctx context.Context, op, name, query string) ([]string, error) {
+	if c.TxStatus() != 'I' { // byIndex would apply to the copy that follows
+		return c.values(ctx, op, query, 1)
+	}
+	if old := c.prepared[name]; old != query {
+		prepare := "PREPARE " + name + " AS " + query
+		if old != "" {
+			prepare = "DEALLOCATE " + name + "; " + prepare
+		}
+		if err := c.exec(ctx, op, prepare); err != nil {
 			return nil, err
 		}
-		c.prepared = query
+		c.prepared[name] = query
 	}
-	return c.values(ctx, op, "EXECUTE repeated", n)
+	return c.values(ctx, op, byIndex+"EXECUTE "+name, 1)
 }
 
 // holds reports whether a condition is true. It gives up on a table that stays locked.

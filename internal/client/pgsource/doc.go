@@ -11,7 +11,7 @@
 //   - slot.go and publication.go create what is missing. The store records their name first.
 //   - load.go copies the tables that need it, from the snapshot of a temporary slot.
 //   - stream.go decodes the slot's changes, which routes.go and labels.go compare with the definitions. Next to it,
-//     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync.
+//     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync with stamp.go.
 //
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
 //

@@ -99,6 +99,7 @@ func (s *session) advance(ctx context.Context, known *tracked, now *relation, ho
 // settle acts on the gaps that have been noted. It returns errStartAgain if all their tables are to be copied again, and
 // otherwise the error that stops the run.
 func (s *session) settle(ctx context.Context) error {
+	s.stamp = "" // no Sync may succeed while the session ends
 	var causes, stopped []string
 	for _, source := range slices.Sorted(maps.Keys(s.state.Tables)) {
 		switch g := s.state.Tables[source].gap(); {

@@ -57,6 +57,7 @@ type session struct {
 	mu      sync.Mutex
 	control *conn // for queries
 	state   state
+	stamp   string // see reviewIfChanged
 }
 
 // errStartAgain ends a session so that the next one copies a table, or connects again.

@@ -312,6 +312,31 @@ func TestSyncSeesATableSwappedByRenames(t *testing.T) {
 	}
 }
 
+func TestSyncSeesOtherChangesOfDefinitions(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	f.db.Resync = true
+	f.sql(`CREATE TYPE mood AS ENUM ('ok'); CREATE TYPE pair AS (m mood); DROP TABLE b;
+		CREATE TABLE b (id pair PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE b1 (LIKE b); INSERT INTO b1 VALUES ('(ok)')`)
+	running := f.follow()
+	for _, c := range []struct{ change, want string }{
+		{"ALTER TABLE a ALTER id TYPE int USING id + 1", "0L 0S2"},
+		{"ALTER TABLE b ATTACH PARTITION b1 DEFAULT", "1L 1S(ok)"},
+		{"ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'", "1L 1S(fine)"},
+		{"ALTER TYPE pair ADD ATTRIBUTE n int", "1L 1S(fine,)"},
+		{"ALTER PUBLICATION " + f.Status().Subscription + " DROP TABLE a; DELETE FROM a", "0L"},
+		{`ALTER SCHEMA public RENAME TO old; CREATE SCHEMA public;
+			CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY)`, "0L 1L"},
+	} {
+		f.in.locked(func() { f.in.records = nil })
+		f.sql(c.change)
+		if err := f.Sync(running); err != nil {
+			t.Fatalf("%s: %v", c.change, err)
+		}
+		f.has(c.want)
+	}
+}
+
 func BenchmarkSync(b *testing.B) {
 	f := newFixture(b, time.Hour)
 	running := f.follow()
