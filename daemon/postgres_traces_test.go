@@ -48,7 +48,7 @@ func loadedTraces(t *testing.T, settings string) *replicated {
 
 const duplicateInF = "ALTER TABLE f DROP CONSTRAINT f_pkey; INSERT INTO f VALUES (1, 2)"
 
-func TestRemedyForAFaultThatLosesChanges(t *testing.T) {
+func TestPostgresCopiesAfterAFaultThatLosesChanges(t *testing.T) {
 	t.Parallel()
 	r := loadedTraces(t, "")
 	r.sql("ALTER TABLE p1 SET UNLOGGED", "INSERT INTO p VALUES (2, 2)")

@@ -87,7 +87,7 @@ func TestPostgresWarnsOfTypesThatHaveGrown(t *testing.T) {
 }
 
 // A type that the first copy would refuse is refused later too, before a row is read by it.
-func TestRemedyForATypeThatChangesWithoutARewrite(t *testing.T) {
+func TestPostgresRefusesATypeThatChangesWithoutARewrite(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ was, is, first, second, view, says string }{
 		{"numeric(12,2)", "numeric", "1", "0.004", "SELECT (sum(x) * 1000)::int AS n FROM t", "would round"},

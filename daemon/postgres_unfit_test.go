@@ -66,7 +66,7 @@ func TestPostgresUnfitValuesFailOnlyTheirReaders(t *testing.T) {
 }
 
 // A sink cannot take a row back, so a value that it reads stops the run.
-func TestRemedyForAnUnfitValueInASink(t *testing.T) {
+func TestPostgresUnfitValueInASinkStopsTheRun(t *testing.T) {
 	t.Parallel()
 	const table, out = "t (id int PRIMARY KEY, due date, other date)", "CREATE TABLE out (id int PRIMARY KEY, due date)"
 	r := newReplicated(t, out+"; CREATE TABLE "+table+"; INSERT INTO t VALUES (1, '2026-01-01', '20266-01-01')")
