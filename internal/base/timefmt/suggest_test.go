@@ -28,7 +28,7 @@ func TestOfferedLayoutsFitTheText(t *testing.T) {
 	}
 }
 
-func TestRemedyForADateWithoutATime(t *testing.T) {
+func TestHintForADateWithoutATime(t *testing.T) {
 	_, err := new(Format).Parse([]byte("03/04/2026"))
 	const want = `set "%d/%m/%Y" if the day comes first, or "%m/%d/%Y" if the month does`
 	if got := LayoutRemedy(err, strconv.Quote); got != want {

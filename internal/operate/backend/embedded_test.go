@@ -310,7 +310,7 @@ streams:
 	}
 }
 
-func TestRemedyForDayNumbersOfASpreadsheet(t *testing.T) {
+func TestHintForDayNumbersOfASpreadsheet(t *testing.T) {
 	w, add := embed(t, `CREATE TABLE t (c numeric)`+fromFile+
 		`CREATE MATERIALIZED VIEW v AS SELECT timestamp '1899-12-30' + "c" * interval '1 day' AS at FROM t;`)
 	add(`{"c": 46023.5}`)
