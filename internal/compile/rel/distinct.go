@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -23,8 +24,8 @@ func (j *Join) DistinctRows(side int) bool {
 		case *Filter:
 			from = step.From
 		case *Project:
-			step.trace(key)
-			step.trace(fields)
+			step.trace(key, (*scalar.Expr).SameAs)
+			step.trace(fields, (*scalar.Expr).SameAs)
 			from = step.From
 		default:
 			lost := func(c Column) bool { return !slices.Contains(fields, c.ID) && !j.keyHolds(key, c) }
@@ -34,11 +35,12 @@ func (j *Join) DistinctRows(side int) bool {
 	}
 }
 
-// trace replaces each of the columns that the step has copied from another by that other.
-func (s *Project) trace(columns []ColumnID) {
+// trace replaces each of the columns that the step has copied from another by that other. copied returns the column
+// that an expression copies, or 0.
+func (s *Project) trace(columns []ColumnID, copied func(*scalar.Expr) ColumnID) {
 	for i, c := range columns {
-		if at := slices.Index(IDs(s.Into), c); at >= 0 && s.Exprs[at].SameAs() != 0 {
-			columns[i] = s.Exprs[at].SameAs()
+		if at := slices.Index(IDs(s.Into), c); at >= 0 && copied(s.Exprs[at]) != 0 {
+			columns[i] = copied(s.Exprs[at])
 		}
 	}
 }

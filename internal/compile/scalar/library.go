@@ -19,6 +19,8 @@ type Definition struct {
 	Zoned bool
 	// Checks says that the function returns its only argument unchanged, or fails.
 	Checks bool
+	// Imports says that the function reads its only argument, a stored column, as the column's declared type.
+	Imports bool
 	// Size estimates the bytes that a call builds from arguments of the given total size. It is nil if it builds none.
 	Size func(call *Expr, args float64) float64
 	// Loop returns the loop of a call. Each program has its own, so it may hold scratch memory.
@@ -71,6 +73,15 @@ func (e *Expr) SameAs() ColumnID {
 		return e.Args[0].SameAs()
 	}
 	return e.Column
+}
+
+// StandsFor is like SameAs, but also accepts the conversion of a stored column to its declared type, if that keeps the
+// kind of the value. It is exact enough only for messages.
+func (e *Expr) StandsFor() ColumnID {
+	if e.Op == Apply && e.Func.defined != nil && e.Func.defined.Imports && e.Type.Kind == e.Args[0].Type.Kind {
+		return e.Args[0].SameAs()
+	}
+	return e.SameAs()
 }
 
 func (d *Definition) loop(call *Expr) loop {

@@ -70,6 +70,7 @@ func helper(signature string, k kernel) *function {
 	f.scalar = scalar.Define(scalar.Definition{
 		ID: id, Name: f.name, Operator: isOperator(f.name), TakesNulls: k.takesNulls, Loop: k.loop, Size: f.estimate,
 		Zoned: f.name == "timezone" || strings.HasPrefix(f.name, "local_"), Checks: f.name == "narrow",
+		Imports: f.name == "input",
 	})
 	byFunc[f.scalar] = f
 	return f
