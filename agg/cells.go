@@ -29,6 +29,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -554,7 +555,7 @@ func cellError(names []string, i int, t tag, err error) error {
 }
 
 func overflow(name string, err error) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeOverflow, name, err, remedy.Overflow)
+	return phrase.NewError(batch.Permanent, batch.CodeOverflow, name, err, remedy.Overflow)
 }
 
 func damaged(names []string, i int, err error) *batch.Error {

@@ -150,6 +150,8 @@ func (e *Error) Error() string {
 	}
 	if e.File != "" {
 		b.WriteString(e.inFile())
+	} else if table, ok := errors.AsType[inTable](e.Err); ok && e.Partition.Source == table.DatabaseTable() {
+		fmt.Fprintf(&b, "table %s: ", e.Partition.Source)
 	} else if e.Partition != (Partition{}) {
 		fmt.Fprintf(&b, "%s", e.Partition)
 		if e.Offset >= 0 {
@@ -169,6 +171,14 @@ func (e *Error) Error() string {
 		fmt.Fprintf(&b, " (%s)", e.Remedy)
 	}
 	return b.String()
+}
+
+// inTable is the cause of a failure in a table that is read from a database. The text of such an error leaves out the
+// topic, the partition and the offset, which exist only inside the engine.
+type inTable interface {
+	error
+	// DatabaseTable returns the name of the table's source.
+	DatabaseTable() string
 }
 
 // inFile spells the location of an error in a file: "in/a.csv line 4 (source orders, offset 2): ".

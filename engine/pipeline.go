@@ -298,7 +298,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	slices.SortFunc(sources, func(a, b *sourceDef) int { return strings.Compare(a.plan.ID, b.plan.ID) })
 	at := map[*sourceDef]int{}
 	pl := &plan.Plan{
-		Name: p.name, Lines: p.lines,
+		Name: p.name, Lines: p.lines, InGo: true,
 		Computation: plan.Computation{Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics},
 		RunSettings: plan.RunSettings{
 			Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
@@ -267,7 +268,7 @@ func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 		t := s.v.states[name] // an earlier release may have run it without placing it
 		if t == nil {
 			return batch.NewError(batch.Permanent, batch.CodeInternal, "checkpoint",
-				fmt.Errorf("a slot has rows of state %s, which the store does not have", name), "")
+				phrase.Errorf("a slot has rows of %s, which the store does not have", phrase.State(name)), "")
 		}
 		if err := errors.Join(setRows(b, t, s.db.format.Shards, rows), checkFree(o, int64(b.Len()))); err != nil {
 			return err

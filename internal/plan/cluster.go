@@ -55,7 +55,7 @@ func (p *Plan) SetCluster(s ClusterSettings) error {
 		return clusterError("set Ledger.In to the Journal of a Kafka cluster", "a cluster keeps its journal in Kafka")
 	}
 	c := &Cluster{Slots: s.Slots, Open: in.Fabric, Remarks: []Remark{
-		{"slots", fmt.Sprintf("%d, divided among the workers; more workers than that stay idle", s.Slots)},
+		{What: "slots", Says: fmt.Sprintf("%d, divided among the workers; more workers than that stay idle", s.Slots)},
 	}}
 	c.Remarks = append(c.Remarks, p.deliveryRemarks()...)
 	for _, name := range s.OneSlot {
@@ -63,7 +63,7 @@ func (p *Plan) SetCluster(s ClusterSettings) error {
 		if !slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool { return e.Name == name && e.Combiner() != nil }) {
 			c.Uneven, says = true, "runs on one slot, so more workers do not speed it up"
 		}
-		c.Remarks = append(c.Remarks, Remark{"exchange " + name, says})
+		c.Remarks = append(c.Remarks, Remark{What: "exchange " + name, Says: says, part: name})
 	}
 	for _, target := range s.Local {
 		p.Report.Warnings = append(slices.Clip(p.Report.Warnings), target+" is on the master's machine, and the "+

@@ -51,12 +51,12 @@ func (p *Plan) SlotSinks() (indices []int) {
 
 // deliveryRemarks describes who delivers the output of a cluster.
 func (p *Plan) deliveryRemarks() []Remark {
-	master := Remark{"master", "one worker plans and commits the batches, and delivers all output"}
+	master := Remark{What: "master", Says: "one worker plans and commits the batches, and delivers all output"}
 	var others []Remark
 	for _, s := range p.Sinks {
 		if s.BySlots {
 			const says = "delivered by the slots, so a reader may see one slot's part of a batch before another's"
-			others = append(others, Remark{"sink " + s.Name, says})
+			others = append(others, Remark{What: "sink " + s.Name, Says: says})
 		}
 	}
 	if others != nil {

@@ -30,7 +30,14 @@ type Report struct {
 type Explanation struct{ Stages, Kept, Unbounded, Guarantees []Remark }
 
 // Remark is one line of an explanation: a subject, and a statement about it.
-type Remark struct{ What, Says string }
+type Remark struct {
+	What, Says string
+	part       string // see PartOf
+}
+
+// PartOf returns the name of the state or the exchange that a remark is about, or "". Only the remarks of
+// Explanation.Kept, Explanation.Unbounded and Cluster.Remarks have one.
+func PartOf(r Remark) string { return r.part }
 
 // Explain describes how p runs in a store with the given number of shards.
 func (p *Plan) Explain(shards int) Explanation {
@@ -71,12 +78,12 @@ func (p *Plan) Explain(shards int) Explanation {
 		if s.AtLeastOnce {
 			says = "at least once (non-transactional): after a crash the last batch may be sent again, unchanged"
 		}
-		x.Guarantees = append(x.Guarantees, Remark{"sink " + s.Name, says})
+		x.Guarantees = append(x.Guarantees, Remark{What: "sink " + s.Name, Says: says})
 	}
 	for _, o := range p.ExternalStates {
 		x.stage("state "+o.Schema.Name, o.Describe+": the batch's changes, sent when it commits")
 		const says = "exactly once (transactional): its rows are those of a whole batch"
-		x.Guarantees = append(x.Guarantees, Remark{"state " + o.Schema.Name, says})
+		x.Guarantees = append(x.Guarantees, Remark{What: "state " + o.Schema.Name, Says: says})
 	}
 	p.explainStates(&x)
 	p.explainGrowth(&x)
@@ -84,8 +91,16 @@ func (p *Plan) Explain(shards int) Explanation {
 	return x
 }
 
-func (x *Explanation) stage(what, says string) { x.Stages = append(x.Stages, Remark{what, says}) }
-func (x *Explanation) keep(what, says string)  { x.Kept = append(x.Kept, Remark{what, says}) }
+func (x *Explanation) stage(what, says string) {
+	x.Stages = append(x.Stages, Remark{What: what, Says: says})
+}
+func (x *Explanation) keep(what, says string) {
+	x.Kept = append(x.Kept, Remark{What: what, Says: says})
+}
+
+func (x *Explanation) keepPart(kind, name, says string) {
+	x.Kept = append(x.Kept, Remark{What: kind + " " + name, Says: says, part: name})
+}
 
 // explain says what an exchange does.
 func (e *Exchange) explain(shards int) string {
@@ -145,7 +160,7 @@ func (p *Plan) explainStates(x *Explanation) {
 	for _, e := range p.Exchanges {
 		switch kind := e.Kind.(type) {
 		case *Fold:
-			x.keep("state "+kind.State.Schema.Name, keptText(&kind.State.Schema, ""))
+			x.keepPart("state", kind.State.Schema.Name, keptText(&kind.State.Schema, ""))
 		case *Process:
 			if !p.Roles().Is(e.Name, RoleFailures) {
 				kind.explainStates(x)
@@ -154,13 +169,13 @@ func (p *Plan) explainStates(x *Explanation) {
 		}
 	}
 	if slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool { return p.Roles().Is(e.Name, RoleFailures) }) {
-		x.keep("states "+RoleFailures.Of("*"), "each row that fails a view, until it is corrected or deleted")
+		x.keepPart("states", RoleFailures.Of("*"), "each row that fails a view, until it is corrected or deleted")
 	}
 	for _, c := range p.Copies {
-		x.keep("copy "+c.Schema.Name, c.explain())
+		x.keepPart("copy", c.Schema.Name, c.explain())
 	}
 	for _, q := range p.Persists {
-		x.keep("state "+q.Schema.Name, "until its function deletes them")
+		x.keepPart("state", q.Schema.Name, "until its function deletes them")
 	}
 	for _, t := range p.Statics {
 		x.keep("table "+t.Name, "a copy of each version that a batch in the ledger has used")
@@ -169,7 +184,7 @@ func (p *Plan) explainStates(x *Explanation) {
 	if p.RejectedRetention > 0 {
 		rejected = Duration(p.RejectedRetention)
 	}
-	x.keep("state _rejected", rejected)
+	x.keepPart("state", "_rejected", rejected)
 }
 
 func (p *Process) explainStates(x *Explanation) {
@@ -177,12 +192,12 @@ func (p *Process) explainStates(x *Explanation) {
 	if op, ok := p.NewOperator().(RetentionDescriber); ok {
 		own, output = op.DescribeRetention()
 	}
-	x.keep("state "+p.State.Schema.Name, keptText(&p.State.Schema, own))
+	x.keepPart("state", p.State.Schema.Name, keptText(&p.State.Schema, own))
 	if p.Output != nil {
-		x.keep("state "+p.Output.Schema.Name, keptText(&p.Output.Schema, output))
+		x.keepPart("state", p.Output.Schema.Name, keptText(&p.Output.Schema, output))
 	}
 	if p.Index != nil {
-		x.keep("state "+p.Index.Schema.Name, own)
+		x.keepPart("state", p.Index.Schema.Name, own)
 	}
 }
 
@@ -190,7 +205,7 @@ func (p *Process) explainStates(x *Explanation) {
 func (p *Plan) explainGrowth(x *Explanation) {
 	grows := func(s *state.Schema, how string) {
 		if how != "" {
-			x.Unbounded = append(x.Unbounded, Remark{"state " + s.Name, how})
+			x.Unbounded = append(x.Unbounded, Remark{What: "state " + s.Name, Says: how, part: s.Name})
 		}
 	}
 	for _, e := range p.Exchanges {

@@ -19,8 +19,6 @@ type Outline struct {
 	Internals []*Internal
 	// Settings describe what applies to the whole pipeline, a line each.
 	Settings []string
-	// SpellSettings rewrites the settings that a message spells as YAML does.
-	SpellSettings func(text string) string
 }
 
 // RelationKind says which statement declares a Relation.

@@ -26,6 +26,8 @@ type Plan struct {
 	Lines []string
 	// Report holds further remarks and warnings for users.
 	Report Report
+	// InGo says that the pipeline is written in Go. Only messages depend on it: see phrase.Language.
+	InGo bool
 	// Outline relates the operators and states to what a pipeline in SQL declares. It is nil in other languages.
 	Outline *Outline
 

@@ -66,3 +66,21 @@ func CheckSameServer(a, b *Received) error {
 var ErrReceivedInCluster = batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 	errors.New("a cluster cannot read PostgreSQL directly"),
 	"run one process, with standbys if needed, or read the table from Kafka as Debezium's change events")
+
+// DatabaseTables names the sources that are received. Text for people leaves out their topic and partition.
+func (c *Computation) DatabaseTables() (sources []string) {
+	for _, s := range c.Sources {
+		if s.Received != nil {
+			sources = append(sources, s.ID)
+		}
+	}
+	return sources
+}
+
+// NamePartition names a partition of a source in a message.
+func (c *Computation) NamePartition(p batch.Partition) string {
+	if slices.Contains(c.DatabaseTables(), p.Source) {
+		return "table " + p.Source
+	}
+	return p.String()
+}

@@ -9,7 +9,7 @@ func (p *Plan) Speller() phrase.Speller {
 		return phrase.Speller{}
 	case p.Outline != nil:
 		return phrase.Speller{Language: phrase.SQL, Labels: p.Outline}
-	case p.Deriver == nil: // only pipeline files have one
+	case p.InGo:
 		return phrase.Speller{Language: phrase.Go}
 	}
 	return phrase.Speller{Language: phrase.YAML}

@@ -31,12 +31,15 @@ const (
 	// SkipLost is the remedy for positions whose records the source has deleted.
 	SkipLost = "restore the records, or continue without them with " +
 		"`tridentd offsets reset FILE --to earliest --out-of-range`"
-	// Overflow is the remedy for an aggregate whose value does not fit its type.
-	Overflow = "nothing of this batch was applied: filter out the values that are too large, then keep the state's rows " +
-		"with `tridentd migrate FILE --accept`"
 )
 
 var (
+	// Overflow is the remedy for an aggregate whose value does not fit its type.
+	Overflow = phrase.Of("nothing of this batch was applied: filter out the values that are too large, then %s",
+		phrase.ByLanguage{
+			YAML: "keep the state's rows with `tridentd migrate FILE --accept`",
+			SQL:  "run `tridentd migrate FILE`",
+		})
 	// SkipBad is the advice to continue without the records that fail.
 	SkipBad = phrase.Set(phrase.Global("on_bad_record", "skip", "dead_letter").
 		InGo("engine.OnBadRecord with engine.Skip or engine.DeadLetter"))

@@ -103,6 +103,11 @@ func (known Lineages) through(op Shuffler) Lineage {
 			}
 		}
 	}
+	// A table's row is what a user can correct. A group next to it may be one that the planner has made, as for a rank.
+	isGroup := func(r SourceRow) bool { return r.Table == "" }
+	if tables := slices.DeleteFunc(slices.Clone(l.Rows), isGroup); len(tables) > 0 {
+		l.Rows = tables
+	}
 	return l
 }
 

@@ -14,7 +14,7 @@ import (
 
 // outline returns plan.Plan.Outline, for a plan that has its indexes.
 func (s *script) outline(pl *plan.Plan) *plan.Outline {
-	o := &plan.Outline{File: filepath.Base(s.File), Relations: s.relations(), SpellSettings: spellSettings}
+	o := &plan.Outline{File: filepath.Base(s.File), Relations: s.relations()}
 	for _, r := range o.Relations { // a view follows what it reads
 		explainUnreadable(o, r)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -381,7 +382,7 @@ func Overflow(f aggfunc.Call, err error) error {
 // Failure returns the error of the work on a key, given the one that the operator has seen.
 func Failure(key []byte, step string, err error) error {
 	if e, ok := errors.AsType[*functionError](err); ok {
-		return batch.NewError(batch.Permanent, batch.CodeOverflow, step,
+		return phrase.NewError(batch.Permanent, batch.CodeOverflow, step,
 			fmt.Errorf("%s(), key %s: %w", e.name, value.KeyText(key), e.err), remedy.Overflow)
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
@@ -54,12 +55,12 @@ func (w *Watch) Due(added int) bool {
 func (w *Watch) Fits(size int) bool { return w.ceiling == 0 || Copies*int64(size) <= w.ceiling }
 
 // Check fails if a row of the given size is too large. row names it.
-func (w *Watch) Check(size int, row string) error {
+func (w *Watch) Check(size int, row phrase.Phrase) error {
 	if w.Fits(size) {
 		return nil
 	}
 	content := spill.Content{
-		Op: "process", What: row + ": its value, which has grown over many batches,",
+		Op: "process", Of: row, What: "its value, which has grown over many batches,",
 		Remedy: "keep fewer values for each key, with a window, a ttl or more keys, and apply that change with tridentd migrate",
 	}
 	return content.Refusal(w.ceiling)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Each batch adds far less than the distance between two checks, and other rows come before the long one.
@@ -18,7 +19,7 @@ func TestWatchRefusesARowSoonAfterTheLimit(t *testing.T) {
 			size += added
 			if w.Due(added) {
 				checks++
-				if w.Check(size, "row") != nil {
+				if w.Check(size, phrase.Plain("row")) != nil {
 					break
 				}
 			}

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
@@ -146,18 +149,37 @@ func (t *task) take(r *batch.Record) (err error) {
 		err = t.sendKeyed()
 	}
 	if bad, is := errors.AsType[badValue](err); is {
-		return t.reject(r, t.change.AppendJSON(nil, t.columns), bad.error)
+		return t.reject(r, t.change.AppendJSON(nil, t.columns), fmt.Errorf("%s: %w", t.rowName(), bad.error))
 	}
 	t.sent++
 	return err
 }
 
+// rowName names the new row of the current change by its key, or by its values if the table has no key. It uses the
+// database's text, because the bad value may be among them.
+func (t *task) rowName() string {
+	const longest = 100 // characters of a value
+	prefix, fields := "key ", t.keys
+	if len(fields) == 0 {
+		prefix, fields = "row of ", t.values
+	}
+	var texts []string
+	for _, f := range fields {
+		text := "null"
+		if cells := t.change.New; f.cell >= 0 && f.cell < len(cells) && cells[f.cell].Text != nil {
+			text = fmt.Sprintf("%.*s", longest, cells[f.cell].Text)
+		}
+		texts = append(texts, text)
+	}
+	return prefix + strings.Join(texts, ", ")
+}
+
 // reject applies the source's policy to a bad record. shown is the record for people.
 func (t *task) reject(r *batch.Record, shown []byte, cause error) error {
 	if t.tc.Policy(plan.RejectBad, decodeStep) == plan.Stop {
-		const remedy = "correct the value in the database and run `tridentd resync FILE`, " +
-			"or declare the column with a type that takes it, such as text, or set on_bad_record to skip"
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, decodeStep, cause, remedy).At(t.tc.Partition, r.Offset)
+		advice := phrase.Of("correct the value in the database and run `tridentd resync FILE`, "+
+			"or declare the column with a type that takes it, such as text, or %s", remedy.SkipBad)
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, decodeStep, cause, advice).At(t.tc.Partition, r.Offset)
 	}
 	t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
 		Kind: plan.RejectBad, Offset: r.Offset, Step: decodeStep, Cause: cause.Error(), Value: shown,

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -121,7 +122,7 @@ func (s *captureStep) take(d *decode.Changes, sel []int32, times *vec.Column) {
 		b.Removed, b.NewRows = s.removed, s.t.withoutFailed(s.f, b.NewRows)
 	}
 	if err := s.sender.SendBlock(s.t.tc, d, b); err != nil {
-		s.err = tooLarge("table "+s.sender.Table, err)
+		s.err = tooLarge(phrase.Plain("table "+s.sender.Table), err)
 	}
 }
 

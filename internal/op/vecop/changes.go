@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -48,7 +49,7 @@ func (s *stage) notifyIf(key, delta []byte, wanted func(*stages.Retractor) bool)
 		}
 		s.tracked = appendTracked(s.tracked[:0], r, s.identity)
 		if err := s.t.tc.Out[r.Slot].Add(s.tracked, delta); err != nil {
-			return nil, tooLarge("stream "+x.Stream, err)
+			return nil, tooLarge(phrase.Stream(x.Stream), err)
 		}
 	}
 	return s.identity, nil
@@ -146,7 +147,7 @@ func (s *changeSender) send() (err error) {
 			err = out[s.to.Retractor.Slot].Add(s.tracked, s.delta)
 		}
 		if err != nil {
-			return tooLarge("stream "+s.to.Stream, err)
+			return tooLarge(phrase.Stream(s.to.Stream), err)
 		}
 	}
 	return nil

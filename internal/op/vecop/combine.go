@@ -2,11 +2,11 @@ package vecop
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -48,7 +48,7 @@ type combiner struct {
 func newCombiner(t *task, x *stages.Operator, a *rel.Aggregate) *combiner {
 	c := &combiner{t: t, x: x, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
 	c.memory.content = spill.Content{
-		Op: "aggregate", What: "the groups of stream " + a.Stream + " in one partition", Remedy: spill.SmallerBatches,
+		Op: "aggregate", Of: phrase.Stream(a.Stream), What: "its groups in one partition", Remedy: spill.SmallerBatches,
 	}
 	c.allocate()
 	return c
@@ -188,8 +188,8 @@ func (c *combiner) add(p *combineStep, from, to int) {
 // overflow notes that function i has failed for a group.
 func (c *combiner) overflow(p *combineStep, i int, group int32, err error) {
 	key := value.KeyText(c.key(int(group)))
-	err = fmt.Errorf("stream %s, aggregate %s, key %s: %w", c.to.Stream, c.to.Values[i].Name, key, err)
-	c.failed = batch.NewError(batch.Permanent, batch.CodeOverflow, p.label, err, remedy.Overflow).At(c.t.tc.Partition, batch.NoOffset)
+	err = phrase.Errorf("%s, aggregate %s, key %s: %w", phrase.Stream(c.to.Stream), c.to.Values[i].Name, key, err)
+	c.failed = phrase.NewError(batch.Permanent, batch.CodeOverflow, p.label, err, remedy.Overflow).At(c.t.tc.Partition, batch.NoOffset)
 }
 
 func (c *combiner) key(group int) []byte {
@@ -244,7 +244,7 @@ func (c *combiner) send() error {
 			cells = c.delta
 		}
 		if err := deltas.Add(c.key(n), cells); err != nil {
-			return tooLarge("aggregate of stream "+c.to.Stream, err)
+			return tooLarge(phrase.Stream(c.to.Stream), err)
 		}
 	}
 	return c.sendDistinct()
@@ -264,7 +264,7 @@ func (c *combiner) endList(deltas *plan.Deltas) error {
 		}
 		c.cells = cells
 		if err := deltas.Add(key, cells); err != nil {
-			return tooLarge("aggregate of stream "+c.to.Stream, err)
+			return tooLarge(phrase.Stream(c.to.Stream), err)
 		}
 	}
 	return nil

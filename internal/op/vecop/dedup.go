@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/dedup"
@@ -81,7 +82,7 @@ func (s *reorderStage) Row(key, b []byte) error {
 		}
 	}
 	if err := s.out.AddAt(shard, position, s.delta); err != nil {
-		return tooLarge("dedup of stream "+s.to.Stream, err)
+		return tooLarge(phrase.Stream(s.to.Stream), err)
 	}
 	return nil
 }

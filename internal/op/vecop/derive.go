@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -146,7 +147,7 @@ func (t *storedResults) Begin(tc *plan.TaskContext) error {
 func (t *storedResults) Process(c *batch.Chunk) error {
 	for i := range c.Records {
 		if err := t.out.Add(c.Records[i].Key, c.Records[i].Value); err != nil {
-			return tooLarge("state "+t.of.State.Name, err)
+			return tooLarge(phrase.State(t.of.State.Name), err)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -117,7 +118,7 @@ func (c *combiner) sendDistinct() error {
 		}
 		d.entry = append(d.entry, d.set(n)...)
 		if err := c.t.tc.Out[c.x.Slot-1].Add(d.keys, d.entry); err != nil {
-			return tooLarge("aggregate of stream "+c.to.Stream, err)
+			return tooLarge(phrase.Stream(c.to.Stream), err)
 		}
 	}
 	return nil
@@ -209,7 +210,7 @@ func (s *distinctStage) End() error {
 		}
 	}
 	if err := s.out.Add(s.group, s.cells); err != nil {
-		return tooLarge("aggregate of stream "+s.to.Stream, err)
+		return tooLarge(phrase.Stream(s.to.Stream), err)
 	}
 	return nil
 }

@@ -2,11 +2,10 @@ package vecop
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
-	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -21,10 +20,9 @@ import (
 
 // The remedies for a row that stops the run.
 const (
-	remedyStop     = "fix the record or the step, or set on_bad_record: skip or dead_letter"
-	remedyFailView = "SET on_bad_record = 'fail_view', so that only the views that read the row fail until it is " +
+	remedyFailView phrase.Plain = "SET on_bad_record = 'fail_view', so that only the views that read the row fail until it is " +
 		"corrected; 'skip' and 'dead_letter' leave it out"
-	remedyNotCovered = "fix the record or the query, or SET on_bad_record = 'skip' or 'dead_letter'; 'fail_view' does not " +
+	remedyNotCovered phrase.Plain = "fix the record or the query, or SET on_bad_record = 'skip' or 'dead_letter'; 'fail_view' does not " +
 		"cover a record that cannot be decoded, a row that can never change or a query that feeds a sink"
 )
 
@@ -34,8 +32,8 @@ func (c *compiler) noteFailurePolicy(g *stages.Graph) {
 }
 
 // stopRemedy returns the remedy for a failing row on its way to the given operators. There are none if the row cannot
-// change, or if it goes elsewhere too.
-func (c compiler) stopRemedy(to ...*stages.Operator) string {
+// change, or if it goes elsewhere too. culprit names what the user can fix.
+func (c compiler) stopRemedy(culprit phrase.Phrase, to ...*stages.Operator) phrase.Phrase {
 	irrevocable := func(x *stages.Operator) bool { return !x.MayFailViews() }
 	switch covered := len(to) > 0 && !slices.ContainsFunc(to, irrevocable); {
 	case covered && c.failsViews:
@@ -45,7 +43,7 @@ func (c compiler) stopRemedy(to ...*stages.Operator) string {
 	case c.failsViews:
 		return remedyNotCovered
 	}
-	return remedyStop
+	return phrase.Of("fix %s, or %s", culprit, remedy.SkipBad)
 }
 
 // failureExchanges returns the exchanges of all failure states. lasts holds the index of each operator's last exchange.
@@ -155,7 +153,7 @@ func (t *task) sendFailure(to *stages.Operator, r *rejection) (err error) {
 		err = t.tc.Out[to.Failures.Slot].Add(failing.Key, row.Delta(t.weight(true)))
 	}
 	if err != nil {
-		return tooLarge("stream "+to.Stream, err)
+		return tooLarge(phrase.Stream(to.Stream), err)
 	}
 	return nil
 }
@@ -166,16 +164,7 @@ func (s *stage) describe(to *stages.Operator, record int32) failing.Row {
 	read, key := s.readFor(to), s.records[record].Key
 	content := read.appendSorted([]byte(s.exchange.Name), int(record))
 	content = s.unfit.appendTexts(content, record, read.names)
-	row := failing.Row{ID: failing.AppendID(nil, key, content)}
-	switch table, isTable := s.exchange.Node.(*rel.Latest); {
-	case !isTable:
-		row.Where = read.describe(key, int(record))
-	case table.Duplicates: // its key is a hash
-		row.Where = strings.TrimSuffix("table "+table.State.Name+", "+read.describe(nil, int(record)), ", ")
-	default:
-		row.Where = "table " + table.State.Name + ", key " + value.KeyText(key)
-	}
-	return row
+	return failing.Row{ID: failing.AppendID(nil, key, content), Where: read.nameRow(record)}
 }
 
 // readFor returns the columns of the stage that are read on the way to an operator.
@@ -192,9 +181,11 @@ func (s *stage) readFor(to *stages.Operator) namedColumns {
 	}
 	for k, c := range s.columns {
 		if slices.Contains(ids, c.ID) {
-			read.names, read.columns = append(read.names, c.Name), append(read.columns, s.vectors[k])
+			read.names = append(read.names, c.Name)
+			read.columns = append(read.columns, s.vectors[k])
 		}
 	}
+	read.nameRow = s.namerFor(read.columns)
 	if s.read == nil {
 		s.read = map[*stages.Operator]namedColumns{}
 	}
@@ -205,6 +196,7 @@ func (s *stage) readFor(to *stages.Operator) namedColumns {
 type namedColumns struct {
 	names   []string
 	columns []*vec.Column
+	nameRow func(record int32) string
 }
 
 // appendSorted appends the encoded values of row i in the order of their bytes, because a migration can reorder the
@@ -216,22 +208,4 @@ func (n namedColumns) appendSorted(dst []byte, i int) []byte {
 	}
 	slices.SortFunc(values, bytes.Compare)
 	return append(dst, bytes.Join(values, nil)...)
-}
-
-// describe returns the failing.Row.Where of row i, which has the given key in the operator that has produced it.
-func (n namedColumns) describe(key []byte, i int) string {
-	var parts, fields []string
-	if len(key) > 0 {
-		parts = append(parts, "key "+value.KeyText(key))
-	}
-	for k, c := range n.columns {
-		if n.names[k] == rel.OutcomeName {
-			continue
-		}
-		fields = append(fields, cmp.Or(n.names[k], "?")+" = "+string(value.AppendJSON(nil, c.Value(i))))
-	}
-	if len(fields) > 0 {
-		parts = append(parts, "row ("+strings.Join(fields, ", ")+")")
-	}
-	return strings.Join(parts, ", ")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -24,6 +25,7 @@ type joinCondition struct {
 	condition *scalar.Program
 	ctx       scalar.Context
 	matched   []int32
+	namer     *rowNamer // nil until a pair fails
 }
 
 // newJoinCondition compiles the condition of a join that has one.
@@ -66,11 +68,8 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 		return false, t.sendFailure(c, slices.Concat(left, right), pairs, t.ctx.Errs[0])
 	case pairs <= 0: // the failure was reported when the pair was added
 	case c.OnBad == plan.Stop:
-		remedy := t.stopRemedy(t.operator)
-		if remedy == remedyStop {
-			remedy = "fix the rows or the join's condition, or set on_bad_record: skip or dead_letter"
-		}
-		return false, batch.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(cause), remedy)
+		remedy := t.stopRemedy(phrase.Plain("the rows or the join's condition"), t.operator)
+		return false, phrase.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(cause), remedy)
 	default:
 		c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: t.ctx.Step, Cause: cause})
 	}
@@ -79,15 +78,19 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 
 // sendFailure adds the current pair, whose encoded rows are content, to the join's failure state, or retracts it.
 func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs int64, cause scalar.RowError) error {
-	fields := namedColumns{columns: t.pair.Cols}
-	for _, f := range t.join.Fields {
-		fields.names = append(fields.names, f.Name)
+	if t.namer == nil {
+		t.namer = newRowNamer(t.join, everyColumn)
 	}
-	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: fields.describe(c.Key, 0)}
+	var pair []value.Value
+	for _, column := range t.pair.Cols {
+		pair = append(pair, column.Value(0))
+	}
+	where := t.namer.name(c.Key, pair, everyColumn)
+	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: where}
 	row.Cause = cause.Msg
 	row.Code = cause.Code
 	if err := c.Send(t.operator.Failures.Slot, failing.Key, row.Delta(pairs)); err != nil {
-		return tooLarge("stream "+t.operator.Stream, err)
+		return tooLarge(phrase.Stream(t.operator.Stream), err)
 	}
 	return nil
 }

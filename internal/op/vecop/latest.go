@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -84,7 +85,7 @@ func (l *latestRows) sendVersions() error {
 	defer l.versions.reset()
 	for _, n := range l.versions.sorted(l.paths) {
 		if err := l.deltas.Add(l.versions.row(n)); err != nil {
-			return tooLarge("table "+l.to.Name, err)
+			return tooLarge(phrase.Plain("table "+l.to.Name), err)
 		}
 	}
 	return nil
@@ -116,7 +117,7 @@ func (l *latestRows) send(key []byte, at int64, delta []byte) error {
 		delta = l.delta
 	}
 	if err := l.deltas.Add(key, delta); err != nil {
-		return tooLarge("table "+l.to.Name, err)
+		return tooLarge(phrase.Plain("table "+l.to.Name), err)
 	}
 	return nil
 }

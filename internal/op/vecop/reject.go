@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -106,6 +107,7 @@ func (t *task) flushRejected() error {
 	for _, r := range t.rejected {
 		rec := &t.records[r.record]
 		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
+		unnamed := r.cause
 		from, row := t.feeder.origin(r.record)
 		if from != nil {
 			key, val, at = nil, row, *from
@@ -116,7 +118,7 @@ func (t *task) flushRejected() error {
 				val = t.feeder.document(r.record)
 			}
 		}
-		policy, remedy := t.tc.Policy(r.kind, r.step), batch.RemedyOf(r.err)
+		policy, remedy := t.tc.Policy(r.kind, r.step), t.tc.Speller.RemedyOf(r.err)
 		switch {
 		case t.isTransient(&r):
 			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)
@@ -130,8 +132,7 @@ func (t *task) flushRejected() error {
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
 				cmp.Or(remedy, "call the query with other arguments, or fix the step"))
 		case r.kind == plan.RejectBad && policy == plan.Stop:
-			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
-				cmp.Or(remedy, t.stopRemedy(r.to...))).At(at.Partition, at.Offset)
+			return t.stopAt(&r, unnamed, at)
 		case t.tc.Silent:
 			continue
 		case t.tc.Shard < 0: // each shard runs again in a task of its own: see plan.Exchange.SharesTasks
@@ -157,4 +158,21 @@ func (t *task) flushRejected() error {
 		t.fail(t.tc.CheckRejected())
 	}
 	return t.unusable
+}
+
+// stopAt returns the error for a row that stops the run. unnamed is its cause without the key in front.
+func (t *task) stopAt(r *rejection, unnamed string, at plan.Origin) error {
+	cause := phrase.ByLanguage{YAML: r.cause, SQL: unnamed}
+	if from, _ := t.feeder.origin(r.record); from == nil && t.feeder != nil {
+		// SQL does not show the stage to which that key belongs.
+		if row := t.feeder.namerFor(t.feeder.vectors)(r.record); row != "" {
+			cause.SQL = row + ": " + unnamed
+		}
+	}
+	remedy := t.stopRemedy(phrase.Of("the record or the %s", phrase.Step), r.to...)
+	if own := t.tc.Speller.RemedyOf(r.err); own != "" {
+		remedy = phrase.Plain(own)
+	}
+	err := phrase.NewError(batch.Permanent, batch.CodeBadRecord, r.step, phrase.Errorf("%s", cause), remedy)
+	return err.At(at.Partition, at.Offset)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -119,7 +120,7 @@ func (s *sender) end() error {
 		}
 	}
 	if s.failed != nil {
-		return tooLarge(s.kind+" of stream "+s.to.Stream, s.failed)
+		return tooLarge(phrase.Of("%s of %s", s.kind, phrase.Stream(s.to.Stream)), s.failed)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package vecop
 
 import (
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -181,6 +182,7 @@ func (t *task) End() error {
 }
 
 // tooLarge is the error for a batch whose output exceeds a limit, such as the capacity of plan.Deltas.
-func tooLarge(what string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, what, err, "lower batch.max_records")
+func tooLarge(what phrase.Phrase, err error) error {
+	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "", phrase.Errorf("%s: %w", what, err),
+		"lower batch.max_records")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -36,7 +37,7 @@ func (in *recordInput) checkUnits(sel []int32) {
 		if text, implausible := plan.ImplausibleTime(when); implausible && in.isNumberIn(row, when) {
 			t.tc.Warn(plan.Warning{
 				Subject: fmt.Sprintf("source %s, times of %s", t.tc.Partition.Source, cmp.Or(c.Name, "events")), Text: text,
-				Remedy: "declare the unit of the numbers under types: timestamp_s, timestamp_ms, timestamp_us or timestamp_ns",
+				Remedy: decode.RemedyUnit.Spell(t.tc.Speller),
 			})
 		}
 	}

@@ -36,6 +36,7 @@ type catalog struct {
 	named, data string
 	outline     *plan.Outline   // of that pipeline
 	language    phrase.Language // of that pipeline
+	tables      databaseTables  // of that pipeline
 	internals   bool            // the value of --internals
 
 	// loadOffline is Program.LoadOffline for a command that may not connect to the pipeline's servers, and otherwise
@@ -69,7 +70,7 @@ func (c *catalog) complete(text string) string {
 	if c.named == "" {
 		return text
 	}
-	return remedy.Fill(c.words().Reword(text), c.named, c.data)
+	return remedy.Fill(text, c.named, c.data)
 }
 
 // resolve returns the pipeline that args begin with, and the remaining arguments. data is the value of --data.
@@ -87,6 +88,7 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 	}
 	t.Notify = c.notify
 	c.named, c.data = p.Name(), data
+	c.tables = t.Plan.DatabaseTables()
 	c.outline, c.language = t.Plan.Outline, t.Plan.Speller().Language
 	if len(rest) < len(args) {
 		c.named = args[0]

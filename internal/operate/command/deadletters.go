@@ -127,7 +127,7 @@ func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	if err := printLetters(c.out, all, f.format, pl.Outline); err != nil || !f.reinject {
+	if err := printLetters(c.out, all, f.format, pl.Outline, pl.DatabaseTables()); err != nil || !f.reinject {
 		return err
 	}
 	return f.send(ctx, c, pl, all)
@@ -148,7 +148,7 @@ var letterColumns = []state.Column{
 }
 
 // printLetters prints dead letters. A table uses the words of o, which may be nil.
-func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.Outline) error {
+func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.Outline, tables databaseTables) error {
 	slices.SortStableFunc(all, func(a, b *deadletter.Letter) int {
 		return cmp.Or(cmp.Compare(a.Txid, b.Txid), a.Partition.Compare(b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
@@ -170,7 +170,7 @@ func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.
 			partition, offset, at, value.StringOf(l.Step), value.StringOf(l.Cause), shown(l.Key), shown(l.Value),
 		})
 	}
-	return printRows(newStatePrinter(format, w), letterColumns, table)
+	return tables.printRows(newStatePrinter(format, w), letterColumns, table)
 }
 
 // printLetterObjects prints dead letters in their file format, which includes headers.

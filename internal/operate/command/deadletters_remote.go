@@ -36,7 +36,7 @@ func (f *letterFlags) listRemote(ctx context.Context, c console, client *server.
 			all, truncated = append(all, l), truncated || cut
 		}
 	}
-	if err := printLetters(c.out, all, f.format, nil); err != nil {
+	if err := printLetters(c.out, all, f.format, nil, tablesOf(st.Databases)); err != nil {
 		return err
 	}
 	if int64(len(dead.Rows)) < dead.Total {

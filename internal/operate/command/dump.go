@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/state"
@@ -48,13 +49,16 @@ type dumper struct {
 	input  Printer
 	writes Printer // the same as input, except in the table format
 	// words, if set, limits the writes to those of tables and views.
-	words *plan.Outline
+	words  *plan.Outline
+	tables databaseTables // only in the table format
 }
 
-func newDumper(w io.Writer, format string, txid batch.Txid) (*dumper, error) {
+func newDumper(w io.Writer, format string, txid batch.Txid, pl *plan.Plan) (*dumper, error) {
 	d := &dumper{w: w, format: format, json: format == FormatJSON, input: newStatePrinter(format, w)}
 	d.writes = d.input
 	if format == FormatTable {
+		d.tables = pl.DatabaseTables()
+		d.input = d.tables.printer(d.input, len(d.tables) < len(pl.Sources))
 		d.writes = newStatePrinter(format, w)
 		return d, errors.Join(d.input.Begin(txid, dumpInput), d.writes.Begin(txid, dumpWrites))
 	}
@@ -136,8 +140,13 @@ func (d *dumper) write(w replay.Write) error {
 		}
 		return d.fields(cols[n:], row)
 	}
+	keyColumns, key := cols[:min(n, len(w.Key))], w.Key
+	if w.Schema.Name == compute.RejectedState && len(key) == n && d.tables.has(key[0].Str()) {
+		keyColumns = withoutTopic(keyColumns, 0)
+		key = withoutTopic(key, 0)
+	}
 	row := []value.Value{
-		value.StringOf(w.Schema.Name), value.StringOf(w.Op), d.fields(cols[:min(n, len(w.Key))], w.Key),
+		value.StringOf(w.Schema.Name), value.StringOf(w.Op), d.fields(keyColumns, key),
 		side(w.KnownOld, w.Old, "no row"), side(w.Change != nil, w.Change, ""), side(w.KnownNew, w.New, "no row"),
 	}
 	if d.format == FormatTable {
@@ -175,7 +184,7 @@ func (d *dumper) end() error {
 // dumpBatch prints what one batch read and wrote.
 func (f *replayFlags) dumpBatch(ctx context.Context, w io.Writer, t *datadir.Target, o datadir.ReplayOptions) error {
 	txid := batch.Txid(f.dump)
-	d, err := newDumper(w, f.format, txid)
+	d, err := newDumper(w, f.format, txid, t.Plan)
 	if err != nil {
 		return err
 	}

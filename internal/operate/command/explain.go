@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
@@ -98,7 +99,11 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 	for _, change := range x.Changes {
 		var ranges []string
 		for _, r := range change.Ranges {
-			ranges = append(ranges, fmt.Sprintf("%s-%d [%d,%d)", r.Topic, r.Partition, r.Start, r.End))
+			from := fmt.Sprintf("%s-%d", r.Topic, r.Partition)
+			if format == FormatTable && inbox.IsIdentity(r.TopicID) {
+				from = r.Source
+			}
+			ranges = append(ranges, fmt.Sprintf("%s [%d,%d)", from, r.Start, r.End))
 		}
 		const shown = 3
 		if more := len(ranges) - shown; format == FormatTable && more > 0 {

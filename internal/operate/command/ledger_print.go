@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
@@ -143,6 +145,8 @@ func sinksText(e *server.LedgerEntry) string {
 func rangeText(r *server.LedgerRange, kind string) string {
 	p := batch.Partition{Source: r.Source, Topic: r.Topic, Number: r.Partition}
 	switch {
+	case inbox.IsIdentity(r.TopicID):
+		return fmt.Sprintf("%s [%d,%d)", r.Source, r.Start, r.End)
 	case kind == "import" && r.Start == r.End:
 		return fmt.Sprintf("import %s %d", p, r.End)
 	case kind != "batch":
@@ -232,6 +236,11 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 		put("range", "%s: %d records, %d bytes, digest %s%s%s", rangeText(r, entryKind(&e)), r.Records, r.Bytes, r.Digest, idText(r.TopicID), timeText(", event time ", r.EventTime))
 	}
 	for _, p := range e.Joined {
+		isTable := func(r server.LedgerRange) bool { return r.Source == p.Source && inbox.IsIdentity(r.TopicID) }
+		if slices.ContainsFunc(e.Ranges, isTable) {
+			put("joined", "%s at %d", p.Source, p.Next)
+			continue
+		}
 		put("joined", "%s at %d%s", p.LedgerPartition, p.Next, idText(p.TopicID))
 	}
 	for _, p := range e.Idle {

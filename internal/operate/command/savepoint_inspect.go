@@ -38,7 +38,7 @@ func savepointInspect(a *app) *cobra.Command {
 						return s.State
 					})
 				}
-				return printSavepoint(a.out, &info, place, format)
+				return printSavepoint(a.out, &info, place, format, a.tables)
 			})
 		},
 	}
@@ -50,7 +50,7 @@ func savepointInspect(a *app) *cobra.Command {
 
 var inspectColumns = []state.Column{{Name: "field", Type: "string"}, {Name: "value", Type: "string"}}
 
-func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, format string) error {
+func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, format string, tables databaseTables) error {
 	if format == FormatJSON {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
@@ -76,7 +76,11 @@ func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, forma
 		rows = append(rows, [2]string{"state " + s.State, fmt.Sprintf("%d rows, digest %016x", s.Rows, s.Digest)})
 	}
 	for _, at := range i.Positions {
-		rows = append(rows, [2]string{fmt.Sprintf("position %s %s-%d", at.Source, at.Topic, at.Partition), fmt.Sprint(at.Next)})
+		field := "position " + at.Source
+		if format != FormatTable || !tables.has(at.Source) {
+			field += fmt.Sprintf(" %s-%d", at.Topic, at.Partition)
+		}
+		rows = append(rows, [2]string{field, fmt.Sprint(at.Next)})
 	}
 	for _, r := range rows {
 		table = append(table, []value.Value{value.StringOf(r[0]), value.StringOf(r[1])})

@@ -57,7 +57,7 @@ var databaseColumns = []state.Column{
 func printPartitions(w io.Writer, format string, columns []state.Column, rows [][]value.Value, databases []server.DatabaseStatus) error {
 	if format == FormatTable || len(databases) == 0 {
 		printDatabases(w, databases)
-		return printRows(NewPrinter(format, w), columns, rows)
+		return tablesOf(databases).printRows(NewPrinter(format, w), columns, rows)
 	}
 	for i, row := range rows {
 		rows[i] = append(row, databaseValues(databases, row[0].Str())...)

@@ -17,7 +17,7 @@ func explainOutline(w io.Writer, pl *plan.Plan) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, "pipeline", pl.Name)
 	for _, line := range o.Settings {
-		fmt.Fprintln(&b, " ", o.Reword(line))
+		fmt.Fprintln(&b, " ", line)
 	}
 	for _, r := range o.Relations {
 		fmt.Fprintf(&b, "\n%s %s (%s)\n", r.Kind, r.Name, columnsText(r))
@@ -43,7 +43,7 @@ func explainOutline(w io.Writer, pl *plan.Plan) error {
 		if i == 0 {
 			fmt.Fprintln(&b)
 		}
-		fmt.Fprintln(&b, "warning:", o.Reword(text))
+		fmt.Fprintln(&b, "warning:", text)
 	}
 	fmt.Fprintf(&b, "\n%s is valid; --internals shows the plan of each query\n", o.File)
 	_, err := io.WriteString(w, b.String())
@@ -96,14 +96,16 @@ func destinationOf(sink, description string) string {
 
 // isAboutResults reports whether a remark on retention is about a state that the tables and queries determine.
 func isAboutResults(r plan.Remark) bool {
-	kind, name, _ := strings.Cut(r.What, " ")
-	return kind == "copy" || strings.HasPrefix(kind, "state") && name != compute.RejectedState
+	part := plan.PartOf(r)
+	return part != "" && part != compute.RejectedState
 }
 
 // reworded returns remarks in the words of the file, each once.
 func reworded(o *plan.Outline, remarks []plan.Remark) (all []plan.Remark) {
 	for _, r := range remarks {
-		r = plan.Remark{What: strings.TrimPrefix(o.Reword(r.What), "state "), Says: o.Reword(r.Says)}
+		if part := plan.PartOf(r); part != "" {
+			r = plan.Remark{What: o.Label(part), Says: r.Says}
+		}
 		if !slices.Contains(all, r) {
 			all = append(all, r)
 		}

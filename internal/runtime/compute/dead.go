@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -51,7 +52,7 @@ func loadTally(ctx context.Context, db Store) (deadTally, error) {
 		c, err := parseDeadPeriod(row.Key, row.Value)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
-				fmt.Errorf("state %s, key %x: %w", DeadState, row.Key, err), remedy.Restore)
+				phrase.Errorf("%s, key %x: %w", phrase.State(DeadState), row.Key, err), remedy.Restore)
 		}
 		t = append(t, c)
 	}

@@ -62,7 +62,7 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 		}
 	} else {
 		if size := len(row) + len(sequence); !w.growth.Fits(size) {
-			return nil, w.growth.Check(size, "stream "+w.exchange.Name+", key "+w.keyText(key))
+			return nil, w.growth.Check(size, w.nameKey(key))
 		}
 		if w.tmp, _, err = st.Update(w.tmp[:0], row, sequence); err == nil && row == nil {
 			w.tmp, err = agg.Folded(w.tmp)
@@ -98,7 +98,7 @@ func (w *shardWorker) grew(key []byte, added int, size func() (int, error)) erro
 	if err != nil {
 		return err
 	}
-	return w.growth.Check(n, "stream "+w.exchange.Name+", key "+w.keyText(key))
+	return w.growth.Check(n, w.nameKey(key))
 }
 
 // wholeRows reports whether batches must write the lists of st whole. Kept changes and traces must not depend on a

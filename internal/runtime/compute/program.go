@@ -84,12 +84,12 @@ func StatesOf(e *plan.Exchange) []*plan.State {
 // leaves room for the persists before the exchange.
 func (p *Program) stageAfter(i int) int { return (i + 1) * (len(p.plan.Persists) + 1) }
 
-// Located adds the pipeline and txid to an error, and words it as the pipeline's file does. It leaves a wrapped error
-// alone, because the wrapper may carry meaning, as pebblestate.ErrUnknownOutcome does.
+// Located adds the pipeline and txid to an error, and words it as the pipeline's file does. It adds nothing to a wrapped
+// error, because the wrapper may carry meaning, as pebblestate.ErrUnknownOutcome does.
 func (p *Program) Located(err error, txid batch.Txid) error {
 	e, ok := err.(*batch.Error) //nolint:errorlint // see above
 	if !ok {
-		return err
+		return p.plan.Speller().Error(err)
 	}
 	c := *e
 	if c.Pipeline == "" {
@@ -98,8 +98,7 @@ func (p *Program) Located(err error, txid batch.Txid) error {
 	if c.Txid == 0 {
 		c.Txid = txid
 	}
-	p.plan.Outline.Explain(&c)
-	return &c
+	return p.plan.ForUser(c)
 }
 
 // SchemasOf lists the schemas of all states that a plan keeps, including the engine's own.

@@ -3,11 +3,11 @@ package compute
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -57,7 +57,7 @@ func (s *Stages) readAges(ctx context.Context, key []byte, prior Past) (ages []a
 	}
 	if err := r.Done(); err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "expire rejected rows",
-			fmt.Errorf("state %s: %w", rejectedAgesState, err), remedy.Restore)
+			phrase.Errorf("%s: %w", phrase.State(rejectedAgesState), err), remedy.Restore)
 	}
 	return ages, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -458,7 +459,7 @@ func (w *shardWorker) pin(key []byte, size int) error {
 		return nil
 	}
 	return w.pinned.Pin(copies*size, &spill.Content{
-		Op: "process", What: fmt.Sprintf("stream %s, key %s: its value or its rows in one batch", w.exchange.Name, w.keyText(key)),
+		Op: "process", Of: w.nameKey(key), What: "its value or its rows in one batch",
 		Remedy: "keep fewer rows for each key, spread them over more keys, or " + spill.SmallerBatches,
 	})
 }
@@ -523,9 +524,13 @@ func (w *shardWorker) keyText(key []byte) string {
 	return fmt.Sprintf("%x", key)
 }
 
+// nameKey names a key of the exchange in a message.
+func (w *shardWorker) nameKey(key []byte) phrase.Phrase {
+	return phrase.Of("%s, key %s", phrase.Stream(w.exchange.Name), w.keyText(key))
+}
+
 func (w *shardWorker) fail(op string, key []byte, err error) error {
-	name := w.keyText(key)
-	return batch.NewError(batch.Permanent, CodeOf(err), op, fmt.Errorf("stream %s, key %s: %w", w.exchange.Name, name, err),
+	return batch.NewError(batch.Permanent, CodeOf(err), op, phrase.Errorf("%s: %w", w.nameKey(key), err),
 		"fix the function or the values of this key; nothing of this batch was applied")
 }
 

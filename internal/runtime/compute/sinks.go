@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -63,7 +64,7 @@ func LoadGiven(ctx context.Context, p *plan.Plan, db Store) ([]Given, error) {
 			continue
 		}
 		if all[i], err = parseGiven(row); err != nil {
-			damaged := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("state %s, sink %s: %w", SinksState, s.Name, err), remedy.Restore)
+			damaged := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", phrase.Errorf("%s, sink %s: %w", phrase.State(SinksState), s.Name, err), remedy.Restore)
 			damaged.Pipeline = p.Name
 			return nil, damaged
 		}

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -79,7 +79,7 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 		}
 	}
 	return 0, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load timers",
-		fmt.Errorf("state %s, key %x: not a valid timer", TimersState, b), remedy.Restore)
+		phrase.Errorf("%s, key %x: not a valid timer", phrase.State(TimersState), b), remedy.Restore)
 }
 
 // dueTimers returns, by shard, the sorted keys of an operator's state whose timers fire at time now, and a hint for the

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -85,7 +86,7 @@ func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet
 		name, start, closed, err := decodeWindow(row.Key, row.Value)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
-				fmt.Errorf("state %s, key %x: %w", windowsState, row.Key, err), remedy.Restore)
+				phrase.Errorf("%s, key %x: %w", phrase.State(windowsState), row.Key, err), remedy.Restore)
 		}
 		if stored[name] == nil {
 			stored[name] = map[string]int64{}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -231,7 +232,7 @@ func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ 
 		now := schemaText(s)
 		if ok && was != now && plan.IsEngineState(s.Name) {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
-				fmt.Errorf("state %s was kept as %s, this build keeps it as %s", s.Name, was, now), "use the build that wrote it, or restore a savepoint of this one")
+				phrase.Errorf("%s was kept as %s, this build keeps it as %s", phrase.State(s.Name), was, now), "use the build that wrote it, or restore a savepoint of this one")
 		}
 		if was != now {
 			changed = append(changed, s)

@@ -141,7 +141,7 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	var partitions []batch.Position
 	for _, at := range starts {
 		if !isMarker(at.Partition) {
-			p.log.Info("reading begins", "source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
+			p.logStart(at)
 			partitions = append(partitions, at)
 		}
 	}
@@ -163,4 +163,13 @@ func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
 				"source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
 		}
 	}
+}
+
+// logStart logs the position at which a new partition is read.
+func (p *planner) logStart(at batch.Position) {
+	if slices.Contains(p.plan.DatabaseTables(), at.Source) {
+		p.log.Info("reading begins", "source", at.Source)
+		return
+	}
+	p.log.Info("reading begins", "source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
 }

@@ -152,3 +152,9 @@ func segmentsOf(r batch.Range) (first, last uint64, ok bool) {
 	last, errLast := strconv.ParseUint(to, 10, 64)
 	return first, last, errFirst == nil && errLast == nil
 }
+
+// IsIdentity reports whether an inbox has planned the range with the given batch.Range.Identity.
+func IsIdentity(identity string) bool {
+	_, _, ok := segmentsOf(batch.Range{Identity: identity})
+	return ok
+}

@@ -96,7 +96,7 @@ func (m *migration) explain(err error) error {
 		if x := m.Plan.Outline.InternalOf(e.Partition.Source); x != nil {
 			e.Partition.Source = x.Name
 		}
-		m.Plan.Outline.Explain(e)
+		*e = *m.Plan.ForUser(*e)
 		e.Txid, e.Partition, e.Offset = 0, batch.Partition{}, batch.NoOffset
 	}
 	return err

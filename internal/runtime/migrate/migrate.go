@@ -53,7 +53,7 @@ type Target struct {
 
 func (t *Target) notef(format string, args ...any) {
 	if t.Notify != nil {
-		t.Notify(fmt.Sprintf(format, args...))
+		t.Notify(t.Plan.Speller().Sprintf(format, args...))
 	}
 }
 

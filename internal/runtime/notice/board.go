@@ -32,8 +32,8 @@ type Config struct {
 // Board holds the notices of one run. It implements compute.Notices, and is safe for concurrent use.
 type Board struct {
 	cfg     Config
-	watches map[string]*watch // by source; only Follow replaces it
-	outline atomic.Pointer[plan.Outline]
+	watches map[string]*watch         // by source; only Follow replaces it
+	plan    atomic.Pointer[plan.Plan] // for messages
 
 	mu       sync.Mutex // guards the fields below; a leaf
 	warnings []warning
@@ -44,8 +44,7 @@ type Board struct {
 // warning is the first warning about a subject.
 type warning struct {
 	plan.Warning
-	subject string // as the task gave it
-	reports int64  // of that subject; a task makes at most one for each batch
+	reports int64 // of that subject; a task makes at most one for each batch
 }
 
 // New returns an empty board.
@@ -59,7 +58,7 @@ func New(cfg Config) *Board {
 // batch may run meanwhile.
 func (b *Board) Follow(p *plan.Plan) {
 	b.cfg.Plan, b.watches = p, map[string]*watch{}
-	b.outline.Store(p.Outline)
+	b.plan.Store(p)
 	for _, s := range p.Sources {
 		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, p.Outline != nil, b.Warn)
 	}
@@ -71,25 +70,18 @@ func (b *Board) Follow(p *plan.Plan) {
 // Warn counts a warning, and logs it unless its subject has had one.
 func (b *Board) Warn(w plan.Warning) {
 	b.mu.Lock()
-	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.subject == w.Subject })
+	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.Subject == w.Subject })
 	known := i >= 0
 	if known {
 		b.warnings[i].reports++
 	} else {
-		subject := w.Subject
-		w = b.reworded(w)
-		b.warnings = append(b.warnings, warning{Warning: w, subject: subject, reports: 1})
+		w.Text = safetext.EscapeLine(w.Text)
+		b.warnings = append(b.warnings, warning{Warning: w, reports: 1})
 	}
 	b.mu.Unlock()
 	if !known {
 		b.cfg.Logger.Warn(w.Subject+": "+w.Text, "remedy", w.Remedy)
 	}
-}
-
-// reworded returns a warning in the terms of the pipeline's file. That is too slow to do for each batch.
-func (b *Board) reworded(w plan.Warning) plan.Warning {
-	o := b.outline.Load()
-	return plan.Warning{Subject: o.Reword(w.Subject), Text: safetext.EscapeLine(o.Reword(w.Text)), Remedy: o.Reword(w.Remedy)}
 }
 
 // Table checks a static table.

@@ -2,11 +2,13 @@ package notice
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -71,7 +73,7 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	c = &cause{Rejections: Rejections{
 		Kind: string(r.Kind), Step: r.Step, Count: 1, DeadLetters: deadLetter,
 		Cause: safetext.EscapeLine(text), Location: safetext.EscapeLine(b.locate(at)),
-		Remedy: b.outline.Load().Reword(r.Remedy),
+		Remedy: r.Remedy,
 	}}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +82,10 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 
 func (b *Board) locate(at plan.Origin) string {
 	if at.Offset == batch.NoOffset {
-		return b.outline.Load().Reword("stage " + at.Partition.Source)
+		return phrase.Stage(at.Partition.Source).Spell(b.plan.Load().Speller())
+	}
+	if p := b.plan.Load(); slices.Contains(p.DatabaseTables(), at.Partition.Source) {
+		return p.NamePartition(at.Partition) // the cause has the row's key
 	}
 	if b.cfg.Locate != nil {
 		if where := b.cfg.Locate(at); where != "" {

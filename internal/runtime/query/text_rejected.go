@@ -35,6 +35,9 @@ func (t rejectedTexts) Convert(row []value.Value) {
 		row[sourceColumn] = value.StringOf(t.outline.Label(at.Source))
 		row[partitionColumn], row[offsetColumn] = value.NullValue(), value.NullValue()
 	}
+	if r := t.outline.Relation(at.Source); r != nil && r.Kind == plan.KindTable && r.Connector == "postgres" {
+		row[topicColumn], row[partitionColumn] = value.NullValue(), value.NullValue()
+	}
 	for i, v := range row {
 		switch {
 		case v.IsNull():

@@ -48,7 +48,7 @@ func (s *Supervisor) Status() Status {
 			st.fail(fatal)
 		}
 		st.addDelays(t.gates, c.retrying.err)
-		st.addPartitions(t.exec)
+		st.addPartitions(t.exec, t.plan)
 		st.addDatabases(t.exec)
 		st.addSinks(t.exec, t.plan)
 		st.Watermarks = t.exec.Watermarks()
@@ -176,7 +176,7 @@ func (st *Status) addDelays(g *gates, retrying error) {
 	}
 }
 
-func (st *Status) addPartitions(x *exec.Executor) {
+func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 	committed := map[batch.Partition]int64{}
 	_, positions := x.Committed()
 	for _, p := range positions {
@@ -192,7 +192,7 @@ func (st *Status) addPartitions(x *exec.Executor) {
 				ps.Oldest = time.UnixMilli(s.Oldest).UTC()
 			}
 			if s.Err != nil {
-				st.Reasons = append(st.Reasons, s.Partition.String()+": "+s.Err.Error())
+				st.Reasons = append(st.Reasons, pl.Speller().Sprintf("%s: %v", pl.NamePartition(s.Partition), s.Err))
 			}
 			if ps.Err == nil { // a lagging topic does not make the pipeline unready
 				ps.Err = x.Aligner.Held(s.Partition)
