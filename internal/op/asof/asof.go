@@ -51,6 +51,7 @@ func HistorySchemas(table state.Schema) (own, index state.Schema) {
 func InstallHistory(e *plan.Exchange, keep time.Duration) *plan.State {
 	rows := e.OwnState()
 	own, index := HistorySchemas(rows.Schema)
+	e.LatestOf = "" // event time orders the versions, whatever their partitions
 	e.Kind = &plan.Process{
 		State: &plan.State{Schema: own}, Index: &plan.State{Schema: index}, Output: rows,
 		NewOperator: func() plan.Operator { return &History{Keep: int64(keep), Emit: rows.Emit} },

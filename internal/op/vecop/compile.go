@@ -209,6 +209,9 @@ func expire(e *plan.Exchange, x *stages.Operator) {
 
 func (c compiler) latestExchange(x *stages.Operator, l *rel.Latest, rows state.Schema) *plan.Exchange {
 	e := plan.Table(x.Name, rows)
+	if byArrival := !l.Captured && !l.Replicated; byArrival && len(x.Feeders) == 1 && x.Feeders[0].Scan != nil {
+		e.LatestOf = x.Feeders[0].Scan.Source
+	}
 	if x.Next != nil {
 		e.OwnState().Emit = stored.WithDeletes(x, plan.EmitUpdates)
 		e.Next = func() plan.StageTask { return c.newLatestStage(x) }
