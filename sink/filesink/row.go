@@ -170,7 +170,7 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		case "-infinity":
 			return value.IntOf(-math.MaxInt64), nil
 		}
-		at, err := time.Parse(time.RFC3339Nano, string(text))
+		at, err := value.ParseTime(time.RFC3339Nano, string(text))
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is no time of RFC 3339", text)
 		}

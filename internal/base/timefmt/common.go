@@ -1,5 +1,7 @@
 package timefmt
 
+import "strings"
+
 // readCommon reads the spellings that need no layout: a date, then optionally a time of day and a zone.
 //
 //	2026-01-31T10:00:00.5+01:00[Europe/Paris]   ISO 8601 and Java; also 20260131T100000Z
@@ -50,13 +52,17 @@ func (r *reader) dateAfterMonth(c *civil) (yearLast bool, err error) {
 
 // date reads a date that starts with a number.
 func (r *reader) date(c *civil) error {
+	if strings.HasPrefix(r.s, "+10000-") { // as ISO 8601 and Java write that year
+		r.accept('+')
+	}
 	n, digits := r.number(8)
 	first, sep := int(n), r.peek()
+	yearFirst := digits == 4 || digits == 5 && first == 10000 && sep == '-'
 	if digits == 8 && sep == 'T' {
 		c.year, c.month, c.day = first/10000, first/100%100, first%100
 		return nil
 	}
-	if digits == 0 || digits == 3 || digits > 4 || sep != '-' && sep != '/' && sep != '.' && sep != ' ' {
+	if digits == 0 || digits > 2 && !yearFirst || sep != '-' && sep != '/' && sep != '.' && sep != ' ' {
 		return errSpelling
 	}
 	r.accept(sep)
@@ -65,10 +71,10 @@ func (r *reader) date(c *civil) error {
 		return errSpelling
 	}
 	switch {
-	case digits == 4 && r.field(&c.day, 1, 2):
+	case yearFirst && r.field(&c.day, 1, 2):
 		c.year = first
 		return nil
-	case digits == 4:
+	case yearFirst:
 		return errSpelling
 	case r.field(&c.year, 4, 4):
 	case r.field(&c.year, 2, 2):

@@ -56,6 +56,9 @@ var spellings = [][4]string{
 	{"Fri Apr 03 10:00:00 UTC 2026", "", "", "2026-04-03T10:00:00Z"},
 	{"Fri Apr  3 10:00:00 2026", "", "", "2026-04-03T10:00:00Z"},
 	{"Fri Apr 03 05:00:00 CDT 2026", "", "America/Chicago", "2026-04-03T10:00:00Z"},
+	{"0001-01-01T00:00:00+01:00", "", "", "0000-12-31T23:00:00Z"},
+	{"9999-12-31 23:59:59-05", "", "", "10000-01-01T04:59:59Z"},
+	{"+10000-01-01T04:59:59Z", "", "", "10000-01-01T04:59:59Z"},
 	{"0001-01-01 00:00:00", "", "", "0001-01-01T00:00:00Z"},
 	{"9999-12-31 23:59:59.9999999999", "", "", "9999-12-31T23:59:59.999999999Z"},
 	// A skipped time moves forward and a repeated one is the earlier, on both sides of Greenwich.
@@ -110,7 +113,7 @@ func TestRefusalsNameTheSettingThatDecides(t *testing.T) {
 		{"0000-00-00 00:00:00", "", errNoDate},
 		{"31/04/2026", "%d/%m/%Y", errNoDate},
 		{"2026-366", "%Y-%j", errNoDate},
-		{"0001-01-01T00:00:00+01:00", "", errRange},
+		{"0000-12-31T00:00:00+01:00", "", errRange},
 	} {
 		if got, err := format(t, c.layout, "").Parse([]byte(c.text)); !errors.Is(err, c.want) {
 			t.Errorf("%q: got %s, %v; want %v", c.text, got.Value(), err, c.want)

@@ -237,7 +237,7 @@ func TestTimesOutOfRange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, year := range []int{0, 10000} {
+	for _, year := range []int{0, 10001} {
 		if b, err := keys.Encode(nil, time.Date(year, 6, 1, 0, 0, 0, 0, time.UTC)); !errors.Is(err, value.ErrTimeRange) {
 			t.Errorf("the year %d gives %x, %v", year, b, err)
 		}

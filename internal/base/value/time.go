@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
@@ -13,6 +14,9 @@ import (
 
 // Instant is a time in the years 1 to 9999: Era * 2^64 + Nanos nanoseconds since 1970-01-01T00:00:00Z. Era is 0 from
 // September 1677 to April 2262, so ordinary times are plain nanoseconds. Instants are ordered by Era, then by Nanos.
+//
+// The range has margins: the day before the year 1, and the year 10000. Databases write 0001-01-01 for "always" and
+// 9999-12-31 for "for ever", and a time zone or an added day moves those into the margins.
 type Instant struct {
 	Nanos int64
 	Era   int8
@@ -33,9 +37,22 @@ var ErrTimeRange = pgerror.New(pgerror.DatetimeFieldOverflow, "the time is outsi
 
 // The range of instants, in seconds since 1970.
 const (
-	firstSecond = -62135596800
-	lastSecond  = 253402300799
+	secondsPerDay = 24 * 60 * 60
+	year1         = -62135596800
+	year10000     = 253402300800
+
+	firstSecond = year1 - secondsPerDay
+	lastSecond  = year10000 + 366*secondsPerDay - 1
 )
+
+// InMargin reports whether t is finite, and before the year 1 or after the year 9999.
+func (t Instant) InMargin() bool {
+	if t.Era == 0 || t.IsInfinite() {
+		return false
+	}
+	second := t.Time().Unix()
+	return second < year1 || second >= year10000
+}
 
 // InstantOf converts t. It fails with ErrTimeRange.
 func InstantOf(t time.Time) (Instant, error) { return Unix(t.Unix(), int64(t.Nanosecond())) }
@@ -95,7 +112,7 @@ func (t Instant) Value() Value {
 // TimeOf returns the timestamp that lies the given nanoseconds after the start of 1970.
 func TimeOf(nanos int64) Value { return Instant{Nanos: nanos}.Value() }
 
-// FromTime returns t as a timestamp. It fails if t is outside the years 1 to 9999.
+// FromTime returns t as a timestamp. It fails if an Instant cannot hold t.
 func FromTime(t time.Time) (Value, error) {
 	at, err := InstantOf(t)
 	if err != nil {
@@ -142,4 +159,15 @@ func decodedTime(era byte, nanos int64) (Value, error) {
 		return Value{}, corrupt("a timestamp of era %d", t.Era)
 	}
 	return t.Value(), nil
+}
+
+// ParseTime is time.Parse for a layout that begins with the year. It also reads the year 10000, with or without the
+// plus sign that ISO 8601 gives it.
+func ParseTime(layout, text string) (time.Time, error) {
+	rest, ok := strings.CutPrefix(strings.TrimPrefix(text, "+"), "10000-")
+	if !ok {
+		return time.Parse(layout, text)
+	}
+	t, err := time.Parse(layout, "2000-"+rest) // that year has the same days
+	return t.UTC().AddDate(8000, 0, 0), err
 }

@@ -141,9 +141,9 @@ func TestWireValuesThatCantBeHeld(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	far := time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
+	far := time.Date(10001, 1, 1, 0, 0, 0, 0, time.UTC)
 	if _, err := w.Append(nil, &far); err == nil || !strings.Contains(err.Error(), "outside the years 1 to 9999") {
-		t.Errorf("year 10000: %v", err)
+		t.Errorf("year 10001: %v", err)
 	}
 	c, err := value.WireOf[*tree]()
 	if err != nil {

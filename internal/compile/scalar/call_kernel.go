@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
-func newCallKernel(e *Expr, args []kernel) kernel {
+func newCallKernel(e *Expr, args []kernel) *callKernel {
 	n := len(args)
 	k := &callKernel{
 		f: e.Func, t: e.Type.Type, args: args, text: e.Text, site: e.N, bufs: make([]vec.Column, n), cols: make([]*vec.Column, n),

@@ -84,7 +84,11 @@ func newKernel(e *Expr, in *columns) kernel {
 	case Member:
 		return &memberKernel{base: args[0], index: args[1], t: t, optional: e.Name != "", text: e.Text}
 	case Apply:
-		return newCallKernel(e, args)
+		call := newCallKernel(e, args)
+		if e.RefusesMargins {
+			call.refuseMargins()
+		}
+		return call
 	case Invalid, Lambda:
 	}
 	panic(fmt.Sprintf("scalar: the operation %q of %s does not compile", e.Op, e.Text))

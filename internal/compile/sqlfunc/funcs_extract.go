@@ -30,10 +30,23 @@ func secondsOf(scale int) field {
 	}
 }
 
+// numberOfYear converts Go's year 0 to -1, which stands for 1 BC.
+func numberOfYear(year int) int64 {
+	if year == 0 {
+		return -1
+	}
+	return int64(year)
+}
+
 // yearsOf counts periods of years. up is added to a year first, for periods that begin with the year 1.
 func yearsOf(years, up int64) field {
 	return field{
-		ofTime:     func(t time.Time) int64 { return (int64(t.Year()) + up) / years },
+		ofTime: func(t time.Time) int64 {
+			if t.Year() == 0 && up > 0 {
+				return -1
+			}
+			return (int64(t.Year()) + up) / years
+		},
 		ofInterval: func(v interval) int64 { return v.Months / 12 / years },
 	}
 }
@@ -55,12 +68,13 @@ var fields = map[string]field{
 		ofTime: func(t time.Time) int64 { return int64(t.Month()) }, ofInterval: func(v interval) int64 { return v.Months % 12 },
 	},
 	"year": {
-		ofTime: func(t time.Time) int64 { return int64(t.Year()) }, ofInterval: func(v interval) int64 { return v.Months / 12 },
+		ofTime:     func(t time.Time) int64 { return numberOfYear(t.Year()) },
+		ofInterval: func(v interval) int64 { return v.Months / 12 },
 	},
 	"decade": yearsOf(10, 0), "century": yearsOf(100, 99), "millennium": yearsOf(1000, 999),
 	"quarter": {ofTime: func(t time.Time) int64 { return int64(t.Month()+2) / 3 }},
 	"week":    {ofTime: func(t time.Time) int64 { _, week := t.ISOWeek(); return int64(week) }},
-	"isoyear": {ofTime: func(t time.Time) int64 { year, _ := t.ISOWeek(); return int64(year) }},
+	"isoyear": {ofTime: func(t time.Time) int64 { year, _ := t.ISOWeek(); return numberOfYear(year) }},
 	"dow":     {ofTime: func(t time.Time) int64 { return int64(t.Weekday()) }},
 	"isodow":  {ofTime: func(t time.Time) int64 { return int64(t.Weekday()+6)%7 + 1 }},
 	"doy":     {ofTime: func(t time.Time) int64 { return int64(t.YearDay()) }},

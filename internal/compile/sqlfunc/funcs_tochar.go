@@ -50,8 +50,17 @@ type pattern struct {
 	layout string // of the word, for time.Format
 }
 
-func modulo(name string, n int64) func(time.Time) int64 {
+// unsigned returns a field without the sign that it has in 1 BC.
+func unsigned(name string) func(time.Time) int64 {
 	f := fields[name].ofTime
+	return func(t time.Time) int64 {
+		n := f(t)
+		return max(n, -n)
+	}
+}
+
+func modulo(name string, n int64) func(time.Time) int64 {
+	f := unsigned(name)
 	return func(t time.Time) int64 { return f(t) % n }
 }
 
@@ -60,10 +69,10 @@ func hour12(t time.Time) int64 { return int64(t.Hour()+11)%12 + 1 }
 // patterns has each keyword before those that it begins with. One without a number or a layout is not supported.
 var patterns = []pattern{
 	{name: "Y,YYY"},
-	{name: "YYYY", width: 4, number: fields["year"].ofTime},
+	{name: "YYYY", width: 4, number: unsigned("year")},
 	{name: "YYY", width: 3, number: modulo("year", 1000)},
 	{name: "YY", width: 2, number: modulo("year", 100)},
-	{name: "IYYY", width: 4, number: fields["isoyear"].ofTime},
+	{name: "IYYY", width: 4, number: unsigned("isoyear")},
 	{name: "IW", width: 2, number: fields["week"].ofTime},
 	{name: "IDDD"},
 	{name: "ID", number: fields["isodow"].ofTime},

@@ -112,7 +112,7 @@ func appendText(dst []byte, v value.Value, t Type) []byte {
 	case t.Is(Timestamp):
 		return pgtext.AppendTimestamp(dst, stampOf(v.Instant()), ' ')
 	case t.Is(Timestamptz):
-		return append(pgtext.AppendTimestamp(dst, stampOf(v.Instant()), ' '), "+00"...)
+		return pgtext.AppendTimestamptz(dst, stampOf(v.Instant()), time.UTC)
 	case t == Interval:
 		return decodeInterval(v.Str()).Append(dst)
 	}
@@ -205,7 +205,7 @@ func jsonOf(v value.Value, t Type) pgtext.JSON {
 	case t.Is(Timestamp):
 		return pgtext.JSONString(string(pgtext.AppendTimestamp(nil, stampOf(v.Instant()), 'T')))
 	case t.Is(Timestamptz):
-		return pgtext.JSONString(string(pgtext.AppendTimestamp(nil, stampOf(v.Instant()), 'T')) + "+00:00")
+		return pgtext.JSONString(string(pgtext.AppendJSONTimestamptz(nil, stampOf(v.Instant()), time.UTC)))
 	}
 	return pgtext.JSONString(textOf(v, t))
 }

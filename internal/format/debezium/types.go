@@ -371,7 +371,7 @@ func isoTime(text string) (value.Value, error) {
 	if !strings.Contains(text, "T") {
 		layout = time.DateOnly + "Z07:00"
 	}
-	t, err := time.Parse(layout, text)
+	t, err := value.ParseTime(layout, text)
 	if err != nil {
 		return value.Value{}, batch.WithRemedy(fmt.Errorf("%.40q is not a time within the years 1 to 9999", text),
 			"declare the column as a string if it can hold infinity")

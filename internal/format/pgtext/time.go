@@ -2,6 +2,7 @@ package pgtext
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -45,31 +46,52 @@ func (s Stamp) Floor(unit int64) Stamp {
 	return s - Stamp((int64(s)%unit+unit)%unit)
 }
 
-// Check fails outside the years 1 to 9999.
+// Check fails if s is infinite, or if a value.Instant cannot hold it.
 func (s Stamp) Check() error {
-	if s < -62135596800*Second || s >= 253402300800*Second {
-		return value.ErrTimeRange
+	_, err := value.InstantOf(s.Time())
+	return err
+}
+
+// year1 is the start of the year 1. Go calls the year before it 0, and PostgreSQL calls it 1 BC.
+const year1 Stamp = -62135596800 * Second
+
+const eraBC = " BC"
+
+// appendEra ends the text of a date or a timestamp.
+func appendEra(dst []byte, s Stamp) []byte {
+	if s < year1 && !s.IsInfinite() {
+		return append(dst, eraBC...)
 	}
-	return nil
+	return dst
 }
 
 // AppendDate writes the date.
-func AppendDate(dst []byte, s Stamp) []byte {
+func AppendDate(dst []byte, s Stamp) []byte { return appendEra(appendDay(dst, s), s) }
+
+func appendDay(dst []byte, s Stamp) []byte {
 	switch s {
 	case Infinity:
 		return append(dst, "infinity"...)
 	case NegativeInfinity:
 		return append(dst, "-infinity"...)
 	}
+	if s < year1 {
+		year, month, day := s.Time().Date()
+		return fmt.Appendf(dst, "%04d-%02d-%02d", 1-year, month, day)
+	}
 	return s.Time().AppendFormat(dst, time.DateOnly)
 }
 
 // AppendTimestamp writes the date and the time of day, with a separator between them.
 func AppendTimestamp(dst []byte, s Stamp, separator byte) []byte {
+	return appendEra(appendDayAndTime(dst, s, separator), s)
+}
+
+func appendDayAndTime(dst []byte, s Stamp, separator byte) []byte {
 	if s.IsInfinite() {
 		return AppendDate(dst, s)
 	}
-	return s.Time().AppendFormat(append(AppendDate(dst, s), separator), "15:04:05.999999")
+	return s.Time().AppendFormat(append(appendDay(dst, s), separator), "15:04:05.999999")
 }
 
 // Timestamp is a date and a time of day as they were written.
@@ -96,7 +118,8 @@ func ParseTimestamp(s string) (t Timestamp, err error) {
 		return Timestamp{Date: infinite, Wall: infinite}, nil
 	}
 	var clock int64
-	var ok bool
+	var ok, bc bool
+	r.rest, bc = strings.CutSuffix(r.rest, eraBC)
 	if t.Date, ok = r.date(); ok && len(r.rest) > 1 && strings.IndexByte("Tt ", r.rest[0]) >= 0 {
 		if after := strings.TrimLeft(r.rest[1:], " "); after != "" && isDigit(after[0]) {
 			r.rest = after
@@ -107,6 +130,10 @@ func ParseTimestamp(s string) (t Timestamp, err error) {
 	if ok && r.rest != "" && (r.rest[0] != '-' || strings.Contains(s, ":")) {
 		r.rest = strings.TrimLeft(r.rest, " ")
 		t.Zone, ok = r.zone()
+	}
+	if bc { // only the last day of 1 BC is in range
+		t.Date -= 365 * Day
+		ok = ok && t.Date == year1-Day
 	}
 	t.Wall = t.Date + Stamp(clock)
 	if !ok || r.rest != "" {
@@ -170,7 +197,11 @@ func (r *cursor) fraction() float64 {
 }
 
 func (r *cursor) date() (Stamp, bool) {
-	year := r.number(4, 4)
+	digits := 4
+	if strings.HasPrefix(r.rest, "10000-") {
+		digits = 5
+	}
+	year := r.number(digits, digits)
 	if !r.skip("-") {
 		return r.dateOf(year, r.number(2, 2), r.number(2, 2))
 	}
@@ -187,11 +218,11 @@ func (r *cursor) dateOf(year, month, day int) (Stamp, bool) {
 	return date, min(year, month, day) >= 0 && r.require(exists, pgerror.DatetimeFieldOverflow)
 }
 
-// MakeDate returns a date, and whether it exists in the years 1 to 9999.
+// MakeDate returns a date, and whether it exists in the years 1 to 10000.
 func MakeDate(year, month, day int) (Stamp, bool) {
 	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
 	y, m, d := t.Date()
-	return StampOf(t), y == year && int(m) == month && d == day && year >= 1 && year <= 9999
+	return StampOf(t), y == year && int(m) == month && d == day && year >= 1 && year <= 10000
 }
 
 func (r *cursor) timeOfDay() (micros int64, ok bool) {

@@ -93,7 +93,8 @@ func AppendJSONTimestamptz(dst []byte, s Stamp, zone *time.Location) []byte {
 
 func appendWithOffset(dst []byte, s Stamp, zone *time.Location, separator byte, alwaysMinutes bool) []byte {
 	offset := offsetAt(s, zone)
-	dst = AppendTimestamp(dst, s+offset, separator)
+	wall := s + offset
+	dst = appendDayAndTime(dst, wall, separator)
 	if s.IsInfinite() {
 		return dst
 	}
@@ -108,5 +109,5 @@ func appendWithOffset(dst []byte, s Stamp, zone *time.Location, separator byte, 
 	if offset%Minute != 0 {
 		dst = fmt.Appendf(dst, ":%02d", offset%Minute/Second)
 	}
-	return dst
+	return appendEra(dst, wall)
 }

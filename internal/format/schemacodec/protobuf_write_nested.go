@@ -31,6 +31,8 @@ func appendProtoMessage(dst []byte, s *protoShape, v value.Value) (_ []byte, err
 	switch fields := s.members(); {
 	case s.known == knownTime && v.Instant().IsInfinite():
 		err = errNotFinite(v, "a Timestamp")
+	case s.known == knownTime && v.Instant().InMargin():
+		err = fmt.Errorf("a Timestamp cannot hold %s: %w", v, value.ErrTimeRange)
 	case s.known == knownDecimal && v.Kind() == value.Decimal && v.Decimal().IsNaN():
 		err = errNotFinite(v, "a Decimal")
 	case s.known == knownTime:

@@ -34,7 +34,7 @@ func customs(t *testing.T) *scalar.Functions {
 		"glue":   func(a, b string) string { return a + b },
 		"panics": func(i int64) int64 { panic("odd") },
 		"later":  func(ts time.Time, n int) time.Time { return ts.Add(time.Duration(n) * time.Hour) },
-		"far":    func(time.Time) time.Time { return time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC) },
+		"far":    func(time.Time) time.Time { return time.Date(10001, 1, 1, 0, 0, 0, 0, time.UTC) },
 		"vat":    func(d decimal.Decimal) (decimal.Decimal, error) { return d.Mul(decimal.FromInt(2)) },
 		"tag": func(p *string) string {
 			if p == nil {
@@ -142,7 +142,7 @@ func TestCustom(t *testing.T) {
 		`reject(s)`:          `reject(s): it is odd`,
 		`broken(s)`:          `broken(s): its result is not valid UTF-8`,
 		`panics(i)`:          `panics(i): panic: odd`,
-		`far(at)`:            `far(at): 10000-01-01T00:00:00Z: the time is outside`,
+		`far(at)`:            `far(at): 10001-01-01T00:00:00Z: the time is outside`,
 		`twice(nil)`:         `twice() takes no nil`,
 		`pick(s, nil)`:       `pick() takes no nil`,
 		`width(string(any))`: `1`,

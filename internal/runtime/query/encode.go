@@ -186,7 +186,7 @@ func FromJSON(typ string, raw json.RawMessage) (value.Value, error) {
 		}
 		return value.BoolOf(b), nil
 	case "timestamp":
-		t, err := time.Parse(time.RFC3339Nano, text)
+		t, err := value.ParseTime(time.RFC3339Nano, text)
 		if err != nil || !quoted {
 			return wrong()
 		}

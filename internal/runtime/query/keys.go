@@ -92,7 +92,7 @@ func parseAs(typ, text string) (value.Value, error) {
 				return infinite.Value(), nil
 			}
 		}
-		t, err := time.Parse(time.RFC3339Nano, text)
+		t, err := value.ParseTime(time.RFC3339Nano, text)
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is not a time like 2006-01-02T15:04:05Z", text)
 		}

@@ -58,7 +58,7 @@ func TestRefusals(t *testing.T) {
 		{"row_to_json(i)", "needs the name of a table"},
 		{"'Infinity'::numeric", "cannot be infinite"},
 		{"extract(epoch FROM date 'infinity')", "isfinite()"},
-		{"'10000-01-01'::date", "years 1 to 9999"},
+		{"'10001-01-01'::date", "years 1 to 9999"},
 		{"'01/02/2024'::date", "of the form"},
 		{"'2024-01-01 10:00 EST'::timestamptz", "of the form"},
 		{"ts AT TIME ZONE '+05'", "Europe/Paris"},
