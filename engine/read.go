@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -190,7 +191,7 @@ func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), err
 	if err != nil {
 		return nil, err
 	}
-	return codec.Decode, nil
+	return func(key []byte) (K, error) { return codec.Decode(view.ShownKey(schema, key)) }, nil
 }
 
 func valueDecoder[V any](schema state.Schema) (func([]byte, *V) error, error) {
@@ -202,7 +203,7 @@ func valueDecoder[V any](schema state.Schema) (func([]byte, *V) error, error) {
 		return nil, err
 	}
 	return func(b []byte, v *V) (err error) {
-		*v, err = row.Decode(b)
+		*v, err = row.Decode(view.ShownValue(schema, b))
 		return err
 	}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -61,6 +62,7 @@ func checkColumns[T any](what string, have, stored []state.Column) error {
 
 // split separates a stored key into its window and the rest.
 func (d *rowDecoder[K, V]) split(stored []byte) (window, key []byte, err error) {
+	stored = view.ShownKey(d.schema, stored)
 	key = stored
 	for range d.windowColumns {
 		if _, key, err = value.DecodeKey(key); err != nil {

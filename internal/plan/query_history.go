@@ -7,17 +7,17 @@ type QueryHistory struct {
 	Name string
 	// Query is the QueryPlan.Query that the text has now.
 	Query string
-	// Uncorrected is the QueryPlan.Query that it had before the named Corrections, or "" if none changes it. A store that
-	// has the query under that digest keeps its stored plan, and so its old meaning, until a migration rebuilds it.
-	Uncorrected string
-	Corrections []string
+	// Uncorrected maps each other QueryPlan.Query that it had in an earlier release to the corrections that have changed
+	// it since. A store that has the query under such a digest keeps its stored plan, and so its old meaning, until a
+	// migration rebuilds it.
+	Uncorrected map[string][]string
 	// Mistake, if set, is one that earlier releases accepted. Only a store that has the query already may run it.
 	Mistake error
 }
 
 // IsOutdated reports whether a stored query is this one without its corrections.
 func (h QueryHistory) IsOutdated(stored QueryPlan) bool {
-	return h.Uncorrected != "" && stored.Name == h.Name && stored.Query == h.Uncorrected
+	return stored.Name == h.Name && h.Uncorrected[stored.Query] != nil
 }
 
 // Matches reports whether a stored query is this one, with or without its corrections.
@@ -32,5 +32,18 @@ func (p *Plan) CorrectionsOf(stored QueryPlan) []string {
 	if i < 0 {
 		return nil
 	}
-	return p.QueryHistory[i].Corrections
+	return p.QueryHistory[i].Uncorrected[stored.Query]
+}
+
+// QueryFlow returns the name of the Flow that describes a query and its plan.
+func QueryFlow(query string) string { return "query " + query }
+
+// QueryText returns the text of a query's Flow, or "" if there is no such query.
+func (d *Definition) QueryText(query string) string {
+	for _, f := range d.Flows {
+		if f.Name == QueryFlow(query) {
+			return f.Text
+		}
+	}
+	return ""
 }

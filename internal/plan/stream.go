@@ -84,4 +84,5 @@ type SQLColumn struct {
 	Type       sqltype.Type
 	PrimaryKey bool
 	NotNull    bool // of a view: its query cannot give null
+	KeepsScale bool // of a view: its rows hold the scale of each value, unless it is outdated
 }

@@ -16,9 +16,9 @@ type Columns struct {
 	Limit *scalar.Limit
 	// Once says that the query is computed once, and not maintained. Its plan then has no Track.
 	Once bool
-	// Frozen names the views and shared subtrees that are planned as release 5435f998 did, because a store has their
+	// Frozen has the views and shared subtrees that are planned as an earlier release did, because a store has their
 	// operators in that form. Later rules that would change those operators leave them alone.
-	Frozen map[string]bool
+	Frozen map[string]Age
 
 	last       ID
 	shared     []*Node
@@ -175,3 +175,17 @@ func Distinct(ids ...ID) (all []ID) {
 
 // Null returns the null of a type.
 func Null(t vec.Type) *scalar.Expr { return scalar.NewConstant(scalar.Source{}, t, value.NullValue()) }
+
+// Age says which of the planner's rules a plan lacks. Each age also lacks the rules that the lower ones do.
+type Age int
+
+// The ages of plans. That of a new plan is zero.
+const (
+	// BeforeOrderedConditions is release d8447103, which tests conditions as they are written, and refuses the margins
+	// of the range of times.
+	BeforeOrderedConditions Age = iota + 1
+	// BeforeCompleteKeys is release 5435f998, which neither completes the keys of joins nor orders joins to share them.
+	BeforeCompleteKeys
+
+	OldestAge = BeforeCompleteKeys
+)

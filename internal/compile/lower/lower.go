@@ -77,8 +77,8 @@ func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result
 	r := &Result{Fingerprint: k.fingerprint(c, root), step: step, root: root}
 	for _, p := range l.rows(c) {
 		columns := l.ensure(&p, k.labelled.All(root.Columns[1])...)
-		for i := range columns {
-			columns[i].Name = names[i]
+		for i, name := range names { // the scales of a view may follow
+			columns[i].Name = name
 		}
 		r.Paths = append(r.Paths, Rows{p.node, columns})
 	}

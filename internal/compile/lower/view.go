@@ -12,15 +12,19 @@ import (
 // fewest leading columns that identify a row, or else all columns.
 func (l *Lowerer) Store(r *Result) *rel.View {
 	name, columns := r.root.Name, r.Paths[0].Columns
+	values := r.root.Columns[0]
 	keyLength := 0
 	// Values without a declared type can differ and yet have one key, as JSON's null and SQL's do.
-	for keyLength < len(columns) && !r.root.Unique(r.root.Columns[0][:keyLength]...) {
+	for keyLength < len(columns) && !r.root.Unique(values[:keyLength]...) {
 		keyLength++
 		if untyped(columns[keyLength-1].Type.Type) {
 			keyLength = len(columns)
 		}
 	}
 	v := &rel.View{Shuffle: rel.Shuffle{Exchange: rel.Exchange{Name: name, Stream: name, State: &rel.State{Name: name}}}}
+	if v.KeepsScales = len(columns) > len(values); v.KeepsScales {
+		columns[len(values)].Name = "#scales"
+	}
 	v.Key = rel.Fields(columns[:keyLength])
 	for _, c := range columns[keyLength:] {
 		v.Fields = append(v.Fields, rel.CarriedField{Column: l.b.NewColumn(c.Field), OnSide: c.Name})

@@ -24,7 +24,7 @@ type keyCompleter struct {
 }
 
 func (c *keyCompleter) complete(n *node) *node {
-	if isFrozen(n, c.columns) {
+	if ageOf(n, c.columns) >= algebra.BeforeCompleteKeys {
 		return n
 	}
 	n = n.On(slices.Clone(n.In)...)

@@ -5,18 +5,33 @@ import "github.com/tridentd/tridentd/internal/compile/algebra"
 // A query plans the views that it reads again, and shares their operators because it arrives at the same ones. A rule
 // that is newer than a view's stored plan must therefore leave that view alone: see algebra.Columns.Frozen.
 
-// isFrozen reports whether n is the top of a frozen view or shared subtree.
-func isFrozen(n *node, columns *algebra.Columns) bool {
-	return n.Op == algebra.View && columns.Frozen[n.Name]
+// ageOf returns the age of the view or shared subtree whose top is n. It is zero for any other node.
+func ageOf(n *node, columns *algebra.Columns) algebra.Age {
+	if n.Op != algebra.View {
+		return 0
+	}
+	return columns.Frozen[n.Name]
 }
 
-// freezeShared freezes the shared subtrees that the frozen parts of a tree refer to. frozen says that n is in such a part.
-func freezeShared(n *node, columns *algebra.Columns, frozen bool) {
-	frozen = frozen || isFrozen(n, columns)
-	if frozen && n.Op == algebra.Shared {
-		columns.Frozen[n.Name] = true
+// rewriteUnfrozen is algebra.Node.Rewrite outside the parts of a tree that have the given age, or a higher one.
+func rewriteUnfrozen(n *node, columns *algebra.Columns, age algebra.Age, f func(*node) *node) *node {
+	if ageOf(n, columns) >= age {
+		return n
+	}
+	var inputs []*node
+	for _, in := range n.In {
+		inputs = append(inputs, rewriteUnfrozen(in, columns, age, f))
+	}
+	return f(n.On(inputs...))
+}
+
+// freezeShared freezes the shared subtrees that the frozen parts of a tree refer to. age is that of the part that n is in.
+func freezeShared(n *node, columns *algebra.Columns, age algebra.Age) {
+	age = max(age, ageOf(n, columns))
+	if n.Op == algebra.Shared && age > columns.Frozen[n.Name] {
+		columns.Frozen[n.Name] = age
 	}
 	for _, in := range n.In {
-		freezeShared(in, columns, frozen)
+		freezeShared(in, columns, age)
 	}
 }

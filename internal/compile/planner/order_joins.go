@@ -22,7 +22,7 @@ func orderJoins(n *node, columns *algebra.Columns) *node { return orderJoinsIn(n
 
 // orderJoinsIn is orderJoins for a subtree. frozen says that it is part of a frozen view.
 func orderJoinsIn(n *node, columns *algebra.Columns, frozen bool) *node {
-	frozen = frozen || isFrozen(n, columns)
+	frozen = frozen || ageOf(n, columns) >= algebra.BeforeCompleteKeys
 	var g joinGraph
 	if n.Op == algebra.Join || n.Op == algebra.Filter {
 		g.collect(n)

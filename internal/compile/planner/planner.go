@@ -46,6 +46,7 @@ var Rules = []Rule{
 	{"order_joins", orderJoins},
 	{"choose_join_keys", chooseJoinKeys},
 	{"close_keys", closeKeys},
+	{"order_conditions", orderConditions},
 }
 
 // MaxNodes limits the size of a tree. Unnesting copies subtrees, so a short query could otherwise take very long.

@@ -12,7 +12,7 @@ func withShared(root *node, columns *algebra.Columns) (*node, error) {
 	trees, size := []*node{root}, root.Size()
 	read := map[string][]id{} // of the subtrees that are still to be planned
 	for {
-		freezeShared(trees[len(trees)-1], columns, false)
+		freezeShared(trees[len(trees)-1], columns, 0)
 		trees[len(trees)-1].Contains(func(n *node) bool {
 			if n.Op == algebra.Shared {
 				read[n.Name] = append(read[n.Name], n.From...)

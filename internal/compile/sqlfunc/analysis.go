@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
@@ -104,4 +105,26 @@ func Readable(e *scalar.Expr) *scalar.Expr {
 		}
 		return n
 	})
+}
+
+// CanReachMargins reports whether the node itself can turn a row's values into a time that is value.Instant.InMargin.
+// Stored plans depend on the answer.
+func CanReachMargins(e *scalar.Expr) bool {
+	f := byFunc[e.Func]
+	givesTime := e.Type.Kind == vec.Time || e.Type.Elem == vec.Time
+	if f == nil || !f.fails || !givesTime || f.name == "date_trunc" {
+		return false
+	}
+	return len(e.Args) > 0 && !ReadsClock(e)
+}
+
+// CanFailOnValues is CanFailInPractice without the matches of a constant regular expression, which the binder has
+// checked. Such a match often guards a cast.
+func CanFailOnValues(e *scalar.Expr) bool {
+	return CanFailInPractice(e.Rewrite(func(n *scalar.Expr) *scalar.Expr {
+		if f := byFunc[n.Func]; f != nil && f.name == "regexp_like" && isConstant(n.Args[1]) && isConstant(n.Args[2]) {
+			return n.Args[0]
+		}
+		return n
+	}))
 }

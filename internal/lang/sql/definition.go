@@ -27,7 +27,7 @@ func (s *script) Define(d *plan.Definition) {
 	}
 	for _, q := range s.queries {
 		d.Queries = append(d.Queries, q.chosen)
-		d.Flows = append(d.Flows, plan.Flow{Name: "query " + q.Name, Text: q.text(), Sources: plan.SourcesOf(q.paths)})
+		d.Flows = append(d.Flows, plan.Flow{Name: plan.QueryFlow(q.Name), Text: q.text(), Sources: plan.SourcesOf(q.paths)})
 		if q.sink {
 			d.Sinks = append(d.Sinks, s.defineSink(q))
 		}

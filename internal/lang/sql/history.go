@@ -5,16 +5,19 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // historyOf relates a bound query to what earlier releases made of it.
 func (s *script) historyOf(q *query) plan.QueryHistory {
 	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
-	if q.Bound.Uncorrected != nil {
-		if old := lower.Fingerprint(q.Bound.Uncorrected.Root); old != h.Query {
-			h.Uncorrected, h.Corrections = old, q.Bound.Corrections
+	h.Uncorrected = map[string][]string{}
+	for _, old := range slices.Backward(q.Bound.Uncorrected) { // of equal digests, the newest counts
+		if digest := lower.Fingerprint(old.Root); digest != h.Query {
+			h.Uncorrected[digest] = old.Lacks
 		}
 	}
 	if len(q.Bound.Tolerated) > 0 {
@@ -26,37 +29,56 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 	return h
 }
 
-// readsOutdatedView reports whether q reads a view that keeps its stored plan without the corrections. q must then do
-// without them too. Otherwise it would compute that view a second time, from input that may be gone, and with other rows.
-func (s *script) readsOutdatedView(q *query) bool {
-	return slices.ContainsFunc(s.queries, func(view *query) bool {
-		return view.history.IsOutdated(view.chosen) && slices.Contains(q.Bound.Views, view.Name)
-	})
+// bindingToPlan returns the binding of a query that has no stored plan. If it reads a view whose stored plan lacks
+// corrections, it must do without them too. Otherwise it would compute that view a second time, from input that may be
+// gone, and with other rows.
+func (s *script) bindingToPlan(q *query) *sqlquery.Query {
+	var lacking []string
+	for _, view := range s.queries {
+		if slices.Contains(q.Bound.Views, view.Name) {
+			lacking = append(lacking, view.history.Uncorrected[view.chosen.Query]...)
+		}
+	}
+	for _, bound := range q.bindings() {
+		applies := func(correction string) bool { return !slices.Contains(bound.Lacks, correction) }
+		if !slices.ContainsFunc(lacking, applies) {
+			return bound
+		}
+	}
+	return q.Bound
 }
 
-// frozenViews returns the views that q reads, and whose stored plans lack rules that the planner has got since. q must
-// plan those views without the rules too. Otherwise it would compute them a second time, from input that may be gone.
-func (s *script) frozenViews(q *query) map[string]bool {
-	frozen := map[string]bool{}
+// bindings lists the query as this release and the earlier ones bind it.
+func (q *query) bindings() []*sqlquery.Query {
+	return append([]*sqlquery.Query{q.Bound}, q.Bound.Uncorrected...)
+}
+
+// frozenViews returns the ages of the stored plans of the views that q reads. q must plan those views with the rules of
+// their ages. Otherwise it would compute them a second time, from input that may be gone.
+func (s *script) frozenViews(q *query) map[string]algebra.Age {
+	frozen := map[string]algebra.Age{}
 	for _, view := range s.queries {
-		if view.stored && slices.Contains(q.Bound.Views, view.Name) && s.predatesRules(view) {
-			frozen[view.Name] = true
+		if view.stored && slices.Contains(q.Bound.Views, view.Name) {
+			if view.age == nil {
+				view.age = new(s.ageOfPlan(view))
+			}
+			frozen[view.Name] = *view.age
 		}
 	}
 	return frozen
 }
 
-// predatesRules reports whether the stored plan of a view differs from the one that the view would get now.
-func (s *script) predatesRules(view *query) bool {
-	if view.predates == nil {
-		bound := view.Bound
-		if view.history.IsOutdated(view.chosen) {
-			bound = view.Bound.Uncorrected
+// ageOfPlan returns the lowest age at which the planner arrives at the stored plan of a view.
+func (s *script) ageOfPlan(view *query) algebra.Age {
+	stored := lower.Fingerprint(view.root)
+	for age := range algebra.OldestAge {
+		for _, bound := range view.bindings() {
+			if root, err := s.planAnew(view, bound, age); err == nil && lower.Fingerprint(root) == stored {
+				return age
+			}
 		}
-		root, err := s.planAnew(view, bound)
-		view.predates = new(err != nil || lower.Fingerprint(root) != lower.Fingerprint(view.root))
 	}
-	return *view.predates
+	return algebra.OldestAge
 }
 
 // Correct implements pipeline.Computation.

@@ -66,8 +66,8 @@ type query struct {
 	chosen  plan.QueryPlan
 	history plan.QueryHistory
 
-	stored   bool  // root is the plan that the store has
-	predates *bool // caches script.predatesRules
+	stored bool         // root is the plan that the store has
+	age    *algebra.Age // caches script.ageOfPlan
 
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
@@ -113,11 +113,11 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		q.stored = err == nil
 		return
 	}
-	bound := q.Bound
-	if q.history.Uncorrected != "" && s.readsOutdatedView(q) {
-		bound, q.chosen.Query = q.Bound.Uncorrected, q.history.Uncorrected
+	bound := s.bindingToPlan(q)
+	if bound != q.Bound {
+		q.chosen.Query = lower.Fingerprint(bound.Root)
 	}
-	if q.root, err = s.planAnew(q, bound); err == nil {
+	if q.root, err = s.planAnew(q, bound, 0); err == nil {
 		q.chosen.Plan, err = algebra.Marshal(q.root)
 	}
 	if err != nil {
@@ -126,14 +126,16 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 	}
 }
 
-// planAnew plans one of the bindings of a query, whether or not the query has a stored plan.
-func (s *script) planAnew(q *query, bound *sqlquery.Query) (*algebra.Node, error) {
+// planAnew plans one of the bindings of a query with the rules of an age, whether or not it has a stored plan.
+func (s *script) planAnew(q *query, bound *sqlquery.Query, age algebra.Age) (*algebra.Node, error) {
 	bound.IDs.Frozen = s.frozenViews(q)
+	bound.IDs.Frozen[q.Name] = age
 	root, err := planner.Plan(bound.Root, bound.IDs)
 	if err != nil {
 		return nil, err
 	}
-	return planner.CompleteKeys(root, bound.IDs), nil
+	root = planner.CompleteKeys(root, bound.IDs)
+	return planner.AllowTimeMargins(root, bound.IDs), nil
 }
 
 // reportUnplanned reports an error of the planner.

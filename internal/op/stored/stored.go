@@ -126,8 +126,11 @@ func ownStates(x *stages.Operator) (s States) {
 	case *rel.Track:
 		keepsRows(trackSettings(op))
 	case *rel.View:
-		s.Rows = state.Schema{Name: x.State.Name, Kind: "rows", Key: key, Values: carriedColumns(x)}
+		s.Rows = ViewRows(x)
 		s.Auxiliary, received = view.CopiesSchema(s.Rows), s.Rows.Values
+		if op.KeepsScales {
+			s.Rows = view.WithoutScales(s.Rows)
+		}
 	case *rel.Dedup:
 		s.Rows = state.Schema{Name: x.State.Name, Kind: "opaque", Key: key}
 	case *rel.StateLookup:
@@ -313,4 +316,9 @@ func Capture(e *plan.Exchange, x *stages.Operator, l *rel.Latest) []*plan.Exchan
 		st.TimeSources = x.TimeSources
 	}
 	return all
+}
+
+// ViewRows describes all columns that a rel.View stores, including its scales.
+func ViewRows(x *stages.Operator) state.Schema {
+	return state.Schema{Name: x.State.Name, Kind: "rows", Key: types.StateColumns(x.Key), Values: carriedColumns(x)}
 }

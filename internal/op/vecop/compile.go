@@ -170,7 +170,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	case *rel.Events:
 		c.events(e, x, rows)
 	case *rel.View:
-		view.Install(e, rows)
+		view.Install(e, stored.ViewRows(x), rows)
 	case *rel.StateLookup:
 		if op.AsOf() {
 			if x.Retracted {

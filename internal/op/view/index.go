@@ -36,8 +36,9 @@ func AddIndexes(p *plan.Plan, name string, indexes []Index) {
 		p.Exchanges = append(p.Exchanges, x.exchange(p, at))
 	}
 	e.Next = func() plan.StageTask { return noRows{} }
+	withoutIndexes := e.Process().NewOperator
 	e.Process().NewOperator = func() plan.Operator {
-		o := &operator{rows: rows}
+		o := withoutIndexes().(*operator)
 		for slot, x := range bySlot { // order: each index has its own exchange
 			o.indexes = append(o.indexes, &indexFeed{slot: slot, encoder: newIndexEncoder(rows, x.Columns)})
 		}

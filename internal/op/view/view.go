@@ -6,6 +6,10 @@
 // second and each further copy is then followed by the copy's number, which readers ignore, and the operator's own
 // state has the number of copies as a uvarint. It has nothing for a row that occurs once.
 //
+// If the scales of some numbers vary by row, a further column follows the last one, and the schema does not list it. It
+// is in the key if rows can occur several times, and otherwise in the value. It holds bytes: for each such number, the
+// position of its column and its scale, as uvarints.
+//
 // An index is a state of its own with a row for each row of the view. All of them are in one shard, so that a reader
 // finds a range with one seek. The key has IndexPrefix, the value of each indexed column (see AppendIndexValue) and the
 // key of the view's row. The value has the length of that key as a uvarint, and the value of the view's row.
@@ -30,10 +34,11 @@ func CopiesSchema(rows state.Schema) state.Schema {
 	return state.Schema{Name: plan.RoleCopies.Of(rows.Name), Kind: "opaque", Key: rows.Key}
 }
 
-// Install makes e the exchange of a view. Its key is that of rows, and the row of a change has the other columns.
-func Install(e *plan.Exchange, rows state.Schema) {
+// Install makes e the exchange of a view. Its key is that of rows, and the row of a change has the other columns. shown
+// is the schema that readers see, which lacks the scales.
+func Install(e *plan.Exchange, rows, shown state.Schema) {
 	e.Kind = &plan.Process{
-		State: &plan.State{Schema: CopiesSchema(rows)}, Output: &plan.State{Schema: rows},
+		State: &plan.State{Schema: CopiesSchema(rows)}, Output: &plan.State{Schema: shown},
 		Changes: plan.Consolidated, IndexOnly: len(rows.Values) > 0,
 		NewOperator: func() plan.Operator { return &operator{rows: rows} },
 	}

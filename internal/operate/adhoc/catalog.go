@@ -116,7 +116,9 @@ func relationOf(t *query.Table) *sqlquery.Relation {
 	columns := query.Columns(t.Schema)
 	for _, c := range t.SQL {
 		if i := slices.IndexFunc(columns, func(s state.Column) bool { return s.Name == c.Name }); i >= 0 {
-			r.Columns = append(r.Columns, sqlquery.Column{Name: c.Name, Type: c.Type, Stored: storedType(columns[i])})
+			r.Columns = append(r.Columns, sqlquery.Column{
+				Name: c.Name, Type: c.Type, Stored: storedType(columns[i]), KeepsScale: c.KeepsScale,
+			})
 			if c.PrimaryKey {
 				r.Key = append(r.Key, c.Name)
 			}

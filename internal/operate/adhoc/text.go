@@ -67,7 +67,8 @@ func NewTexts(t *query.Table) query.Texts {
 // Convert implements query.Texts.
 func (t storedTexts) Convert(row []value.Value) {
 	for i, stored := range row {
-		if stored.IsNull() {
+		hasItsScale := stored.Kind() == value.String && t.types[i].Is(sqlfunc.Numeric) // see query.DecodeScaled
+		if stored.IsNull() || hasItsScale {
 			continue
 		}
 		switch v, err := sqlfunc.InputValue(stored, t.types[i]); {

@@ -160,7 +160,7 @@ func (f *changeFeed) addChanges(c *server.Changes) error {
 			c.Deleted = append(c.Deleted, key)
 			continue
 		}
-		row, err := query.Decode(nil, f.view.schema, key, stored)
+		row, err := query.DecodeFor(f.view.texts, nil, f.view.schema, key, stored)
 		if err != nil {
 			return err
 		}

@@ -125,7 +125,7 @@ func (v view) page(ctx context.Context, limit int, take func(key []byte, row []v
 		if !selected {
 			continue
 		}
-		row, err := query.Decode(nil, v.schema, r.Key, r.Value)
+		row, err := query.DecodeFor(v.texts, nil, v.schema, r.Key, r.Value)
 		if err != nil {
 			return nil, err
 		}

@@ -161,7 +161,7 @@ func (c rowCells) values(key, value []byte) (server.Cells, error) {
 	if value == nil {
 		return nil, nil
 	}
-	row, err := query.Decode(nil, c.schema, key, value)
+	row, err := query.DecodeFor(c.texts, nil, c.schema, key, value)
 	if err != nil {
 		return nil, err
 	}

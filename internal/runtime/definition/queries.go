@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -26,20 +27,47 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 		return nil, err
 	}
 	if head.Txid == 0 && len(head.Recorded) == 0 { // no result has the old meaning yet
-		return c.keepingQueries(func(string) bool { return false })
+		return c.keepingCurrentQueries(nil)
 	}
-	c.warnOfOutdatedQueries(log)
-	return c.keepingQueries(func(string) bool { return true })
+	if err := c.warnOfOutdatedQueries(log); err != nil {
+		return nil, err
+	}
+	kept, err := c.keepingQueries(nil)
+	if err != nil || kept == p {
+		return kept, err
+	}
+	return kept, c.warnOfFailingPlans(ctx, db, kept, log)
 }
 
-// keepingQueries returns the plan with the stored plans of its queries. Of the outdated ones, it takes those that keep
-// selects by name.
-func (c *Change) keepingQueries(keep func(name string) bool) (*plan.Plan, error) {
+// keepingQueries returns the plan with the stored plans of its queries, except those that are rebuilt.
+func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
+	rebuilt = plandiff.ShortNames(&c.Is, rebuilt)
 	choices := c.Plan.Choices
 	choices.QueryPlans = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
-		return c.Plan.CorrectionsOf(q) != nil && !keep(q.Name)
+		return slices.Contains(rebuilt, q.Name)
 	})
 	return c.Plan.Compile(choices)
+}
+
+// keepingCurrentQueries is keepingQueries without the stored plans that a correction has outdated.
+func (c *Change) keepingCurrentQueries(rebuilt []string) (*plan.Plan, error) {
+	rebuilt = slices.Clone(rebuilt)
+	for _, q := range c.Was.Queries {
+		if c.Plan.CorrectionsOf(q) != nil {
+			rebuilt = append(rebuilt, q.Name)
+		}
+	}
+	return c.keepingQueries(rebuilt)
+}
+
+// KeepingCurrentQueries returns the plan for a migration that corrects all outdated queries. Any other query keeps its
+// stored plan unless it is rebuilt, because a new plan may not fail on the same rows.
+func KeepingCurrentQueries(ctx context.Context, db Reader, p *plan.Plan, rebuilt []string) (*plan.Plan, error) {
+	c, err := ChangeOf(ctx, db, p)
+	if err != nil {
+		return nil, err
+	}
+	return c.keepingCurrentQueries(rebuilt)
 }
 
 // KeepingOutdatedQueries returns the plan for a migration that corrects only the queries which it is asked to rebuild.
@@ -49,28 +77,26 @@ func KeepingOutdatedQueries(ctx context.Context, db Reader, p *plan.Plan, rebuil
 	if err != nil {
 		return nil, err
 	}
-	rebuilt = plandiff.ShortNames(&c.Is, rebuilt)
-	return c.keepingQueries(func(name string) bool { return !slices.Contains(rebuilt, name) })
+	return c.keepingQueries(rebuilt)
 }
 
-// migrationTarget returns the plan that the remedy for a change leads to. That is p, with the stored plans of the outdated
+// migrationTarget returns the plan that the remedy for a change leads to. That is p, with the stored plans of the
 // queries that the change itself does not make it rebuild.
 func (c *Change) migrationTarget(p *plan.Plan) (*plan.Plan, error) {
 	corrected, kept := *c, *c
 	corrected.Plan = p
 	var err error
-	if kept.Plan, err = corrected.keepingQueries(func(string) bool { return true }); err != nil || kept.Plan == p {
+	if kept.Plan, err = corrected.keepingQueries(nil); err != nil || kept.Plan == p {
 		return p, err
 	}
 	d, _, _ := kept.suggest(plandiff.Decisions{})
 	if d.RebuildAll {
 		return p, nil
 	}
-	rebuilt := plandiff.ShortNames(&c.Is, d.Rebuild)
-	return corrected.keepingQueries(func(name string) bool { return !slices.Contains(rebuilt, name) })
+	return corrected.keepingQueries(d.Rebuild)
 }
 
-func (c *Change) warnOfOutdatedQueries(log hclog.Logger) {
+func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {
 	var corrections, queries []string
 	for _, q := range c.Was.Queries {
 		if lacking := c.Plan.CorrectionsOf(q); lacking != nil {
@@ -79,14 +105,52 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) {
 		}
 	}
 	if len(queries) == 0 {
-		return
+		return nil
 	}
 	slices.Sort(corrections)
-	d, rereads, _ := c.suggest(plandiff.Decisions{})
+	corrected := *c
+	if corrected.Plan, err = c.keepingCurrentQueries(nil); err != nil {
+		return err
+	}
+	d, rereads, _ := corrected.suggest(plandiff.Decisions{})
 	remedy := "stop the pipeline and run tridentd migrate with" + flagsOf(new(c.migrationOf(d))) + inputNeeded(d, rereads)
 	log.Warn("this release corrects the results of stored queries; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(slices.Compact(corrections), ", "), "queries", strings.Join(queries, ", "),
 		"remedy", remedy)
+	return nil
+}
+
+// warnOfFailingPlans names the views that have failing rows under the plan of an earlier release. kept has those plans.
+// A new plan fails on fewer rows.
+func (c *Change) warnOfFailingPlans(ctx context.Context, db Reader, kept *plan.Plan, log hclog.Logger) error {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close()           //nolint:errcheck // it only reads
+	if snap.Placement().Seeded { // only the slots of the cluster have the failing rows
+		return nil
+	}
+	var rebuild plan.Migration
+	for _, q := range c.Was.Queries {
+		failures := c.Was.State(plan.RoleFailures.Of(q.Name))
+		if failures == nil || kept.Definition.QueryText(q.Name) == c.Is.QueryText(q.Name) {
+			continue
+		}
+		_, fails, err := failing.ReadView(ctx, snap, failures.Schema)
+		if err != nil {
+			return err
+		}
+		if fails {
+			rebuild.Rebuild = append(rebuild.Rebuild, q.Name)
+		}
+	}
+	if rebuild.Rebuild != nil {
+		log.Warn("rows fail in views that an earlier release has planned; this release may accept them",
+			"views", strings.Join(rebuild.Rebuild, ", "),
+			"remedy", "stop the pipeline and run tridentd migrate with"+flagsOf(&rebuild))
+	}
+	return nil
 }
 
 // CheckQueries returns the first plan.QueryHistory.Mistake of a query that is new to the store, or has changed.

@@ -78,10 +78,17 @@ func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblest
 	if declared {
 		asked = o.With(pl.Migration)
 	}
+	if asked.RebuildAll {
+		return o.resolveKeepingMisread(ctx, pl, db)
+	}
+	corrected, err := definition.KeepingCurrentQueries(ctx, db, pl, asked.Rebuild)
+	if err != nil {
+		return nil, err
+	}
 	// The decisions may name states that only the corrected queries have, or only the outdated ones. That is an error
 	// for the other plan.
-	full, fullErr := o.resolveKeepingMisread(ctx, pl, db)
-	if asked.RebuildAll || fullErr == nil && len(full.Open) == 0 {
+	full, fullErr := o.resolveKeepingMisread(ctx, corrected, db)
+	if fullErr == nil && len(full.Open) == 0 {
 		return full, fullErr
 	}
 	kept, err := definition.KeepingOutdatedQueries(ctx, db, pl, asked.Rebuild)

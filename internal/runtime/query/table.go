@@ -179,17 +179,17 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := w.Begin(t.Txid(), Columns(t.Schema)); err != nil {
 		return err
 	}
-	return t.Rows(ctx, keys, func(row []value.Value) error {
-		if texts != nil {
-			texts.Convert(row)
-		}
-		return w.Row(row)
-	})
+	return t.rowsAs(ctx, texts, keys, w.Row)
 }
 
 // Rows passes the rows whose leading key columns equal keys (all rows if there are none) to emit. The row may be used
 // until emit returns.
 func (t *Table) Rows(ctx context.Context, keys []string, emit func(row []value.Value) error) error {
+	return t.rowsAs(ctx, nil, keys, emit)
+}
+
+// rowsAs is Rows with each row converted by texts, unless that is nil.
+func (t *Table) rowsAs(ctx context.Context, texts Texts, keys []string, emit func(row []value.Value) error) error {
 	prefixes, err := Prefixes(t.Schema, keys)
 	if err != nil {
 		return err
@@ -200,8 +200,11 @@ func (t *Table) Rows(ctx context.Context, keys []string, emit func(row []value.V
 			if err != nil {
 				return err
 			}
-			if row, err = Decode(row[:0], t.Schema, r.Key, r.Value); err != nil {
+			if row, err = DecodeFor(texts, row[:0], t.Schema, r.Key, r.Value); err != nil {
 				return err
+			}
+			if texts != nil {
+				texts.Convert(row)
 			}
 			if err := emit(row); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
 )
@@ -32,7 +33,7 @@ func TextFollows(w RowWriter, sqlTypes []string) { w.(TextWriter).TextFollows(sq
 type Texts interface {
 	// Types returns the SQL type of each of the table's Columns.
 	Types() []string
-	// Convert replaces each value of a row by its text, unless it is null.
+	// Convert replaces each value of a row by its text, unless it is null. The row should come from DecodeScaled.
 	Convert(row []value.Value)
 	// Parse returns the value that a text stands for in a column.
 	Parse(column int, text string) (value.Value, error)
@@ -80,4 +81,23 @@ func (t *Table) TextsFor(w RowWriter) Texts {
 		TextFollows(w, texts.Types())
 	}
 	return texts
+}
+
+// DecodeScaled is Decode for a row that will be shown as text. A number whose scale a view has stored with it comes as a
+// string that has its trailing zeros.
+func DecodeScaled(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
+	start := len(row)
+	row, err := Decode(row, s, key, val)
+	if err == nil {
+		view.SpellScaled(row[start:], s, key, val)
+	}
+	return row, err
+}
+
+// DecodeFor is DecodeScaled for a row that texts will convert, and Decode if texts is nil.
+func DecodeFor(texts Texts, row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
+	if texts == nil {
+		return Decode(row, s, key, val)
+	}
+	return DecodeScaled(row, s, key, val)
 }

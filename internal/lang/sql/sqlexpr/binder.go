@@ -63,7 +63,7 @@ type Binder struct {
 	checking     []*DeclaredType                // the domains whose constraints are being bound
 	arraysOfRows map[*ast.FuncCall]sqlfunc.Type // the calls of array_agg whose results become JSON, with its type
 
-	uncorrected bool // see WithoutCorrections
+	lacks       []string // see WithoutCorrections
 	corrections []string
 	ordersText  bool // see OrdersText
 

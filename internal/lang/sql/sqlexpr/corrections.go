@@ -15,20 +15,31 @@ const (
 	InfiniteCount = "infinite-count"
 	// JSONBZero makes a cast from text to jsonb fail for the escape \u0000.
 	JSONBZero = "jsonb-zero"
+	// NumericScale makes a view store the scale of a number that has one of several declared scales.
+	NumericScale = "numeric-scale"
 )
 
-// Corrects is called where a correction changes what is bound. It reports whether the Binder applies corrections.
+// CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
+var CorrectionsByRelease = [][]string{
+	{NumericScale},
+	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},
+}
+
+// Corrects is called where a correction changes what is bound. It reports whether the Binder applies it.
 func (b *Binder) Corrects(name string) bool {
-	if !b.uncorrected && !slices.Contains(b.corrections, name) {
+	if slices.Contains(b.lacks, name) {
+		return false
+	}
+	if !slices.Contains(b.corrections, name) {
 		b.corrections = append(b.corrections, name)
 	}
-	return !b.uncorrected
+	return true
 }
 
 // Corrections returns the names of the corrections that have been applied so far, sorted.
 func (b *Binder) Corrections() []string { return slices.Sorted(slices.Values(b.corrections)) }
 
-// WithoutCorrections returns a new Binder for the same file that applies no correction.
-func (b *Binder) WithoutCorrections() *Binder {
-	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, uncorrected: true}
+// WithoutCorrections returns a new Binder for the same file that does not apply the named corrections.
+func (b *Binder) WithoutCorrections(names []string) *Binder {
+	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, lacks: names}
 }

@@ -31,6 +31,8 @@ type Column struct {
 	At      int // its offset in the file
 	// Stored is the type of the values that a state holds for the column. It is zero for a column of a source.
 	Stored vec.Type
+	// KeepsScale says that a view stores the scale of each value: see sqlfunc.HasDeclaredScales.
+	KeepsScale bool
 }
 
 // Relation is a table or a named query.
@@ -77,9 +79,10 @@ type Query struct {
 	// OrdersText says that its rows can depend on a collation: see sqlexpr.Binder.OrdersText.
 	OrdersText bool
 
-	// Uncorrected is the query as it was before the named Corrections. It is nil if none applies.
-	Uncorrected *Query
-	Corrections []string
+	// Uncorrected has the query as earlier releases bound it, the newest first. It is nil if no correction applies.
+	Uncorrected []*Query
+	// Lacks names the corrections that an element of Uncorrected is without, sorted.
+	Lacks []string
 	// Tolerated are mistakes that an earlier release accepted. The query may run only in a store that has it already.
 	Tolerated []*parse.Error
 }
@@ -91,8 +94,18 @@ func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
 	if q == nil || len(exprs.Corrections()) == 0 {
 		return q
 	}
-	if old := bind(&binder{Binder: exprs.WithoutCorrections(), catalog: catalog}, r); old != nil {
-		q.Uncorrected, q.Corrections = old, exprs.Corrections()
+	var lacks []string
+	for _, added := range sqlexpr.CorrectionsByRelease {
+		applied := slices.DeleteFunc(exprs.Corrections(), func(name string) bool { return !slices.Contains(added, name) })
+		if len(applied) == 0 {
+			continue
+		}
+		lacks = slices.Concat(lacks, applied)
+		slices.Sort(lacks)
+		if old := bind(&binder{Binder: exprs.WithoutCorrections(lacks), catalog: catalog}, r); old != nil {
+			old.Lacks = lacks
+			q.Uncorrected = append(q.Uncorrected, old)
+		}
 	}
 	return q
 }
@@ -120,7 +133,10 @@ func bind(b *binder, r *Relation) *Query {
 	q.OrdersText = b.OrdersText()
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
-		q.Columns = append(q.Columns, Column{Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at})
+		q.Columns = append(q.Columns, Column{
+			Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at,
+			KeepsScale: slices.Contains(result.scaled, i),
+		})
 	}
 	return q
 }
@@ -158,6 +174,7 @@ type relation struct {
 	node    *algebra.Node
 	columns []column
 	order   []sortKey // over the rows of node; see inputOrder
+	scaled  []int     // the columns whose scales a view stores
 	unknown bool      // a mistake has been reported, so it may have further columns
 }
 
@@ -218,7 +235,11 @@ func (b *binder) stored(r *Relation, result relation) relation {
 		}
 		var id []algebra.ID
 		result.node, id = b.ids.Compute(result.node, c.name+"_shown", output)
-		values, shown = append(values, c.X.Column), append(shown, id...)
+		values = append(values, c.X.Column)
+		shown = append(shown, id...)
+	}
+	if r.Materialized {
+		shown = append(shown, b.addScales(&result)...)
 	}
 	result.node = &algebra.Node{Op: algebra.View, Name: r.Name, In: []*algebra.Node{result.node}, Columns: [][]algebra.ID{values, shown}}
 	return result
@@ -360,6 +381,7 @@ func (b *binder) table(t *Relation, alias string) relation {
 		r.node.Into, r.node.Exprs = append(r.node.Into, into), append(r.node.Exprs, x)
 		r.columns = append(r.columns, column{Value: sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked), name: c.Name})
 	}
+	b.addScaledTexts(t, &r)
 	return r
 }
 

@@ -35,6 +35,7 @@ type scan struct {
 	keepsKeys bool
 	// The columns of the key and of the value, up to the last that is needed. One that is not needed is nil.
 	keyColumns, valueColumns []*vec.Column
+	texts                    []scaledText
 
 	emit     consumer
 	capacity int // of the current block
@@ -62,6 +63,11 @@ func (c *compiler) table(n *node, need []id, w want) *rows {
 	var conversions []*expr
 	for _, needed := range need {
 		i := slices.Index(algebra.IDs(n.Into), needed)
+		if text := s.addScaledText(t, n.Into[i].Name); text != nil {
+			s.columns[needed] = text
+			conversions = append(conversions, n.Exprs[i])
+			continue
+		}
 		declared, _, _ := t.column(n.Into[i].Name)
 		at := slices.IndexFunc(stored, func(c state.Column) bool { return c.Name == declared.Name })
 		columns[at] = newColumn(declared.Stored)
@@ -245,12 +251,12 @@ func (s *scan) addIndexed(key, val []byte) bool {
 
 // add copies a stored row to the block. It returns false if the block must be flushed before the next call.
 func (s *scan) add(key, val []byte) bool {
-	if len(s.keyColumns) > 0 || s.keepsKeys {
+	if len(s.keyColumns) > 0 || s.keepsKeys || len(s.texts) > 0 {
 		s.keyData = append(s.keyData, key...)
 		s.keyEnds = append(s.keyEnds, len(s.keyData))
 	}
 	switch schema := &s.table.Schema; {
-	case len(s.valueColumns) == 0:
+	case len(s.valueColumns) == 0 && len(s.texts) == 0:
 	case schema.Kind == "rows":
 		s.valueData = append(s.valueData, val...)
 	default:
@@ -283,6 +289,9 @@ func (s *scan) flush() error {
 	s.run.read += int64(s.n)
 	s.run.keep(&s.most, s.ahead+blockSize(s.n, len(s.columns), len(s.keyData)+len(s.valueData)))
 	s.clear()
+	if err := s.fillScaledTexts(); err != nil {
+		return err
+	}
 	for i, c := range s.keyColumns {
 		if err := s.decode(c, i, s.keys, (*vec.Column).DecodeKeys, value.ViewKey); err != nil {
 			return err

@@ -1,0 +1,57 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// orderConditions makes each filter and join test the conditions that cannot fail before those that can. In
+// value::int > 1 AND name = 'retries', the cast then sees only the rows with that name. Both groups keep their order.
+func orderConditions(root *node, columns *algebra.Columns) *node {
+	return rewriteUnfrozen(root, columns, algebra.BeforeOrderedConditions, func(n *node) *node {
+		if n.Op != algebra.Filter && n.Op != algebra.Join {
+			return n
+		}
+		risky := map[id]bool{}
+		if n.Op == algebra.Filter {
+			addRiskyColumns(risky, n.In[0])
+		}
+		late, early := split(n.Exprs, func(c *expr) bool { return isRisky(c, risky) })
+		if n.Op == algebra.Filter && columns.Once && len(late) > 0 {
+			return algebra.Where(filterEarly(n.In[0], early), late...)
+		}
+		n.Exprs = slices.Concat(early, late)
+		return n
+	})
+}
+
+// filterEarly tests conditions below the projections at the top of a tree where it can. A query that runs once needs
+// that, because it computes a column for all rows of its Project.
+func filterEarly(n *node, conditions []*expr) *node {
+	if n.Op != algebra.Project {
+		return algebra.Where(n, conditions...)
+	}
+	below, above := split(conditions, n.In[0].Computes)
+	return algebra.Where(n.On(filterEarly(n.In[0], below)), above...)
+}
+
+// isRisky reports whether an expression can fail, or reads one of the given columns.
+func isRisky(e *expr, risky map[id]bool) bool {
+	return sqlfunc.CanFailOnValues(e) || readsAny(e, func(c id) bool { return risky[c] })
+}
+
+// addRiskyColumns adds the columns that the steps at the top of a tree can fail to compute. A column is computed when a
+// condition first reads it, so that condition can fail too.
+func addRiskyColumns(risky map[id]bool, n *node) {
+	if !n.IsStep() {
+		return
+	}
+	addRiskyColumns(risky, n.In[0])
+	if n.Op == algebra.Project {
+		for i, e := range n.Exprs {
+			risky[n.Into[i].ID] = isRisky(e, risky)
+		}
+	}
+}

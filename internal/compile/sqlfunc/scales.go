@@ -1,0 +1,68 @@
+package sqlfunc
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+)
+
+// A stored number has no trailing zeros, and readers add those of its type. The type of coalesce(price, 0) has no single
+// scale, so a view stores the scale of each such value with its row. Package op/view describes the layout.
+
+var appendScale = helper("append_scale(bytea,int4,int4) bytea", fnN(func(args list) (value.Value, error) {
+	scales := binary.AppendUvarint(slices.Clone(args[0].Bytes()), uint64(args[1].Int()))
+	return value.BytesOf(binary.AppendUvarint(scales, uint64(args[2].Int()))), nil
+}))
+
+// AppendScale adds the scale of the column at a position to the scales of a row, which are nil at first.
+func AppendScale(scales *scalar.Expr, position int, column Value) *scalar.Expr {
+	if scales == nil {
+		scales = Constant(Bytea, value.BytesOf([]byte{})).X
+	}
+	return appendScale.node(scales, integer(position).X, Coalesce(scaleOf.node(column.Text), integer(0).X))
+}
+
+// HasDeclaredScales reports whether the scale of a number varies by row, and comes from what the query declares:
+// numeric(p,s), round or a literal. It is false for a quotient, and for a column without a scale. lineage has the
+// expressions that each computed column comes from. The digests of queries depend on the answer.
+func HasDeclaredScales(v Value, lineage map[scalar.ColumnID][]*scalar.Expr) bool {
+	return v.Text != nil && scaleOrigins{lineage, map[scalar.ColumnID]bool{}}.declared(v.Text)
+}
+
+// scaleOrigins follows the Value.Text of a number, or its scale, back to where it is decided.
+type scaleOrigins struct {
+	lineage map[scalar.ColumnID][]*scalar.Expr
+	known   map[scalar.ColumnID]bool
+}
+
+func (o scaleOrigins) declared(e *scalar.Expr) bool {
+	f := byFunc[e.Func]
+	choosesScale := f != nil && f.result == scaled && f.plain == nil
+	switch {
+	case e.Type.Kind == vec.Decimal, e.Type.Kind == vec.Bool: // it carries no scale
+		return true
+	case choosesScale, AssumesScale(e):
+		return false
+	case e.Op == scalar.Column:
+		if _, ok := o.known[e.Column]; !ok {
+			o.known[e.Column] = o.allDeclared(o.lineage[e.Column])
+		}
+		return o.known[e.Column]
+	}
+	return hasScaledBranch(e) || o.allDeclared(e.Args)
+}
+
+func (o scaleOrigins) allDeclared(all []*scalar.Expr) bool {
+	return !slices.ContainsFunc(all, func(e *scalar.Expr) bool { return !o.declared(e) })
+}
+
+// hasScaledBranch reports whether a text, or one of its branches, has a constant number of digits after the point.
+func hasScaledBranch(text *scalar.Expr) bool {
+	if text.Op == scalar.If || text.Op == scalar.Coalesce {
+		return slices.ContainsFunc(text.Args, hasScaledBranch)
+	}
+	return text.Func == withScale.scalar && isConstant(text.Args[1]) && text.Args[1].Value.Int() > 0
+}
