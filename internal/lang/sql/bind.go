@@ -92,6 +92,9 @@ func newChangesStream(q *query) *stream {
 	stream := &stream{name: c.Stream, from: q.Name + queryStream, label: q.label(), query: q}
 	if c.Hidden != nil {
 		stream.steps = []string{decl.AssignmentsText("set", c.Hidden)}
+		for i := range c.Hidden {
+			stream.steps[0] += pipeline.Versions(&c.Hidden[i])
+		}
 	}
 	stream.steps = append(stream.steps, pipeline.EventsText(c.Op, c.Key))
 	x := rel.Exchange{Name: c.Stream + "." + strconv.Itoa(len(stream.steps)), Stream: c.Stream}
