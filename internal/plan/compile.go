@@ -15,8 +15,8 @@ type Choices struct {
 	// NonRetracting names the aggregates that count each update of their input as a new row, as they did in version 1.
 	// It accompanies InitialSemantics.
 	NonRetracting []string
-	// Outdated names the states and sources that keep the meaning they had before a correction, while the rest of the
-	// pipeline follows the current version. See Correction.Outdated.
+	// Outdated names the states, sources and sinks that keep the meaning they had before a correction, while the rest
+	// of the pipeline follows the current version. See Correction.Outdated.
 	Outdated []string
 	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
 	// changed keeps its stored plan, because its states belong to that plan.
@@ -60,6 +60,13 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	q := p.withStagesOf(other)
 	if !sameResults {
 		q.Text, q.Definition = other.Text, other.Definition
+	}
+	q.Sinks = slices.Clone(p.Sinks)
+	for i, s := range p.Sinks {
+		if c.KeepsSink(s.Name) != p.Choices.KeepsSink(s.Name) { // its connector has the key and the zone
+			q.Sinks[i] = other.Sinks[i]
+			replans = true
+		}
 	}
 	if replans {
 		q.Lines, q.Deriver = other.Lines, other.Deriver

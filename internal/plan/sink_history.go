@@ -1,6 +1,12 @@
 package plan
 
-import "github.com/tridentd/tridentd/batch"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/sink"
+)
 
 // SinkHistory is what a store remembers about the migrations of a sink in SQL.
 type SinkHistory struct {
@@ -9,4 +15,56 @@ type SinkHistory struct {
 	MovedAt batch.Txid `json:"moved_at,omitempty"`
 	// Left lists the QuerySink.Destination values that the sink has had before. The rows there are out of date.
 	Left []string `json:"left,omitempty"`
+	// RekeyedAt is the txid of the last migration that changed how a row becomes a key of the destination. Until the
+	// next output, the destination has the keys of Former.
+	RekeyedAt batch.Txid    `json:"rekeyed_at,omitempty"`
+	Former    sinkport.Form `json:"former,omitzero"`
+}
+
+// Rekey has an open sink delete its former keys with its next output, and reports whether there are any. written is the
+// txid of its last output.
+func (h SinkHistory) Rekey(s sink.Sink, written batch.Txid) bool {
+	r, ok := sinkport.As[sinkport.Rekeyer](s)
+	if !ok || written >= h.RekeyedAt {
+		return false
+	}
+	r.Rekey(h.Former, h.RekeyedAt)
+	return true
+}
+
+// SinkCorrection says that d8447103 and earlier releases wrote the rows of a sink in SQL differently.
+type SinkCorrection struct {
+	Sink, Name string
+	// DependsOnTable says that only the column types of the destination show whether a row differs. The sink itself
+	// then logs the warning.
+	DependsOnTable bool
+}
+
+// SinkCorrections lists those that can affect the plan, sorted by sink.
+func (p *Plan) SinkCorrections() (all []SinkCorrection) {
+	if p.Definition == nil {
+		return nil
+	}
+	for _, s := range p.Definition.Sinks {
+		form := p.Definition.SinkForms[s.Name]
+		if form.WiderKey {
+			all = append(all, SinkCorrection{Sink: s.Name, Name: sinkport.SinkKeys})
+		}
+		if form.Zone != "" {
+			all = append(all, SinkCorrection{Sink: s.Name, Name: sinkport.SinkZone, DependsOnTable: len(form.Types) > 0})
+		}
+	}
+	return all
+}
+
+// OutdatedSink returns the name by which Choices.Outdated lists a sink that does without its corrections.
+func OutdatedSink(name string) string { return "sink " + name }
+
+// KeepsSink reports whether a sink does without its corrections.
+func (c Choices) KeepsSink(name string) bool { return slices.Contains(c.Outdated, OutdatedSink(name)) }
+
+// HasOutdatedSink reports whether a stored definition has a sink in SQL that lacks any SinkCorrection.
+func (d *Definition) HasOutdatedSink(name string) bool {
+	form, known := d.SinkForms[name]
+	return d.Sink(name) != nil && (!known || form.Outdated)
 }

@@ -166,6 +166,9 @@ func (j *joint) setTransaction(tx *transaction) {
 
 func (j *joint) writeSteps(ctx context.Context, limit int) ([]sink.Refusal, error) {
 	for _, j.current = range j.members {
+		if err := j.current.deleteFormerKeys(ctx, j.tx, j.current.output); err != nil {
+			return nil, err
+		}
 		if err := j.findMoves(j.current); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,9 @@ type port = sinkport.Port
 type abilities struct{ *Sink }
 
 var (
-	_ sinkport.Typed  = abilities{}
-	_ sinkport.Joiner = abilities{}
+	_ sinkport.Formed    = abilities{}
+	_ sinkport.Rekeyer   = abilities{}
+	_ sinkport.Rehearser = abilities{}
+	_ sinkport.Typed     = abilities{}
+	_ sinkport.Joiner    = abilities{}
 )

@@ -66,8 +66,7 @@ func (s *Sink) setUp(ctx context.Context, epoch batch.Epoch) error {
 	case err != nil && p.missing:
 		return s.raced("creating the table", err)
 	case err != nil && s.refuses(err):
-		return configError("delete the rows whose key is null or repeated, and start again",
-			"the rows of table %s do not allow the key %s: %w", s.cfg.Table, strings.Join(s.cfg.Key, ", "), err)
+		return s.keyError(err)
 	case err != nil:
 		return s.failure("altering the table", err)
 	case done == nil:
@@ -84,26 +83,36 @@ func (s *Sink) setUp(ctx context.Context, epoch batch.Epoch) error {
 // nil if it ran none, because another process has changed the table meanwhile. The claim checks the table afterwards.
 func (s *Sink) runSetup(ctx context.Context) (done *setup, err error) {
 	err = s.in(ctx, func(tx *transaction) error {
-		if err := s.dialect.Lock(ctx, tx, s.cfg.progressName()+" setup", s.cfg.Timeout*2/3); err != nil {
-			return err
-		}
-		fit, err := s.fitTable(ctx, tx)
-		if err != nil {
-			return err
-		}
-		p, err := s.planSetupOf(ctx, tx, &fit)
-		if err != nil || len(p.problems) == 0 || p.blocked() {
-			return err
-		}
-		for _, statement := range p.statements {
-			if err := tx.exec(ctx, statement); err != nil {
-				return err
-			}
-		}
-		done = p
-		return nil
+		done, err = s.setUpIn(ctx, tx)
+		return err
 	})
 	return done, err
+}
+
+func (s *Sink) setUpIn(ctx context.Context, tx *transaction) (*setup, error) {
+	if err := s.dialect.Lock(ctx, tx, s.cfg.progressName()+" setup", s.cfg.Timeout*2/3); err != nil {
+		return nil, err
+	}
+	fit, err := s.fitTable(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.planSetupOf(ctx, tx, &fit)
+	if err != nil || len(p.problems) == 0 || p.blocked() {
+		return nil, err
+	}
+	for _, statement := range p.statements {
+		if err := tx.exec(ctx, statement); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// keyError is the error for a setup that the rows of the table do not allow.
+func (s *Sink) keyError(err error) error {
+	return configError("delete the rows whose key is null or repeated, and start again",
+		"the rows of table %s do not allow the key %s: %w", s.cfg.Table, strings.Join(s.cfg.Key, ", "), err)
 }
 
 // usedTablePrefix and a table's name form the name of a row in the progress table, which says that the sink has used

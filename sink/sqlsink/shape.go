@@ -16,6 +16,7 @@ type shape struct {
 	checks     []valueCheck  // as columns; nil for a column that changes no value
 	nested     []*bytesPaths // as columns, or empty; nil for a column without bytes inside its values
 	inlined    []int         // the columns among Config.Documents that take a document as any field, and not as text
+	times      []timeCast
 	// styles has the styles of each column of the key, or nil for one that keeps all keys apart. It is empty unless the
 	// sink tracks spellings.
 	styles [][]style
@@ -120,6 +121,11 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 	}
 	if d, ok := s.dialect.(nesting); ok {
 		if t.nested, err = d.nestedBytes(ctx, q, &s.cfg); err != nil {
+			return t, err
+		}
+	}
+	if s.cfg.URL != "" {
+		if t.times, err = timeCasts(s.form, t.columns); err != nil {
 			return t, err
 		}
 	}

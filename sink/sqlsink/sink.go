@@ -28,6 +28,11 @@ type Sink struct {
 	found   []jsonscan.Field  // room for what it finds
 	names   [][]byte          // of these fields, as JSON strings
 
+	form       sinkport.Form
+	correction string        // the remedy if that is outdated
+	former     sinkport.Form // see sinkport.Rekeyer
+	rekeyedAt  batch.Txid
+
 	identity atomic.Pointer[string] // the last shape.identity, for other sinks to read
 
 	mu       sync.Mutex
@@ -41,6 +46,8 @@ type Sink struct {
 	earlier, later []*Sink // the pipeline's other SQL sinks, by whether they commit before this one
 	// readsOthers is set once the table's deferred triggers may have read a table with another sink's prepared rows.
 	readsOthers bool
+	// rehearses is set if the sink only tries rows. It then tracks no spellings, because a row that waits stops nothing.
+	rehearses bool
 }
 
 var _ sink.Screener = (*Sink)(nil)
@@ -180,6 +187,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		return sink.Progress{}, s.failure("claim", err)
 	}
 	s.claimed, s.progress, s.shape = true, p, shape
+	s.warnOfUnconvertedTimes()
 	return p, nil
 }
 
@@ -280,6 +288,9 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink
 	}
 	s.tx = tx
 	if err := s.enter(ctx, tx); err != nil {
+		return nil, err
+	}
+	if err := s.deleteFormerKeys(ctx, tx, out); err != nil {
 		return nil, err
 	}
 	refused, err := s.write(ctx, tx, out, limit)

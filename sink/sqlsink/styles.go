@@ -59,7 +59,7 @@ func spelled(f jsonscan.Field) (kind string, text []byte) {
 // keyStyles returns shape.styles.
 func (s *Sink) keyStyles(ctx context.Context, q Queryer, t *shape) (all [][]style, _ error) {
 	d, ok := s.dialect.(keyed)
-	if !ok || !s.cfg.Upsert && !s.cfg.holdsState() {
+	if !ok || s.rehearses || !s.cfg.Upsert && !s.cfg.holdsState() {
 		return nil, nil
 	}
 	for k, i := range t.key {

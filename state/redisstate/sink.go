@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -82,7 +83,9 @@ func (h Hash) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 		t.beside += "slot-" + slot + ":"
 	}
 	t.ours = true // entries that are there before the first batch stay, like the rows of a table
-	return hashSink{t, t}, nil
+	s := &hashSink{Sink: t, t: t}
+	s.Port = sinkport.New(s, rekeyer{h, t})
+	return s, nil
 }
 
 // Check implements doctor.Checker.
@@ -93,7 +96,22 @@ func (h Hash) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 // hashSink adapts a table to the output of a stream, in which a key can occur more than once.
 type hashSink struct {
 	sink.Sink
+	sinkport.Port
 	t *table
+}
+
+type rekeyer struct {
+	hash Hash
+	t    *table
+}
+
+// Rekey implements sinkport.Rekeyer.
+func (r rekeyer) Rekey(former sinkport.Form, migration batch.Txid) {
+	if !slices.Equal(former.Key, r.hash.Key) {
+		r.hash.Key = former.Key
+		r.t.formerKeys = newReader(r.hash.schema("").Key)
+		r.t.rekeyedAt = migration
+	}
 }
 
 // Claim implements sink.Sink. A sink cannot be refilled: if entries were lost, its progress is zero, which stops a run

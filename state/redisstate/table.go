@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 	"time"
@@ -99,12 +100,15 @@ type table struct {
 	keys    reader
 	values  reader
 
-	claimed  bool
-	held     sink.Progress // what the server was found or left at
-	stale    bool          // the rows are to be filled again
-	ours     bool          // they were seen with a txid
-	epoch    batch.Epoch
-	claim    string
+	claimed    bool
+	held       sink.Progress // what the server was found or left at
+	stale      bool          // the rows are to be filled again
+	ours       bool          // they were seen with a txid
+	epoch      batch.Epoch
+	claim      string
+	formerKeys reader // see sinkport.Rekeyer
+	rekeyedAt  batch.Txid
+
 	out      *sink.Output // what is prepared
 	prepared int          // how long the list is that it makes
 }
@@ -257,6 +261,19 @@ func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 		fields, values = fields[:0], values[:0]
 		return p.add(ctx, push)
 	}
+	add := func(field, value string) error {
+		fields = append(fields, field)
+		values = append(values, value)
+		if len(fields) < chunk {
+			return nil
+		}
+		return flush()
+	}
+	for field := range t.formerFields(out) {
+		if err := add(field, ""); err != nil {
+			return 0, err
+		}
+	}
 	for from, r := range out.All() {
 		field, value, err := t.fieldOf(r)
 		if err != nil && r.Value == nil {
@@ -265,17 +282,29 @@ func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 		if err != nil {
 			return 0, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value").At(from, r.Offset)
 		}
-		fields, values = append(fields, field), append(values, value)
-		if len(fields) == chunk {
-			if err := flush(); err != nil {
-				return 0, err
-			}
+		if err := add(field, value); err != nil {
+			return 0, err
 		}
 	}
 	if err := cmp.Or(out.Err(), flush()); err != nil {
 		return 0, err
 	}
 	return n, p.flush(ctx)
+}
+
+// formerFields yields the fields that the records of the first output after a change of the key had before.
+func (t *table) formerFields(out *sink.Output) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if t.held.Txid >= t.rekeyedAt {
+			return
+		}
+		former := table{keys: t.formerKeys}
+		for _, r := range out.All() {
+			if field, _, err := former.fieldOf(&sink.Record{Key: r.Key}); err == nil && !yield(field) {
+				return
+			}
+		}
+	}
 }
 
 // pipe sends many commands that fill a key aside, and reads their answers from time to time.

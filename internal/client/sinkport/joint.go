@@ -36,3 +36,11 @@ type Prepared interface {
 	Commit(ctx context.Context) error
 	Abort(ctx context.Context) error
 }
+
+// Rehearser is a sink that can try an output without a claim.
+type Rehearser interface {
+	// Address is equal for the sinks that can rehearse together, and empty if this one cannot. It can contain a password.
+	Address() string
+	// Rehearse alters the tables and writes the outputs as a run would, and rolls that back. A refused row is an error.
+	Rehearse(ctx context.Context, members []Member) (failed int, _ error)
+}

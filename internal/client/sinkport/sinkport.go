@@ -4,6 +4,7 @@ package sinkport
 import (
 	"context"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -32,6 +33,35 @@ func As[T any](s sink.Sink) (ability T, ok bool) {
 type Form struct {
 	// Types has the types of the values that are written to a table, by column.
 	Types map[string]Type `json:"types,omitempty"`
+	// Key lists the columns that identify a row of a table.
+	Key []string `json:"key,omitempty"`
+	// WiderKey says that the correction SinkKeys gives the sink a key with more columns.
+	WiderKey bool `json:"-"`
+	// Zone is the pipeline's time zone, if the destination may need times converted to another type.
+	Zone string `json:"zone,omitempty"`
+	// Outdated says that the sink does without the corrections SinkKeys and SinkZone.
+	Outdated bool `json:"outdated,omitempty"`
+}
+
+// ZoneInUse returns the zone in which times are converted, or "" if they are not.
+func (f Form) ZoneInUse() string {
+	if f.Outdated {
+		return ""
+	}
+	return f.Zone
+}
+
+// Formed is a sink that needs its Form.
+type Formed interface {
+	// SetForm is called before any other method. remedy says how to correct the sink if it is outdated.
+	SetForm(form Form, remedy string)
+}
+
+// Rekeyer is a sink that derives the key in its destination from the columns of a record.
+type Rekeyer interface {
+	// Rekey says that the destination has its rows under the keys of another form. The first output after the migration
+	// with the given txid has a record for each of them. With that output, the sink deletes the former keys.
+	Rekey(former Form, migration batch.Txid)
 }
 
 // Type is the type of the values that a pipeline writes to a column.

@@ -15,6 +15,8 @@ type properties struct {
 	free    []ID
 	size    int
 	facts   *facts // nil until they are needed
+	// unfiltered is like facts, without what follows from filters and constants.
+	unfiltered *facts
 }
 
 func (n *Node) properties() *properties {
@@ -132,6 +134,7 @@ func (n *Node) AppendOnly() bool {
 type facts struct {
 	keys         [][]ID // no two rows agree on all columns of a key
 	dependencies []dependency
+	unfiltered   bool // see properties
 }
 
 // dependency says that rows which agree on the columns from also agree on the columns to.
@@ -148,6 +151,19 @@ func (f *facts) covers(columns []ID) bool {
 	if len(f.keys) == 0 {
 		return false
 	}
+	return slices.ContainsFunc(f.keys, f.determinedBy(columns))
+}
+
+// KeepsKeys reports whether some columns determine every column of a key that more columns determine, without relying
+// on a filter or a constant.
+func (n *Node) KeepsKeys(some, more []ID) bool {
+	f := n.factsOf(true)
+	bySome, byMore := f.determinedBy(some), f.determinedBy(more)
+	return !slices.ContainsFunc(slices.Concat(f.keys...), func(id ID) bool { return byMore([]ID{id}) && !bySome([]ID{id}) })
+}
+
+// determinedBy returns the test whether rows that agree on the given columns also agree on others.
+func (f *facts) determinedBy(columns []ID) func(others []ID) bool {
 	known := map[ID]bool{}
 	add := func(ids []ID) {
 		for _, id := range ids {
@@ -164,27 +180,34 @@ func (f *facts) covers(columns []ID) bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(f.keys, all)
+	return all
 }
 
-func (n *Node) facts() *facts {
+func (n *Node) facts() *facts { return n.factsOf(false) }
+
+func (n *Node) factsOf(unfiltered bool) *facts {
 	p := n.properties()
-	if p.facts == nil {
-		p.facts = n.deriveFacts()
+	cached := &p.facts
+	if unfiltered {
+		cached = &p.unfiltered
+	}
+	if *cached == nil {
+		f := n.deriveFacts(unfiltered)
 		if !n.IsStep() {
-			for _, key := range p.facts.keys {
-				p.facts.add(key, IDs(p.columns)...)
+			for _, key := range f.keys {
+				f.add(key, IDs(p.columns)...)
 			}
 		}
+		*cached = f
 	}
-	return p.facts
+	return *cached
 }
 
-func (n *Node) deriveFacts() *facts {
-	f := new(facts)
+func (n *Node) deriveFacts(unfiltered bool) *facts {
+	f := &facts{unfiltered: unfiltered}
 	if len(n.In) > 0 && n.Op != Union {
-		in := n.In[0].facts()
-		f = &facts{slices.Clip(in.keys), slices.Clip(in.dependencies)}
+		in := n.In[0].factsOf(unfiltered)
+		f.keys, f.dependencies = slices.Clip(in.keys), slices.Clip(in.dependencies)
 	}
 	switch n.Op {
 	case Table:
@@ -196,7 +219,9 @@ func (n *Node) deriveFacts() *facts {
 	case Shared:
 		f.keys = slices.Clip(n.Columns)
 	case Filter:
-		f.addEqualities(n.Exprs, n.Has)
+		if !unfiltered {
+			f.addEqualities(n.Exprs, n.Has)
+		}
 	case Project:
 		for i, e := range n.Exprs {
 			f.addEquality(n.Into[i].Ref(), e, n.Has)
@@ -236,11 +261,12 @@ func (f *facts) join(n *Node) {
 	case Semi, Anti:
 		return
 	case Full:
-		*f = facts{}
+		f.keys, f.dependencies = nil, nil
 		return
 	case Inner, Left:
 	}
-	pairs := &facts{keys: right.facts().keys, dependencies: slices.Clip(right.facts().dependencies)}
+	pairs := *right.factsOf(f.unfiltered)
+	pairs.dependencies = slices.Clip(pairs.dependencies)
 	pairs.addEqualities(n.Exprs, n.Has)
 	if n.Columns != nil {
 		pairs.addEqualities(Matching(left, n.Columns[0], right, n.Columns[1]), n.Has)
@@ -278,7 +304,11 @@ func (f *facts) addEqualities(conditions []*scalar.Expr, own func(ID) bool) {
 
 func (f *facts) addEquality(l, r *scalar.Expr, own func(ID) bool) {
 	for _, x := range [][2]*scalar.Expr{{l, r}, {r, l}} {
-		if to, from := x[0], x[1]; to.Op == scalar.Column && own(to.Column) && from.Deterministic() {
+		to, from := x[0], x[1]
+		if f.unfiltered && len(from.Columns()) == 0 {
+			continue
+		}
+		if to.Op == scalar.Column && own(to.Column) && from.Deterministic() {
 			f.add(slices.DeleteFunc(from.Columns(), func(id ID) bool { return !own(id) }), to.Column)
 		}
 	}

@@ -106,6 +106,7 @@ type avroType struct {
 	empty   bool     // a value may take no bytes
 
 	logical avroLogical
+	local   bool          // a date or a timestamp is in no particular zone
 	unit    time.Duration // of a date, a timestamp or a time of day
 	scale   int           // of a decimal
 	digits  int           // the precision of a decimal
@@ -233,6 +234,7 @@ func defaultOfField(f *avro.SchemaField, t *avroType) func() ([]byte, error) {
 }
 
 func (t *avroType) setLogical(n *avro.SchemaNode) {
+	t.local = n.LogicalType == "date" || strings.HasPrefix(n.LogicalType, "local-")
 	switch name := strings.Replace(n.LogicalType, "local-timestamp-", "timestamp-", 1); {
 	case name == "decimal" && (t.kind == avroBytes || t.kind == avroFixed):
 		t.logical, t.scale, t.digits = logicalDecimal, n.Scale, n.Precision

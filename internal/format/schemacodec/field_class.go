@@ -15,11 +15,12 @@ type FieldClass uint8
 
 // The classes of fields.
 const (
-	OtherField   FieldClass = iota // also one that takes strings or 64-bit floats, and one that the schema lacks
-	BytesField                     // takes bytes
-	TimeField                      // takes a date or a timestamp
-	Float32Field                   // takes floats of 32 bits
-	ObjectField                    // takes objects, and perhaps other values of JSON
+	OtherField    FieldClass = iota // also one that takes strings or 64-bit floats, and one that the schema lacks
+	BytesField                      // takes bytes
+	TimeField                       // takes an instant
+	WallTimeField                   // takes a date or a local timestamp
+	Float32Field                    // takes floats of 32 bits
+	ObjectField                     // takes objects, and perhaps other values of JSON
 )
 
 // ClassOf returns the class of the field at a path.
@@ -42,6 +43,8 @@ func (s *AvroSchema) ClassOf(path string) FieldClass {
 				return OtherField
 			case t.fits(vec.Bytes) == asItIs:
 				class = BytesField
+			case t.isTime() && t.local:
+				class = WallTimeField
 			case t.fits(vec.Time) == asItIs:
 				class = TimeField
 			case t.hasMembers():

@@ -74,7 +74,11 @@ type Sink struct {
 	Target   connector.Sink // nil after a problem
 	Describe string         // the target's own description
 
-	SQLTypes map[string]sqlfunc.Type // of the columns of its query, by name. Only SQL sets them.
+	// Only SQL sets these.
+	SQLTypes map[string]sqlfunc.Type // of the columns of its query, by name
+	Locale   sqlfunc.Locale
+	WiderKey bool // see sinkport.Form
+	Outdated bool // see sinkport.Form
 
 	columnTypes map[string]sqlsink.FieldType // of a table; CheckFields fills it
 }
@@ -141,6 +145,9 @@ func (s *Sink) Text() string {
 	}
 	if s.Remove != nil {
 		parts = append(parts, "removed if "+s.Remove.Parsed.String())
+	}
+	if s.Locale.Zone != "" && s.Zone() != "" && !s.Outdated {
+		parts = append(parts, "times in "+s.Locale.Zone)
 	}
 	parts = append(parts, s.Record.text()...)
 	if len(s.Fields) > 0 && !s.Table {

@@ -26,7 +26,10 @@ func (s *Sink) tableTypes(fields []schemacodec.Field) {
 
 // Form says how the sink writes its rows. It is complete once CheckFields has seen all paths.
 func (s *Sink) Form() sinkport.Form {
-	form := sinkport.Form{Types: map[string]sinkport.Type{}}
+	form := sinkport.Form{Types: map[string]sinkport.Type{}, WiderKey: s.WiderKey, Zone: s.Zone(), Outdated: s.Outdated}
+	if s.Table {
+		form.Key = s.RemovalKey()
+	}
 	for name, field := range s.columnTypes { // order: it is copied to a map
 		written := sinkport.Type{Kind: field.Kind, Postgres: field.Postgres}
 		if t := s.SQLTypes[name]; t.Kind == sqlfunc.Numeric.Kind && t.Scale != sqlfunc.Varying {

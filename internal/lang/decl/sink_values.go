@@ -15,6 +15,9 @@ import (
 func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 	t := s.SQLTypes[field.Name]
 	output := scalar.NewColumn(scalar.Source{Text: field.Name}, field.ID, field.Type)
+	if cast := s.inZone(field.Name, output); cast != nil {
+		return cast
+	}
 	switch {
 	case t.Elem() == sqlfunc.JSON && s.WritesDocumentText(t):
 		return sqlfunc.ExactText(output)
@@ -53,7 +56,7 @@ func (s *Sink) WritesBytes(t sqlfunc.Type) bool {
 func (s *Sink) schemaHasType(column string, t sqlfunc.Type) bool {
 	class := s.classOf(column)
 	return class == schemacodec.BytesField && t.Elem() == sqlfunc.Bytea ||
-		class == schemacodec.TimeField && t.Elem() == sqlfunc.Date ||
+		(class == schemacodec.TimeField || class == schemacodec.WallTimeField) && t.Elem() == sqlfunc.Date ||
 		class == schemacodec.Float32Field && t.Elem() == sqlfunc.Float4
 }
 

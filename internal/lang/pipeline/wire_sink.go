@@ -10,7 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
@@ -37,7 +39,7 @@ func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
 func (p *Pipeline) planSinks() []*catalog.Sink {
 	var all []*catalog.Sink
 	for _, s := range p.Decl.Sinks {
-		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s.Target), NewValidator: s.NewValidator}
+		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s), NewValidator: s.NewValidator}
 		out.Connector.KeepsEmpty = s.Encode.Plain()
 		if s.Encode.Schema != nil {
 			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
@@ -52,7 +54,7 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 	}
 	if p.Decl.Dead != nil {
 		all = append(all, &catalog.Sink{
-			Connector: p.planSink(plan.DeadLettersSink, p.Decl.Dead.Sink.Describe+", dead letters", p.Decl.Dead.Sink.Target),
+			Connector: p.planSink(plan.DeadLettersSink, p.Decl.Dead.Sink.Describe+", dead letters", p.Decl.Dead.Sink),
 		})
 	}
 	slices.SortFunc(all, func(a, b *catalog.Sink) int { return strings.Compare(a.Connector.Name, b.Connector.Name) })
@@ -60,10 +62,18 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 }
 
 // planSink wires a connector and the optional methods that it has.
-func (p *Pipeline) planSink(name, describe string, target connector.Sink) plan.Sink {
+func (p *Pipeline) planSink(name, describe string, s *decl.Sink) plan.Sink {
+	target := s.Target
 	out := plan.Sink{Name: name, Describe: describe, Check: p.checkOf(target)}
 	open := func(name string, env plan.Env) (sink.Sink, error) {
-		return target.Open(p.Decl.Name, relname.Escape(name), p.inDir(env))
+		opened, err := target.Open(p.Decl.Name, relname.Escape(name), p.inDir(env))
+		if err != nil {
+			return nil, err
+		}
+		if formed, ok := sinkport.As[sinkport.Formed](opened); ok {
+			formed.SetForm(s.Form(), sinkport.CorrectionRemedy(s.Deletes != nil, s.Name))
+		}
+		return opened, nil
 	}
 	out.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
 	if name != plan.DeadLettersSink {

@@ -48,6 +48,9 @@ type script struct {
 
 func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept.QueryPlans)
+	for _, q := range s.queries {
+		q.outdated = f.Kept.KeepsSink(q.Name)
+	}
 	d, err := f.Declare(s.settings(f.Env))
 	if err != nil {
 		return nil, nil, err
@@ -55,6 +58,7 @@ func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	d.CheckDeadLetters(f.Reporter, decl.DeadLetterUse{}, false)
 	d.SortByName()
 	s.declareColumns(d)
+	s.declareForms(d)
 	return d, s, nil
 }
 
@@ -68,6 +72,9 @@ type query struct {
 
 	stored bool         // root is the plan that the store has
 	age    *algebra.Age // caches script.ageOfPlan
+
+	outdated bool // it is a sink that does without its corrections
+	widerKey bool // the correction sinkport.SinkKeys changes its key
 
 	// These are set when it is added to the relational plan.
 	result  *lower.Result

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
+	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
@@ -184,8 +185,11 @@ func (q *query) upsertKey(root *algebra.Node, columns []sqlquery.Column, written
 	refuse := func(hint, format string, args ...any) ([]string, *sqlfunc.Mistake) {
 		return nil, &sqlfunc.Mistake{Msg: fmt.Sprintf(format, args...), Hint: hint}
 	}
-	derived, derivedOK := lower.KeyAmong(root, notNull)
-	someKey, unique := lower.KeyAmong(root, all)
+	derived, derivedOK := lower.WholeKeyAmong(root, notNull)
+	someKey, unique := lower.WholeKeyAmong(root, all)
+	if len(someKey) == 0 { // any column identifies a single row
+		someKey, _ = lower.KeyAmong(root, all)
+	}
 	key := strings.Join(named(someKey), ", ")
 	switch {
 	case !unique:
@@ -195,13 +199,27 @@ func (q *query) upsertKey(root *algebra.Node, columns []sqlquery.Column, written
 		return refuse("use "+key, "the key of sink %s is not known to identify the rows of its query", q.Name)
 	case written != nil: // the sink rejects a row whose key is null
 		return nil, nil
-	case root.Unique():
+	case root.Unique() && len(derived) == 0:
 		return refuse("add 1 AS id to the query, and the option key = 'id'", "sink %s has a single row, and needs a key", q.Name)
 	case derivedOK:
+		minimal, _ := lower.KeyAmong(root, notNull)
+		q.widerKey = !slices.Equal(minimal, derived) && !root.Unique() // earlier releases refused a single row
+		if q.widerKey && q.outdated {
+			return named(minimal), nil
+		}
 		return named(derived), nil
 	}
 	return refuse("declare it NOT NULL, filter out the nulls, or add the option key = '"+key+"' to make a null a bad record",
 		"sink %s replaces rows by their key (%s), which can be null", q.Name, key)
+}
+
+// declareForms sets what the sinks need for their sinkport.Form.
+func (s *script) declareForms(d *decl.Declaration) {
+	for _, target := range d.Sinks {
+		q := s.queries[slices.IndexFunc(s.queries, func(q *query) bool { return q.Name == target.Name })]
+		target.Locale = s.content.Locale
+		target.WiderKey, target.Outdated = q.widerKey, q.outdated
+	}
 }
 
 // sinkTypes returns the types of the columns that a sink writes, by name.

@@ -18,19 +18,35 @@ const resendMark = "\x81\x00"
 // or nil. In the next batch, the operator emits the key's current row or, if it has none, retracts the one that it has
 // emitted last. convert gives that row the new columns.
 func Resend(was, is []byte, convert func(row []byte) ([]byte, error)) (_ []byte, err error) {
-	written, was, pending := splitResend(was)
-	if !pending {
-		var x index.Index // the current row is part of the value
-		o := Operator{identified: opstate.Map{Order: greatestFirst{}, Counted: true}}
-		if err := cmp.Or(o.open(&x, was), x.Err()); err != nil {
-			return nil, err
-		}
-		written, _ = o.current()
-	}
+	written, err := Written(was)
 	if len(written) > 0 {
 		written, err = convert(written)
 	}
 	return append(enc.AppendBytes([]byte(resendMark), written), is...), err
+}
+
+// Written returns the row that the operator has emitted last for a key with the given value. It is empty if there is none.
+func Written(val []byte) ([]byte, error) {
+	if written, _, pending := splitResend(val); pending {
+		return written, nil
+	}
+	var x index.Index // the current row is part of the value
+	o := Operator{identified: opstate.Map{Order: greatestFirst{}, Counted: true}}
+	if err := cmp.Or(o.open(&x, val), x.Err()); err != nil {
+		return nil, err
+	}
+	row, _ := o.current()
+	return row, nil
+}
+
+// Resent returns the change that a batch without input emits for a value of Resend. Its row is empty if there is none.
+func Resent(val []byte) (plan.Change, error) {
+	written, rest, _ := splitResend(val)
+	current, err := Written(rest)
+	if len(current) > 0 {
+		return plan.Change{Row: current, Weight: 1}, err
+	}
+	return plan.Change{Row: written, Weight: -1}, err
 }
 
 // splitResend returns the parts of a value of Resend. It returns any other value as rest.

@@ -16,6 +16,9 @@ type Resend struct {
 	plan.QuerySink
 	// Written has the columns of the rows that its state holds before the migration. It is nil if there are none to delete.
 	Written []state.Column
+	// FormerKey and Key are those of that state before and after the migration. They are nil unless the key gets further
+	// columns or another order.
+	FormerKey, Key []state.Column
 }
 
 // sinkWith returns the sink whose rows a state holds, or nil.
@@ -40,7 +43,9 @@ func ShortNames(d *plan.Definition, states []string) []string {
 // followSinks undoes ShortNames in the decisions. It also takes a name with the schema public.
 func (r *resolver) followSinks() {
 	for _, names := range []*[]string{&r.d.Rebuild, &r.d.Backfill} {
-		*names = slices.Clone(*names)
+		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { // its name only asks for the correction
+			return r.was.HasOutdatedSink(name) && r.is.Sink(name) != nil && r.is.Sink(name).State == "" && r.rezoned(name)
+		})
 		for i, name := range *names {
 			if short := relname.Canonical(name); r.is.State(name) == nil && (r.is.State(short) != nil || r.is.Sink(short) != nil) {
 				name = short
@@ -58,7 +63,8 @@ func (r *resolver) compareSinks() {
 	for _, s := range r.is.Sinks {
 		was, d := r.was.Sink(s.Name), Difference{Kind: Sink, Name: s.Name, Need: Accept}
 		changed, moved := was != nil && was.Query != s.Query, was != nil && was.Destination != s.Destination
-		if moved && s.State != "" {
+		rezoned := was != nil && r.rezoned(s.Name)
+		if moved && s.State != "" || rezoned && s.Upserts {
 			r.out.Differences = append(r.out.Differences, Difference{Kind: State, Name: s.State, Need: Rebuild, States: []string{s.State}})
 		}
 		r.reword(&s)
@@ -79,11 +85,19 @@ func (r *resolver) compareSinks() {
 		case changed && was.State == "", !deletable:
 			d.Aspect = "the rows that it has written cannot be deleted, because they were appended, or had another key or other columns"
 			d.Means = "they will stay, and the next batch will write all rows; to avoid that, give the sink a new name and a new destination"
+		case rezoned && !s.Upserts:
+			d.Aspect = "it converts its times in another zone, and appends its rows"
+			d.Means = "those that it has written will keep their times"
 		default:
 			continue
 		}
 		r.out.Differences = append(r.out.Differences, d)
 	}
+}
+
+// rezoned reports whether a sink converts its times in another zone than before.
+func (r *resolver) rezoned(sink string) bool {
+	return r.was.SinkForms[sink].ZoneInUse() != r.is.SinkForms[sink].ZoneInUse()
 }
 
 // reword replaces the differences for which the state of a sink must be refilled by one that speaks of the sink.
@@ -97,6 +111,9 @@ func (r *resolver) reword(s *plan.QuerySink) {
 	d.Sink, d.Was, d.Is, d.Means = s.Name, "", "", "its destination must get the rows of its query"
 	if r.was.Sink(s.Name) != nil && d.Aspect != "added" {
 		d.Aspect = "its query, its key or its destination has changed"
+	}
+	if was := r.was.Sink(s.Name); was != nil && was.Query == s.Query && r.rezoned(s.Name) {
+		d.Aspect = "it converts its times in another zone"
 	}
 	r.out.Differences = slices.Insert(slices.DeleteFunc(r.out.Differences, needsRefill), i, d)
 }
@@ -116,7 +133,7 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 		return nil, true
 	case was.State == "" || was.Upserts != s.Upserts:
 	case s.Upserts: // a delete needs only the key
-		columns, deletable = was.Columns, slices.Equal(stored.Key, is.Key)
+		columns, deletable = was.Columns, slices.Equal(stored.Key, is.Key) || was.Query == s.Query && coversKey(stored.Key, is.Key)
 	default:
 		columns = s.Columns
 		deletable = slices.Equal(was.Columns, s.Columns) || was.Query == s.Query && slices.EqualFunc(was.Columns, s.Columns, sameType)
@@ -127,11 +144,28 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	return columns, true
 }
 
+// coversKey reports whether a key can hold all values of another. It has more columns, or is that of a record and has become
+// an object.
+func coversKey(was, is []state.Column) bool {
+	return !slices.ContainsFunc(was, func(c state.Column) bool { return !slices.ContainsFunc(is, Holding(c)) })
+}
+
+// Holding returns the test for a column that has the name of c, and can hold its values.
+func Holding(c state.Column) func(state.Column) bool {
+	return func(o state.Column) bool { return o == c || o.Name == c.Name && o.Type == "any" }
+}
+
 func (r *resolver) resend() {
 	for _, s := range r.is.Sinks {
 		if slices.Contains(r.out.Refill, s.State) {
-			written, _ := r.written(&s)
-			r.out.Resends = append(r.out.Resends, Resend{s, written})
+			resend := Resend{QuerySink: s}
+			resend.Written, _ = r.written(&s)
+			was, sameName := r.was.State(s.State), func(a, b state.Column) bool { return a.Name == b.Name }
+			deletes := s.Upserts && resend.Written != nil && was != nil
+			if deletes && !slices.EqualFunc(was.Schema.Key, r.is.State(s.State).Schema.Key, sameName) {
+				resend.FormerKey, resend.Key = was.Schema.Key, r.is.State(s.State).Schema.Key
+			}
+			r.out.Resends = append(r.out.Resends, resend)
 		}
 	}
 }

@@ -90,6 +90,9 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	if err != nil {
 		return err
 	}
+	if p, err = KeepingOutdatedSinks(ctx, db, p, nil, false); err != nil {
+		return err
+	}
 	if c.Plan, err = c.migrationTarget(p); err != nil { // the remedy is a migration
 		return err
 	}

@@ -53,6 +53,11 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 	}
 	choices := p.Choices
 	choices.Outdated = slices.Compact(states)
+	for _, s := range p.Sinks {
+		if p.Choices.KeepsSink(s.Name) {
+			choices.Outdated = append(choices.Outdated, plan.OutdatedSink(s.Name))
+		}
+	}
 	return p.Compile(choices)
 }
 

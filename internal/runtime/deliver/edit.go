@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -19,11 +20,11 @@ import (
 
 // Edit is a sink that a change of the pipeline adds or alters. The change has not taken effect yet.
 type Edit struct {
-	Pipeline string
-	Sink     *plan.Sink
-	Given    compute.Given
-	History  plan.SinkHistory // as it is after the change
-	Columns  []sinkport.Column
+	Plan    *plan.Plan
+	Sink    *plan.Sink
+	Given   compute.Given
+	History plan.SinkHistory // as it is after the change
+	Columns []sinkport.Column
 	// Head is that of the store. It is nil if batches may run meanwhile, so that the destination may be ahead.
 	Head *txstate.Snapshot
 }
@@ -51,8 +52,8 @@ func (e *Edit) checkSettings(ctx context.Context) error {
 	if e.Sink.Check == nil {
 		return nil
 	}
-	env := doctor.Env{Pipeline: e.Pipeline, Sink: relname.Escape(e.Sink.Name), Running: true, Logger: hclog.NewNullLogger()}
-	for _, f := range e.Sink.Check(ctx, env) {
+	env := doctor.Env{Pipeline: e.Plan.Name, Sink: relname.Escape(e.Sink.Name), Running: true, Logger: hclog.NewNullLogger()}
+	for _, f := range e.Sink.Check(phrase.NewContext(ctx, e.Plan.Speller()), env) {
 		if f.Level != doctor.Error {
 			continue
 		}

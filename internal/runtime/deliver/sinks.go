@@ -102,6 +102,9 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 	}
 	for i, t := range c.sinks {
 		t.inherit(head.Given[i], histories[t.name])
+		if histories[t.name].Rekey(t.Sink, head.Given[i].Txid) {
+			c.rekeys = true
+		}
 		t.recall(head.Given[i], c.epoch)
 		if err := t.claim(ctx, c.epoch); err != nil {
 			return err

@@ -48,6 +48,7 @@ type Slot struct {
 
 type slotTarget struct {
 	target
+	outdated  bool // it is opened without its corrections
 	prepared  *sink.Output
 	delivered batch.Txid  // the highest txid that the target is known to have held
 	master    batch.Epoch // the last one that is known to have claimed the same destination
@@ -84,20 +85,45 @@ func (s *Slot) failure(ctx context.Context, name string, err error) error {
 	return sinkError(name, err)
 }
 
+// hasTwoForms reports whether the connector of a sink depends on plan.Choices, which only a batch brings.
+func (s *Slot) hasTwoForms(i int) bool {
+	p := s.cfg.Plan
+	return slices.ContainsFunc(p.SinkCorrections(), func(c plan.SinkCorrection) bool {
+		return c.Sink == p.Sinks[i].Name && len(p.Definition.SinkForms[c.Sink].Types) > 0
+	})
+}
+
+// open opens the slot's part of a sink, in place of the one that is open.
+func (s *Slot) open(ctx context.Context, i int, outdated bool) (err error) {
+	p, name := s.cfg.Plan, s.cfg.Plan.Sinks[i].Name
+	if outdated {
+		if p, err = p.Compile(plan.Choices{Outdated: []string{plan.OutdatedSink(name)}}); err != nil {
+			return err
+		}
+	}
+	opened, err := p.Sinks[i].Division.Open(s.cfg.Slot, plan.Env{Logger: s.cfg.Logger.With("sink", name)})
+	if err != nil {
+		return err
+	}
+	if t := s.targets[i]; t != nil {
+		err = t.Close(ctx)
+	}
+	s.targets[i] = &slotTarget{target: target{Sink: opened, name: name}, outdated: outdated}
+	return err
+}
+
 // claim returns the claimed target of a sink.
-func (s *Slot) claim(ctx context.Context, i int) (*slotTarget, error) {
+func (s *Slot) claim(ctx context.Context, i int, outdated bool) (*slotTarget, error) {
 	if s.closed {
 		return nil, errors.New("the slot is closed")
 	}
-	t, of := s.targets[i], s.cfg.Plan.Sinks[i]
-	if t == nil {
-		opened, err := of.Division.Open(s.cfg.Slot, plan.Env{Logger: s.cfg.Logger.With("sink", of.Name)})
-		if err != nil {
+	outdated = outdated && s.hasTwoForms(i)
+	if t := s.targets[i]; t == nil || t.outdated != outdated {
+		if err := s.open(ctx, i, outdated); err != nil {
 			return nil, err
 		}
-		t = &slotTarget{target: target{Sink: opened, name: of.Name}}
-		s.targets[i] = t
 	}
+	t, of := s.targets[i], s.cfg.Plan.Sinks[i]
 	if applied := s.cfg.Receipts().Of(of.Name); applied > t.delivered { // an earlier owner has delivered it
 		t.claimed, t.delivered = false, applied
 	}
@@ -121,8 +147,11 @@ func (s *Slot) claim(ctx context.Context, i int) (*slotTarget, error) {
 // logged, because the next output claims the target again, and the master may be about to replace the generation.
 func (s *Slot) Claim(ctx context.Context) {
 	for _, i := range s.cfg.Plan.SlotSinks() {
+		if s.hasTwoForms(i) { // it is a table, whose readers do not wait
+			continue
+		}
 		s.mu.Lock()
-		_, err := s.claim(ctx, i)
+		_, err := s.claim(ctx, i, false)
 		s.mu.Unlock()
 		if err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("the slot cannot claim a sink yet", "sink", s.cfg.Plan.Sinks[i].Name, "error", err)
@@ -148,7 +177,7 @@ func (p *Piece) index(record int) int32 {
 
 // Offer has the targets prepare the slot's part of a batch. pieces is as Plan.Sinks, each in task order. It returns the
 // accepted output for the journal, and the refused rows, whose indices are those of the pieces.
-func (s *Slot) Offer(ctx context.Context, b *batch.Batch, pieces [][]Piece) (kept []byte, refused []txstate.Refusal, _ error) {
+func (s *Slot) Offer(ctx context.Context, b *batch.Batch, c plan.Choices, pieces [][]Piece) (kept []byte, refused []txstate.Refusal, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range pieces {
@@ -156,7 +185,7 @@ func (s *Slot) Offer(ctx context.Context, b *batch.Batch, pieces [][]Piece) (kep
 			continue
 		}
 		name := s.cfg.Plan.Sinks[i].Name
-		t, err := s.claim(ctx, i)
+		t, err := s.claim(ctx, i, c.KeepsSink(name))
 		if err == nil && t.master != b.Attempt.Epoch {
 			err = s.checkMaster(ctx, i, claimedBy(b.Attempt.Epoch))
 		}
@@ -170,7 +199,7 @@ func (s *Slot) Offer(ctx context.Context, b *batch.Batch, pieces [][]Piece) (kep
 		}
 		refused = append(refused, rows...)
 		if t.prepared != nil {
-			kept = appendKept(kept, name, b.Time, pieces[i])
+			kept = appendKept(kept, name, b.Time, pieces[i], s.hasTwoForms(i) && !t.outdated)
 		}
 	}
 	return kept, refused, nil
@@ -318,7 +347,11 @@ func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput
 		}
 		s.cfg.Logger.Debug("a commit failed", "sink", t.name, "txid", uint64(txid), "error", err)
 	}
-	t, err := s.claim(ctx, i)
+	out, corrected, err := k.output(txid)
+	if err != nil {
+		return err
+	}
+	t, err := s.claim(ctx, i, !corrected)
 	if err != nil || t.delivered >= txid {
 		return err
 	}
@@ -326,10 +359,6 @@ func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput
 		return err
 	}
 	s.cfg.Logger.Info("the slot delivers committed output from its journal", "sink", t.name, "txid", uint64(txid))
-	out, err := k.output(txid)
-	if err != nil {
-		return err
-	}
 	found, err := s.prepare(ctx, t, out, 1)
 	switch {
 	case err != nil:

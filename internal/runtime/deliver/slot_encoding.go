@@ -28,8 +28,8 @@ func (p *Piece) EncodedBytes() int {
 	return size
 }
 
-// appendKept appends the output for one sink.
-func appendKept(b []byte, name string, at time.Time, pieces []Piece) []byte {
+// appendKept appends the output for one sink. corrected says that the sink has applied a plan.SinkCorrection.
+func appendKept(b []byte, name string, at time.Time, pieces []Piece, corrected bool) []byte {
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p Piece) bool { return len(p.Records) == 0 })
 	size := 0
 	for _, p := range pieces {
@@ -44,6 +44,9 @@ func appendKept(b []byte, name string, at time.Time, pieces []Piece) []byte {
 		}
 		return append(enc.AppendUvarint(b, uint64(len(p.Records))), p.Encoded...)
 	})
+	if corrected {
+		b = append(b, 1)
+	}
 	binary.BigEndian.PutUint64(b[start-8:], uint64(len(b)-start))
 	return b
 }
@@ -68,7 +71,7 @@ func splitKept(b []byte) (all []keptOutput, _ error) {
 }
 
 // output decodes the records, which refer to the encoding.
-func (k keptOutput) output(txid batch.Txid) (*sink.Output, error) {
+func (k keptOutput) output(txid batch.Txid) (_ *sink.Output, corrected bool, _ error) {
 	in := enc.NewReader(k.body)
 	out := &sink.Output{Txid: txid, Time: in.Time()}
 	out.Parts = enc.ReadList(in, func(in *enc.Reader) sink.Part {
@@ -76,10 +79,11 @@ func (k keptOutput) output(txid batch.Txid) (*sink.Output, error) {
 		out.Count += int64(len(p.Records))
 		return p
 	})
+	corrected = len(in.Rest()) > 0 && in.Byte() == 1
 	if err := in.Done(); err != nil {
-		return nil, unreadableKept(err)
+		return nil, false, unreadableKept(err)
 	}
-	return out, nil
+	return out, corrected, nil
 }
 
 // unreadableKept is an internal error, because the journal's records have checksums.

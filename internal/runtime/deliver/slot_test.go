@@ -96,7 +96,8 @@ func (d *divided) offer(s *deliver.Slot, txid batch.Txid, rows ...row) ([]byte, 
 		p.Records[i].Timestamp = sink.NoTimestamp
 		must(d.T, d.target.Encode(r, &p.Records[i]))
 	}
-	kept, _, err := s.Offer(d.Context(), &batch.Batch{Txid: txid, Attempt: batch.Attempt{Epoch: 1}, Time: time.Now()}, [][]deliver.Piece{{p}})
+	kept, _, err := s.Offer(d.Context(), &batch.Batch{Txid: txid, Attempt: batch.Attempt{Epoch: 1}, Time: time.Now()},
+		plan.Choices{}, [][]deliver.Piece{{p}})
 	return kept, err
 }
 

@@ -54,6 +54,7 @@ type Targets struct {
 	epoch   batch.Epoch
 	sinks   []*target // as Plan.Sinks
 	outside []*table  // as Plan.ExternalStates
+	rekeys  bool
 	// delivering is held during Deliver, which may still hang when a run that has stopped calls Settle.
 	delivering sync.Mutex
 }
@@ -96,6 +97,9 @@ func (c *Targets) Amends(name string) bool {
 	return name == plan.DeadLettersSink ||
 		slices.ContainsFunc(c.sinks, func(t *target) bool { return t.name == name && t.screens() })
 }
+
+// Rekeys reports whether a sink deletes its former keys with the first batch after Claim.
+func (c *Targets) Rekeys() bool { return c.rekeys }
 
 // Any reports whether batches go to external targets.
 func (c *Targets) Any() bool { return len(c.sinks)+len(c.outside) > 0 }

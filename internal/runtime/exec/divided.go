@@ -37,8 +37,12 @@ func (x *Executor) reviveUnlessPlanning(ctx context.Context) error {
 }
 
 // leaveRecordedToMaster has the master finish the recorded batches if slots cannot: one of their sinks already holds a
-// batch, or an earlier release has recorded it.
+// batch, or an earlier release has recorded it. The master also delivers a batch that changes the keys of a sink, because
+// one slot could delete what another writes.
 func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
+	if x.committer.targets.Rekeys() {
+		x.remote.LeaveToMaster(snap.Txid + 1)
+	}
 	for _, e := range snap.Recorded {
 		heldBy := x.committer.targets.Holding(e.Txid)
 		held := slices.ContainsFunc(x.plan.SlotSinks(), func(i int) bool { return slices.Contains(heldBy, x.plan.Sinks[i].Name) })

@@ -58,11 +58,7 @@ func (m *migration) checkDestinations(ctx context.Context, r *resolution) error 
 	}
 	for _, e := range r.editedSinks(m.reconnected) {
 		e.Head = &head
-		err := checkEdit(ctx, &e)
-		if !m.repeats {
-			err = m.warnIfUnavailable(err)
-		}
-		if err != nil {
+		if err := m.unlessOffline(checkEdit(ctx, &e)); err != nil {
 			return err
 		}
 	}
@@ -86,6 +82,14 @@ func (t *Target) warnIfUnavailable(err error) error {
 	}
 	t.notef("warning: %v", err)
 	return nil
+}
+
+// unlessOffline is warnIfUnavailable for the command migrate. A run gets every error, and tries again.
+func (m *migration) unlessOffline(err error) error {
+	if m.repeats {
+		return err
+	}
+	return m.warnIfUnavailable(err)
 }
 
 func checkEdit(ctx context.Context, e *deliver.Edit) error {
@@ -118,13 +122,14 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 	}
 	flows := plandiff.CompareFlows(c.Was, c.Is)
 	for i, s := range c.Plan.Sinks {
-		e := deliver.Edit{Pipeline: c.Plan.Name, Sink: s, Given: r.given[i], History: r.histories[s.Name]}
+		e := deliver.Edit{Plan: c.Plan, Sink: s, Given: r.given[i], History: r.histories[s.Name]}
 		e.Columns = changedColumns(&c.Was, &c.Is, s.Name)
 		retyped := slices.ContainsFunc(e.Columns, func(c sinkport.Column) bool { return c.Retyped })
 		differs := slices.ContainsFunc(flows, func(d plandiff.FlowDifference) bool {
 			return d.Name == "sink "+s.Name || d.Name == "query "+s.Name
 		})
-		if differs || retyped || slices.Contains(also, s.Name) {
+		resent := slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name })
+		if differs || retyped || resent || slices.Contains(also, s.Name) {
 			all = append(all, e)
 		}
 	}
@@ -176,9 +181,34 @@ func (r *resolution) followSink(is *plan.QuerySink, written, now batch.Txid) {
 		if written > h.MovedAt && !slices.Contains(h.Left, was.Destination) {
 			h.Left = append(slices.Clip(h.Left), was.Destination)
 		}
-		h.MovedAt = now
-	default:
+		h.MovedAt, h.RekeyedAt = now, 0
+	case written < max(h.MovedAt, h.RekeyedAt): // the destination is still as an earlier migration has found it
 		return
+	default:
+		former, differs := r.formerKeys(is)
+		if !differs {
+			return
+		}
+		h.Former, h.RekeyedAt = former, now
 	}
 	r.histories[is.Name] = h
+}
+
+// formerKeys returns the form in which a sink has written its table, and whether the keys there may change.
+func (r *resolution) formerKeys(is *plan.QuerySink) (former sinkport.Form, differs bool) {
+	former, now := r.change.Was.SinkForms[is.Name], r.change.Is.SinkForms[is.Name]
+	i := slices.IndexFunc(r.Resends, func(s plandiff.Resend) bool { return s.Name == is.Name })
+	if i < 0 || r.Resends[i].Written == nil || !is.Upserts || len(now.Key) == 0 {
+		return former, false
+	}
+	former.Key = now.Key
+	if key := r.Resends[i].FormerKey; key != nil {
+		former.Key = nil
+		for _, c := range key {
+			former.Key = append(former.Key, c.Name)
+		}
+		return former, true
+	}
+	retyped := slices.ContainsFunc(now.Key, func(column string) bool { return former.Types[column] != now.Types[column] })
+	return former, former.ZoneInUse() != now.ZoneInUse() || retyped && now.ZoneInUse() != ""
 }

@@ -356,8 +356,7 @@ func (m *migration) apply(ctx context.Context, db *pebblestate.DB, e *Edits, r *
 	m.now = time.Now() // clock: the ledger entry records it
 	e.Now = m.now
 	if len(e.Refill)+len(e.Copies) == 0 {
-		_, err := Apply(ctx, db, *e)
-		return err
+		return m.store(ctx, db, e, r)
 	}
 	tmp, remove, err := scratch.Make("", "tridentd-migrate-")
 	if err != nil {
@@ -376,8 +375,16 @@ func (m *migration) apply(ctx context.Context, db *pebblestate.DB, e *Edits, r *
 		}
 		defer func() { err = errors.Join(err, closeScratch(e.From)) }()
 	}
+	return m.store(ctx, db, e, r)
+}
+
+// store applies the edits to db, unless a sink's table refuses their rows.
+func (m *migration) store(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) error {
+	if err := m.rehearse(ctx, db, e, r); err != nil {
+		return err
+	}
 	m.step("storing the new rows")
-	_, err = Apply(ctx, db, *e)
+	_, err := Apply(ctx, db, *e)
 	return err
 }
 

@@ -1,6 +1,8 @@
 package migrate
 
 import (
+	"bytes"
+
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -11,6 +13,28 @@ type Resend struct {
 	Deletes bool // the keys and values that the state has had count too
 	// Merge returns the value of a key, given the old and the new one. Either can be nil.
 	Merge func(was, is []byte) ([]byte, error)
+	// If the key gets further columns, FormerKey returns the old key for a new value, and NewKey the reverse.
+	FormerKey, NewKey func(val []byte) ([]byte, error)
+}
+
+// oldValue returns the value that a refilled row has had, or nil.
+func (f *filler) oldValue(r Resend, oldName string, row pebblestate.Row) ([]byte, error) {
+	if r.FormerKey == nil {
+		old, _, err := f.was.Get(f.ctx, oldName, row.Key)
+		return old, err
+	}
+	former, err := r.FormerKey(row.Value)
+	if err != nil {
+		return nil, err
+	}
+	old, _, err := f.was.Get(f.ctx, oldName, former)
+	if err != nil {
+		return nil, err
+	}
+	if key, err := r.NewKey(old); err != nil || !bytes.Equal(key, row.Key) { // then it was another row
+		return nil, err
+	}
+	return old, nil
 }
 
 // refilled yields the rows that a refilled state gets.
@@ -28,7 +52,7 @@ func (f *filler) merged(r Resend, name string) rows {
 		for row, err := range f.scan(is, name) {
 			var old []byte
 			if err == nil && r.Deletes {
-				old, _, err = was.Get(ctx, oldName, row.Key)
+				old, err = f.oldValue(r, oldName, row)
 			}
 			if err == nil {
 				row.Value, err = r.Merge(old, row.Value)
@@ -41,6 +65,12 @@ func (f *filler) merged(r Resend, name string) rows {
 			return
 		}
 		for row, err := range f.scan(was, oldName) {
+			if err == nil && r.NewKey != nil {
+				row.Key, err = r.NewKey(row.Value)
+				if err == nil && len(row.Key) == 0 {
+					continue
+				}
+			}
 			stays := false
 			if err == nil {
 				_, stays, err = is.Get(ctx, name, row.Key)

@@ -78,6 +78,10 @@ func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblest
 	if declared {
 		asked = o.With(pl.Migration)
 	}
+	pl, err := definition.KeepingOutdatedSinks(ctx, db, pl, asked.Rebuild, asked.RebuildAll)
+	if err != nil {
+		return nil, err
+	}
 	if asked.RebuildAll {
 		return o.resolveKeepingMisread(ctx, pl, db)
 	}

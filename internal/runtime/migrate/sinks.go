@@ -23,9 +23,32 @@ func resends(r *plandiff.Resolution) map[string]Resend {
 			convert := rowConverter(s.Written, s.Columns)
 			merge = func(was, is []byte) ([]byte, error) { return upsert.Resend(was, is, convert) }
 		}
-		all[s.State] = Resend{Deletes: s.Written != nil, Merge: merge}
+		resend := Resend{Deletes: s.Written != nil, Merge: merge}
+		if s.FormerKey != nil {
+			resend.FormerKey = keyMaker(s.Columns, s.FormerKey)
+			resend.NewKey = keyMaker(s.Written, s.Key)
+		}
+		all[s.State] = resend
 	}
 	return all
+}
+
+// keyMaker returns a function that takes a value of an upsert's state, whose row has the given columns, and encodes
+// some of them as a key. The key is empty if the value has no row.
+func keyMaker(columns, key []state.Column) func(val []byte) ([]byte, error) {
+	project := rowConverter(columns, key)
+	return func(val []byte) (encoded []byte, _ error) {
+		row, err := upsert.Written(val)
+		if len(row) > 0 {
+			row, err = project(row)
+		}
+		for len(row) > 0 && err == nil {
+			var v value.Value
+			v, row, err = value.ViewBinary(row)
+			encoded = value.AppendKey(encoded, v)
+		}
+		return encoded, err
+	}
 }
 
 // rowConverter returns a function that gives an encoded row other columns. Those that it lacks are null.
@@ -39,7 +62,7 @@ func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 		}
 		for _, c := range to {
 			v := value.NullValue()
-			if i := slices.Index(from, c); i >= 0 {
+			if i := slices.IndexFunc(from, func(old state.Column) bool { return plandiff.Holding(old)(c) }); i >= 0 {
 				v = values[i]
 			}
 			converted = value.AppendBinary(converted, v)

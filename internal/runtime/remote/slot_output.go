@@ -180,7 +180,7 @@ func (r *slotRun) offer(ctx context.Context) (_ []byte, err error) {
 	if err := r.holdSlotOutput((1 + journalCopies) * encoded); err != nil {
 		return nil, err
 	}
-	kept, refused, err := r.Targets.Offer(ctx, r.job.Batch, pieces)
+	kept, refused, err := r.Targets.Offer(ctx, r.job.Batch, r.plan.Choices, pieces)
 	o.own, o.outbound, o.kept = nil, nil, kept
 	return enc.AppendList(nil, refused, appendRefusal), err
 }

@@ -1,0 +1,29 @@
+package sinkport
+
+import (
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/remedy"
+)
+
+// The corrections of sinks in SQL. docs/internals/format.md describes them.
+const (
+	SinkKeys = "sink-keys"
+	SinkZone = "sink-zone"
+)
+
+// OutdatedWarning is logged for a sink that does without one of them.
+const OutdatedWarning = "this release corrects the rows that a sink writes; the pipeline keeps computing them the old way " +
+	"until it is migrated"
+
+// CorrectionRemedy names the migration that corrects some sinks. Unless all of them upsert, their earlier rows stay.
+func CorrectionRemedy(upserts bool, sinks ...string) string {
+	words := []string{"stop the pipeline and run tridentd migrate with"}
+	if !upserts {
+		words = append(words, "--accept")
+	}
+	for _, name := range sinks {
+		words = append(words, "--rebuild", remedy.Quote(name))
+	}
+	return strings.Join(words, " ")
+}

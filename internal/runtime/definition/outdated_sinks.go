@@ -1,0 +1,65 @@
+package definition
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A sink that an earlier release has filled keeps its key and its way of writing times, until a migration rebuilds it or
+// gives it another destination. See plan.SinkCorrection.
+
+// sinksOn returns the plan in which the outdated sinks keep their meaning, and logs how to migrate them.
+func sinksOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	kept, err := KeepingOutdatedSinks(ctx, db, p, nil, false)
+	if err != nil {
+		return nil, err
+	}
+	var corrections, sinks []string
+	upserts := true
+	for _, c := range p.SinkCorrections() {
+		if kept.Choices.KeepsSink(c.Sink) && !c.DependsOnTable {
+			corrections = append(corrections, c.Name)
+			sinks = append(sinks, c.Sink)
+			upserts = upserts && p.Definition.Sink(c.Sink).Upserts
+		}
+	}
+	if len(sinks) > 0 {
+		slices.Sort(corrections)
+		sinks = slices.Compact(sinks)
+		log.Warn(sinkport.OutdatedWarning, "corrections", strings.Join(slices.Compact(corrections), ", "),
+			"sinks", strings.Join(sinks, ", "), "remedy", sinkport.CorrectionRemedy(upserts, sinks...))
+	}
+	return kept, nil
+}
+
+// KeepingOutdatedSinks returns the plan for a migration that corrects only the sinks which it is asked to rebuild. all
+// stands for those that upsert, because the others need a further decision.
+func KeepingOutdatedSinks(ctx context.Context, db Reader, p *plan.Plan, rebuilt []string, all bool) (*plan.Plan, error) {
+	if len(p.SinkCorrections()) == 0 {
+		return p, nil
+	}
+	head, err := db.Store().Load(ctx)
+	if err != nil || head.Txid == 0 && len(head.Recorded) == 0 {
+		return p, err
+	}
+	was, _, err := Stored(ctx, db, plan.Definition{})
+	if err != nil {
+		return nil, err
+	}
+	choices := p.Choices
+	for _, c := range p.SinkCorrections() {
+		is := p.Definition.Sink(c.Sink)
+		stays := was.HasOutdatedSink(c.Sink) && was.Sink(c.Sink).Destination == is.Destination
+		asked := all && is.Upserts || slices.Contains(rebuilt, c.Sink) || slices.Contains(rebuilt, is.State)
+		if stays && !asked && !choices.KeepsSink(c.Sink) {
+			choices.Outdated = append(slices.Clip(choices.Outdated), plan.OutdatedSink(c.Sink))
+		}
+	}
+	return p.Compile(choices)
+}

@@ -1,0 +1,182 @@
+package sqlsink
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// A pipeline in SQL writes every time in UTC. If the column has another type than the value, the sink converts the
+// value as INSERT ... SELECT would in the pipeline's time zone.
+
+// timeCast converts the values of one column.
+type timeCast struct {
+	column int // in Config.Columns
+	to     timeTarget
+	zone   *time.Location
+}
+
+type timeTarget uint8
+
+const (
+	toWall      timeTarget = iota + 1 // a timestamptz becomes a date or a timestamp
+	toTimeOfDay                       // a timestamptz becomes a time, with or without a zone
+	toInstant                         // a date or a timestamp becomes a timestamptz
+)
+
+// timeTargetOf returns the conversion between two types, or 0 if none depends on the zone.
+func timeTargetOf(from, to string) timeTarget {
+	element := func(typ string) string { return typeModifiers.ReplaceAllString(strings.TrimSuffix(typ, "[]"), "") }
+	isInstant := func(typ string) bool { return typ == "timestamptz" || typ == "timestamp with time zone" }
+	isWall := func(typ string) bool {
+		return typ == "date" || typ == "timestamp" || typ == "timestamp without time zone"
+	}
+	switch from, to := element(from), element(to); {
+	case isInstant(from) && isWall(to):
+		return toWall
+	case isInstant(from) && (to == "time without time zone" || to == "time with time zone"):
+		return toTimeOfDay
+	case isWall(from) && isInstant(to):
+		return toInstant
+	}
+	return 0
+}
+
+// timeCasts returns the conversions that a form needs for some columns.
+func timeCasts(form sinkport.Form, columns []Column) (casts []timeCast, err error) {
+	if form.Outdated {
+		return nil, nil
+	}
+	zone := time.UTC
+	if form.Zone != "" {
+		if zone, err = pgtext.LoadZone(form.Zone); err != nil {
+			return nil, err
+		}
+	}
+	for i, c := range columns {
+		to := timeTargetOf(form.Types[c.Name].Postgres, c.BaseType())
+		if to == toTimeOfDay || to != 0 && form.Zone != "" {
+			casts = append(casts, timeCast{i, to, zone})
+		}
+	}
+	return casts, nil
+}
+
+// apply converts a value, or each element of an array.
+func (c timeCast) apply(f jsonscan.Field) jsonscan.Field {
+	switch f.Kind {
+	case jsonscan.String:
+		layout := time.DateOnly
+		if slices.Contains(f.Raw, 'T') {
+			layout = time.RFC3339Nano
+		}
+		if at, err := value.ParseTime(layout, string(f.Raw)); err == nil { // infinity stays as it is
+			f.Raw = c.text(pgtext.StampOf(at))
+		}
+	case jsonscan.Array:
+		array := []byte{'['}
+		jsonscan.Elements(f.Raw, func(e jsonscan.Field) bool {
+			if len(array) > 1 {
+				array = append(array, ',')
+			}
+			array = appendField(array, c.apply(e))
+			return true
+		})
+		f.Raw = append(array, ']')
+	}
+	return f
+}
+
+// text spells a converted value. When the clocks change, two values can become one. One of them then gets an offset,
+// so that as keys they remain different spellings.
+func (c timeCast) text(at pgtext.Stamp) []byte {
+	wall, instant := pgtext.WallAt(at, c.zone), at
+	if c.to == toInstant {
+		wall, instant = at, pgtext.AtWall(at, c.zone)
+	}
+	offset := time.FixedZone("", int(time.Duration(wall-instant)*time.Microsecond/time.Second))
+	switch {
+	case c.to == toTimeOfDay:
+		return instant.Time().In(offset).AppendFormat(nil, "15:04:05.999999-07:00:00")
+	case wall.Time().Year() == 0: // PostgreSQL calls that year 1 BC
+		return instant.Time().In(offset).AppendFormat([]byte("0001"), "-01-02 15:04:05.999999-07:00:00 BC")
+	case pgtext.AtWall(wall, c.zone) != instant, pgtext.WallAt(instant, c.zone) != wall, instant.Time().Year() == 0:
+		return instant.Time().In(offset).AppendFormat(nil, "2006-01-02 15:04:05.999999-07:00:00")
+	case c.to == toWall:
+		return wall.Time().AppendFormat(nil, time.RFC3339Nano)
+	}
+	return instant.Time().AppendFormat(nil, time.RFC3339Nano)
+}
+
+// SetForm implements sinkport.Formed.
+func (s abilities) SetForm(form sinkport.Form, remedy string) { s.form, s.correction = form, remedy }
+
+// warnOfUnconvertedTimes names the columns for which an outdated sink ignores the pipeline's time zone.
+func (s *Sink) warnOfUnconvertedTimes() {
+	if !s.form.Outdated || s.form.Zone == "" {
+		return
+	}
+	var columns []string
+	for _, c := range s.shape.columns {
+		from := s.form.Types[c.Name].Postgres
+		// Only a date has no offset, so that the server reads it in its own zone.
+		differs := s.form.Zone != time.UTC.String() || strings.HasPrefix(from, "date")
+		if differs && timeTargetOf(from, c.BaseType()) != 0 {
+			columns = append(columns, c.Name)
+		}
+	}
+	if len(columns) > 0 {
+		s.cfg.Logger.Warn(sinkport.OutdatedWarning, "corrections", sinkport.SinkZone, "table", s.cfg.Table,
+			"columns", strings.Join(columns, ", "), "remedy", s.correction)
+	}
+}
+
+// Rekey implements sinkport.Rekeyer.
+func (s abilities) Rekey(former sinkport.Form, migration batch.Txid) {
+	s.former, s.rekeyedAt = former, migration
+}
+
+// deleteFormerKeys precedes the first output after Rekey. If the key's times were converted in another way before, it
+// deletes the row that each record had then.
+func (s *Sink) deleteFormerKeys(ctx context.Context, tx *transaction, out *sink.Output) error {
+	if s.progress.Txid >= s.rekeyedAt || s.cfg.URL == "" {
+		return nil
+	}
+	current := s.shape.times
+	former, err := timeCasts(s.former, s.shape.columns)
+	inKey := func(c timeCast) bool { return slices.Contains(s.shape.key, c.column) }
+	if err != nil || !slices.ContainsFunc(slices.Concat(former, current), inKey) {
+		return err
+	}
+	s.shape.times = former
+	defer func() { s.shape.times = current }()
+	var keys chunk
+	for _, r := range out.All() {
+		if _, err := s.object(r); err != nil { // the table has refused it before
+			continue
+		}
+		deletion, err := s.deletion(s.foundKey())
+		if err != nil {
+			return err
+		}
+		if !keys.hasRoom(deletion) {
+			if err := s.send(ctx, tx, &keys, keys.rows); err != nil {
+				return err
+			}
+			keys.reset()
+		}
+		keys.add(deletion, true)
+	}
+	if err := s.send(ctx, tx, &keys, keys.rows); err != nil {
+		return err
+	}
+	return s.keys.clear(ctx, tx)
+}

@@ -1,0 +1,57 @@
+package sqlsink
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+// Address implements sinkport.Rehearser.
+func (s abilities) Address() string { return s.cfg.address() }
+
+// Rehearse implements sinkport.Rehearser.
+func (abilities) Rehearse(ctx context.Context, members []sinkport.Member) (failed int, _ error) {
+	j := newJoint(members)
+	// A table that the sink has yet to create takes all its rows.
+	j.members = slices.DeleteFunc(j.members, func(m *member) bool {
+		exists, err := m.exists(ctx)
+		return err == nil && !exists
+	})
+	if len(j.members) == 0 {
+		return 0, nil
+	}
+	j.enter = (*Sink).enterUnclaimed
+	refused, err := j.write(ctx, 1)
+	err = j.current.failure("trying the rows", errors.Join(err, j.rollback()))
+	if len(refused) > 0 {
+		err = configError("change the table so that it accepts the row", "table %s refuses a row: %s",
+			j.current.cfg.Table, refused[0].Cause)
+	}
+	return j.current.index, err
+}
+
+// enterUnclaimed stands in for a claim and for enter, within a transaction that is rolled back.
+func (s *Sink) enterUnclaimed(ctx context.Context, tx *transaction) error {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	if _, err := s.setUpIn(ctx, tx); s.refuses(err) {
+		return s.keyError(err)
+	} else if err != nil {
+		return err
+	}
+	progress := s.cfg.progressName()
+	exists, err := s.db.TableExists(ctx, tx, progress)
+	if err == nil && !exists {
+		err = tx.exec(ctx, s.progressDefinition().statement(progress, sqldb.QuoteColumn))
+	}
+	if err != nil {
+		return err
+	}
+	s.rehearses = true
+	s.shape, err = s.loadShape(ctx, tx)
+	s.keys = s.newKeyLog()
+	return err
+}
