@@ -121,7 +121,8 @@ func (s *scenario) checkSinks() {
 		var current, ever []string
 		s.await("sink "+st.name, func() error {
 			s.checkRunning()
-			if current, ever = to.read(); !slices.Equal(current, want) {
+			current, ever = to.read()
+			if !slices.Equal(current, want) {
 				return fmt.Errorf("\n got %q\nwant %q", current, want)
 			}
 			return nil
