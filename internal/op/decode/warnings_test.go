@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -24,6 +25,9 @@ func warningsOf(t *testing.T, f catalog.Format, records ...string) string {
 	}
 	field.Column.Reset(field.Type, len(records))
 	task := &Task{Context: &plan.TaskContext{Partition: batch.Partition{Source: "t", Topic: "t.csv"}}}
+	if field.SQL != nil {
+		task.Context.Speller.Language = phrase.SQL
+	}
 	d := New(&f, []catalog.Target{field}, new(vec.Arena), task)
 	if err := d.Header([]string{"n", "c"}); err != nil {
 		t.Fatal(err)
