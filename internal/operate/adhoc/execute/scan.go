@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -339,7 +340,7 @@ func (s *scan) decode(
 
 func (s *scan) damaged(err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
-		fmt.Errorf("state %s: %w", s.table.Schema.Name, err), remedy.Restore)
+		phrase.Errorf("%s: %w", phrase.State(s.table.Schema.Name), err), remedy.Restore)
 }
 
 // supplied returns the operator of a table whose rows the caller supplies.
