@@ -1,7 +1,9 @@
 package sqlsink
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -114,6 +116,25 @@ func (c timeCast) text(at pgtext.Stamp) []byte {
 		return wall.Time().AppendFormat(nil, time.RFC3339Nano)
 	}
 	return instant.Time().AppendFormat(nil, time.RFC3339Nano)
+}
+
+// respellYearZero rewrites the times in s.found that are on the day before the year 1, and reports whether there are any.
+// ISO 8601 calls that year 0, which PostgreSQL accepts only as 1 BC.
+func (s *Sink) respellYearZero() (found bool) {
+	if s.cfg.URL == "" {
+		return false
+	}
+	for i := range s.shape.columns {
+		clock, ok := bytes.CutPrefix(s.found[i].Raw, []byte("0000-12-31T"))
+		if !ok {
+			continue
+		}
+		if typ := s.shape.columns[i].BaseType(); typ == "date" || strings.HasPrefix(typ, "time") {
+			s.found[i].Raw = fmt.Appendf(nil, "0001-12-31T%s BC", clock)
+			found = true
+		}
+	}
+	return found
 }
 
 // SetForm implements sinkport.Formed.

@@ -32,6 +32,7 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 	for _, c := range s.shape.times {
 		s.found[c.column] = c.apply(s.found[c.column])
 	}
+	respelled := s.respellYearZero()
 	for _, i := range s.shape.key {
 		if kind := s.found[i].Kind; kind == jsonscan.Missing || kind == jsonscan.Null {
 			return nil, fmt.Errorf("column %s is in the sink's key, and is null", s.cfg.Columns[i])
@@ -45,7 +46,7 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 			return nil, fmt.Errorf("column %s: %s", s.cfg.Columns[i], why)
 		}
 	}
-	if len(s.shape.nested) > 0 || len(s.shape.inlined) > 0 || len(s.shape.times) > 0 {
+	if len(s.shape.nested) > 0 || len(s.shape.inlined) > 0 || len(s.shape.times) > 0 || respelled {
 		return s.withNestedBytes()
 	}
 	return object, nil

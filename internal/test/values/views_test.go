@@ -115,10 +115,14 @@ func TestDatesForEverAndAlways(t *testing.T) {
 			"SELECT max(day + interval '1 month') AS x FROM t",
 			"SELECT concat_ws(' ', extract(year FROM at), extract(century FROM at), to_char(at, 'YYYY-MM-DD YY')) AS x FROM t",
 		)
+		w.db.exec("CREATE TABLE copied (id int PRIMARY KEY, at timestamptz, wall timestamp)")
+		w.pipeline += "CREATE TABLE copied WITH (" + w.db.sink("copied") + ") AS SELECT id, at, at AS wall FROM t;"
 		w.change(`INSERT INTO t VALUES
 			(1, '9999-12-31', '9999-12-31 23:59:59.999999', '9999-12-31 23:59:59'), (2, '0001-01-01', '0001-01-01', '0001-01-01'),
 			(3, NULL, NULL, '9999-12-31 23:59:59Z'), (4, NULL, NULL, '0001-01-01 00:00Z')`)
 		w.compare("SELECT id AS x FROM t WHERE wall > now()")
+		w.db.expectLines("SELECT (at, wall)::text FROM copied ORDER BY id",
+			w.db.lines("SELECT (at, at::timestamp)::text FROM t ORDER BY id")...)
 		w.change("UPDATE t SET day = '2020-01-01', wall = '2020-01-01', at = '2020-01-01'")
 		w.exits(0, "replay", "--verify")
 	}
