@@ -16,7 +16,8 @@ func exportProblems(t *testing.T, before, after []byte, list string) (problems [
 	t.Helper()
 	reasons := map[string]string{}
 	for line := range strings.Lines(list) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			name, reason, _ := strings.Cut(line, ":")
 			reasons[name] = reason
 		}
