@@ -120,8 +120,8 @@ type Flow struct {
 	Sources []string `json:"sources,omitempty"`
 }
 
-// Subject decodes the flow's Name.
-func (f Flow) Subject() (kind, name string) {
+// SubjectOf decodes the Name of a flow. It is not a method, because public signatures expose the type.
+func SubjectOf(f Flow) (kind, name string) {
 	kind, name, _ = strings.Cut(f.Name, " ")
 	return kind, name
 }

@@ -241,7 +241,7 @@ func (g *grapher) attachUnreached() {
 		}
 	}
 	for _, f := range d.Flows {
-		if kind, name := f.Subject(); kind == "sink" {
+		if kind, name := plan.SubjectOf(f); kind == "sink" {
 			attach("sink:"+name, f.Sources)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
@@ -19,7 +20,7 @@ func (r *resolution) changes() (all []string) {
 		}
 	}
 	for _, d := range plandiff.CompareFlows(c.Was, c.Is) {
-		kind, _ := d.Subject()
+		kind, _ := plan.SubjectOf(d.Flow)
 		implied := c.Plan.IsSQL() && kind != plandiff.Sink && kind != "index"
 		if !implied && !said[d.Name] {
 			all = append(all, d.Name+": "+d.Aspect)
