@@ -91,3 +91,32 @@ func TestAnEditIsRefusedIfItsKeyCannotBeAdded(t *testing.T) {
 	j.run(0)
 	db.expect("SELECT t::text FROM t ORDER BY 1", "(north,jam)", "(north,tea)", "(south,tea)")
 }
+
+// In Tokyo, the sale of March 2 at 15:00 UTC belongs to the next day. The other one keeps its day.
+func TestANewZoneKeepsTheRowsOfUnchangedKeys(t *testing.T) {
+	t.Parallel()
+	for name, other := range map[string]string{
+		"alone":        "",
+		"with a child": sinkInto("orders", "orders", "SELECT id, at AS day FROM sales"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := newRefusingDB(t, `CREATE TABLE daily (day date PRIMARY KEY, n bigint, note text);
+				CREATE TABLE notes (day date REFERENCES daily ON DELETE CASCADE);
+				CREATE TABLE orders (id int PRIMARY KEY, day date REFERENCES daily ON DELETE CASCADE, note text)`)
+			j := salesJob(t, db.setting(), other, sinkInto("daily", "daily", "SELECT at AS day, count(*) AS n FROM sales GROUP BY 1"))
+			j.replace("CREATE TABLE sales", "SET timezone = 'Europe/Berlin'; CREATE TABLE sales")
+			j.sells("1", "1,a,a,1,2026-03-02T15:00:00Z", "2,a,a,1,2026-03-05T03:00:00Z")
+			j.run(0)
+			db.exec("UPDATE daily SET note = 'kept'; UPDATE orders SET note = 'kept'; INSERT INTO notes SELECT day FROM daily")
+			j.replace("Europe/Berlin", "Asia/Tokyo")
+			j.succeeds("migrate", "--accept", "--rebuild", "all")
+			j.run(0)
+			db.expect("SELECT daily::text FROM daily ORDER BY 1", "(2026-03-03,1,)", "(2026-03-05,1,kept)")
+			db.expect("SELECT day::text FROM notes", "2026-03-05")
+			if other != "" {
+				db.expect("SELECT orders::text FROM orders ORDER BY 1", "(1,2026-03-03,kept)", "(2,2026-03-05,kept)")
+			}
+		})
+	}
+}

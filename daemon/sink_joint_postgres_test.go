@@ -17,7 +17,7 @@ func TestSinksFillDifferentColumnsOfARow(t *testing.T) {
 	j := salesJob(t, db.setting(),
 		sinkInto("counts", "shops", "SELECT shop, count(*) AS orders FROM sales GROUP BY shop"),
 		sinkInto("peaks", "shops", "SELECT shop, max(units) AS most FROM sales GROUP BY shop"))
-	j.run(0)
+	j.tells(j.run(0), "a deletion by one removes the whole row", "counts and peaks")
 	db.expect("SELECT shops::text FROM shops ORDER BY 1", "(north,2,5)", "(south,1,4)")
 }
 

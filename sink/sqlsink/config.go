@@ -60,7 +60,9 @@ type Config struct {
 	Timeout time.Duration
 	Logger  hclog.Logger
 
-	asks   bool // the database is asked only, and isn't changed
+	asks bool // the database is asked only, and isn't changed
+	// resets lists columns outside Columns that an update sets to their defaults.
+	resets []string
 	fromGo bool // remedies name methods instead of options
 }
 

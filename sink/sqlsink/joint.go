@@ -54,8 +54,9 @@ type joint struct {
 	tx        *transaction // nil while none is open
 	current   *member      // the one that a refusal or an error is about
 	remaining []step       // after the one that is being written
-	// deletesFirst makes even the tables that others refer to delete their rows before any are written.
-	deletesFirst bool
+	order     order
+	reuser    *member // the one whose refused rows have led to the order deletesFirst
+	movesLast bool    // the rows in member.taken follow the other rows of their table
 	// violation is the error of a deferred constraint at the end of the batch. Once it is set, each step checks those
 	// constraints, which finds the rows.
 	violation error
@@ -64,15 +65,23 @@ type joint struct {
 // member is a sink with its output for a batch.
 type member struct {
 	*Sink
-	index  int // among the arguments of newJoint
-	output *sink.Output
-	moved  map[string]bool // the keys that it deletes and another member writes
+	index   int // among the arguments of newJoint
+	output  *sink.Output
+	pending bool // see sinkport.Member
+
+	// These are set in each transaction.
+	rekeys    bool                // it deletes its former keys
+	removes   bool                // it deletes any rows
+	cascades  []string            // the tables that those deletions can change
+	moved     map[string]bool     // the keys that it deletes and another member writes
+	overflows bool                // moved is incomplete, for lack of memory
+	taken     map[string][]string // for the keys that move to it, the columns to reset, if any
 }
 
 func newJoint(members []sinkport.Member) *joint {
 	j := &joint{enter: (*Sink).enter}
 	for i, m := range members {
-		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out}
+		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out, pending: m.Pending}
 		if m.Held {
 			j.held = append(j.held, next)
 		} else {
@@ -120,10 +129,14 @@ func (j *joint) write(ctx context.Context, limit int) ([]sink.Refusal, error) {
 		}
 		refused, err := j.writeSteps(ctx, limit)
 		switch {
+		case errors.Is(err, errChildrenFirst):
+			j.order = childrenFirst
 		case err != nil:
 			return nil, err
 		case len(refused) > 0 && j.mayNeedDeletes():
-			j.deletesFirst = true
+			j.order, j.reuser = deletesFirst, j.current
+		case len(refused) > 0 && j.mayNeedOtherRows():
+			j.movesLast = true
 		case len(refused) > 0, !j.tx.postponesChecks:
 			return refused, nil
 		default:
@@ -164,14 +177,29 @@ func (j *joint) setTransaction(tx *transaction) {
 	}
 }
 
-func (j *joint) writeSteps(ctx context.Context, limit int) ([]sink.Refusal, error) {
+// survey finds out what the order of the steps depends on.
+func (j *joint) survey(ctx context.Context) (err error) {
+	for _, m := range slices.Concat(j.members, j.held) {
+		m.moved = map[string]bool{}
+		m.taken = map[string][]string{}
+	}
 	for _, j.current = range j.members {
-		if err := j.current.deleteFormerKeys(ctx, j.tx, j.current.output); err != nil {
-			return nil, err
+		if j.current.rekeys, err = j.current.beginRekey(ctx, j.tx); err != nil {
+			return err
+		}
+		if err := j.findCascades(ctx, j.current); err != nil {
+			return err
 		}
 		if err := j.findMoves(j.current); err != nil {
-			return nil, err
+			return err
 		}
+	}
+	return nil
+}
+
+func (j *joint) writeSteps(ctx context.Context, limit int) ([]sink.Refusal, error) {
+	if err := j.survey(ctx); err != nil {
+		return nil, err
 	}
 	steps := j.steps()
 	for i, st := range steps {
@@ -179,6 +207,9 @@ func (j *joint) writeSteps(ctx context.Context, limit int) ([]sink.Refusal, erro
 		if refused, err := j.writeStep(ctx, st, limit); err != nil || len(refused) > 0 {
 			return refused, err
 		}
+	}
+	if j.reuser != nil {
+		return nil, j.checkReusedValues(ctx, j.reuser)
 	}
 	return nil, nil
 }
@@ -189,8 +220,24 @@ func (j *joint) writeStep(ctx context.Context, st step, limit int) ([]sink.Refus
 			return nil, err
 		}
 	}
+	watched, err := j.watch(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	if st.deletes && st.rekeys {
+		if err := st.deleteFormerKeys(ctx, j.tx, j.peersOf(st.member)); err != nil {
+			return nil, err
+		}
+	}
+	if len(st.resets) > 0 {
+		st.setResets(st.resets)
+		defer st.setResets(nil)
+	}
 	j.tx.selects = st.selects
-	return st.write(ctx, j.tx, st.output, limit)
+	if refused, err := st.write(ctx, j.tx, st.output, limit); err != nil || len(refused) > 0 {
+		return refused, err
+	}
+	return nil, j.checkWatched(ctx, watched)
 }
 
 func (j *joint) rollback() error {

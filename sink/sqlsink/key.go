@@ -173,7 +173,7 @@ func updated(cfg *Config, columns []Column) (names []string) {
 
 // conflict is the end of an INSERT that replaces the row with the same key.
 func conflict(cfg *Config, columns []Column) string {
-	set := updated(cfg, columns)
+	set := append(updated(cfg, columns), cfg.resets...)
 	end := " ON CONFLICT (" + list(cfg.Key, sqldb.QuoteColumn) + ") DO "
 	if len(set) == 0 {
 		return end + "NOTHING"

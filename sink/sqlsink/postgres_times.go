@@ -2,18 +2,15 @@ package sqlsink
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
-	"github.com/tridentd/tridentd/sink"
 )
 
 // A pipeline in SQL writes every time in UTC. If the column has another type than the value, the sink converts the
@@ -158,46 +155,4 @@ func (s *Sink) warnOfUnconvertedTimes() {
 		s.cfg.Logger.Warn(sinkport.OutdatedWarning, "corrections", sinkport.SinkZone, "table", s.cfg.Table,
 			"columns", strings.Join(columns, ", "), "remedy", s.correction)
 	}
-}
-
-// Rekey implements sinkport.Rekeyer.
-func (s abilities) Rekey(former sinkport.Form, migration batch.Txid) {
-	s.former, s.rekeyedAt = former, migration
-}
-
-// deleteFormerKeys precedes the first output after Rekey. If the key's times were converted in another way before, it
-// deletes the row that each record had then.
-func (s *Sink) deleteFormerKeys(ctx context.Context, tx *transaction, out *sink.Output) error {
-	if s.progress.Txid >= s.rekeyedAt || s.cfg.URL == "" {
-		return nil
-	}
-	current := s.shape.times
-	former, err := timeCasts(s.former, s.shape.columns)
-	inKey := func(c timeCast) bool { return slices.Contains(s.shape.key, c.column) }
-	if err != nil || !slices.ContainsFunc(slices.Concat(former, current), inKey) {
-		return err
-	}
-	s.shape.times = former
-	defer func() { s.shape.times = current }()
-	var keys chunk
-	for _, r := range out.All() {
-		if _, err := s.object(r); err != nil { // the table has refused it before
-			continue
-		}
-		deletion, err := s.deletion(s.foundKey())
-		if err != nil {
-			return err
-		}
-		if !keys.hasRoom(deletion) {
-			if err := s.send(ctx, tx, &keys, keys.rows); err != nil {
-				return err
-			}
-			keys.reset()
-		}
-		keys.add(deletion, true)
-	}
-	if err := s.send(ctx, tx, &keys, keys.rows); err != nil {
-		return err
-	}
-	return s.keys.clear(ctx, tx)
 }

@@ -15,6 +15,8 @@ import (
 type cascading interface {
 	// dependents lists the tables with a foreign key that deletes or updates their rows when a row of table is deleted.
 	dependents(ctx context.Context, q Queryer, table string) ([]string, error)
+	// valueDependents lists those of them that refer to a written column outside the sink's key.
+	valueDependents(ctx context.Context, q Queryer, cfg *Config) ([]string, error)
 }
 
 func (postgres) dependents(ctx context.Context, q Queryer, table string) ([]string, error) {
@@ -26,6 +28,23 @@ func (sqlite) dependents(ctx context.Context, q Queryer, table string) ([]string
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT t.name FROM sqlite_master t, pragma_foreign_key_list(t.name) k
 WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') ORDER BY 1`,
 		sqldb.BareName(table)))
+}
+
+func (postgres) valueDependents(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
+	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT conrelid::regclass::text FROM pg_constraint
+JOIN pg_attribute ON attrelid = confrelid AND attnum = ANY (confkey)
+WHERE confrelid = to_regclass($1) AND confdeltype IN ('c', 'n', 'd')
+AND attname::text = ANY ($2::text[]) AND attname::text <> ALL ($3::text[]) ORDER BY 1`,
+		sqldb.Quote(cfg.Table), cfg.Columns, cfg.Key))
+}
+
+func (sqlite) valueDependents(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
+	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT name FROM (
+	SELECT t.name, coalesce(k."to", (SELECT name FROM pragma_table_info(?1) WHERE pk = k.seq + 1)) COLLATE NOCASE AS target
+	FROM sqlite_master t, pragma_foreign_key_list(t.name) k
+	WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT'))
+WHERE target IN (`+list(cfg.Columns, sqldb.Literal)+`) AND target NOT IN (`+list(cfg.Key, sqldb.Literal)+`) ORDER BY 1`,
+		cfg.bareTable()))
 }
 
 // protectRows fails if a state's table refuses the update of a row that carries data which is not the state's. Such a

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/sink"
 )
 
 // Address implements sinkport.Rehearser.
@@ -24,13 +25,35 @@ func (abilities) Rehearse(ctx context.Context, members []sinkport.Member) (faile
 		return 0, nil
 	}
 	j.enter = (*Sink).enterUnclaimed
-	refused, err := j.write(ctx, 1)
+	refused, err := j.writeKnownRows(ctx)
 	err = j.current.failure("trying the rows", errors.Join(err, j.rollback()))
 	if len(refused) > 0 {
 		err = configError("change the table so that it accepts the row", "table %s refuses a row: %s",
 			j.current.cfg.Table, refused[0].Cause)
 	}
 	return j.current.index, err
+}
+
+// writeKnownRows is write, without the members whose rows may be refused only because those of a pending one are missing.
+func (j *joint) writeKnownRows(ctx context.Context) ([]sink.Refusal, error) {
+	for {
+		refused, err := j.write(ctx, 1)
+		m := j.current
+		if len(refused) == 0 || !j.has(func(o *member) bool { return o.pending && m.dependsOn(o) }) {
+			return refused, err
+		}
+		m.pending, m.output = true, new(sink.Output)
+		j.order, j.reuser, j.violation = deletesLast, nil, nil
+		if err := j.rollback(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// dependsOn reports whether the rows of another member can decide whether the table accepts those of m.
+func (m *member) dependsOn(other *member) bool {
+	competes := m.hasTableOf(other) && (m.removes || m.shape.competing || m.shape.interdependent)
+	return competes || m.shape.triggered || m.refersTo(other.Sink) || m.removes && other.refersTo(m.Sink)
 }
 
 // enterUnclaimed stands in for a claim and for enter, within a transaction that is rolled back.

@@ -40,7 +40,7 @@ type shape struct {
 	identity string
 	// relation is like identity, but differs between partitions. Outside PostgreSQL, both are the table's name.
 	relation string
-	// parents has the identities of the other tables that its foreign keys refer to.
+	// parents has the identities of the other tables that its foreign keys refer to. SQLite sets it too.
 	parents []string
 }
 
@@ -99,13 +99,18 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 		if err := d.constraints(ctx, q, &s.cfg, &t); err != nil {
 			return t, err
 		}
-		s.identity.Store(new(t.identity))
 	} else if len(s.cfg.Key) > 0 {
 		unique, err := s.db.Unique(ctx, q, Quote(s.cfg.Table))
 		if err != nil {
 			return t, err
 		}
 		t.competing = len(unique) > 1
+	}
+	s.identity.Store(new(t.identity))
+	if d, ok := s.dialect.(sqlite); ok {
+		if t.parents, err = d.parents(ctx, q, &s.cfg); err != nil {
+			return t, err
+		}
 	}
 	if t.columns, err = s.inspect(ctx, q); err != nil {
 		return t, err
@@ -130,10 +135,7 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 		}
 	}
 	t.inlined = s.cfg.inlinedDocuments(t.columns)
-	t.statements = s.dialect.Statements(&s.cfg, t.columns)
-	if d, ok := s.dialect.(columnar); ok {
-		t.arrays = d.arrayStatements(&s.cfg, &t)
-	}
+	s.setStatements(&t)
 	if d, ok := s.dialect.(rounding); ok {
 		if t.checks, err = d.checks(ctx, q, &s.cfg, t.columns); err != nil {
 			return t, err
@@ -141,4 +143,11 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 	}
 	err = s.requireExactKeys(ctx, q, &t)
 	return t, err
+}
+
+func (s *Sink) setStatements(t *shape) {
+	t.statements = s.dialect.Statements(&s.cfg, t.columns)
+	if d, ok := s.dialect.(columnar); ok {
+		t.arrays = d.arrayStatements(&s.cfg, t)
+	}
 }

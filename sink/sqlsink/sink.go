@@ -188,6 +188,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	}
 	s.claimed, s.progress, s.shape = true, p, shape
 	s.warnOfUnconvertedTimes()
+	s.warnOfSharedRows()
 	return p, nil
 }
 
@@ -290,7 +291,7 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink
 	if err := s.enter(ctx, tx); err != nil {
 		return nil, err
 	}
-	if err := s.deleteFormerKeys(ctx, tx, out); err != nil {
+	if err := s.rekeyAlone(ctx, tx, out); err != nil {
 		return nil, err
 	}
 	refused, err := s.write(ctx, tx, out, limit)

@@ -72,6 +72,16 @@ func (sqlite) Lock(context.Context, sqldb.Queryer, string, time.Duration) error 
 // EndOthers: there is no server that could end anything.
 func (sqlite) EndOthers(context.Context, sqldb.Queryer, string) error { return nil }
 
+// parents returns shape.parents.
+func (sqlite) parents(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
+	names, err := sqldb.Texts(q.QueryContext(ctx,
+		`SELECT DISTINCT "table" FROM pragma_foreign_key_list(?1) WHERE "table" <> ?1 COLLATE NOCASE`, cfg.bareTable()))
+	for i, name := range names {
+		names[i] = strings.ToLower(name)
+	}
+	return names, err
+}
+
 // sqliteField is the expression for a field of a record that json_each yields.
 func sqliteField(name string) string { return "value ->> " + sqldb.Literal(`$."`+name+`"`) }
 

@@ -22,6 +22,8 @@ type Member struct {
 	Out  *sink.Output
 	// Held says that the destination has this output already. It then only shows which rows have moved to the sink.
 	Held bool
+	// Pending says that a rehearsal lacks the rows of the sink, because they depend on input that has yet to be read.
+	Pending bool
 }
 
 // Screened is the outcome of Joiner.ScreenJointly.

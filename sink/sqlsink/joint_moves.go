@@ -1,0 +1,187 @@
+package sqlsink
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// A row moves if one sink, the giver, deletes it and another, the taker, writes it in the same batch. The deletion is left
+// out, and the taker's update gives the columns that only the giver writes their defaults.
+
+// findMoves sets member.moved of a giver, and adds to member.taken of its takers.
+func (j *joint) findMoves(giver *member) error {
+	peers := j.peersOf(giver)
+	if len(peers) == 0 {
+		return nil
+	}
+	deleted, err := giver.deletedKeys()
+	if err != nil || len(deleted) == 0 {
+		return err
+	}
+	takers := map[string][]*member{}
+	for _, peer := range peers {
+		written := map[string]bool{} // by the last record of each key
+		for _, r := range peer.output.All() {
+			if key := peer.keyText(r); deleted[key] {
+				written[key] = r.Value != nil
+			}
+		}
+		if err := peer.output.Err(); err != nil {
+			return err
+		}
+		for key, stays := range written { // order: each key has its own list
+			if stays {
+				takers[key] = append(takers[key], peer)
+			}
+		}
+	}
+	for key := range takers { // order: the keys are independent
+		giver.give(key, takers[key])
+	}
+	return nil
+}
+
+// give records a move. The first taker resets the columns that none of them writes.
+func (m *member) give(key string, takers []*member) {
+	m.moved[key] = true
+	taken := takers[0].taken
+	for _, column := range m.cfg.Columns {
+		writes := func(taker *member) bool { return slices.Contains(taker.cfg.Columns, column) }
+		if !slices.ContainsFunc(takers, writes) && !slices.Contains(taken[key], column) {
+			taken[key] = append(taken[key], column)
+		}
+	}
+}
+
+// moveSteps returns a step for each list of columns in m.taken.
+func (m *member) moveSteps() (steps []step) {
+	for _, resets := range m.taken { // order: sorted below
+		if !slices.ContainsFunc(steps, func(st step) bool { return slices.Equal(st.resets, resets) }) {
+			steps = append(steps, step{member: m, writes: true, resets: resets})
+		}
+	}
+	sorting.Sort(steps, func(a, b step) int { return slices.Compare(a.resets, b.resets) })
+	return steps
+}
+
+// setResets makes the sink's updates also give some columns that it does not write their defaults.
+func (s *Sink) setResets(columns []string) {
+	s.cfg.resets = columns
+	s.setStatements(&s.shape)
+}
+
+// peersOf returns the other members that write to the table of m by the same key.
+func (j *joint) peersOf(m *member) []*member {
+	return slices.DeleteFunc(slices.Concat(j.members, j.held), func(o *member) bool {
+		return o == m || o.shape.relation != m.shape.relation || !sameNames(o.cfg.Key, m.cfg.Key)
+	})
+}
+
+func sameNames(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+// keyOverhead is about how many bytes the maps of findMoves take for a key, besides its text.
+const keyOverhead = 256
+
+// deletedKeys returns the keys whose last record is a deletion. If it leaves out those that do not fit in memory, it sets
+// m.overflows.
+func (m *member) deletedKeys() (map[string]bool, error) {
+	deleted, stream := map[string]bool{}, m.output.Stream
+	var size int64
+	for _, r := range m.output.All() {
+		if r.Value != nil {
+			if !m.hasEachKeyOnce() && len(deleted) > 0 {
+				delete(deleted, m.keyText(r))
+			}
+			continue
+		}
+		if key := m.keyText(r); key != "" && !deleted[key] {
+			deleted[key] = true
+			size += int64(len(key)) + keyOverhead
+		}
+		switch {
+		case stream == nil || stream.Room == 0 || size <= stream.Room:
+		case m.hasEachKeyOnce():
+			m.overflows = true
+			return deleted, nil
+		default:
+			return nil, m.tooManyDeletions()
+		}
+	}
+	return deleted, m.output.Err()
+}
+
+func (m *member) tooManyDeletions() error {
+	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "write",
+		fmt.Errorf("several sinks change table %s, and the keys that the batch deletes do not fit in memory", m.cfg.Table),
+		"raise memory_limit, or lower batch.max_records")
+}
+
+// writtenKeys is keyChunks for the keys whose last record is not a deletion.
+func (m *member) writtenKeys(send func(keys string) error) (err error) {
+	var deleted map[string]bool
+	if !m.hasEachKeyOnce() {
+		if deleted, err = m.deletedKeys(); err != nil {
+			return err
+		}
+	}
+	stays := func(r *sink.Record) bool { return r.Value != nil && (len(deleted) == 0 || !deleted[m.keyText(r)]) }
+	return m.keyChunks(stays, send)
+}
+
+// keyChunks calls send with JSON arrays that hold the keys of the selected records. It leaves out invalid records.
+func (m *member) keyChunks(selects func(*sink.Record) bool, send func(keys string) error) error {
+	var keys chunk
+	for _, r := range m.output.All() {
+		if !selects(r) {
+			continue
+		}
+		if _, err := m.object(r); err != nil {
+			continue
+		}
+		key := m.foundKey()
+		if !keys.hasRoom(key) {
+			if err := send(keys.text()); err != nil {
+				return err
+			}
+			keys.reset()
+		}
+		keys.add(key, false)
+	}
+	if err := m.output.Err(); err != nil || keys.rows == 0 {
+		return err
+	}
+	return send(keys.text())
+}
+
+// keyText returns the key of a record in the same form for all sinks of a table. It is empty for an invalid record.
+func (s *Sink) keyText(r *sink.Record) string {
+	if _, err := s.object(r); err != nil {
+		return ""
+	}
+	return spellingOf(string(s.foundKey()))
+}
+
+// hasOtherWriters reports whether another sink of the connection writes to the same table.
+func (s *Sink) hasOtherWriters() bool {
+	writes := func(o *Sink) bool { return o.shape.identity == s.shape.identity && o.cfg.address() == s.cfg.address() }
+	return slices.ContainsFunc(s.earlier, writes) || slices.ContainsFunc(s.later, writes)
+}
+
+// warnOfSharedRows names each earlier sink that writes other columns of the table, if either of the two deletes rows.
+func (s *Sink) warnOfSharedRows() {
+	for _, other := range s.earlier {
+		id := other.identity.Load()
+		sameTable := id != nil && *id == s.shape.identity && other.cfg.URL == s.cfg.URL && other.cfg.Path == s.cfg.Path
+		if sameTable && (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns) {
+			s.cfg.Logger.Warn("two sinks write different columns of one table; a deletion by one removes the whole row, "+
+				"even if the other still has it", "table", s.cfg.Table, "sinks", other.cfg.Sink+" and "+s.cfg.Sink,
+				"remedy", "unless they always have the same keys, or never share one, join them in one sink")
+		}
+	}
+}

@@ -1,0 +1,60 @@
+//go:build realsql
+
+package sqlsink
+
+import (
+	"testing"
+
+	"github.com/tridentd/tridentd/sink"
+)
+
+func TestMovesKeepDescendantsPostgres(t *testing.T) { movesKeepDescendants(t, server(t)) }
+func TestReusedValueStopsPostgres(t *testing.T)     { reusedValueStops(t, server(t)) }
+
+const threeGenerations = `CREATE TABLE p (id int PRIMARY KEY, n text UNIQUE, note text);
+CREATE TABLE ch (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE);
+CREATE TABLE g (ch int REFERENCES ch ON DELETE CASCADE);
+INSERT INTO p VALUES (1, 'x', 'old'); INSERT INTO ch VALUES (10, 1); INSERT INTO g VALUES (10)`
+
+func TestAChildLeavesItsParentBeforeTheCascade(t *testing.T) {
+	p := server(t)
+	p.exec(t, threeGenerations)
+	replaceParent := func() error {
+		return writeJointly(t, p.upserter(t, "p", []string{"n"}, `delete {"id":1}`, `{"id":2,"n":"x"}`),
+			p.upserter(t, "ch", []string{"p"}, `{"id":10,"p":2}`))
+	}
+	const remedy = `ALTER TABLE "public"."ch" ALTER CONSTRAINT "ch_p_fkey" DEFERRABLE INITIALLY DEFERRED`
+	expectStop(t, remedy, replaceParent())
+	p.exec(t, remedy)
+	must(t, replaceParent())
+	p.expectRows(t, "SELECT p FROM ch JOIN g ON g.ch = id", "2")
+}
+
+func TestAMovedRowTakesTheValueOfAnUpdatedOne(t *testing.T) {
+	p := server(t)
+	p.exec(t, threeGenerations+"; INSERT INTO p VALUES (2, 'y')")
+	must(t, writeJointly(t, p.upserter(t, "p", []string{"n", "note"}, `delete {"id":1}`),
+		p.upserter(t, "p", []string{"n"}, `{"id":1,"n":"y"}`, `{"id":2,"n":"z"}`)))
+	p.expectRows(t, "SELECT p::text FROM p ORDER BY 1", "(1,y,) (2,z,)")
+	p.expectRows(t, "SELECT ch FROM g", "10")
+}
+
+func TestAnUnrecognizedMoveStops(t *testing.T) {
+	p := server(t)
+	p.exec(t, threeGenerations)
+	giver := p.upserter(t, "p", nil, `delete {"id":7}`, `delete {"id":1}`)
+	expectStop(t, "that sink b writes in the same batch", writeJointly(t, giver, p.upserter(t, "p", nil, `{"id":"1"}`)))
+
+	part := giver.Out.Parts[0]
+	giver.Out.Parts = nil
+	giver.Out.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {
+		yield(part)
+		return nil
+	})
+	giver.Out.Stream.Room = 1
+	expectStop(t, "do not fit in memory", writeJointly(t, giver, p.upserter(t, "p", nil, `{"id":1}`)))
+	p.expectRows(t, "SELECT ch FROM g", "10")
+
+	must(t, writeJointly(t, giver, p.upserter(t, "p", nil, `{"id":2}`))) // nothing moves
+	p.expectRows(t, "SELECT id FROM p", "2")
+}
