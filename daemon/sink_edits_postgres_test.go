@@ -40,3 +40,52 @@ func TestEditsOfASinkInPostgres(t *testing.T) {
 	db.exec("DROP SCHEMA two CASCADE") // only the first output may find no progress
 	j.refused(4, "its target has no record of that")
 }
+
+const addedShops = `CREATE TABLE known (shop text PRIMARY KEY) WITH (connector = 'file', paths = 'sales*.csv', format = 'csv');
+	CREATE MATERIALIZED VIEW names AS SELECT shop FROM known;`
+
+func TestASinkIsRehearsedBesideANewTable(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE orders (id int PRIMARY KEY, units int CONSTRAINT few CHECK (units < 5))")
+	j := salesJob(t, db.setting(), "CREATE MATERIALIZED VIEW v AS SELECT id, units FROM sales;")
+	stop := j.start()
+	j.awaitNext(3)
+	j.add(addedShops + sinkInto("orders", "orders", "SELECT id, units FROM sales"))
+	j.tells(j.exitsWith(2, "reload"), "sink orders would fail", "few")
+	stop()
+	j.tells(j.exitsWith(2, "migrate"), "sink orders would fail", "few")
+}
+
+func TestARehearsalDoesNotMissTheParentsFromANewTable(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, `CREATE TABLE shops (shop text PRIMARY KEY);
+		CREATE TABLE orders (id int PRIMARY KEY, shop text REFERENCES shops)`)
+	j := salesJob(t, db.setting(), "CREATE MATERIALIZED VIEW v AS SELECT id, shop FROM sales;")
+	j.run(0)
+	j.add(addedShops + sinkInto("shops", "shops", "SELECT shop FROM names") + sinkInto("orders", "orders", "SELECT id, shop FROM v"))
+	j.succeeds("migrate")
+	j.run(0)
+	db.expect("SELECT count(*)::text FROM orders", "3")
+}
+
+func TestAnEditResendsAllSinksOfATable(t *testing.T) {
+	t.Parallel()
+	for name, migrate := range map[string][]string{"automatic": {"migrate"}, "by name": {"migrate", "--rebuild", "small"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := newRefusingDB(t, "CREATE TABLE orders (id int PRIMARY KEY, units int, note text)")
+			j := salesJob(t, db.setting(), sinkInto("small", "orders", "SELECT id, units FROM sales WHERE units < 5"),
+				sinkInto("large", "public.orders", "SELECT id, units FROM sales WHERE units >= 5"))
+			j.run(0)
+			db.exec("UPDATE orders SET note = 'kept'")
+			j.replace("units >= 5", "units >= 3")
+			j.succeeds("migrate")
+			j.run(0)
+			j.replace("units < 5", "units < 1")
+			j.succeeds(migrate...)
+			j.run(0)
+			db.expect("SELECT orders::text FROM orders ORDER BY 1", "(2,5,kept)", "(3,4,kept)")
+			j.succeeds("replay", "--verify", "--min-batches", "1")
+		})
+	}
+}

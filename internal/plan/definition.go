@@ -84,6 +84,8 @@ type QuerySink struct {
 	// Destination names the connector and the table, topic or hash. If it changes, the new destination lacks the rows
 	// written so far.
 	Destination string `json:"destination"`
+	// Table is equal for the sinks that may write to the same SQL table, and empty for other sinks. It is not stored.
+	Table string `json:"-"`
 	// State names the state that holds the rows which the sink has received, so that a migration can send the
 	// difference to those of a new query. It is empty if the sink only appends rows.
 	State string `json:"state,omitempty"`

@@ -3,6 +3,7 @@ package sql
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/stored"
@@ -68,6 +69,9 @@ func (s *script) defineSink(q *query) plan.QuerySink {
 		if n := q.target.Settings.Get(name); n != nil {
 			def.Destination += " " + n.Text
 		}
+	}
+	if n := q.target.Settings.Get("table"); n != nil {
+		def.Table = q.target.Connector + " " + relname.Canonical(n.Text)
 	}
 	if q.changes == nil {
 		return def

@@ -121,6 +121,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.left()
 	r.followViews()
 	r.compareSinks()
+	r.followSharedTables()
 	if err := r.check(); err != nil {
 		return nil, err
 	}

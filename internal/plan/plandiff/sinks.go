@@ -95,6 +95,21 @@ func (r *resolver) compareSinks() {
 	}
 }
 
+// followSharedTables also refills the unchanged sinks that share a table with a refilled one. That one may delete a row
+// which they still have, and the row stays only if they write it in the same batch.
+func (r *resolver) followSharedTables() {
+	invalidated := r.invalidated() // these need a decision of their own
+	for _, s := range r.is.Sinks {
+		if s.Table == "" || !s.Upserts || r.was.State(s.State) == nil || slices.Contains(invalidated, s.State) {
+			continue
+		}
+		isResent := func(o plan.QuerySink) bool { return o.Table == s.Table && o.Upserts && r.remade(o.State) }
+		if slices.ContainsFunc(r.is.Sinks, isResent) {
+			r.d.Fill = append(slices.Clip(r.d.Fill), s.State)
+		}
+	}
+}
+
 // rezoned reports whether a sink converts its times in another zone than before.
 func (r *resolver) rezoned(sink string) bool {
 	return r.was.SinkForms[sink].ZoneInUse() != r.is.SinkForms[sink].ZoneInUse()

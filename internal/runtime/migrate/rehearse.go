@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -39,7 +41,9 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 		}
 		edit.History.Rekey(opened, edit.Given.Txid)
 		at := table.Address()
-		members[at] = append(members[at], sinkport.Member{Sink: opened, Out: m.firstOutput(f, r, edit.Sink)})
+		members[at] = append(members[at], sinkport.Member{
+			Sink: opened, Out: m.firstOutput(f, r, edit.Sink), Pending: r.awaitsInput(edit.Sink.Name),
+		})
 		names[at] = append(names[at], edit.Sink.Name)
 	}
 	for _, at := range slices.Sorted(maps.Keys(members)) {
@@ -54,14 +58,11 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 }
 
 // firstOutput returns what the batch after the migration writes to a sink that upserts. It is empty if a refused row
-// would not stop the pipeline, or if a new table has yet to be read, which can change the rows.
+// would not stop the pipeline, or if the sink awaits input.
 func (m *migration) firstOutput(f *filler, r *resolution, s *plan.Sink) *sink.Output {
 	out, def := new(sink.Output), r.change.Is.Sink(s.Name)
 	stops := slices.ContainsFunc(m.Plan.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
-	awaitsInput := len(r.Alterations) > 0 || slices.ContainsFunc(m.Plan.Sources, func(s *plan.Source) bool {
-		return !slices.ContainsFunc(r.change.Was.Sources, func(was plan.Part) bool { return was.Name == s.ID })
-	})
-	if def == nil || !def.Upserts || !f.refills(def.State) || !stops || awaitsInput {
+	if def == nil || !def.Upserts || !f.refills(def.State) || !stops || r.awaitsInput(s.Name) {
 		return out
 	}
 	out.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {
@@ -69,6 +70,17 @@ func (m *migration) firstOutput(f *filler, r *resolution, s *plan.Sink) *sink.Ou
 	})
 	out.Stream.Room = m.memory().Limit / 4
 	return out
+}
+
+// awaitsInput reports whether a sink reads a table that is new or altered. Reading that table can change its rows.
+func (r *resolution) awaitsInput(sinkName string) bool {
+	def := r.change.Is.Sink(sinkName)
+	return def != nil && slices.ContainsFunc(def.Sources, func(source string) bool {
+		known := slices.ContainsFunc(r.change.Was.Sources, func(was plan.Part) bool {
+			return cmp.Or(r.decisions.Sources[was.Name], was.Name) == source
+		})
+		return !known || slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return a.Is.Name == source })
+	})
 }
 
 // rehearsedBytes is the size of the stored rows that are encoded at once.
