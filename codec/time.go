@@ -50,16 +50,17 @@ func readTime(format *timefmt.Format, text []byte) (time.Time, error) {
 	}
 	switch {
 	case errors.Is(err, timefmt.ErrNeedsLayout):
-		err = batch.WithRemedy(err, timefmt.LayoutRemedy(err, func(layout string) string {
-			return fmt.Sprintf("the struct tag %s:%q", layoutTag, layout)
-		}))
+		err = batch.WithRemedy(err, timefmt.LayoutRemedy(err, spellLayout))
 	case errors.Is(err, timefmt.ErrNeedsUnit):
-		err = batch.WithRemedy(err, `set the field's unit with the struct tag `+unitTag+`:"s", "ms", "us" or "ns"`)
+		layout := timefmt.LayoutBeforeUnit(err, spellLayout)
+		err = batch.WithRemedy(err, layout+`set the field's unit with the struct tag `+unitTag+`:"s", "ms", "us" or "ns"`)
 	case errors.Is(err, timefmt.ErrNeedsZone):
 		err = batch.WithRemedy(err, `set the field's zone with a struct tag such as `+zoneTag+`:"America/Chicago"`)
 	}
 	return time.Time{}, err
 }
+
+func spellLayout(layout string) string { return fmt.Sprintf("the struct tag %s:%q", layoutTag, layout) }
 
 // compileField returns the node of a struct's field. A field with time tags gets a node of its own, and so do the lists,
 // maps and nulls around its time.

@@ -146,7 +146,7 @@ func refused(text []byte, err error) error {
 	if len(text) > most {
 		return fmt.Errorf("%q… %w", string(text[:most]), err)
 	}
-	if errors.Is(err, ErrNeedsLayout) {
+	if errors.Is(err, ErrNeedsLayout) || errors.Is(err, ErrNeedsUnit) {
 		err = &unreadText{err, string(text)}
 	}
 	return fmt.Errorf("%q %w", string(text), err)

@@ -22,16 +22,41 @@ func TestOfferedLayoutsFitTheText(t *testing.T) {
 	} {
 		format := Format{Layout: wrong}
 		_, err := format.Parse([]byte(text))
-		if got := fittingLayouts(err); !slices.Equal(got, want) {
+		var got []string
+		for _, r := range suggestionsFor(err) {
+			got = append(got, r.layout)
+		}
+		if !slices.Equal(got, want) {
 			t.Errorf("%s (%v): got %q, want %q", text, err, got, want)
 		}
 	}
 }
 
-func TestHintForADateWithoutATime(t *testing.T) {
-	_, err := new(Format).Parse([]byte("03/04/2026"))
-	const want = `set "%d/%m/%Y" if the day comes first, or "%m/%d/%Y" if the month does`
-	if got := LayoutRemedy(err, strconv.Quote); got != want {
-		t.Errorf("got %s", got)
+func TestHintShowsTheDateOfEachLayout(t *testing.T) {
+	for text, want := range map[string]string{
+		"03/04/2026": `set "%d/%m/%Y" to read it as 2026-04-03, or "%m/%d/%Y" to read it as 2026-03-04`,
+		"26/01/31":   `set "%d/%m/%y" to read it as 2031-01-26, or "%y/%m/%d" to read it as 2026-01-31`,
+		"01-02-03": `set "%d-%m-%y" to read it as 2003-02-01, or "%m-%d-%y" to read it as 2003-01-02, ` +
+			`or "%y-%m-%d" to read it as 2001-02-03`,
+	} {
+		_, err := new(Format).Parse([]byte(text))
+		if got := LayoutRemedy(err, strconv.Quote); got != want {
+			t.Errorf("%s: got %s", text, got)
+		}
+	}
+}
+
+func TestHintForANumberThatIsADate(t *testing.T) {
+	for text, want := range map[string]string{
+		"20260131":       `set "%Y%m%d" to read it as 2026-01-31; otherwise `,
+		"20260131103000": `set "%Y%m%d%H%M%S" to read it as 2026-01-31; otherwise `,
+		"20261331":       "",
+		"460211":         "",
+		"1767225600":     "",
+	} {
+		_, err := new(Format).Parse([]byte(text))
+		if got := LayoutBeforeUnit(err, strconv.Quote); got != want {
+			t.Errorf("%s: got %s", text, got)
+		}
 	}
 }

@@ -36,15 +36,15 @@ func timeRemedy(err error) error {
 		return nil
 	case errors.Is(err, timefmt.ErrNeedsLayout):
 		return phrase.WithRemedy(err, phrase.ByLanguage{
-			YAML: timefmt.LayoutRemedy(err, func(layout string) string {
-				return `{type: timestamp, layout: "` + layout + `"} under types`
-			}),
-			SQL: timefmt.LayoutRemedy(err, func(layout string) string {
-				return `the option "types.COLUMN.layout" = '` + layout + `'`
-			}),
+			YAML: timefmt.LayoutRemedy(err, layoutInYAML),
+			SQL:  timefmt.LayoutRemedy(err, layoutInSQL),
 		})
 	case errors.Is(err, timefmt.ErrNeedsUnit):
-		return phrase.WithRemedy(err, RemedyUnit)
+		layout := phrase.ByLanguage{
+			YAML: timefmt.LayoutBeforeUnit(err, layoutInYAML),
+			SQL:  timefmt.LayoutBeforeUnit(err, layoutInSQL),
+		}
+		return phrase.WithRemedy(err, phrase.Of("%s%s", layout, RemedyUnit))
 	case errors.Is(err, timefmt.ErrNeedsZone):
 		return phrase.WithRemedy(err, phrase.ByLanguage{
 			YAML: "set the field's zone under types, as in {type: timestamp, zone: America/Chicago}",
@@ -53,3 +53,9 @@ func timeRemedy(err error) error {
 	}
 	return err
 }
+
+func layoutInYAML(layout string) string {
+	return `{type: timestamp, layout: "` + layout + `"} under types`
+}
+
+func layoutInSQL(layout string) string { return `the option "types.COLUMN.layout" = '` + layout + `'` }

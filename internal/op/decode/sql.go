@@ -178,6 +178,10 @@ func (r *sqlReader) unitWarning() plan.Warning {
 // option spells the option of CREATE TABLE that sets the column's unit.
 func (r *sqlReader) option(unit string) string { return fmt.Sprintf(`"types.%s" = '%s'`, r.name, unit) }
 
+func (r *sqlReader) layoutOption(layout string) string {
+	return fmt.Sprintf(`the option "types.%s.layout" = '%s'`, r.name, layout)
+}
+
 func (r *sqlReader) unitRemedy() string {
 	return "add the option " + r.option("timestamp_s") + ", or the same with _ms, _us, _ns or _days"
 }
@@ -194,11 +198,10 @@ func (r *sqlReader) inSQL(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, timefmt.ErrNeedsLayout):
-		return batch.WithRemedy(err, timefmt.LayoutRemedy(err, func(layout string) string {
-			return fmt.Sprintf(`the option "types.%s.layout" = '%s'`, r.name, layout)
-		}))
+		return batch.WithRemedy(err, timefmt.LayoutRemedy(err, r.layoutOption))
 	case errors.Is(err, timefmt.ErrNeedsUnit):
-		return batch.WithRemedy(err, r.unitRemedy()+" since 1970"+r.spreadsheetRemedy())
+		layout := timefmt.LayoutBeforeUnit(err, r.layoutOption)
+		return batch.WithRemedy(err, layout+r.unitRemedy()+" since 1970"+r.spreadsheetRemedy())
 	case errors.Is(err, timefmt.ErrNeedsZone):
 		return batch.WithRemedy(err, `add an option such as "types.`+r.name+`.zone" = 'America/Chicago'`)
 	}
