@@ -3,12 +3,16 @@ package polled
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 )
 
-const callTimeout = 30 * time.Second
+const (
+	callTimeout   = 30 * time.Second
+	correctTheLog = "correct the implementation of polled.Log"
+)
 
 // client calls a Log, and checks that its answers keep to the contract.
 type client struct {
@@ -18,13 +22,24 @@ type client struct {
 
 func (c client) owns(p batch.Partition) bool { return p.Source == c.source && p.Topic == c.topic }
 
+// call runs a method of a Log within callTimeout, and turns its panic into a permanent error.
+func call[T any](ctx context.Context, name string, method func(context.Context) (T, error)) (_ T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	defer func() {
+		if v := recover(); v != nil {
+			cause := fmt.Errorf("%s panicked: %v\n%s", name, v, debug.Stack())
+			err = batch.NewError(batch.Permanent, batch.CodeUserError, "read", cause, correctTheLog)
+		}
+	}()
+	return method(ctx)
+}
+
 // listing is one answer of Log.Partitions.
 type listing map[batch.Partition]Partition
 
 func (c client) list(ctx context.Context) (listing, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	all, err := c.log.Partitions(ctx)
+	all, err := call(ctx, "Partitions", c.log.Partitions)
 	if err != nil {
 		return nil, fmt.Errorf("listing the partitions of %s: %w", c.topic, err)
 	}
@@ -44,9 +59,9 @@ func (c client) list(ctx context.Context) (listing, error) {
 
 // read returns at least one and at most n records, from an offset on.
 func (c client) read(ctx context.Context, p batch.Partition, start, n int64) ([]batch.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	records, err := c.log.Read(ctx, p.Number, start, start+n)
+	records, err := call(ctx, "Read", func(ctx context.Context) ([]batch.Record, error) {
+		return c.log.Read(ctx, p.Number, start, start+n)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("reading %s from offset %d: %w", p, start, err)
 	}
@@ -114,8 +129,8 @@ func rangeAt(at batch.Position) batch.Range {
 }
 
 func brokenContract(p batch.Partition, format string, args ...any) error {
-	return batch.NewError(batch.Permanent, batch.CodeUserError, "read", fmt.Errorf(format, args...),
-		"correct the implementation of polled.Log").At(p, batch.NoOffset)
+	return batch.NewError(batch.Permanent, batch.CodeUserError, "read", fmt.Errorf(format, args...), correctTheLog).
+		At(p, batch.NoOffset)
 }
 
 // A page is the number of records that one call of Log.Read asks for. Their size is not known in advance, so pages start

@@ -4,44 +4,55 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/tridentd/tridentd/batch"
 )
 
 const (
 	concurrentReads = 8
-	maxBackoff      = 5 * time.Second
+	// slowRead is when a read stops counting towards concurrentReads, so that reads that hang cannot block the others.
+	slowRead   = time.Second
+	maxBackoff = 5 * time.Second
 )
 
-// run polls the log and fills the buffers, until ctx is done or a failure is permanent. A call that fails is repeated at
-// the next poll, and the polls slow down while that continues.
+// run polls the log and fills the buffers, until ctx is done or a failure is permanent. Each partition has at most one
+// read in progress. The listing and each partition back off separately while their calls fail.
 func (e *poller) run(ctx context.Context) {
 	defer close(e.done)
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	slots := semaphore.NewWeighted(concurrentReads)
 	pause := e.interval
 	poll := time.NewTimer(pause)
 	defer poll.Stop()
-	for e.Err() == nil {
+	for e.Err() == nil && ctx.Err() == nil {
+		for _, f := range e.due() {
+			reads.Go(func() { e.fetch(ctx, slots, f) })
+		}
 		select {
 		case <-ctx.Done():
-			return
 		case <-e.wake:
-			_ = e.fetchAll(ctx, false) // Status and Err report it
+			e.collect(ctx)
 		case <-poll.C:
-			err := e.refresh(ctx)
-			if err == nil {
-				err = e.fetchAll(ctx, true)
-			}
-			if err == nil {
+			if err := e.refresh(ctx); err == nil {
 				pause = e.interval
 			} else {
-				pause = max(e.interval, min(2*pause, maxBackoff))
+				pause = e.longer(pause)
 			}
 			poll.Reset(pause)
 		}
 	}
+}
+
+// longer returns the pause after one more failure.
+func (e *poller) longer(pause time.Duration) time.Duration {
+	return max(e.interval, min(2*pause, maxBackoff))
 }
 
 // refresh lists the partitions, and checks that the admitted ones can be continued.
@@ -102,63 +113,76 @@ type fetch struct {
 	err      error
 }
 
-// fetchAll reads one page of each partition that has more records, and room for them. It leaves out those whose last
-// call failed, unless retry is set.
-func (e *poller) fetchAll(ctx context.Context, retry bool) error {
-	fetches := e.due(retry)
-	if len(fetches) == 0 {
-		return nil
-	}
-	var reads errgroup.Group
-	reads.SetLimit(concurrentReads)
-	for _, f := range fetches {
-		reads.Go(func() error {
-			f.records, f.err = e.read(ctx, f.id, f.start, f.n)
-			return f.err
-		})
-	}
-	readErr := reads.Wait()
-	// If a partition has been recreated since the last listing, these are not its records. If it has been trimmed, the
-	// listing has the real cause of a failed read.
-	if err := e.refresh(ctx); err != nil {
-		return err
-	}
-	e.keep(fetches)
-	return readErr
-}
-
-func (e *poller) due(retry bool) (all []*fetch) {
+// due returns a fetch for each partition that has more records and room for them, and marks it as being fetched.
+func (e *poller) due() (all []*fetch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	now := time.Now()
 	for id, p := range e.admitted {
 		unread := e.listed[id].End - p.end()
-		healthy := e.listErr == nil && p.readErr == nil
+		mustWait := p.fetching || e.listErr != nil || now.Before(p.retryAt)
 		if unread <= 0 {
 			p.readErr = nil
-		} else if p.ahead <= e.budgetOfPartition() && (healthy || retry) {
+		} else if p.ahead <= e.budgetOfPartition() && !mustWait {
+			p.fetching = true
 			all = append(all, &fetch{id: id, start: p.end(), n: min(unread, p.page)})
 		}
 	}
 	return all
 }
 
-func (e *poller) keep(fetches []*fetch) {
+// fetch reads one page, and leaves the outcome for collect.
+func (e *poller) fetch(ctx context.Context, slots *semaphore.Weighted, f *fetch) {
+	if slots.Acquire(ctx, 1) != nil {
+		return
+	}
+	slow := time.AfterFunc(slowRead, func() { slots.Release(1) })
+	f.records, f.err = e.read(ctx, f.id, f.start, f.n)
+	if slow.Stop() {
+		slots.Release(1)
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, f := range fetches {
+	e.fetched = append(e.fetched, f)
+	e.wake.send()
+}
+
+// collect moves the records of the fetches that have ended to the buffers.
+func (e *poller) collect(ctx context.Context) {
+	e.mu.Lock()
+	fetched := e.fetched
+	e.fetched = nil
+	e.mu.Unlock()
+	if len(fetched) == 0 {
+		return
+	}
+	// If a partition has been recreated since the last listing, these are not its records. If it has been trimmed, the
+	// listing has the real cause of a failed read.
+	confirmed := e.refresh(ctx) == nil
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, f := range fetched {
 		p := e.admitted[f.id]
-		if p.end() != f.start { // Plan has moved elsewhere meanwhile
-			continue
-		}
-		p.readErr = f.err
-		e.noteFailure(f.err)
-		if f.err == nil {
-			p.add(f.records)
-			p.page = nextPage(p.page, f.records, min(pageBytes, e.budgetOfPartition()/4))
+		p.fetching = false
+		if confirmed && p.end() == f.start { // Plan may have moved elsewhere meanwhile
+			e.keep(p, f)
 		}
 	}
 	e.ready.send()
-	e.wake.send()
+}
+
+// keep applies the outcome of a fetch to its partition. The caller holds e.mu.
+func (e *poller) keep(p *partition, f *fetch) {
+	p.readErr = f.err
+	if f.err != nil {
+		e.noteFailure(f.err)
+		p.pause = e.longer(p.pause)
+		p.retryAt = time.Now().Add(p.pause)
+		return
+	}
+	p.pause = 0
+	p.add(f.records)
+	p.page = nextPage(p.page, f.records, min(pageBytes, e.budgetOfPartition()/4))
 }
 
 // budgetOfPartition divides the budget evenly. The caller holds e.mu.

@@ -22,7 +22,8 @@ import (
 // Log is a set of partitions. The records of each have consecutive offsets, and never change.
 //
 // Its methods are called concurrently, and must return when ctx is done. A call is given 30 seconds. An error is
-// retried, unless it is a permanent *batch.Error.
+// retried, unless it is a permanent *batch.Error. While the reads of one partition hang or fail, the others are still
+// read. A panic stops the pipeline with batch.CodeUserError.
 type Log interface {
 	// Partitions lists all partitions, in any order. New ones may appear at any time, but none may disappear.
 	Partitions(ctx context.Context) ([]Partition, error)

@@ -24,6 +24,7 @@ type memoryLog struct {
 	identity         string
 	listErr, readErr error
 	alter            func([]batch.Record) []batch.Record
+	onList           func()
 	reads, served    int
 }
 
@@ -36,6 +37,9 @@ func (l *memoryLog) locked(f func(*memoryLog)) {
 func (l *memoryLog) Partitions(context.Context) (all []polled.Partition, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.onList != nil {
+		l.onList()
+	}
 	for i, values := range l.values {
 		all = append(all, polled.Partition{Number: int32(i), Start: l.start, End: int64(len(values)), Identity: l.identity})
 	}
@@ -194,6 +198,60 @@ func TestAnOutageIsShownAndRetried(t *testing.T) {
 			time.Sleep(6 * time.Second)
 			if r, _ := e.Plan(first, 0, emitter.Limit{}); r.End != 2 || e.Status()[0].Err != nil {
 				t.Errorf("after %s has recovered: %v, %+v", name, r, e.Status())
+			}
+		})
+	}
+}
+
+// hangingLog answers only the reads of partition 0.
+type hangingLog struct{ *memoryLog }
+
+func (l hangingLog) Read(ctx context.Context, partition int32, start, end int64) ([]batch.Record, error) {
+	if partition == 0 {
+		return l.memoryLog.Read(ctx, partition, start, end)
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestHangingPartitionsDoNotStallAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := logOf(0)
+		for range 9 { // more than are read at once
+			log.values = append(log.values, []string{"a"})
+		}
+		e := started(t, hangingLog{log}, 0)
+		for at := range int64(17) { // until the first reads have timed out
+			log.locked(func(l *memoryLog) { l.values[0] = append(l.values[0], "a") })
+			time.Sleep(2 * time.Second)
+			if r, _ := e.Plan(first, at, emitter.Limit{}); r.End != at+1 {
+				t.Fatalf("record %d has not been read: %v", at, r)
+			}
+		}
+		if s := e.Status(); s[0].Err != nil || !errors.Is(s[1].Err, context.DeadlineExceeded) || e.Err() != nil {
+			t.Errorf("got %+v, %v", s, e.Err())
+		}
+	})
+}
+
+func TestAPanicStopsTheSource(t *testing.T) {
+	for method, spoil := range map[string]func(*memoryLog){
+		"Partitions": func(l *memoryLog) { l.onList = func() { panic("oops") } },
+		"Read":       func(l *memoryLog) { l.alter = func([]batch.Record) []batch.Record { panic("oops") } },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := logOf(0)
+			e := started(t, log, 0)
+			log.locked(func(l *memoryLog) {
+				spoil(l)
+				l.values[0] = []string{"a"}
+			})
+			time.Sleep(time.Second)
+			replayErr := e.Read(t.Context(), batch.Range{Partition: first, End: 1}, nil)
+			for _, err := range []error{e.Err(), replayErr} {
+				if batch.CodeOf(err) != batch.CodeUserError || !strings.Contains(err.Error(), method+" panicked: oops") {
+					t.Errorf("%s: got %v", method, err)
+				}
 			}
 		})
 	}

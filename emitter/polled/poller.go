@@ -23,7 +23,7 @@ type poller struct {
 	budget   int64 // for the records that are fetched and not yet planned
 
 	ready signal             // for the engine
-	wake  signal             // for the background goroutine: there may be more to fetch
+	wake  signal             // for the background goroutine: there may be more to fetch or to collect
 	stop  context.CancelFunc // nil until Open has succeeded
 	done  chan struct{}      // closed when the background goroutine has ended
 	// refreshing is held while a listing is requested and applied, so that an old one never follows a newer one.
@@ -33,15 +33,19 @@ type poller struct {
 	listed     listing    // the latest
 	admitted   map[batch.Partition]*partition
 	discovered []batch.Position
-	listErr    error // of the latest listing
-	failure    error // permanent
+	fetched    []*fetch // ended, and not collected yet
+	listErr    error    // of the latest listing
+	failure    error    // permanent
 }
 
 type partition struct {
 	buffer
 	identity string
 	page     int64
-	readErr  error // of the latest fetch
+	fetching bool          // from when a fetch is due until it is collected
+	readErr  error         // of the latest fetch
+	pause    time.Duration // after the latest fetch; 0 unless it has failed
+	retryAt  time.Time     // the end of that pause
 }
 
 type signal chan struct{}

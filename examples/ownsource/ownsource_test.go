@@ -41,3 +41,16 @@ func TestCommandsWorkOnTheSpool(t *testing.T) {
 	expect("offsets reset --to latest --yes", 0, "")
 	expect(run, 0, "")
 }
+
+func TestReadReturnsItsRange(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"0", "1", "2", "3"} {
+		if err := os.WriteFile(name, []byte(name), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := spool(".").Read(t.Context(), 0, 1, 3)
+	if err != nil || len(got) != 2 || got[0].Offset != 1 || string(got[1].Value) != "2" {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
