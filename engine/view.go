@@ -3,12 +3,11 @@ package engine
 import (
 	"context"
 	"math"
-	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/format/gostruct"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
@@ -18,10 +17,15 @@ import (
 
 // ReadView returns all rows of a view, and the txid that they are from. It also reads a table with a primary key, and
 // the states and updating streams of other pipelines. For a view that is not materialized, import package adhoc. While a
-// table that the view needs is being copied from its database, ReadView waits.
+// table that the view needs is being copied from its database, ReadView waits. A view that has been removed from the
+// pipeline is an error, even if its rows are still stored.
 //
-// T is a struct. Each exported field gets the column with its name in snake case, or the one in its trident:"name" tag;
-// "-" skips the field. Other columns are ignored. For a view with one column, T may also be the type of that column.
+// The result may take an eighth of the run's memory limit, or 16 MiB if that is more. A larger one is an error. The bound
+// applies to each call, and to an estimate of the size.
+//
+// T is a struct, or a pointer to one. Each exported field gets the column with its name in snake case, or the one in its
+// trident:"name" tag; "-" skips the field. Other columns are ignored. For a view with one column, T may also be the type
+// of that column.
 //
 //	text, uuid, enum, time, interval  string
 //	boolean                           bool
@@ -32,15 +36,21 @@ import (
 //	json, jsonb                       json.RawMessage, or a type that encoding/json can fill
 //	arrays                            a slice
 //
+// A field of the type any gets nil, a bool, an int64, a float64, a decimal.Decimal, a time.Time for a timestamp, a []any,
+// a map[string]any, or else a string.
+//
 // A field may also be a pointer or an sql.Scanner, which can take null. A scanner gets text for all but booleans,
 // integers, floats and times. A value that does not fit its field is an error.
 func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Txid, error) {
-	w := &structWriter[T]{view: name}
+	w := &structWriter[T]{viewDecoder: newViewDecoder[T](h, name)}
 	err := h.whenLoaded(ctx, func(answers *query.Answers, snap *pebblestate.Snapshot) error {
-		if isPlainView(answers, name) {
-			parsed, _ := relname.Parse(name)
+		if r := plainView(answers, name); r != nil {
+			text, err := w.selectFrom(r)
+			if err != nil {
+				return err
+			}
 			return h.sql().WithAnswers(answers).Answer(ctx, query.SQLRequest{
-				Text:     "TABLE " + parsed.SQL(),
+				Text:     text,
 				Snapshot: func() (*pebblestate.Snapshot, error) { return snap, nil },
 				Timeout:  math.MaxInt64, // ctx limits it
 			}, w)
@@ -49,7 +59,7 @@ func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Tx
 		if err != nil {
 			return err
 		}
-		return t.Write(ctx, nil, w)
+		return w.scan(ctx, snap, t)
 	})
 	if err != nil {
 		return nil, 0, h.adapt(err)
@@ -81,43 +91,83 @@ func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebb
 	}
 }
 
-// findView is query.Answers.Table, but also finds a state that no batch has written yet.
+// findView returns a table that is readable, and that the pipeline keeps up to date.
 func findView(answers *query.Answers, snap *pebblestate.Snapshot, name string) (*query.Table, error) {
-	all, err := answers.Tables(snap)
+	t, err := answers.Find(snap, name)
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(all, func(t *query.Table) bool { return t.Schema.Name == name }); i >= 0 {
-		return all[i], nil
+	if err := t.CheckLive(); err != nil {
+		return nil, err
 	}
-	return answers.Table(snap, name)
+	return t, t.Check()
 }
 
-func isPlainView(answers *query.Answers, name string) bool {
+// plainView returns nil unless the name is that of a readable view that is not materialized.
+func plainView(answers *query.Answers, name string) *plan.Relation {
 	r := answers.Outline().Relation(relname.Canonical(name))
-	return r != nil && r.Kind == plan.KindView && r.Unreadable == ""
+	if r == nil || r.Kind != plan.KindView || r.Unreadable != "" {
+		return nil
+	}
+	return r
 }
 
 // structWriter is a query.RowWriter that collects the rows as Go values.
 type structWriter[T any] struct {
-	view    string
-	txid    batch.Txid
-	decoder *gostruct.Decoder[T]
-	rows    []T
+	*viewDecoder[T]
+	txid batch.Txid
+	rows []T
 }
 
-func (w *structWriter[T]) Begin(txid batch.Txid, columns []state.Column) (err error) {
-	w.txid = txid
-	if w.decoder, err = gostruct.NewDecoder[T](columns); err != nil {
-		return viewError(w.view, err, "")
+// selectFrom returns the query for those columns of a plain view that T uses.
+func (w *structWriter[T]) selectFrom(r *plan.Relation) (string, error) {
+	var columns []state.Column
+	for _, c := range r.Columns {
+		columns = append(columns, state.Column{Name: c.Name})
+	}
+	if err := w.match(columns); err != nil {
+		return "", err
+	}
+	var selected []string
+	for i, c := range columns {
+		if w.used[i] {
+			selected = append(selected, relname.Quote(c.Name))
+		}
+	}
+	parsed, _ := relname.Parse(w.view)
+	return "SELECT " + strings.Join(selected, ", ") + " FROM " + parsed.SQL(), nil
+}
+
+// scan collects the rows of a table.
+func (w *structWriter[T]) scan(ctx context.Context, snap *pebblestate.Snapshot, t *query.Table) error {
+	if err := query.CheckListable(ctx, snap, t.Schema); err != nil {
+		return err
+	}
+	if err := w.Begin(t.Txid(), query.Columns(t.Schema)); err != nil {
+		return err
+	}
+	for stored, err := range t.Scan(ctx, query.Span{}, nil) {
+		if err != nil {
+			return err
+		}
+		row, err := w.decodeStored(t.Schema, stored.Key, stored.Value)
+		if err != nil {
+			return err
+		}
+		w.rows = append(w.rows, row)
 	}
 	return nil
 }
 
+func (w *structWriter[T]) Begin(txid batch.Txid, columns []state.Column) error {
+	w.txid = txid
+	return w.match(columns)
+}
+
 func (w *structWriter[T]) Row(values []value.Value) error {
-	row, err := w.decoder.Decode(values)
+	row, err := w.decode(values)
 	if err != nil {
-		return viewError(w.view, err, "")
+		return err
 	}
 	w.rows = append(w.rows, row)
 	return nil

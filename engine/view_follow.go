@@ -5,8 +5,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"iter"
+	"reflect"
 
-	"github.com/tridentd/tridentd/internal/format/gostruct"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -36,10 +36,11 @@ import (
 //
 // A Delta covers whole batches. Commits never wait for the loop, so it may have the net effect of several. If the changed
 // rows are not known, as after a migration, when windows expire or in a cluster, it is a Reset. Expired is never set.
-// The iteration ends as that of [Reader.Subscribe] does.
+// The iteration ends as that of [Reader.Subscribe] does. It also ends with an error if the view is removed from the
+// pipeline, or if a Reset exceeds the memory that [ReadView] allows. Changes that exceed it are replaced by a Reset.
 func FollowView[T any](ctx context.Context, h *Handle, name string) iter.Seq2[Delta[string, T], error] {
 	return func(yield func(Delta[string, T], error) bool) {
-		f := &follower[T]{h: h}
+		f := &follower[T]{h: h, decoder: newViewDecoder[T](h, name)}
 		if err := f.follow(ctx, name, yield); err != nil {
 			yield(Delta[string, T]{}, h.adapt(err))
 		}
@@ -50,7 +51,7 @@ type follower[T any] struct {
 	h *Handle
 	// These are as of the last reset, because a migration can change the columns.
 	schema  state.Schema
-	decoder *gostruct.Decoder[T]
+	decoder *viewDecoder[T]
 }
 
 func (f *follower[T]) follow(ctx context.Context, name string, yield func(Delta[string, T], error) bool) error {
@@ -60,7 +61,7 @@ func (f *follower[T]) follow(ctx context.Context, name string, yield func(Delta[
 	if err != nil {
 		return err
 	}
-	w, err := f.h.run.Watch(run.WatchOptions{State: f.schema.Name})
+	w, err := f.h.run.Watch(run.WatchOptions{State: f.schema.Name, MaxBytes: int(min(f.decoder.limit, run.DefaultWatchBytes))})
 	if err != nil {
 		return err
 	}
@@ -70,12 +71,7 @@ func (f *follower[T]) follow(ctx context.Context, name string, yield func(Delta[
 		if err != nil {
 			return err
 		}
-		d := Delta[string, T]{Txid: u.Snapshot.Txid(), Reset: u.Reset || len(u.Dropped) > 0}
-		if d.Reset {
-			err = f.addAll(ctx, &d, u.Snapshot)
-		} else {
-			err = f.addChanged(ctx, &d, u)
-		}
+		d, err := f.deltaOf(ctx, u)
 		u.Snapshot.Close() //nolint:errcheck // it only reads; a slow loop must not delay a shutdown
 		if err != nil || !yield(d, nil) {
 			return err
@@ -87,7 +83,7 @@ var errNotStored = errors.New("its rows are computed when they are read, so it h
 
 // bind finds the view, and matches its columns with T.
 func (f *follower[T]) bind(answers *query.Answers, snap *pebblestate.Snapshot, name string) error {
-	if isPlainView(answers, name) {
+	if plainView(answers, name) != nil {
 		return viewError(name, errNotStored, "declare it with CREATE MATERIALIZED VIEW")
 	}
 	t, err := findView(answers, snap, name)
@@ -98,14 +94,27 @@ func (f *follower[T]) bind(answers *query.Answers, snap *pebblestate.Snapshot, n
 		return viewError(name, errNotStored, "keep its rows in a table, and follow that")
 	}
 	f.schema = t.Schema
-	if f.decoder, err = gostruct.NewDecoder[T](query.Columns(t.Schema)); err != nil {
-		return viewError(name, err, "")
-	}
-	return t.Check()
+	return f.decoder.match(query.Columns(t.Schema))
 }
 
-func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], snap *pebblestate.Snapshot) error {
-	if err := f.bind(query.NewAnswers(run.PlanOf(f.h.run)), snap, f.schema.Name); err != nil {
+func (f *follower[T]) deltaOf(ctx context.Context, u *run.Update) (Delta[string, T], error) {
+	if !u.Reset && len(u.Dropped) == 0 {
+		d := Delta[string, T]{Txid: u.Snapshot.Txid()}
+		err := f.addChanged(ctx, &d, u)
+		if !f.decoder.overLimit() {
+			return d, err
+		}
+		// After many deletions, the view may be smaller than its changes.
+	}
+	d := Delta[string, T]{Txid: u.Snapshot.Txid(), Reset: true}
+	err := f.addAll(ctx, &d, u)
+	return d, err
+}
+
+func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], u *run.Update) error {
+	f.decoder.size = 0
+	snap := u.Snapshot
+	if err := f.bind(query.NewAnswers(run.PlanOfUpdate(u)), snap, f.schema.Name); err != nil {
 		return err
 	}
 	if err := query.CheckListable(ctx, snap, f.schema); err != nil {
@@ -123,14 +132,18 @@ func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], snap *peb
 }
 
 func (f *follower[T]) addChanged(ctx context.Context, d *Delta[string, T], u *run.Update) error {
+	f.decoder.size = 0
 	for _, key := range u.Keys {
 		stored, exists, err := u.Snapshot.Get(ctx, f.schema.Name, key)
 		if err != nil {
 			return err
 		}
-		if !exists {
-			d.Deleted = append(d.Deleted, Result[string, T]{Key: hex.EncodeToString(key)})
-		} else if err := f.add(d, key, stored); err != nil {
+		if exists {
+			err = f.add(d, key, stored)
+		} else {
+			err = f.addDeleted(d, key)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -138,14 +151,19 @@ func (f *follower[T]) addChanged(ctx context.Context, d *Delta[string, T], u *ru
 }
 
 func (f *follower[T]) add(d *Delta[string, T], key, stored []byte) error {
-	values, err := query.Decode(nil, f.schema, key, stored)
+	row, err := f.decoder.decodeStored(f.schema, key, stored)
 	if err != nil {
 		return err
 	}
-	row, err := f.decoder.Decode(values)
-	if err != nil {
-		return viewError(f.schema.Name, err, "")
-	}
-	d.Rows = append(d.Rows, Result[string, T]{Key: hex.EncodeToString(key), Value: row})
-	return nil
+	id := hex.EncodeToString(key)
+	d.Rows = append(d.Rows, Result[string, T]{Key: id, Value: row})
+	return f.decoder.reserve(len(id) + resultSize[struct{}]()) // the decoder has counted the value
 }
+
+func (f *follower[T]) addDeleted(d *Delta[string, T], key []byte) error {
+	id := hex.EncodeToString(key)
+	d.Deleted = append(d.Deleted, Result[string, T]{Key: id})
+	return f.decoder.reserve(len(id) + resultSize[T]())
+}
+
+func resultSize[T any]() int { return int(reflect.TypeFor[Result[string, T]]().Size()) }

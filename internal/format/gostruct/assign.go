@@ -32,6 +32,8 @@ func assign(target reflect.Value, v value.Value) error {
 	case *json.RawMessage:
 		*to = value.AppendJSON(nil, v)
 		return nil
+	case *any:
+		return assignAny(target, v)
 	case *time.Time:
 		*to, ok = timeOf(v)
 	case *decimal.Decimal:
@@ -50,6 +52,31 @@ func assign(target reflect.Value, v value.Value) error {
 	if !ok {
 		return fmt.Errorf("the %s %.64s does not fit the type %s", v.Kind(), value.AppendJSON(nil, v), target.Type())
 	}
+	return nil
+}
+
+// naturalTypes has the Go type that a value of each kind gets in a field of the type any.
+var naturalTypes = map[value.Kind]reflect.Type{
+	value.Bool:    reflect.TypeFor[bool](),
+	value.Int:     reflect.TypeFor[int64](),
+	value.Float:   reflect.TypeFor[float64](),
+	value.Decimal: reflect.TypeFor[decimal.Decimal](),
+	value.String:  reflect.TypeFor[string](),
+	value.Bytes:   reflect.TypeFor[[]byte](),
+	value.Time:    reflect.TypeFor[time.Time](),
+	value.List:    reflect.TypeFor[[]any](),
+	value.Object:  reflect.TypeFor[map[string]any](),
+}
+
+func assignAny(target reflect.Value, v value.Value) error {
+	if v.IsJSON() {
+		return json.Unmarshal(value.AppendJSON(nil, v), target.Addr().Interface())
+	}
+	natural := reflect.New(naturalTypes[v.Kind()]).Elem()
+	if err := assign(natural, v); err != nil {
+		return err
+	}
+	target.Set(natural)
 	return nil
 }
 

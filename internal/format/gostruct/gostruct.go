@@ -5,6 +5,7 @@ package gostruct
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 type Decoder[T any] struct {
 	columns []string
 	fields  []field
+	pointee reflect.Type // the struct that T points to, or nil
 }
 
 type field struct {
@@ -34,6 +36,10 @@ func NewDecoder[T any](columns []state.Column) (*Decoder[T], error) {
 		d.columns = append(d.columns, c.Name)
 	}
 	t := reflect.TypeFor[T]()
+	if t.Kind() == reflect.Pointer && isRow(t.Elem()) {
+		t = t.Elem()
+		d.pointee = t
+	}
 	if isRow(t) {
 		if err := d.addFields(t, nil); err != nil {
 			return nil, err
@@ -79,8 +85,13 @@ func (d *Decoder[T]) addFields(t reflect.Type, base []int) error {
 
 // Decode converts one row. The result shares no memory with it.
 func (d *Decoder[T]) Decode(row []value.Value) (result T, _ error) {
+	whole := reflect.ValueOf(&result).Elem()
+	if d.pointee != nil {
+		whole.Set(reflect.New(d.pointee))
+		whole = whole.Elem()
+	}
 	for _, f := range d.fields {
-		target := reflect.ValueOf(&result).Elem()
+		target := whole
 		for _, i := range f.path {
 			target = target.Field(i)
 		}
@@ -89,4 +100,26 @@ func (d *Decoder[T]) Decode(row []value.Value) (result T, _ error) {
 		}
 	}
 	return result, nil
+}
+
+// Used reports for each column whether Decode reads it.
+func (d *Decoder[T]) Used() []bool {
+	used := make([]bool, len(d.columns))
+	for _, f := range d.fields {
+		used[f.column] = true
+	}
+	return used
+}
+
+// Size estimates the memory of the result of Decode, in bytes.
+func (d *Decoder[T]) Size(row []value.Value) int {
+	size := int(reflect.TypeFor[T]().Size())
+	if d.pointee != nil {
+		size += int(d.pointee.Size())
+	}
+	for _, f := range d.fields {
+		n, _ := value.Measure(row[f.column], math.MaxInt)
+		size += n
+	}
+	return size
 }

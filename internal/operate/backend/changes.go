@@ -25,9 +25,12 @@ const (
 
 // Watch implements server.Browser.
 func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (server.ChangeFeed, error) {
-	feed := &changeFeed{ctx: ctx, limit: limit, initial: sel.Initial}
-	err := b.withView(ctx, (*version).findStored, sel, func(v view) (err error) {
-		o := run.WatchOptions{State: sel.State, MaxBytes: watchBytes}
+	feed := &changeFeed{ctx: ctx, backend: b, find: (*version).findStored, limit: limit, initial: sel.Initial, text: sel.Text}
+	if sel.Initial { // other clients read the rows themselves, and get the warning about a removed state with them
+		feed.find = (*version).findLive
+	}
+	err := b.withView(ctx, feed.find, sel, func(v view) (err error) {
+		o := run.WatchOptions{State: v.schema.Name, MaxBytes: watchBytes}
 		o.From, o.To = v.Bounds()
 		feed.view = v
 		feed.watcher, err = b.h.Supervisor().Watch(o)
@@ -42,14 +45,33 @@ func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (s
 type changeFeed struct {
 	// ctx is that of the whole stream. Reads use it, so that the end of one wait cannot lose an update that was taken.
 	ctx     context.Context
+	backend *Backend
+	find    finder
 	view    view
 	watcher *run.Watcher
 	limit   int
 	initial bool
+	text    bool
 	stored  bool // the store has had the state
 
 	update *run.Update // what is left of the update that is being sent; nil between updates
 	taken  time.Time   // when its first part was read
+}
+
+// rebind looks the table up in the snapshot of a reset, because a reload may have removed it or changed its SQL types.
+func (f *changeFeed) rebind(u *run.Update) error {
+	if err := f.checkColumns(u.Snapshot); err != nil {
+		return err
+	}
+	t, err := f.find(f.backend.versionOf(run.PlanOfUpdate(u)), u.Snapshot, f.view.schema.Name)
+	if err != nil {
+		return err
+	}
+	f.view.table = t
+	if f.text {
+		f.view.texts = t.Texts()
+	}
+	return nil
 }
 
 // checkColumns ends a feed whose state a reload has removed or has given other columns.
@@ -117,7 +139,7 @@ func (f *changeFeed) take(ctx context.Context, c *server.Changes) error {
 		return err
 	}
 	if u.Reset {
-		if err := f.checkColumns(u.Snapshot); err != nil {
+		if err := f.rebind(u); err != nil {
 			return err
 		}
 	}
@@ -138,7 +160,6 @@ func (f *changeFeed) take(ctx context.Context, c *server.Changes) error {
 
 // addPage adds the next rows of a reset.
 func (f *changeFeed) addPage(c *server.Changes) error {
-	f.view.table = new(f.view.table.At(f.update.Snapshot))
 	next, err := f.view.page(f.ctx, f.limit, func(key []byte, row []value.Value) int { return f.addRow(c, key, row) })
 	f.view.start = next
 	c.More = next != nil

@@ -29,14 +29,19 @@ const fromFile = ` WITH (connector = 'file', paths = 'in.jsonl', format = 'json'
 // embed runs a pipeline in SQL whose tables are fromFile. add appends records, and waits until they have committed.
 func embed(t *testing.T, text string, functions ...spec.Func) (w *world, add func(records ...string)) {
 	w = &world{T: t, reg: prometheus.NewPedanticRegistry()}
-	dir := t.TempDir()
+	return w, w.embed(t.TempDir(), text, functions...)
+}
+
+// embed is the function embed with its input in dir.
+func (w *world) embed(dir, text string, functions ...spec.Func) (add func(records ...string)) {
+	t := w.T
 	input, err := os.Create(filepath.Join(dir, "in.jsonl"))
 	w.check(err)
 	t.Cleanup(func() { w.check(input.Close()) })
 	file, err := spec.Parse("shop.sql", []byte(text), spec.Options{Dir: dir, Functions: functions})
 	w.check(err)
 	w.start(engine.FromSpec(file))
-	return w, func(records ...string) {
+	return func(records ...string) {
 		w.Helper()
 		_, err := input.WriteString(strings.Join(records, "\n") + "\n")
 		w.check(err)
@@ -93,6 +98,10 @@ func TestReadViewConvertsEachType(t *testing.T) {
 			`"Ratio":0.25,"Day":"2026-01-31T00:00:00Z","At":"2026-01-31T09:00:00Z",`+
 			`"Due":{"Time":"2026-01-31T00:00:00Z","Valid":true},"Raw":"AP8=","Doc":{"A":[1]},"Word":7,`+
 			`"Days":["2026-02-01T00:00:00Z"],"Counts":[1,null],"Span":"1 day","Extra":0}]`)
+		type untyped struct{ ID, OK, Price, Ratio, At, Doc, Counts, Span, Note any }
+		u := readView[*untyped](w, name)[0]
+		w.equal(name, *u, "{300 true 1.5 0.25 2026-01-31 09:00:00 +0000 UTC map[A:[1]] [1 <nil>] 1 day <nil>}")
+		w.equal(name, fmt.Sprintf("%T %T %T", u.ID, u.Price, u.Span), "int64 decimal.Decimal string")
 	}
 	refusesView[struct{ ID int8 }](w, "keyed", "column id: the int 300 does not fit the type int8")
 	refusesView[struct{ Price int }](w, "keyed", "does not fit the type int")
@@ -105,6 +114,53 @@ func TestReadViewConvertsEachType(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "CREATE MATERIALIZED VIEW") {
 			t.Fatalf("following a plain view: %v", err)
 		}
+	}
+}
+
+func TestReadViewComputesOnlyItsColumns(t *testing.T) {
+	w, add := embed(t, `CREATE TABLE t (id int PRIMARY KEY)`+fromFile+
+		`CREATE VIEW v AS SELECT 1 / id AS inverse, id FROM t ORDER BY id DESC;`)
+	add(`{"id": 0}`, `{"id": 1}`)
+	w.equal("the rows", readView[struct{ ID int }](w, "v"), "[{1} {0}]")
+	refusesView[struct{ Inverse int }](w, "v", "division by zero")
+}
+
+func TestResultsInGoAreBounded(t *testing.T) {
+	w, add := embed(t, `SET memory_limit = '128MiB'; CREATE TABLE t (id int PRIMARY KEY, n int)`+fromFile+`
+		CREATE MATERIALIZED VIEW v AS SELECT id, n FROM t WHERE n > 0;
+		CREATE VIEW plain AS TABLE v;`)
+	type wide struct {
+		ID int
+		_  [100 << 10]byte // 163 rows fit
+	}
+	rows := func(from, n int) (records []string) {
+		for id := from; id < from+100; id++ {
+			records = append(records, fmt.Sprintf(`{"id": %d, "n": %d}`, id, n))
+		}
+		return records
+	}
+	next, stop := iter.Pull2(engine.FollowView[wide](t.Context(), w.h, "v"))
+	defer stop()
+	expect := func(what string, reset bool) {
+		d, err, _ := next()
+		w.check(err)
+		w.equal(what, []any{d.Reset, len(d.Rows), len(d.Deleted)}, []any{reset, 100, 0})
+	}
+	add(rows(0, 1)...)
+	expect("the first rows", true)
+	add(slices.Concat(rows(0, 0), rows(100, 1))...)
+	expect("changes that are larger than the view", true)
+	add(rows(200, 1)...)
+	expect("changes that fit", false)
+
+	const refusal = "raise memory_limit"
+	add(slices.Concat(rows(300, 1), rows(400, 1))...)
+	if _, err, _ := next(); !strings.Contains(fmt.Sprint(err), refusal) {
+		t.Errorf("following too many rows: %v", err)
+	}
+	for _, name := range []string{"v", "plain"} {
+		refusesView[wide](w, name, refusal)
+		w.equal("narrow rows", len(readView[struct{ ID int }](w, name)), 400)
 	}
 }
 

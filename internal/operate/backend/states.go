@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -39,15 +38,14 @@ func (v view) cells(row []value.Value) server.Cells {
 
 // find returns a table. Before the first commit, that may be a state which the store does not have yet.
 func (v *version) find(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
-	all, err := v.answers.Tables(snap)
+	t, err := v.answers.Find(snap, name)
+	if batch.CodeOf(err) == batch.CodeConfiguration {
+		return nil, server.NotFound(err)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(all, func(t *query.Table) bool { return t.Schema.Name == name }); i >= 0 {
-		return all[i], all[i].Check()
-	}
-	_, err = v.answers.Table(snap, name)
-	return nil, server.NotFound(err)
+	return t, t.Check()
 }
 
 // findStored is find for the requests that need stored rows. For a stream it returns the state of the same name.
@@ -62,10 +60,23 @@ func (v *version) findStored(snap *pebblestate.Snapshot, name string) (*query.Ta
 	return t, nil
 }
 
+// findLive is findStored, but refuses the rows that are left of a removed state.
+func (v *version) findLive(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+	t, err := v.findStored(snap, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.CheckLive(); err != nil {
+		return nil, server.NotFound(err)
+	}
+	return t, nil
+}
+
+// finder is find or one of its variants.
+type finder func(*version, *pebblestate.Snapshot, string) (*query.Table, error)
+
 // withView calls f with a selection in the table that find returns for a snapshot.
-func (b *Backend) withView(
-	ctx context.Context, find func(*version, *pebblestate.Snapshot, string) (*query.Table, error), sel server.Selection, f func(view) error,
-) error {
+func (b *Backend) withView(ctx context.Context, find finder, sel server.Selection, f func(view) error) error {
 	current, snap, err := b.read()
 	if err != nil {
 		return err
@@ -181,7 +192,10 @@ func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWr
 // Diff implements server.Historian.
 func (b *Backend) Diff(ctx context.Context, name string, from batch.Txid, to *batch.Txid, w server.RowWriter) error {
 	// An unknown state is reported before anything is replayed.
-	err := b.withView(ctx, (*version).findStored, server.Selection{State: name}, func(view) error { return nil })
+	err := b.withView(ctx, (*version).findStored, server.Selection{State: name}, func(v view) error {
+		name = v.schema.Name
+		return nil
+	})
 	if err != nil {
 		return err
 	}

@@ -45,8 +45,14 @@ func Rows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, keys 
 
 // Decode appends the columns of a row: its key's, then its values'.
 func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
+	return DecodeUsed(row, s, key, val, nil)
+}
+
+// DecodeUsed is Decode for a reader of some of the Columns, or of all if used is nil. In the other columns, a value that
+// its declared type cannot hold is null instead of an error.
+func DecodeUsed(row []value.Value, s state.Schema, key, val []byte, used []bool) ([]value.Value, error) {
 	start := len(row)
-	row, err := decode(row, s, key, val)
+	row, err := decode(row, s, key, val, used)
 	if value.IsUnfit(err) {
 		return row, Unfit(s, len(row)-start, err)
 	}
@@ -91,13 +97,15 @@ func garbledJSON(v value.Value) bool {
 	return v.IsJSON() && !json.Valid([]byte(v.Str()))
 }
 
-func decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
-	for range s.Key {
+func decode(row []value.Value, s state.Schema, key, val []byte, used []bool) ([]value.Value, error) {
+	ignored := func(column int, err error) bool { return used != nil && !used[column] && value.IsUnfit(err) }
+	for i := range s.Key {
 		v, rest, err := value.DecodeKey(key)
-		if err != nil {
+		if err != nil && !ignored(i, err) {
 			return row, err
 		}
-		row, key = append(row, v), rest
+		row = append(row, v)
+		key = rest
 	}
 	switch s.Kind {
 	case "aggregate":
@@ -105,12 +113,13 @@ func decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, 
 	case "opaque":
 		return append(row, value.BytesOf(ttl.Shown(s, val))), nil
 	}
-	for range s.Values {
+	for i := range s.Values {
 		v, rest, err := value.DecodeBinary(val)
-		if err != nil {
+		if err != nil && !ignored(len(s.Key)+i, err) {
 			return row, err
 		}
-		row, val = append(row, v), rest
+		row = append(row, v)
+		val = rest
 	}
 	return row, nil
 }

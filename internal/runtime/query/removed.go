@@ -37,6 +37,16 @@ func (t *Table) Warnings() ([]string, error) {
 	return []string{t.Schema.Name + " is no longer in the pipeline, so its rows are not up to date; " + t.dropRemedy()}, nil
 }
 
+// CheckLive returns an error if the table has been removed. It is for readers that cannot be given a warning.
+func (t *Table) CheckLive() error {
+	if removed, err := t.isRemoved(); !removed {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "view "+t.Schema.Name,
+		errors.New("it is no longer in the pipeline, so its rows are not up to date"),
+		"add it to the pipeline again, or stop reading its rows; "+t.dropRemedy())
+}
+
 // explainRemoval returns the error of Readable. If the view has been removed while it was failing, it replaces the
 // remedy, because no correction of the row reaches that view.
 func (t *Table) explainRemoval(unreadable error) error {

@@ -99,9 +99,7 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	if err != nil {
 		return nil, err
 	}
-	if canonical := relname.Canonical(name); a.plan.SQLColumns[canonical] != nil { // as for public.orders
-		name = canonical
-	}
+	name = a.canonical(name)
 	var have []state.Schema
 	for _, t := range all {
 		switch {
@@ -112,6 +110,28 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 		}
 	}
 	return nil, a.unknown(name, have)
+}
+
+// Find is Table, but also finds a state that no batch has written yet.
+func (a *Answers) Find(snap *pebblestate.Snapshot, name string) (*Table, error) {
+	all, err := a.Tables(snap)
+	if err != nil {
+		return nil, err
+	}
+	for _, spelling := range []string{name, a.canonical(name)} {
+		if i := slices.IndexFunc(all, func(t *Table) bool { return t.Schema.Name == spelling }); i >= 0 {
+			return all[i], nil
+		}
+	}
+	return a.Table(snap, name)
+}
+
+// canonical returns orders for public.orders, if that is a table or a view in SQL.
+func (a *Answers) canonical(name string) string {
+	if canonical := relname.Canonical(name); a.plan.SQLColumns[canonical] != nil {
+		return canonical
+	}
+	return name
 }
 
 // StoredTable is Table for a reader that needs stored rows, so it finds no stream.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -35,7 +36,12 @@ type Update struct {
 	Dropped [][]byte
 	// Keys were written or deleted. They are sorted and distinct.
 	Keys [][]byte
+
+	plan *plan.Plan
 }
+
+// PlanOfUpdate returns the plan that the states of an update's snapshot belong to. During a reload, PlanOf may differ.
+func PlanOfUpdate(u *Update) *plan.Plan { return u.plan }
 
 // Watcher follows the committed changes of one state. Commits never wait for it. It is for one goroutine at a time.
 //
@@ -44,6 +50,7 @@ type Watcher struct {
 	o     WatchOptions
 	feed  *feed
 	store *Store
+	read  func() (*plan.Plan, *pebblestate.Snapshot, error)
 	// mayFail reports whether, under the current plan, a batch can make the state unreadable without changing it.
 	mayFail func() bool
 	wake    chan struct{}         // receives after each commit, and when the store closes
@@ -78,6 +85,7 @@ type feed struct {
 func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
 	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
+	w.read = func() (*plan.Plan, *pebblestate.Snapshot, error) { return Read(s) }
 	w.mayFail = func() bool { return query.MayFail(PlanOf(s), o.State) }
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
@@ -199,7 +207,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	reset := w.lost
 	w.lost = false
 	w.feed.mu.Unlock()
-	snap, err := w.store.Snapshot()
+	p, snap, err := w.read()
 	if err == nil && !reset {
 		w.held = snap
 		// The store holds a batch slightly before it is published.
@@ -211,7 +219,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 		w.feed.mu.Unlock()
 		return nil, err
 	}
-	u := &Update{Snapshot: snap, Reset: reset || w.lost}
+	u := &Update{Snapshot: snap, Reset: reset || w.lost, plan: p}
 	w.held, w.at = snap, snap.Txid()
 	n := 0
 	for ; n < len(w.pending) && w.pending[n].txid <= w.at; n++ {
