@@ -491,7 +491,7 @@ SET migration.auto = true;
 CREATE TABLE orders (id int PRIMARY KEY, shop text, amount int) WITH (connector = 'kafka', topics = 't', format = 'json');
 `
 
-// kafkaShop has two orders and a ledger in Kafka.
+// kafkaShop has two orders and a journal in Kafka.
 func kafkaShop(t *testing.T) (*job, *brokers) {
 	b := fakeBrokers(t)
 	b.topic("t", 1)

@@ -20,8 +20,8 @@ import (
 // exchangeRetention bounds the size of the inboxes that no listener trims.
 const exchangeRetention = 5 * time.Minute
 
-// kafkaFabric is a cluster's fabric: the ledger's topic and group, a topic with a journal for each slot, and a topic
-// with a partition for each inbox.
+// kafkaFabric is a cluster's fabric: the topic and group of the master's journal, a topic with a journal for each slot,
+// and a topic with a partition for each inbox.
 type kafkaFabric struct {
 	conn                    *connection
 	group                   *group

@@ -7,7 +7,7 @@ import (
 )
 
 // Workers with different versions of a pipeline cannot compute a batch together. One version therefore runs, and only
-// its workers get slots and the ledger's lock. The others wait. A waiting version becomes the successor when it has as
+// its workers get slots and the journal's lock. The others wait. A waiting version becomes the successor when it has as
 // many workers as the running one, and takes over when the master has yielded. During a rollout the slots are thus
 // spread over at least half of the workers.
 //

@@ -17,7 +17,7 @@ type Options struct {
 	// Fingerprint must be equal for all workers. While the group has members with another one, Join and the ledger's
 	// Acquire fail with batch.CodePlanChanged. Empty selects the protocol of a single process, for commands.
 	Fingerprint string
-	// Version identifies the worker's pipeline. Workers of one version at a time get slots and the ledger's lock.
+	// Version identifies the worker's pipeline. Workers of one version at a time get slots and the journal's lock.
 	Version string
 	Logger  hclog.Logger
 }
@@ -47,7 +47,7 @@ type Versioned interface {
 	// Offer replaces what the process has said about itself. It does not block, and may precede Join.
 	Offer(Offer)
 	// SetMemo stores a short text. The processes of the same version that have none get it with the next rebalance, and
-	// before they get the ledger's lock. It thus lasts for as long as that version has a member.
+	// before they get the journal's lock. It thus lasts for as long as that version has a member.
 	SetMemo(string)
 	// Memo returns that text, or "". It does no I/O.
 	Memo() string

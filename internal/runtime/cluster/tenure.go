@@ -297,7 +297,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 func dataLost(cause error) error {
 	topic := "the slots' topic"
 	if errors.Is(cause, protocol.ErrLedgerBehind) {
-		topic = "the ledger's topic"
+		topic = "the journal's topic"
 	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "cluster",
 		fmt.Errorf("%w; %s was deleted or has lost writes", cause, topic),

@@ -55,7 +55,7 @@ type Config struct {
 }
 
 // Worker is one process of a cluster. It runs the slots that the group assigns to it, and carries the messages of its
-// Master while the process holds the ledger's lock. Its methods are safe for concurrent use.
+// Master while the process holds the journal's lock. Its methods are safe for concurrent use.
 type Worker struct {
 	cfg    Config
 	log    hclog.Logger

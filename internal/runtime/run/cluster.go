@@ -26,7 +26,7 @@ const leaveGrace = 10 * time.Second
 // SlotsDir returns the directory that holds the local stores of a worker's slots, beside the pipeline's own.
 func SlotsDir(dir string) string { return filepath.Clean(dir) + ".slots" }
 
-// membership is a run's part in a cluster. Every worker stands by for the ledger's lock, and its holder is the master.
+// membership is a run's part in a cluster. Every worker stands by for the journal's lock, and its holder is the master.
 type membership struct {
 	*cluster.Worker
 	s       *Supervisor
