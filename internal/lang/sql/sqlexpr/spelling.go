@@ -18,10 +18,17 @@ func spelledAs(v sqlfunc.Value, text string) sqlfunc.Value {
 	if v.Bad() || v.X.Op == scalar.Parameter { // whose text is its name in a plan
 		return v
 	}
-	x := *v.X
-	x.Text = scalar.Cut(text)
-	v.X = &x
+	v.X = withText(v.X, text)
+	if v.Text != nil && v.Text.Op != scalar.Parameter { // arithmetic on a numeric of varying scale reads this form
+		v.Text = withText(v.Text, text)
+	}
 	return v
+}
+
+func withText(e *scalar.Expr, text string) *scalar.Expr {
+	c := *e
+	c.Text = scalar.Cut(text)
+	return &c
 }
 
 // spellCall writes a call, with an ellipsis for each argument that is more than a column.
