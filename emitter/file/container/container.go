@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
@@ -55,9 +56,13 @@ func open(r io.ReaderAt, size int64, opts parquetOptions) (header []string, next
 	case "PARE":
 		return nil, nil, errEncrypted()
 	}
-	return nil, nil, unsupported(fmt.Sprintf("the file starts with %q, so it is neither Parquet nor an Avro container", magic),
-		"set decode to the file's format, or leave the file out of paths; decompress a file that is compressed as a whole")
+	cause := fmt.Errorf("the file starts with %q, so it is neither Parquet nor an Avro container", magic)
+	return nil, nil, phrase.NewError(batch.Permanent, batch.CodeConfiguration, "read", cause, otherFormatRemedy)
 }
+
+var otherFormatRemedy = phrase.Of(
+	"%s to match the file, or leave the file out of paths; decompress a file that is compressed as a whole",
+	phrase.Set(phrase.Decode().InGo("file.Paths and a decoder")))
 
 // unsupported returns the error for a file that may be intact, but needs a feature that is missing or exceeds a limit.
 func unsupported(what, remedy string) error {

@@ -86,7 +86,8 @@ func newRoute(table int, t receiver.Table, point pgoutput.LSN, relation *announc
 		if at < 0 {
 			r.mismatch = "rows were changed while it had no column " + name
 		}
-		r.cells, r.keys = append(r.cells, at), append(r.keys, len(t.Key) == 0 || slices.Contains(t.Key, name))
+		r.cells = append(r.cells, at)
+		r.keys = append(r.keys, len(t.Key) == 0 || slices.Contains(t.Key, name))
 	}
 	return r
 }

@@ -68,6 +68,9 @@ func (o *origin) null(cols []*vec.Column, i int) bool {
 	return true
 }
 
+// ErrNoSuchField says that the rows have a field which the schema lacks.
+var ErrNoSuchField = errors.New("no such field")
+
 // misfits are what keeps rows from being written by a schema.
 type misfits struct{ errs []error }
 
@@ -81,9 +84,9 @@ func (m *misfits) unplaced(o *origin, prefix, where string, known []string) {
 		switch near, ok := names.Nearest(c.name, known); {
 		case slices.Contains(known, c.name):
 		case ok:
-			m.add(prefix+c.name, "%s has no such field; did it mean %s?", where, near)
+			m.add(prefix+c.name, "%s has %w; did it mean %s?", where, ErrNoSuchField, near)
 		default:
-			m.add(prefix+c.name, "%s has no such field", where)
+			m.add(prefix+c.name, "%s has %w", where, ErrNoSuchField)
 		}
 	}
 }

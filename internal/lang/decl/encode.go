@@ -1,6 +1,7 @@
 package decl
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -180,7 +181,7 @@ func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 	}
 	for _, err := range all {
 		hint := ""
-		if len(s.Fields) == 0 && strings.Contains(err.Error(), "has no such field") {
+		if len(s.Fields) == 0 && errors.Is(err, schemacodec.ErrNoSuchField) {
 			hint = phrase.ByLanguage{
 				YAML: "select the fields to write with fields: [a, b]",
 				SQL:  "select only the columns that the schema has",
