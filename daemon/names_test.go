@@ -360,7 +360,9 @@ func TestNamesDoNotMatter(t *testing.T) {
 	t.Parallel()
 	in := func(schema, name string) relname.Name { return relname.Name{Schema: schema, Name: name} }
 	for name, n := range map[string]naming{
-		"plain": {},
+		"plain":           {},
+		"constant stream": {"clicks": in("", "constant rows")},
+		"constant table":  {"orders": in("", "constant rows")},
 		"suffixes": {
 			"revenue": in("app", "positions"), "ratio": in("app", "log"), "pages": in("app", "history"), "large": in("", "app"),
 			"cities": in("app", "groups"), "hits": in("app", "join"), "shops": in("out", "changes"),
@@ -420,9 +422,10 @@ func TestANameOfAPartOfThePlanIsRefused(t *testing.T) {
 	t.Parallel()
 	for says, n := range map[string]naming{
 		"orders.table is also the name of an operator that orders needs": {"large": {Schema: "orders", Name: "table"}},
-		"constant rows is also the name of":                              {"clicks": {Name: "constant rows"}},
+		"constant rows is also the name of the input of view hits":       {"clicks": {Name: "constant rows"}},
 	} {
 		j := newNamedJob(t, n)
+		j.change("hits", " FROM <clicks>", "")
 		j.tells(j.exitsWith(2, "validate"), says)
 	}
 }

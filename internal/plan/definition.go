@@ -182,19 +182,28 @@ type Path struct {
 	Steps  []string `json:"steps"`
 }
 
-// ConstantRows is the Path.Source of a query in SQL that reads no table. The first batch computes its rows.
+// ConstantRows is the Path.Source of a query in SQL that reads no table. The first batch computes its rows. A table
+// may have this name only in a pipeline without such a query.
 const ConstantRows = "constant rows"
 
-// SourcesOf returns the sources at which the paths begin, sorted.
+// SourcesOf returns the sources at which the paths begin, sorted. For paths that may come from SQL, use
+// Definition.SourcesOf.
 func SourcesOf(paths []Path) []string {
 	var all []string
 	for _, w := range paths {
-		if w.Source != ConstantRows {
-			all = append(all, w.Source)
-		}
+		all = append(all, w.Source)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+// SourcesOf returns the sources at which some of the definition's paths begin, sorted. It leaves out ConstantRows, unless
+// that is the name of a source.
+func (d *Definition) SourcesOf(paths []Path) []string {
+	if slices.ContainsFunc(d.Sources, func(s Part) bool { return s.Name == ConstantRows }) {
+		return SourcesOf(paths)
+	}
+	return SourcesOf(slices.DeleteFunc(slices.Clone(paths), func(w Path) bool { return w.Source == ConstantRows }))
 }
 
 // Define returns a complete copy of Plan.Definition, with all lists sorted. It has an entry for each source, and for

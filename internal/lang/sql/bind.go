@@ -81,6 +81,7 @@ func (s *script) addQuery(l *lower.Lowerer, q *query) {
 		}
 	}
 	if len(sources) == 0 {
+		s.checkConstantInput(q)
 		sources = []string{plan.ConstantRows}
 	}
 	q.paths = waysFrom(sources, "query "+q.chosen.Query)

@@ -28,9 +28,9 @@ func (s *script) Define(d *plan.Definition) {
 	}
 	for _, q := range s.queries {
 		d.Queries = append(d.Queries, q.chosen)
-		d.Flows = append(d.Flows, plan.Flow{Name: plan.QueryFlow(q.Name), Text: q.text(), Sources: plan.SourcesOf(q.paths)})
+		d.Flows = append(d.Flows, plan.Flow{Name: plan.QueryFlow(q.Name), Text: q.text(), Sources: d.SourcesOf(q.paths)})
 		if q.sink {
-			d.Sinks = append(d.Sinks, s.defineSink(q))
+			d.Sinks = append(d.Sinks, s.defineSink(d, q))
 		}
 	}
 	s.defineIndexes(d)
@@ -56,14 +56,14 @@ func (s *script) defineStreams(d *plan.Definition) {
 		}
 		stored.Of(s.binder.Stage(stream.operator)).Define(d, def, id)
 		flows = append(flows, plan.Flow{
-			Name: "stream " + stream.name, Text: stream.text(), Sources: plan.SourcesOf(def.Paths),
+			Name: "stream " + stream.name, Text: stream.text(), Sources: d.SourcesOf(def.Paths),
 		})
 	}
 	d.Flows = append(flows, d.Flows...)
 }
 
-func (s *script) defineSink(q *query) plan.QuerySink {
-	def := plan.QuerySink{Name: q.Name, Query: q.chosen.Query, Sources: plan.SourcesOf(q.paths)}
+func (s *script) defineSink(d *plan.Definition, q *query) plan.QuerySink {
+	def := plan.QuerySink{Name: q.Name, Query: q.chosen.Query, Sources: d.SourcesOf(q.paths)}
 	def.Destination = q.target.Connector
 	for _, name := range []string{"table", "topic", "topic_by", "hash"} { // another server or directory lacks the sink's progress
 		if n := q.target.Settings.Get(name); n != nil {

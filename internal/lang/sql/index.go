@@ -69,7 +69,7 @@ func (s *script) addIndexes(pl *plan.Plan) (lines []string) {
 func (s *script) defineIndexes(d *plan.Definition) {
 	for _, q := range s.queries {
 		for _, x := range s.indexesOf(q) {
-			flow := plan.Flow{Name: "index " + x.Name + " on " + q.Name, Text: x.State, Sources: plan.SourcesOf(q.paths)}
+			flow := plan.Flow{Name: "index " + x.Name + " on " + q.Name, Text: x.State, Sources: d.SourcesOf(q.paths)}
 			d.Flows = append(d.Flows, flow)
 			if d.State(x.State) != nil {
 				continue

@@ -11,15 +11,21 @@ import (
 // does the same for states, once the operators are known.
 func (s *script) checkReservedNames() {
 	for _, t := range s.content.Tables {
-		if t.Name == plan.ConstantRows {
-			s.Add(s.pos(t.At), "declare the table under another name",
-				"%s is also the name of the input of queries that read no table", t.Name)
-		}
 		operator := t.Name + tableStream
 		i := slices.IndexFunc(s.content.Views, func(v *sqlfile.Query) bool { return v.Name == operator })
 		if i >= 0 && t.Changes() {
 			s.Add(s.pos(s.content.Views[i].At), "declare one of them under another name",
 				"%s is also the name of an operator that %s needs", operator, t.Name)
+		}
+	}
+}
+
+// checkConstantInput refuses a table that has the name of the input of q, a query that reads no table.
+func (s *script) checkConstantInput(q *query) {
+	for _, t := range s.content.Tables {
+		if t.Name == plan.ConstantRows {
+			s.Add(s.pos(t.At), "declare the table under another name",
+				"%s is also the name of the input of %s, which reads no table", t.Name, q.label())
 		}
 	}
 }

@@ -237,7 +237,7 @@ func (g *grapher) attachUnreached() {
 	d := definition.Of(g.now.Plan)
 	for _, s := range d.States {
 		for _, name := range append(slices.Clone(s.Joins), s.Schema.Name) {
-			attach(g.writers[name], plan.SourcesOf(s.Paths))
+			attach(g.writers[name], d.SourcesOf(s.Paths))
 		}
 	}
 	for _, f := range d.Flows {

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -101,7 +100,8 @@ func (h *history) explain(
 	case traced.Kept:
 		x.Method = "changes"
 	}
-	size, sources := 0, plan.SourcesOf(h.Plan.Define([]state.Schema{schema}).States[0].Paths)
+	defined := h.Plan.Define([]state.Schema{schema})
+	size, sources := 0, defined.SourcesOf(defined.States[0].Paths)
 	for _, s := range slices.Backward(steps) {
 		c, err := h.rowChange(ctx, rows, key, s)
 		if err != nil {

@@ -55,7 +55,8 @@ func importedStates(
 // tridentTxid returns the first uncommitted transaction of the Trident streams that feed a state, or 0 if their
 // positions do not come from Trident. Storm numbers the transactions of unconnected streams separately.
 func tridentTxid(pl *plan.Plan, schema state.Schema, moves []ImportMove) (int64, error) {
-	sources := plan.SourcesOf(pl.Define([]state.Schema{schema}).States[0].Paths) // none: any source may feed it
+	defined := pl.Define([]state.Schema{schema})
+	sources := defined.SourcesOf(defined.States[0].Paths) // none: any source may feed it
 	var first *storm.Position
 	for _, m := range moves {
 		switch {

@@ -65,8 +65,8 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	if was == nil || is == nil || d.Sink != "" {
 		return true
 	}
-	return !slices.ContainsFunc(plan.SourcesOf(was.Paths), func(source string) bool {
-		return !plandiff.IsTable(&c.Was, source) && !slices.Contains(plan.SourcesOf(is.Paths), source)
+	return !slices.ContainsFunc(c.Was.SourcesOf(was.Paths), func(source string) bool {
+		return !plandiff.IsTable(&c.Was, source) && !slices.Contains(c.Is.SourcesOf(is.Paths), source)
 	})
 }
 
@@ -132,7 +132,7 @@ func (c *Change) isRemovedView(name string) bool {
 // isRecomputable reports whether the previous pipeline could compute one of its views from its stored tables alone.
 func (c *Change) isRecomputable(view string) bool {
 	was := c.Was.State(view)
-	if len(was.Paths) > 0 && len(plan.SourcesOf(was.Paths)) == 0 { // it reads no table
+	if len(was.Paths) > 0 && len(c.Was.SourcesOf(was.Paths)) == 0 { // it reads no table
 		return true
 	}
 	states := slices.Clone(was.Joins)

@@ -188,7 +188,7 @@ func (s stored) Source(id string) (_ plan.Part, feeds bool) {
 		return plan.Part{}, false
 	}
 	return s.definition.Sources[i], slices.ContainsFunc(s.definition.States, func(d plan.StateDefinition) bool {
-		return slices.Contains(plan.SourcesOf(d.Paths), id)
+		return slices.Contains(s.definition.SourcesOf(d.Paths), id)
 	})
 }
 

@@ -68,7 +68,7 @@ func (a *Answers) checkLoaded(snap *pebblestate.Snapshot, states ...string) erro
 func (a *Answers) needs(state string, source *plan.Received, columns []string, loaded bool) bool {
 	if source.Readers == nil {
 		d := a.plan.Definition.State(state)
-		return d != nil && slices.Contains(plan.SourcesOf(d.Paths), source.Table.Source)
+		return d != nil && slices.Contains(a.plan.Definition.SourcesOf(d.Paths), source.Table.Source)
 	}
 	used, reads := source.Readers[state]
 	return reads && (!loaded || slices.ContainsFunc(used, func(c string) bool { return slices.Contains(columns, c) }))
