@@ -20,8 +20,8 @@ var storedEndings = []struct {
 // OfStored returns the code of a common failure that a store holds as a message alone, and DataException for any other.
 //
 // It serves three released layouts that have no room for a code: the failing rows that earlier releases wrote, the
-// checks in stored plans, whose bytes are hashed, and the outcomes of package track, whose bytes identify a row when it
-// is retracted. A new layout must store the code instead.
+// checks in stored plans, whose bytes are hashed, and the outcomes of package track in plans without KeepsCodes,
+// whose bytes identify a row when it is retracted. A new layout must store the code instead.
 func OfStored(message string) Code {
 	for _, group := range storedEndings {
 		for _, ending := range group.endings {

@@ -181,8 +181,8 @@ type Age int
 
 // The ages of plans. That of a new plan is zero.
 const (
-	// BeforeOrderedConditions is release d8447103, which tests conditions as they are written, and refuses the margins
-	// of the range of times.
+	// BeforeOrderedConditions is release d8447103, which tests conditions as they are written, refuses the margins of
+	// the range of times, and tracks failures without their codes.
 	BeforeOrderedConditions Age = iota + 1
 	// BeforeCompleteKeys is release 5435f998, which neither completes the keys of joins nor orders joins to share them.
 	BeforeCompleteKeys

@@ -152,6 +152,8 @@ type Settings struct {
 	ByTimer bool `json:",omitempty"`
 	// Required is the number of leading conditions of a Track without which a filter above it drops the row.
 	Required int `json:",omitempty"`
+	// KeepsCodes says that a Track stores each failure with its SQLSTATE.
+	KeepsCodes bool `json:",omitempty"`
 	// Appends is AppendOnly for the subtree of a Shared, once that is planned.
 	Appends bool `json:",omitempty"`
 	// Fails says that the subtree of a Shared reads an enclosing query, and that a node of it CanFail.

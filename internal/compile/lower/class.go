@@ -138,6 +138,8 @@ type classifier struct {
 	labelled algebra.Renaming  // the label of each column, as of the latest node that has it
 	depth    int               // of correlated subqueries around the current node
 	kept     []digest          // one for each call of keep
+
+	visit func(*algebra.Node) // if set, it is called for each node while labelled is that of the node
 }
 
 func newClassifier(ls *labels) *classifier {
@@ -190,6 +192,9 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		c = k.other(n)
 	}
 	k.ofNode[n] = c
+	if k.visit != nil {
+		k.visit(n)
+	}
 	return c
 }
 

@@ -48,13 +48,16 @@ func (k *classifier) track(n *algebra.Node) *class {
 
 func (o *building) track() rel.Operator {
 	t := &rel.Track{Shuffle: rel.Shuffle{Exchange: o.exchange("track", nil)}, ByTimer: o.n.ByTimer, Required: o.n.Required}
+	t.KeepsCodes = o.n.KeepsCodes
 	carried := o.carried(o.c)
 	t.Key = []types.Field{{Name: "#part", Type: types.Bytes}}
 	o.carry(&t.Shuffle, carried)
 	var args [2][][]*scalar.Expr
 	for i, condition := range o.n.Exprs {
 		test, own := splitTest(o.n, len(o.c.in), condition)
-		t.Tests, args[0], args[1] = append(t.Tests, test), append(args[0], own[0]), append(args[1], own[1])
+		t.Tests = append(t.Tests, test)
+		args[0] = append(args[0], own[0])
+		args[1] = append(args[1], own[1])
 		t.Results = append(t.Results, o.result(o.n.Into[i].ID, o.field(o.n.Into[i].ID)))
 	}
 	for side := range o.c.in {

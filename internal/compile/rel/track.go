@@ -17,6 +17,8 @@ type Track struct {
 	ByTimer bool `json:",omitempty"`
 	// Required is the number of leading Tests without which all readers drop the row.
 	Required int `json:",omitempty"`
+	// KeepsCodes stores each failure with its SQLSTATE.
+	KeepsCodes bool `json:",omitempty"`
 }
 
 // OutcomeName is the name of each of the Results of a Track.

@@ -1,6 +1,7 @@
 package sqlfunc
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,19 +30,41 @@ var (
 	argumentLeaf = helper("argument() any?", placeholder)
 	outcomeOf    = helper("outcome(text) bool!", fn1(func(outcome string) (bool, error) {
 		if outcome != OutcomeTrue && outcome != OutcomeFalse {
-			message := strings.TrimLeft(strings.TrimPrefix(outcome, OutcomeFailed), ": ")
-			return false, pgerror.New(pgerror.OfStored(message), message)
+			return false, decodeFailure(strings.TrimPrefix(outcome, OutcomeFailed))
 		}
 		return outcome == OutcomeTrue, nil
 	}))
 )
 
-// The outcomes of a condition, besides null. The message of the failure follows OutcomeFailed.
+// The outcomes of a condition, besides null. The result of EncodeFailure follows OutcomeFailed.
 const (
 	OutcomeTrue   = "t"
 	OutcomeFalse  = "f"
 	OutcomeFailed = "!"
 )
+
+// codeMark begins a failure that has its code. No message begins with it.
+const codeMark = "\x01"
+
+// EncodeFailure returns the stored form of the failure of an unspelled expression. The plan decides on withCode: see
+// planner.KeepErrorCodes.
+func EncodeFailure(e scalar.RowError, withCode bool) string {
+	if !withCode {
+		return e.Msg
+	}
+	return codeMark + string(cmp.Or(e.Code, pgerror.DataException)) + e.Msg
+}
+
+// decodeFailure reads both forms of EncodeFailure.
+func decodeFailure(stored string) error {
+	const codeLength = 5
+	const emptySubject = ": " // begins the message of an unspelled call
+	rest, hasCode := strings.CutPrefix(stored, codeMark)
+	if !hasCode || len(rest) < codeLength {
+		return pgerror.New(pgerror.OfStored(stored), strings.TrimLeft(stored, emptySubject))
+	}
+	return pgerror.New(pgerror.Code(rest[:codeLength]), strings.TrimLeft(rest[codeLength:], emptySubject))
+}
 
 // Outcome returns the value of a condition, given the column that holds its outcome. It fails if the condition has. A
 // failure therefore matters only for the rows that reach this expression, as if the condition stood in its place.

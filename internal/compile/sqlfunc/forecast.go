@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -19,6 +20,8 @@ import (
 type Forecast struct {
 	// Args holds the value of each ForecastArgument.
 	Args []Result
+	// KeepsCodes includes the SQLSTATE in each failure.
+	KeepsCodes bool
 
 	root  *forecastNode
 	clock Range
@@ -29,7 +32,7 @@ type Forecast struct {
 // Result is a value, or a failure.
 type Result struct {
 	Value   value.Value
-	Failure string // the message; empty if there is a value
+	Failure string // see EncodeFailure; empty if there is a value
 }
 
 // Equal reports whether two results are the same.
@@ -189,7 +192,8 @@ func newForecastNode(e *scalar.Expr) *forecastNode {
 		return n
 	}
 	own := replaceOperands(e, func(x *scalar.Expr) *scalar.Expr {
-		n.operands, n.in.Cols = append(n.operands, newForecastNode(x)), append(n.in.Cols, new(vec.Column))
+		n.operands = append(n.operands, newForecastNode(x))
+		n.in.Cols = append(n.in.Cols, new(vec.Column))
 		if isConstant(x) { // some kernels need their constants
 			return x
 		}
@@ -285,7 +289,8 @@ func (n *forecastNode) evaluate(f *Forecast) Range {
 		column.Reset(n.operands[i].e.Type.Type, n.in.N)
 		for row := range n.in.N {
 			if err := column.SetValue(row, n.corners[i][row/repeat%len(n.corners[i])]); err != nil {
-				return only(Result{Failure: err.Error()})
+				failed := scalar.RowError{Msg: err.Error(), Code: pgerror.CodeOf(err)}
+				return only(Result{Failure: EncodeFailure(failed, f.KeepsCodes)})
 			}
 		}
 		repeat *= len(n.corners[i])
@@ -293,7 +298,7 @@ func (n *forecastNode) evaluate(f *Forecast) Range {
 	f.ctx.Errs = f.ctx.Errs[:0]
 	n.program.Eval(&f.ctx, &n.in, nil, &n.out)
 	if failed := f.ctx.Errs; len(failed) > 0 {
-		r := only(Result{Failure: failed[0].Msg})
+		r := only(Result{Failure: EncodeFailure(failed[0], f.KeepsCodes)})
 		r.Known = len(failed) == n.in.N && failed[0].Msg == failed[len(failed)-1].Msg
 		return r
 	}

@@ -59,26 +59,30 @@ func (s *script) frozenViews(q *query) map[string]algebra.Age {
 	frozen := map[string]algebra.Age{}
 	for _, view := range s.queries {
 		if view.stored && slices.Contains(q.Bound.Views, view.Name) {
-			if view.age == nil {
-				view.age = new(s.ageOfPlan(view))
-			}
-			frozen[view.Name] = *view.age
+			frozen[view.Name] = view.age
 		}
 	}
 	return frozen
 }
 
-// ageOfPlan returns the lowest age at which the planner arrives at the stored plan of a view.
-func (s *script) ageOfPlan(view *query) algebra.Age {
-	stored := lower.Fingerprint(view.root)
-	for age := range algebra.OldestAge {
-		for _, bound := range view.bindings() {
-			if root, err := s.planAnew(view, bound, age); err == nil && lower.Fingerprint(root) == stored {
-				return age
+// retracePlan plans a query at rising ages until it arrives at the stored plan. It returns that age, or else the oldest,
+// and the spellings of the expressions that it has met.
+func (s *script) retracePlan(q *query, stored *algebra.Node) (algebra.Age, lower.Spellings) {
+	wanted := lower.Fingerprint(stored)
+	spellings := lower.Spellings{}
+	for age := range algebra.OldestAge + 1 {
+		for _, bound := range q.bindings() {
+			root, err := s.planAnew(q, bound, age)
+			if err != nil {
+				continue
+			}
+			spellings.Add(root)
+			if lower.Fingerprint(root) == wanted {
+				return age, spellings
 			}
 		}
 	}
-	return algebra.OldestAge
+	return algebra.OldestAge, spellings
 }
 
 // Correct implements pipeline.Computation.

@@ -70,8 +70,8 @@ type query struct {
 	chosen  plan.QueryPlan
 	history plan.QueryHistory
 
-	stored bool         // root is the plan that the store has
-	age    *algebra.Age // caches script.ageOfPlan
+	stored bool        // root is the plan that the store has
+	age    algebra.Age // of the stored plan
 
 	outdated bool // it is a sink that does without its corrections
 	widerKey bool // the correction sinkport.SinkKeys changes its key
@@ -109,21 +109,16 @@ func (s *script) pos(offset int) diag.Pos {
 func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 	q.history = s.historyOf(q)
 	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
-	var err error
 	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
 		q.chosen = chosen[i]
-		if q.root, err = algebra.Unmarshal(q.chosen.Plan, s.functions); err != nil {
-			q.root = nil
-			s.Add(s.pos(q.At), "run the build that has written the store",
-				"this build cannot run the stored plan of %s: %v", q.Name, err)
-		}
-		q.stored = err == nil
+		s.loadPlan(q)
 		return
 	}
 	bound := s.bindingToPlan(q)
 	if bound != q.Bound {
 		q.chosen.Query = lower.Fingerprint(bound.Root)
 	}
+	var err error
 	if q.root, err = s.planAnew(q, bound, 0); err == nil {
 		q.chosen.Plan, err = algebra.Marshal(q.root)
 	}
@@ -131,6 +126,20 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) {
 		q.root = nil
 		s.reportUnplanned(q, err)
 	}
+}
+
+// loadPlan gives a query the stored plan that has been chosen for it.
+func (s *script) loadPlan(q *query) {
+	root, err := algebra.Unmarshal(q.chosen.Plan, s.functions)
+	if err != nil {
+		s.Add(s.pos(q.At), "run the build that has written the store",
+			"this build cannot run the stored plan of %s: %v", q.Name, err)
+		return
+	}
+	age, spellings := s.retracePlan(q, root)
+	q.root = spellings.Restore(root)
+	q.age = age
+	q.stored = true
 }
 
 // planAnew plans one of the bindings of a query with the rules of an age, whether or not it has a stored plan.
@@ -142,6 +151,7 @@ func (s *script) planAnew(q *query, bound *sqlquery.Query, age algebra.Age) (*al
 		return nil, err
 	}
 	root = planner.CompleteKeys(root, bound.IDs)
+	root = planner.KeepErrorCodes(root, bound.IDs)
 	return planner.AllowTimeMargins(root, bound.IDs), nil
 }
 

@@ -316,3 +316,21 @@ func TestNameOfSinkStaysInItsDirectory(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestWhichTrackedConditionsKeepCodes(t *testing.T) {
+	for query, want := range map[string]bool{
+		"orders WHERE amount > (SELECT min(amount) FROM orders)": true,
+		"clicks WHERE url::date < now()":                         true,
+		"clicks WHERE at > now() - interval '1 hour'":            false,
+		"clicks WHERE at > (SELECT min(at) FROM clicks)":         false,
+	} {
+		pl := compileSQL(t, "CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM "+query)
+		root, err := algebra.Unmarshal(pl.Definition.Queries[0].Plan, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !root.Contains(func(n *algebra.Node) bool { return n.Op == algebra.Track && n.KeepsCodes == want }) {
+			t.Errorf("%s has no Track whose KeepsCodes is %t", query, want)
+		}
+	}
+}

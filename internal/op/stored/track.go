@@ -12,7 +12,7 @@ import (
 func Track(x *stages.Operator, t *rel.Track) track.Settings {
 	s := track.Settings{
 		Tests: t.Tests, ByTimer: t.ByTimer, FollowsClock: t.FollowsClock(), Forgets: x.ForgetsSettledRows(),
-		Required: t.Required, Identifies: len(x.Followers) > 0,
+		Required: t.Required, KeepsCodes: t.KeepsCodes, Identifies: len(x.Followers) > 0,
 	}
 	for _, args := range t.Inputs[0].Args {
 		s.Arguments = append(s.Arguments, len(args))

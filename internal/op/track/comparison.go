@@ -43,6 +43,7 @@ func newComparison(test *scalar.Expr, s Settings) *comparison {
 	c := &comparison{op: test.Name, nullIsValue: test.N == scalar.NullIsValue, forgets: s.Forgets}
 	if s.FollowsClock {
 		c.forecast = sqlfunc.NewForecast(test.Args[1])
+		c.forecast.KeepsCodes = s.KeepsCodes
 	}
 	return c
 }

@@ -13,8 +13,11 @@
 //
 // # Stored layout
 //
-// Below, "bytes" has its length in front. A cell is a value in the key encoding, or byte 0xfe and the message of a
-// failure as a key. A row is its side in one byte, its cells as bytes, each of which is bytes again, and its fields.
+// Below, "bytes" has its length in front. A cell is a value in the key encoding, or byte 0xfe and a failure as a
+// key. A failure is its message, which Settings.KeepsCodes prefixes with byte 1 and the five characters of the SQLSTATE.
+// A retraction computes the failure again to find its row, so neither may change for a stored plan.
+//
+// A row is its side in one byte, its cells as bytes, each of which is bytes again, and its fields.
 //
 // With ordered rows, part i of the index has the cell that condition i compares, followed by the row, with the number
 // of copies as the weight. Rows that follow the clock are spread over 16 keys. The value of a key is the varint timer,

@@ -17,8 +17,8 @@ const failureMark = 0xfe
 var nullCell = value.AppendKeyNull(nil)
 
 // AppendFailure appends the cell of a failure. That of a value is its key encoding.
-func AppendFailure(dst []byte, message string) []byte {
-	return value.AppendKeyString(append(dst, failureMark), message)
+func AppendFailure(dst []byte, failure string) []byte {
+	return value.AppendKeyString(append(dst, failureMark), failure)
 }
 
 func appendCell(dst []byte, r sqlfunc.Result) []byte {

@@ -32,6 +32,7 @@ func newTimed(s Settings) *timed {
 	o := &timed{emitter: emitter{Settings: s}}
 	for i, test := range s.Tests {
 		f := sqlfunc.NewForecast(test)
+		f.KeepsCodes = s.KeepsCodes
 		f.Args = make([]sqlfunc.Result, s.Arguments[i])
 		o.tests = append(o.tests, f)
 		o.width += s.Arguments[i]

@@ -18,10 +18,11 @@ import (
 
 // Settings describe an operator.
 type Settings struct {
-	// Tests, ByTimer and Required are those of rel.Track.
-	Tests    []*scalar.Expr
-	ByTimer  bool
-	Required int
+	// Tests, ByTimer, Required and KeepsCodes are those of rel.Track.
+	Tests      []*scalar.Expr
+	ByTimer    bool
+	Required   int
+	KeepsCodes bool
 	// Arguments has the number of cells that a row of side 0 has for each test.
 	Arguments []int
 	// FollowsClock says that there is no side 1.

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/track"
@@ -57,7 +58,7 @@ func (s *trackStep) run(sel []int32) []int32 {
 	for _, row := range sel {
 		s.cells = s.cells[:0]
 		for i := range s.args {
-			s.cell = s.args[i].appendCell(s.cell[:0], row)
+			s.cell = s.args[i].appendCell(s.cell[:0], row, s.settings.KeepsCodes)
 			s.cells = enc.AppendBytes(s.cells, s.cell)
 		}
 		s.out.start(s.updating, s.f.records[row])
@@ -85,12 +86,12 @@ func (s *trackStep) evaluate(a *trackedArgument, sel []int32) []int32 {
 }
 
 // appendCell appends the value or the failure of a row. Rows must ascend.
-func (a *trackedArgument) appendCell(dst []byte, row int32) []byte {
+func (a *trackedArgument) appendCell(dst []byte, row int32, keepsCodes bool) []byte {
 	for a.next < len(a.failures) && a.failures[a.next].Row < row {
 		a.next++
 	}
 	if a.next < len(a.failures) && a.failures[a.next].Row == row {
-		return track.AppendFailure(dst, a.failures[a.next].Msg)
+		return track.AppendFailure(dst, sqlfunc.EncodeFailure(a.failures[a.next], keepsCodes))
 	}
 	return vec.AppendKey(dst, &a.values, int(row))
 }

@@ -35,6 +35,11 @@ func TestCodesOfFailingViews(t *testing.T) {
 		{"SELECT (SELECT id FROM orders) AS id", pgerror.CardinalityViolation},
 		{"SELECT (id - 1)::positive AS id FROM orders", pgerror.CheckViolation},
 		{"SELECT id FROM orders WHERE 1 / (id - 1) > (SELECT count(*) FROM orders)", pgerror.DivisionByZero},
+		{"SELECT id FROM orders WHERE ln(id - 1) < (SELECT avg(id) FROM orders)", pgerror.InvalidArgumentForLogarithm},
+		{"SELECT id FROM orders WHERE id < ln((SELECT min(id) FROM orders) - 1)", pgerror.InvalidArgumentForLogarithm},
+		{"SELECT id FROM orders WHERE ('2020-13-' || id)::date < now()", pgerror.DatetimeFieldOverflow},
+		{"SELECT id FROM orders WHERE now() - ('2020-13-' || id)::date > id * interval '1 day'", pgerror.DatetimeFieldOverflow},
+		{"SELECT id FROM orders WHERE (id - 1)::positive < (SELECT avg(id) FROM orders)", pgerror.CheckViolation},
 	}
 	var file strings.Builder
 	file.WriteString("SET on_bad_record = 'fail_view'; CREATE DOMAIN positive AS int CHECK (VALUE > 0);\n" + shopFile)

@@ -61,3 +61,27 @@ func TestStoredPlansFailOnTheSameRowsUntilTheyAreRebuilt(t *testing.T) {
 	w.expectView("retrying", `[{"id":1},{"id":3}]`)
 	w.verify()
 }
+
+// The store holds row 2 with the message of its failure, which its retraction must repeat without the expression.
+func TestStoredPlansNameTheirExpressionsAndHeal(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "d8447103/fault-needless-failures")
+	w.resume()
+	w.grow("in/plans.jsonl", []byte(`{"id":2,"ends":"2200-01-01 00:00:00","name":"retries","value":"2"}`+"\n"))
+	w.do(runLine)
+	w.expectView("active", `[{"id":2},{"id":3}]`)
+
+	w.edit("p.sql", "'skip'", "'fail_view'")
+	w.grow("in/plans.jsonl", []byte(`{"id":4,"ends":"9999-12-31 23:59:59","name":"colour","value":"green"}`+"\n"))
+	_, log := w.exits(0, runLine)
+	for _, want := range []string{"ends) > now(): the time", "key 4: ends + '1 day': the time", "key 4: value: "} {
+		if !strings.Contains(log, want) {
+			t.Errorf("the log lacks %q:\n%s", want, log)
+		}
+	}
+	w.grow("in/plans.jsonl", []byte(`{"id":4,"ends":"2200-01-01 00:00:00","name":"retries","value":"2"}`+"\n"))
+	w.do(runLine)
+	w.expectView("active", `[{"id":2},{"id":3},{"id":4}]`)
+	w.expectView("extended", `[{"id":2},{"id":3},{"id":4}]`)
+	w.verify()
+}
