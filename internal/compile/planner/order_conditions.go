@@ -4,13 +4,18 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
 // orderConditions makes each filter and join test the conditions that cannot fail before those that can. In
 // value::int > 1 AND name = 'retries', the cast then sees only the rows with that name. Both groups keep their order.
+// It does the same within expressions, such as the FILTER of an aggregate.
 func orderConditions(root *node, columns *algebra.Columns) *node {
 	return rewriteUnfrozen(root, columns, algebra.BeforeOrderedConditions, func(n *node) *node {
+		if n.Op != algebra.Table {
+			n = n.WithExpressions(orderOperands)
+		}
 		if n.Op != algebra.Filter && n.Op != algebra.Join {
 			return n
 		}
@@ -25,6 +30,42 @@ func orderConditions(root *node, columns *algebra.Columns) *node {
 		n.Exprs = slices.Concat(early, late)
 		return n
 	})
+}
+
+// orderOperands moves the operands that can fail to the end of each AND and OR in an expression.
+func orderOperands(e *expr) *expr {
+	switch e.Op {
+	case scalar.And:
+		return orderChain(e, sqlfunc.Conjuncts(e), sqlfunc.And)
+	case scalar.Or:
+		return orderChain(e, sqlfunc.Disjuncts(e), sqlfunc.Or)
+	default:
+		args := orderEach(e.Args)
+		if slices.Equal(args, e.Args) {
+			return e
+		}
+		ordered := *e
+		ordered.Args = args
+		return &ordered
+	}
+}
+
+// orderChain is orderOperands for a tree of one operator. A tree that is in order keeps its shape, and so its digest.
+func orderChain(chain *expr, operands []*expr, combine func(...*expr) *expr) *expr {
+	late, early := split(operands, sqlfunc.CanFailOnValues)
+	ordered := slices.Concat(early, orderEach(late))
+	if slices.Equal(ordered, operands) {
+		return chain
+	}
+	return combine(ordered...)
+}
+
+func orderEach(all []*expr) []*expr {
+	ordered := make([]*expr, len(all))
+	for i, e := range all {
+		ordered[i] = orderOperands(e)
+	}
+	return ordered
 }
 
 // filterEarly tests conditions below the projections at the top of a tree where it can. A query that runs once needs

@@ -118,13 +118,39 @@ func CanReachMargins(e *scalar.Expr) bool {
 	return len(e.Args) > 0 && !ReadsClock(e)
 }
 
-// CanFailOnValues is CanFailInPractice without the matches of a constant regular expression, which the binder has
-// checked. Such a match often guards a cast.
+// CanFailOnValues is CanFailInPractice without the calls that their constant arguments make safe. Those often guard a
+// cast.
 func CanFailOnValues(e *scalar.Expr) bool {
 	return CanFailInPractice(e.Rewrite(func(n *scalar.Expr) *scalar.Expr {
-		if f := byFunc[n.Func]; f != nil && f.name == "regexp_like" && isConstant(n.Args[1]) && isConstant(n.Args[2]) {
+		if hasSafeConstants(n) {
 			return n.Args[0]
 		}
 		return n
 	}))
+}
+
+// hasSafeConstants reports whether all arguments of a call but the first are constants with which it cannot fail.
+func hasSafeConstants(call *scalar.Expr) bool {
+	f := byFunc[call.Func]
+	if f == nil {
+		return false
+	}
+	switch f.name {
+	case "regexp_like": // the binder has checked the pattern
+		return isConstant(call.Args[1]) && isConstant(call.Args[2])
+	case "%":
+		return isNonzeroConstant(call.Args[1])
+	case "/": // the lowest integer divided by -1 overflows
+		return call.Type.Kind == vec.Int && isNonzeroConstant(call.Args[1]) && call.Args[1].Value.Int() != -1
+	}
+	return false
+}
+
+// isNonzeroConstant reports whether e is a constant integer or numeric other than zero.
+func isNonzeroConstant(e *scalar.Expr) bool {
+	if !isConstant(e) {
+		return false
+	}
+	v := e.Value.Value
+	return v.Kind() == value.Int && v.Int() != 0 || v.Kind() == value.Decimal && !v.Decimal().IsZero()
 }

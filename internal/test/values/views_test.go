@@ -144,3 +144,35 @@ func TestAGuardMayBeWrittenLast(t *testing.T) {
 		w.compare(query)
 	}
 }
+
+// PostgreSQL fails on some of these, so it gets a cast that cannot fail.
+func TestAGuardMayBeNestedOrDivideByAConstant(t *testing.T) {
+	t.Parallel()
+	const cast = "v::int > 1"
+	const safeCast = "CASE WHEN v !~ 'abc' THEN v::int > 1 END"
+	w := newTwins(t, "UTC", "n text, v text")
+	adHoc := map[string]string{}
+	for i, c := range []struct{ query, guard string }{
+		{"SELECT id AS x FROM t WHERE (%s AND %s) OR id = 9", "n = 'r'"},
+		{"SELECT id AS x FROM t WHERE %s OR %s", "n <> 'r'"},
+		{"SELECT id AS x FROM t WHERE NOT (%s AND %s)", "n = 'r'"},
+		{"SELECT count(*) FILTER (WHERE %s AND %s) AS x FROM t", "n = 'r'"},
+		{"SELECT sum(id) FILTER (WHERE %s AND %s) OVER (ORDER BY id) AS x FROM t", "n = 'r'"},
+		{"SELECT CASE WHEN %s AND %s THEN id END AS x FROM t", "n = 'r'"},
+		{"SELECT id AS x FROM t WHERE %s AND %s", "id % 2 = 1"},
+		{"SELECT id AS x FROM t WHERE %s AND %s", "mod(id, 2.0) = 1"},
+		{"SELECT id AS x FROM t WHERE %s AND %s", "id / 4 = 0"},
+	} {
+		query := fmt.Sprintf(c.query, cast, c.guard)
+		w.db.exec(fmt.Sprintf("CREATE VIEW v%d AS %s", i, fmt.Sprintf(c.query, safeCast, c.guard)))
+		w.pipeline += fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS %s;", i, query)
+		w.views++
+		adHoc[fmt.Sprint("v", i)] = query
+	}
+	w.change("INSERT INTO t VALUES (1, 'r', '5'), (3, 'r', '1'), (4, 'h', 'abc')")
+	w.change("UPDATE t SET v = v || '0'")
+	for view, query := range adHoc {
+		const sorted = "SELECT coalesce(x, 0)::text FROM %s q ORDER BY x"
+		w.selects(fmt.Sprintf(sorted, "("+query+")"), w.db.lines(fmt.Sprintf(sorted, view))...)
+	}
+}
