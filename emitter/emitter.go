@@ -110,6 +110,13 @@ type Filling interface {
 	Filling(limit Limit) bool
 }
 
+// Growing is an Emitter whose last record can be half written. Its Ends takes the input to be complete, as a bounded run
+// needs.
+type Growing interface {
+	// LiveEnds is Ends for a run that continues. It counts only complete records, and does not change what is read.
+	LiveEnds(ctx context.Context) (map[batch.Partition]int64, error)
+}
+
 // Reserving is an Emitter whose buffer also holds the records of the batches in flight, and so limits their size.
 type Reserving interface {
 	// Reserve asks for a buffer of the given size, or of the usual size if that is larger. The emitter keeps to

@@ -71,6 +71,7 @@ type Emitter struct {
 var (
 	_ emitter.Emitter  = (*Emitter)(nil)
 	_ emitter.Filling  = (*Emitter)(nil)
+	_ emitter.Growing  = (*Emitter)(nil)
 	_ emitter.Resuming = (*Emitter)(nil)
 	_ emitter.Locator  = (*Emitter)(nil)
 )
@@ -289,6 +290,16 @@ func (e *Emitter) Status() []emitter.Status {
 // line end is a record. The record at which a corrupt file fails is counted, so that the run fails with the error
 // instead of appearing to have caught up.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	return e.ends(ctx, final)
+}
+
+// LiveEnds implements emitter.Growing. A last line without a line end is not counted, and keeps waiting for its end.
+func (e *Emitter) LiveEnds(ctx context.Context) (map[batch.Partition]int64, error) {
+	return e.ends(ctx, growing)
+}
+
+// ends counts the records of all files. last says what becomes of an incomplete one.
+func (e *Emitter) ends(ctx context.Context, last ending) (map[batch.Partition]int64, error) {
 	if err := e.discoverNow(ctx); err != nil {
 		return nil, err
 	}
@@ -297,13 +308,9 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		e.mu.Unlock()
 		return nil, err
 	}
-	e.bounded = true
 	order := slices.Concat(e.order, e.offered())
-	for _, f := range order {
-		f.active = false
-		if f.ended && f.waits != forNothing {
-			e.wake(f)
-		}
+	if last == final {
+		e.takeLastLines(order)
 	}
 	e.mu.Unlock()
 
@@ -312,7 +319,7 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		e.mu.Lock()
 		was := *f
 		e.mu.Unlock()
-		n, err := e.end(ctx, &was)
+		n, err := e.end(ctx, &was, last)
 		if err != nil {
 			return nil, err
 		}
@@ -322,6 +329,17 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		e.mu.Unlock()
 	}
 	return ends, nil
+}
+
+// takeLastLines makes a record of each last line that waits for its line end. The caller holds e.mu.
+func (e *Emitter) takeLastLines(files []*partition) {
+	e.bounded = true
+	for _, f := range files {
+		f.active = false
+		if f.ended && f.waits != forNothing {
+			e.wake(f)
+		}
+	}
 }
 
 // offered returns the new files that are not admitted yet, in partition order.
@@ -336,7 +354,7 @@ func (e *Emitter) offered() (files []*partition) {
 }
 
 // end returns the number of records in a file. f is a copy of the partition.
-func (e *Emitter) end(ctx context.Context, f *partition) (int64, error) {
+func (e *Emitter) end(ctx context.Context, f *partition, last ending) (int64, error) {
 	if f.failed != nil {
 		return f.next + 1, nil
 	}
@@ -347,14 +365,14 @@ func (e *Emitter) end(ctx context.Context, f *partition) (int64, error) {
 			return f.next, nil
 		}
 	}
-	return e.count(ctx, f)
+	return e.count(ctx, f, last)
 }
 
 // count reads a file to its end.
-func (e *Emitter) count(ctx context.Context, f *partition) (int64, error) {
-	n, err := e.countRecords(ctx, f, true)
+func (e *Emitter) count(ctx context.Context, f *partition, last ending) (int64, error) {
+	n, err := e.countRecords(ctx, f, last, true)
 	if _, differs := errors.AsType[*changed](err); differs { // only a fingerprint shows what has changed
-		n, err = e.countRecords(ctx, f, false)
+		n, err = e.countRecords(ctx, f, last, false)
 	}
 	switch {
 	case errors.Is(err, io.EOF):
@@ -370,7 +388,7 @@ func (e *Emitter) count(ctx context.Context, f *partition) (int64, error) {
 }
 
 // countRecords returns the number of records before the first error, which is io.EOF at the end of the file.
-func (e *Emitter) countRecords(ctx context.Context, f *partition, unhashed bool) (n int64, err error) {
+func (e *Emitter) countRecords(ctx context.Context, f *partition, last ending, unhashed bool) (n int64, err error) {
 	c := e.source.newCutter(f.path, f.form)
 	defer e.closeCutter(c)
 	c.counts, c.unhashed = true, unhashed
@@ -378,7 +396,7 @@ func (e *Emitter) countRecords(ctx context.Context, f *partition, unhashed bool)
 		c.moveTo(f.resumed)
 	}
 	for err == nil {
-		_, err = c.cut(ctx, final)
+		_, err = c.cut(ctx, last)
 	}
 	return c.next, err
 }

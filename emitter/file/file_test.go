@@ -241,7 +241,7 @@ func TestCountingStartsAtTheSavedPosition(t *testing.T) {
 	if err := os.WriteFile(path, []byte(half+"\n"+half[1:]+strings.Repeat(line, n%2+3)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := r.em.count(t.Context(), &f); got != int64(n+3) || err != nil {
+	if got, err := r.em.count(t.Context(), &f, final); got != int64(n+3) || err != nil {
 		t.Errorf("%d records, want %d: %v", got, n+3, err)
 	}
 }

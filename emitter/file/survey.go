@@ -51,7 +51,7 @@ func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
 	} else {
 		invalid = nil // count reports any other error
 	}
-	n, err := e.count(ctx, f)
+	n, err := e.count(ctx, f, final)
 	if err != nil {
 		return emitter.Unasked(f.id, err)
 	}

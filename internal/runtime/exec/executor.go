@@ -345,7 +345,12 @@ func (x *Executor) Emitters() []emitter.Emitter { return x.sources.emitters }
 
 // Ends queries every source for its current end offsets, the target of a bounded run.
 func (x *Executor) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
-	return x.sources.ends(ctx)
+	return x.sources.ends(ctx, false)
+}
+
+// LiveEnds is Ends for a reader that waits while the run continues. See emitter.Growing.
+func (x *Executor) LiveEnds(ctx context.Context) (map[batch.Partition]int64, error) {
+	return x.sources.ends(ctx, true)
 }
 
 // Reached reports whether every partition has committed up to its offset in ends, and every window and timer that was

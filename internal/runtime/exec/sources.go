@@ -98,7 +98,8 @@ func (s *sources) ack(b *batch.Batch, sourceAt map[string]int) {
 	}
 }
 
-func (s *sources) ends(ctx context.Context) (map[batch.Partition]int64, error) {
+// ends queries all sources. live leaves out the records that are still being written.
+func (s *sources) ends(ctx context.Context, live bool) (map[batch.Partition]int64, error) {
 	all := map[batch.Partition]int64{}
 	for _, in := range s.inboxes {
 		ends, err := in.Ends(ctx)
@@ -108,7 +109,11 @@ func (s *sources) ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		maps.Copy(all, ends)
 	}
 	for _, em := range s.emitters {
-		ends, err := em.Ends(ctx)
+		query := em.Ends
+		if growing, ok := em.(emitter.Growing); ok && live {
+			query = growing.LiveEnds
+		}
+		ends, err := query(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("source %s: fetching its end offsets: %w", em.ID(), err)
 		}

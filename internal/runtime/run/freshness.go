@@ -80,7 +80,7 @@ func (f *Freshness) query() (map[batch.Partition]int64, error) {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
-		ends, err := st.exec.Ends(ctx)
+		ends, err := st.exec.LiveEnds(ctx)
 		cancel()
 		if closed := f.s.health.get().term.get().exec != st.exec; err == nil || !closed {
 			return ends, err
