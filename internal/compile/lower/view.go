@@ -22,7 +22,8 @@ func (l *Lowerer) Store(r *Result) *rel.View {
 		}
 	}
 	v := &rel.View{Shuffle: rel.Shuffle{Exchange: rel.Exchange{Name: name, Stream: name, State: &rel.State{Name: name}}}}
-	if v.KeepsScales = len(columns) > len(values); v.KeepsScales {
+	v.KeepsScales = len(columns) > len(values)
+	if v.KeepsScales {
 		columns[len(values)].Name = "#scales"
 	}
 	v.Key = rel.Fields(columns[:keyLength])

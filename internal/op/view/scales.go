@@ -77,3 +77,6 @@ func valueAfter(n int, b []byte, next valueReader) value.Value {
 	}
 	return value.NullValue()
 }
+
+// MayExtendKeys reports whether the scales or the number of a copy can follow the columns in a state's stored keys.
+func MayExtendKeys(s state.Schema) bool { return s.Kind == "rows" && len(s.Values) == 0 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -60,6 +61,7 @@ func (h *history) explain(
 		return x, usage.Errorf("%x is not the id of a row of %s", key, phrase.State(schema.Name))
 	}
 	if rows.texts != nil {
+		view.SpellScaled(keyValues, schema, key, current)
 		rows.texts.Convert(keyValues)
 	}
 	x = server.Explanation{
@@ -143,8 +145,8 @@ func findRow(
 		}
 	}
 	for _, key := range keys {
-		if value, ok, err := snap.Get(ctx, s.Name, key); ok || err != nil {
-			return key, append([]byte{}, value...), err
+		if row, ok, err := query.Find(ctx, snap, s, key); ok || err != nil {
+			return row.Key, append([]byte{}, row.Value...), err
 		}
 	}
 	return keys[0], nil, nil

@@ -108,14 +108,16 @@ func writeChanges(
 	}
 	texts := []query.Texts{a.TextsOf(before), a.TextsOf(after)}
 	asText := texts[0] != nil && query.WantsText(w)
+	changes := replay.Changes
 	if asText {
+		changes = replay.ScaledChanges
 		types := texts[1].Types()
 		query.TextFollows(w, slices.Concat([]string{"text"}, types[:n], texts[0].Types()[n:], types[n:]))
 	}
 	if err := w.Begin(now.Txid(), head); err != nil {
 		return err
 	}
-	for c, err := range replay.Changes(ctx, was, now, name) {
+	for c, err := range changes(ctx, was, now, name) {
 		if err != nil {
 			return err
 		}

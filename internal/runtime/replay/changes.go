@@ -43,6 +43,17 @@ func Schemas(was, now *pebblestate.Snapshot, name string) (before, after state.S
 
 // Changes lists the keys of a state whose values differ between two snapshots, in key order.
 func Changes(ctx context.Context, was, now *pebblestate.Snapshot, name string) iter.Seq2[Change, error] {
+	return changes(ctx, was, now, name, query.Decode)
+}
+
+// ScaledChanges is Changes for rows that will be shown as text: see query.DecodeScaled.
+func ScaledChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string) iter.Seq2[Change, error] {
+	return changes(ctx, was, now, name, query.DecodeScaled)
+}
+
+type rowDecoder func(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error)
+
+func changes(ctx context.Context, was, now *pebblestate.Snapshot, name string, decodeRow rowDecoder) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		before, after, err := Schemas(was, now, name)
 		if err != nil {
@@ -52,7 +63,7 @@ func Changes(ctx context.Context, was, now *pebblestate.Snapshot, name string) i
 		for p, err := range differentRows(ctx, was, now, name) {
 			c := Change{Schema: after}
 			if err == nil {
-				err = p.decode(&c, before)
+				err = p.decode(&c, before, decodeRow)
 			}
 			if !yield(c, err) || err != nil {
 				return
@@ -62,7 +73,7 @@ func Changes(ctx context.Context, was, now *pebblestate.Snapshot, name string) i
 }
 
 // decode fills in what the pair holds.
-func (p *pair) decode(c *Change, before state.Schema) error {
+func (p *pair) decode(c *Change, before state.Schema, decodeRow rowDecoder) error {
 	for _, side := range []struct {
 		schema state.Schema
 		value  []byte
@@ -71,7 +82,7 @@ func (p *pair) decode(c *Change, before state.Schema) error {
 		if side.value == nil {
 			continue
 		}
-		row, err := query.Decode(nil, side.schema, p.key, side.value)
+		row, err := decodeRow(nil, side.schema, p.key, side.value)
 		if err != nil {
 			return err
 		}
