@@ -91,6 +91,7 @@ func (s *script) Correct(pl *plan.Plan) {
 		pl.QueryHistory = append(pl.QueryHistory, q.history)
 	}
 	s.describeValues(pl)
+	s.planTombstones(pl)
 }
 
 // warnOfTolerated warns of the mistakes with which a query runs only in a store that has it already.

@@ -40,6 +40,8 @@ type script struct {
 	functions *scalar.Functions
 	queries   []*query // by name
 
+	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
+
 	// Bind sets these.
 	binder    *pipeline.Binder
 	streams   []*stream      // by name

@@ -33,7 +33,12 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 		groups = append(groups, group(decl.LatestField(), table, nil, "from", "key", "fields", "history"))
 		implyTable(table, t)
 	}
-	s.route(t.Options, []string{"connector", "format", sqlfile.EventTime}, groups...)
+	own := []string{"connector", "format", sqlfile.EventTime}
+	if needsTombstoneKeys(t, c.Name, format.Text) {
+		own = append(own, tombstoneKeysOption)
+		s.declareTombstoneKeys(t)
+	}
+	s.route(t.Options, own, groups...)
 	if t.Duplicates {
 		s.checkKeyless(t, root.find("states", t.Name, "latest"))
 	}

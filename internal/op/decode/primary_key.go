@@ -39,8 +39,8 @@ var (
 	errTaggedKey = errors.New("it begins with a schema ID")
 )
 
-// PrimaryKeyRemedy is the advice for records whose keys do not hold the primary key.
-const PrimaryKeyRemedy = "make the PRIMARY KEY what the records are keyed by, such as the column _key text, " +
+// primaryKeyRemedy is the advice for records whose keys do not hold the primary key.
+const primaryKeyRemedy = "make the PRIMARY KEY what the records are keyed by, such as the column _key text, " +
 	"or name the format of the keys in the option decode_key"
 
 // NewPrimaryKey returns the reader of some columns of a format's values. It may allocate values in mem.
@@ -78,7 +78,7 @@ func newKey(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) Key {
 // Decode fills row i of the table's columns from the key of a tombstone.
 func (k *PrimaryKey) Decode(rec *batch.Record, i int) error {
 	if err := k.read(rec); err != nil {
-		return batch.WithRemedy(fmt.Errorf("the key of a tombstone is not a valid primary key: %w", err), PrimaryKeyRemedy)
+		return batch.WithRemedy(fmt.Errorf("the key of a tombstone is not a valid primary key: %w", err), primaryKeyRemedy)
 	}
 	for n, c := range k.columns {
 		if err := c.Column.SetValue(i, k.found[n].Column.Value(0)); err != nil {
@@ -89,9 +89,10 @@ func (k *PrimaryKey) Decode(rec *batch.Record, i int) error {
 }
 
 // Matches reports whether a tombstone with the key of a record would delete row i, which holds that record's value.
-func (k *PrimaryKey) Matches(rec *batch.Record, i int) bool {
-	if k.read(rec) != nil {
-		return false
+// An error is not the record's fault.
+func (k *PrimaryKey) Matches(rec *batch.Record, i int) (bool, error) {
+	if err := k.read(rec); err != nil {
+		return false, outsideFault(err)
 	}
 	k.own = k.own[:0]
 	k.other = k.other[:0]
@@ -99,7 +100,15 @@ func (k *PrimaryKey) Matches(rec *batch.Record, i int) bool {
 		k.own = value.AppendKey(k.own, c.Column.Value(i))
 		k.other = value.AppendKey(k.other, k.found[n].Column.Value(0))
 	}
-	return bytes.Equal(k.own, k.other)
+	return bytes.Equal(k.own, k.other), nil
+}
+
+// outsideFault returns err if it is not caused by a record, as when the schema registry is down, and otherwise nil.
+func outsideFault(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		return e
+	}
+	return nil
 }
 
 // read fills k.found.
@@ -112,8 +121,10 @@ func (k *PrimaryKey) read(rec *batch.Record) error {
 		err = k.readUndeclared(rec)
 	} else {
 		err = k.readFields(&k.members, rec)
-		if err != nil && k.readFields(&k.single, rec) == nil {
-			err = nil
+		if err != nil && outsideFault(err) == nil {
+			if second := k.readFields(&k.single, rec); second == nil || outsideFault(second) != nil {
+				err = second
+			}
 		}
 	}
 	if err != nil {
@@ -122,22 +133,19 @@ func (k *PrimaryKey) read(rec *batch.Record) error {
 	return k.conform.Row(0)
 }
 
-// readUndeclared reads a key of one column whose format is not declared.
+// readUndeclared reads a key of one column whose format is not declared. It is the text of the value if it can be, even
+// if it looks like an object, because a sink writes any text as it is.
 func (k *PrimaryKey) readUndeclared(rec *batch.Record) error {
 	column := k.found[0]
-	document, tagged := schemaid.Trim(rec.Key)
-	if !tagged {
-		document = rec.Key
+	err := errTaggedKey
+	if _, tagged := schemaid.Trim(rec.Key); !tagged {
+		column.Column.Reset(column.Type, 1)
+		err = k.text.setText(column.Column, 0, rec.Key)
 	}
-	mayBeObject := firstByte(document) == '{' && !column.SQL.Type.IsDocument()
-	switch {
-	case mayBeObject && k.readFields(&k.members, rec) == nil:
+	if err != nil && k.readFields(&k.members, rec) == nil {
 		return nil
-	case tagged:
-		return errTaggedKey
 	}
-	column.Column.Reset(column.Type, 1)
-	return k.text.setText(column.Column, 0, rec.Key)
+	return err
 }
 
 // readFields fails unless a decoder finds a value for each column.

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/op/keycheck"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -42,8 +43,9 @@ type recordInput struct {
 	deleted        []int32 // those records of the block
 	skipTombstones bool    // other branches ignore such a record
 
-	primaryKey     *decode.PrimaryKey // see newPrimaryKey
-	keyedOtherwise bool               // see checkRecordKeys
+	primaryKey    *decode.PrimaryKey // see TrustRecordKeys
+	keyCheck      *keycheck.Reporter // see CheckRecordKeys
+	uncheckedKeys error              // see DoubtRecordKeys
 }
 
 // newRecordInput returns the input of a task whose branches have been created.
@@ -67,7 +69,6 @@ func newRecordInput(t *task) *recordInput {
 		}
 	}
 	in.openDecoders()
-	in.primaryKey = in.newPrimaryKey()
 	if scan.TimeExpr != nil {
 		in.time = newSet(site{t, t.root, plan.EventTimeStep}, []*scalar.Expr{scan.TimeExpr}, t.times)
 	}
@@ -78,6 +79,9 @@ func newRecordInput(t *task) *recordInput {
 // begin starts a batch.
 func (in *recordInput) begin(tc *plan.TaskContext) {
 	in.task.Context = tc
+	if in.keyCheck != nil {
+		in.keyCheck.Begin(tc)
+	}
 	if in.format.SQL != nil && in.ignoresSQL != tc.Legacy.IgnoresSQLTypes {
 		in.ignoresSQL = tc.Legacy.IgnoresSQLTypes
 		in.openDecoders()
@@ -166,8 +170,10 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 			t.rejectUndecodable(i, err)
 		}
 	}
-	if in.readsPrimaryKey() {
-		in.checkRecordKeys(records, sel)
+	if in.keyCheck != nil {
+		if err := in.checkRecordKeys(records, sel); err != nil {
+			return nil, err
+		}
 	}
 	t.sel = sel
 	t.tc.Rows.Emitted += int64(len(records) - len(t.rejected))

@@ -198,6 +198,7 @@ func (s *upsertStep) delete(sel []int32) {
 	if !s.table.KeyWithoutValue && !s.t.input.readsPrimaryKey() {
 		for _, i := range sel {
 			s.reject(i, "the value is null, and the key of the row to remove is a field of it")
+			s.t.rejected[len(s.t.rejected)-1].err = s.t.input.uncheckedKeys
 		}
 		return
 	}

@@ -1,16 +1,55 @@
 package vecop
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/op/keycheck"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A table in SQL is the only reader of its source, so its primary key is taken to be what the records are keyed by. In
 // YAML several tables can read one source by different keys, so each must say how its key follows from the record's.
+
+// TrustRecordKeys makes the tombstones of a source of a compiled plan delete the row whose primary key is their key.
+func TrustRecordKeys(s *plan.Source) {
+	configureInput(s, func(in *recordInput) { in.primaryKey = in.newPrimaryKey() })
+}
+
+// CheckRecordKeys is TrustRecordKeys, but stops the pipeline if the source has both a tombstone and a record that is not
+// keyed by its primary key.
+func CheckRecordKeys(p *plan.Plan, s *plan.Source) {
+	slot := keycheck.Install(p, s.ID)
+	configureInput(s, func(in *recordInput) {
+		in.primaryKey = in.newPrimaryKey()
+		if in.primaryKey != nil {
+			in.keyCheck = keycheck.NewReporter(slot)
+		}
+	})
+}
+
+// DoubtRecordKeys leaves the tombstones of a source bad records, whose remedy is a migration.
+func DoubtRecordKeys(s *plan.Source) {
+	configureInput(s, func(in *recordInput) {
+		in.uncheckedKeys = batch.WithRemedy(errors.New("the keys of earlier records were not checked"),
+			"to let tombstones delete by their keys, stop the pipeline and run tridentd migrate with --rebuild "+s.ID+
+				"; or, if all records are keyed by the primary key, add the option tombstone_keys = 'trust'")
+	})
+}
+
+func configureInput(s *plan.Source, configure func(*recordInput)) {
+	newTask := s.NewTask
+	s.NewTask = func() plan.Task {
+		created := newTask()
+		if t, ok := created.(*task); ok { // any other reads the topics of a database's changes
+			configure(t.input)
+		}
+		return created
+	}
+}
 
 // newPrimaryKey returns nil unless the source is a table in SQL whose primary key has fields of the value, and nothing
 // of the record's key.
@@ -39,18 +78,28 @@ func (in *recordInput) readsPrimaryKey() bool {
 	return in.primaryKey != nil && !in.t.tc.Legacy.IgnoresTombstoneKeys
 }
 
-// checkRecordKeys warns of tombstones among records that are not keyed by the primary key. It samples the first of the
-// decoded rows of each block.
-func (in *recordInput) checkRecordKeys(records []batch.Record, decoded []int32) {
-	if len(decoded) > 0 && !in.keyedOtherwise {
-		rec := &records[decoded[0]]
-		in.keyedOtherwise = rec.Key != nil && !in.primaryKey.Matches(rec, int(decoded[0]))
+// checkRecordKeys reports the tombstones of a block, and the decoded records that are not keyed by their primary key.
+func (in *recordInput) checkRecordKeys(records []batch.Record, decoded []int32) error {
+	if len(in.deleted) > 0 && in.readsPrimaryKey() {
+		if err := in.keyCheck.Report(keycheck.Tombstone, records[in.deleted[0]].Offset); err != nil {
+			return err
+		}
 	}
-	if in.keyedOtherwise && len(in.deleted) > 0 {
-		in.t.tc.Warn(plan.Warning{
-			Subject: "table " + in.t.stage.Scan.Source + ", tombstones",
-			Text:    "they delete by the record's key, but that differs from the primary key in the record's value",
-			Remedy:  decode.PrimaryKeyRemedy,
-		})
+	if in.keyCheck.HasReported(keycheck.OtherKey) {
+		return nil
 	}
+	for _, i := range decoded {
+		rec := &records[i]
+		if rec.Key == nil {
+			continue
+		}
+		matches, err := in.primaryKey.Matches(rec, int(i))
+		if err != nil {
+			return locate(err, in.t.tc.Partition)
+		}
+		if !matches {
+			return in.keyCheck.Report(keycheck.OtherKey, rec.Offset)
+		}
+	}
+	return nil
 }

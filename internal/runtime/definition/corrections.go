@@ -38,7 +38,10 @@ func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 	if p, err = semanticsOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
-	return outdatedOn(ctx, db, p, log)
+	if p, err = outdatedOn(ctx, db, p, log); err != nil {
+		return nil, err
+	}
+	return recordKeysOn(ctx, db, p)
 }
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its

@@ -33,6 +33,8 @@ type resolution struct {
 
 	given     []compute.Given             // as Plan.Sinks
 	histories map[string]plan.SinkHistory // of the sinks, after the change
+	// derived says that the refilled states are computed from stored ones, and not from the input.
+	derived bool
 }
 
 // announce returns the result of a migration that has written nothing yet.
@@ -108,12 +110,25 @@ func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblest
 }
 
 // resolveKeepingMisread is resolveFor, with the misread sources that the decisions do not correct left as they are.
+// So are the tables whose record keys have not been checked.
 func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	r, err := o.resolveFor(ctx, pl, db)
 	if err != nil {
 		return nil, err
 	}
+	if more := r.change.RebuiltWithTombstones(r.refilledFromInput()); more != nil && !r.decisions.RebuildAll {
+		o.Rebuild = slices.Concat(o.Rebuild, more)
+		slices.Sort(o.Rebuild)
+		o.Rebuild = slices.Compact(o.Rebuild)
+		if r, err = o.resolveFor(ctx, pl, db); err != nil {
+			return nil, err
+		}
+	}
 	kept, err := r.change.KeepingMisread(r.Resolution)
+	if err != nil {
+		return nil, err
+	}
+	kept, err = definition.KeepingUncheckedKeys(ctx, db, kept, r.refilledFromInput(), r.oldSourceNames())
 	if err != nil || kept == pl {
 		return r, err
 	}
@@ -168,9 +183,10 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if !o.FromInput {
 		r.rereading = c.Rereading(r.Resolution)
 	}
+	r.derived = r.rereading != nil || o.derivation(pl, r.Resolution) != nil
 	copies := copyPlanner{
 		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
-		derived: r.rereading != nil || o.derivation(pl, r.Resolution) != nil,
+		derived: r.derived,
 	}
 	if copies.derived {
 		for i, s := range r.Steps {

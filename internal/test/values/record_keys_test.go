@@ -39,7 +39,7 @@ var keyTypes = []struct {
 	{"big", "bigint", []string{"0", "-9223372036854775808", "9007199254740993"}},
 	{"wide", "double precision", []string{"0", "0.1", "NaN", "Infinity"}},
 	{"money", "numeric(20,2)", []string{"0", "999999999999999999.99", "12.50"}},
-	{"words", "text", []string{"a", "", " padded ", `"a"`, `{"a": 1}`, "null", "😀"}},
+	{"words", "text", []string{"a", "", " padded ", `"a"`, `{"a": 1}`, `{"k":"a"}`, "null", "😀"}},
 	{"code", "char(3)", []string{"abc", "a"}},
 	{"raw", "bytea", []string{`\x01`, `\x00ff`, `\x`}},
 	{"token", "uuid", []string{"00000000-0000-0000-0000-000000000000", "A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11"}},
@@ -93,13 +93,15 @@ func TestATableFollowsTheUpsertsOfASink(t *testing.T) {
 	reader.exits(0, "replay", "--verify")
 }
 
+const otherKey = "differs from the primary key"
+
 func TestKeysOfTombstones(t *testing.T) {
 	t.Parallel()
 	const inAvro = `"decode_key.avro.registry.url" = 'REGISTRY',`
 	const avroRecord = `{"type":"record","name":"k","fields":[{"name":"item","type":"string"}]}`
-	for name, c := range map[string]struct{ options, avro, key, failure, warning string }{
+	for name, c := range map[string]struct{ options, avro, key, failure string }{
 		"text":            {key: "tea"},
-		"an object":       {key: `{"item": "tea"}`},
+		"an object":       {key: `{"item": "tea"}`, failure: otherKey},
 		"a JSON string":   {options: "decode_key = 'json',", key: `"tea"`},
 		"a JSON object":   {options: "decode_key = 'json',", key: `{"item": "tea"}`},
 		"an Avro string":  {options: inAvro, avro: `"string"`, key: "\x06tea"},
@@ -107,7 +109,7 @@ func TestKeysOfTombstones(t *testing.T) {
 		"undeclared Avro": {avro: `"string"`, key: "\x06tea", failure: "begins with a schema ID"},
 		"other members":   {options: "decode_key = 'json',", key: `{"id": 1}`, failure: "lacks the column item"},
 		"not UTF-8":       {key: "\xff", failure: "is not UTF-8"},
-		"another key":     {key: "north", warning: "differs from the primary key"},
+		"another key":     {key: "north", failure: otherKey},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -118,12 +120,9 @@ func TestKeysOfTombstones(t *testing.T) {
 			b.send(kgo.KeyStringRecord(c.key, `{"item":"tea"}`), kgo.StringRecord(`{"item":"jam"}`), tombstone(c.key))
 			file := b.connection() + "CREATE TABLE stock (item text PRIMARY KEY) WITH (" +
 				strings.ReplaceAll(c.options, "REGISTRY", b.registry.URL) + " connector = 'kafka', topics = 'rows', format = 'json')"
-			switch {
-			case c.failure != "":
+			if c.failure != "" {
 				expectText(t, p.run(exitStopped, file), c.failure)
-			case c.warning != "":
-				expectText(t, p.run(0, file), c.warning)
-			default:
+			} else {
 				if log := p.run(0, file); strings.Contains(log, "tombstones") {
 					t.Error(log)
 				}
@@ -146,4 +145,71 @@ func TestKeysAndHeadersHaveTheirDeclaredTypes(t *testing.T) {
 
 	b.send(kgo.KeyStringRecord("\xff", "{}"))
 	expectText(t, p.run(exitStopped, file), "declare the column as bytea")
+}
+
+// keyedTable returns a pipeline with a table of the topic.
+func (b broker) keyedTable(table, options string) string {
+	return b.connection() + "SET on_bad_record = 'skip'; CREATE TABLE " + table +
+		" WITH (" + options + " connector = 'kafka', topics = 'rows', format = 'json');"
+}
+
+func TestATombstoneDoesNotDeleteAnUnrelatedRow(t *testing.T) {
+	t.Parallel()
+	b, p := newBroker(t), newProject(t)
+	b.send(kgo.KeyStringRecord("7", `{"id":7}`), kgo.KeyStringRecord("7", `{"id":1}`))
+	p.run(0, b.keyedTable("t (id int PRIMARY KEY)", ""))
+	b.send(tombstone("7"))
+	expectText(t, p.run(exitStopped, p.read("p.sql")), otherKey, "offset 1", "offset 2")
+
+	// Neither a rebuild nor a new name makes the table forget.
+	p.exits(0, "migrate", "--rebuild", "t")
+	p.write("p.sql", b.keyedTable("u (id int PRIMARY KEY)", ""))
+	p.exits(0, "migrate", "--rename", "state:t=u", "--rename", "source:t=u")
+	expectText(t, p.run(exitStopped, p.read("p.sql")), otherKey)
+
+	p.run(0, b.keyedTable("u (id int PRIMARY KEY)", "tombstone_keys = 'reject',"))
+	p.selects("TABLE u ORDER BY id", "1", "7")
+	b.send(tombstone(`{"id": 7}`))
+	p.run(0, b.keyedTable("u (id int PRIMARY KEY)", "tombstone_keys = 'trust',"))
+	p.selects("TABLE u", "1")
+	p.exits(0, "replay", "--verify")
+}
+
+func TestATombstoneDoesNotMissItsRow(t *testing.T) {
+	t.Parallel()
+	const table = "t (item text PRIMARY KEY)"
+	b, p := newBroker(t), newProject(t)
+	b.send(kgo.KeyStringRecord(`"tea"`, `{"item":"tea"}`), kgo.KeyStringRecord(`"jam"`, `{"item":"jam"}`))
+	p.run(0, b.keyedTable(table, ""))
+	b.send(tombstone(`"tea"`))
+	expectText(t, p.run(exitStopped, p.read("p.sql")), otherKey, "decode_key = 'json'", "--rebuild t")
+
+	p.write("p.sql", b.keyedTable(table, "decode_key = 'json',"))
+	p.exits(0, "migrate", "--rebuild", "t")
+	p.run(0, p.read("p.sql"))
+	p.selects("TABLE t", "jam")
+	p.exits(0, "replay", "--verify")
+}
+
+// With 'reject', a table checks no keys, as in release d8447103.
+func TestATableWithUncheckedKeysRejectsTombstonesUntilItIsRebuilt(t *testing.T) {
+	t.Parallel()
+	const table = "t (id int PRIMARY KEY)"
+	b, p := newBroker(t), newProject(t)
+	b.send(kgo.KeyStringRecord("1", `{"id":1}`), kgo.KeyStringRecord("2", `{"id":2}`), kgo.KeyStringRecord("3", `{"id":3}`))
+	p.run(0, b.keyedTable(table, "tombstone_keys = 'reject',"))
+
+	file := b.keyedTable(table, "") + "CREATE MATERIALIZED VIEW v AS SELECT sum(id) FROM t"
+	p.write("p.sql", file)
+	p.exits(0, "migrate", "--backfill", "v")
+	b.send(tombstone("1"))
+	expectText(t, p.run(0, file), "--rebuild t")
+	p.selects("TABLE v", "6")
+	p.exits(0, "replay", "--verify")
+
+	p.exits(0, "migrate", "--rebuild", "t")
+	b.send(tombstone("2"))
+	p.run(0, file)
+	p.selects("TABLE v", "3")
+	p.exits(0, "replay", "--verify")
 }

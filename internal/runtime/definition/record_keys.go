@@ -1,0 +1,58 @@
+package definition
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// recordKeysOn returns the plan in which the tables that have read unchecked records reject tombstones. Each rejection
+// says how to migrate. See plan.CheckedKeys.
+func recordKeysOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
+	return KeepingUncheckedKeys(ctx, db, p, nil, nil)
+}
+
+// KeepingUncheckedKeys is recordKeysOn for a migration. reread lists the states that it computes from the input, and
+// oldNames maps the new name of each renamed source to its old one.
+func KeepingUncheckedKeys(
+	ctx context.Context, db Reader, p *plan.Plan, reread []string, oldNames map[string]string,
+) (*plan.Plan, error) {
+	if p.Definition == nil || !slices.ContainsFunc(p.Definition.Sources, plan.ChecksKeys) {
+		return p, nil
+	}
+	head, err := db.Store().Load(ctx)
+	if err != nil || head.Txid == 0 && len(head.Recorded) == 0 {
+		return p, err
+	}
+	was, _, err := Stored(ctx, db, plan.Definition{})
+	if err != nil {
+		return nil, err
+	}
+	choices := p.Choices
+	for _, is := range p.Definition.Sources {
+		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[is.Name], is.Name))
+		if feeds && plan.ChecksKeys(is) && !plan.ChecksKeys(old) && !slices.Contains(reread, is.Name) {
+			choices.Outdated = append(slices.Clip(choices.Outdated), plan.UncheckedKeys(is.Name))
+		}
+	}
+	return p.Compile(choices)
+}
+
+// RebuiltWithTombstones returns what must be rebuilt along with the given states, which are computed from the input. A
+// table that treats old tombstones differently now gets other rows, and so does all that is computed from it.
+func (c *Change) RebuiltWithTombstones(reread []string) []string {
+	var sources []string
+	for _, is := range c.Is.Sources {
+		old, feeds := stored{definition: c.Was}.Source(is.Name)
+		mayDiffer := plan.ChecksKeys(is) && !plan.ChecksKeys(old) || is.Setting(plan.DeclaredKeys) != ""
+		if feeds && mayDiffer && slices.Contains(reread, is.Name) {
+			sources = append(sources, plan.OutdatedSource(is.Name))
+		}
+	}
+	if sources == nil {
+		return nil
+	}
+	return withDownstream(c.Is, &c.Was, sources)
+}
