@@ -150,6 +150,10 @@ func (m *machine) failWith(row int32, code pgerror.Code, err error, msg func() s
 		return
 	}
 	m.failed[row] = true
+	if n := len(m.ctx.Errs); n == cap(m.ctx.Errs) {
+		// Every element of a long list can fail. append would grow in smaller steps, and allocate twice as much in all.
+		m.ctx.Errs = slices.Grow(m.ctx.Errs, n+1)
+	}
 	m.ctx.Errs = append(m.ctx.Errs, RowError{Row: row, Msg: msg(), Err: err, Code: code})
 }
 
