@@ -46,7 +46,7 @@ const (
 )
 
 // InMargin reports whether t is finite, and before the year 1 or after the year 9999.
-func (t Instant) InMargin() bool {
+func InMargin(t Instant) bool {
 	if t.Era == 0 || t.IsInfinite() {
 		return false
 	}

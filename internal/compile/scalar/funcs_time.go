@@ -105,7 +105,7 @@ func (m *machine) timeIn(args []*vec.Column, r int32, i int) (time.Time, error) 
 
 func setTime(out *vec.Column, r int32, t time.Time) error {
 	at, err := value.InstantOf(t)
-	if at.InMargin() { // a row that an earlier release has rejected must fail again when it is retracted
+	if value.InMargin(at) { // a row that an earlier release has rejected must fail again when it is retracted
 		err = value.ErrTimeRange
 	}
 	out.SetInstant(int(r), at)

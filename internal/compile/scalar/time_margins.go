@@ -27,5 +27,5 @@ func hasTimeInMargin(v value.Value) bool {
 	if v.Kind() == value.List {
 		return slices.ContainsFunc(v.List(), hasTimeInMargin)
 	}
-	return v.Kind() == value.Time && v.Instant().InMargin()
+	return v.Kind() == value.Time && value.InMargin(v.Instant())
 }

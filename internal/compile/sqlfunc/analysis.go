@@ -107,7 +107,7 @@ func Readable(e *scalar.Expr) *scalar.Expr {
 	})
 }
 
-// CanReachMargins reports whether the node itself can turn a row's values into a time that is value.Instant.InMargin.
+// CanReachMargins reports whether the node itself can turn a row's values into a time that is value.InMargin.
 // Stored plans depend on the answer.
 func CanReachMargins(e *scalar.Expr) bool {
 	f := byFunc[e.Func]

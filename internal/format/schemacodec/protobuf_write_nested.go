@@ -31,7 +31,7 @@ func appendProtoMessage(dst []byte, s *protoShape, v value.Value) (_ []byte, err
 	switch fields := s.members(); {
 	case s.known == knownTime && v.Instant().IsInfinite():
 		err = errNotFinite(v, "a Timestamp")
-	case s.known == knownTime && v.Instant().InMargin():
+	case s.known == knownTime && value.InMargin(v.Instant()):
 		err = fmt.Errorf("a Timestamp cannot hold %s: %w", v, value.ErrTimeRange)
 	case s.known == knownDecimal && v.Kind() == value.Decimal && v.Decimal().IsNaN():
 		err = errNotFinite(v, "a Decimal")
