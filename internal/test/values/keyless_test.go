@@ -92,7 +92,7 @@ func TestKeylessTableInKafka(t *testing.T) {
 // Files have no headers, so nothing shows that the connector has restarted within a COPY.
 func TestKeylessTableInFiles(t *testing.T) {
 	t.Parallel()
-	const connector = "connector = 'file', paths = '*.jsonl'"
+	const connector = "connector = 'file', paths = '*.jsonl', \"order\" = 'name'"
 	p, steps := newProject(t), keylessSteps(t)
 	within := slices.IndexFunc(steps, func(s keylessStep) bool { return s.name == "replay within a copy" })
 	for i, s := range steps[:within] {
