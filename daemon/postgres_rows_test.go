@@ -115,7 +115,7 @@ func TestPostgresTransactionsApplyWhole(t *testing.T) {
 	for _, e := range entries {
 		r.tells(r.does("query", "money", "--at-txid", e.Txid.String(), "--format", "csv"), "total\n1000\n")
 	}
-	r.tells(r.does("explain", "checking", "50"), "public.checking")
+	r.tells(r.does("explain", "checking", "50"), " checking [0,51)")
 }
 
 // A half-loaded anti-join has rows that never existed, and a half-loaded table may have a count of zero.

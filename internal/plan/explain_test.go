@@ -47,7 +47,7 @@ func TestExplain(t *testing.T) {
 	if want := []string{"source in", "exchange counts", "persist first", "exchange hourly", "exchange sessions", "exchange other", "exchange totals", "persist last", "sink out"}; !slices.Equal(stages, want) {
 		t.Errorf("stages %q, want %q", stages, want)
 	}
-	if got, want := fmt.Sprint(x.Unbounded), "[{state counts grows with the number of keys} {state first"; !strings.HasPrefix(got, want) {
+	if got, want := fmt.Sprint(x.Unbounded), "[{state counts grows with the number of keys counts} {state first"; !strings.HasPrefix(got, want) {
 		t.Errorf("unbounded states %s, want %s", got, want)
 	}
 	said := map[string]string{}
@@ -76,9 +76,9 @@ func TestExplain(t *testing.T) {
 	}
 	p.Savepoints = Savepoints{To: "/backups", Every: 90 * time.Minute}
 	p.Ledger = Ledger{MaxAge: -1}
-	kept := fmt.Sprint(p.Explain(16).Kept)
-	for _, want := range []string{"{savepoints the last 24, one every 1h30m}", "{ledger 2 GiB}"} {
-		if !strings.Contains(kept, want) {
+	kept := p.Explain(16).Kept
+	for _, want := range []Remark{{What: "savepoints", Says: "the last 24, one every 1h30m"}, {What: "ledger", Says: "2 GiB"}} {
+		if !slices.Contains(kept, want) {
 			t.Errorf("%s lacks %s", kept, want)
 		}
 	}

@@ -102,7 +102,7 @@ func TestDebeziumSettingsAndMistakes(t *testing.T) {
 		{"decode: {debezium: {placeholder: 'hex:3f'}}", withoutSchema(`"?"`), `{"c":null}`},
 		{plain + "{c: decimal}", withoutSchema(`"12.50"`), `{"c":"12.5"}`},
 		{plain + "{c: decimal}", withoutSchema(`0.1`), `{"c":"0.1"}`},
-		{plain + "{c: decimal}", withoutSchema(`"+x4="`), "list the column under the scales"},
+		{plain + "{c: decimal}", withoutSchema(`"+x4="`), "list the column in scales under decode"},
 		{plain + "{c: decimal}", withoutSchema(`"12E4"`), "can be text or base64"},
 		{plain + "{c: decimal}", withoutSchema(`"1234"`), "can be text or base64"},
 		{"decode: {debezium: {decimals: string}}, types: {c: decimal}", withoutSchema(`"1234"`), `{"c":"1234"}`},

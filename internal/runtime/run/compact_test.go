@@ -14,6 +14,7 @@ func TestChangingTablesAreRecognized(t *testing.T) {
 		id := []state.Column{{Name: "id", Type: "int"}}
 		return plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: id})
 	}
+	declared := &plan.Definition{Roles: plan.Roles{"orders.log": {Role: plan.RoleLog, Owner: "orders"}}}
 	for name, c := range map[string]struct {
 		plan plan.Computation
 		want bool
@@ -22,7 +23,7 @@ func TestChangingTablesAreRecognized(t *testing.T) {
 		"change events": {plan.Computation{Exchanges: cdc.Install(table("orders"), plan.CaptureExchanges-1, cdc.Options{})}, true},
 		"replication":   {plan.Computation{Sources: []*plan.Source{{Received: new(plan.Received)}}}, true},
 	} {
-		if got := hasChangingTable(&plan.Plan{Computation: c.plan}); got != c.want {
+		if got := hasChangingTable(&plan.Plan{Computation: c.plan, Definition: declared}); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
