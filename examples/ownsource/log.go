@@ -18,14 +18,8 @@ func (s spool) Partitions(context.Context) ([]polled.Partition, error) {
 	return []polled.Partition{{Number: 0, End: int64(len(files))}}, err
 }
 
-// Read must return at least one record, in order from start, and none from end on.
-func (s spool) Read(_ context.Context, _ int32, start, end int64) (records []batch.Record, _ error) {
-	for offset := start; offset < end; offset++ {
-		value, err := os.ReadFile(filepath.Join(string(s), strconv.FormatInt(offset, 10)))
-		if err != nil {
-			return nil, err
-		}
-		records = append(records, batch.Record{Offset: offset, Value: value})
-	}
-	return records, nil
+// Read must return at least one record, in order from start, and none from the range's end on. One is enough.
+func (s spool) Read(_ context.Context, _ int32, start, _ int64) ([]batch.Record, error) {
+	value, err := os.ReadFile(filepath.Join(string(s), strconv.FormatInt(start, 10)))
+	return []batch.Record{{Offset: start, Value: value}}, err
 }
