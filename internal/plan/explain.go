@@ -94,6 +94,7 @@ func (p *Plan) Explain(shards int) Explanation {
 func (x *Explanation) stage(what, says string) {
 	x.Stages = append(x.Stages, Remark{What: what, Says: says})
 }
+
 func (x *Explanation) keep(what, says string) {
 	x.Kept = append(x.Kept, Remark{What: what, Says: says})
 }
