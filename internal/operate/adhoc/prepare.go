@@ -155,8 +155,8 @@ func (s *statement) read(stmt *ast.Node) error {
 
 // compileGeneric compiles a statement for any values of its parameters. If it needs those to be constants, the result
 // has the types but no plan.
-func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, given []sqlfunc.Type) (q *compiled, err error) {
-	err = e.compiling(ctx, s, func(limit *scalar.Limit) error {
+func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, given []sqlfunc.Type) (*compiled, error) {
+	return e.compiling(ctx, s, func(limit *scalar.Limit) (*compiled, error) {
 		b := binding{statement: s, catalog: c, limit: limit, now: time.Now()}
 		params := sqlexpr.GenericParameters(given)
 		bound, err := b.bind(params)
@@ -173,48 +173,65 @@ func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, g
 			bound, err = b.bind(sqlexpr.ConstantParameters(nulls))
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		q = b.describe(bound)
+		q := b.describe(bound)
 		q.params = params.Types()
 		if generic {
-			return b.plan(q, bound)
+			return q, b.plan(q, bound)
 		}
-		return nil
+		return q, nil
 	})
-	return q, err
 }
 
 // compileFor compiles a statement for one run.
-func (e *Engine) compileFor(ctx context.Context, c *Catalog, s *statement, args []sqlfunc.Value, now time.Time) (q *compiled, err error) {
-	err = e.compiling(ctx, s, func(limit *scalar.Limit) error {
+func (e *Engine) compileFor(ctx context.Context, c *Catalog, s *statement, args []sqlfunc.Value, now time.Time) (*compiled, error) {
+	return e.compiling(ctx, s, func(limit *scalar.Limit) (*compiled, error) {
 		b := binding{statement: s, catalog: c, limit: limit, now: now}
 		bound, err := b.bind(sqlexpr.ConstantParameters(args))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		q = b.describe(bound)
-		return b.plan(q, bound)
+		q := b.describe(bound)
+		return q, b.plan(q, bound)
 	})
-	return q, err
 }
 
 // longText is the size of a statement from which compiling it is long work.
 const longText = 16 << 10
 
-// compiling calls compile with a limit that ctx ends.
-func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scalar.Limit) error) error {
+// compiling calls compile with a limit that ctx ends. The evaluation of one constant does not check that limit, and can
+// take a second. So compile has a goroutine of its own, which the reader does not wait for once ctx has ended.
+func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scalar.Limit) (*compiled, error)) (*compiled, error) {
+	leave := func() {}
 	if len(s.file.Text) >= longText {
-		leave, err := e.limits.TakeTurn(ctx, execute.LongestTurn)
+		var err error
+		leave, err = e.limits.TakeTurn(ctx, execute.LongestTurn)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		defer leave()
 	}
-	limit := new(scalar.Limit)
-	defer context.AfterFunc(ctx, limit.Stop)()
-	err := compile(limit)
-	return cmp.Or(context.Cause(ctx), err) // a plan is incomplete if the limit was reached
+	var (
+		limit    scalar.Limit
+		q        *compiled
+		err      error
+		panicked = make(chan any, 1)
+	)
+	go func() {
+		defer func() { panicked <- recover() }()
+		defer leave()
+		q, err = compile(&limit)
+	}()
+	select {
+	case <-ctx.Done():
+		limit.Stop()
+		return nil, context.Cause(ctx)
+	case cause := <-panicked:
+		if cause != nil {
+			panic(cause) // where the reader's session can recover it
+		}
+		return q, cmp.Or(context.Cause(ctx), err)
+	}
 }
 
 // ErrResultChanged is wrapped by the error of a prepared statement whose tables have changed so that its result has
