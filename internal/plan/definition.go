@@ -28,6 +28,8 @@ type Definition struct {
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.
 	Sinks []QuerySink `json:"sinks,omitempty"`
+	// SinkTables has the same text for the sinks that may write to the same SQL table, by name. It is not stored.
+	SinkTables map[string]string `json:"-"`
 	// SinkForms says how each sink of a pipeline file writes its rows, by name. The definitions of d8447103 and earlier
 	// releases lack it.
 	SinkForms map[string]sinkport.Form `json:"sink_forms,omitempty"`
@@ -84,8 +86,6 @@ type QuerySink struct {
 	// Destination names the connector and the table, topic or hash. If it changes, the new destination lacks the rows
 	// written so far.
 	Destination string `json:"destination"`
-	// Table is equal for the sinks that may write to the same SQL table, and empty for other sinks. It is not stored.
-	Table string `json:"-"`
 	// State names the state that holds the rows which the sink has received, so that a migration can send the
 	// difference to those of a new query. It is empty if the sink only appends rows.
 	State string `json:"state,omitempty"`

@@ -13,6 +13,7 @@ import (
 // Define implements pipeline.Computation.
 func (s *script) Define(d *plan.Definition) {
 	d.TimeZone, d.UnicodeCase = s.content.Locale.Zone, s.content.Locale.Unicode
+	d.SinkTables = map[string]string{}
 	s.defineStreams(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)
@@ -71,7 +72,7 @@ func (s *script) defineSink(d *plan.Definition, q *query) plan.QuerySink {
 		}
 	}
 	if n := q.target.Settings.Get("table"); n != nil {
-		def.Table = q.target.Connector + " " + relname.Canonical(n.Text)
+		d.SinkTables[q.Name] = q.target.Connector + " " + relname.Canonical(n.Text)
 	}
 	if q.changes == nil {
 		return def

@@ -100,10 +100,11 @@ func (r *resolver) compareSinks() {
 func (r *resolver) followSharedTables() {
 	invalidated := r.invalidated() // these need a decision of their own
 	for _, s := range r.is.Sinks {
-		if s.Table == "" || !s.Upserts || r.was.State(s.State) == nil || slices.Contains(invalidated, s.State) {
+		table := r.is.SinkTables[s.Name]
+		if table == "" || !s.Upserts || r.was.State(s.State) == nil || slices.Contains(invalidated, s.State) {
 			continue
 		}
-		isResent := func(o plan.QuerySink) bool { return o.Table == s.Table && o.Upserts && r.remade(o.State) }
+		isResent := func(o plan.QuerySink) bool { return r.is.SinkTables[o.Name] == table && o.Upserts && r.remade(o.State) }
 		if slices.ContainsFunc(r.is.Sinks, isResent) {
 			r.d.Fill = append(slices.Clip(r.d.Fill), s.State)
 		}
