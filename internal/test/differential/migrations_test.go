@@ -157,7 +157,7 @@ func (m *migrated) derivable(target *datadir.Target) (states []string) {
 		}
 		more := append(slices.Clip(states), c.state)
 		planned, err := datadir.PlanMigration(m.t.Context(), target, migrate.Options{Rebuild: more})
-		if err == nil && slices.ContainsFunc(planned.Steps, func(s plandiff.Step) bool { return strings.Contains(s.Means, "stored states") }) {
+		if err == nil && slices.ContainsFunc(planned.Steps, func(s plandiff.Step) bool { return s.Means == "computed from stored rows" }) {
 			states = more
 		}
 	}
