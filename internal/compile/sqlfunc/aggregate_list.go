@@ -297,7 +297,8 @@ func addValues(a, b value.Value, t Type) (value.Value, error) {
 		x, y := parseScaled(a.Str()), parseScaled(b.Str())
 		d, err := x.Add(y.Decimal)
 		return value.StringOf(pgtext.Scaled(d, max(x.Scale, y.Scale)).String()), err
+	default:
+		d, err := a.Decimal().Add(b.Decimal())
+		return value.DecimalOf(d), err
 	}
-	d, err := a.Decimal().Add(b.Decimal())
-	return value.DecimalOf(d), err
 }

@@ -207,8 +207,9 @@ func instantiate(t, element Type) Type {
 	case generic.Kind:
 		element.Array = t.Array
 		return element
+	default:
+		return t
 	}
-	return t
 }
 
 // Names lists the functions that users can call, without operators and aggregates.

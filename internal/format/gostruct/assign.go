@@ -81,7 +81,7 @@ func assignAny(target reflect.Value, v value.Value) error {
 }
 
 func assignNull(target reflect.Value) error {
-	if s, ok := target.Addr().Interface().(scanner); ok {
+	if s, ok := reflect.TypeAssert[scanner](target.Addr()); ok {
 		return s.Scan(nil)
 	}
 	switch target.Kind() {

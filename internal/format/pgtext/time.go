@@ -69,13 +69,12 @@ func appendEra(dst []byte, s Stamp) []byte {
 func AppendDate(dst []byte, s Stamp) []byte { return appendEra(appendDay(dst, s), s) }
 
 func appendDay(dst []byte, s Stamp) []byte {
-	switch s {
-	case Infinity:
+	switch {
+	case s == Infinity:
 		return append(dst, "infinity"...)
-	case NegativeInfinity:
+	case s == NegativeInfinity:
 		return append(dst, "-infinity"...)
-	}
-	if s < year1 {
+	case s < year1:
 		year, month, day := s.Time().Date()
 		return fmt.Appendf(dst, "%04d-%02d-%02d", 1-year, month, day)
 	}
