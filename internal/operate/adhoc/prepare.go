@@ -212,13 +212,14 @@ func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scal
 		}
 	}
 	var (
-		limit    scalar.Limit
-		q        *compiled
-		err      error
-		panicked = make(chan any, 1)
+		limit scalar.Limit
+		q     *compiled
+		err   error
+		done  = make(chan struct{})
 	)
 	go func() {
-		defer func() { panicked <- recover() }()
+		defer close(done)
+		defer guard(&err)
 		defer leave()
 		q, err = compile(&limit)
 	}()
@@ -226,10 +227,7 @@ func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scal
 	case <-ctx.Done():
 		limit.Stop()
 		return nil, context.Cause(ctx)
-	case cause := <-panicked:
-		if cause != nil {
-			panic(cause) // where the reader's session can recover it
-		}
+	case <-done:
 		return q, cmp.Or(context.Cause(ctx), err)
 	}
 }
