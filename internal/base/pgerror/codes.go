@@ -69,6 +69,7 @@ const (
 	AmbiguousAlias                   Code = "42P09"
 	InvalidColumnReference           Code = "42P10"
 	IndeterminateDatatype            Code = "42P18"
+	InvalidRecursion                 Code = "42P19"
 	WindowingError                   Code = "42P20"
 
 	DiskFull                     Code = "53100"

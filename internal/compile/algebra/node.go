@@ -79,6 +79,13 @@ const (
 	// Shared has the rows of the subtree Name. From has the subtree's column for each of Into, and Columns has its keys.
 	// Until subqueries are unnested, it may read enclosing queries: Keys has their column for each of the View's Keys.
 	Shared Op = "shared"
+	// Recursive has the rows of its first input, and then those of its second input, which it evaluates repeatedly until
+	// a round adds no row. It has only the columns Into. The first of them numbers the rows, and Columns has the others
+	// for each input. With Distinct, Columns continues with a key for each input, and only the first row of a key counts.
+	// It occurs only in queries that are computed once.
+	Recursive Op = "recursive"
+	// Working has the rows that the enclosing Recursive of the same Name has added in its last round, without their numbers.
+	Working Op = "working"
 )
 
 // Kind is the kind of a join.
@@ -240,8 +247,9 @@ func (n *Node) WithExpressions(f func(*scalar.Expr) *scalar.Expr) *Node {
 func (n *Node) ReadsClock() bool { return slices.ContainsFunc(n.Expressions(), sqlfunc.ReadsClock) }
 
 // CanFail reports whether an expression of the node itself can fail for some row. It ignores the conversions of a Table.
+// A Recursive counts as failing, because it may never end.
 func (n *Node) CanFail() bool {
-	return n.Fails || n.Op != Table && slices.ContainsFunc(n.Expressions(), sqlfunc.CanFailInPractice)
+	return n.Fails || n.Op == Recursive || n.Op != Table && slices.ContainsFunc(n.Expressions(), sqlfunc.CanFailInPractice)
 }
 
 // Contains reports whether f is true for a node of the tree.

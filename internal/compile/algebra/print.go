@@ -95,6 +95,14 @@ func (p *printer) text(n *Node) string {
 		return p.aggregate(n)
 	case Union:
 		return "union " + into + " of (" + strings.Join(each(n.Columns, p.columns), "), (") + ")"
+	case Recursive:
+		text := "recursive " + n.Name + " " + into + " of (" + strings.Join(each(n.Columns[:2], p.columns), "), (") + ")"
+		if n.Distinct {
+			text += " without duplicates"
+		}
+		return text
+	case Working:
+		return "last round of " + n.Name + clause("as", into)
 	case Rank:
 		text := "rank " + into + " = " + string(n.Ranking) + "()"
 		if n.Limit > 0 {

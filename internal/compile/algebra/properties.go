@@ -13,6 +13,7 @@ type properties struct {
 	columns []Column
 	index   map[ID]int // in columns
 	free    []ID
+	working []string
 	size    int
 	facts   *facts // nil until they are needed
 	// unfiltered is like facts, without what follows from filters and constants.
@@ -29,7 +30,16 @@ func (n *Node) properties() *properties {
 	}
 	read := n.Uses()
 	for _, in := range n.In {
-		read, p.size = append(read, in.Free()...), p.size+in.Size()
+		read = append(read, in.Free()...)
+		p.working = append(p.working, in.WorkingTables()...)
+		p.size += in.Size()
+	}
+	switch n.Op {
+	case Working:
+		p.working = []string{n.Name}
+	case Recursive:
+		p.working = slices.DeleteFunc(p.working, func(name string) bool { return name == n.Name })
+	default:
 	}
 	p.free = slices.DeleteFunc(Distinct(read...), func(id ID) bool {
 		return slices.ContainsFunc(n.In, func(in *Node) bool { return in.Has(id) })
@@ -41,7 +51,7 @@ func (n *Node) properties() *properties {
 // passed lists the columns of its inputs that a node has.
 func (n *Node) passed() []Column {
 	switch {
-	case len(n.In) == 0, n.Op == Union:
+	case len(n.In) == 0, n.Op == Union, n.Op == Recursive:
 		return nil
 	case n.Op == Aggregate:
 		return each(n.Keys, n.In[0].Column)
@@ -82,6 +92,9 @@ func (n *Node) Ref(id ID) *scalar.Expr { return n.Column(id).Ref() }
 
 // Free lists the columns of enclosing queries that the tree reads.
 func (n *Node) Free() []ID { return n.properties().free }
+
+// WorkingTables names the enclosing Recursive nodes that the tree reads. Its rows change with each of their rounds.
+func (n *Node) WorkingTables() []string { return n.properties().working }
 
 // Reads reports whether the tree reads a column of outer, which makes it a correlated subquery.
 func (n *Node) Reads(outer *Node) bool { return slices.ContainsFunc(n.Free(), outer.Has) }
@@ -205,7 +218,7 @@ func (n *Node) factsOf(unfiltered bool) *facts {
 
 func (n *Node) deriveFacts(unfiltered bool) *facts {
 	f := &facts{unfiltered: unfiltered}
-	if len(n.In) > 0 && n.Op != Union {
+	if len(n.In) > 0 && n.Op != Union && n.Op != Recursive {
 		in := n.In[0].factsOf(unfiltered)
 		f.keys, f.dependencies = slices.Clip(in.keys), slices.Clip(in.dependencies)
 	}
@@ -249,7 +262,7 @@ func (n *Node) deriveFacts(unfiltered bool) *facts {
 		} else if n.Ranking == RowNumber {
 			f.keys = append(f.keys, slices.Concat(n.Keys, IDs(n.Into)))
 		}
-	case Union, Session, Over, Lookup, Track, View:
+	case Union, Session, Over, Lookup, Track, View, Recursive, Working:
 	}
 	return f
 }

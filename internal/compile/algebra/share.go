@@ -12,9 +12,10 @@ import (
 const MaxCopied = 64
 
 // Share returns a single node that has the rows and the columns of n, so that its clones do not repeat n. The planner
-// plans n once, on its own. Share returns n itself if its rows have an event time, which a reference would hide.
+// plans n once, on its own. Share returns n itself if its rows have an event time, which a reference would hide, or if
+// they change with the rounds of a recursion.
 func (cs *Columns) Share(n *Node) *Node {
-	if len(n.In) == 0 || n.EventTime() != 0 {
+	if len(n.In) == 0 || n.EventTime() != 0 || len(n.WorkingTables()) > 0 {
 		return n
 	}
 	if known := cs.references[n]; known != nil {

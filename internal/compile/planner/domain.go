@@ -19,6 +19,8 @@ type domain struct {
 	// guards says that the domain has only the rows for which the subquery may be evaluated. The domain is then also
 	// joined in below the nodes that read queries further out.
 	guards bool
+	// recursions names those that are being evaluated. Their working tables have the values of the domain.
+	recursions []string
 }
 
 // newDomain returns the domain of the subquery right in a join of the given kind.
@@ -95,6 +97,10 @@ func (d *domain) evaluate(n *node) (*node, []id) {
 		return d.join(n)
 	case n.Op == algebra.Union:
 		return d.union(n)
+	case n.Op == algebra.Recursive:
+		return d.recursive(n)
+	case n.Op == algebra.Working:
+		return d.extended(n)
 	}
 	in, values := d.evaluate(n.In[0])
 	n = algebra.Rename(d.outer, values).Node(n).On(append([]*node{in}, n.In[1:]...)...)
@@ -135,6 +141,9 @@ func (d *domain) reference(n *node) (*node, []id) {
 }
 
 func (d *domain) isReadBy(n *node) bool {
+	if slices.ContainsFunc(n.WorkingTables(), func(name string) bool { return slices.Contains(d.recursions, name) }) {
+		return true
+	}
 	return slices.ContainsFunc(n.Free(), func(c id) bool { return d.guards || slices.Contains(d.outer, c) })
 }
 
@@ -160,14 +169,35 @@ func (d *domain) join(n *node) (*node, []id) {
 	return d.columns.Compute(n, "outer", either...)
 }
 
-func (d *domain) union(n *node) (*node, []id) {
-	u := &node{Op: algebra.Union, Into: slices.Clone(n.Into)}
+// extended returns a copy of a node that also defines a column for each of the domain, and those columns.
+func (d *domain) extended(n *node) (*node, []id) {
+	e := n.Copy()
+	e.Into = slices.Clone(n.Into)
 	for _, c := range d.outer {
-		u.Into = append(u.Into, d.columns.New("outer", d.all.Column(c).Type))
+		e.Into = append(e.Into, d.columns.New("outer", d.all.Column(c).Type))
 	}
+	return e, algebra.IDs(e.Into[len(n.Into):])
+}
+
+// union evaluates each input of a Union or a Recursive, and adds the domain to all lists of its columns.
+func (d *domain) union(n *node) (*node, []id) {
+	u, outer := d.extended(n)
+	u.In = slices.Clone(n.In)
+	u.Columns = slices.Clone(n.Columns)
 	for i, in := range n.In {
-		in, values := d.evaluate(in)
-		u.In, u.Columns = append(u.In, in), append(u.Columns, slices.Concat(n.Columns[i], values))
+		var values []id
+		u.In[i], values = d.evaluate(in)
+		for list := i; list < len(n.Columns); list += len(n.In) {
+			u.Columns[list] = slices.Concat(n.Columns[list], values)
+		}
 	}
-	return u, algebra.IDs(u.Into[len(n.Into):])
+	return u, outer
+}
+
+// recursive runs the recursions of all values together. Each row passes its value on to the rows that it leads to.
+func (d *domain) recursive(n *node) (*node, []id) {
+	enclosing := d.recursions
+	d.recursions = append(d.recursions, n.Name)
+	defer func() { d.recursions = enclosing }()
+	return d.union(n)
 }

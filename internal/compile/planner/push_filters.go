@@ -41,6 +41,8 @@ func (p pusher) push(n *node, conditions, later []*expr) *node {
 			in = append(in, p.push(n.In[i], algebra.Rename(algebra.IDs(n.Into), columns).Exprs(conditions), nil))
 		}
 		return algebra.Where(n.On(in...), above...)
+	case algebra.Recursive: // a row that fails a condition may lead to rows that satisfy it
+		return algebra.Where(n.On(p.push(n.In[0], nil, nil), p.push(n.In[1], nil, nil)), slices.Concat(conditions, above)...)
 	case algebra.Project:
 		// Just above a table there is no operator to spare, and a condition that moved would compute a column again.
 		repeats := isRowByRow(n) && !n.In[0].HasAll(algebra.ColumnsOf(conditions...))
@@ -66,7 +68,7 @@ func (p pusher) push(n *node, conditions, later []*expr) *node {
 		pass(func(c *expr) bool {
 			return !n.Total && readsOnly(c, n.Keys) && c.Deterministic() && (!distinct || !sqlfunc.CanFailInPractice(c))
 		})
-	case algebra.Table, algebra.Single, algebra.View, algebra.Shared:
+	case algebra.Table, algebra.Single, algebra.View, algebra.Shared, algebra.Working:
 		pass(func(*expr) bool { return false })
 	}
 	if len(n.In) > 0 {

@@ -140,7 +140,8 @@ func (u unnester) lift(n, outer *node) (_ *node, conditions []*expr, ok bool) {
 	if n.Op == algebra.Filter || isInner {
 		own, n.Exprs = split(n.Exprs, func(c *expr) bool { return readsAny(c, outer.Has) })
 	}
-	if slices.ContainsFunc(n.Uses(), outer.Has) || n.Total || n.Op == algebra.Union || n.Kind == algebra.Full {
+	keepsConditions := n.Total || n.Op == algebra.Union || n.Op == algebra.Recursive || n.Kind == algebra.Full
+	if keepsConditions || slices.ContainsFunc(n.Uses(), outer.Has) {
 		return nil, nil, false
 	}
 	for i, in := range n.In {

@@ -1,6 +1,6 @@
 // Package pgcatalog describes a pipeline as PostgreSQL's system catalog would: as the relations of pg_catalog and
 // information_schema, and with the functions that clients call on them. Clients query these like any other table, so
-// nothing here depends on how a client words its queries. WithoutRecursion is the one exception.
+// nothing here depends on how a client words its queries.
 package pgcatalog
 
 import (

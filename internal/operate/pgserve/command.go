@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
-	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
 )
 
 // command is a statement that has been parsed. If the engine knows its text already, it has only a plan.
@@ -52,9 +51,6 @@ func (s *session) commandsOf(ctx context.Context, text string, given []sqlfunc.T
 	file, mistakes := parse.Verbatim("query", text)
 	if len(mistakes) > 0 {
 		return nil, locate(mistakes[0], text)
-	}
-	if replacement := pgcatalog.WithoutRecursion(file); replacement != "" {
-		return s.commandsOf(ctx, replacement, given)
 	}
 	var all []*command
 	for _, raw := range file.Statements {

@@ -312,7 +312,7 @@ func TestWhatIsRefused(t *testing.T) {
 		},
 		pgerror.FeatureNotSupported: {
 			"LISTEN x", "COPY orders TO 'file'", "COPY orders TO PROGRAM 'true'", "DECLARE c SCROLL CURSOR WITH HOLD FOR SELECT 1",
-			"DO ''", "PREPARE TRANSACTION 'x'", "WITH RECURSIVE r AS (SELECT 1 UNION SELECT * FROM r) SELECT * FROM r",
+			"DO ''", "PREPARE TRANSACTION 'x'", "WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT * FROM r) CYCLE n SET seen USING path SELECT * FROM r",
 		},
 		pgerror.InvalidParameterValue: {"SET DateStyle = German", "SET client_encoding = LATIN1", "SET bytea_output = escape", "SET extra_float_digits = 0"},
 	} {

@@ -115,7 +115,7 @@ func (e *evaluation) rows(n *algebra.Node, outer row) (all []row) {
 		return e.rank(n, outer)
 	case algebra.Over:
 		return e.over(n, outer)
-	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track:
+	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track, algebra.Recursive, algebra.Working:
 		e.fail(fmt.Errorf("a %s needs the engine", n.Op))
 	}
 	return all

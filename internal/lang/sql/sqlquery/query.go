@@ -391,13 +391,6 @@ func Converted(c Column, decoded algebra.ID) *scalar.Expr {
 	return sqlfunc.Input(scalar.NewColumn(scalar.Source{Text: c.Name}, decoded, t), c.Type).X
 }
 
-// commonTable is a query of a WITH clause, in a list of those that are visible.
-type commonTable struct {
-	name string
-	relation
-	previous *commonTable
-}
-
 // query binds a SELECT, a VALUES or a set operation. outer resolves the names that it lacks.
 func (b *binder) query(s *ast.SelectStmt, outer *scope, with *commonTable) relation {
 	switch {
@@ -416,35 +409,6 @@ func (b *binder) query(s *ast.SelectStmt, outer *scope, with *commonTable) relat
 		return k.orderedResult(k.valuesList())
 	}
 	return k.selection()
-}
-
-func (b *binder) with(clause *ast.WithClause, outer *scope, with *commonTable) *commonTable {
-	var names []string
-	for _, n := range clause.GetCtes() {
-		c, r := n.GetCommonTableExpr(), unknownRelation()
-		switch at, s := int(c.Location), c.Ctequery.GetSelectStmt(); {
-		case slices.Contains(names, c.Ctename):
-			b.Errorf(pgerror.DuplicateAlias, at, "", "WITH has two queries named %s", c.Ctename)
-		case s == nil:
-			b.Errorf(pgerror.FeatureNotSupported, at, "", "a WITH query must be a SELECT")
-		case clause.Recursive && mentions(c.Ctequery, c.Ctename):
-			b.Errorf(pgerror.FeatureNotSupported, at, "for a fixed depth, join the table to itself once for each level",
-				"recursive queries are not supported")
-		default:
-			r = b.computed(b.renamed(b.query(s, outer, with), parse.Names(c.Aliascolnames), c.Ctename, at))
-		}
-		with, names = &commonTable{c.Ctename, r, with}, append(names, c.Ctename)
-	}
-	return with
-}
-
-// mentions reports whether a query reads a table with the given name.
-func mentions(n *ast.Node, name string) (found bool) {
-	parse.Walk(n, func(n *ast.Node) bool {
-		found = found || n.GetRangeVar().GetRelname() == name
-		return !found
-	})
-	return found
 }
 
 // locate returns the offset of a query's first result, or else that of the statement.

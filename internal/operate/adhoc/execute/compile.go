@@ -13,7 +13,9 @@ type compiler struct {
 	*Plan
 	run    *run
 	shared map[string]*spool
-	notes  map[*node]string // for Explain; otherwise nil
+	// recursions are those that enclose the node that is being built, by name.
+	recursions map[string]*recursion
+	notes      map[*node]string // for Explain; otherwise nil
 }
 
 func (c *compiler) note(n *node, text string) {
@@ -51,6 +53,10 @@ func (c *compiler) build(n *node, need []id, w want) *rows {
 		return c.union(n, w)
 	case algebra.Shared:
 		return c.reference(n)
+	case algebra.Recursive:
+		return c.recursive(n, w)
+	case algebra.Working:
+		return c.working(n)
 	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track:
 	}
 	panic("execute: the planner has left a " + string(n.Op))
@@ -118,11 +124,7 @@ func (c *compiler) reference(n *node) *rows {
 		if err := s.fill(); err != nil {
 			return err
 		}
-		out.reset()
-		if err := s.sorter.each(func(e spill.Entry) error { return out.add(e.Value, emit) }); err != nil {
-			return err
-		}
-		return out.flush(emit)
+		return out.emitAll(s.sorter, emit)
 	}}
 }
 

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -88,6 +89,15 @@ func (b *buffer) reset() { b.data, b.ends = b.data[:0], b.ends[:0] }
 func (b *buffer) add(row []byte, emit consumer) error {
 	b.data = append(b.data, row...)
 	return b.endRow(emit)
+}
+
+// emitAll emits the rows that are the values of a sorter.
+func (b *buffer) emitAll(s *sorter, emit consumer) error {
+	b.reset()
+	if err := s.each(func(e spill.Entry) error { return b.add(e.Value, emit) }); err != nil {
+		return err
+	}
+	return b.flush(emit)
 }
 
 func (b *buffer) endRow(emit consumer) error {

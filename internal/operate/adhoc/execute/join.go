@@ -22,7 +22,9 @@ type join struct {
 	kind   algebra.Kind
 	// keepsOrder forbids spilling.
 	keepsOrder, nullsMatch bool
-	conditions             *step
+	// reloads says that the right rows may differ each time that the join is read.
+	reloads    bool
+	conditions *step
 
 	left, lookup *side        // lookup is nil if the right side cannot be read by its key
 	whole        func() *side // builds the operators of all right rows on first use
@@ -57,7 +59,7 @@ type join struct {
 // firstAttempt is the work of lookups at which a join first tries to read its whole right side.
 const firstAttempt = 2 * seekInAll
 
-// side is an input of a join.
+// side is an input of a join or of a recursion.
 type side struct {
 	*rows
 	keys, carried []*vec.Column
@@ -66,7 +68,7 @@ type side struct {
 func (c *compiler) join(n *node, need []id, w want) *rows {
 	j := &join{
 		run: c.run, kind: n.Kind, nullsMatch: n.NullsMatch, errFull: errors.New("the right side does not fit in memory"),
-		table: hashTable{account: account{run: c.run}}, keyData: []byte{},
+		table: hashTable{account: account{run: c.run}}, keyData: []byte{}, reloads: changesByRound(n.In[1]),
 	}
 	read := algebra.ColumnsOf(n.Exprs...)
 	carried := [2][]id{among(n.In[0], need, read), among(n.In[1], need, read)}
@@ -110,6 +112,9 @@ func (j *join) reset() {
 func (j *join) read(emit consumer) error {
 	j.emit = emit
 	j.clearPairs()
+	if j.reloads {
+		j.reset()
+	}
 	if j.spilled != nil {
 		j.spilled.left = nil
 	}

@@ -173,16 +173,12 @@ func (c *compiler) ordered(n *node, need []id, w want, keep func() int64) *rows 
 
 func (s *sort) run(emit consumer) error {
 	s.added = 0
-	s.out.reset()
 	s.sorter.reset(s.keep())
 	defer s.sorter.clear()
 	if err := s.in.run(s.add); err != nil && !errors.Is(err, s.enough) {
 		return err
 	}
-	if err := s.sorter.each(func(e spill.Entry) error { return s.out.add(e.Value, emit) }); err != nil {
-		return err
-	}
-	return s.out.flush(emit)
+	return s.out.emitAll(s.sorter, emit)
 }
 
 func (s *sort) add(sel []int32) error {

@@ -72,7 +72,7 @@ func roundsInOrder(n *node) bool {
 
 // accessOf returns how the table that a want reaches would be read; nil if it reaches no stored table.
 func (p *Plan) accessOf(n *node, w want) *access {
-	for len(n.In) > 0 && n.Op != algebra.Union {
+	for len(n.In) > 0 && n.Op != algebra.Union && n.Op != algebra.Recursive {
 		n, w = n.In[0], p.below(n, w)
 	}
 	if n.Op != algebra.Table || p.query.Tables[n.Name].stored == nil {
@@ -96,6 +96,14 @@ func (p *Plan) resolve(c id) *expr {
 		return e
 	}
 	return &expr{Op: scalar.Column, Column: c}
+}
+
+// sortedByPosition returns rows.sorted for rows that a column numbers in ascending order.
+func (p *Plan) sortedByPosition(position id, w want) int {
+	if len(w.order) == 0 || w.order[0].Descending || p.original(w.order[0].Column) != position {
+		return 0
+	}
+	return len(w.order) // no rows tie
 }
 
 // same reports whether two expressions are the same column, or the same function of it.
@@ -133,6 +141,9 @@ func (p *Plan) orientJoin(n *node) *node {
 	left, right := p.lookupOf(n, 0) != nil, p.lookupOf(n, 1) != nil
 	narrower := p.narrowness(n.In[0]) - p.narrowness(n.In[1])
 	switch {
+	case changesByRound(n.In[0]): // the right side is then loaded once for all rounds
+	case changesByRound(n.In[1]) && !isPlainSemi:
+		return exchanged(n)
 	case isPlainSemi && left && (narrower < 0 || narrower == 0 && !right): // look up the distinct keys of the right side
 		x := exchanged(n)
 		x.Kind = algebra.Inner
