@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -167,4 +168,50 @@ func TestPostgresSimilarTracesAreNoGap(t *testing.T) {
 		r.sql(changes...)
 		r.copiesNothing()
 	}
+}
+
+func TestPostgresFollowsLabelsInsideOtherTypes(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, `CREATE TYPE mood AS ENUM ('ok'); CREATE TYPE span AS RANGE (subtype = mood);
+		CREATE TYPE pair AS (gone int, s text, m mood); ALTER TYPE pair DROP ATTRIBUTE gone;
+		CREATE DOMAIN pairs AS pair[]; CREATE TYPE deep AS (p pairs, r span_multirange);
+		CREATE TABLE t (id int PRIMARY KEY, p pair, r span, d deep); INSERT INTO t VALUES (1)`)
+	r.declare("", []string{"t (id int PRIMARY KEY, p text, r text, d text)"}, "v", "SELECT p::text, r::text, d::text FROM t")
+	r.catchesUp()
+	uses := []string{
+		"p = ('a]', LABEL)", "r = span(NULL, LABEL, '(]')", "d.p = ARRAY[('', LABEL)::pair, (NULL, NULL)::pair]",
+		"d.r = span_multirange(span(NULL, 'ok'), span(LABEL, NULL))",
+	}
+	use := func(label string, uses ...string) {
+		r.sql("ALTER TYPE mood ADD VALUE "+label, "UPDATE t SET "+strings.ReplaceAll(strings.Join(uses, ", "), "LABEL", label))
+	}
+	for _, label := range []string{`'a "b", \(c]'`, "''", "'NULL'"} {
+		use(label, uses...)
+	}
+	r.copiesNothing()
+	for i, assignment := range uses {
+		use("'first'", assignment)
+		r.sql(fmt.Sprintf("ALTER TYPE mood RENAME VALUE 'first' TO 'second %d'", i))
+		r.tells(r.catchesUp(), "label 'first'")
+	}
+}
+
+func TestPostgresCopiesAfterARowFilterBetweenChecks(t *testing.T) {
+	t.Parallel()
+	r := loadedTraces(t, "")
+	if r.version() < 15 {
+		t.Skip("row filters need PostgreSQL 15")
+	}
+	const deleted = "SELECT pg_stat_get_tuples_deleted('pg_publication_rel'::regclass) = "
+	r.sql("CREATE PUBLICATION other FOR TABLE p1")
+	r.copiesNothing()
+	r.sql("DROP PUBLICATION other", "BEGIN; DROP TABLE f; ROLLBACK")
+	r.untilTrue(deleted + "2")
+	r.copiesNothing()
+
+	alter := "ALTER PUBLICATION " + r.slot()
+	r.sql(alter+" ADD TABLE p1 WHERE (id > 5)", "INSERT INTO p VALUES (3, 3)", alter+" DROP TABLE p1")
+	r.untilTrue(deleted + "3")
+	r.tells(r.catchesUp(), "may have had a row filter")
+	r.copiesNothing()
 }

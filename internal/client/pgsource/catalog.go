@@ -22,6 +22,8 @@ type catalog struct {
 	Synchronous string `json:"synchronous"`
 	// Horizon is the oldest transaction that was running. The catalog shows the effects of all earlier ones.
 	Horizon uint32 `json:"horizon"`
+	// Census covers the entries of all publications.
+	Census entryCensus `json:"census"`
 	// Publication is nil if it does not exist.
 	Publication *publication `json:"publication"`
 	// Tables is in the order of the receiver's tables. It has nil for one that does not exist.
@@ -164,6 +166,9 @@ func (r *relation) guardsOf(key []string) (ids []uint32) {
 
 // canBeUnlogged reports whether the table's leaves can be made unlogged while it is published.
 func (r *relation) canBeUnlogged() bool { return r.Kind == partitionedTable || !r.Listed }
+
+// isPartitioned reports whether r, which may be nil, is a partitioned table.
+func (r *relation) isPartitioned() bool { return r != nil && r.Kind == partitionedTable }
 
 // leaves returns the parts that have rows.
 func (r *relation) leaves() []part {

@@ -2,6 +2,10 @@
 -- tables, except on those with generated columns. The parameters are replaced as text.
 SELECT json_build_object(
   'synchronous', current_setting('synchronous_standby_names'),
+  'census', json_build_object(
+    'entries', (SELECT json_agg(oid::int8 ORDER BY oid) FROM pg_publication_rel),
+    'inserted', pg_stat_get_tuples_inserted('pg_publication_rel'::regclass),
+    'deleted', pg_stat_get_tuples_deleted('pg_publication_rel'::regclass)),
   'horizon', pg_snapshot_xmin(pg_current_snapshot())::xid::text::int8,
   'publication', (
     SELECT json_build_object(
@@ -60,7 +64,20 @@ SELECT json_build_object(
             SELECT json_build_object(
               'name', format_type(a.atttypid, a.atttypmod), 'kind', y.typname, 'modifier', modifier,
               'is_text', y.typcategory = 'S', 'is_enum', y.typtype = 'e', 'is_composite', y.typtype = 'c',
-              'arrays', arrays,
+              'arrays', arrays, 'oid', y.oid::int8, 'not_null', a.attnotnull,
+              'nested', (
+                WITH RECURSIVE nested (oid, kind, parts) AS (
+                  SELECT 0::oid, '', ARRAY[a.atttypid] WHERE a.atttypid >= 16384
+                  UNION
+                  SELECT t.oid, t.typtype::text, array_remove(ARRAY[t.typbasetype, t.typelem], 0::oid)
+                    || ARRAY(SELECT atttypid FROM pg_attribute
+                      WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped ORDER BY attnum)
+                    || ARRAY(SELECT rngsubtype FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid))
+                  FROM nested JOIN pg_type t ON t.oid = ANY (parts) AND t.oid >= 16384)
+                SELECT json_object_agg(nested.oid::text, json_build_object(
+                  'kind', kind, 'parts', parts::int8[],
+                  'labels', (SELECT json_agg(enumlabel) FROM pg_enum WHERE enumtypid = nested.oid)))
+                FROM nested WHERE nested.oid <> 0),
               'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid))
             FROM chain JOIN pg_type y USING (oid) ORDER BY depth DESC LIMIT 1))
           FROM pg_attribute a

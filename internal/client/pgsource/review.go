@@ -21,7 +21,8 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 		return nil, err
 	}
 	var faults []error
-	changed, hasGaps := false, false
+	hasGaps := false
+	changed := s.state.noteUnseenFilters(cat, s.control.version)
 	for i, t := range s.tables {
 		known, now := s.state.Tables[t.Source], cat.Tables[i]
 		check := checkTable(t, now, cat.Publication, s.control.version, known == nil)

@@ -121,8 +121,10 @@ func (d *decoder) admit(ctx context.Context, r *route, relation *announced) erro
 			known.note(g)
 			return d.settle(ctx)
 		}
-		if t := known.types[sent.Name]; t.IsEnum {
-			r.enums = append(r.enums, enumColumn{name: sent.Name, cell: cell, arrays: t.Arrays, valid: map[string]bool{}})
+		if t := known.types[sent.Name]; t.Nested.hasEnum() {
+			r.enums = append(r.enums, enumColumn{
+				name: sent.Name, cell: cell, oid: known.Seen.Columns[sent.Name].Type, types: t.Nested, valid: map[usedLabel]bool{},
+			})
 		}
 	}
 	r.admitted = true

@@ -26,6 +26,8 @@ type state struct {
 	System   string `json:"system,omitempty"`
 	Database string `json:"database,omitempty"`
 	Timeline int    `json:"timeline,omitempty"`
+	// Entries is nil unless a table has partitions.
+	Entries *entryAccount `json:"entries,omitempty"`
 	// Tables has the tables that have been copied, by source.
 	Tables map[string]*tracked `json:"tables,omitempty"`
 }

@@ -24,6 +24,8 @@ type columnType struct {
 	IsComposite bool `json:"is_composite"`
 	// Arrays counts the arrays around it. Only an array of a domain over an array has more than one.
 	Arrays int `json:"arrays"`
+	// Nested has the column's own type and all types in it, except those that are built in.
+	Nested nestedTypes `json:"nested"`
 }
 
 // modifierOffset is added to the modifiers of numbers and texts.
