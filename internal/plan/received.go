@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
@@ -21,6 +22,8 @@ type Received struct {
 	// Readers maps each state that is computed from the table to the columns that it depends on. If it is nil, all
 	// states that the source feeds depend on all columns.
 	Readers map[string][]string
+	// NewComparison returns a Comparison for a store with a number of shards. space must not be nil.
+	NewComparison func(space *spill.Space, shards int) Comparison
 }
 
 // Partition returns the only partition of the source.

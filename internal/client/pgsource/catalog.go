@@ -89,14 +89,12 @@ type relation struct {
 	Guards []uint32 `json:"guards,omitempty"`
 
 	// Types has the types of Columns.
-	Types map[string]columnType `json:"types,omitempty"`
-	// Current is false if the name has come to mean another table since the transaction's snapshot.
-	Current     bool `json:"current,omitempty"`
-	IsPartition bool `json:"is_partition,omitempty"`
-	Readable    bool `json:"readable,omitempty"`
-	Owned       bool `json:"owned,omitempty"`
-	RowSecurity bool `json:"row_security,omitempty"` // a policy applies to our user
-	Inherited   bool `json:"inherited,omitempty"`    // it has children that are not partitions
+	Types       map[string]columnType `json:"types,omitempty"`
+	IsPartition bool                  `json:"is_partition,omitempty"`
+	Readable    bool                  `json:"readable,omitempty"`
+	Owned       bool                  `json:"owned,omitempty"`
+	RowSecurity bool                  `json:"row_security,omitempty"` // a policy applies to our user
+	Inherited   bool                  `json:"inherited,omitempty"`    // it has children that are not partitions
 }
 
 type column struct {
@@ -124,8 +122,6 @@ type part struct {
 	Toast   uint32 `json:"toast,omitempty"`
 	Version uint32 `json:"version"` // the transaction that has last changed its row in pg_class
 
-	// Current is false if it has been truncated or rewritten since the transaction's snapshot.
-	Current       bool    `json:"current,omitempty"`
 	Logged        bool    `json:"logged,omitempty"`
 	Identity      string  `json:"identity,omitempty"` // pg_class.relreplident
 	Rows          int64   `json:"rows,omitempty"`     // an estimate

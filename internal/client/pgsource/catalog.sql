@@ -21,8 +21,6 @@ SELECT json_build_object(
     SELECT json_agg((
       SELECT json_build_object(
         'oid', c.oid::int8, 'kind', c.relkind, 'is_partition', c.relispartition,
-        'current', CASE WHEN has_schema_privilege(n.oid, 'USAGE')
-          THEN coalesce(to_regclass(format('%I.%I', n.nspname, c.relname)) = c.oid, false) END,
         'readable', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
         'owned', pg_has_role(c.relowner, 'USAGE'),
         'row_security', row_security_active(c.oid),
@@ -91,7 +89,6 @@ SELECT json_build_object(
           SELECT json_agg(json_build_object(
             'oid', p.oid::int8, 'name', p.oid::regclass::text, 'kind', p.relkind, 'link', tree.link,
             'file', p.relfilenode::int8, 'toast', p.reltoastrelid::int8, 'version', p.xmin::text::int8,
-            'current', p.relkind <> 'r' OR coalesce(pg_relation_filenode(p.oid) = p.relfilenode, false),
             'logged', p.relpersistence = 'p', 'identity', p.relreplident, 'rows', greatest(p.reltuples, 0)::int8,
             'has_generated', EXISTS (
               SELECT FROM pg_attribute WHERE attrelid = p.oid AND attgenerated <> '' AND NOT attisdropped),

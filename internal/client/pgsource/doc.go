@@ -9,11 +9,13 @@
 //     stream can tell, suspicions.go waits for it. types.go and meaning.go compare the declared types with the
 //     database's.
 //   - slot.go and publication.go create what is missing. The store records their name first.
-//   - load.go copies the tables that need it, from the snapshot of a temporary slot.
+//   - load.go copies the tables that need it, from the snapshot of a temporary slot. copy.go reads the rows of one,
+//     and gives way to DDL.
 //   - stream.go decodes the slot's changes, which routes.go and labels.go compare with the definitions. Next to it,
 //     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync with stamp.go.
 //
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
 //
-// Whatever calls for a new copy of a table ends the session. The next one then does what a first one does.
+// Whatever calls for a new copy of a table ends the session. The next one suspends the table (suspend.go), and a
+// second receiver copies it in the background (fork.go). A session itself copies only what all batches wait for.
 package pgsource

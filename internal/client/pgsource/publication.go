@@ -27,6 +27,9 @@ func (cat *catalog) toPublish(name string) (statements []string) {
 		}
 	}
 	p, quoted, tables := cat.Publication, sqldb.QuoteColumn(name), strings.Join(missing, ", ")
+	if p == nil && missing == nil {
+		return []string{"CREATE PUBLICATION " + quoted}
+	}
 	if p == nil {
 		return []string{"CREATE PUBLICATION " + quoted + " FOR TABLE " + tables}
 	}
@@ -68,7 +71,7 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 		}
 		s.env.Logger.Info("the tables are published", "publication", name)
 	}
-	if s.db.Publication == "" && cat.Publication != nil {
+	if s.db.Publication == "" && cat.Publication != nil && !s.sharesPublication() {
 		s.unpublishOthers(ctx, cat)
 	}
 	if s.db.Publication != "" && s.db.Publication != s.state.Slot && !s.state.Started { // we may have had our own

@@ -107,7 +107,7 @@ func (s *session) settle(ctx context.Context) error {
 		case g.cause == "":
 		case g.doubtful || s.db.Resync:
 			s.env.Logger.Warn("changes of a table may have been missed, so it is copied again", "table", source, "cause", g.cause)
-			delete(s.state.Tables, source)
+			s.state.untrack(source, g.cause)
 		default:
 			causes = append(causes, fmt.Sprintf("table %s: %s", source, g.cause))
 			stopped = append(stopped, source)

@@ -23,6 +23,9 @@ func (d *decoder) findRoutes(ctx context.Context, oid uint32, relation *announce
 		}
 	}
 	for table, t := range d.tables {
+		if d.isSuspended(t) {
+			continue
+		}
 		known, err := d.known(table)
 		if err != nil {
 			return err

@@ -22,6 +22,9 @@ type Receiver struct {
 	env    receiver.Env
 	tables []receiver.Table
 	syncs  *syncs
+	// forked says that it is a fork of another receiver, and forks counts its own that are open.
+	forked bool
+	forks  atomic.Int32
 
 	// Only Run uses these, with session.mu held if the session streams.
 	warned      map[warning]bool
@@ -52,6 +55,8 @@ type session struct {
 	stream *conn // for replication
 	// received is the position of the last checkpoint.
 	received atomic.Uint64
+	// suspended has the tables that the session neither copies nor follows, by source. Only prepare changes it.
+	suspended map[string]receiver.Suspension
 
 	// mu guards the fields below while the session streams, and is held during I/O.
 	mu      sync.Mutex
@@ -66,13 +71,10 @@ var errStartAgain = errors.New("the session starts again")
 // Run implements receiver.Receiver.
 func (r *Receiver) Run(ctx context.Context, in receiver.Inbox) error {
 	s := &session{Receiver: r, in: in}
-	defer func() {
-		s.stream.close()
-		s.control.close()
-	}()
+	defer s.close()
 	err := s.prepare(ctx)
 	if err == nil {
-		err = s.load(ctx)
+		err = s.load(ctx, s.state.Slot)
 	}
 	if err == nil {
 		err = s.follow(ctx)
@@ -83,6 +85,11 @@ func (r *Receiver) Run(ctx context.Context, in receiver.Inbox) error {
 	return err
 }
 
+func (s *session) close() {
+	s.stream.close()
+	s.control.close()
+}
+
 func (s *session) position() pgoutput.LSN { return pgoutput.LSN(s.received.Load()) }
 
 func (s *session) save(ctx context.Context) error {
@@ -90,7 +97,14 @@ func (s *session) save(ctx context.Context) error {
 	return s.in.Save(ctx, s.state.encode())
 }
 
-func (s *session) needsCopy(t receiver.Table) bool { return s.state.Tables[t.Source] == nil }
+func (s *session) needsCopy(t receiver.Table) bool {
+	return s.state.Tables[t.Source] == nil && !s.isSuspended(t)
+}
+
+// indexOf returns the index of a source's table, or -1.
+func (r *Receiver) indexOf(source string) int {
+	return slices.IndexFunc(r.tables, func(t receiver.Table) bool { return t.Source == source })
+}
 
 // prepare connects and checks everything. When it returns, the slot and the publication exist, and the state has
 // exactly the tables that need no copy.
@@ -99,9 +113,8 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if s.state, err = stateOf(saved); err != nil {
 		return err
 	}
-	maps.DeleteFunc(s.state.Tables, func(source string, _ *tracked) bool {
-		return !slices.ContainsFunc(s.tables, func(t receiver.Table) bool { return t.Source == source })
-	})
+	maps.DeleteFunc(s.state.Tables, func(source string, _ *tracked) bool { return s.indexOf(source) < 0 })
+	maps.DeleteFunc(s.state.Faults, func(source string, _ receiver.Fault) bool { return s.indexOf(source) < 0 })
 	s.received.Store(saved.Position)
 	log, err := s.connect(ctx)
 	if err != nil {
@@ -116,6 +129,10 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err != nil && !errors.Is(err, errStartAgain) {
 		return err
 	}
+	if err := s.suspend(ctx, saved.Serving); err != nil {
+		return err
+	}
+	s.releaseAbandonedSlots(ctx)
 	if len(s.state.Tables) == 0 {
 		err = s.startOver(ctx, found, sameLog)
 		if err == nil {
@@ -126,7 +143,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		err = s.save(ctx)
 	}
 	if err == nil {
-		err = s.publish(ctx, cat)
+		err = s.publish(ctx, s.withoutFaulty(cat))
 	}
 	if err == nil {
 		err = s.warnOfCollations(ctx, cat)
@@ -183,7 +200,9 @@ func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *sl
 	case len(s.state.Tables) == 0:
 	case s.db.Resync:
 		s.env.Logger.Warn("changes may have been missed, so all tables are copied again", "cause", cause)
-		clear(s.state.Tables)
+		for _, t := range s.tables {
+			s.state.untrack(t.Source, cause)
+		}
 	default:
 		err = missed(cause, nil)
 	}

@@ -78,6 +78,8 @@ func (in *memoryInbox) Durable() (durable uint64) {
 	return durable
 }
 
+func (*memoryInbox) Suspend(context.Context, map[string]receiver.Suspension) error { return nil }
+
 func (*memoryInbox) Full() bool                 { return false }
 func (*memoryInbox) Wait(context.Context) error { return nil }
 
@@ -91,7 +93,12 @@ type fixture struct {
 
 func newFixture(t testing.TB, poll time.Duration) *fixture {
 	t.Helper()
-	db := Database{URL: testenv.Postgres(t).Database(t), Poll: poll}
+	return fixtureOn(t, testenv.Postgres(t), poll)
+}
+
+func fixtureOn(t testing.TB, server *testenv.PostgresServer, poll time.Duration) *fixture {
+	t.Helper()
+	db := Database{URL: server.Database(t), Poll: poll}
 	var tables []receiver.Table
 	for _, name := range []string{"a", "b"} {
 		tables = append(tables, receiver.Table{Source: name, Name: "public." + name, Columns: []string{"id"}, Key: []string{"id"}})
@@ -156,42 +163,6 @@ func (f *fixture) has(want string) {
 			f.t.Errorf("the inbox has %s, want %s", got, want)
 		}
 	})
-}
-
-// A table that is emptied or rewritten between the snapshot and the lock would look empty.
-func TestChangeBetweenSnapshotAndLock(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 0)
-	s := &session{Receiver: f.Receiver, in: f.in}
-	defer func() {
-		s.stream.close()
-		s.control.close()
-	}()
-	if err := s.prepare(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		change string
-		want   error
-	}{
-		{"UPDATE b SET id = 3", nil},
-		{"TRUNCATE b", errChangedSinceSnapshot},
-		{"ALTER TABLE b ALTER id TYPE bigint", errChangedSinceSnapshot},
-		{"ALTER TABLE b RENAME TO c; CREATE TABLE b (id int PRIMARY KEY)", errChangedSinceSnapshot},
-	} {
-		snapshot, err := f.db.connect(t.Context(), forReplication)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err = s.beginSnapshot(t.Context(), snapshot); err == nil {
-			f.sql(c.change)
-			_, err = s.lock(t.Context(), snapshot, f.tables)
-		}
-		snapshot.close()
-		if !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", c.change, err, c.want)
-		}
-	}
 }
 
 // Each table skips exactly the transactions that its own copy has.

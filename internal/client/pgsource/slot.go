@@ -3,7 +3,6 @@ package pgsource
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/delay"
@@ -78,7 +77,7 @@ func dropSlot(ctx context.Context, c *conn, name string) error {
 func (s *session) startOver(ctx context.Context, found *slot, sameLog bool) error {
 	old := s.state
 	keepsName := old.Slot != "" && !old.Restored && (found == nil || sameLog && old.isOurs(found, s.position()))
-	s.state = state{Slot: old.Slot, Tables: old.Tables}
+	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults}
 	if !keepsName {
 		s.state.Slot = newSlotName(s.env.Pipeline)
 	}
@@ -108,7 +107,7 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 	if s.stream.version >= firstWithFailover {
 		options = "LOGICAL pgoutput (SNAPSHOT 'nothing', FAILOVER true)"
 	}
-	start, err := s.awaitSlot(ctx, s.stream, s.state.Slot, options)
+	start, _, err := s.awaitSlot(ctx, s.stream, s.state.Slot, options)
 	if err != nil {
 		return err
 	}
@@ -135,50 +134,6 @@ func (s *session) warnOfUnusedSlots(ctx context.Context) error {
 			"if that store is gone, drop the slot, or the server keeps its log indefinitely", "slot", row[0], "remedy", removalOf(row[0]))
 	}
 	return err
-}
-
-// awaitSlot creates a slot, and returns its consistent point. That waits for all transactions of the server that have
-// written anything. Meanwhile it reports the one that it waits for.
-func (s *session) awaitSlot(ctx context.Context, c *conn, name, options string) (pgoutput.LSN, error) {
-	const op = "create a replication slot"
-	var reporter sync.WaitGroup
-	created := make(chan struct{})
-	reporter.Go(func() { s.reportBlocker(ctx, c.PID(), created) })
-	row, err := c.values(ctx, op, "CREATE_REPLICATION_SLOT "+sqldb.QuoteColumn(name)+" "+options, 2)
-	close(created)
-	reporter.Wait()
-	if err != nil {
-		return 0, err
-	}
-	point, err := pgoutput.ParseLSN(row[1])
-	if err != nil {
-		return 0, failure(op, err)
-	}
-	return point, nil
-}
-
-// reportBlocker reports what a backend waits for, until done is closed.
-func (s *session) reportBlocker(ctx context.Context, pid uint32, done <-chan struct{}) {
-	ticker := time.NewTicker(min(time.Second, s.db.Poll))
-	defer ticker.Stop()
-	defer s.update(func(st *receiver.Status) { st.Blocked = "" })
-	for reported := ""; ; {
-		select {
-		case <-done:
-			return
-		case <-ticker.C:
-		}
-		row, err := s.control.row(ctx, "find a blocking transaction", fmt.Sprintf(`SELECT CASE WHEN b = 0 THEN 'a prepared transaction'
-	ELSE format('the transaction of process %%s (user %%s, database %%s, application "%%s")', b, usename, datname, application_name) END
-	FROM unnest(pg_blocking_pids(%d)) b LEFT JOIN pg_stat_activity ON pid = b`, pid))
-		if err != nil || row == nil || row[0] == reported {
-			continue // the slot's own statement reports a failure
-		}
-		reported = row[0]
-		blocked := "creating a replication slot waits for the end of " + reported
-		s.env.Logger.Warn(blocked)
-		s.update(func(st *receiver.Status) { st.Blocked = blocked })
-	}
 }
 
 // Detach implements receiver.Server.

@@ -40,6 +40,10 @@ func (d Database) Same(other receiver.Server) bool { return other == receiver.Se
 
 // NewReceiver implements receiver.Server.
 func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receiver.Receiver {
+	return d.newReceiver(env, tables)
+}
+
+func (d Database) newReceiver(env receiver.Env, tables []receiver.Table) *Receiver {
 	d.Poll = cmp.Or(max(d.Poll, 0), DefaultPoll)
 	return &Receiver{db: d, env: env, tables: tables, syncs: newSyncs(), warned: map[warning]bool{}}
 }

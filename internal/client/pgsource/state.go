@@ -30,6 +30,10 @@ type state struct {
 	Entries *entryAccount `json:"entries,omitempty"`
 	// Tables has the tables that have been copied, by source.
 	Tables map[string]*tracked `json:"tables,omitempty"`
+	// Faults has the tables that cannot be read at present, by source. They are not in Tables.
+	Faults map[string]receiver.Fault `json:"faults,omitempty"`
+	// Missed says why tables have left Tables, by source, until the inbox has suspended them.
+	Missed map[string]string `json:"missed,omitempty"`
 }
 
 // tracked is a table that has been copied, and whose changes are followed.

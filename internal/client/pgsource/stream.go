@@ -286,7 +286,7 @@ func (d *decoder) truncate(ctx context.Context) error {
 	return nil
 }
 
-// tracked returns the state of a table. ok is false if another goroutine has found a gap, and is ending the session.
+// tracked returns the state of a table. ok is false if it is suspended, or if another goroutine has found a gap.
 func (s *session) tracked(t receiver.Table) (_ tracked, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -51,12 +51,13 @@ func (s *session) check(ctx context.Context) error {
 	return s.measureSlot(ctx)
 }
 
-// reviewAll is review for a session that streams, and so needs all tables. The caller holds s.mu.
+// reviewAll is review for a session that streams, and so needs all tables that it has not suspended. The caller
+// holds s.mu.
 func (s *session) reviewAll(ctx context.Context) error {
 	if _, err := s.review(ctx); err != nil {
 		return err
 	}
-	if len(s.state.Tables) < len(s.tables) { // another goroutine has found a gap
+	if len(s.state.Tables)+len(s.suspended) < len(s.tables) { // another goroutine has found a gap
 		return errStartAgain
 	}
 	return nil

@@ -33,6 +33,9 @@ type Server interface {
 	Same(other Server) bool
 	// NewReceiver returns the receiver of one run. It does no I/O.
 	NewReceiver(env Env, tables []Table) Receiver
+	// Snapshot passes a load and the rows of each table to yield, all as of one moment. It changes nothing on the server.
+	// A record is valid only during the call.
+	Snapshot(ctx context.Context, env Env, tables []Table, yield func(table int, record []byte) error) error
 	// Detach removes from the server what a receiver with the given saved state has created there. It returns a line
 	// for people about each thing that it has removed or left.
 	Detach(ctx context.Context, env Env, saved Saved) (report []string, err error)
@@ -102,9 +105,39 @@ type Receiver interface {
 	Sync(ctx context.Context) error
 	// Status describes the receiver without doing I/O. It is safe for concurrent use.
 	Status() Status
+	// Fork returns a second receiver of some tables, which need not be among its own. state is what this one has last
+	// saved. It does no I/O, and is safe for concurrent use.
+	Fork(state []byte, tables []Table) Fork
 }
 
-// Inbox takes the records of a Receiver. One goroutine calls Append, Commit and Wait. Any may call the others.
+// Fork copies tables and then follows their changes, while the receiver that it comes from continues. Their positions
+// are comparable. Its Run may be called once, commits all copies before the first change, and leaves nothing on the
+// server that could be resumed.
+type Fork interface {
+	Receiver
+	// Join returns the state with which the original receiver follows the fork's tables from a position on. original and
+	// own are what the two have last saved. The position must not precede that of the original.
+	Join(original, own []byte, position uint64) ([]byte, error)
+	// Close is called once, after Run has returned. The server may then stop sending the tables that only the fork has.
+	Close()
+}
+
+// Fault is a reason why a table cannot be read until the database or the pipeline is corrected.
+type Fault struct {
+	Cause  string `json:"cause"`
+	Remedy string `json:"remedy"`
+}
+
+// Suspension says why the stored rows of a table may differ from the server's.
+type Suspension struct {
+	Cause string
+	// Faulty says that the cause is a Fault, which has a Remedy. Otherwise a resync ends the suspension.
+	Faulty bool
+	Remedy string
+}
+
+// Inbox takes the records of a Receiver. One goroutine calls Append, Commit, Suspend and Wait. Any may call the
+// others.
 type Inbox interface {
 	// Saved returns what the receiver resumes from.
 	Saved() Saved
@@ -113,6 +146,9 @@ type Inbox interface {
 	Append(ctx context.Context, table int, record []byte) error
 	// Commit ends the current transaction, which may be empty. It need not be durable yet.
 	Commit(ctx context.Context, at Checkpoint) error
+	// Suspend says, between two transactions, that the receiver no longer follows some tables. They are given by source.
+	// The inbox resyncs those without a fault, from a Fork.
+	Suspend(ctx context.Context, tables map[string]Suspension) error
 	// Full reports whether the receiver should wait before the next transaction. Wait returns once it need not.
 	Full() bool
 	Wait(ctx context.Context) error
@@ -144,6 +180,8 @@ type Saved struct {
 	// Load requests a new copy of the tables of these sources: they are new, or have new columns, or the user has
 	// asked.
 	Load []string
+	// Serving says that no batch waits for a copy. The receiver then suspends a table instead of copying it.
+	Serving bool
 	// Restored says that the store comes from a savepoint. Its original may still use what State names.
 	Restored bool
 }

@@ -58,7 +58,10 @@ func (c *Change) AppendJSON(dst []byte, columns []string) []byte {
 		}
 		return texts
 	}
-	names := map[Op]string{Set: "set", Replace: "replace", Delete: "delete", Truncate: "truncate", Load: "load"}
+	names := map[Op]string{
+		Set: "set", Replace: "replace", Delete: "delete", Truncate: "truncate", Load: "load",
+		Remove: "remove", Suspend: "suspend", Resume: "resume",
+	}
 	doc, _ := json.Marshal(struct { //nolint:errchkjson // it has only strings
 		Op  string             `json:"op"`
 		Old map[string]*string `json:"old,omitempty"`

@@ -4,7 +4,7 @@
 // A record is one byte for its Op, followed by the cells of the old row and then those of the new row, as far as the Op
 // has them. A cell is a uvarint: 0 for null, 1 for an unchanged value, and otherwise 2 more than the length of the text
 // that follows. The text is the value as PostgreSQL writes it. The names of the columns are not part of a record: see
-// batch.Chunk.Fields.
+// batch.Chunk.Fields. Remove, Suspend and Resume have a body in place of cells.
 package rowchange
 
 import (
@@ -28,6 +28,13 @@ const (
 	Truncate Op = 'T'
 	// Load deletes all rows like Truncate, and says that the rows of a complete copy of the table follow.
 	Load Op = 'L'
+	// Remove deletes a stored row that a resync has not found in the database. Its body is the row's key in the store, or
+	// its hash if the table has no key.
+	Remove Op = 'K'
+	// Suspend says that the table's rows may differ from the database's from here on. Its body says why.
+	Suspend Op = 'P'
+	// Resume says that the table is complete and current again. So does Load.
+	Resume Op = 'U'
 )
 
 // Cell is one value of a row. The zero Cell is null.
@@ -44,6 +51,8 @@ type Change struct {
 	// Old needs only the columns of the key, if the table has one. The others may be null.
 	Old []Cell
 	New []Cell
+	// Body is described with the Op.
+	Body []byte
 }
 
 const (
@@ -54,7 +63,10 @@ const (
 
 // Append appends the change as a record.
 func (c *Change) Append(dst []byte) []byte {
-	return appendCells(appendCells(append(dst, byte(c.Op)), c.Old), c.New)
+	dst = append(dst, byte(c.Op))
+	dst = appendCells(dst, c.Old)
+	dst = appendCells(dst, c.New)
+	return append(dst, c.Body...)
 }
 
 func appendCells(dst []byte, cells []Cell) []byte {
@@ -78,7 +90,7 @@ func (c *Change) Decode(record []byte, columns int) (err error) {
 	if len(record) == 0 {
 		return errMalformed
 	}
-	c.Op, c.Old, c.New = Op(record[0]), c.Old[:0], c.New[:0]
+	*c = Change{Op: Op(record[0]), Old: c.Old[:0], New: c.New[:0]}
 	rest := record[1:]
 	switch c.Op {
 	case Set:
@@ -89,7 +101,10 @@ func (c *Change) Decode(record []byte, columns int) (err error) {
 		if c.Old, rest, err = readCells(c.Old, rest, columns); err == nil {
 			c.New, rest, err = readCells(c.New, rest, columns)
 		}
-	case Truncate, Load:
+	case Remove, Suspend:
+		c.Body = rest
+		return nil
+	case Truncate, Load, Resume:
 	default:
 		return fmt.Errorf("%q is not the operation of a change", record[0])
 	}

@@ -17,7 +17,8 @@ const (
 	kindRemove
 	// kindPatch has, for each value column, one of the modes below.
 	kindPatch
-	// kindTruncate goes to the empty key of each shard. If the batch has a load, the body is the row of its state.
+	// kindTruncate goes to the empty key of each shard. The body is the new row of the load state, if there is one.
+	// With the turn 0 it only writes that row.
 	kindTruncate
 	// kindRequest goes to the fetch, for the key that has a value before the delta's turn. Its body is the column, and
 	// the key and the turn of the patch that awaits the value.

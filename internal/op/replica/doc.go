@@ -16,6 +16,7 @@
 // # Stored layout
 //
 // The state TABLE.load has one row, with an empty key. It lists the columns with which the table was last copied.
+// While the table is suspended, the body of the record that has suspended it follows.
 //
 // Under fail_view, the keys and rows of the table can have unfit values: see Table.KeepsUnfit.
 package replica

@@ -71,6 +71,7 @@ func (t *Table) Describe(src *plan.Source) {
 	received := *src.Received
 	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
 	received.Table.CheckValue = t.checkValue
+	received.NewComparison = t.newComparison
 	received.Table.Types = map[string]receiver.Declared{}
 	for _, c := range slices.Concat(t.Key, t.Values) {
 		received.Table.Types[c.Name] = c.Type
@@ -121,5 +122,5 @@ func Unloaded(ctx context.Context, get Getter, source *plan.Received) (columns [
 			columns = append(columns, name)
 		}
 	}
-	return columns, true, r.Done()
+	return columns, true, r.Err()
 }

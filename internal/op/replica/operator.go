@@ -73,6 +73,9 @@ func (o *operator) truncate(c *plan.KeyContext) (load []byte, keep bool, _ error
 		o.truncated, load = d.turn, bytes.Clone(d.body)
 	}
 	keep = len(load) > 0 && c.Shard == state.ShardOf(nil, o.shards)
+	if o.truncated == 0 {
+		return load, keep, nil
+	}
 	return load, keep, c.Output.(plan.SweepOutput).Sweep()
 }
 

@@ -29,7 +29,7 @@ type task struct {
 
 	tc        *plan.TaskContext
 	truncated uint64 // the turn of the last truncate, or 0
-	load      []byte // the row of the load state, if the batch has a load
+	load      []byte // the row of the load state, if the batch changes it
 	moves     moves
 	sent      int64
 	onUnfit   onUnfit // for new rows
@@ -143,6 +143,11 @@ func (t *task) take(r *batch.Record) (err error) {
 			t.load = enc.AppendList(nil, t.columns, enc.AppendString)
 		}
 		return nil
+	case op == rowchange.Suspend || op == rowchange.Resume:
+		t.load = append(enc.AppendList(nil, t.columns, enc.AppendString), t.change.Body...)
+		return nil
+	case op == rowchange.Remove:
+		err = t.removeStored(t.change.Body)
 	case len(t.keys) == 0:
 		err = t.sendCounts()
 	default:
@@ -155,10 +160,12 @@ func (t *task) take(r *batch.Record) (err error) {
 	return err
 }
 
+// longestShown is how many characters of a value a message shows.
+const longestShown = 100
+
 // rowName names the new row of the current change by its key, or by its values if the table has no key. It uses the
 // database's text, because the bad value may be among them.
 func (t *task) rowName() string {
-	const longest = 100 // characters of a value
 	prefix, fields := "key ", t.keys
 	if len(fields) == 0 {
 		prefix, fields = "row of ", t.values
@@ -167,7 +174,7 @@ func (t *task) rowName() string {
 	for _, f := range fields {
 		text := "null"
 		if cells := t.change.New; f.cell >= 0 && f.cell < len(cells) && cells[f.cell].Text != nil {
-			text = fmt.Sprintf("%.*s", longest, cells[f.cell].Text)
+			text = fmt.Sprintf("%.*s", longestShown, cells[f.cell].Text)
 		}
 		texts = append(texts, text)
 	}
@@ -252,6 +259,15 @@ func (t *task) remove(key []byte) error {
 	}
 	t.moves.forget(key)
 	return t.send(t.tc.Out[t.table.Slot], key, delta{kind: kindRemove, turn: t.turn})
+}
+
+// removeStored removes a row by its stored key, or one copy of a row by its hash.
+func (t *task) removeStored(id []byte) error {
+	if len(t.keys) > 0 {
+		return t.remove(id)
+	}
+	t.row = count{truncated: t.truncated, turn: t.turn, added: -1}.append(t.row[:0])
+	return tooLarge(t.tc.Out[t.table.Slot-1].Add(id, t.row))
 }
 
 // removeUnfitKey removes the row that another policy has stored under the new key, which is rejected now.
@@ -366,13 +382,13 @@ func (f *field) value(cells []rowchange.Cell, unfit onUnfit) (value.Value, error
 	return v, nil
 }
 
-// End implements plan.Task. It sends the last truncate to every shard.
+// End implements plan.Task. It sends the last truncate and the row of the load state to every shard.
 func (t *task) End() error {
 	tc := t.tc
 	t.tc, t.moves = nil, moves{}
 	tc.Rows.Emitted += t.sent
 	tc.Rows.Add(plan.SentRows{To: t.table.Slot, Rows: t.sent})
-	if t.truncated == 0 {
+	if t.truncated == 0 && t.load == nil {
 		return nil
 	}
 	out, truncate := tc.Out[t.table.Slot], t.encode(delta{kindTruncate, t.truncated, t.load})

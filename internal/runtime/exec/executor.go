@@ -133,7 +133,8 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // from its predecessor.
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
 	compute.RefuseGoexit(func() { err = x.process(ctx, x.line.flight(b)) })
-	return x.located(x.sources.locate(ctx, b, err), b.Txid)
+	err = x.located(x.sources.locate(ctx, b, err), b.Txid)
+	return x.sources.inboxes.postponed(b, err)
 }
 
 func (x *Executor) process(ctx context.Context, f *flight) error {

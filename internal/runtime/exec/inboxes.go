@@ -28,6 +28,7 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 				Bounded: p.cfg.Bounded, Journaled: p.plan.Journal != nil,
 			},
 			Sources: sources, DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
+			Spill: p.cfg.Limits.Spill.Budget, Essential: essentialSources(p.plan),
 			Buffer: p.cfg.Limits.Fetched * int64(len(sources)) / int64(len(p.plan.Sources)),
 		}, saved)
 		if err != nil {
@@ -53,7 +54,7 @@ func (all inboxes) emitter(source string) emitter.Emitter {
 }
 
 // loading reports whether all batches wait for the copy of a table.
-func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Loading) }
+func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Holding) }
 
 // chooseReceived returns the next ranges of the inboxes. ok is false if no batch may run yet.
 func (p *planner) chooseReceived(limit emitter.Limit) (ranges []batch.Range, ok bool) {

@@ -11,13 +11,6 @@ import (
 
 // This file is the side of the inbox that the executor plans and commits batches with.
 
-// Loading reports whether a table waits for the batch that loads it. No other batch may run meanwhile.
-func (in *Inbox) Loading() bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return slices.ContainsFunc(in.lanes, func(l *lane) bool { return l.committed <= l.since })
-}
-
 // span is what a batch reads of one lane.
 type span struct {
 	start, end  int64
@@ -27,7 +20,9 @@ type span struct {
 
 // Choose returns the ranges of the next batch, which start at the given cursors. They end at the first consistent
 // checkpoint that reaches the limit, or else at the last. ok is false if the batch must not run, because it could not
-// load all tables that need it.
+// load all tables that need it, or end a suspension that holds the batches.
+//
+// A batch also ends where a table is suspended, so that the suspension commits even if no later batch can.
 func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limit) (ranges []batch.Range, ok bool) {
 	lanes, segments, ok := in.uncommitted()
 	if len(lanes) == 0 {
@@ -41,18 +36,34 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	unloaded := func(l *lane) bool { return spans[l].end <= l.since }
+	waits := func(l *lane) bool {
+		if s := spans[l]; s != nil {
+			return in.holds(l, s.end)
+		}
+		return in.holds(l, l.committed)
+	}
 	var records, bytes int64
+	complete := !slices.ContainsFunc(in.lanes, waits)
+	waited := !complete
 	for _, c := range in.pending {
 		if c.number >= segments {
 			break
 		}
-		if n := in.extend(spans, c); n > 0 {
-			records, bytes = records+n, bytes+c.size
+		added := in.extend(spans, c)
+		if added > 0 {
+			records += added
+			bytes += c.size
 		}
 		full := limit.Records > 0 && records >= limit.Records || limit.Bytes > 0 && bytes >= limit.Bytes
-		if full && c.ending == atConsistentCheckpoint && !slices.ContainsFunc(lanes, unloaded) {
+		suspends := added > 0 && !waited && in.batchFailure == nil && in.suspends(c)
+		waited = slices.ContainsFunc(in.lanes, waits)
+		complete = suspends || !waited
+		if (full || suspends) && complete && c.ending == atConsistentCheckpoint && !slices.ContainsFunc(lanes, unloaded) {
 			break
 		}
+	}
+	if !complete {
+		return nil, false
 	}
 	for _, l := range lanes {
 		if s := spans[l]; s.found {
@@ -66,10 +77,14 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 }
 
 // uncommitted returns the number of segments up to the last consistent checkpoint, and the lanes of which they have
-// records that have not committed. ok is false, and there are no lanes, if they lack the load of a table.
+// records that have not committed. ok is false, and there are no lanes, if they lack the load of a table, or
+// while a suspension holds the batches.
 func (in *Inbox) uncommitted() (lanes []*lane, segments uint64, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	if in.holder() != nil {
+		return nil, 0, false
+	}
 	if !in.held {
 		in.closeTail()
 	}
@@ -144,23 +159,37 @@ func (in *Inbox) Committed(ranges []batch.Range) {
 	defer in.mu.Unlock()
 	for _, r := range ranges {
 		if l := in.byPart[r.Partition]; l != nil {
-			l.committed = r.End
+			l.commit(r.End)
 		}
+	}
+	if in.batchFailure != nil && in.holder() == nil {
+		in.batchFailure = nil
 	}
 	read := in.readBy(ranges)
 	for _, c := range read {
 		in.bytes -= c.size
+		in.applied = c.position
 		in.noteDurable(c.position, c.number+1, false)
 	}
 	clear(read)
 	in.pending = in.pending[len(read):]
-	select {
-	case in.room <- struct{}{}:
-	default:
-	}
+	signal(in.room)
 }
 
-// Ends returns the offsets that cover all that the server has committed by now, including any load.
+// appliedPosition returns a position at which the server's tables were as the committed batches have left them, or 0 if
+// none is known.
+func (in *Inbox) appliedPosition() uint64 {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	behind := func(l *lane) bool { return l.committed < l.whole }
+	if in.tail.records == 0 && !in.held && !slices.ContainsFunc(in.lanes, behind) {
+		in.applied = in.position
+	}
+	return in.applied
+}
+
+// Ends returns the offsets that cover all that the server has committed by now, including any load. In a bounded run
+// they also cover the end of every suspension.
 func (in *Inbox) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -173,7 +202,7 @@ func (in *Inbox) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		case <-ctx.Done():
 		}
 	}()
-	if err := in.receiver.Sync(ctx); err != nil {
+	if err := in.sync(ctx); err != nil {
 		return nil, err
 	}
 	if in.cfg.Bounded { // the run may be too short for the receiver to save a position that no batch has

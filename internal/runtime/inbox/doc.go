@@ -11,4 +11,10 @@
 // A batch ends only at a consistent checkpoint, for all tables at once. So a transaction is applied by one batch
 // however large it is, and so are the copies of tables, with the changes that bring them to one point in time. That
 // batch spills to disk if necessary. No batch runs while a table waits for its first copy.
+//
+// Later copies are made in the background, by a fork of the receiver that writes to a scratch file (fork.go, spool.go):
+//
+//   - A resync (resync.go) compares the copy with a suspended table (suspend.go), and logs only the differences.
+//   - Verify (verify.go) makes the same comparison with a table that keeps changing, and only reports.
+//   - Staged (staged.go) passes the copy of a new table or column to the fill of a reload.
 package inbox

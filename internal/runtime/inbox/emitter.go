@@ -149,6 +149,9 @@ func (e *live) Status() []emitter.Status {
 	if s.Err == nil && blocked != "" {
 		s.Err = errors.New(blocked)
 	}
+	if s.Err == nil && in.waitsFor(l) {
+		s.Err = in.holdError(l)
+	}
 	s.AtEnd = s.Err == nil && s.End == l.committed && l.committed > l.since
 	oldest := in.tail.first
 	// Of the segments of a large transaction, only the last has its time.

@@ -27,6 +27,10 @@ type Config struct {
 	Buffer int64
 	// MaxRecords is the number of records at which a batch should be able to end. Zero means any number.
 	MaxRecords int64
+	// Spill is the memory budget of batches, of which a comparison takes a small part. Zero means no limit.
+	Spill int64
+	// Essential names the sources without which no batch may run. Their suspension holds the batches.
+	Essential []string
 	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not
 	// block.
 	Wake func()
@@ -50,7 +54,9 @@ type Inbox struct {
 
 	stop     context.CancelFunc
 	stopped  chan struct{}
-	requests chan *loadRequest
+	requests chan *request
+	// resyncDue signals that a table may need a resync.
+	resyncDue chan struct{}
 
 	// open has the latest records of the current transaction. Only the receiver's writing goroutine uses it.
 	open draft
@@ -77,6 +83,12 @@ type Inbox struct {
 	room       chan struct{}
 	failure    error // why the receiver does not receive at present
 	fatal      chan struct{}
+
+	applied       uint64  // see appliedPosition
+	streaming     bool    // the current run of the receiver has reached a consistent checkpoint
+	resync        *resync // nil unless one is running
+	resyncFailure error   // of the last resync
+	batchFailure  error   // see HoldAfter
 }
 
 // lane is one table's share of the log.
@@ -88,6 +100,11 @@ type lane struct {
 	// These are offsets: of the next batch after the committed ones, and of the ends of the segments that are counted
 	// by Inbox.consistent, Inbox.whole and Inbox.segments.
 	committed, consistent, whole, end int64
+
+	essential bool // see Config
+	// suspension is that of the committed table, or nil. marks are the pending records that change it.
+	suspension *receiver.Suspension
+	marks      []mark
 }
 
 // closed is a segment that is pending.
@@ -107,11 +124,11 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	in := &Inbox{
 		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
 		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),
-		requests: make(chan *loadRequest),
+		requests: make(chan *request), resyncDue: make(chan struct{}, 1),
 	}
 	in.open.tables, in.tail.tables = make([]draftPart, len(cfg.Sources)), make([]draftPart, len(cfg.Sources))
 	for _, s := range cfg.Sources {
-		l := &lane{source: s}
+		l := &lane{source: s, essential: slices.Contains(cfg.Essential, s.Table.Source)}
 		in.lanes, in.byPart[s.Partition()] = append(in.lanes, l), l
 	}
 	for _, at := range saved {
@@ -182,9 +199,12 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 	tables := map[string]declared{}
 	for _, l := range in.lanes {
 		table := l.source.Table
-		layout := fmt.Sprintf("%q %q %q %s", table.Name, table.Columns, table.Key, l.source.Layout)
+		layout := layoutOf(l.source)
 		unloaded, _, err := replica.Unloaded(ctx, snap.Get, l.source)
 		if err != nil {
+			return err
+		}
+		if l.suspension, err = replica.SuspensionOf(ctx, snap.Get, l.source); err != nil {
 			return err
 		}
 		was := in.note.Tables[table.Source]
@@ -201,14 +221,20 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 	return nil
 }
 
+// layoutOf returns a text that changes whenever a source's table must be copied again for its declaration.
+func layoutOf(s *plan.Received) string {
+	return fmt.Sprintf("%q %q %q %s", s.Table.Name, s.Table.Columns, s.Table.Key, s.Layout)
+}
+
 // push adds a closed segment to the log, without its records. The caller holds in.mu, unless the inbox is being opened.
 func (in *Inbox) push(s segment, size int64) *closed {
 	for i := range s.parts {
 		p := &s.parts[i]
-		p.records, p.columns = nil, nil
 		if l := in.byPart[p.partition]; l != nil {
 			l.end = max(l.end, p.end())
+			l.findMarks(p)
 		}
+		p.records, p.columns = nil, nil
 	}
 	c := &closed{segment: s, number: in.segments, size: size}
 	in.pending, in.segments, in.bytes = append(in.pending, c), in.segments+1, in.bytes+size
@@ -240,6 +266,7 @@ func (in *Inbox) dropIncomplete() (stored bool) {
 	}
 	for _, l := range in.lanes {
 		l.end = l.whole
+		l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.offset >= l.whole })
 	}
 	return stored
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -26,7 +27,11 @@ func (in *Inbox) Start() {
 	in.stop, in.stopped = stop, make(chan struct{})
 	go func() {
 		defer close(in.stopped)
+		var resyncs sync.WaitGroup
+		resyncs.Go(func() { in.resyncAll(ctx) })
 		in.receive(ctx)
+		stop()
+		resyncs.Wait()
 	}()
 }
 
@@ -61,17 +66,26 @@ func (in *Inbox) receive(ctx context.Context) {
 // rollBack discards the current transaction of a receiver that has ended with err. It returns the previous failure,
 // unless the receiver has committed since.
 func (in *Inbox) rollBack(ctx context.Context, err error) (previous error) {
+	in.discardOpen(ctx)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	previous = in.failure
+	in.failure = err
+	return previous
+}
+
+// discardOpen discards the current transaction. The receiver must not be running.
+func (in *Inbox) discardOpen(ctx context.Context) {
 	in.open.reset()
 	in.writing.Lock()
 	defer in.writing.Unlock()
 	in.mu.Lock()
 	discard := pebblestate.Input{Log: in.name, Note: in.note.encode(), Discard: in.dropIncomplete(), DiscardFrom: in.whole}
-	previous, in.failure = in.failure, err
+	in.streaming = false
 	in.mu.Unlock()
 	if discard.Discard {
 		_ = in.cfg.DB().WriteInput(ctx, discard) // it only frees space: no run reads past the last checkpoint
 	}
-	return previous
 }
 
 // Err returns the permanent failure of the receiver, or nil.
@@ -93,8 +107,11 @@ func (w writer) Saved() receiver.Saved {
 	defer in.mu.Unlock()
 	in.closeTail()
 	saved := receiver.Saved{State: in.note.State, Position: in.position, Load: slices.Clone(in.note.Load), Restored: in.note.Restored}
+	unloaded := func(l *lane) bool { return l.whole <= l.since }
+	begun := func(l *lane) bool { return l.committed > 0 }
+	saved.Serving = slices.ContainsFunc(in.lanes, begun) && !slices.ContainsFunc(in.lanes, unloaded)
 	for _, l := range in.lanes {
-		if l.whole <= l.since {
+		if unloaded(l) || l.logged() != nil {
 			saved.Load = append(saved.Load, l.source.Table.Source)
 		}
 	}
@@ -122,6 +139,10 @@ func (w writer) Append(ctx context.Context, table int, record []byte) error {
 func (w writer) Commit(ctx context.Context, at receiver.Checkpoint) error {
 	in := w.in
 	in.mu.Lock()
+	if at.Consistent && !in.streaming {
+		in.streaming = true
+		signal(in.resyncDue)
+	}
 	changes := in.open.records > 0 || in.segments > in.whole || in.held && at.Consistent
 	if changes && !at.Consistent && !in.held {
 		in.closeTail() // so that a batch can end before this transaction

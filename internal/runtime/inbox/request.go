@@ -4,44 +4,64 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
-// loadRequest is one call of Inbox.RequestLoad.
-type loadRequest struct {
-	sources []string
-	saved   chan error // has room for the outcome
+// request is work that must be done between two runs of the receiver.
+type request struct {
+	do   func(context.Context) error
+	done chan error // has room for the outcome
 }
 
-// RequestLoad makes the running receiver copy the tables of some sources again. It ignores those of other inboxes, and
-// returns once the request is durable.
+// RequestLoad makes the running inbox resync the tables of some sources. It ignores those of other inboxes, and returns
+// once the request is durable.
 func (in *Inbox) RequestLoad(ctx context.Context, sources []string) error {
-	var own []string
-	for _, source := range sources {
-		if in.Emitter(source) != nil {
-			own = append(own, source)
-		}
-	}
-	if own == nil {
+	lanes := in.lanesOf(sources)
+	if len(lanes) == 0 {
 		return nil
 	}
-	r := &loadRequest{sources: own, saved: make(chan error, 1)}
+	// The receiver is stopped first, so that no earlier state of it can acknowledge the request.
+	return in.interrupt(ctx, func(ctx context.Context) error {
+		in.mu.Lock()
+		for _, l := range lanes {
+			in.resync.abandon(l)
+		}
+		in.mu.Unlock()
+		return in.writeAhead(ctx, func(n *note) { n.requestLoad(sources) })
+	})
+}
+
+// lanesOf returns the lanes of those of some sources that the inbox has.
+func (in *Inbox) lanesOf(sources []string) []*lane {
+	return slices.DeleteFunc(slices.Clone(in.lanes), func(l *lane) bool { return !slices.Contains(sources, l.source.Table.Source) })
+}
+
+// interrupt stops the receiver, calls do, and starts the receiver again. do may write to the log.
+func (in *Inbox) interrupt(ctx context.Context, do func(context.Context) error) error {
+	r := &request{do: do, done: make(chan error, 1)}
 	select {
 	case in.requests <- r:
-		return <-r.saved
+		return <-r.done
 	case <-in.stopped:
-		return cmp.Or[error](in.Err(), batch.NewError(batch.Transient, batch.CodeUnavailable, "resync", errors.New("the source is closed"), "try again"))
+		return in.closedError()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// interruptibly calls f with a context that a request for a load ends. It saves the request after f has returned, so
-// that no earlier state of the receiver can acknowledge it. The result is then nil.
+var errClosed = batch.NewError(batch.Transient, batch.CodeUnavailable, "copy", errors.New("the source is closed"), "try again")
+
+func (in *Inbox) closedError() error { return cmp.Or[error](in.Err(), errClosed) }
+
+// interruptibly calls f with a context that a request ends. It serves the request after f has returned, and the result
+// is then nil.
 func (in *Inbox) interruptibly(ctx context.Context, f func(context.Context) error) error {
 	running, interrupt := context.WithCancel(ctx)
-	taken := make(chan *loadRequest, 1)
+	taken := make(chan *request, 1)
 	go func() {
 		defer interrupt()
 		select {
@@ -57,6 +77,29 @@ func (in *Inbox) interruptibly(ctx context.Context, f func(context.Context) erro
 	if r == nil {
 		return err
 	}
-	r.saved <- in.writeAhead(ctx, func(n *note) { n.requestLoad(r.sources) })
+	in.discardOpen(ctx)
+	err = r.do(ctx)
+	in.discardOpen(ctx)
+	r.done <- err
 	return nil
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// await calls holds until it returns true or an error. It is for rare waits, which need not end at once.
+func await(ctx context.Context, holds func() (bool, error)) error {
+	const pause = 10 * time.Millisecond
+	for {
+		if ok, err := holds(); ok || err != nil {
+			return err
+		}
+		if delay.Sleep(ctx, pause) != nil {
+			return context.Cause(ctx)
+		}
+	}
 }

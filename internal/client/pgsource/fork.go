@@ -1,0 +1,115 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
+)
+
+// fork implements receiver.Fork. It works like PostgreSQL's own table synchronization: a temporary slot gives it the
+// snapshot, and then the changes that follow. It shares the publication of the original receiver.
+type fork struct {
+	*Receiver
+	original *Receiver
+	saved    []byte // the state of the original
+}
+
+// Fork implements receiver.Receiver.
+func (r *Receiver) Fork(state []byte, tables []receiver.Table) receiver.Fork {
+	r.forks.Add(1)
+	f := &fork{Receiver: r.db.newReceiver(r.env, tables), original: r, saved: state}
+	f.forked = true
+	f.db.Resync = true // a gap ends the fork, and not the run
+	return f
+}
+
+// Close implements receiver.Fork.
+func (f *fork) Close() { f.original.forks.Add(-1) }
+
+// sharesPublication reports whether another receiver may need tables of the publication that this one lacks.
+func (r *Receiver) sharesPublication() bool { return r.forked || r.forks.Load() > 0 }
+
+var errOtherLog = batch.NewError(batch.Transient, batch.CodeUnavailable, "copy",
+	errors.New("the server or the replication slot has changed during the copy"), "")
+
+// Run implements receiver.Receiver.
+func (f *fork) Run(ctx context.Context, in receiver.Inbox) error {
+	original, err := stateOf(receiver.Saved{State: f.saved})
+	if err != nil {
+		return err
+	}
+	s := &session{Receiver: f.Receiver, in: in}
+	defer s.close()
+	at, err := s.prepareFork(ctx, &original)
+	if err != nil {
+		return err
+	}
+	if err := s.loadFrom(ctx, at); err != nil {
+		return err
+	}
+	if err := s.load(ctx, original.Slot); err != nil {
+		return err
+	}
+	if err := s.follow(ctx); !errors.Is(err, errStartAgain) {
+		return err
+	}
+	return errChangedSinceSnapshot
+}
+
+// prepareFork is prepare for a fork. It returns the snapshot of the session's temporary slot.
+func (s *session) prepareFork(ctx context.Context, original *state) (snapshot, error) {
+	log, err := s.connect(ctx)
+	if err != nil {
+		return snapshot{}, err
+	}
+	s.state = state{
+		Slot: original.Slot, Started: true, System: log.system, Database: log.database, Timeline: log.timeline,
+		Tables: map[string]*tracked{},
+	}
+	if !original.readsSameLog(&s.state) {
+		return snapshot{}, errOtherLog
+	}
+	cat, err := s.review(ctx)
+	if err != nil {
+		return snapshot{}, err
+	}
+	if err := s.publish(ctx, cat); err != nil {
+		return snapshot{}, err
+	}
+	s.db.Publication = s.publicationName()
+	s.state.Slot = temporaryName(original.Slot)
+	at, err := s.exportSnapshot(ctx, s.stream, s.state.Slot)
+	s.received.Store(uint64(at.point))
+	return at, err
+}
+
+func (s *state) readsSameLog(other *state) bool {
+	return s.Started && !s.Restored && s.System == other.System && s.Database == other.Database && s.Timeline == other.Timeline
+}
+
+// Join implements receiver.Fork.
+func (f *fork) Join(original, own []byte, position uint64) ([]byte, error) {
+	began, errBegan := stateOf(receiver.Saved{State: f.saved})
+	joined, errOriginal := stateOf(receiver.Saved{State: original})
+	copied, errOwn := stateOf(receiver.Saved{State: own})
+	if err := cmp.Or(errBegan, errOriginal, errOwn); err != nil {
+		return nil, err
+	}
+	if !joined.readsSameLog(&copied) || joined.Slot != began.Slot {
+		return nil, errOtherLog
+	}
+	for _, t := range f.tables {
+		known := copied.Tables[t.Source]
+		if known == nil {
+			return nil, errChangedSinceSnapshot
+		}
+		known.Point = pgoutput.LSN(position)
+		joined.Tables[t.Source] = known
+		delete(joined.Faults, t.Source)
+	}
+	return joined.encode(), nil
+}

@@ -1,0 +1,49 @@
+package exec
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// While a table is suspended, the others advance. What is computed from both is then no state that the database was in,
+// so it must neither leave the process nor stop it.
+
+// essentialSources names the tables whose suspension holds all batches, because they may meet another source on the way
+// to an external system that cannot be corrected afterwards.
+func essentialSources(p *plan.Plan) (sources []string) {
+	if p.IsSQL() {
+		for _, s := range p.Definition.Sinks {
+			if s.State == "" && len(s.Sources) > 1 {
+				sources = append(sources, s.Sources...)
+			}
+		}
+		return sources
+	}
+	hasSinks := slices.ContainsFunc(p.Sinks, func(s *plan.Sink) bool { return s.Name != plan.DeadLettersSink })
+	if len(p.Sources) > 1 && (hasSinks || len(p.ExternalStates) > 0) {
+		return p.DatabaseTables()
+	}
+	return nil
+}
+
+// postponed makes a batch's failure on its rows transient if a table is suspended. The batch then waits, and runs
+// together with the end of the suspension.
+func (all inboxes) postponed(b *batch.Batch, failure error) error {
+	if failure == nil || batch.KindOf(failure) != batch.Permanent {
+		return failure
+	}
+	ofRows := []batch.Code{batch.CodeBadRecord, batch.CodeOverflow, batch.CodeUserError, batch.CodeDeadLetters}
+	if !slices.Contains(ofRows, batch.CodeOf(failure)) {
+		return failure
+	}
+	for _, in := range all {
+		if in.HoldAfter(b.Ranges, failure) {
+			return batch.NewError(batch.Transient, batch.CodeSuspended, "process", errors.New(failure.Error()),
+				"none is needed yet: a table is suspended, and the batch runs again once that has been copied")
+		}
+	}
+	return failure
+}

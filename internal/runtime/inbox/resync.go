@@ -1,0 +1,221 @@
+package inbox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// resync is one attempt to end the suspension of some tables. Their stored rows do not change meanwhile. So it can
+// compare them with a copy at leisure, and then log the differences, followed by the changes since the copy.
+type resync struct {
+	lanes  []*lane
+	cancel context.CancelCauseFunc
+	fork   *fork // nil until it has started; guarded by Inbox.mu
+}
+
+var errSuperseded = errors.New("the resync is superseded")
+
+// abandon ends the resync if it includes a table. r may be nil.
+func (r *resync) abandon(l *lane) {
+	if r != nil && slices.Contains(r.lanes, l) {
+		r.cancel(errSuperseded)
+	}
+}
+
+// maxResyncRetry limits the pause after a failed resync. Each attempt may read whole tables.
+const maxResyncRetry = time.Minute
+
+// resyncAll resyncs the suspended tables that have no fault, until ctx ends.
+func (in *Inbox) resyncAll(ctx context.Context) {
+	pause := minRetry
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-in.resyncDue:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+		err := in.resyncOnce(ctx)
+		in.mu.Lock()
+		previous := in.resyncFailure
+		in.resync = nil
+		in.resyncFailure = err
+		in.mu.Unlock()
+		if err == nil {
+			pause = minRetry
+			continue
+		}
+		if previous == nil || previous.Error() != err.Error() {
+			in.cfg.Logger.Warn("a resync has failed, and is retried", "error", err)
+		}
+		retry = time.After(pause)
+		pause = min(2*pause, maxResyncRetry)
+	}
+}
+
+// resyncOnce resyncs all tables that need it together. It returns nil if it is cancelled.
+func (in *Inbox) resyncOnce(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	r := &resync{cancel: cancel}
+	in.mu.Lock()
+	in.closeTail()
+	for _, l := range in.lanes {
+		if s := l.logged(); in.streaming && s != nil && !s.Faulty {
+			r.lanes = append(r.lanes, l)
+		}
+	}
+	in.resync = r
+	in.mu.Unlock()
+	if r.lanes == nil {
+		return nil
+	}
+	if err := in.runResync(ctx, r); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+func (in *Inbox) runResync(ctx context.Context, r *resync) error {
+	f, err := in.startFork(sourcesOf(r.lanes))
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	in.mu.Lock()
+	r.fork = f
+	in.mu.Unlock()
+	if err := f.awaitCopies(ctx); err != nil {
+		return err
+	}
+	repairs, err := in.newSpool()
+	if err != nil {
+		return err
+	}
+	defer repairs.close()
+	for table, l := range r.lanes {
+		if err := in.findRepairs(ctx, f, table, l, repairs); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(repairs.flush(), f.catchUp(ctx)); err != nil {
+		return err
+	}
+	return in.interrupt(ctx, func(context.Context) error {
+		return in.join(ctx, f, f.changes, f.point, func(add recordFunc) error {
+			return repairs.records(ctx, extent{to: repairs.size()}, add)
+		})
+	})
+}
+
+func sourcesOf(lanes []*lane) (sources []*plan.Received) {
+	for _, l := range lanes {
+		sources = append(sources, l.source)
+	}
+	return sources
+}
+
+// findRepairs adds the records that make a stored table equal to its copy to a spool.
+func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, repairs *spool) error {
+	settled, err := in.awaitSettled(ctx, l)
+	if err != nil {
+		return err
+	}
+	if !settled { // the copy then replaces whatever the pending records leave
+		return f.spool.records(ctx, f.copies[table], repairs.add)
+	}
+	db := in.cfg.DB()
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	c := newComparison(db, snap, l.source, in.cfg.Spill)
+	defer c.close()
+	if err := f.spool.records(ctx, f.copies[table], func(_ int, record []byte) error { return c.Add(record) }); err != nil {
+		return err
+	}
+	var differing int64
+	equal, err := c.compare(ctx, func(d plan.RowDifference) error {
+		differing++
+		return repairs.add(table, d.Repair)
+	})
+	if err == nil {
+		in.cfg.Logger.Info("a table is compared with its copy", "table", l.source.Table.Source, "equal", equal, "different", differing)
+	}
+	return err
+}
+
+// awaitSettled waits until batches have applied all changes of a suspended table's rows. It returns false if they are
+// held, or take so long that they may be paused or failing.
+func (in *Inbox) awaitSettled(ctx context.Context, l *lane) (settled bool, err error) {
+	const patience = 10 * time.Second
+	began := time.Now()
+	err = await(ctx, func() (bool, error) {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		resumes := slices.ContainsFunc(l.marks, func(m mark) bool { return m.suspension == nil })
+		settled = !resumes && l.whole-l.committed == int64(len(l.marks))
+		return settled || in.holder() != nil || time.Since(began) > patience, nil
+	})
+	return settled, err
+}
+
+// Resyncing returns the status of the receiver that copies the suspended tables, which is zero if there is none, and
+// why the last attempt has failed.
+func (in *Inbox) Resyncing() (_ receiver.Status, failure error) {
+	in.mu.Lock()
+	var f *fork
+	if in.resync != nil {
+		f = in.resync.fork
+	}
+	failure = in.resyncFailure
+	in.mu.Unlock()
+	if f == nil {
+		return receiver.Status{}, failure
+	}
+	return f.receiver.Status(), failure
+}
+
+// sync is Receiver.Sync. In a bounded run it also waits for the end of all suspensions, and fails if one cannot end.
+func (in *Inbox) sync(ctx context.Context) error {
+	for {
+		if err := in.receiver.Sync(ctx); err != nil || !in.cfg.Bounded {
+			return err
+		}
+		if done, err := in.resynced(); done || err != nil {
+			return err
+		}
+		if err := await(ctx, in.resynced); err != nil {
+			return err
+		}
+	}
+}
+
+// resynced reports whether no table is suspended at the last consistent checkpoint. It fails if one will stay so.
+func (in *Inbox) resynced() (bool, error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.resyncFailure != nil && batch.KindOf(in.resyncFailure) == batch.Permanent {
+		return false, in.resyncFailure
+	}
+	var fault error
+	for _, l := range in.lanes {
+		switch s := l.suspensionAt(l.consistent); {
+		case s == nil:
+		case s.Faulty:
+			fault = cmp.Or(fault, FaultError(l.source.Table.Source, s))
+		default:
+			return false, nil
+		}
+	}
+	return fault == nil, fault
+}

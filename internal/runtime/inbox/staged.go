@@ -1,0 +1,194 @@
+package inbox
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Staged copies the tables that the next version of a pipeline adds or declares differently, while the running version
+// continues. A fill reads the records, and stores the tables. Only Sources and Status may be called concurrently.
+type Staged struct {
+	in     *Inbox
+	all    []*plan.Received // of the next version
+	copied []*plan.Received
+	fork   atomic.Pointer[fork]
+
+	failures int       // of forks
+	retryAt  time.Time // zero unless the fork has failed
+
+	read     int64  // the offset in the fork's spool up to which Read has passed the records
+	position uint64 // up to which Read has passed the changes
+	chunk    batch.Chunk
+	data     []byte // of the chunk's records
+	offset   int64  // of the next record
+}
+
+// stagedAttempts is how often a copy for a reload is tried, and stagedRetry the pause in between.
+const (
+	stagedAttempts = 5
+	stagedRetry    = time.Second
+)
+
+// Stage begins to copy those of the next version's sources of this server that need it. It returns nil if none does, or
+// if no batch can run at present. The next version then loads them itself.
+func (in *Inbox) Stage(_ context.Context, sources []*plan.Received) (*Staged, error) {
+	copied := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool {
+		l := in.byPart[s.Partition()]
+		return l != nil && layoutOf(l.source) == layoutOf(s)
+	})
+	if len(copied) == 0 || in.Holding() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
+		return nil, nil
+	}
+	f, err := in.startFork(copied)
+	if err != nil {
+		return nil, err
+	}
+	s := &Staged{in: in, all: sources, copied: copied}
+	s.fork.Store(f)
+	return s, nil
+}
+
+// Sources names the sources that are being copied.
+func (s *Staged) Sources() (names []string) {
+	for _, source := range s.copied {
+		names = append(names, source.Table.Source)
+	}
+	return names
+}
+
+// Status returns the progress of the copy.
+func (s *Staged) Status() receiver.Status { return s.fork.Load().receiver.Status() }
+
+// Read passes the records that it has not passed yet, up to the position of the committed batches. A chunk is valid only
+// during the call. Until the copies are finished and the batches have passed them, it passes nothing and returns false.
+// Once the inbox is closed, the records give the tables exactly the rows that belong to the last txid.
+func (s *Staged) Read(ctx context.Context, yield func(source string, c *batch.Chunk) error) (aligned bool, _ error) {
+	f := s.fork.Load()
+	if err := context.Cause(f.running); err != nil {
+		return false, s.retry(err)
+	}
+	if isClosed(s.in.stopped) {
+		var cancel context.CancelFunc
+		ctx, cancel = briefly(ctx)
+		defer cancel()
+	}
+	if !isClosed(f.copied) {
+		return false, nil
+	}
+	position, err := s.committedPosition(ctx)
+	if err != nil || position < f.point {
+		return false, err
+	}
+	changes, err := f.changesUpTo(ctx, max(s.read, f.changes), position)
+	if err != nil {
+		return false, err
+	}
+	unread := []extent{changes}
+	if s.read == 0 {
+		unread = slices.Concat(f.copies, unread)
+	}
+	for _, e := range unread {
+		if err := s.pass(ctx, f, e, yield); err != nil {
+			return false, err
+		}
+	}
+	s.read = changes.to
+	s.position = position
+	return true, nil
+}
+
+// committedPosition also asks the store, which may have a batch that the inbox has not been notified of.
+func (s *Staged) committedPosition(ctx context.Context) (uint64, error) {
+	snap, err := s.in.cfg.DB().Snapshot()
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	stored, err := s.in.lastRead(ctx, snap)
+	return max(stored, s.in.appliedPosition(), s.position), err
+}
+
+// retry replaces a fork that has failed before any of its records was read, or else returns the failure.
+func (s *Staged) retry(failure error) error {
+	if s.read > 0 || batch.KindOf(failure) == batch.Permanent || s.failures+1 == stagedAttempts {
+		return failure
+	}
+	if s.retryAt.IsZero() {
+		s.in.cfg.Logger.Warn("a copy has failed, and is retried", "error", failure)
+		s.retryAt = time.Now().Add(stagedRetry)
+	}
+	if time.Now().Before(s.retryAt) {
+		return nil
+	}
+	f, err := s.in.startFork(s.copied)
+	if err != nil {
+		return err
+	}
+	s.failures++
+	s.retryAt = time.Time{}
+	s.fork.Swap(f).close()
+	return nil
+}
+
+// pass passes the records of an extent in chunks.
+func (s *Staged) pass(ctx context.Context, f *fork, e extent, yield func(string, *batch.Chunk) error) error {
+	current := 0
+	flush := func() error {
+		if len(s.chunk.Records) == 0 {
+			return nil
+		}
+		table := &s.copied[current].Table
+		s.chunk.Fields = table.Columns
+		err := yield(table.Source, &s.chunk)
+		s.chunk.Records = s.chunk.Records[:0]
+		s.data = s.data[:0]
+		return err
+	}
+	err := f.spool.records(ctx, e, func(table int, record []byte) error {
+		if table != current || len(s.data) >= segmentBytes {
+			if err := flush(); err != nil {
+				return err
+			}
+			current = table
+		}
+		s.data = append(s.data, record...)
+		s.chunk.Records = append(s.chunk.Records, batch.Record{Offset: s.offset, Value: s.data[len(s.data)-len(record):]})
+		s.offset++
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+// Finish lets the next version continue the tables where the last Read has left them. It is called after the store has
+// switched to that version, and before its inbox is opened. If it fails, or is never called, that inbox loads the tables.
+func (s *Staged) Finish(ctx context.Context) error {
+	cfg := s.in.cfg
+	cfg.Sources = s.all
+	head, err := cfg.DB().Store().Load(ctx)
+	if err != nil {
+		return err
+	}
+	next, err := Open(ctx, cfg, head.Positions)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := briefly(ctx) // no executor would reopen a store that fails
+	defer cancel()
+	return next.join(ctx, s.fork.Load(), s.read, s.position, func(recordFunc) error { return nil })
+}
+
+// Close ends the copy and frees its space. It must be called once.
+func (s *Staged) Close() {
+	s.fork.Load().close()
+	// If the old version continues, its receiver stops the server from sending the new tables when it starts again.
+	_ = s.in.interrupt(context.Background(), func(context.Context) error { return nil })
+}
