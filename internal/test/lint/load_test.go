@@ -39,6 +39,8 @@ func (p *listed) name() string { return strings.TrimPrefix(p.ImportPath, module+
 type tree struct {
 	ours []*listed // in import path order
 	all  map[string]*listed
+	// imports is shared by all checks, so that each dependency is read once.
+	imports types.Importer
 }
 
 // uncompiled is a package that only registers a driver. No rule needs its types, and compiling that driver takes minutes.
@@ -62,8 +64,17 @@ var load = sync.OnceValues(func() (*tree, error) {
 	for path, p := range compiled.all {
 		*t.all[path] = *p
 	}
+	t.imports = importer.ForCompiler(token.NewFileSet(), "gc", t.openExport)
 	return t, nil
 })
+
+func (t *tree) openExport(path string) (io.ReadCloser, error) {
+	p := t.all[path]
+	if p == nil || p.Export == "" {
+		return nil, fmt.Errorf("no export data for %s: does it compile?", path)
+	}
+	return os.Open(p.Export)
+}
 
 // list returns the packages that go list finds with the arguments, and their dependencies.
 func list(args ...string) (*tree, error) {
@@ -119,13 +130,7 @@ func (t *tree) check(path string, files map[string]any) (*checked, error) {
 		}
 		c.files = append(c.files, f)
 	}
-	conf := types.Config{Importer: importer.ForCompiler(c.fset, "gc", func(path string) (io.ReadCloser, error) {
-		p := t.all[path]
-		if p == nil || p.Export == "" {
-			return nil, fmt.Errorf("no export data for %s: does it compile?", path)
-		}
-		return os.Open(p.Export)
-	})}
+	conf := types.Config{Importer: t.imports}
 	_, err := conf.Check(path, c.fset, c.files, c.info)
 	return c, err
 }
