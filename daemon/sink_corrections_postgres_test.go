@@ -111,7 +111,7 @@ func TestANewZoneKeepsTheRowsOfUnchangedKeys(t *testing.T) {
 			db.exec("UPDATE daily SET note = 'kept'; UPDATE orders SET note = 'kept'; INSERT INTO notes SELECT day FROM daily")
 			j.replace("Europe/Berlin", "Asia/Tokyo")
 			j.succeeds("migrate", "--accept", "--rebuild", "all")
-			j.run(0)
+			j.lacks(j.run(0), "unusual form")
 			db.expect("SELECT daily::text FROM daily ORDER BY 1", "(2026-03-03,1,)", "(2026-03-05,1,kept)")
 			db.expect("SELECT day::text FROM notes", "2026-03-05")
 			if other != "" {

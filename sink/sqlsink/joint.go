@@ -32,7 +32,7 @@ func (s abilities) Connection() string {
 			others = append(others, peer)
 		}
 	}
-	if len(same) == 0 {
+	if len(same) == 0 && !s.cascadesToItself() {
 		return ""
 	}
 	// A constraint that involves a sink of another connection relies on commits in the order of the pipeline.
@@ -44,10 +44,22 @@ func (s abilities) Connection() string {
 	return address
 }
 
+// Relation implements sinkport.Joiner.
+func (s abilities) Relation(other sink.Sink) sinkport.Relation {
+	switch o, ok := other.(*Sink); {
+	case !ok, o.cfg.Path != s.cfg.Path:
+	case s.hasRowsOf(o):
+		return sinkport.SameRows
+	case o.shape.identity == s.shape.identity, s.refersTo(o), o.refersTo(s.Sink):
+		return sinkport.Tied
+	}
+	return sinkport.Unrelated
+}
+
 // joint is the transaction of several sinks.
 type joint struct {
 	members []*member // those that write, in the order of the pipeline
-	held    []*member // those whose tables have the batch already
+	held    []*member // those whose tables have their output already
 	// enter is called for each member when a transaction has begun.
 	enter func(s *Sink, ctx context.Context, tx *transaction) error
 
@@ -67,7 +79,9 @@ type member struct {
 	*Sink
 	index   int // among the arguments of newJoint
 	output  *sink.Output
-	pending bool // see sinkport.Member
+	pending bool            // see sinkport.Member
+	held    bool            // likewise
+	lacks   map[string]bool // if it is held: the keys of the rows that the table has refused
 
 	// These are set in each transaction.
 	rekeys    bool                // it deletes its former keys
@@ -81,8 +95,10 @@ type member struct {
 func newJoint(members []sinkport.Member) *joint {
 	j := &joint{enter: (*Sink).enter}
 	for i, m := range members {
-		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out, pending: m.Pending}
+		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out, pending: m.Pending, held: m.Held}
 		if m.Held {
+			next.index = 0 // its errors count as those of a member that writes
+			next.lacks = map[string]bool{}
 			j.held = append(j.held, next)
 		} else {
 			j.members = append(j.members, next)
@@ -137,6 +153,10 @@ func (j *joint) write(ctx context.Context, limit int) ([]sink.Refusal, error) {
 			j.order, j.reuser = deletesFirst, j.current
 		case len(refused) > 0 && j.mayNeedOtherRows():
 			j.movesLast = true
+		case len(refused) > 0 && j.current.held:
+			if err := j.current.giveUp(refused, limit > 1); err != nil {
+				return nil, err
+			}
 		case len(refused) > 0, !j.tx.postponesChecks:
 			return refused, nil
 		default:
@@ -153,13 +173,14 @@ func (j *joint) write(ctx context.Context, limit int) ([]sink.Refusal, error) {
 }
 
 func (j *joint) begin(ctx context.Context) error {
+	j.current = j.writer()
 	tx, err := j.current.begin(ctx)
 	if err != nil {
 		return err
 	}
 	_, defers := j.current.dialect.(cataloged)
 	tx.joint = j
-	tx.postponesChecks = defers && j.violation == nil && len(j.members) > 1
+	tx.postponesChecks = defers && j.violation == nil && (len(j.members) > 1 || j.members[0].cascadesToItself())
 	j.setTransaction(tx)
 	for _, j.current = range j.members {
 		if err := j.enter(j.current.Sink, ctx, tx); err != nil {
@@ -167,6 +188,14 @@ func (j *joint) begin(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// writer returns the current member or, if that is held, another one. A held member has no part in the transaction's end.
+func (j *joint) writer() *member {
+	if j.current.held {
+		return j.members[0]
+	}
+	return j.current
 }
 
 // setTransaction gives each member the transaction, so that claiming or closing any of them ends it.
@@ -246,7 +275,7 @@ func (j *joint) rollback() error {
 		return nil
 	}
 	j.setTransaction(nil)
-	for _, m := range j.members {
+	for _, m := range slices.Concat(j.members, j.held) {
 		m.keys.idle = false // a second step takes the forms that the first has written for committed
 	}
 	return tx.rollback()
@@ -254,7 +283,7 @@ func (j *joint) rollback() error {
 
 // abandon is Sink.abandon for all members.
 func (j *joint) abandon(op string, err error) error {
-	err = j.current.abandon(op, err)
+	err = j.writer().abandon(op, err)
 	for _, m := range j.members {
 		m.drop()
 	}
@@ -291,7 +320,7 @@ func (j *joint) commit(ctx context.Context) error {
 			return err
 		}
 	}
-	return j.current.publish()
+	return j.writer().publish()
 }
 
 // Abort implements sinkport.Prepared.

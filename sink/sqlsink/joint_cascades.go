@@ -18,7 +18,7 @@ var errChildrenFirst = errors.New("a deletion cascades to a row that the batch w
 
 // findCascades sets member.removes and member.cascades.
 func (j *joint) findCascades(ctx context.Context, m *member) (err error) {
-	if len(j.members)+len(j.held) == 1 {
+	if len(j.members)+len(j.held) == 1 && !m.cascadesToItself() {
 		return nil
 	}
 	m.removes = m.rekeys || hasDeletions(m.output)
@@ -42,9 +42,12 @@ func (j *joint) watch(ctx context.Context, st step) (all []watched, _ error) {
 		return nil, nil
 	}
 	for _, m := range slices.Concat(j.members, j.held) {
-		writesLater := j.awaits(m.Sink, true)
+		writesLater := !m.held && j.awaits(m.Sink, true)
 		inReach := m.hasTableOf(st.member) || writesLater && len(m.shape.parents) > 0
-		if m == st.member || len(m.cfg.Key) == 0 || !inReach {
+		if m == st.member {
+			inReach = writesLater && m.cascadesToItself()
+		}
+		if len(m.cfg.Key) == 0 || !inReach {
 			continue
 		}
 		lost, err := m.foreignData(ctx, j.tx)

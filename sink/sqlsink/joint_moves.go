@@ -10,7 +10,8 @@ import (
 )
 
 // A row moves if one sink, the giver, deletes it and another, the taker, writes it in the same batch. The deletion is left
-// out, and the taker's update gives the columns that only the giver writes their defaults.
+// out, and the taker's update gives the columns that only the giver writes their defaults. A taker that has
+// the row already (sinkport.Member.Held) writes it again.
 
 // findMoves sets member.moved of a giver, and adds to member.taken of its takers.
 func (j *joint) findMoves(giver *member) error {
@@ -27,7 +28,7 @@ func (j *joint) findMoves(giver *member) error {
 		written := map[string]bool{} // by the last record of each key
 		for _, r := range peer.output.All() {
 			if key := peer.keyText(r); deleted[key] {
-				written[key] = r.Value != nil
+				written[key] = r.Value != nil && !peer.lacks[key]
 			}
 		}
 		if err := peer.output.Err(); err != nil {
@@ -48,6 +49,11 @@ func (j *joint) findMoves(giver *member) error {
 // give records a move. The first taker resets the columns that none of them writes.
 func (m *member) give(key string, takers []*member) {
 	m.moved[key] = true
+	for _, taker := range takers {
+		if _, listed := taker.taken[key]; taker.held && !listed {
+			taker.taken[key] = nil
+		}
+	}
 	taken := takers[0].taken
 	for _, column := range m.cfg.Columns {
 		writes := func(taker *member) bool { return slices.Contains(taker.cfg.Columns, column) }
@@ -55,6 +61,28 @@ func (m *member) give(key string, takers []*member) {
 			taken[key] = append(taken[key], column)
 		}
 	}
+}
+
+// giveUp handles the rows of a held member that the table refuses. If bad records may be skipped, they have usually been
+// refused before, so the other sink's deletion applies.
+func (m *member) giveUp(refused []sink.Refusal, skips bool) error {
+	if !skips {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write",
+			fmt.Errorf("table %s refuses what remains of a row that one sink deletes and sink %s still has: %s",
+				m.cfg.Table, m.cfg.Sink, refused[0].Cause),
+			"change the table so that it accepts the row of either sink alone, and start again")
+	}
+	m.cfg.Logger.Warn("rows that another sink deletes are removed, because the table refuses this sink's version of them",
+		"table", m.cfg.Table, "rows", len(refused), "error", refused[0].Cause)
+	index := 0
+	for _, r := range m.output.All() {
+		if len(refused) > 0 && refused[0].Index == index {
+			m.lacks[m.keyText(r)] = true
+			refused = refused[1:]
+		}
+		index++
+	}
+	return m.output.Err()
 }
 
 // moveSteps returns a step for each list of columns in m.taken.
@@ -77,8 +105,13 @@ func (s *Sink) setResets(columns []string) {
 // peersOf returns the other members that write to the table of m by the same key.
 func (j *joint) peersOf(m *member) []*member {
 	return slices.DeleteFunc(slices.Concat(j.members, j.held), func(o *member) bool {
-		return o == m || o.shape.relation != m.shape.relation || !sameNames(o.cfg.Key, m.cfg.Key)
+		return o.Sink == m.Sink || !m.hasRowsOf(o.Sink)
 	})
+}
+
+// hasRowsOf reports whether two sinks of a database write to one table by the same key.
+func (s *Sink) hasRowsOf(o *Sink) bool {
+	return o.shape.relation == s.shape.relation && sameNames(o.cfg.Key, s.cfg.Key)
 }
 
 func sameNames(a, b []string) bool {
@@ -130,7 +163,13 @@ func (m *member) writtenKeys(send func(keys string) error) (err error) {
 			return err
 		}
 	}
-	stays := func(r *sink.Record) bool { return r.Value != nil && (len(deleted) == 0 || !deleted[m.keyText(r)]) }
+	stays := func(r *sink.Record) bool {
+		if r.Value == nil || len(deleted)+len(m.lacks) == 0 {
+			return r.Value != nil
+		}
+		key := m.keyText(r)
+		return !deleted[key] && !m.lacks[key]
+	}
 	return m.keyChunks(stays, send)
 }
 
@@ -173,15 +212,24 @@ func (s *Sink) hasOtherWriters() bool {
 	return slices.ContainsFunc(s.earlier, writes) || slices.ContainsFunc(s.later, writes)
 }
 
-// warnOfSharedRows names each earlier sink that writes other columns of the table, if either of the two deletes rows.
+// warnOfSharedRows names each earlier sink of the table for which a deletion by one can remove a row of the other.
 func (s *Sink) warnOfSharedRows() {
 	for _, other := range s.earlier {
 		id := other.identity.Load()
 		sameTable := id != nil && *id == s.shape.identity && other.cfg.URL == s.cfg.URL && other.cfg.Path == s.cfg.Path
-		if sameTable && (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns) {
-			s.cfg.Logger.Warn("two sinks write different columns of one table; a deletion by one removes the whole row, "+
+		deletesColumns := (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns)
+		if sameTable && (deletesColumns || s.cfg.Upsert || other.cfg.Upsert) && !s.keepsRowsOf(other) {
+			s.cfg.Logger.Warn("two sinks write one table; a deletion by one removes the whole row, "+
 				"even if the other still has it", "table", s.cfg.Table, "sinks", other.cfg.Sink+" and "+s.cfg.Sink,
 				"remedy", "unless they always have the same keys, or never share one, join them in one sink")
 		}
 	}
+}
+
+// keepsRowsOf reports whether the runtime can find the rows of either sink by the keys that the other deletes.
+func (s *Sink) keepsRowsOf(other *Sink) bool {
+	stored := s.cfg.Upsert && other.cfg.Upsert && len(s.form.Key) > 0 && sameNames(s.form.Key, other.form.Key)
+	joint := s.cfg.address() != "" && s.cfg.address() == other.cfg.address()
+	differs := func(column string) bool { return s.form.Types[column].Kind != other.form.Types[column].Kind }
+	return stored && joint && !slices.ContainsFunc(s.form.Key, differs)
 }

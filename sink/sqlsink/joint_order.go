@@ -28,7 +28,9 @@ type step struct {
 
 func (st step) selects(r *sink.Record) bool {
 	if len(st.moved)+len(st.taken) > 0 {
-		if key := st.keyText(r); st.moved[key] || !slices.Equal(st.taken[key], st.resets) {
+		key := st.keyText(r)
+		resets, taken := st.taken[key]
+		if st.moved[key] || st.held && !taken || !slices.Equal(resets, st.resets) {
 			return false
 		}
 	}
@@ -56,6 +58,11 @@ func (j *joint) steps() []step {
 				first = append(first, step{member: m, deletes: true})
 			case splits:
 				after = append(after, step{member: m, deletes: true})
+			}
+		}
+		for _, m := range j.held {
+			if m.hasTableOf(table[0]) {
+				moves = append(moves, m.moveSteps()...)
 			}
 		}
 		rows := slices.Concat(moves, rest)
@@ -121,7 +128,7 @@ func (j *joint) mayNeedDeletes() bool {
 // mayNeedOtherRows reports whether the rows that were just refused have moved, and may depend on their sink's other rows.
 func (j *joint) mayNeedOtherRows() bool {
 	m := j.current
-	return !j.movesLast && (m.shape.competing || m.shape.interdependent) && j.awaits(m.Sink, true)
+	return !j.movesLast && (m.shape.competing || m.shape.interdependent) && (m.held || j.awaits(m.Sink, true))
 }
 
 // awaits reports whether a remaining step of a sink could satisfy a foreign key that the current step has violated.
@@ -133,7 +140,7 @@ func (j *joint) awaits(other *Sink, isParent bool) bool {
 func (j *joint) has(f func(*member) bool) bool { return slices.ContainsFunc(j.members, f) }
 
 func (j *joint) isParent(m *member) bool {
-	return j.has(func(o *member) bool { return o.refersTo(m.Sink) })
+	return m.cascadesToItself() || j.has(func(o *member) bool { return o.refersTo(m.Sink) })
 }
 
 func (j *joint) isChild(m *member) bool {
@@ -148,6 +155,9 @@ func (j *joint) sharesTable(m *member) bool {
 func (s *Sink) refersTo(other *Sink) bool {
 	return slices.Contains(s.shape.parents, other.shape.identity)
 }
+
+// cascadesToItself reports whether the sink must delete its rows last, because that changes other rows of its table.
+func (s *Sink) cascadesToItself() bool { return s.shape.selfCascading && s.hasEachKeyOnce() }
 
 // hasEachKeyOnce reports whether the order of a batch's records has no meaning.
 func (s *Sink) hasEachKeyOnce() bool { return s.cfg.Upsert || s.cfg.holdsState() }

@@ -47,10 +47,11 @@ type keyLog struct {
 	usable  bool   // the sink tracks spellings, and may write keysTable
 	holders string // the table whose rows hold their keys
 
-	forms      keyForms
-	hasEntries bool // other than the forms
-	idle       bool // the forms have been committed and there is no other entry, so neither needs to be read again
-	warned     map[string]bool
+	forms       keyForms
+	hasEntries  bool // other than the forms
+	idle        bool // the forms have been committed and there is no other entry, so neither needs to be read again
+	wasComplete bool // before clearForRekey
+	warned      map[string]bool
 }
 
 func (s *Sink) newKeyLog() keyLog {
@@ -147,6 +148,21 @@ func (l *keyLog) clear(ctx context.Context, tx *transaction) error {
 	return tx.exec(ctx, "DELETE"+from, args...)
 }
 
+// clearForRekey starts the log over for an output that has all rows of the sink. It is as complete afterwards as before.
+func (l *keyLog) clearForRekey(ctx context.Context, tx *transaction) error {
+	tx.rekeyed = append(tx.rekeyed, l.sink)
+	if l.usable {
+		from, args := l.own()
+		texts, err := sqldb.Texts(tx.QueryContext(ctx, "SELECT record"+from+" AND stored_key = ''", args...))
+		if err != nil {
+			return err
+		}
+		var was keyForms
+		l.wasComplete = len(texts) > 0 && json.Unmarshal([]byte(texts[0]), &was) == nil && !was.Incomplete
+	}
+	return l.clear(ctx, tx)
+}
+
 // write applies changes in order.
 func (l *keyLog) write(ctx context.Context, tx *transaction, changes ...keyEntry) error {
 	var c chunk
@@ -213,7 +229,9 @@ func (s *Sink) loadForms(ctx context.Context, tx *transaction, out *sink.Output)
 			return nil
 		}
 	}
-	l.forms, l.hasEntries = keyForms{Of: make([]form, len(s.shape.key)), Incomplete: filled}, false
+	rewritesAll := slices.Contains(tx.rekeyed, s) && l.wasComplete
+	l.forms = keyForms{Of: make([]form, len(s.shape.key)), Incomplete: filled && !rewritesAll}
+	l.hasEntries = false
 	for _, r := range out.All() {
 		if _, err := s.object(r); err == nil {
 			for k, i := range s.shape.key {

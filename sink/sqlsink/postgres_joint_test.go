@@ -11,6 +11,8 @@ import (
 func TestMovesKeepDescendantsPostgres(t *testing.T) { movesKeepDescendants(t, server(t)) }
 func TestReusedValueStopsPostgres(t *testing.T)     { reusedValueStops(t, server(t)) }
 
+func TestHalfDeliveredMoveResetsPostgres(t *testing.T) { halfDeliveredMoveResets(t, server(t)) }
+
 const threeGenerations = `CREATE TABLE p (id int PRIMARY KEY, n text UNIQUE, note text);
 CREATE TABLE ch (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE);
 CREATE TABLE g (ch int REFERENCES ch ON DELETE CASCADE);
@@ -57,4 +59,22 @@ func TestAnUnrecognizedMoveStops(t *testing.T) {
 
 	must(t, writeJointly(t, giver, p.upserter(t, "p", nil, `{"id":2}`))) // nothing moves
 	p.expectRows(t, "SELECT id FROM p", "2")
+}
+
+// Row 2 leaves its parent in the batch that deletes the parent. Its own child must stay.
+func TestATreeKeepsItsDescendants(t *testing.T) {
+	p := server(t)
+	p.exec(t, `CREATE TABLE tree (id integer PRIMARY KEY, up integer REFERENCES tree ON DELETE CASCADE, n text UNIQUE);
+INSERT INTO tree VALUES (1, NULL, 'root'), (2, 1, 'a'), (3, 2, 'b')`)
+	replaceRoot := func(name string) error {
+		m := p.upserter(t, "tree", []string{"up", "n"}, `delete {"id":1}`, `{"id":4,"n":"`+name+`"}`, `{"id":2,"up":4,"n":"a"}`)
+		err := writeJointly(t, m)
+		if (abilities{m.Sink.(*Sink)}).Connection() == "" {
+			t.Error("the runtime would not write this sink jointly")
+		}
+		return err
+	}
+	expectStop(t, "would remove a row of table tree", replaceRoot("root"))
+	must(t, replaceRoot("new"))
+	p.expectRows(t, "SELECT id FROM tree ORDER BY 1", "2 3 4")
 }

@@ -31,7 +31,7 @@ func (s *Sink) beginRekey(ctx context.Context, tx *transaction) (rekeys bool, _ 
 	if err != nil || !slices.ContainsFunc(slices.Concat(former, s.shape.times), inKey) {
 		return false, err
 	}
-	return true, s.keys.clear(ctx, tx)
+	return true, s.keys.clearForRekey(ctx, tx)
 }
 
 // rekeyAlone deletes the former keys, if any, of a sink that has its own transaction.

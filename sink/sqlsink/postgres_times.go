@@ -71,22 +71,35 @@ func timeCasts(form sinkport.Form, columns []Column) (casts []timeCast, err erro
 
 // apply converts a value, or each element of an array.
 func (c timeCast) apply(f jsonscan.Field) jsonscan.Field {
-	switch f.Kind {
-	case jsonscan.String:
+	return mapStrings(f, func(text []byte) []byte {
 		layout := time.DateOnly
-		if slices.Contains(f.Raw, 'T') {
+		if slices.Contains(text, 'T') {
 			layout = time.RFC3339Nano
 		}
-		if at, err := value.ParseTime(layout, string(f.Raw)); err == nil { // infinity stays as it is
-			f.Raw = c.text(pgtext.StampOf(at))
+		iso := string(text)
+		if iso == lastDayBC+eraBC {
+			iso = lastDayOfYearZero
 		}
+		at, err := value.ParseTime(layout, iso)
+		if err != nil { // infinity stays as it is
+			return text
+		}
+		return c.text(pgtext.StampOf(at))
+	})
+}
+
+// mapStrings replaces a string, or each string in an array.
+func mapStrings(f jsonscan.Field, replace func(text []byte) []byte) jsonscan.Field {
+	switch f.Kind {
+	case jsonscan.String:
+		f.Raw = replace(f.Raw)
 	case jsonscan.Array:
 		array := []byte{'['}
 		jsonscan.Elements(f.Raw, func(e jsonscan.Field) bool {
 			if len(array) > 1 {
 				array = append(array, ',')
 			}
-			array = appendField(array, c.apply(e))
+			array = appendField(array, mapStrings(e, replace))
 			return true
 		})
 		f.Raw = append(array, ']')
@@ -115,21 +128,37 @@ func (c timeCast) text(at pgtext.Stamp) []byte {
 	return instant.Time().AppendFormat(nil, time.RFC3339Nano)
 }
 
-// respellYearZero rewrites the times in s.found that are on the day before the year 1, and reports whether there are any.
-// ISO 8601 calls that year 0, which PostgreSQL accepts only as 1 BC.
+// ISO 8601 calls the year before the year 1 the year 0, which PostgreSQL accepts only as 1 BC. Only its last day is in the
+// range of a pipeline's times.
+const (
+	lastDayOfYearZero = "0000-12-31"
+	lastDayBC         = "0001-12-31"
+	eraBC             = " BC"
+)
+
+// respellYearZero rewrites the dates and times in s.found that are on that day, and reports whether there are any.
 func (s *Sink) respellYearZero() (found bool) {
 	if s.cfg.URL == "" {
 		return false
 	}
+	day := []byte(lastDayOfYearZero)
 	for i := range s.shape.columns {
-		clock, ok := bytes.CutPrefix(s.found[i].Raw, []byte("0000-12-31T"))
-		if !ok {
+		f := s.found[i]
+		hasDay := bytes.HasPrefix(f.Raw, day) || f.Kind == jsonscan.Array && bytes.Contains(f.Raw, day)
+		if !hasDay {
 			continue
 		}
-		if typ := s.shape.columns[i].BaseType(); typ == "date" || strings.HasPrefix(typ, "time") {
-			s.found[i].Raw = fmt.Appendf(nil, "0001-12-31T%s BC", clock)
-			found = true
+		typ := strings.TrimSuffix(s.shape.columns[i].BaseType(), "[]")
+		if typ != "date" && !strings.HasPrefix(typ, "time") {
+			continue
 		}
+		found = true
+		s.found[i] = mapStrings(f, func(text []byte) []byte {
+			if clock, ok := bytes.CutPrefix(text, day); ok {
+				return fmt.Appendf(nil, "%s%s%s", lastDayBC, clock, eraBC)
+			}
+			return text
+		})
 	}
 	return found
 }

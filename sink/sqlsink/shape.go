@@ -42,6 +42,8 @@ type shape struct {
 	relation string
 	// parents has the identities of the other tables that its foreign keys refer to. SQLite sets it too.
 	parents []string
+	// selfCascading is set if deleting a row deletes or updates others of the table.
+	selfCascading bool
 }
 
 // layout is the part of a table's definition that is checked again after each write.

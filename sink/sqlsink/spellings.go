@@ -138,12 +138,13 @@ func (s *search) holder(k *sharedKey) *row {
 		}
 	}
 	candidate := func(r *row) bool { return r.alike && k.listed[r.spelling] == "" }
-	allKnown := !s.keys.forms.Incomplete && (s.tx.joint == nil || !s.hasOtherWriters())
+	rekeyed := slices.Contains(s.tx.rekeyed, s.Sink) // the table has the sink's own rows, in their former spellings
+	allKnown := !s.keys.forms.Incomplete && !rekeyed && (s.tx.joint == nil || !s.hasOtherWriters())
 	if r := find(func(r *row) bool { return candidate(r) && r.regular }); r != nil || allKnown {
 		return r
 	}
 	r := find(candidate)
-	if r != nil && s.keys.usable {
+	if r != nil && s.keys.usable && !rekeyed {
 		s.keys.warn("a key in an unusual form is taken for that of a row which the table had before the sink tracked spellings; "+
 			"if they are two rows, one is lost", "key", r.spelling, "remedy", oneSpelling)
 	}

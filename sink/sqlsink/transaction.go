@@ -20,6 +20,7 @@ type transaction struct {
 	// These are set if several sinks share the transaction.
 	joint           *joint
 	selects         func(*sink.Record) bool // the records that a write applies
+	rekeyed         []*Sink                 // those that write all their rows under new keys
 	postponesChecks bool                    // deferred constraints are checked after the last write
 }
 

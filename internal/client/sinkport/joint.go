@@ -11,16 +11,29 @@ type Joiner interface {
 	// Connection is equal for the sinks that share a transaction, and empty for one that needs its own. It can contain
 	// a password.
 	Connection() string
+	// Relation compares the destinations of two claimed sinks.
+	Relation(other sink.Sink) Relation
 	// ScreenJointly is sink.Screener.Screen for claimed sinks with the same Connection, in the order of the pipeline.
 	// After an error, they all need a new claim.
 	ScreenJointly(ctx context.Context, members []Member, limit int) (Screened, error)
 }
 
+// Relation says how the rows of one sink can affect those of another.
+type Relation uint8
+
+// The relations between two sinks.
+const (
+	Unrelated Relation = iota
+	Tied               // by a foreign key, or by the constraints of a table that both write
+	SameRows           // they write one table by the same key
+)
+
 // Member is one sink's part of a joint transaction.
 type Member struct {
 	Sink sink.Sink
 	Out  *sink.Output
-	// Held says that the destination has this output already. It then only shows which rows have moved to the sink.
+	// Held says that the destination has this output already. Only the rows that another member deletes are written
+	// again, and the progress stays. A sink can have several such members, next to one that is not held.
 	Held bool
 	// Pending says that a rehearsal lacks the rows of the sink, because they depend on input that has yet to be read.
 	Pending bool
