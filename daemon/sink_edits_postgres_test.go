@@ -62,6 +62,7 @@ func TestARehearsalDoesNotMissTheParentsFromANewTable(t *testing.T) {
 		CREATE TABLE orders (id int PRIMARY KEY, shop text REFERENCES shops)`)
 	j := salesJob(t, db.setting(), "CREATE MATERIALIZED VIEW v AS SELECT id, shop FROM sales;")
 	j.run(0)
+	j.add("SET batch.max_records = 1;") // the children are held until their parents are complete
 	j.add(addedShops + sinkInto("shops", "shops", "SELECT shop FROM names") + sinkInto("orders", "orders", "SELECT id, shop FROM v"))
 	j.succeeds("migrate")
 	j.run(0)
@@ -88,4 +89,17 @@ func TestAnEditResendsAllSinksOfATable(t *testing.T) {
 			j.succeeds("replay", "--verify", "--min-batches", "1")
 		})
 	}
+}
+
+func TestAStandbyRefusesAnAddressThatLacksTheOutput(t *testing.T) {
+	t.Parallel()
+	const table = "CREATE TABLE ids (id int PRIMARY KEY)"
+	db, other := newRefusingDB(t, table), newRefusingDB(t, table)
+	j, _ := kafkaShop(t)
+	j.add(db.setting() + sinkInto("ids", "ids", "SELECT id FROM orders"))
+	j.start()
+	j.awaitNext(2)
+	j.replace(db.setting(), other.setting())
+	standby := j.replica()
+	standby.tells(standby.exitsWith(4, standby.runArgs("--standby")...), "sink ids would fail", "check its address")
 }

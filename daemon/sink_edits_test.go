@@ -114,3 +114,18 @@ func TestAnEditMustFitTheColumnsInSQLite(t *testing.T) {
 	j.run(0)
 	j.outDBHas("SELECT shop || (units * 1.0) FROM means ORDER BY 1", "north3.5", "south4.0")
 }
+
+func TestAReloadTriesRowsAtANewAddress(t *testing.T) {
+	t.Parallel()
+	j := salesJob(t, sqliteSink("copied", "t", "SELECT id, units FROM sales"))
+	j.start()
+	j.awaitNext(3)
+	copyTo := func(name string) { j.outDBHas("VACUUM INTO '" + filepath.Join(j.dir, name) + "'") }
+	copyTo("same.db")
+	j.outDBHas("CREATE TRIGGER frozen BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, 'archived'); END")
+	copyTo("frozen.db")
+	j.replace("out.db", "frozen.db")
+	j.tells(j.exitsWith(2, "reload"), "sink copied would fail", "archived")
+	j.replace("frozen.db", "same.db")
+	j.succeeds("reload")
+}

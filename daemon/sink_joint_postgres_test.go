@@ -17,7 +17,7 @@ func TestSinksFillDifferentColumnsOfARow(t *testing.T) {
 	j := salesJob(t, db.setting(),
 		sinkInto("counts", "shops", "SELECT shop, count(*) AS orders FROM sales GROUP BY shop"),
 		sinkInto("peaks", "shops", "SELECT shop, max(units) AS most FROM sales GROUP BY shop"))
-	j.tells(j.run(0), "a deletion by one removes the whole row", "counts and peaks")
+	j.lacks(j.run(0), "a deletion by one removes the whole row")
 	db.expect("SELECT shops::text FROM shops ORDER BY 1", "(north,2,5)", "(south,1,4)")
 }
 
@@ -68,4 +68,40 @@ func TestOnlyAnOrphanIsRefusedBetweenSinks(t *testing.T) {
 	j.run(0)
 	db.expect("SELECT orders::text FROM orders ORDER BY 1", "(1,north)", "(2,north)")
 	j.succeeds("replay", "--verify", "--min-batches", "1")
+}
+
+func TestOverlappingSinksOfAClusterKeepARow(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE t (id int PRIMARY KEY, kind text)")
+	j, b := kafkaShop(t)
+	j.add("SET cluster.slots = 2;" + db.setting() +
+		sinkInto("every", "t", "SELECT id, 'any' AS kind FROM orders WHERE amount < 1000") +
+		sinkInto("small", "public.t", "SELECT id, 'small' AS kind FROM orders WHERE amount < 100"))
+	j.run(0)
+	b.produce("t", `{"id":1,"shop":"a","amount":500}`, `{"id":2,"shop":"a","amount":5000}`)
+	j.run(0)
+	db.expect("SELECT t::text FROM t", "(1,any)")
+}
+
+func TestASharedRowThatTheTableRefuses(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE t (id int PRIMARY KEY, units int, item text)")
+	j := salesJob(t, db.setting(), "SET on_bad_record = 'skip';", sinkInto("a", "t", "SELECT id, units FROM sales WHERE units > 0"),
+		sinkInto("b", "t", "SELECT id, item FROM sales"))
+	db.exec("ALTER TABLE t ADD CHECK (item <> 'jam')")
+	j.run(0)
+	j.sells("2", "1,north,tea,0,2026-03-02T09:00:00Z", "2,north,jam,0,2026-03-02T15:00:00Z")
+	j.tells(j.run(0), "the table refuses this sink's version")
+	db.expect("SELECT t::text FROM t ORDER BY 1", "(1,,tea)", "(3,4,tea)")
+}
+
+func TestTheDayBeforeTheYear1InArrays(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE t (id int PRIMARY KEY, day date, days date[], times timestamptz[], starts timestamptz[])")
+	j := salesJob(t, db.setting(), "SET timezone = 'Etc/GMT+5';", sinkInto("t", "t", `SELECT id, at::date AS day,
+		ARRAY[at::date, NULL] AS days, ARRAY[at - interval '2 hours'] AS times, ARRAY[at::date] AS starts FROM sales WHERE id > 3`))
+	j.sells("2", "4,north,tea,1,0001-01-01T01:00:00Z")
+	j.run(0)
+	db.expect("SELECT concat_ws(' ', day, days, times[1] AT TIME ZONE 'UTC', starts[1] AT TIME ZONE 'UTC') FROM t",
+		`0001-12-31 BC {"0001-12-31 BC",NULL} 0001-12-31 23:00:00 BC 0001-12-31 05:00:00 BC`)
 }

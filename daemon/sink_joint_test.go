@@ -1,6 +1,9 @@
 package daemon_test
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 // Each record is a deletion for one sink and a row for the other.
 const ticketsByStatus = `pipeline: tickets
@@ -39,4 +42,44 @@ func TestRowsMoveBetweenSinksOfOneFile(t *testing.T) {
 	j.replace(j.dir+"/./", "")
 	j.run(0)
 	j.outDBHas(all, "1:0", "2:0", "3:1")
+}
+
+func TestARowStaysUntilItsLastSinkDeletesIt(t *testing.T) {
+	t.Parallel()
+	const all = "SELECT id || ':' || coalesce(shop, '') || ':' || coalesce(units, '') || ':' || note FROM t ORDER BY 1"
+	j := salesJob(t,
+		sqliteSink("northern", "t", "SELECT id, item, shop FROM sales WHERE shop = 'north'"),
+		sqliteSink("large", "T", "SELECT item, id, units FROM sales WHERE units > 1"))
+	j.replace("table = 't'", "table = 't', key = 'id, item'")
+	j.replace("table = 'T'", "table = 'T', key = 'item, id'")
+	j.outDBHas("CREATE TABLE t (id integer, item text, shop text, units integer, note text DEFAULT '', PRIMARY KEY (id, item))")
+	j.lacks(j.run(0), "two sinks write one table")
+	j.outDBHas("UPDATE t SET note = 'kept'")
+	j.sells("2", "1,west,tea,2,2026-03-02T09:00:00Z", "2,north,jam,1,2026-03-02T15:00:00Z", "3,north,tea,4,2026-03-03T11:00:00Z")
+	j.run(0)
+	j.outDBHas(all, "1::2:kept", "2:north::kept", "3:north:4:kept")
+	j.sells("3", "1,west,tea,1,2026-03-02T09:00:00Z", "3,west,tea,1,2026-03-03T11:00:00Z")
+	j.run(0)
+	j.outDBHas(all, "2:north::kept")
+	j.succeeds("replay", "--verify", "--min-batches", "3")
+}
+
+func TestSinksInYAMLShareARow(t *testing.T) {
+	t.Parallel()
+	j := newJob(t, nil, `pipeline: words
+sources: {in: {file: {paths: ["in*.jsonl"]}, decode: json, types: {id: int}}}
+streams:
+  counts: {from: in, steps: [{group_by: [id]}, {aggregate: {n: count()}}]}
+  rare: {from: counts, steps: [{filter: n < 2}]}
+  seen: {from: counts, steps: [{filter: n < 3}]}
+sinks:
+  a: {from: rare, changes: upsert, sqlite: {path: out.db, table: t, columns: [id, n], key: id}}
+  b: {from: seen, changes: upsert, sqlite: {path: out.db, table: t, columns: [id], key: id}}
+`)
+	j.outDBHas("CREATE TABLE t (id integer PRIMARY KEY, n integer DEFAULT 0)")
+	for i, want := range [][]string{{"1"}, {"0"}, nil} {
+		j.put(fmt.Sprintf("in%d.jsonl", i), lines(`{"id":7}`))
+		j.lacks(j.run(0), "two sinks write one table")
+		j.outDBHas("SELECT n FROM t", want...)
+	}
 }

@@ -30,6 +30,8 @@ const (
 	entryVersion = 7
 	// correctedVersion adds Corrected before the checksum. Only entries that name a correction have it.
 	correctedVersion = 8
+	// heldVersion adds HeldSinks before the checksum. Only entries that hold a sink have it.
+	heldVersion = 9
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -135,12 +137,13 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	for i := range e.Refusals {
 		b = appendRefusal(b, &e.Refusals[i])
 	}
-	if len(e.Corrected) > 0 {
+	if len(e.Corrected)+len(e.HeldSinks) > 0 {
 		b[begin] = correctedVersion
-		b = enc.AppendUvarint(b, uint64(len(e.Corrected)))
-		for _, name := range e.Corrected {
-			b = enc.AppendString(b, name)
-		}
+		b = enc.AppendList(b, e.Corrected, enc.AppendString)
+	}
+	if len(e.HeldSinks) > 0 {
+		b[begin] = heldVersion
+		b = enc.AppendList(b, e.HeldSinks, enc.AppendString)
 	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
@@ -167,8 +170,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > correctedVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, correctedVersion)
+	if r.Err() == nil && (version < plainVersion || version > heldVersion) {
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, heldVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -229,7 +232,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion, correctedVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -246,6 +249,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		}
 		if version >= correctedVersion {
 			e.Corrected = readSlice(r, 1, r.String)
+		}
+		if version >= heldVersion {
+			e.HeldSinks = readSlice(r, 1, r.String)
 		}
 	}
 	return e, r.Done()

@@ -37,11 +37,12 @@ type LedgerEntry struct {
 	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // that the batch had records for
 	Refusals   []LedgerRefusal   `json:"refusals,omitempty"` // rows that a database did not accept
 	Chain      string            `json:"chain"`
-	Reset      bool              `json:"reset,omitempty"`     // made by offsets reset or import
-	Imported   string            `json:"imported,omitempty"`  // where from, by offsets import
-	Migrated   []string          `json:"migrated,omitempty"`  // what migrate did
-	Corrected  []string          `json:"corrected,omitempty"` // corrections under which a later release finished the batch
-	Semantics  txstate.Semantics `json:"semantics"`           // the version of the rules that produced the batch
+	Reset      bool              `json:"reset,omitempty"`      // made by offsets reset or import
+	Imported   string            `json:"imported,omitempty"`   // where from, by offsets import
+	Migrated   []string          `json:"migrated,omitempty"`   // what migrate did
+	Corrected  []string          `json:"corrected,omitempty"`  // corrections under which a later release finished the batch
+	HeldSinks  []string          `json:"held_sinks,omitempty"` // sinks whose changes a later batch writes
+	Semantics  txstate.Semantics `json:"semantics"`            // the version of the rules that produced the batch
 	Build      string            `json:"build"`
 	Arch       string            `json:"arch"` // of Build: architecture and its level
 	Plan       string            `json:"plan"`
@@ -125,7 +126,7 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 		Records: e.Counts.Read, Rejected: e.Counts.Rejected, Late: e.Counts.Late, Future: e.Counts.Future, Dead: e.Counts.Dead,
 		Ranges: make([]LedgerRange, len(e.Ranges)), States: make([]LedgerState, len(e.States)),
 		Chain: digestText(e.Chain), Reset: e.Reset, Imported: e.Imported, Migrated: e.Migrated, Build: e.Build, Arch: archOf(e.Build), Plan: digestText(e.Plan),
-		Semantics: e.Semantics, Corrected: e.Corrected,
+		Semantics: e.Semantics, Corrected: e.Corrected, HeldSinks: e.HeldSinks,
 		Took: PhaseSecondsOf(e.Took),
 	}
 	if n := e.Counts.Filtered; n != txstate.Uncounted {

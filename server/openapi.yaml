@@ -1069,6 +1069,7 @@ components:
         imported: {type: string}
         migrated: {type: array, items: {type: string}}
         corrected: {type: array, items: {type: string}, description: The corrections under which a later release finished the batch.}
+        held_sinks: {type: array, items: {type: string}, description: The sinks whose changes a later batch writes.}
         semantics: {type: integer}
         build: {type: string}
         arch: {type: string}

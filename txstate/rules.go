@@ -67,5 +67,6 @@ func (e *Entry) Clone() Entry {
 	c.Migrated = slices.Clone(e.Migrated)
 	c.Refusals = slices.Clone(e.Refusals)
 	c.Corrected = slices.Clone(e.Corrected)
+	c.HeldSinks = slices.Clone(e.HeldSinks)
 	return c
 }

@@ -120,6 +120,9 @@ type Entry struct {
 	// Corrected names the corrections under which a later release finished the batch, or a batch recorded just before it.
 	// Sinks then has the chains of the rows that the earlier release computed.
 	Corrected []string
+	// HeldSinks names the sinks whose changes the batch stored instead of writing them, sorted. The next batch that
+	// does not hold a sink writes its net changes.
+	HeldSinks []string
 }
 
 // Snapshot is the content of the record at startup.

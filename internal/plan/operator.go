@@ -30,6 +30,10 @@ const NoWake = txstate.NoTime
 // WakeAtOnce is a timer in batch time that fires in the next batch. A run is not caught up while there is one.
 const WakeAtOnce int64 = 0
 
+// HeldClock is KeyContext.Now for the operator of QuerySink.State while its sink is held. No timer fires by it. The
+// operator must emit nothing, and set a timer at WakeAtOnce for each key that it will have to emit.
+const HeldClock int64 = txstate.NoTime + 1
+
 // KeyContext is an operator's view of its batch and of the current key.
 type KeyContext struct {
 	// Batch has the txid, the timestamp and the random seed.

@@ -30,3 +30,25 @@ type Sink struct {
 	// BySlots says that they should. Otherwise the master delivers it.
 	BySlots bool
 }
+
+// SinkTraits is what a pipeline file shows about the destination of a sink.
+type SinkTraits struct {
+	// SharedRows names the state of package upsert that holds the sink's rows by key, if another sink upserts to a SQL
+	// table of the same name.
+	SharedRows string
+	// OnServer says that the destination is known not to be local, so that a standby can reach it too.
+	OnServer bool
+}
+
+// StoredSinks returns the sinks in SQL whose rows a state holds. Only these can be held, and corrected afterwards.
+func (p *Plan) StoredSinks() (all []QuerySink) {
+	if p.Definition == nil {
+		return nil
+	}
+	for _, s := range p.Definition.Sinks {
+		if s.State != "" {
+			all = append(all, s)
+		}
+	}
+	return all
+}

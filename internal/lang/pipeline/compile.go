@@ -56,6 +56,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	}
 	p.correctSchemas(pl)
 	p.correctSinkValues(pl)
+	pl.SinkTraits = p.sinkTraits()
 	p.planTransactions(pl)
 	p.watchColumns(pl, computed.LostColumnRemedy)
 	p.Computation.Correct(pl)

@@ -11,7 +11,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -59,6 +61,36 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 	}
 	slices.SortFunc(all, func(a, b *catalog.Sink) int { return strings.Compare(a.Connector.Name, b.Connector.Name) })
 	return all
+}
+
+func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
+	all := map[string]plan.SinkTraits{}
+	for _, s := range p.Decl.Sinks {
+		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector)
+		all[s.Name] = plan.SinkTraits{SharedRows: p.sharedRows(s), OnServer: onServer}
+	}
+	return all
+}
+
+// sharedRows returns plan.SinkTraits.SharedRows. Only the database knows whether two names mean one table, so it ignores their
+// schemas, quotes and case.
+func (p *Pipeline) sharedRows(s *decl.Sink) string {
+	tableOf := func(s *decl.Sink) string {
+		if !s.Table || s.Deletes == nil || s.Settings.Get("table") == nil {
+			return ""
+		}
+		return strings.ToLower(sqldb.BareName(s.Settings.Get("table").Text))
+	}
+	table := tableOf(s)
+	if table == "" || !slices.ContainsFunc(p.Decl.Sinks, func(o *decl.Sink) bool { return o != s && tableOf(o) == table }) {
+		return ""
+	}
+	for _, op := range p.Binder.Written.Operators {
+		if e, ok := op.(*rel.Events); ok && e.Stream == s.Changes.Stream && e.State != nil {
+			return e.State.Name
+		}
+	}
+	return ""
 }
 
 // planSink wires a connector and the optional methods that it has.

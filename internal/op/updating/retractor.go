@@ -121,11 +121,15 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	if resends && !changed {
 		o.rows, changed = append(o.rows, next...), true
 	}
-	if changed {
-		err, rows = o.replace(c, rows, o.rows), o.rows
-	}
 	if len(deltas) > 0 {
 		forgetAt = final
+	}
+	if changed && c.Now == plan.HeldClock && !bytes.Equal(rows, o.rows) {
+		return o.postpone(forgetAt, rows), true, nil
+	}
+	if changed {
+		err = o.replace(c, rows, o.rows)
+		rows = o.rows
 	}
 	switch {
 	case err != nil || len(rows) == 0 || forgetAt != plan.NoWake && forgetAt <= c.Now:
@@ -135,6 +139,14 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		return o.val, true, nil
 	}
 	return rows, true, nil
+}
+
+// postpone returns the value with which a later batch emits the changes from the received rows to o.rows.
+func (o *Retractor) postpone(forgetAt int64, received []byte) []byte {
+	if forgetAt != plan.NoWake {
+		received = append(AppendFinal(nil, forgetAt), received...)
+	}
+	return Resend(received, o.rows)
 }
 
 // Wake implements plan.Operator.

@@ -22,7 +22,28 @@ func Resend(was, is []byte, convert func(row []byte) ([]byte, error)) (_ []byte,
 	if len(written) > 0 {
 		written, err = convert(written)
 	}
-	return append(enc.AppendBytes([]byte(resendMark), written), is...), err
+	return append(appendResend(nil, written), is...), err
+}
+
+// appendResend appends what precedes the key's ordinary value in a value of Resend.
+func appendResend(dst, written []byte) []byte {
+	return enc.AppendBytes(append(dst, resendMark...), written)
+}
+
+// Unchanged returns the row that a key has both before and after a batch, given its values, unless the batch has emitted
+// it. Otherwise the result is empty.
+func Unchanged(before, after []byte) ([]byte, error) {
+	_, _, wasPending := splitResend(before)
+	_, _, isPending := splitResend(after)
+	was, err := Written(before)
+	if err != nil || wasPending && !isPending {
+		return nil, err
+	}
+	is, err := Written(after)
+	if err != nil || !bytes.Equal(was, is) {
+		return nil, err
+	}
+	return is, nil
 }
 
 // Written returns the row that the operator has emitted last for a key with the given value. It is empty if there is none.
@@ -37,6 +58,14 @@ func Written(val []byte) ([]byte, error) {
 	}
 	row, _ := o.current()
 	return row, nil
+}
+
+// Settled is Written, but returns no row for a value of Resend.
+func Settled(val []byte) ([]byte, error) {
+	if _, _, pending := splitResend(val); pending {
+		return nil, nil
+	}
+	return Written(val)
 }
 
 // Resent returns the change that a batch without input emits for a value of Resend. Its row is empty if there is none.

@@ -3,7 +3,7 @@
 // # Stored layout
 //
 // A key's value is the last row without an identity, with its length, and an opstate.Map that counts the other rows.
-// After a migration it can have a prefix: see Resend.
+// After a migration, or while its sink is held, it can have a prefix: see Resend.
 package upsert
 
 import (
@@ -84,10 +84,17 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte,
 	o.val = o.identified.Save(enc.AppendBytes(o.val[:0], o.appended))
 	after, exists := o.current()
 	switch {
-	case exists && (!existed || resends || !bytes.Equal(o.before, after)):
+	case !exists && !existed, !resends && exists == existed && bytes.Equal(o.before, after):
+	case c.Now == plan.HeldClock:
+		o.out = appendResend(o.out[:0], o.before)
+		if exists {
+			o.out = append(o.out, o.val...)
+		}
+		return o.out, true, nil
+	case exists:
 		o.out = plan.Change{Row: after, Weight: 1}.Append(o.out[:0])
 		err = c.Emit(o.out)
-	case !exists && existed:
+	default:
 		o.out = plan.Change{Row: o.before, Weight: -1}.Append(o.out[:0])
 		err = c.Emit(o.out)
 	}

@@ -109,7 +109,7 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 	entry := &txstate.Entry{
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.Semantics,
 		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.Counts, States: p.stateDigests(res),
-		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(),
+		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges,

@@ -15,6 +15,7 @@ type Job struct {
 	*batch.Batch
 	Semantics txstate.Semantics
 	Record    *Record         // nil unless the batch reruns a recorded one
+	HeldSinks []string        // as in txstate.Entry
 	Tables    []any           // the static tables, as Plan.Statics
 	Versions  []*TableVersion // what they are built from
 	Contents  []*TableVersion // the table versions that this batch is the first to use

@@ -420,3 +420,21 @@ func (w *Writes) expire(name string, key []byte) {
 	}
 	w.Expired[name][string(key)] = true
 }
+
+// ValueAfter returns the value that a key of an operator's state has after the batch, given the one before it. In a
+// cluster, the slots must have sent the state's rows: see shipsRows.
+func (w *Writes) ValueAfter(name string, key, before []byte) ([]byte, error) {
+	o := w.Overlays[name]
+	if o == nil {
+		set := w.SetOf(name)
+		if set == nil {
+			return before, nil
+		}
+		o = &overlay{shards: set.Shards}
+	}
+	write, changed, err := o.get(state.ShardOf(key, len(o.shards)), key)
+	if !changed {
+		return before, err
+	}
+	return write.Value, err
+}

@@ -15,6 +15,7 @@ type Program struct {
 	plan        *plan.Plan
 	Shards      int
 	SourceAt    map[string]int           // index in Sources, by id
+	SinkOf      map[string]string        // the names of Plan.StoredSinks, by state
 	Windowed    []*plan.State            // the states with windows
 	Operators   []*plan.State            // the states that operators keep
 	directories map[*plan.State][][]byte // of the states whose keys may be packed: see packing.DirectoryKeys
@@ -45,6 +46,10 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 		}
 	}
 	p.exchangeOf, p.readable, p.totals = map[string]int{}, map[string]bool{}, map[int]exchange.Due{}
+	p.SinkOf = map[string]string{}
+	for _, s := range pl.StoredSinks() {
+		p.SinkOf[s.State] = s.Name
+	}
 	for _, q := range pl.Persists {
 		p.readable[q.Schema.Name] = true
 	}

@@ -140,6 +140,7 @@ func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
 // shipsRows reports whether the master needs the rows that slots write to a state, to deliver them or to keep them.
 func (p *Program) shipsRows(name string) bool {
 	return p.plan.Ledger.Changes ||
+		slices.ContainsFunc(p.plan.Sinks, func(s *plan.Sink) bool { return p.plan.SinkTraits[s.Name].SharedRows == name }) ||
 		slices.ContainsFunc(p.plan.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name })
 }
 

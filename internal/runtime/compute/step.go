@@ -1,6 +1,8 @@
 package compute
 
 import (
+	"slices"
+
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -62,6 +64,9 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 func (p *Program) operatorClock(j *Job, st *plan.State, before *watermark.Times) int64 {
 	if fixed, ok := p.FixedClocks[st.Schema.Name]; ok {
 		return fixed
+	}
+	if len(j.HeldSinks) > 0 && slices.Contains(j.HeldSinks, p.SinkOf[st.Schema.Name]) {
+		return plan.HeldClock
 	}
 	return j.clockOf(st, before)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
@@ -25,6 +27,8 @@ type Edit struct {
 	Given   compute.Given
 	History plan.SinkHistory // as it is after the change
 	Columns []sinkport.Column
+	// Reconnects says that only its settings change, which include its address.
+	Reconnects bool
 	// Head is that of the store. It is nil if batches may run meanwhile, so that the destination may be ahead.
 	Head *txstate.Snapshot
 }
@@ -45,6 +49,65 @@ func (e *Edit) Check(ctx context.Context) error {
 		}
 	}
 	return inspect(ctx, opened, e.checkProgress)
+}
+
+// CheckProgress is the part of Check that shows whether the sink's address leads to the destination that it has written.
+func (e *Edit) CheckProgress(ctx context.Context) error {
+	opened, err := e.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
+	if err != nil {
+		return err
+	}
+	return inspect(ctx, opened, e.checkProgress)
+}
+
+// RehearseSample writes the first of the rows that an unchanged sink has received to its table, and rolls that back.
+// No batch may run.
+func (e *Edit) RehearseSample(ctx context.Context, db Store) error {
+	opened, err := e.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
+	if err != nil {
+		return err
+	}
+	defer opened.Close(ctx) //nolint:errcheck // nothing is committed
+	table, ok := sinkport.As[sinkport.Rehearser](opened)
+	if !ok || table.Address() == "" {
+		return nil
+	}
+	out, err := e.sample(ctx, db)
+	if err != nil {
+		return err
+	}
+	_, err = table.Rehearse(ctx, []sinkport.Member{{Sink: opened, Out: out}})
+	return err
+}
+
+// sample returns the rows for RehearseSample. There are none if the table may have refused some, or may have later ones.
+func (e *Edit) sample(ctx context.Context, db Store) (*sink.Output, error) {
+	out, stored := new(sink.Output), e.Plan.StoredSinks()
+	i := slices.IndexFunc(stored, func(s plan.QuerySink) bool { return s.Name == e.Sink.Name && s.Upserts })
+	if i < 0 || tolerant(e.Plan) || len(e.Head.Recorded) > 0 {
+		return out, nil
+	}
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	rows := func(yield func(StoredRow, error) bool) {
+		for row, err := range snap.Scan(ctx, stored[i].State, nil, nil) {
+			change := plan.Change{Weight: 1}
+			if err == nil {
+				change.Row, err = upsert.Settled(row.Value)
+			}
+			if !yield(StoredRow{Key: row.Key, Change: change}, err) {
+				return
+			}
+		}
+	}
+	err = Encode(e.Plan, e.Sink, stored[i].State, rows, func(first sink.Part) bool {
+		out.Parts = []sink.Part{first}
+		return false
+	})
+	return out, err
 }
 
 // checkSettings returns the first error that the command doctor finds.

@@ -224,7 +224,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	sorting.Stable(all, func(a, b delivery) int { return a.rank() - b.rank() })
 	transactions := c.transactionsOf(all, res)
 	for i, tx := range transactions {
-		if err := c.prepare(ctx, tx, res.Job); err != nil {
+		if err := c.prepare(ctx, tx, res); err != nil {
 			c.abort(ctx, transactions[:i])
 			return err
 		}

@@ -56,7 +56,11 @@ func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) (al
 }
 
 // prepare prepares a transaction, or returns a *RefusedError.
-func (c *Targets) prepare(ctx context.Context, tx *transaction, j *compute.Job) error {
+func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Result) error {
+	if err := c.addSharedRows(ctx, tx, res); err != nil {
+		return err
+	}
+	j := res.Job
 	for i := range tx.deliveries {
 		if err := tx.deliveries[i].inMemory(j.Space); err != nil {
 			return err
@@ -127,4 +131,18 @@ func (tx *transaction) setClaimed(claimed bool) {
 	for _, d := range tx.deliveries {
 		d.claimed = claimed
 	}
+}
+
+// Ties lists, for each claimed sink, the others that write to its table or to one that a foreign key connects with it.
+func (c *Targets) Ties() map[string][]string {
+	ties := map[string][]string{}
+	for _, t := range c.sinks {
+		joiner, ok := sinkport.As[sinkport.Joiner](t.Sink)
+		for _, other := range c.sinks {
+			if ok && other != t && joiner.Relation(other.Sink) != sinkport.Unrelated {
+				ties[t.name] = append(ties[t.name], other.name)
+			}
+		}
+	}
+	return ties
 }

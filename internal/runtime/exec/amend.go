@@ -35,6 +35,9 @@ func (x *Executor) commitDelivered(ctx context.Context, f *flight) error {
 			break
 		}
 		err = x.amend(ctx, f, head, refused)
+		if batch.CodeOf(err) == batch.CodeBadRecord && x.mayKeepHolding(f, refused.Target) {
+			err = x.keepHolding(ctx, f, head, refused)
+		}
 	}
 	return x.committer.targets.AdviseAbandon(err, f.job.Txid)
 }
@@ -85,7 +88,58 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 		"destination", refused.Target, "rows", len(refused.Rows), "first", refused.Rows[0].Cause)
 	x.stages.Recycle(j.Txid, was.Tasks)
 	res.Carry.Amendments++
+	f.closeRecomputed()
 	f.result = res
+	return nil
+}
+
+// closeRecomputed frees the space of the batch's result, if that has replaced the first one.
+func (f *flight) closeRecomputed() {
+	if space := f.result.Job.Space; space != f.job.Space {
+		space.Close()
+	}
+}
+
+// mayKeepHolding reports whether a sink that has refused a row can stay held, instead of stopping the pipeline. The edit
+// or the resync that has led to its correction cannot be refused any more. A bounded run must fail, and the slots of a
+// cluster cannot take back what they have prepared.
+func (x *Executor) mayKeepHolding(f *flight, sink string) bool {
+	if x.cfg.Bounded || x.remote != nil || !slices.Contains(f.corrects, sink) {
+		return false
+	}
+	j := f.result.Job
+	isOwn := j.Semantics == x.program.Semantics() && !j.Adopts()
+	return isOwn && x.line.record(j.Txid+1) == nil && len(x.committer.targets.Holding(j.Txid)) == 0
+}
+
+// keepHolding replaces the result and the record of the batch that is committing with ones that hold the refusing sink.
+func (x *Executor) keepHolding(ctx context.Context, f *flight, head compute.Head, refused *deliver.RefusedError) error {
+	holds, was := &x.planner.holds, f.result
+	j := *was.Job
+	held := slices.Concat(j.HeldSinks, holds.groups[refused.Target])
+	slices.Sort(held)
+	j.HeldSinks = slices.Compact(held)
+	j.Record = &compute.Record{Entry: x.ledgerEntry(was).Clone()}
+	j.Record.Refusals = slices.DeleteFunc(j.Record.Refusals, func(r txstate.Refusal) bool {
+		return slices.Contains(j.HeldSinks, r.Sink)
+	})
+	j.Peeks = nil
+	j.Space = x.memory.NewSpace()
+	res, err := x.recompute(ctx, &j, head.Carry)
+	if err == nil {
+		err = x.committer.record(ctx, res, f.took)
+	}
+	if err != nil {
+		j.Space.Close()
+		return err
+	}
+	x.stages.Recycle(j.Txid, was.Tasks)
+	f.closeRecomputed()
+	f.result = res
+	pause := holds.refuse(refused.Target, refused.Rows[0].Cause, x.cfg.Now())
+	x.log.Error("the sink is held, because its destination refuses a row; the rest of the pipeline continues",
+		"sink", refused.Target, "error", refused.Rows[0].Cause, "retry_in", pause,
+		"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
 	return nil
 }
 

@@ -31,13 +31,16 @@ func (p *planner) nextDue() time.Time {
 	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}
-	first := int64(compute.Never) // by the batch timestamp
+	first := p.holds.nextRetry() // by the batch timestamp
 	for _, st := range p.program.Windowed {
 		if st.Clock == plan.ClockBatch {
 			first = min(first, head.FirstEnd(st))
 		}
 	}
 	for st := range p.program.WithTimers(head.Wakes) {
+		if p.isHeld(st) {
+			continue
+		}
 		wake, known := head.Wakes.Of(st.Schema.Name)
 		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Least(st.TimeSources) {
 			return atOnce
@@ -112,7 +115,7 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 		if st.Clock == plan.ClockEvent {
 			clock = t.Least(st.TimeSources)
 		}
-		if wake, known := head.Wakes.Of(name); known && wake > clock {
+		if wake, known := head.Wakes.Of(name); known && wake > clock || p.isHeld(st) {
 			continue
 		}
 		first, err := p.firstTimer(ctx, name)

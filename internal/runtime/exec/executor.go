@@ -107,6 +107,9 @@ func New(cfg Config) *Executor {
 func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 	snap, err := x.takeOver(ctx)
 	if err == nil {
+		err = x.planner.openHolds(ctx, x.committer.targets.Ties())
+	}
+	if err == nil {
 		err = x.planner.open(ctx, snap.Positions)
 	}
 	return snap, x.located(err, 0)
@@ -287,6 +290,7 @@ func (x *Executor) Abort(bs []*batch.Batch) {
 func (x *Executor) release(f *flight) {
 	if f.result != nil {
 		x.stages.Recycle(f.job.Txid, f.result.Tasks)
+		f.closeRecomputed()
 		f.result = nil
 	}
 	f.job.Space.Close()

@@ -14,7 +14,7 @@ import (
 
 // The first batch of a pipeline has input from every source that has some. Sources fetch in the background, so without
 // that rule a view could be computed over a table that only looks empty, and divide by its count. The rule applies again
-// after a table has been added, where a sink would otherwise get rows that were never true.
+// after a table has been added. Sinks also wait for the rest of such a table: see held_sinks.go.
 
 const (
 	// maxFirstWait limits how long the first batch waits for a source, so that one which is stuck does not block the

@@ -7,13 +7,17 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // A source that is loaded first is read up to the end offsets that it has when loading begins, before any other source
 // is read. The store keeps those offsets, so a restart does not move them. Replays follow recorded ranges and ignore
 // all of this.
+//
+// A source that an edit adds is loaded in the same way, but only the sinks that read it wait: see held_sinks.go.
 
 // loadedMark is the position that records that a source has been loaded.
 func loadedMark(source string) batch.Partition { return batch.Partition{Source: source, Number: 1} }
@@ -21,24 +25,52 @@ func loadedMark(source string) batch.Partition { return batch.Partition{Source: 
 // beginLoading finds the sources that are still to be loaded, and their ends.
 func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPosition) error {
 	for i, s := range p.plan.Sources {
-		if !s.LoadFirst || slices.ContainsFunc(saved, func(at txstate.SavedPosition) bool { return at.Partition == loadedMark(s.ID) }) {
+		loaded := slices.ContainsFunc(saved, func(at txstate.SavedPosition) bool { return at.Partition == loadedMark(s.ID) })
+		_, generated := p.sources.emitters[i].(*gen.Emitter) // its end may be in the future
+		added := !generated && p.isAdded(s, saved)
+		if loaded || !s.LoadFirst && !added {
 			continue
 		}
-		ends, err := p.sources.emitters[i].Ends(ctx)
+		ends, err := endsOf(ctx, p.sources.emitters[i], !p.cfg.Bounded)
+		if !s.LoadFirst && batch.CodeOf(err) == batch.CodeConfiguration { // it has no end
+			continue
+		}
 		if err == nil {
 			ends, err = p.firstEnds(ctx, s.ID, ends, saved)
 		}
 		if err != nil {
 			return fmt.Errorf("source %s, which is loaded first: %w", s.ID, err)
 		}
-		if p.loading == nil {
-			p.loading = map[string]map[batch.Partition]int64{}
+		if added {
+			p.added[s.ID] = ends
 		}
-		p.loading[s.ID] = ends
-		p.log.Info("source is read to its end before others begin", "source", s.ID, "ends", fmt.Sprint(ends))
+		if s.LoadFirst {
+			p.loading[s.ID] = ends
+			p.log.Info("source is read to its end before others begin", "source", s.ID, "ends", fmt.Sprint(ends))
+		}
 	}
 	return nil
 }
+
+// isAdded reports whether a sink that can be held reads a source that is new to a pipeline that has run, or whose
+// loading has begun. The copy of a database's table is applied at once, so that does not count.
+func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
+	head, _ := p.line.state()
+	feedsSink := slices.ContainsFunc(p.holds.sinks, func(q plan.QuerySink) bool { return slices.Contains(q.Sources, s.ID) })
+	if head.Txid == 0 || !feedsSink || p.sources.inboxes.emitter(s.ID) != nil {
+		return false
+	}
+	read := false
+	for _, at := range saved {
+		if at.Source == s.ID && isEndMark(at.Partition) {
+			return true
+		}
+		read = read || at.Source == s.ID && at.Txid > 0
+	}
+	return !read
+}
+
+func isEndMark(p batch.Partition) bool { return isMarker(p) && p.Number >= firstEndMark }
 
 // firstEndMark is the number of the first of the markers that hold the ends of a loading: Next is the end of the partition that
 // Identity names.
@@ -52,7 +84,7 @@ func endOfLoading(at batch.Partition) string { return fmt.Sprintf("%s-%d", at.To
 func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Partition]int64, saved []txstate.SavedPosition) (map[batch.Partition]int64, error) {
 	recorded := map[string]int64{}
 	for _, at := range saved {
-		if at.Source == source && isMarker(at.Partition) && at.Number >= firstEndMark {
+		if at.Source == source && isEndMark(at.Partition) {
 			recorded[at.Identity] = at.Next
 		}
 	}
@@ -78,11 +110,14 @@ func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Pa
 
 // finishLoading remembers the sources that have been loaded by what has committed.
 func (p *planner) finishLoading(ctx context.Context) error {
-	if len(p.loading) == 0 {
+	if len(p.loading)+len(p.added) == 0 {
 		return nil
 	}
 	for _, s := range p.plan.Sources {
 		ends, loading := p.loading[s.ID]
+		if !loading {
+			ends, loading = p.added[s.ID]
+		}
 		if _, through := p.line.committedThrough(ends); !loading || !through {
 			continue
 		}
@@ -91,6 +126,7 @@ func (p *planner) finishLoading(ctx context.Context) error {
 			return err
 		}
 		delete(p.loading, s.ID)
+		delete(p.added, s.ID)
 		p.log.Info("source has been loaded", "source", s.ID)
 	}
 	return nil
@@ -109,6 +145,31 @@ func (p *planner) waitsForLoading(source string) bool {
 			if c := p.cursors[part]; c == nil || c.next < end {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// awaitsEnds reports whether an added source has yet to reach its ends after the planned batches and the given ranges.
+func (p *planner) awaitsEnds(source string, ranges []batch.Range) bool {
+	ends, added := p.added[source]
+	if !added {
+		return false
+	}
+	ends = p.aligner().reachable(ends)
+	planned := map[batch.Partition]int64{}
+	for _, r := range ranges {
+		planned[r.Partition] = r.End
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for part, end := range ends { // order: whether there is one
+		next := planned[part]
+		if c := p.cursors[part]; c != nil {
+			next = max(next, c.next)
+		}
+		if part.Source == source && next < end {
+			return true
 		}
 	}
 	return false

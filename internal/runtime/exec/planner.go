@@ -31,6 +31,7 @@ type planner struct {
 	sources *sources
 	groups  []*align.Group // as Plan.Transactions; fixed once open has returned
 	backlog backlog
+	holds   sinkHolds
 	// firstBatch is fixed once open has returned.
 	firstBatch firstBatch
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
@@ -39,6 +40,7 @@ type planner struct {
 	// Only open and planBatch use these, and the runner never calls them concurrently.
 	appeared [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
 	loading  map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
+	added    map[string]map[batch.Partition]int64 // by source that an edit has added: the offsets that sinks wait for
 	awake    []int                                // the sources that this planning visits: see restAfter
 	active   []int                                // by source: how many partitions had data in the last batch
 	fills    emitter.Filling                      // the source that the next batch waits for, if any
@@ -70,6 +72,8 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 		env: e, line: line, sources: src,
 		appeared: make([][]batch.Position, len(e.plan.Sources)),
 		active:   make([]int, len(e.plan.Sources)),
+		loading:  map[string]map[batch.Partition]int64{},
+		added:    map[string]map[batch.Partition]int64{},
 		cursors:  map[batch.Partition]*cursor{},
 	}
 }
@@ -100,6 +104,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	j, rec := &compute.Job{Batch: b, Semantics: p.program.Semantics()}, p.line.record(b.Txid)
 	if recorded && rec != nil {
 		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)
+		j.HeldSinks = rec.HeldSinks
+	} else if !recorded {
+		j.HeldSinks = p.holds.names()
 	}
 	if err := p.remote.CheckDistributable(j); err != nil {
 		return false, err
@@ -111,6 +118,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		return false, err
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{}), committed: make(chan struct{})}
+	f.corrects = p.holds.begin(j.HeldSinks)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
 	if err := p.launch(f, tables, recorded); err != nil {
@@ -176,7 +184,10 @@ func (p *planner) retire(f *flight) bool {
 	p.line.remove(f.job.Txid)
 	waiting := p.waiting
 	p.waiting = false
-	return waiting || p.program.Loads || len(p.groups) > 0
+	if len(f.corrects) > 0 {
+		p.holds.finish(f.corrects, f.result.Job.HeldSinks)
+	}
+	return waiting || len(f.corrects) > 0 || p.program.Loads || len(p.groups) > 0
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -232,7 +243,11 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 
 // choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
+	if p.line.corrects() {
+		return false, nil
+	}
 	if p.draining.Load() {
+		p.decideHolds(nil, b.Time)
 		ok, err := p.chooseDrain(ctx, b)
 		if ok && p.program.Timed {
 			p.chooseIdle(b)
@@ -273,6 +288,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	}
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	p.noteBacklog(b)
+	p.decideHolds(b.Ranges, b.Time)
 	if len(b.Ranges) == 0 {
 		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {
 			return false, err

@@ -109,17 +109,20 @@ func (s *sources) ends(ctx context.Context, live bool) (map[batch.Partition]int6
 		maps.Copy(all, ends)
 	}
 	for _, em := range s.emitters {
-		query := em.Ends
-		if growing, ok := em.(emitter.Growing); ok && live {
-			query = growing.LiveEnds
-		}
-		ends, err := query(ctx)
+		ends, err := endsOf(ctx, em, live)
 		if err != nil {
 			return nil, fmt.Errorf("source %s: fetching its end offsets: %w", em.ID(), err)
 		}
 		maps.Copy(all, ends)
 	}
 	return all, nil
+}
+
+func endsOf(ctx context.Context, em emitter.Emitter, live bool) (map[batch.Partition]int64, error) {
+	if growing, ok := em.(emitter.Growing); ok && live {
+		return growing.LiveEnds(ctx)
+	}
+	return em.Ends(ctx)
 }
 
 func (s *sources) close(ctx context.Context) error {

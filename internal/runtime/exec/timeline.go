@@ -50,6 +50,8 @@ type flight struct {
 	entry  *txstate.Entry  // set by Commit
 
 	screened []string // see forgetRefusals
+	// corrects names the sinks to which the batch is the first to write since a hold or a migration. It is fixed by Plan.
+	corrects []string
 }
 
 // finish publishes the batch's result to its successors.
@@ -91,6 +93,19 @@ func (l *timeline) state() (_ compute.Head, flying int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.head, len(l.flights)
+}
+
+// corrects reports whether a batch in flight corrects a sink. No batch may follow it yet, because it may still decide to
+// hold that sink, which changes its writes.
+func (l *timeline) corrects() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.flights { // order: whether there is one
+		if len(f.corrects) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *timeline) point(epoch batch.Epoch) txstate.Point {

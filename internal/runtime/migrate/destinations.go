@@ -25,6 +25,9 @@ import (
 // destinationLimit bounds the check of one destination.
 const destinationLimit = 20 * time.Second
 
+// addressesLimit bounds checkAddresses, which delays every standby.
+const addressesLimit = 5 * time.Second
+
 // CheckTakeover returns the reason why a sink that p adds or alters would stop a run that takes db over. The previous
 // version may be running. p has passed AtStart.
 func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
@@ -35,15 +38,48 @@ func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error 
 	if err != nil {
 		return err
 	}
-	if differs, err := definition.Differs(ctx, db, p); err != nil || !differs && !declared {
+	differs, err := definition.Differs(ctx, db, p)
+	if err != nil {
 		return err
+	}
+	if !differs && !declared {
+		return checkAddresses(ctx, p, db, nil)
 	}
 	r, err := Options{Automatic: p.AutoMigration, reloading: true}.resolve(ctx, p, db)
 	if err != nil {
 		return err
 	}
-	for _, e := range r.editedSinks(nil) {
+	edited := r.editedSinks(nil)
+	for _, e := range edited {
 		if err := checkEdit(ctx, &e); err != nil {
+			return err
+		}
+	}
+	return checkAddresses(ctx, p, db, edited)
+}
+
+// checkAddresses refuses a sink whose server lacks its output, unless it is among the edited ones. The store has no
+// addresses, so it cannot show whether they have changed. A server that does not answer therefore passes.
+func checkAddresses(ctx context.Context, p *plan.Plan, db *pebblestate.DB, edited []deliver.Edit) error {
+	given, err := compute.LoadGiven(ctx, p, db)
+	if err != nil || !slices.ContainsFunc(given, func(g compute.Given) bool { return g.Txid > 0 }) {
+		return err
+	}
+	if !slices.ContainsFunc(p.Sinks, func(s *plan.Sink) bool { return p.SinkTraits[s.Name].OnServer }) {
+		return nil
+	}
+	histories, err := definition.SinkHistories(ctx, db)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, addressesLimit)
+	defer cancel()
+	for i, s := range p.Sinks {
+		if !p.SinkTraits[s.Name].OnServer || slices.ContainsFunc(edited, func(e deliver.Edit) bool { return e.Sink.Name == s.Name }) {
+			continue
+		}
+		e := deliver.Edit{Plan: p, Sink: s, Given: given[i], History: histories[s.Name]}
+		if err := sinkRefusal(s.Name, e.CheckProgress(ctx)); err != nil && batch.KindOf(err) == batch.Permanent {
 			return err
 		}
 	}
@@ -58,7 +94,11 @@ func (m *migration) checkDestinations(ctx context.Context, r *resolution) error 
 	}
 	for _, e := range r.editedSinks(m.reconnected) {
 		e.Head = &head
-		if err := m.unlessOffline(checkEdit(ctx, &e)); err != nil {
+		err := checkEdit(ctx, &e)
+		if err == nil && e.Reconnects {
+			err = sinkRefusal(e.Sink.Name, e.RehearseSample(ctx, m.db))
+		}
+		if err := m.unlessOffline(err); err != nil {
 			return err
 		}
 	}
@@ -129,7 +169,12 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 			return d.Name == "sink "+s.Name || d.Name == "query "+s.Name
 		})
 		resent := slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name })
-		if differs || retyped || resent || slices.Contains(also, s.Name) {
+		altered := differs || retyped || resent
+		e.Reconnects = !altered && slices.Contains(also, s.Name)
+		if e.Reconnects && e.Given.Txid == 0 { // no row has shown that the types fit
+			e.Columns = changedColumns(new(plan.Definition), &c.Is, s.Name)
+		}
+		if altered || e.Reconnects {
 			all = append(all, e)
 		}
 	}

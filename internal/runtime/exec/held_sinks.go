@@ -1,0 +1,216 @@
+package exec
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+)
+
+// A sink is held while a table that it reads is incomplete, because its query then has rows that were never true. Its
+// state keeps the changes (plan.HeldClock), and the first batch that does not hold it writes the net result. The planner
+// decides this for each batch, and the ledger records it.
+
+// The pause before a refused correction is retried doubles between these limits.
+const (
+	firstHoldPause = 2 * time.Second
+	maxHoldPause   = 5 * time.Minute
+)
+
+// sinkHolds tracks the held sinks of a run. All maps are by the name of the sink.
+type sinkHolds struct {
+	// These are fixed once open has returned.
+	sinks  []plan.QuerySink    // those that can be held
+	groups map[string][]string // the sinks that are held with it, including itself
+
+	mu          sync.Mutex        // guards the fields below; a leaf
+	causes      map[string]string // why the next batch holds it
+	uncorrected map[string]bool   // it has been held or migrated, and no batch has written to it since
+	refusals    map[string]refusedCorrection
+}
+
+// refusedCorrection is the last failed attempt to correct a sink.
+type refusedCorrection struct {
+	cause string
+	pause time.Duration
+	retry time.Time // zero once it has passed
+}
+
+// whyIncomplete says why the sinks that read a source must be held in a batch with the given ranges, or returns "".
+func (p *planner) whyIncomplete(source string, ranges []batch.Range) string {
+	if p.awaitsEnds(source, ranges) {
+		return "table " + source + " has been added and is still being read"
+	}
+	return ""
+}
+
+// openHolds finds the sinks that await a correction. ties is the result of deliver.Targets.Ties.
+func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error {
+	h := &p.holds
+	h.sinks = p.plan.StoredSinks()
+	h.groups = map[string][]string{}
+	h.uncorrected = map[string]bool{}
+	h.refusals = map[string]refusedCorrection{}
+	for _, s := range h.sinks {
+		h.groups[s.Name] = h.groupOf(s.Name, ties)
+	}
+	head, _ := p.line.state()
+	if head.Txid == 0 || len(h.sinks) == 0 {
+		return nil
+	}
+	for last, err := range p.db().Store().Entries(ctx, head.Txid, head.Txid) {
+		if err != nil {
+			return err
+		}
+		for _, s := range h.sinks {
+			if len(last.Migrated) > 0 || slices.Contains(last.HeldSinks, s.Name) {
+				h.uncorrected[s.Name] = true
+			}
+		}
+	}
+	return nil
+}
+
+// groupOf returns a sink and those that are tied to it, directly or not, as far as they can be held.
+func (h *sinkHolds) groupOf(name string, ties map[string][]string) []string {
+	group := []string{name}
+	for i := 0; i < len(group); i++ {
+		for _, s := range h.sinks {
+			if slices.Contains(ties[group[i]], s.Name) && !slices.Contains(group, s.Name) {
+				group = append(group, s.Name)
+			}
+		}
+	}
+	return group
+}
+
+// decideHolds chooses the sinks that the next batch holds, given its ranges and its timestamp.
+func (p *planner) decideHolds(ranges []batch.Range, now time.Time) {
+	h := &p.holds
+	if len(h.sinks) == 0 {
+		return
+	}
+	causes := map[string]string{}
+	for _, s := range h.sinks {
+		cause := h.whyPaused(s.Name, now)
+		for i := 0; i < len(s.Sources) && cause == ""; i++ {
+			cause = p.whyIncomplete(s.Sources[i], ranges)
+		}
+		if cause == "" {
+			continue
+		}
+		causes[s.Name] = cause
+		for _, tied := range h.groups[s.Name] {
+			if causes[tied] == "" {
+				causes[tied] = "it shares a table or a foreign key with sink " + s.Name + ", which is held"
+			}
+		}
+	}
+	h.mu.Lock()
+	before := h.causes
+	h.causes = causes
+	h.mu.Unlock()
+	for _, s := range h.sinks {
+		switch was, is := before[s.Name], causes[s.Name]; {
+		case was == is:
+		case is == "":
+			p.log.Info("the next batch corrects a sink that was held", "sink", s.Name)
+		default:
+			p.log.Info("a sink is held, and will be corrected afterwards", "sink", s.Name, "cause", is)
+		}
+	}
+}
+
+// whyPaused returns the cause of a refused correction until it is time to retry that.
+func (h *sinkHolds) whyPaused(sink string, now time.Time) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r, refused := h.refusals[sink]
+	if !refused || now.Before(r.retry) {
+		return r.cause
+	}
+	r.retry = time.Time{}
+	h.refusals[sink] = r
+	return ""
+}
+
+// isHeld reports whether a state is that of a held sink, whose timers do not fire.
+func (p *planner) isHeld(st *plan.State) bool {
+	p.holds.mu.Lock()
+	defer p.holds.mu.Unlock()
+	return p.holds.causes[p.program.SinkOf[st.Schema.Name]] != ""
+}
+
+// names lists the sinks that decideHolds has chosen.
+func (h *sinkHolds) names() []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.causes) == 0 {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(h.causes))
+}
+
+// begin notes the sinks that a planned batch holds, and returns those that it corrects.
+func (h *sinkHolds) begin(held []string) (corrects []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range h.sinks {
+		if slices.Contains(held, s.Name) {
+			h.uncorrected[s.Name] = true
+		} else if h.uncorrected[s.Name] {
+			corrects = append(corrects, s.Name)
+		}
+	}
+	return corrects
+}
+
+// finish is called when a batch that was to correct some sinks has committed. held names those that it held in the end.
+func (h *sinkHolds) finish(corrects, held []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, name := range corrects {
+		if !slices.Contains(held, name) {
+			delete(h.uncorrected, name)
+			delete(h.refusals, name)
+		}
+	}
+}
+
+// refuse notes that a destination has refused its correction, and returns the pause before the next attempt.
+func (h *sinkHolds) refuse(sink, cause string, now time.Time) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	pause := min(max(2*h.refusals[sink].pause, firstHoldPause), maxHoldPause)
+	h.refusals[sink] = refusedCorrection{cause: "its destination refuses a row: " + cause, pause: pause, retry: now.Add(pause)}
+	return pause
+}
+
+// nextRetry returns when the first pause ends, in nanoseconds, or compute.Never.
+func (h *sinkHolds) nextRetry() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	first := int64(compute.Never)
+	for _, r := range h.refusals { // order: a minimum
+		if !r.retry.IsZero() {
+			first = min(first, r.retry.UnixNano())
+		}
+	}
+	return first
+}
+
+// WhyHeld says why a sink gets no rows at present, or returns "".
+func (x *Executor) WhyHeld(sink string) string {
+	h := &x.planner.holds
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if r, refused := h.refusals[sink]; refused {
+		return r.cause
+	}
+	return h.causes[sink]
+}
