@@ -246,6 +246,9 @@ func (n *Node) WithExpressions(f func(*scalar.Expr) *scalar.Expr) *Node {
 // ReadsClock reports whether an expression of the node itself does.
 func (n *Node) ReadsClock() bool { return slices.ContainsFunc(n.Expressions(), sqlfunc.ReadsClock) }
 
+// Volatile reports whether an expression of the node itself is.
+func (n *Node) Volatile() bool { return slices.ContainsFunc(n.Exprs, (*scalar.Expr).Volatile) }
+
 // CanFail reports whether an expression of the node itself can fail for some row. It ignores the conversions of a Table.
 // A Recursive counts as failing, because it may never end.
 func (n *Node) CanFail() bool {

@@ -144,6 +144,9 @@ func (d *domain) isReadBy(n *node) bool {
 	if slices.ContainsFunc(n.WorkingTables(), func(name string) bool { return slices.Contains(d.recursions, name) }) {
 		return true
 	}
+	if d.columns.Once && n.Contains((*node).Volatile) { // it must be evaluated for each value
+		return true
+	}
 	return slices.ContainsFunc(n.Free(), func(c id) bool { return d.guards || slices.Contains(d.outer, c) })
 }
 

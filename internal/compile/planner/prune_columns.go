@@ -7,7 +7,7 @@ import (
 )
 
 // pruneColumns removes the columns that nothing reads, and the nodes that only add such columns. As in PostgreSQL, an
-// expression that is removed cannot fail.
+// expression that is removed cannot fail, and a volatile one is kept for its effect.
 func pruneColumns(root *node, _ *algebra.Columns) *node { return pruner{}.prune(root) }
 
 // pruner holds the columns that the nodes above the current one read.
@@ -20,6 +20,11 @@ func (used pruner) prune(n *node) *node {
 	n = n.Copy()
 	for _, c := range n.Into[:n.Required] { // they are counted by their positions
 		used[c.ID] = true
+	}
+	for i, e := range n.Exprs {
+		if n.Op == algebra.Project && e.Volatile() {
+			used[n.Into[i].ID] = true
+		}
 	}
 	switch n.Op {
 	case algebra.Project, algebra.Over, algebra.Track:

@@ -21,6 +21,8 @@ type Definition struct {
 	Checks bool
 	// Imports says that the function reads its only argument, a stored column, as the column's declared type.
 	Imports bool
+	// Volatile says that each call may have another result, or an effect. Only ad hoc queries have such functions.
+	Volatile bool
 	// Size estimates the bytes that a call builds from arguments of the given total size. It is nil if it builds none.
 	Size func(call *Expr, args float64) float64
 	// Loop returns the loop of a call. Each program has its own, so it may hold scratch memory.
@@ -60,11 +62,21 @@ func Define(d Definition) *Function {
 
 // Unlisted returns a function that stored plans cannot refer to. It may be called at any time.
 func Unlisted(d Definition) *Function {
-	f := &Function{name: d.Name, operator: d.Operator, nulls: nullPasses, defined: &d}
+	f := &Function{name: d.Name, operator: d.Operator, nulls: nullPasses, impure: d.Volatile, defined: &d}
 	if d.TakesNulls {
 		f.nulls = nullIsGiven
 	}
 	return f
+}
+
+// IsVolatileCall reports whether the node itself calls a function that is Definition.Volatile.
+func (e *Expr) IsVolatileCall() bool {
+	return e.Op == Apply && e.Func.defined != nil && e.Func.defined.Volatile
+}
+
+// Volatile reports whether any node of the expression IsVolatileCall.
+func (e *Expr) Volatile() bool {
+	return !e.walk(func(n *Expr) bool { return !n.IsVolatileCall() })
 }
 
 // SameAs returns the column whose value the expression has in every row for which it does not fail, or 0.

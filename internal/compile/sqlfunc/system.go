@@ -83,18 +83,30 @@ func (s *Set) At(position *scalar.Expr) *scalar.Expr {
 }
 
 // Closure returns a call of a Go function that belongs to one query, such as one that reads a session's settings. It is
-// called for each row, also with nulls, and never while the query is planned. A plan with it cannot be stored.
+// also called with nulls, and never while the query is planned. A plan with it cannot be stored.
 func Closure(name string, result Type, args []Value, f func(args []value.Value) (value.Value, error)) Value {
-	if len(args) == 0 { // a node without operands would pass for a constant
-		args = []Value{integer(0)}
-	}
+	return closure(scalar.Definition{Name: name, Loop: withNulls(f).loop}, result, args)
+}
+
+// VolatileClosure is Closure for a function that has an effect, or whose result differs from call to call.
+func VolatileClosure(name string, result Type, args []Value, f func(args []value.Value) (value.Value, error)) Value {
+	return closure(scalar.Definition{Name: name, Loop: withNulls(f).loop, Volatile: true}, result, args)
+}
+
+func closure(d scalar.Definition, result Type, args []Value) Value {
+	d.ID = d.Name
+	d.TakesNulls = true
+	d.Size = unbounded
 	var texts []string
 	for _, a := range args {
 		texts = append(texts, a.X.Text)
 	}
-	e := node(scalar.Apply, result.Column(), name+"("+strings.Join(texts, ", ")+")", exprs(args)...)
+	if len(args) == 0 { // a node without operands would pass for a constant
+		args = []Value{integer(0)}
+	}
+	e := node(scalar.Apply, result.Column(), d.Name+"("+strings.Join(texts, ", ")+")", exprs(args)...)
 	e.Type = types.Type{Type: result.Column(), Nullable: true}
-	e.Func = scalar.Unlisted(scalar.Definition{ID: name, Name: name, TakesNulls: true, Loop: withNulls(f).loop, Size: unbounded})
+	e.Func = scalar.Unlisted(d)
 	return Value{X: e, Type: result}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -25,10 +26,11 @@ type Catalog struct {
 	Tables []*Table
 	// Locale is that of the pipeline, and the default of its queries.
 	Locale sqlfunc.Locale
+	// Types are the enums, domains and opaque types that a query can name.
+	Types sqlexpr.Types
 
 	relations []*sqlquery.Relation // of Tables
 	byName    map[string]*Table
-	types     sqlexpr.Types     // those that the pipeline declares
 	outline   *plan.Outline     // nil unless the pipeline is in SQL
 	functions *scalar.Functions // the program's own; may be nil
 	plans     cache
@@ -44,6 +46,8 @@ type Table struct {
 	*sqlquery.Relation
 	// Stored has no snapshot: see query.Table.At. It is nil for a plain view.
 	Stored *query.Table
+	// Definition is the SELECT of a view in SQL, as its file has it. It is empty for any other relation.
+	Definition string
 
 	rows     *execute.Table
 	warnings func() ([]string, error)
@@ -88,14 +92,44 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.add(t)
 	}
 	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
-		c.types = declared.Types.Exported(declared.File, declared.Locale)
+		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		for _, view := range declared.PlainViews(c.relations) {
 			if c.byName[view.Name] == nil { // the kept rows of a view that was materialized have the name until they are dropped
 				c.add(&Table{Relation: view})
 			}
 		}
+		for _, t := range c.Tables {
+			if r := c.outline.Relation(t.Name); r != nil && r.Kind != plan.KindSink {
+				t.Definition = declared.Definition(t.Name, r.Query)
+			}
+		}
 	}
+	c.Types = sqlquery.TypesOf(c.relations, c.Types)
 	return c, nil
+}
+
+// CurrentTypes returns types from any version of the pipeline as they are in this one, where an enum may have other
+// labels.
+func (c *Catalog) CurrentTypes(all []sqlfunc.Type) []sqlfunc.Type {
+	all = slices.Clone(all)
+	for i, t := range all {
+		all[i] = c.currentType(t)
+	}
+	return all
+}
+
+func (c *Catalog) currentType(t sqlfunc.Type) sqlfunc.Type {
+	if !t.Elem().IsEnum() {
+		return t
+	}
+	name, _ := relname.Parse(t.Name())
+	declared := c.Types[name]
+	if declared == nil || !declared.Type.IsEnum() {
+		return t
+	}
+	current := declared.Type
+	current.Array = t.Array
+	return current
 }
 
 func (c *Catalog) add(t *Table) {

@@ -24,7 +24,7 @@ type compiled struct {
 	columns []Column
 	kinds   []vec.Kind // of the values of each column in the form shown
 
-	// plan is nil if the statement must be compiled for each run. The other fields describe it.
+	// plan is nil if the statement must be compiled for each run.
 	plan   *execute.Plan
 	tables []*Table // that it reads
 	size   int64
@@ -51,7 +51,7 @@ func (b *binding) supplied() []*Supplied {
 
 func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 	exprs := &sqlexpr.Binder{
-		File: b.file, Now: &b.now, Limit: b.limit, Locale: b.catalog.Locale, Types: b.catalog.types, Parameters: params,
+		File: b.file, Now: &b.now, Limit: b.limit, Locale: b.catalog.Locale, Types: b.catalog.Types, Parameters: params,
 		Functions: b.catalog.functions, AdHoc: true,
 	}
 	var volatile func() bool
@@ -119,6 +119,19 @@ func (b *binding) plan(q *compiled, bound *sqlquery.AdHoc) error {
 	})
 	q.plan = execute.NewPlan(query)
 	return nil
+}
+
+// tablesOf lists the stored tables that a query names.
+func (b *binding) tablesOf(bound *sqlquery.AdHoc) (all []*Table) {
+	for _, tree := range append(bound.IDs.Shared(), bound.Rows) {
+		tree.Contains(func(n *algebra.Node) bool {
+			if t := b.catalog.byName[n.Name]; n.Op == algebra.Table && t != nil && !slices.Contains(all, t) {
+				all = append(all, t)
+			}
+			return false
+		})
+	}
+	return all
 }
 
 // table returns the rows of a relation, and notes that q reads them.

@@ -98,7 +98,7 @@ func (e *Engine) Cached(snap *pebblestate.Snapshot, text string, given []sqlfunc
 // Explains reports whether the statement is an EXPLAIN.
 func (p *Prepared) Explains() bool { return p.explains }
 
-// Warnings says what a reader should know about the tables of the statement. It has none if it is bound for each run.
+// Warnings says what a reader should know about the tables of the statement.
 func (p *Prepared) Warnings() ([]string, error) { return p.compiled.Load().warnings() }
 
 // in returns the same statement for another session. It takes nil.
@@ -164,13 +164,9 @@ func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, g
 			params = sqlexpr.GenericParameters(params.Types())
 			bound, err = b.bind(params)
 		}
-		generic := err == nil && !b.volatile
+		generic := err == nil && !b.volatile && !params.Deferred()
 		if err != nil && params.Used() {
-			var nulls []sqlfunc.Value
-			for _, t := range params.Types() {
-				nulls = append(nulls, sqlfunc.Null(t))
-			}
-			bound, err = b.bind(sqlexpr.ConstantParameters(nulls))
+			bound, err = b.bind(sqlexpr.NullParameters(params.Types()))
 		}
 		if err != nil {
 			return nil, err
@@ -180,6 +176,7 @@ func (e *Engine) compileGeneric(ctx context.Context, c *Catalog, s *statement, g
 		if generic {
 			return q, b.plan(q, bound)
 		}
+		q.tables = b.tablesOf(bound)
 		return q, nil
 	})
 }
@@ -246,7 +243,7 @@ func (e *Engine) compiledFor(
 	}
 	q := p.compiled.Load()
 	if q.catalog != c {
-		if q, err = e.compileGeneric(ctx, c, &p.statement, p.Params); err != nil {
+		if q, err = e.compileGeneric(ctx, c, &p.statement, c.CurrentTypes(p.Params)); err != nil {
 			return nil, err
 		}
 		if err := p.checkColumns(q); err != nil {
@@ -254,8 +251,13 @@ func (e *Engine) compiledFor(
 		}
 		p.compiled.Store(q)
 	}
-	if q.plan != nil {
+	// A change of the pipeline may have given the parameters other types than the client has been told.
+	if q.plan != nil && slices.EqualFunc(args, q.params, func(a sqlfunc.Value, t sqlfunc.Type) bool { return a.Type.Is(t) }) {
 		return q, nil
+	}
+	args = slices.Clone(args)
+	for i, a := range args {
+		args[i].Type = c.currentType(a.Type)
 	}
 	if q, err = e.compileFor(ctx, c, &p.statement, args, now); err != nil {
 		return nil, err
@@ -264,7 +266,8 @@ func (e *Engine) compiledFor(
 }
 
 func (p *Prepared) checkColumns(q *compiled) error {
-	if slices.EqualFunc(p.Columns, q.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type.Is(b.Type) }) {
+	same := func(a, b Column) bool { return a.Name == b.Name && q.catalog.currentType(a.Type).Is(b.Type) }
+	if slices.EqualFunc(p.Columns, q.columns, same) {
 		return nil
 	}
 	return execute.Invalid(ErrResultChanged, "the pipeline has changed: prepare the statement again")

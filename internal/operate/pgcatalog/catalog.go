@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // The names of the schemas that always exist.
@@ -63,8 +64,9 @@ type class struct {
 	oid     uint32
 	kind    string
 	columns []sqlquery.Column
-	key     *class   // the index of the primary key, or nil
-	indexes []*class // including key
+	source  *adhoc.Table // nil for an index, and in the system catalog
+	key     *class       // the index of the primary key, or nil
+	indexes []*class     // including key
 	// These are for an index.
 	table *class
 	parts []indexPart
@@ -139,17 +141,23 @@ func nameOf(text string) relname.Name {
 
 // addTable lists a materialized view as a plain one: it is always current, and dashboards skip materialized views.
 func (c *Catalog) addTable(t *adhoc.Table) *class {
-	k := &class{Name: nameOf(t.Name), kind: viewKind, columns: slices.Clone(t.Columns)}
+	k := &class{Name: nameOf(t.Name), kind: viewKind, columns: slices.Clone(t.Columns), source: t}
 	if t.Stored != nil && t.Stored.IsSource() {
 		k.kind = tableKind
 	}
 	for i, column := range k.columns {
-		k.columns[i].NotNull = k.kind == tableKind && slices.Contains(t.Key, column.Name)
+		k.columns[i].NotNull = k.kind == tableKind && isDeclaredNotNull(t, column.Name)
 		if column.Type.Elem().IsEnum() {
 			c.addEnum(column.Type.Elem())
 		}
 	}
 	return c.add(k)
+}
+
+func isDeclaredNotNull(t *adhoc.Table, name string) bool {
+	return slices.ContainsFunc(t.Stored.SQL, func(c plan.SQLColumn) bool {
+		return c.Name == name && (c.NotNull || c.PrimaryKey)
+	})
 }
 
 func (c *Catalog) addIndexes(k *class, t *adhoc.Table) {

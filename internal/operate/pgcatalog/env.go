@@ -17,8 +17,10 @@ type Session interface {
 	Setting(name string) (string, error)
 	// Settings returns the name and the value of each.
 	Settings() [][2]string
-	// SetConfig is set_config. The change takes effect after the query.
-	SetConfig(name, value string, local bool) (string, error)
+	// SetConfig changes a setting, or resets it if value is nil. It returns the new value.
+	SetConfig(name string, value *string, local bool) (string, error)
+	// StatementTime returns when the client's current message arrived.
+	StatementTime() time.Time
 	Sessions() []pgport.Session
 	// Sleep waits, unless the query is cancelled.
 	Sleep(time.Duration) error

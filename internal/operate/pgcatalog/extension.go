@@ -16,7 +16,8 @@ import (
 // extension implements sqlexpr.Extension for one binding.
 type extension struct {
 	*env
-	used bool // the plan depends on the session or the catalog
+	used       bool // the plan depends on the session or the catalog
+	configures bool // a call of set_config has been bound
 }
 
 // Type implements sqlexpr.Extension.
@@ -30,6 +31,15 @@ func (*extension) Type(name string) (sqlfunc.Type, bool) {
 
 // HasSchema implements sqlexpr.Extension.
 func (x *extension) HasSchema(name string) bool { return slices.Contains(x.schemas, name) }
+
+// TableOID implements sqlexpr.Extension.
+func (x *extension) TableOID(relation string) (sqlfunc.Value, bool) {
+	k := x.byName[nameOf(relation)]
+	if k == nil || k.kind != tableKind {
+		return sqlfunc.Value{}, false
+	}
+	return sqlfunc.Constant(sqltype.OID, valueOf(k.oid)), true
+}
 
 // domains are the types of information_schema.
 var domains = map[string]sqlfunc.Type{
@@ -79,12 +89,16 @@ func (x *extension) closure(
 	name string, result sqlfunc.Type, args []sqlfunc.Value, f func([]value.Value) (value.Value, error),
 ) sqlfunc.Value {
 	x.used = true
-	return sqlfunc.Closure(name, result, args, func(args []value.Value) (value.Value, error) {
+	return sqlfunc.Closure(name, result, args, strict(f))
+}
+
+func strict(f func([]value.Value) (value.Value, error)) func([]value.Value) (value.Value, error) {
+	return func(args []value.Value) (value.Value, error) {
 		if slices.ContainsFunc(args, value.Value.IsNull) {
 			return value.Value{}, nil
 		}
 		return f(args)
-	})
+	}
 }
 
 // Call implements sqlexpr.Extension.
@@ -93,6 +107,9 @@ func (x *extension) Call(name string, args []sqlfunc.Value) (sqlfunc.Value, erro
 	switch {
 	case overloads != nil:
 		return x.call(name, overloads, args)
+	case name == "statement_timestamp" && len(args) == 0:
+		x.used = true
+		return sqlfunc.Constant(sqlfunc.Timestamptz, valueOf(x.session.StatementTime())), nil
 	case name == "pg_typeof" && len(args) == 1:
 		oid := pgvalue.OID(args[0].Type)
 		if args[0].Type == sqlfunc.Unknown {
@@ -191,11 +208,15 @@ func (x *extension) call(name string, overloads []*function, args []sqlfunc.Valu
 			result, err := f.run(x.env, args)
 			return valueOf(result), err
 		}
-		if f.takesNulls {
-			x.used = true
-			return sqlfunc.Closure(name, f.result, converted, run), nil
+		if !f.takesNulls {
+			run = strict(run)
 		}
-		return x.closure(name, f.result, converted, run), nil
+		x.used = true
+		x.configures = x.configures || name == "set_config"
+		if f.hasEffect || x.configures && name == "current_setting" {
+			return sqlfunc.VolatileClosure(name, f.result, converted, run), nil
+		}
+		return sqlfunc.Closure(name, f.result, converted, run), nil
 	}
 	var types []string
 	for _, a := range args {

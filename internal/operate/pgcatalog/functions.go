@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 )
 
 // function is a function of the catalog, for one list of parameters.
@@ -17,6 +18,7 @@ type function struct {
 	params     []sqlfunc.Type
 	result     sqlfunc.Type
 	takesNulls bool
+	hasEffect  bool
 	run        implementation
 }
 
@@ -92,18 +94,30 @@ func (l library) addSession() {
 		}
 		return text, err
 	})
-	l.add("set_config", "text text bool", "text", func(e *env, args []value.Value) (any, error) {
-		return e.session.SetConfig(strings.Clone(args[0].Str()), strings.Clone(args[1].Str()), args[2].Bool())
-	})
+	l.add("set_config", "text text bool", "text", setConfig)
+	l["set_config"][0].takesNulls = true
+	l["set_config"][0].hasEffect = true
 	l.add("pg_sleep", "float8", "void", func(e *env, args []value.Value) (any, error) {
 		const longest = 1e9
 		return "", e.session.Sleep(time.Duration(min(args[0].Float(), longest) * float64(time.Second)))
 	})
+	l["pg_sleep"][0].hasEffect = true
 	l.add("pg_client_encoding getdatabaseencoding", "", "name", always("UTF8"))
 	l.add("pg_is_in_recovery", "", "bool", always(false))
 	l.add("pg_advisory_unlock_all", "", "void", always("")) // a session can take no lock
 	l.add("pg_my_temp_schema", "", "oid", always(0))
 	l.add("pg_is_other_temp_schema", "oid", "bool", always(false))
+}
+
+func setConfig(e *env, args []value.Value) (any, error) {
+	if args[0].IsNull() {
+		return nil, pgerror.New(pgerror.NullValueNotAllowed, "set_config needs the name of a parameter, not null")
+	}
+	var text *string
+	if !args[1].IsNull() {
+		text = new(args[1].Str())
+	}
+	return e.session.SetConfig(args[0].Str(), text, !args[2].IsNull() && args[2].Bool())
 }
 
 func (l library) addNames() {
@@ -143,7 +157,7 @@ func (l library) addNames() {
 	})
 	// All objects of these kinds are in pg_catalog.
 	l.add("pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible pg_operator_is_visible "+
-		"pg_statistics_obj_is_visible", "oid", "bool", always(true))
+		"pg_opfamily_is_visible pg_conversion_is_visible pg_statistics_obj_is_visible", "oid", "bool", always(true))
 	l.add("format_type", "oid int4", "text", func(e *env, args []value.Value) (any, error) {
 		switch {
 		case args[0].IsNull():
@@ -179,6 +193,15 @@ func (l library) addDefinitions() {
 	l.add("pg_indexam_has_property", "oid text", "bool", func(_ *env, args []value.Value) (any, error) {
 		return oidIn(args[0]) == btreeOID && slices.Contains([]string{"can_order", "can_unique", "can_multi_col"}, args[1].Str()), nil
 	})
+	l.add("pg_index_column_has_property", "regclass int4 text", "bool", ofClass(indexColumnProperty))
+	for _, params := range []string{"regclass | bool", "regclass int4"} {
+		l.add("pg_get_viewdef", params, "text", ofClass(func(e *env, k *class, _ []value.Value) any {
+			if k.kind != viewKind {
+				return nil
+			}
+			return e.viewDefinition(k)
+		}))
+	}
 	l.add("pg_size_pretty", "int8", "text", func(_ *env, args []value.Value) (any, error) { return prettySize(args[0].Int()), nil })
 	l.add("pg_relation_is_publishable", "regclass", "bool", always(false))
 	l.add("pg_relation_is_updatable", "regclass bool", "int4", always(0))
@@ -188,8 +211,6 @@ func (l library) addDefinitions() {
 	// A pipeline has no such objects, and does not keep these facts.
 	unknown := always(nil)
 	l.add("pg_get_expr", "text oid | bool", "text", unknown)
-	l.add("pg_get_viewdef", "regclass | bool", "text", unknown)
-	l.add("pg_get_viewdef", "regclass int4", "text", unknown)
 	l.add("pg_get_ruledef pg_get_triggerdef", "oid | bool", "text", unknown)
 	l.add("pg_get_partkeydef pg_get_partition_constraintdef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns "+
 		"pg_get_functiondef pg_get_function_result pg_get_function_arguments pg_get_function_identity_arguments "+
@@ -251,6 +272,33 @@ func (s *scope) indexDefinition(k *class, pretty bool) string {
 	}
 	table := s.qualified(k.table.Name, pretty && s.isVisible(k.table))
 	return fmt.Sprintf("CREATE %sINDEX %s ON %s USING btree %s", unique, QuoteIdent(k.Name.Name), table, k.columnList())
+}
+
+// indexColumnProperty is pg_index_column_has_property.
+func indexColumnProperty(_ *env, k *class, args []value.Value) any {
+	number := args[1].Int()
+	if number < 1 || number > int64(len(k.parts)) {
+		return nil
+	}
+	p := k.parts[number-1]
+	return map[string]any{
+		"asc": !p.descending, "desc": p.descending, "nulls_first": p.nullsFirst, "nulls_last": !p.nullsFirst,
+		"orderable": true, "distance_orderable": false, "returnable": true, "search_array": true, "search_nulls": true,
+	}[strings.ToLower(args[2].Str())]
+}
+
+// viewDefinition is pg_get_viewdef. Tools fail on a null, so a view that is not written in SQL gets a query that has
+// only its columns.
+func (c *Catalog) viewDefinition(k *class) string {
+	if k.source != nil && k.source.Definition != "" {
+		return " " + k.source.Definition + ";"
+	}
+	var results []string
+	for _, column := range k.columns {
+		t := (&scope{Catalog: c}).formatType(pgvalue.OID(column.Type), new(int64(column.Type.Modifier())))
+		results = append(results, "NULL::"+t+" AS "+QuoteIdent(column.Name))
+	}
+	return " SELECT " + strings.Join(results, ", ") + " WHERE false /* the rows are not computed in SQL */;"
 }
 
 // prettySize is pg_size_pretty. Like PostgreSQL it keeps one more bit while it divides, with which it rounds.

@@ -30,7 +30,7 @@ func viewsRow(c *Catalog, k *class) []row {
 	}
 	return []row{c.about(k, row{
 		"check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO", "is_trigger_updatable": "NO",
-		"is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
+		"is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO", "view_definition": c.viewDefinition(k),
 	})}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 )
 
@@ -63,6 +64,23 @@ func (s *scope) findClass(parts []string) *class {
 		}
 	}
 	return nil
+}
+
+// MaterializedView returns the stored view that a name refers to in a session with the given user and search_path.
+func (c *Catalog) MaterializedView(user string, path []string, name *ast.RangeVar) (*adhoc.Table, error) {
+	parts := slices.DeleteFunc([]string{name.Catalogname, name.Schemaname, name.Relname}, func(p string) bool { return p == "" })
+	switch k := (&scope{c, user, path}).findClass(parts); {
+	case name.Schemaname != "" && !slices.Contains(c.schemas, name.Schemaname):
+		return nil, pgerror.Errorf(pgerror.InvalidSchemaName, "there is no schema %s", name.Schemaname)
+	case k == nil:
+		return nil, pgerror.Errorf(pgerror.UndefinedTable, "there is no materialized view %s", strings.Join(parts, "."))
+	case k.kind == tableKind:
+		return nil, pgerror.Errorf(pgerror.FeatureNotSupported, "%s is a table, not a materialized view", name.Relname)
+	case k.source == nil || k.source.Stored == nil:
+		return nil, pgerror.Errorf(pgerror.WrongObjectType, "%s is not a materialized view", name.Relname)
+	default:
+		return k.source, nil
+	}
 }
 
 func (s *scope) findType(parts []string) *dataType {

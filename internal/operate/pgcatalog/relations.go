@@ -42,7 +42,7 @@ var keywords = sync.OnceValue(func() *relation {
 
 func parseRelation(text string) *relation {
 	words := strings.Fields(text)
-	r := &relation{Relation: &sqlquery.Relation{Name: words[0], System: true}, name: nameOf(words[0]), kind: viewKind}
+	r := &relation{Relation: &sqlquery.Relation{Name: words[0]}, name: nameOf(words[0]), kind: viewKind}
 	if oid, err := strconv.Atoi(words[1]); err == nil {
 		r.oid, r.kind = uint32(oid), tableKind
 	}

@@ -79,9 +79,11 @@ var sharedRows = map[string]func(*Catalog) []row{
 			"datallowconn": true, "datconnlimit": -1, "dattablespace": tablespaceOID, "datcollate": "C", "datctype": ctype,
 		}}
 	},
-	"pg_catalog.pg_stat_user_tables": eachClass(statisticsRow),
-	"pg_catalog.pg_stat_all_tables":  eachClass(statisticsRow),
-	"pg_catalog.pg_get_keywords()":   keywordRows,
+	"pg_catalog.pg_stat_user_tables":  eachClass(statisticsRow),
+	"pg_catalog.pg_stat_all_tables":   eachClass(statisticsRow),
+	"pg_catalog.pg_stat_user_indexes": eachClass(indexStatisticsRow),
+	"pg_catalog.pg_stat_all_indexes":  eachClass(indexStatisticsRow),
+	"pg_catalog.pg_get_keywords()":    keywordRows,
 
 	"information_schema.tables":                  eachClass(tablesRow),
 	"information_schema.views":                   eachClass(viewsRow),
@@ -119,7 +121,7 @@ var sessionRows = map[string]func(*env) []row{
 		}
 	}),
 	"pg_catalog.pg_views": ofKind(viewKind, func(e *env, k *class) row {
-		return row{"schemaname": k.Schema, "viewname": k.Name.Name, "viewowner": e.user}
+		return row{"schemaname": k.Schema, "viewname": k.Name.Name, "viewowner": e.user, "definition": e.viewDefinition(k)}
 	}),
 	"pg_catalog.pg_indexes": ofKind(indexKind, func(e *env, k *class) row {
 		return row{"schemaname": k.Schema, "tablename": k.table.Name.Name, "indexname": k.Name.Name, "indexdef": e.indexDefinition(k, false)}
@@ -174,6 +176,16 @@ func statisticsRow(_ *Catalog, k *class) []row {
 		return nil
 	}
 	return []row{{"relid": k.oid, "schemaname": k.Schema, "relname": k.Name.Name}}
+}
+
+func indexStatisticsRow(_ *Catalog, k *class) []row {
+	if k.kind != indexKind {
+		return nil
+	}
+	return []row{{
+		"relid": k.table.oid, "indexrelid": k.oid, "schemaname": k.Schema, "relname": k.table.Name.Name,
+		"indexrelname": k.Name.Name,
+	}}
 }
 
 // storage returns the columns that say how PostgreSQL would store a type.

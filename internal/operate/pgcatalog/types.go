@@ -54,8 +54,31 @@ func (c *Catalog) addBuiltInTypes() {
 		c.addWithArray(t, sql.ArrayOf().OID())
 	}
 	c.addType(&dataType{Name: named("unknown"), oid: pgvalue.UnknownOID, kind: "p", category: "X", size: -2})
-	c.addType(&dataType{Name: named("record"), oid: pgvalue.RecordOID, kind: "p", category: "P", size: -1})
-	c.addType(&dataType{Name: named("void"), oid: pgvalue.VoidOID, kind: "p", category: "P", size: 4})
+	for _, p := range pseudoTypes {
+		c.addType(&dataType{Name: named(p.name), oid: p.oid, kind: "p", category: "P", size: p.size})
+	}
+}
+
+// pseudoTypes are those that only functions take or return. Clients name them when they list functions.
+var pseudoTypes = []struct {
+	name string
+	oid  uint32
+	size int
+}{
+	{"record", pgvalue.RecordOID, -1},
+	{"void", pgvalue.VoidOID, 4},
+	{"cstring", 2275, -2},
+	{"any", 2276, 4},
+	{"anyarray", 2277, -1},
+	{"trigger", 2279, 4},
+	{"language_handler", 2280, 4},
+	{"internal", 2281, 8},
+	{"anyelement", 2283, 4},
+	{"anynonarray", 2776, 4},
+	{"fdw_handler", 3115, 4},
+	{"anyenum", 3500, 4},
+	{"anyrange", 3831, -1},
+	{"event_trigger", 3838, 4},
 }
 
 func (c *Catalog) addEnum(t sqlfunc.Type) {
@@ -96,7 +119,7 @@ var standardNames = map[string]string{
 	"bool": "boolean", "int2": "smallint", "int4": "integer", "int8": "bigint", "float4": "real", "float8": "double precision",
 	"char": `"char"`, "bpchar": "character%s", "varchar": "character varying%s", "numeric": "numeric%s",
 	"bit": "bit%s", "varbit": "bit varying%s", "time": "time%s without time zone", "timetz": "time%s with time zone",
-	"timestamp": "timestamp%s without time zone", "timestamptz": "timestamp%s with time zone",
+	"timestamp": "timestamp%s without time zone", "timestamptz": "timestamp%s with time zone", "any": `"any"`,
 }
 
 // formatType is format_type. A nil modifier is null, which is not the same as none.

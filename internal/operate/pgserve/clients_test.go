@@ -46,7 +46,7 @@ func readWithPsql(t *testing.T, at string) string {
 	args := []string{"-X", "-A", "-v", "ON_ERROR_STOP=1", at}
 	for _, command := range []string{
 		"SELECT * FROM orders ORDER BY id", `\copy (SELECT * FROM revenue ORDER BY 1) TO STDOUT CSV HEADER`,
-		`\d`, `\d+ orders`, `\d revenue`, `\d sales.*`, `\di orders*`, `\d orders_pkey`, `\dT`, `\dn sales`, `\df`,
+		`\d`, `\d+ orders`, `\d revenue`, `\d sales.*`, `\di orders*`, `\d orders_pkey`, `\dT`, `\dn sales`, `\df`, `\dd`,
 		`\set FETCH_COUNT 7`, "SELECT id FROM orders ORDER BY id",
 	} {
 		args = append(args, "-c", command)

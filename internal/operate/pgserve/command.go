@@ -114,9 +114,6 @@ func writes(query *ast.Node) bool {
 
 func readOnly(verb string) error {
 	hint := "rows come from the pipeline's sources; to add or change a view, edit its file and run tridentd reload"
-	if verb == "REFRESH" {
-		hint = "views follow their sources without it; to have a query wait for the latest changes, SET tridentd.read_after = 'now'"
-	}
 	return failure(pgerror.ReadOnlyTransaction, "cannot execute this %s: the server is read-only", verb).withHint(hint)
 }
 
@@ -173,6 +170,8 @@ func (s *session) utility(ctx context.Context, p *portal) (tag string, err error
 		return "PREPARE", s.prepareCommand(ctx, p.command, n.PrepareStmt)
 	case *ast.Node_DeallocateStmt:
 		return s.deallocate(n.DeallocateStmt)
+	case *ast.Node_RefreshMatViewStmt:
+		return "REFRESH MATERIALIZED VIEW", s.refresh(ctx, n.RefreshMatViewStmt)
 	case *ast.Node_UnlistenStmt: // no session listens
 		return "UNLISTEN", nil
 	case *ast.Node_ListenStmt, *ast.Node_NotifyStmt:

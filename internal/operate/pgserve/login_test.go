@@ -5,9 +5,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
 	"encoding/pem"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -92,6 +94,22 @@ func TestTokensAndTLS(t *testing.T) {
 		t.Error("a client without a certificate is served")
 	}
 	connect(t, url(readToken)+"&sslcert="+access.CertFile+"&sslkey="+access.KeyFile).expect("SELECT 1", counted(1, "I"))
+}
+
+// libpq reports a failure if the connection closes without TLS's alert close_notify. Go's client does not, so the test
+// reads below it.
+func TestACancelRequestEndsTLSWithAnAlert(t *testing.T) {
+	w := newWorld(t)
+	config := must(pgconn.ParseConfig(w.serveWith(w.secured())(readToken)))
+	config.TLSConfig.MaxVersion = tls.VersionTLS12 // which does not encrypt the types of records
+	raw := must(net.Dial(pgconn.NetworkAddress(config.Host, config.Port)))
+	defer raw.Close()
+	request := &pgproto3.CancelRequest{ProcessID: 1, SecretKey: make([]byte, 4)}
+	must(tls.Client(raw, config.TLSConfig).Write(must(request.Encode(nil))))
+	const alert = 21
+	if rest := must(io.ReadAll(raw)); len(rest) == 0 || rest[0] != alert {
+		t.Errorf("the connection ends with %x", rest)
+	}
 }
 
 func TestFailedLoginsAreSlowedAndLogged(t *testing.T) {

@@ -204,11 +204,6 @@ func (s *session) run(ctx context.Context, p *portal, limit int64) error {
 	}
 	err := s.advance(ctx, p, limit)
 	s.pause(p)
-	for _, change := range s.deferred.take() {
-		if err == nil {
-			err = s.assign(change)
-		}
-	}
 	if err != nil {
 		s.stop(p)
 		p.failed = errPortalFailed

@@ -117,7 +117,7 @@ func (s *server) arrived(conn net.Conn) {
 
 // run handles a connection from its first byte to its end.
 func (s *server) run(ses *session) {
-	defer ses.disconnect()
+	defer ses.hangUp()
 	defer ses.close()
 	defer s.arrived(ses.raw) // unless it logs in
 	err := ses.guarded(ses.login)

@@ -2,6 +2,7 @@ package pgserve
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -33,7 +35,8 @@ type session struct {
 	defaults    *settings // what RESET returns to
 
 	activity activity
-	deadline time.Time // for reading
+	deadline time.Time    // for reading
+	received atomic.Int64 // when the current message arrived, in microseconds since 1970
 
 	// mu guards the fields below, and wire's output. It is held while a message is handled, and not while the session
 	// waits for one.
@@ -49,8 +52,7 @@ type session struct {
 	skipping   bool // a message of the extended protocol has failed, so those before the next Sync are ignored
 	binding    binding
 	txid       batch.Txid // that the last query has read
-	deferred   deferredSettings
-	warned     []string // see warnAbout
+	warned     []string   // see warnAbout
 }
 
 // lastWrite is for how long a session that must end, or must release its snapshots, may still wait for its client.
@@ -75,6 +77,16 @@ func newSession(srv *server, conn net.Conn) *session {
 
 func (s *session) disconnect() {
 	s.raw.Close() //nolint:errcheck // the session's goroutine gets the error
+}
+
+// hangUp closes the connection in an orderly way. Without the alert that ends TLS, libpq takes a cancel request to have
+// failed.
+func (s *session) hangUp() {
+	if conn, ok := s.conn.(*tls.Conn); ok && s.broken == nil {
+		defer time.AfterFunc(lastWrite, s.disconnect).Stop()
+		conn.CloseWrite() //nolint:errcheck // the client may have gone
+	}
+	s.disconnect()
 }
 
 func (s *session) close() {
@@ -257,6 +269,7 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 	case s.skipping:
 		return nil
 	}
+	s.received.Store(time.Now().UnixMicro())
 	s.beginImplicitly()
 	err := refused
 	if err == nil {

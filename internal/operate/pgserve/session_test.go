@@ -177,6 +177,12 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 	held.expectResult("FATAL 57P01; closed")
 }
 
+// reload replaces the pipeline's file.
+func (w *world) reload(text string) {
+	file := must(spec.Parse("shop.sql", []byte(text), spec.Options{Dir: filepath.Dir(w.orders.Name())}))
+	must(run.Reload(w.h.Supervisor(), must(released.Unwrap(file.Plan())), func(string) {}))
+}
+
 func TestSessionsFollowAReload(t *testing.T) {
 	w := newWorld(t)
 	s := w.serve(nil)
@@ -188,8 +194,7 @@ func TestSessionsFollowAReload(t *testing.T) {
 	held.expect("BEGIN ISOLATION LEVEL REPEATABLE READ; "+listed, "BEGIN; "+counted(1, "T"))
 
 	text := strings.Replace(shopFile, "count(*) AS n, sum(amount)", "2 * count(*) AS n, max(id)", 1) + "CREATE VIEW added AS SELECT 1;"
-	file := must(spec.Parse("shop.sql", []byte(text), spec.Options{Dir: filepath.Dir(w.orders.Name())}))
-	must(run.Reload(w.h.Supervisor(), must(released.Unwrap(file.Plan())), func(string) {}))
+	w.reload(text)
 
 	c.expect("EXECUTE same", counted(2*firstOrders/3, "I"))
 	c.expect(listed, counted(2, "I"))
@@ -326,6 +331,7 @@ func TestAFailedViewHasTheStateOfItsFailure(t *testing.T) {
 	w := worldOf(t, "shop.sql", "SET on_bad_record = 'fail_view';"+shopFile+"CREATE MATERIALIZED VIEW shares AS SELECT 1 / (id - 7) FROM orders;")
 	c := connect(t, w.serve(nil).url())
 	c.expect("TABLE shares", "ERROR 22012; ready I")
+	c.expect("REFRESH MATERIALIZED VIEW shares", "ERROR 22012; ready I")
 	c.expect(countOrders, counted(firstOrders, "I"))
 }
 
@@ -359,6 +365,8 @@ streams:
 	c := connect(t, worldOf(t, "shop.yaml", file).serve(nil).url())
 	c.expect("SELECT table_name, column_name, data_type FROM information_schema.columns WHERE table_schema = 'public' ORDER BY ordinal_position",
 		`"per_customer","customer","text"; "per_customer","n","bigint"; SELECT 2; ready I`)
+	c.expect("SELECT pg_get_viewdef('per_customer')",
+		`" SELECT NULL::text AS customer, NULL::bigint AS n WHERE false /* the rows are not computed in SQL */;"; SELECT 1; ready I`)
 	c.expect("SELECT n FROM per_customer WHERE customer = 'c1'", counted(firstOrders/3, "I"))
 }
 

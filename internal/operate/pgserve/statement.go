@@ -2,13 +2,16 @@ package pgserve
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
@@ -70,6 +73,9 @@ func (s *session) dropNamedStatements() {
 
 // commandOf returns the command of a statement, or nil if its text is empty.
 func (s *session) commandOf(ctx context.Context, st *statement) (*command, error) {
+	if err := s.followEnums(st); err != nil {
+		return nil, err
+	}
 	all, err := s.commandsOf(ctx, st.text, st.given)
 	switch {
 	case err != nil || len(all) == 0:
@@ -81,6 +87,28 @@ func (s *session) commandOf(ctx context.Context, st *statement) (*command, error
 		all[0].node = all[0].node.GetPrepareStmt().Query
 	}
 	return all[0], s.mayRun(all[0])
+}
+
+// followEnums gives the parameters of a statement the labels that their enums have now.
+func (s *session) followEnums(st *statement) error {
+	if !slices.ContainsFunc(st.params, func(t sqlfunc.Type) bool { return t.Elem().IsEnum() }) {
+		return nil
+	}
+	v, err := s.peek()
+	if err != nil {
+		return err
+	}
+	defer v.release()
+	st.params = v.catalog.Source.CurrentTypes(st.params)
+	st.given = v.catalog.Source.CurrentTypes(st.given)
+	return nil
+}
+
+// binder returns what resolves the types and the casts of a command.
+func (s *session) binder(c *command, v *view) *sqlexpr.Binder {
+	b := &sqlexpr.Binder{File: c.file, Types: v.catalog.Source.Types}
+	s.environment(v).Configure(b)
+	return b
 }
 
 // analyze finds the parameters and the results of a statement. c is its command.
@@ -148,12 +176,11 @@ func (s *session) prepareCommand(ctx context.Context, c *command, n *ast.Prepare
 	if writes(n.Query) {
 		return readOnly("statement")
 	}
-	b := &sqlexpr.Binder{File: c.file}
 	v, err := s.peek()
 	if err != nil {
 		return err
 	}
-	s.environment(v).Configure(b)
+	b := s.binder(c, v)
 	v.release()
 	for _, name := range n.Argtypes {
 		t, ok := b.Type(name.GetTypeName())
@@ -178,14 +205,14 @@ func (s *session) executed(ctx context.Context, c *command, n *ast.ExecuteStmt) 
 		return nil, nil, failure(pgerror.SyntaxError,
 			"prepared statement %q has %d parameters, not %d", n.Name, len(st.params), len(n.Params))
 	}
-	args, err := s.evaluate(ctx, c, n.Params, st.params)
-	if err != nil {
-		return nil, nil, err
-	}
 	target, err := s.commandOf(ctx, st)
-	if err == nil && (target == nil || !target.isQuery()) {
-		err = failure(pgerror.FeatureNotSupported, "EXECUTE is supported only for a query")
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case target == nil || !target.isQuery():
+		return nil, nil, failure(pgerror.FeatureNotSupported, "EXECUTE is supported only for a query")
 	}
+	args, err := s.evaluate(ctx, c, n.Params, st.params)
 	return target, args, err
 }
 
@@ -206,19 +233,41 @@ func (s *session) evaluate(ctx context.Context, c *command, exprs []*ast.Node, t
 	}
 	return args, v.engine.Run(ctx, v.snap, list.plan, nil, s.tx.began, func(row []value.Value) error {
 		for i, t := range types {
-			if row[i].IsNull() {
-				continue
-			}
-			text, err := codec.Encoder(list.plan.Columns[i].Type, false)([]byte{}, row[i])
+			given, err := constantOf(codec, row[i], list.plan.Columns[i].Type)
 			if err != nil {
 				return err
 			}
-			if args[i], err = codec.Decode(text, t, false); err != nil {
+			if exprs[i].GetAConst() != nil && given.Type == sqlfunc.Text { // a string or NULL has no type of its own
+				given.Type = sqlfunc.Unknown
+			}
+			if args[i], err = assigned(s.binder(c, v), given, t, parse.Location(exprs[i])); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// constantOf returns a value of a query's result as a constant.
+func constantOf(codec pgvalue.Codec, v value.Value, t sqlfunc.Type) (sqlfunc.Value, error) {
+	if v.IsNull() || t.Kind != sqlfunc.Numeric.Kind {
+		return sqlfunc.Constant(t, v.Clone()), nil
+	}
+	text, err := codec.Encoder(t, false)(nil, v) // a result has its numerics as text
+	if err != nil {
+		return sqlfunc.Value{}, err
+	}
+	return codec.Decode(text, t, false)
+}
+
+// assigned converts a constant to the type of a parameter, as if it were stored in a column of that type.
+func assigned(b *sqlexpr.Binder, v sqlfunc.Value, to sqlfunc.Type, at int) (_ sqlfunc.Value, err error) {
+	v = b.Cast(v, to, sqlfunc.Assignment, at)
+	if v.Bad() {
+		return v, b.Errors()[0]
+	}
+	v.X, err = scalar.Evaluate(v.X)
+	return v, err
 }
 
 // selectOf returns the tree of a SELECT. from may be nil.

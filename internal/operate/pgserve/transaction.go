@@ -47,7 +47,8 @@ func (t *transaction) readsOneTxid() bool { return slices.Contains(isolationLeve
 
 func (s *session) beginImplicitly() {
 	if !s.tx.active {
-		s.tx = transaction{active: true, began: time.Now(), isolation: s.settings.isolation, kept: s.settings}
+		began := time.UnixMicro(s.received.Load())
+		s.tx = transaction{active: true, began: began, isolation: s.settings.isolation, kept: s.settings}
 		s.tx.start = s.savepoint("")
 	}
 }

@@ -2,9 +2,7 @@ package pgserve
 
 import (
 	"context"
-	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/delay"
@@ -159,36 +157,21 @@ func (c catalogSession) Settings() (all [][2]string) {
 	return all
 }
 
-// SetConfig implements pgcatalog.Session.
-func (c catalogSession) SetConfig(name, value string, local bool) (string, error) {
-	changed, err := c.s.settings.with(name, value)
+// SetConfig implements pgcatalog.Session. If the query fails, the rollback of its transaction undoes the change.
+func (c catalogSession) SetConfig(name string, value *string, local bool) (_ string, err error) {
+	if value == nil {
+		err = c.s.reset(assignment{name: name, local: local})
+	} else {
+		err = c.s.assign(assignment{name: name, value: *value, local: local})
+	}
 	if err != nil {
 		return "", err
 	}
-	d := &c.s.deferred
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.changes = slices.DeleteFunc(d.changes, func(a assignment) bool { return a.name == name && a.local == local })
-	if len(d.changes) >= maxSettings {
-		return "", errTooManySettings
-	}
-	d.changes = append(d.changes, assignment{clip(name, maxSetting), clip(value, maxSetting), local})
-	return changed.get(name)
+	return c.s.show(name)
 }
 
-// deferredSettings are the calls of set_config in the running query. They take effect when it has ended.
-type deferredSettings struct {
-	mu      sync.Mutex
-	changes []assignment
-}
-
-func (d *deferredSettings) take() []assignment {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	changes := d.changes
-	d.changes = nil
-	return changes
-}
+// StatementTime implements pgcatalog.Session.
+func (c catalogSession) StatementTime() time.Time { return time.UnixMicro(c.s.received.Load()) }
 
 // Sessions implements pgcatalog.Session.
 func (c catalogSession) Sessions() []pgport.Session { return c.s.server.listSessions() }

@@ -30,7 +30,26 @@ func (f *File) QueryAfter(name int) string {
 	if len(query) == 0 {
 		return ""
 	}
-	return statement{text, query}.source()
+	return statement{text, withoutFinalClause(query)}.source()
+}
+
+// finalClauses can follow the query of a view.
+var finalClauses = [][]string{
+	{"with", "data"},
+	{"with", "no", "data"},
+	{"with", "check", "option"},
+	{"with", "local", "check", "option"},
+	{"with", "cascaded", "check", "option"},
+}
+
+func withoutFinalClause(query []token) []token {
+	for _, words := range finalClauses {
+		end := len(query) - len(words)
+		if end > 0 && slices.EqualFunc(query[end:], words, func(t token, word string) bool { return t.word == word }) {
+			return query[:end]
+		}
+	}
+	return query
 }
 
 // afterWord returns the tokens that follow the first occurrence of a word outside parentheses, or nil.

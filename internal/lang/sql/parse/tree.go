@@ -41,6 +41,33 @@ func Names(list []*ast.Node) []string {
 	return all
 }
 
+// Equal reports whether two trees are the same but for their locations.
+func Equal(a, b *ast.Node) bool { return equal(reflect.ValueOf(a), reflect.ValueOf(b)) }
+
+func equal(a, b reflect.Value) bool {
+	switch a.Kind() {
+	case reflect.Interface, reflect.Pointer:
+		if a.IsNil() || b.IsNil() {
+			return a.IsNil() == b.IsNil()
+		}
+		return a.Elem().Type() == b.Elem().Type() && equal(a.Elem(), b.Elem())
+	case reflect.Slice:
+		same := a.Len() == b.Len()
+		for i := 0; same && i < a.Len(); i++ {
+			same = equal(a.Index(i), b.Index(i))
+		}
+		return same
+	case reflect.Struct:
+		for field, v := range a.Fields() {
+			if field.IsExported() && field.Name != "Location" && !equal(v, b.FieldByIndex(field.Index)) {
+				return false
+			}
+		}
+		return true
+	}
+	return a.Equal(b)
+}
+
 // relocate adds base to the locations in a statement. It returns false if the tree is deeper than maxTreeDepth.
 func relocate(raw *ast.RawStmt, base int) (ok bool) {
 	ok = true

@@ -111,6 +111,9 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	if v, ok := b.extendedCall(name, at, args); ok {
 		return v
 	}
+	if v, ok := b.volatileCall(name); ok && len(args) == 0 {
+		return v
+	}
 	t, isType := sqltype.Named(name)
 	switch {
 	case slices.Contains(clocks, name) && len(args) == 0:
@@ -328,6 +331,13 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 		return nil
 	}
 	ok := b.isPositional(call)
+	if call.AggFilter != nil && b.AdHoc { // it guards the calls that have an effect; a stored plan keeps its order
+		defer b.dropGuards(len(b.guards))
+		c.Filter = b.Condition(call.AggFilter, input, "FILTER")
+		if c.Filter.Op != scalar.Invalid {
+			b.guards = append(b.guards, guard{input, c.Filter, sqlfunc.IsTrue})
+		}
+	}
 	c.Args, c.OfRows = b.arguments(call, input)
 	for i, n := range call.Args {
 		c.Args[i] = b.checked(c.Args[i], position(n))
@@ -337,10 +347,10 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 		key := b.sortKey(n.GetSortBy(), input)
 		c.Order, ok = append(c.Order, key), ok && !key.Bad()
 	}
-	if call.AggFilter != nil {
+	if call.AggFilter != nil && c.Filter == nil {
 		c.Filter = b.Condition(call.AggFilter, input, "FILTER")
-		ok = ok && c.Filter.Op != scalar.Invalid
 	}
+	ok = ok && (c.Filter == nil || c.Filter.Op != scalar.Invalid)
 	if !ok || !b.wellFormed(call, c) {
 		return nil
 	}

@@ -14,6 +14,8 @@ type Extension interface {
 	Call(name string, args []sqlfunc.Value) (sqlfunc.Value, error)
 	Cast(v sqlfunc.Value, to sqlfunc.Type) (sqlfunc.Value, error)
 	HasSchema(name string) bool
+	// TableOID returns the system column tableoid of a relation, if that is a table.
+	TableOID(relation string) (sqlfunc.Value, bool)
 }
 
 // extendedCall returns the Extension's call. ok is false if there is none, and no mistake has been reported either.

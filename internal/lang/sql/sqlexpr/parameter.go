@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
@@ -17,6 +18,8 @@ type Parameters struct {
 	generic   bool
 	inferring bool
 	used      bool
+	describes bool // see NullParameters
+	deferred  bool // see Defers
 }
 
 // GenericParameters are supplied when the query runs: $n is scalar.Context.Parameters[n], and now() is the parameter 0.
@@ -37,6 +40,32 @@ func GenericParameters(types []sqlfunc.Type) *Parameters {
 func ConstantParameters(constants []sqlfunc.Value) *Parameters {
 	return &Parameters{constants: constants}
 }
+
+// NullParameters are ConstantParameters for a binding that only serves to find the types of the results.
+func NullParameters(types []sqlfunc.Type) *Parameters {
+	p := &Parameters{describes: true}
+	for _, t := range types {
+		p.constants = append(p.constants, sqlfunc.Null(t))
+	}
+	return p
+}
+
+// Defers is for a place that needs a constant. It reports whether the value may become one once the parameters are
+// known. The caller then continues with any valid constant, and the binding cannot be run. p may be nil.
+func (p *Parameters) Defers(v sqlfunc.Value) bool {
+	if p == nil || v.Bad() {
+		return false
+	}
+	standsIn := (p.inferring || p.describes) && v.X.Op == scalar.Constant
+	if !standsIn && !isOfParameters(v) {
+		return false
+	}
+	p.deferred = true
+	return true
+}
+
+// Deferred reports whether Defers has returned true. p may be nil.
+func (p *Parameters) Deferred() bool { return p != nil && p.deferred }
 
 // Types returns the types of generic parameters after a binding. As in PostgreSQL, one that nothing decides is text.
 func (p *Parameters) Types() (all []sqlfunc.Type) {

@@ -29,8 +29,7 @@ type Result struct {
 func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *AdHoc {
 	q := &AdHoc{IDs: &algebra.Columns{Limit: exprs.Limit, Once: true}}
 	b := &binder{Binder: exprs, ids: q.IDs, catalog: catalog, views: map[*Relation]relation{}, outermost: outermost{AdHoc: q, stmt: s}}
-	b.declareTypes()
-	r := b.computed(b.query(s, nil, nil))
+	r := b.computedUnless(b.query(s, nil, nil), (*expr).Volatile)
 	if b.failed() {
 		return nil
 	}
@@ -41,28 +40,25 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 	return q
 }
 
-// declareTypes lets casts also name the enums and the opaque types that the catalog's columns have. They replace those of
-// the same name in the file, because they describe what is stored.
-func (b *binder) declareTypes() {
-	declared := b.Types
-	b.Types = sqlexpr.Types{}
-	for _, r := range b.catalog {
-		if r.System { // these have many columns, and only built-in types
-			continue
-		}
-		for _, c := range r.Columns {
-			b.Types.Add(c.Type)
-		}
-	}
-	for name, t := range declared { // order: each has its own entry
-		if b.Types[name] == nil {
-			b.Types[name] = t
-		}
-	}
-}
-
 // outermost is the SELECT of an AdHoc. It is zero for a query of a pipeline.
 type outermost struct {
 	*AdHoc
 	stmt *ast.SelectStmt
+}
+
+// TypesOf returns the types that an ad hoc query can name: the declared ones, and the enums and opaque types of the
+// catalog's columns. Those replace declared ones of the same name, because they describe what is stored.
+func TypesOf(catalog []*Relation, declared sqlexpr.Types) sqlexpr.Types {
+	all := sqlexpr.Types{}
+	for _, r := range catalog {
+		for _, c := range r.Columns {
+			all.Add(c.Type)
+		}
+	}
+	for name, t := range declared { // order: each has its own entry
+		if all[name] == nil {
+			all[name] = t
+		}
+	}
+	return all
 }

@@ -118,7 +118,8 @@ func (w *windows) bound(mode frameMode, options int32, offset *ast.Node, order [
 	switch {
 	case !b.hasOffset():
 	case mode != byRange:
-		n, _ := w.constant(offset, "the offset of a frame", 0, math.MaxInt32, pgerror.InvalidPrecedingOrFollowingSize)
+		n, _ := w.constant(offset, w.Bind(offset, w.scope), "the offset of a frame", 0, math.MaxInt32,
+			pgerror.InvalidPrecedingOrFollowingSize)
 		b.offset = sqlfunc.Constant(sqlfunc.Int8, value.IntOf(n))
 	case len(order) != 1:
 		w.Errorf(pgerror.WindowingError, w.offset(offset), "",
@@ -145,8 +146,16 @@ func (w *windows) distance(n *ast.Node, of sqlfunc.Value) sqlfunc.Value {
 		return w.Errorf(pgerror.FeatureNotSupported, at, "use ROWS",
 			"RANGE with an offset needs an order by a number or a time, this is %s", t)
 	}
-	v := w.Cast(w.Bind(n, w.scope), t, sqlfunc.Implicit, at)
-	valid := w.Operator(">=", v, w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at), at)
+	v := w.Bind(n, w.scope)
+	if v.Inferred != nil && of.Type.IsInt() { // a parameter gets the type of the values
+		v = w.Cast(v, of.Type, sqlfunc.Implicit, at)
+	}
+	v = w.Cast(v, t, sqlfunc.Implicit, at)
+	zero := w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at)
+	if w.Parameters.Defers(v) {
+		v = zero
+	}
+	valid := w.Operator(">=", v, zero, at)
 	if !valid.Bad() && (valid.X.Op != scalar.Constant || valid.X.Value.IsNull() || !valid.X.Value.Bool()) {
 		return w.Errorf(codeOfOffset(v.X), at, "",
 			"the offset of a frame must be a constant that is not negative")

@@ -108,7 +108,22 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	}
 	s := k.item(r, v.Relname, v.Alias, at)
 	s.items[0].key, s.items[0].schema = key, schemaOf(found, v)
+	if found != nil && k.Extension != nil && k.View == "" {
+		s.node = k.withTableOID(s.node, s.items[0], found)
+	}
 	return s
+}
+
+// withTableOID gives the item of a table its system column tableoid, and returns its rows with that column.
+func (k *block) withTableOID(rows *algebra.Node, it *item, table *Relation) *algebra.Node {
+	const name = "tableoid"
+	oid, ok := k.Extension.TableOID(table.Name)
+	if !ok || len(called(it.columns, name)) > 0 {
+		return rows
+	}
+	r := k.computed(relation{node: rows, columns: []column{{oid, name, it.at}}})
+	it.system = []*entry{{r.columns[0], it}}
+	return r.node
 }
 
 // view binds a view that is read at the given offset.
@@ -162,6 +177,9 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 		result.node = algebra.NewJoin(kind, first.node, second.node, on...)
 	case kind == algebra.Inner:
 		result.node = algebra.Where(s.steps.over(algebra.NewJoin(kind, first.node, second.node)), on...)
+	case slices.ContainsFunc(*s.steps, (*algebra.Node).Volatile):
+		k.Errorf(pgerror.FeatureNotSupported, k.offset(j.Quals), "call it in a subquery in FROM",
+			"the condition of an outer join cannot call a volatile function, such as random()")
 	case kind == algebra.Left:
 		result.node = algebra.NewJoin(kind, first.node, s.steps.over(second.node), on...)
 	default:
@@ -342,7 +360,7 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	if t.Bad() || w.Size == 0 || w.Slide == 0 {
 		return nil
 	}
-	if err := window.Sliding(w.Size, w.Slide).Validate(); err != nil {
+	if err := window.Sliding(w.Size, w.Slide).Validate(); err != nil && !s.Parameters.Deferred() {
 		s.Errorf(pgerror.InvalidParameterValue, at, "write "+usage, "%v", err)
 		return nil
 	}
@@ -372,6 +390,9 @@ func (s *scope) length(n *ast.Node, function string) time.Duration {
 	v := s.Cast(s.Bind(n, s), sqlfunc.Interval, sqlfunc.Implicit, s.offset(n))
 	if v.Bad() {
 		return 0
+	}
+	if s.Parameters.Defers(v) {
+		return time.Second
 	}
 	d, ok := sqlfunc.Duration(v)
 	if !ok || d <= 0 {

@@ -94,6 +94,9 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 		g.set = k.ids.New("grouping_set", types.Int.Type)
 		g.twins = g.findTwins(targets)
 	}
+	if k.AdHoc {
+		g.rows.sets = new([]sortKey)
+	}
 	mentions := map[*ast.Node]mention{}
 	for _, set := range sets {
 		var keys []*groupKey
@@ -114,6 +117,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 	if len(sets) > 1 {
 		g.checkSpellings(sets, mentions)
 	}
+	g.rows.sets = nil
 	hideLaterTwins(targets)
 	for _, key := range g.keys {
 		if g.set.ID != 0 && !g.failed() && !isOwnKey(key.value) {

@@ -145,6 +145,7 @@ func (k *block) rowCountExpr(n *ast.Node, what string) *expr {
 		return nil
 	}
 	s := k.scope(names{}, what)
+	s.evaluatedOnce = true
 	switch v := k.Cast(k.Bind(n, s), sqlfunc.Int8, sqlfunc.Assignment, k.offset(n)); {
 	case v.Bad():
 	case len(v.X.Columns()) > 0:
@@ -169,6 +170,9 @@ func (k *block) rowCountVaries(n *ast.Node, what string) {
 func (k *block) top(r relation, partition []sqlfunc.Value, order []sortKey, ranking algebra.Ranking, limit int64) *algebra.Node {
 	n := &algebra.Node{Op: algebra.Rank, Settings: algebra.Settings{Ranking: ranking, Limit: limit}}
 	in := r.node
+	if ranking != algebra.RowNumber { // the planner may copy the rows to rank them
+		in = k.settled(in)
+	}
 	in, n.Keys = k.keys(in, partition)
 	in, n.Order = k.sorted(in, slices.DeleteFunc(slices.Clone(order), func(o sortKey) bool {
 		return slices.ContainsFunc(partition, func(v sqlfunc.Value) bool { return same(v, o.Value) })

@@ -2,6 +2,7 @@ package sqlquery
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -41,6 +42,19 @@ func (d *Declarations) PlainViews(states []*Relation) (views []*Relation) {
 		own.Relations = append(own.Relations, &r)
 	}
 	return views
+}
+
+// Definition adds to the text of a view's query the column names that its CREATE statement lists.
+func (d *Declarations) Definition(name, query string) string {
+	view := withName(d.Relations, name)
+	if view == nil || len(view.Aliases) == 0 || query == "" {
+		return query
+	}
+	var columns []string
+	for _, alias := range view.Aliases {
+		columns = append(columns, parse.Identifier(alias))
+	}
+	return "SELECT * FROM (" + query + ") AS renamed (" + strings.Join(columns, ", ") + ")"
 }
 
 // plainView binds a view of PlainViews. Its mistakes are reported at the given offset, where it is read.

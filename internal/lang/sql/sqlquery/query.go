@@ -53,8 +53,6 @@ type Relation struct {
 	// KeepsBytes is for a sink whose columns hold bytes. Otherwise a bytea is written as text.
 	KeepsBytes bool
 
-	// System marks a relation of a session's system catalog.
-	System bool
 	// Unreadable, if it is not empty, says why queries cannot read the relation.
 	Unreadable string
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
@@ -156,6 +154,9 @@ type binder struct {
 	tolerated     []*parse.Error
 	outermost     outermost
 	groupsByValue bool // see BindForKeys
+
+	volatile bool     // a step with a volatile call has been made
+	varying  []string // the shared subtrees that make volatile calls for each row of an enclosing query
 }
 
 // tolerate reports a mistake for Query.Tolerated. No store has an ad hoc query, so there it is a mistake like any other.
@@ -404,11 +405,11 @@ func (b *binder) query(s *ast.SelectStmt, outer *scope, with *commonTable) relat
 	k := &block{binder: b, stmt: s, outer: outer, with: b.with(s.WithClause, outer, with)}
 	switch {
 	case s.Op != ast.SetOperation_SETOP_NONE:
-		return k.orderedResult(k.setOperation())
+		return k.settledQuery(k.orderedResult(k.setOperation()))
 	case len(s.ValuesLists) > 0:
-		return k.orderedResult(k.valuesList())
+		return k.settledQuery(k.orderedResult(k.valuesList()))
 	}
-	return k.selection()
+	return k.settledQuery(k.selection())
 }
 
 // locate returns the offset of a query's first result, or else that of the statement.

@@ -84,6 +84,7 @@ func (b *binder) recursive(c *ast.CommonTableExpr, outer *scope, with *commonTab
 	}
 	r := b.withColumnsOf(first, n)
 	r.order = byPosition(position)
+	r.node = b.shareVarying(n)
 	return r
 }
 

@@ -27,6 +27,7 @@ type item struct {
 	schema  string // of a table or a view that has no alias; otherwise empty
 	at      int
 	columns []*entry
+	system  []*entry     // columns that * leaves out
 	key     []algebra.ID // the primary key of a table
 	order   []sortKey    // see inputOrder
 	scalar  bool         // a function with one result, which the item's name stands for
@@ -47,6 +48,7 @@ func (n names) entries() []*entry {
 	all := slices.Clone(n.columns)
 	for _, it := range n.items {
 		all = append(all, it.columns...)
+		all = append(all, it.system...)
 		if it.witness != nil {
 			all = append(all, it.witness)
 		}
@@ -113,6 +115,8 @@ type scope struct {
 	windows *windows   // nil if window functions are not allowed
 	sets    *[]sortKey // has the position in the results of each set-returning function; nil if they are not allowed
 
+	evaluatedOnce bool // its expression is not evaluated for rows, so it can have no steps
+
 	own, foreign int // how many references were to its own columns, and to those of enclosing queries
 }
 
@@ -156,7 +160,8 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 func (s *scope) find(path []string) (found []*entry, final *item) {
 	if last := len(path) - 1; last > 0 {
 		for _, it := range s.names.qualified(path[:last]) {
-			found, final = append(found, called(it.columns, path[last])...), it
+			found = slices.Concat(found, called(it.columns, path[last]), called(it.system, path[last]))
+			final = it
 		}
 		return found, final
 	}
@@ -164,6 +169,11 @@ func (s *scope) find(path []string) (found []*entry, final *item) {
 	found = called(s.names.columns, path[0])
 	if len(found) == 0 && it != nil && it.scalar {
 		return it.columns, nil
+	}
+	if len(found) == 0 {
+		for _, table := range s.names.items {
+			found = append(found, called(table.system, path[0])...)
+		}
 	}
 	return found, nil
 }
@@ -300,7 +310,10 @@ func (s *scope) Other(n *ast.Node) (sqlfunc.Value, bool) {
 }
 
 // Bound implements sqlexpr.Scope.
-func (s *scope) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value {
+func (s *scope) Bound(n *ast.Node, v sqlfunc.Value) sqlfunc.Value {
+	if call := n.GetFuncCall(); call != nil && v.X.IsVolatileCall() {
+		return s.callOnce(call, v)
+	}
 	if s.groups != nil && !v.Bad() {
 		return s.groups.replace(v)
 	}

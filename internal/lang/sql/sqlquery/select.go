@@ -23,6 +23,8 @@ type block struct {
 	stmt  *ast.SelectStmt
 	outer *scope
 	with  *commonTable
+
+	results []*target // of a SELECT, once FROM has been bound
 }
 
 // target is a result of a SELECT, with * expanded.
@@ -50,6 +52,7 @@ func (k *block) selection() relation {
 	from := k.from()
 	node := k.scope(from.names, "WHERE").filter(from.node, k.stmt.WhereClause)
 	targets, unknown := k.targets(from.names)
+	k.results = targets
 	s := k.scope(from.names, "the SELECT list")
 	if k.aggregates() {
 		s.groups = k.groupBy(node, from.names, targets)
@@ -69,6 +72,9 @@ func (k *block) selection() relation {
 		r.columns = append(r.columns, t.column)
 	}
 	positions := *s.sets
+	if len(positions) > 0 && k.volatile && !k.failed() { // a call is made for each row of the sets
+		s.advanceSets()
+	}
 	s.sets = nil
 	order := s.orderBy(k.stmt.SortClause, r)
 	distinctOn := s.distinctOn(r, order)
@@ -81,12 +87,13 @@ func (k *block) selection() relation {
 		}
 		later := slices.Concat(reads(r.values()...), reads(valuesOf(order)...), reads(distinctOn...))
 		for _, step := range *s.steps {
-			later = append(later, step.Uses()...)
-			if step.Op == algebra.Join {
-				later = append(later, step.In[1].Free()...)
-			}
+			later = append(later, readBy(step)...)
 		}
-		r.node = s.steps.over(s.windows.build(arguments.steps.over(having.steps.over(node)), later))
+		node = arguments.steps.over(having.steps.over(node))
+		if len(s.windows.all) > 0 {
+			node = k.settled(node)
+		}
+		r.node = s.steps.over(s.windows.build(node, later))
 	}
 	if distinctOn != nil && !k.failed() {
 		r.node = k.top(r, distinctOn, order, algebra.RowNumber, 1)
@@ -264,8 +271,8 @@ func sameExpr(a, b *expr) bool {
 	return a.Op == b.Op && a.Func == b.Func && a.Rewrite(nullable).Equal(b.Rewrite(nullable))
 }
 
-// position returns the index of the result that an item of ORDER BY, GROUP BY or DISTINCT ON names by its number, or
-// else by its name. It returns -1 for any other expression, and ok = false after a mistake.
+// position returns the index of the result that an item of ORDER BY, GROUP BY or DISTINCT ON names by its number or
+// its name, or repeats. It returns -1 for any other expression, and ok = false after a mistake.
 func (k *block) position(n *ast.Node, results []column, unknown bool, clause string) (index int, ok bool) {
 	if c := n.GetAConst(); c != nil {
 		number := int(c.GetIval().GetIval())
@@ -281,6 +288,9 @@ func (k *block) position(n *ast.Node, results []column, unknown bool, clause str
 				"a constant in %s must be the number of a result, from 1 to %d", clause, len(results))
 		}
 		return 0, false
+	}
+	if i := k.sameResult(n); i >= 0 {
+		return i, true
 	}
 	path, index := parse.Names(n.GetColumnRef().GetFields()), -1
 	for i, c := range results {

@@ -47,15 +47,57 @@ func (s *scope) besideFirstSet(call *ast.FuncCall) (_ *sqlfunc.Set, element *exp
 	if set == nil || s.failed() || s.groups != nil && !s.groups.check(set.List.Columns()) {
 		return nil, nil
 	}
-	first := (*s.steps)[len(*s.steps)-1]
-	readsFirst := func(c algebra.Column) bool { return slices.Contains(set.List.Columns(), c.ID) }
-	if first.Op != algebra.Unnest || slices.ContainsFunc(first.Into, readsFirst) {
+	first := s.advanceSets(set.List.Columns()...)
+	if first == nil {
 		s.Errorf(pgerror.FeatureNotSupported, int(call.Location), "move them to FROM",
-			"set-returning functions that are nested, or have a subquery between them, are not supported")
+			"set-returning functions that are nested, or are in several keys of GROUP BY, are not supported")
 		return nil, nil
 	}
 	first.Exprs[0] = set.Beside(first.Exprs[0])
 	return set, set.At((*s.sets)[0].X)
+}
+
+// advanceSets reorders the steps, so that the one that makes the rows of the scope's set-returning functions follows
+// only those that compute its lists and the given columns. It returns that step, or nil if there is no such order.
+func (s *scope) advanceSets(needed ...algebra.ID) *algebra.Node {
+	position := (*s.sets)[0].X.Column
+	i := slices.IndexFunc(*s.steps, func(step *algebra.Node) bool { return defines(step, position) })
+	if i < 0 {
+		return nil
+	}
+	unnest := (*s.steps)[i]
+	needed = slices.Concat(needed, unnest.Uses())
+	var earlier, later steps
+	for _, step := range slices.Backward(*s.steps) {
+		switch isNeeded := defines(step, needed...); {
+		case step == unnest && isNeeded:
+			return nil
+		case isNeeded:
+			earlier.add(step)
+			needed = append(needed, readBy(step)...)
+		case step != unnest:
+			later.add(step)
+		}
+	}
+	*s.steps = slices.Concat(later, steps{unnest}, earlier)
+	slices.Reverse(*s.steps)
+	return unnest
+}
+
+// defines reports whether a step adds one of the columns to its input.
+func defines(step *algebra.Node, columns ...algebra.ID) bool {
+	if step.Op == algebra.Join {
+		return slices.ContainsFunc(columns, step.In[1].Has)
+	}
+	return slices.ContainsFunc(step.Into, func(c algebra.Column) bool { return slices.Contains(columns, c.ID) })
+}
+
+// readBy lists the columns that a step or its subquery reads.
+func readBy(step *algebra.Node) []algebra.ID {
+	if step.Op == algebra.Join {
+		return slices.Concat(step.Uses(), step.In[1].Free())
+	}
+	return step.Uses()
 }
 
 // unnestSeveral binds unnest(a, b) in FROM, which is the SELECT list unnest(a), unnest(b). It leaves out the node.

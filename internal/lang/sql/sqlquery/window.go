@@ -200,11 +200,26 @@ func (w *windows) aggregate(call *ast.FuncCall, o *ordering, f frame) sqlfunc.Va
 // maxLag is the most rows that the operator looks back.
 const maxLag = 1000
 
-// constant binds an integer argument that must be the same for all rows. tooLow is the code for one below least.
-func (w *windows) constant(n *ast.Node, what string, least, most int64, tooLow pgerror.Code) (_ int64, ok bool) {
-	v := w.Cast(w.Bind(n, w.scope), sqlfunc.Int8, sqlfunc.Implicit, w.offset(n))
-	if v.Bad() {
+// integer binds the number that a window function takes. If that is null, so is the function's result.
+func (w *windows) integer(n *ast.Node) (v sqlfunc.Value, null bool) {
+	v = w.Bind(n, w.scope)
+	if v.Type == sqlfunc.Unknown {
+		v = w.Cast(v, sqlfunc.Int4, sqlfunc.Implicit, w.offset(n))
+	}
+	return v, !v.Bad() && v.Type.IsInt() && v.X.Op == scalar.Constant && v.X.Value.IsNull()
+}
+
+// constant returns the value v of n, an integer that must be the same for all rows. tooLow is the code for one below
+// least.
+func (w *windows) constant(
+	n *ast.Node, v sqlfunc.Value, what string, least, most int64, tooLow pgerror.Code,
+) (_ int64, ok bool) {
+	v = w.Cast(v, sqlfunc.Int8, sqlfunc.Implicit, w.offset(n))
+	switch {
+	case v.Bad():
 		return 0, false
+	case w.Parameters.Defers(v):
+		return 1, true
 	}
 	if c := v.X; c.Op == scalar.Constant && !c.Value.IsNull() && c.Value.Int() >= least && c.Value.Int() <= most {
 		return c.Value.Int(), true
@@ -225,8 +240,13 @@ func (w *windows) constant(n *ast.Node, what string, least, most int64, tooLow p
 // neighbor binds lag or lead, which is lag in the opposite order.
 func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.Value {
 	values, n, ok := []sqlfunc.Value{w.value(call.Args[0])}, int64(1), true
+	null := false
 	if len(call.Args) > 1 {
-		n, ok = w.constant(call.Args[1], "the offset", -maxLag, maxLag, pgerror.FeatureNotSupported)
+		var offset sqlfunc.Value
+		offset, null = w.integer(call.Args[1])
+		if !null {
+			n, ok = w.constant(call.Args[1], offset, "the offset", -maxLag, maxLag, pgerror.FeatureNotSupported)
+		}
 	}
 	if len(call.Args) > 2 {
 		values = w.Unify(sqlexpr.FuncName(call), w.offset(call.Args[2]), values[0], w.checked(w.Bind(call.Args[2], w.scope)))
@@ -234,6 +254,8 @@ func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.V
 	switch {
 	case !ok || slices.ContainsFunc(values, sqlfunc.Value.Bad):
 		return sqlfunc.Value{}
+	case null:
+		return sqlfunc.Null(values[0].Type)
 	case n == 0:
 		return values[0]
 	}
@@ -254,7 +276,11 @@ func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.V
 // that number.
 func (w *windows) nth(call *ast.FuncCall, o *ordering, f frame) sqlfunc.Value {
 	v := w.value(call.Args[0])
-	n, ok := w.constant(call.Args[1], "the number of the row", 1, math.MaxInt32, pgerror.InvalidArgumentForNthValue)
+	row, null := w.integer(call.Args[1])
+	if null && !v.Bad() {
+		return sqlfunc.Null(v.Type)
+	}
+	n, ok := w.constant(call.Args[1], row, "the number of the row", 1, math.MaxInt32, pgerror.InvalidArgumentForNthValue)
 	if v.Bad() || !ok {
 		return sqlfunc.Value{}
 	}
@@ -283,7 +309,11 @@ func (w *windows) share(call *ast.FuncCall, name string, o *ordering) sqlfunc.Va
 	case "percent_rank":
 		return ratio(op(o.rank(algebra.WithGaps), "-", one), sqlexpr.IfValue(op(total, ">", one).X, op(total, "-", one), one))
 	}
-	n, ok := w.constant(call.Args[0], "the number of buckets", 1, 1<<31-1, pgerror.InvalidArgumentForNtile)
+	buckets, null := w.integer(call.Args[0])
+	if null {
+		return sqlfunc.Null(sqlfunc.Int4)
+	}
+	n, ok := w.constant(call.Args[0], buckets, "the number of buckets", 1, 1<<31-1, pgerror.InvalidArgumentForNtile)
 	if !ok {
 		return sqlfunc.Value{}
 	}

@@ -158,3 +158,100 @@ SET TIME ZONE 200
 SET TIME ZONE 'IST'
 SET TIME ZONE '+05:60'
 SET TIME ZONE ''
+
+-- set_config
+SELECT 1 FROM set_config('a.b', 'from', false); SHOW a.b
+SELECT count(*) FROM orders, set_config('a.b', 'joined', false); SHOW a.b
+SELECT 1 FROM (SELECT set_config('a.b', 'unread', false)) s; SHOW a.b
+WITH s AS (SELECT set_config('a.b', 'unused', false)) SELECT 1; SHOW a.b
+SELECT CASE WHEN id < 0 THEN set_config('a.b', 'case', false) END FROM orders WHERE id < 3; SHOW a.b
+SELECT count(CASE WHEN id < 0 THEN set_config('a.b', 'case', false) END) FROM orders; SHOW a.b
+SELECT count(CASE WHEN id = 7 THEN set_config('a.b', id::text, false) END) FROM orders; SHOW a.b
+SELECT count(set_config('a.b', id::text, false)) FILTER (WHERE id = 8) FROM orders; SHOW a.b
+SELECT CASE WHEN id < 0 THEN (SELECT set_config('a.b', 'subquery', false)) END FROM orders WHERE id < 3; SHOW a.b
+SELECT count(coalesce(customer, set_config('a.b', 'coalesce', false))) FROM orders; SHOW a.b
+SELECT count(*) FROM orders WHERE id > 0 OR set_config('a.b', 'or', false) = ''; SHOW a.b
+SELECT set_config('a.b', 'no rows', false) FROM orders WHERE amount < 0; SHOW a.b
+SELECT set_config('a.b', id::text, false) FROM orders ORDER BY amount LIMIT 2; SHOW a.b
+SELECT set_config('a.b', 'at once', false), current_setting('a.b')
+WITH s AS (SELECT set_config('a.b', 'c1', true)) SELECT count(*) FROM s, orders WHERE customer = current_setting('a.b')
+SELECT set_config('a.b', 'undone', false), 1 / (id - 1) FROM orders WHERE id = 1
+SHOW a.b; SELECT set_config('a.b', NULL, false); SHOW a.b
+SET statement_timeout = '1h'; BEGIN; SELECT set_config('statement_timeout', NULL, true); COMMIT; SHOW statement_timeout
+SELECT set_config('statement_timeout', NULL, NULL); SHOW statement_timeout
+SELECT set_config(NULL, 'a', false)
+SELECT set_config('nope', NULL, false)
+SELECT CASE WHEN id < 0 THEN pg_sleep(1000)::text END FROM orders WHERE id = 1
+
+-- The clocks
+BEGIN; SELECT statement_timestamp() = now(), pg_sleep(0.002); SELECT statement_timestamp() = now(), clock_timestamp() > now()
+SELECT statement_timestamp() > now(), count(DISTINCT statement_timestamp()) FROM orders
+COMMIT; SELECT statement_timestamp() = now()
+
+-- The arguments of EXECUTE
+PREPARE t (text) AS SELECT $1; PREPARE i (int) AS SELECT $1; PREPARE n (numeric, numeric[]) AS SELECT $1, $2
+EXECUTE t (true); EXECUTE t (1.50); EXECUTE t ('a '::char(3)); EXECUTE t ('orders'::regclass); EXECUTE t (ARRAY[true]); EXECUTE t ('')
+EXECUTE i (2.0); EXECUTE i (2.5); EXECUTE i (2.5::float8); EXECUTE i ('3'); EXECUTE i (NULL); EXECUTE i (NULL::numeric)
+EXECUTE n (1, ARRAY[1]); EXECUTE n ('1.50', '{1.5}'); EXECUTE n (0.1::float8, ARRAY[2.5, NULL]); EXECUTE n (NULL, NULL)
+EXECUTE i ('2.0')
+EXECUTE i ('2'::text)
+EXECUTE i (true)
+EXECUTE i (NULL::date)
+EXECUTE i (3000000000)
+SET TimeZone = 'Asia/Tokyo'; PREPARE d (date, timestamptz, mood, regclass) AS SELECT $1, $2, $3, $4
+EXECUTE d ('2026-01-01 20:00Z'::timestamptz, '2026-01-01'::date, 'ok', 'orders'); EXECUTE d ('2026-01-01', '2026-01-01', NULL, NULL)
+
+-- Parameters of windows
+PREPARE w AS SELECT lag(id, $1) OVER w, lead(id, $1 + 1, $2) OVER w, ntile($1) OVER w, nth_value(id, $1) OVER w FROM orders WHERE id < 6 WINDOW w AS (ORDER BY id) ORDER BY id
+EXECUTE w (1, 0); EXECUTE w (2, NULL); EXECUTE w (NULL, 0)
+EXECUTE w (0, 0)
+PREPARE f AS SELECT sum(id) OVER (ORDER BY id ROWS $1 PRECEDING), count(*) OVER (ORDER BY at RANGE $2 PRECEDING) FROM (SELECT * FROM orders ORDER BY id LIMIT $3) o ORDER BY id
+EXECUTE f (0, '1 second', 4); EXECUTE f (2, '2 seconds', 5)
+EXECUTE f (-1, '1 second', 4)
+EXECUTE f (NULL, '1 second', 4)
+EXECUTE f (1, NULL, 4)
+
+-- random() is called once for each row, wherever its result is used
+SELECT count(DISTINCT random()), min(random()) >= 0, max(random()) < 1, bool_or(random() = random()) FROM orders
+SELECT count(DISTINCT u), bool_and(u::text ~ '^.{8}-.{4}-4.{3}-[89ab]') FROM (SELECT gen_random_uuid() u FROM orders) o
+SELECT ARRAY(SELECT id FROM orders ORDER BY random()) = ARRAY(SELECT id FROM orders ORDER BY random())
+SELECT id > 0 FROM orders ORDER BY random() LIMIT 2
+SELECT id > 0 FROM orders OFFSET floor(random() * 30) LIMIT 1
+SELECT count(*) FROM (SELECT DISTINCT customer, random() FROM orders ORDER BY random()) o
+SELECT count(*), sum(n) FROM (SELECT floor(random() * 2), count(*) n FROM generate_series(1, 200) GROUP BY floor(random() * 2)) o
+SELECT count(*) FROM (SELECT customer FROM orders GROUP BY 1 HAVING random() < 2 ORDER BY random()) o
+SELECT count(DISTINCT (SELECT random())), count(DISTINCT r) FROM orders, random() r
+SELECT count(DISTINCT (SELECT random() + length(customer))) FROM orders
+SELECT count(DISTINCT (SELECT max(random()) FROM orders i WHERE i.customer = o.customer)) FROM orders o
+SELECT count(*), count(DISTINCT l.id) > 3 FROM orders o, LATERAL (SELECT id FROM orders WHERE customer = o.customer ORDER BY random() LIMIT 1) l
+WITH r AS (SELECT id, random() x FROM orders) SELECT count(*) FROM r a JOIN r b USING (id, x)
+SELECT count(DISTINCT x) FROM (SELECT customer, random() x FROM revenue) r JOIN orders USING (customer)
+SELECT count(*), max(r) FROM (SELECT rank() OVER (ORDER BY random()) r FROM orders) o
+SELECT count(*) FROM (SELECT random() x FROM orders) o WHERE x < 0.5 OR x >= 0.5
+SELECT count(CASE floor(random() * 2) WHEN 0 THEN 1 WHEN 1 THEN 1 END) FROM orders
+SELECT bool_and(x::text::numeric = x) FROM (SELECT random()::numeric / 3 x FROM orders) o
+SELECT count(DISTINCT a.id), count(DISTINCT b), count(*) < 6000 FROM orders a, generate_series(1, 200) b WHERE random() < 0.7
+SELECT bool_and(n = id - 1) FROM (SELECT id, (SELECT count(*) FROM orders i WHERE i.id < o.id) n FROM orders o WHERE random() < 0.7) o
+SELECT count(*) FROM orders WHERE (id IN (SELECT id FROM orders ORDER BY random() LIMIT 5)) IS TRUE
+SELECT count(DISTINCT a), count(DISTINCT b) FROM (SELECT random() a, generate_series(1, 9), random() b) o
+SELECT count(DISTINCT x), sum(y) FROM (SELECT random() x, NULL y UNION ALL VALUES (random(), 1), (random(), 2)) o
+WITH RECURSIVE w (n, x) AS (SELECT 1, random() UNION ALL SELECT n + 1, random() FROM w WHERE n < 9) SELECT count(DISTINCT x) FROM w a JOIN w b USING (n, x)
+WITH RECURSIVE w (n, id) AS (SELECT 1, 1::int8 UNION ALL SELECT n + 1, (SELECT id FROM orders o WHERE o.id <> w.id ORDER BY random() LIMIT 1) FROM w WHERE n < 40) SELECT count(id), count(DISTINCT id) > 3 FROM w
+
+-- What tools ask
+SELECT c.tableoid, c.tableoid::regclass, d.tableoid FROM pg_class c LEFT JOIN pg_description d ON d.objoid = c.oid AND d.classoid = c.tableoid WHERE relname = 'orders'
+SELECT tableoid::regclass, count(*) FROM orders GROUP BY tableoid
+SELECT tableoid FROM orders, pg_class
+SELECT tableoid FROM sales."Big Orders"
+SELECT 'trigger'::regtype::oid, 'pg_catalog.event_trigger'::regtype, '"any"'::regtype
+SELECT id, unnest((SELECT array_agg(i.id ORDER BY i.id) FROM orders i WHERE i.id <= o.id)), (SELECT 1), unnest((SELECT tags FROM orders i WHERE i.id = o.id)) FROM orders o WHERE id < 4 ORDER BY 1, 2
+SELECT unnest(tags) AS tag, count(*) FROM orders GROUP BY tag ORDER BY 1
+SELECT customer, upper(unnest(tags)), sum(id) FROM orders GROUP BY customer, upper(unnest(tags)) ORDER BY 1, upper(unnest(tags))
+SELECT format_type(atttypid, NULL), count(*) FROM pg_attribute WHERE attrelid = 'revenue'::regclass GROUP BY format_type(atttypid, NULL) ORDER BY 1
+SELECT p, pg_index_column_has_property('orders_pkey', 1, p), pg_index_column_has_property('orders_pkey', 2, p) FROM unnest('{ASC,desc,nulls_first,nulls_last,orderable,returnable,nope}'::text[]) p
+SELECT pg_get_viewdef('orders'), pg_get_viewdef(0), count(*) FROM pg_views WHERE definition IS NULL OR definition NOT LIKE ' %;'
+SELECT relid::regclass, schemaname, indexrelname, conname FROM pg_stat_user_indexes JOIN pg_constraint ON conindid = indexrelid WHERE relname = 'orders'
+REFRESH MATERIALIZED VIEW nope
+REFRESH MATERIALIZED VIEW nope.nope
+REFRESH MATERIALIZED VIEW orders
+REFRESH MATERIALIZED VIEW sales."Big Orders"

@@ -1,0 +1,61 @@
+package pgserve
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+)
+
+// refreshInterval is how often REFRESH checks a view that cannot be read yet.
+const refreshInterval = 100 * time.Millisecond
+
+// refresh runs REFRESH MATERIALIZED VIEW. The pipeline maintains the view, so it only waits until that has all that the
+// sources held when the statement arrived.
+func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error {
+	if n.SkipData {
+		return failure(pgerror.FeatureNotSupported, "WITH NO DATA is not supported").
+			withHint("to free a view's rows, remove it from the pipeline's file")
+	}
+	if _, err := s.checkView(n.Relation); err != nil {
+		return err
+	}
+	if err := s.server.pipeline.CatchUp(ctx); err != nil {
+		return err
+	}
+	for {
+		unreadable, err := s.checkView(n.Relation)
+		if err != nil {
+			return err
+		}
+		if fault, ok := errors.AsType[*batch.Error](unreadable); !ok || fault.Kind != batch.Transient {
+			return unreadable
+		}
+		if err := delay.Sleep(ctx, refreshInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// checkView finds a materialized view as of the last commit. unreadable is the error that a query of it would get.
+func (s *session) checkView(name *ast.RangeVar) (unreadable, err error) {
+	v, err := s.server.latest()
+	if err != nil {
+		return nil, err
+	}
+	defer v.snap.Close() //nolint:errcheck // it only reads
+	t, err := v.catalog.MaterializedView(s.activity.User, s.settings.path, name)
+	if err != nil {
+		return nil, err
+	}
+	stored := t.Stored.At(v.snap)
+	if err := stored.CheckLive(); err != nil {
+		return nil, err
+	}
+	return stored.Check(), nil
+}
