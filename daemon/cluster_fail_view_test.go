@@ -81,3 +81,30 @@ func TestClusterFailsAViewOnEveryWorker(t *testing.T) {
 	b.produce("t", `{"id":8,"customer":"bob","amount":8,"quantity":2}`)
 	strict.awaitRows("ann,5", "bob,14")
 }
+
+// A read asks the slots for the view's failures, and no slot answers while the store is migrated.
+func TestClusterKeepsSessionsThroughAMigration(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	b.produce("t", `{"id":1,"customer":"ann","amount":10,"quantity":2}`)
+	dir := t.TempDir()
+	j := &job{t: t, name: "shop", dir: dir, file: filepath.Join(dir, "shop.sql"), data: filepath.Join(dir, "data")}
+	j.put("shop.sql", strings.NewReplacer("BROKERS", strings.Join(b.addrs, ","), "'stop'", "'fail_view'").Replace(pricesOnCluster))
+	old := j.worker("old")
+	old.awaitRows("ann,5")
+	old.j.does("pause") // which delays the handover until the session is open
+
+	j.add("SET migration.auto = true; CREATE MATERIALIZED VIEW ids AS SELECT id FROM orders;")
+	next := j.worker("next", anyPostgresPort)
+	conn := next.j.session()
+	old.j.does("resume")
+	j.eventually(func() bool {
+		got := readAfter(t, conn, "off", "SELECT n FROM counts")
+		if conn.IsClosed() {
+			t.Fatalf("the session was cut: %s", got)
+		}
+		return got == "5" && strings.Contains(next.errs.String(), "migration is applied")
+	})
+	j.lacks(next.errs.String(), "a snapshot is still open")
+}

@@ -55,7 +55,7 @@ func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Tx
 				Timeout:  math.MaxInt64, // ctx limits it
 			}, w)
 		}
-		t, err := findView(answers, snap, name)
+		t, err := findView(ctx, answers, snap, name)
 		if err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebb
 }
 
 // findView returns a table that is readable, and that the pipeline keeps up to date.
-func findView(answers *query.Answers, snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+func findView(ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, name string) (*query.Table, error) {
 	t, err := answers.Find(snap, name)
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func findView(answers *query.Answers, snap *pebblestate.Snapshot, name string) (
 	if err := t.CheckLive(); err != nil {
 		return nil, err
 	}
-	return t, t.Check()
+	return t, t.Check(ctx)
 }
 
 // plainView returns nil unless the name is that of a readable view that is not materialized.

@@ -56,7 +56,7 @@ type follower[T any] struct {
 
 func (f *follower[T]) follow(ctx context.Context, name string, yield func(Delta[string, T], error) bool) error {
 	err := f.h.whenLoaded(ctx, func(answers *query.Answers, snap *pebblestate.Snapshot) error {
-		return f.bind(answers, snap, name)
+		return f.bind(ctx, answers, snap, name)
 	})
 	if err != nil {
 		return err
@@ -82,11 +82,11 @@ func (f *follower[T]) follow(ctx context.Context, name string, yield func(Delta[
 var errNotStored = errors.New("its rows are computed when they are read, so it has no changes to follow")
 
 // bind finds the view, and matches its columns with T.
-func (f *follower[T]) bind(answers *query.Answers, snap *pebblestate.Snapshot, name string) error {
+func (f *follower[T]) bind(ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, name string) error {
 	if plainView(answers, name) != nil {
 		return viewError(name, errNotStored, "declare it with CREATE MATERIALIZED VIEW")
 	}
-	t, err := findView(answers, snap, name)
+	t, err := findView(ctx, answers, snap, name)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (f *follower[T]) deltaOf(ctx context.Context, u *run.Update) (Delta[string,
 func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], u *run.Update) error {
 	f.decoder.size = 0
 	snap := u.Snapshot
-	if err := f.bind(query.NewAnswers(run.PlanOfUpdate(u)), snap, f.schema.Name); err != nil {
+	if err := f.bind(ctx, query.NewAnswers(run.PlanOfUpdate(u)), snap, f.schema.Name); err != nil {
 		return err
 	}
 	if err := query.CheckListable(ctx, snap, f.schema); err != nil {

@@ -54,7 +54,7 @@ func (r *run) compareState(ctx context.Context, txid batch.Txid, snap *pebblesta
 	if err != nil {
 		return "", err
 	}
-	if err := table.Check(); err != nil {
+	if err := table.Check(ctx); err != nil {
 		return "", err
 	}
 	schema := table.Schema

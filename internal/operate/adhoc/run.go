@@ -62,7 +62,7 @@ func (e *Engine) run(
 	}
 	for _, t := range q.tables {
 		stored := t.Stored.At(snap)
-		if err := stored.Check(); err != nil {
+		if err := stored.Check(ctx); err != nil {
 			return err
 		}
 	}

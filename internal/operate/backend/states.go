@@ -37,7 +37,7 @@ func (v view) cells(row []value.Value) server.Cells {
 }
 
 // find returns a table. Before the first commit, that may be a state which the store does not have yet.
-func (v *version) find(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+func (v *version) find(ctx context.Context, snap *pebblestate.Snapshot, name string) (*query.Table, error) {
 	t, err := v.answers.Find(snap, name)
 	if batch.CodeOf(err) == batch.CodeConfiguration {
 		return nil, server.NotFound(err)
@@ -45,12 +45,12 @@ func (v *version) find(snap *pebblestate.Snapshot, name string) (*query.Table, e
 	if err != nil {
 		return nil, err
 	}
-	return t, t.Check()
+	return t, t.Check(ctx)
 }
 
 // findStored is find for the requests that need stored rows. For a stream it returns the state of the same name.
-func (v *version) findStored(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
-	t, err := v.find(snap, name)
+func (v *version) findStored(ctx context.Context, snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+	t, err := v.find(ctx, snap, name)
 	if err != nil || t.Stream == nil {
 		return t, err
 	}
@@ -61,8 +61,8 @@ func (v *version) findStored(snap *pebblestate.Snapshot, name string) (*query.Ta
 }
 
 // findLive is findStored, but refuses the rows that are left of a removed state.
-func (v *version) findLive(snap *pebblestate.Snapshot, name string) (*query.Table, error) {
-	t, err := v.findStored(snap, name)
+func (v *version) findLive(ctx context.Context, snap *pebblestate.Snapshot, name string) (*query.Table, error) {
+	t, err := v.findStored(ctx, snap, name)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (v *version) findLive(snap *pebblestate.Snapshot, name string) (*query.Tabl
 }
 
 // finder is find or one of its variants.
-type finder func(*version, *pebblestate.Snapshot, string) (*query.Table, error)
+type finder func(*version, context.Context, *pebblestate.Snapshot, string) (*query.Table, error)
 
 // withView calls f with a selection in the table that find returns for a snapshot.
 func (b *Backend) withView(ctx context.Context, find finder, sel server.Selection, f func(view) error) error {
@@ -83,7 +83,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
 	var v view
-	if v.table, err = find(current, snap, sel.State); err != nil {
+	if v.table, err = find(current, ctx, snap, sel.State); err != nil {
 		return err
 	}
 	if v.warnings, err = v.table.Warnings(); err != nil {

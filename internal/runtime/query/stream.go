@@ -22,7 +22,7 @@ import (
 
 // Check returns the error for a stream whose rows cannot be computed from the snapshot, for a new view that a migration
 // has yet to fill, and that of Readable.
-func (t *Table) Check() error {
+func (t *Table) Check(ctx context.Context) error {
 	if t.planned && t.SQL != nil && t.answers.Unchanged != nil {
 		if err := t.answers.Unchanged(); err != nil {
 			return err
@@ -32,7 +32,7 @@ func (t *Table) Check() error {
 		return err
 	}
 	if t.Stream == nil {
-		return t.explainRemoval(Readable(context.Background(), t.snap, t.Schema.Name))
+		return t.explainRemoval(Readable(ctx, t.snap, t.Schema.Name))
 	}
 	if t.Stream.Unreadable != nil || t.snap.Txid() == 0 {
 		return t.Stream.Unreadable
@@ -93,7 +93,7 @@ func (t *Table) scanStream(ctx context.Context, span Span, start []byte) iter.Se
 // Compute runs the steps of a stream over the current results of its operators. It passes what the tasks leave to take,
 // in pieces that each belong to one key. start is as for Scan, but only selects the first key.
 func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(key []byte, left any) error) error {
-	if err := t.Check(); err != nil || t.snap.Txid() == 0 {
+	if err := t.Check(ctx); err != nil || t.snap.Txid() == 0 {
 		return err
 	}
 	statics, err := t.answers.tablesOf(ctx, t.Stream.Tables, t.snap)

@@ -180,7 +180,7 @@ func (t *Table) Txid() batch.Txid { return t.snap.Txid() }
 
 // Write is Rows for a RowWriter. It reports what is wrong with the request before it begins.
 func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
-	if err := t.Check(); err != nil {
+	if err := t.Check(ctx); err != nil {
 		return err
 	}
 	keys = t.Keys(keys)

@@ -319,7 +319,7 @@ func TestStreamsThatCannotBeComputedSayWhy(t *testing.T) {
 		}
 		pl := compile(t, text+"  sum: {from: s, steps: [{aggregate: {n: sum(n)}}]}\n")
 		_, snaps := run(t, pl, [][]batch.Record{{{Value: []byte(`{"id":1,"n":1,"at":"2020-01-01T00:00:00Z"}`)}}}, nil)
-		if err := must(query.NewAnswers(pl).Table(snaps[0], "s")).Check(); err == nil || !strings.Contains(err.Error(), c.cause) {
+		if err := must(query.NewAnswers(pl).Table(snaps[0], "s")).Check(t.Context()); err == nil || !strings.Contains(err.Error(), c.cause) {
 			t.Errorf("reading after %s: %v", c.step, err)
 		}
 	}
@@ -331,7 +331,7 @@ func TestAStreamIsNotReadWithAnotherLayout(t *testing.T) {
 		return compile(t, header+"  s: {from: t, steps: [{top_n: {rows: 1, by: [n]}}, {keep: ["+fields+"]}]}\n")
 	}
 	_, snaps := run(t, top("id"), [][]batch.Record{{{Value: []byte(`{"id":1,"g":"a","n":1}`)}}}, nil)
-	if err := must(query.NewAnswers(top("g")).Table(snaps[0], "s")).Check(); err == nil || !strings.Contains(err.Error(), "in another form") {
+	if err := must(query.NewAnswers(top("g")).Table(snaps[0], "s")).Check(t.Context()); err == nil || !strings.Contains(err.Error(), "in another form") {
 		t.Errorf("got %v", err)
 	}
 }
