@@ -39,7 +39,10 @@ func openCopy(ctx context.Context, o Options, v txstate.JournalView) (_ *DB, err
 	if err != nil {
 		return nil, err
 	}
-	if err := db.catchUp(v, loaded); err != nil {
+	if loaded {
+		db.baseImage(ctx)
+	}
+	if err := db.catchUp(v, loaded, func() { db.baseCopy(ctx) }); err != nil {
 		return nil, also(err, db.Close())
 	}
 	db.lock = lock
@@ -127,8 +130,9 @@ func loadImage(o *Options, p *pebble.DB, v txstate.JournalView) (format, error) 
 }
 
 // catchUp applies the journal's writes after the database's mark. loaded means that the database is the journal's own
-// image, so that any mismatch is the journal's fault. The database is not in use yet.
-func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
+// image, so that any mismatch is the journal's fault. The database is not in use yet, or the caller holds
+// db.writing. catchUp calls replanned after each write that sets the plan, when the database is exactly at that write.
+func (db *DB) catchUp(v txstate.JournalView, loaded bool, replanned func()) error {
 	from, head := db.rec.mark, v.Head()
 	if from == head.End {
 		return nil
@@ -152,13 +156,14 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 			return misfit(err)
 		}
 		before := at
+		setsPlan := hasKey(writes, keyPlan)
 		at = behind(at, record)
 		switch {
 		case closing: // the parts must be stored first
 			if err = applyAt(db, b, before); err == nil {
 				err = closeParts(db, writes, at)
 			}
-		case b.Len() >= loadBytes:
+		case setsPlan || b.Len() >= loadBytes:
 			err = applyAt(db, b, at)
 		default:
 			continue
@@ -167,6 +172,12 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 			return err
 		}
 		b = pebbleOf(db).NewBatch()
+		if setsPlan {
+			if err := db.reload(); err != nil {
+				return err
+			}
+			replanned()
+		}
 	}
 	if at != head.End {
 		return misfit(errors.New("its last writes are missing"))

@@ -35,6 +35,7 @@ func OpenFollower(ctx context.Context, o Options) (db *DB, err error) {
 // Follow applies the journal's new writes to a database from OpenFollower, and reports whether there were any. Readers
 // see whole writes only. After a transient error it may be called again.
 func (db *DB) Follow(ctx context.Context) (changed bool, err error) {
+	first, _ := db.Ledger()
 	err = db.journal.Read(ctx, func(v txstate.JournalView) error {
 		db.writing.Lock()
 		defer db.writing.Unlock()
@@ -46,7 +47,11 @@ func (db *DB) Follow(ctx context.Context) (changed bool, err error) {
 			return ErrCannotFollow
 		}
 		db.journal.image, db.journal.imageBytes = head.Image, head.ImageBytes
-		err := db.catchUp(v, false)
+		err := db.catchUp(v, false, func() {
+			db.writing.Unlock() // a checkpoint takes it, and nothing else writes to a follower
+			defer db.writing.Lock()
+			db.baseCopy(ctx)
+		})
 		changed = db.rec.mark != from
 		if changed && err != nil {
 			// Some writes were applied, and the next call starts after them.
@@ -56,6 +61,9 @@ func (db *DB) Follow(ctx context.Context) (changed bool, err error) {
 		}
 		return err
 	})
+	if now, _ := db.Ledger(); err == nil && now > max(first, 1) {
+		db.followTrim(ctx)
+	}
 	return changed, err
 }
 
