@@ -25,6 +25,9 @@ func (b *Backend) ServePostgres(l net.Listener, cfg pgport.Config) pgport.Server
 // FileWarning is empty unless the pipeline's file differs from what is running.
 func (b *Backend) FileWarning() string { return b.File().Warning() }
 
+// IsStandby reports whether the process only follows what another one commits.
+func (b *Backend) IsStandby() bool { return run.IsStandby(b.h.Supervisor()) }
+
 // MemoryLimit returns that of the run, in bytes.
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 

@@ -103,7 +103,10 @@ func (l library) addSession() {
 	})
 	l["pg_sleep"][0].hasEffect = true
 	l.add("pg_client_encoding getdatabaseencoding", "", "name", always("UTF8"))
-	l.add("pg_is_in_recovery", "", "bool", always(false))
+	l.add("pg_is_in_recovery", "", "bool", func(e *env, _ []value.Value) (any, error) {
+		standby, err := e.session.Setting("in_hot_standby")
+		return standby == "on", err
+	})
 	l.add("pg_advisory_unlock_all", "", "void", always("")) // a session can take no lock
 	l.add("pg_my_temp_schema", "", "oid", always(0))
 	l.add("pg_is_other_temp_schema", "oid", "bool", always(false))

@@ -44,6 +44,7 @@ type session struct {
 	memory     account
 	settings   *settings
 	reported   *settings // as the client knows them
+	inStandby  string    // inHotStandby, as the client knows it
 	tx         transaction
 	statements map[string]*statement
 	portals    map[string]*portal

@@ -147,6 +147,7 @@ func (s *session) beginShow(ctx context.Context, p *portal, name string) error {
 
 // reportSettings sends the settings that clients follow, if they have changed since the last call.
 func (s *session) reportSettings() {
+	s.reportRole()
 	if s.reported == s.settings {
 		return
 	}

@@ -123,7 +123,7 @@ var parameters = []parameter{
 	{name: "server_encoding", initial: "UTF8", reported: true},
 	{name: "integer_datetimes", initial: "on", reported: true},
 	{name: "is_superuser", initial: "off", reported: true},
-	{name: "in_hot_standby", initial: "off", reported: true},
+	{name: inHotStandby, initial: "off"}, // see reportRole
 	{name: "lc_collate", initial: "C"},
 	{name: "lc_ctype", initial: "C"},
 	{name: "max_identifier_length", initial: "63"},

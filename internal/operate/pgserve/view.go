@@ -197,6 +197,8 @@ func (s *session) show(name string) (string, error) {
 		return s.activity.User, nil
 	case "server_version":
 		return serverVersion + " (tridentd " + s.server.cfg.Version + ")", nil
+	case inHotStandby:
+		return onOff(s.server.pipeline.IsStandby()), nil
 	case "ssl":
 		return onOff(s.certificate != nil), nil
 	case "max_connections":

@@ -37,6 +37,8 @@ type Pipeline interface {
 	WaitFor(ctx context.Context, txid batch.Txid) error
 	// CatchUp blocks until a snapshot would have everything that the sources had when it was called.
 	CatchUp(ctx context.Context) error
+	// IsStandby reports whether the process only follows what another one commits.
+	IsStandby() bool
 	// FileWarning is empty unless the pipeline's file differs from what is running.
 	FileWarning() string
 	// MemoryLimit is that of the process in bytes, or 0 if there is none.

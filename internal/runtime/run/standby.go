@@ -53,6 +53,13 @@ func (s *Supervisor) StandingBy() bool {
 	return c.role == Standby && !c.ended && c.compared && c.lock != nil && c.lock.Holder() != ""
 }
 
+// IsStandby reports whether the process waits for the pipeline's lock, or has released it after a failure. No worker of
+// a cluster is a standby, because each one runs slots.
+func IsStandby(s *Supervisor) bool {
+	c := s.health.get()
+	return s.member == nil && (c.role == Standby || c.ended && s.cfg.Standby)
+}
+
 // waiter is what logs call the process while it does not hold the lock.
 func (c *Config) waiter() string {
 	if c.Plan.Cluster != nil {
