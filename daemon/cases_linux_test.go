@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,11 +16,9 @@ import (
 // namespaceVar is set in the process that has a mount namespace of its own.
 const namespaceVar = "TRIDENTD_TEST_NAMESPACE"
 
-// TestRemedyForStoreFull: a full device is a clear stop, and once there is room again nothing is missing.
-//
-// The small device is a file system in memory, mounted in a mount namespace of a process that this test starts: so it
-// needs no privilege, and nothing is left behind.
-func TestRemedyForStoreFull(t *testing.T) {
+// inOwnNamespace reports whether the test has a mount namespace of its own. If not, it first runs the test in a process
+// that has one, with further variables.
+func inOwnNamespace(t *testing.T, env ...string) bool {
 	if testing.Short() {
 		t.Skip("it fills a device, which takes too long with -short")
 	}
@@ -29,8 +28,8 @@ func TestRemedyForStoreFull(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command(exe, "-test.run=^TestRemedyForStoreFull$", "-test.v", "-test.count=1")
-		cmd.Env = append(os.Environ(), namespaceVar+"=1")
+		cmd := exec.Command(exe, "-test.run=^"+t.Name()+"$", "-test.v", "-test.count=1")
+		cmd.Env = slices.Concat(os.Environ(), env, []string{namespaceVar + "=1"})
 		cmd.SysProcAttr = &syscall.SysProcAttr{
 			Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
 			UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
@@ -38,9 +37,53 @@ func TestRemedyForStoreFull(t *testing.T) {
 			Pdeathsig:   syscall.SIGKILL,
 		}
 		out, err := cmd.CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "--- PASS: TestRemedyForStoreFull") {
+		if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 			t.Fatalf("%v\n%s", err, out)
 		}
+		return false
+	}
+	return true
+}
+
+// onSmallDevice gives the job a new data directory on a device of its own. fill leaves only some bytes free there, until
+// the file ballast is removed.
+func (j *job) onSmallDevice(size string) (ballast string, fill func(free int64)) {
+	t := j.t
+	j.data = filepath.Join(t.TempDir(), "volume")
+	if err := os.Mkdir(j.data, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount("tmpfs", j.data, "tmpfs", 0, "size="+size); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(j.data, 0); err != nil {
+			t.Error(err)
+		}
+	})
+	ballast = filepath.Join(j.data, "ballast")
+	return ballast, func(free int64) {
+		t.Helper()
+		if err := os.RemoveAll(ballast); err != nil {
+			t.Fatal(err)
+		}
+		var st syscall.Statfs_t
+		if err := syscall.Statfs(j.data, &st); err != nil {
+			t.Fatal(err)
+		}
+		b := make([]byte, max(int64(st.Bavail)*st.Bsize-free, 0))
+		if err := os.WriteFile(ballast, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestRemedyForStoreFull: a full device is a clear stop, and once there is room again nothing is missing.
+//
+// The small device is a file system in memory, mounted in a mount namespace of a process that this test starts: so it
+// needs no privilege, and nothing is left behind.
+func TestRemedyForStoreFull(t *testing.T) {
+	if !inOwnNamespace(t) {
 		return
 	}
 	total := int64(1_000_000_000) // more than the device has room for, however well compactions keep up
@@ -63,33 +106,7 @@ streams:
 `, total, rate)
 	}
 	j := newJob(t, nil, orders(20_000))
-	j.data = filepath.Join(t.TempDir(), "volume")
-	if err := os.Mkdir(j.data, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Mount("tmpfs", j.data, "tmpfs", 0, "size=400m"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(j.data, 0); err != nil {
-			t.Error(err)
-		}
-	})
-	ballast := filepath.Join(j.data, "ballast")
-	fill := func(free int64) {
-		t.Helper()
-		if err := os.RemoveAll(ballast); err != nil {
-			t.Fatal(err)
-		}
-		var st syscall.Statfs_t
-		if err := syscall.Statfs(j.data, &st); err != nil {
-			t.Fatal(err)
-		}
-		b := make([]byte, max(int64(st.Bavail)*st.Bsize-free, 0))
-		if err := os.WriteFile(ballast, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	ballast, fill := j.onSmallDevice("400m")
 	p := j.spawn(j.runArgs()...)
 	j.await("a batch", func(st *server.Status) bool { return committed(*st) > 0 })
 	p.signal(syscall.SIGTERM)

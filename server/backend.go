@@ -77,6 +77,9 @@ type Status struct {
 	Reasons []string `json:"reasons,omitempty"`
 	// Stopping is true during shutdown, when no new batch begins.
 	Stopping bool `json:"stopping"`
+	// Held means that the pipeline has failed and left the data directory, while its process is still up. A reload
+	// starts it again.
+	Held bool `json:"held,omitempty"`
 	// Paused means that an operator keeps new batches from beginning.
 	Paused bool `json:"paused"`
 	// File is nil unless the pipeline was read from a file.

@@ -40,7 +40,7 @@ func Dial(dir string) (*Client, error) {
 		var conn net.Conn
 		if conn, err = dialSocket(context.Background(), path); err == nil {
 			conn.Close() //nolint:errcheck // it was a question only
-			return newClient(path), nil
+			return newClient(dir, path), nil
 		}
 	}
 	if isGone(err) {
@@ -53,9 +53,12 @@ func Dial(dir string) (*Client, error) {
 	return nil, fmt.Errorf("server: %w", err)
 }
 
-func newClient(path string) *Client {
+func newClient(dir, path string) *Client {
 	c := &Client{path: path, base: "http://localhost"}
 	c.use(&http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if now, err := socketPath(dir); err == nil { // a socket outside the directory moves when the pipeline restarts
+			return dialSocket(ctx, now)
+		}
 		return dialSocket(ctx, path)
 	}})
 	return c

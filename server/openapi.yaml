@@ -487,7 +487,8 @@ paths:
       description: >-
         Takes no body. After an error the previous version keeps running: 400 for a mistake in the file or a change that
         needs a restart, 409 for a change that needs a decision or a view that fails on a row. The reload continues if
-        the client disconnects.
+        the client disconnects. A pipeline that is held after a failure starts again after the response, and the status
+        then shows the result.
       x-role: operator
       responses:
         "200":
@@ -625,6 +626,7 @@ components:
         ready: {type: boolean}
         reasons: {type: array, items: {type: string}, description: Why it is not ready}
         stopping: {type: boolean}
+        held: {type: boolean, description: "The pipeline has failed, and its process stays up. A reload starts it again."}
         paused: {type: boolean, description: The pause is complete once in_flight is empty}
         file:
           description: Absent unless the pipeline was read from a file

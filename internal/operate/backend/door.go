@@ -38,10 +38,14 @@ func (d *Door) Serve(srv *server.Server, dir string, late bool) {
 }
 
 // Hold is called when the run has ended and left the data directory, whose socket may be another process's from now on.
-func (d *Door) Hold() {
+// If ownsDir says that no other process is meant to use the directory, the socket is served until one does.
+func (d *Door) Hold(ownsDir bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.held = true
+	if d.late && ownsDir && d.ever && !answers(d.dir) {
+		d.openSocket()
+	}
 }
 
 // WasOpened reports whether the run has ever had the store open.
@@ -68,7 +72,7 @@ func (d *Door) EndReads() {
 		return
 	}
 	d.srv.EndReads()
-	if d.late { // otherwise the socket reports the status until the server closes
+	if d.late && !d.held { // otherwise the socket reports the status until the server closes
 		d.closeSocket()
 	}
 }
@@ -82,7 +86,12 @@ func (d *Door) admit() {
 	if d.held || d.socket && answers(d.dir) {
 		return
 	}
-	d.closeSocket() // it is in a directory that a migration has replaced
+	d.openSocket()
+}
+
+// openSocket serves a new socket. REQUIRES: d.mu is held.
+func (d *Door) openSocket() {
+	d.closeSocket() // it may be in a directory that a migration has replaced
 	if err := d.srv.OpenSocket(d.dir); err != nil {
 		d.log.Error("the commands can't reach this process by its socket", "error", err)
 		return

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
@@ -15,6 +16,8 @@ import (
 type File struct {
 	path string // absolute
 	load func() (*plan.Plan, error)
+	// restart replaces a reload while the pipeline is held after a failure. It is nil at any other time.
+	restart atomic.Pointer[Restart]
 
 	reloading sync.Mutex // held during a reload; taken before mu
 

@@ -13,6 +13,7 @@ import (
 
 // Hold keeps serving the committed data of a run that has failed, until release is called. The run must have ended.
 func (b *Backend) Hold() (release func()) {
+	b.held.Store(true)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { run.Hold(ctx, b.h.Supervisor()) })

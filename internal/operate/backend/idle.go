@@ -15,16 +15,17 @@ import (
 // Idle is the backend of a process that stays up although it could not open its store.
 type Idle struct {
 	target *datadir.Target
+	file   *File // nil unless the pipeline was read from one
 	began  time.Time
-	why    error // the answer to every request except status and stop
+	why    error // the answer to every request except status, reload and stop
 	stop   func()
 }
 
 var _ server.Backend = (*Idle)(nil)
 
-// NewIdle returns the backend of a start that has failed. stop requests a shutdown.
-func NewIdle(t *datadir.Target, why error, stop func()) *Idle {
-	return &Idle{target: t, began: time.Now(), why: why, stop: stop}
+// NewIdle returns the backend of a start that has failed. file may be nil. stop requests a shutdown.
+func NewIdle(t *datadir.Target, file *File, why error, stop func()) *Idle {
+	return &Idle{target: t, file: file, began: time.Now(), why: why, stop: stop}
 }
 
 // RunStatus is the status of the run that has not started.
@@ -36,7 +37,11 @@ func (b *Idle) RunStatus() engine.Status {
 }
 
 // Status implements server.Backend.
-func (b *Idle) Status(context.Context) server.Status { return StatusOf(b.RunStatus()) }
+func (b *Idle) Status(context.Context) server.Status {
+	st := StatusOf(b.RunStatus())
+	st.Held = true
+	return st
+}
 
 // States implements server.Backend.
 func (b *Idle) States(context.Context) ([]state.Schema, error) { return nil, b.why }

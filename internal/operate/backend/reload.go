@@ -37,6 +37,9 @@ func withWarning(err error, warning string) error {
 // Reload implements server.Reloader. Concurrent calls take turns.
 func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	f := b.file
+	if f.isHeld() {
+		return f.reloadHeld()
+	}
 	if f == nil {
 		return server.Reload{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload",
 			errors.New("the pipeline was not read from a regular file"), "restart it with the new version")

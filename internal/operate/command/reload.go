@@ -73,6 +73,10 @@ func checkRunsFile(ctx context.Context, client *server.Client, file string) erro
 }
 
 func (c console) reload(ctx context.Context, client *server.Client) error {
+	before, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
 	stop := c.showReload(ctx, client)
 	result, err := client.Reload(ctx)
 	stop()
@@ -84,6 +88,11 @@ func (c console) reload(ctx context.Context, client *server.Client) error {
 		fmt.Fprintln(out, change)
 	}
 	switch {
+	case before.Held:
+		if err := awaitRestart(ctx, client, before.Started); err != nil {
+			return err
+		}
+		fmt.Fprintln(out, "reloaded; the pipeline runs again")
 	case result.Txid > 0:
 		fmt.Fprintf(out, "reloaded at txid %d\n", result.Txid)
 	case len(result.Changes) > 0:

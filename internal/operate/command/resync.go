@@ -47,6 +47,9 @@ func resyncCommand(a *app) *cobra.Command {
 			return offline(cmd, args)
 		}
 		defer client.Close()
+		if st, err := client.Status(cmd.Context()); err == nil && st.Held {
+			return offline(cmd, args)
+		}
 		return a.resync(cmd.Context(), client, tables)
 	}
 	return cmd
@@ -73,7 +76,7 @@ func detachCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := datadir.Detach(cmd.Context(), t); err != nil {
+			if err := datadir.DetachJournaled(cmd.Context(), t); err != nil {
 				return err
 			}
 			fmt.Fprintf(a.err, "pipeline %s is detached from its database\n", t.Plan.Name)

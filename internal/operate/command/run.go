@@ -91,7 +91,7 @@ func runCommand(a *app) *cobra.Command {
 		flags.StringVar(&r.revision, "revision", "",
 			"in a cluster, any text; a new one rolls out a change that the plan does not show, such as a static table's file")
 		flags.StringVar(&r.onStop, "on-stop", "exit",
-			"after a failure that a restart does not fix: exit, or hold (stay up, report the cause, and serve the committed data)")
+			"after a failure that a restart does not fix: exit, or hold (report the cause and serve the committed data until a reload)")
 	})
 	return cmd
 }
@@ -173,6 +173,24 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if dir := os.Getenv(embedded.OutputDirVariable); dir != "" {
 		_ = os.MkdirAll(dir, 0o755) // a sink that needs it reports what is wrong
 	}
+	if r.follower != nil {
+		go r.follower.follow(s)
+	}
+	for {
+		next, err := r.runOnce(ctx, t, s, stderr)
+		if next == nil {
+			return err
+		}
+		t = next
+		r.startOver, r.fresh, r.refill = false, false, nil // no restart may repeat them
+	}
+}
+
+// runOnce starts the pipeline, and serves it until it ends. If it fails, is held, and is then reloaded, runOnce returns
+// the version to start next.
+func (r *Runner) runOnce(
+	ctx context.Context, t *datadir.Target, s *Stopper, stderr io.Writer,
+) (next *datadir.Target, _ error) {
 	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGauge(t.Pipeline.Name())
 	reg.MustRegister(growing)
 	var quiet hclog.Logger
@@ -192,12 +210,8 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	s.log.Store(&log)
 	if r.startOver {
 		if err := t.Restoring(ctx, func() error { return datadir.StartOver(ctx, t) }); err != nil {
-			return err
+			return nil, err
 		}
-	}
-	running := make(chan *backend.Backend, 1)
-	if r.follower != nil {
-		go r.follower.follow(ctx, s, running)
 	}
 
 	door := backend.NewDoor(log)
@@ -213,9 +227,9 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if err != nil {
 		bar.stop()
 		if starting.Err() != nil && errors.Is(err, context.Canceled) {
-			return nil
+			return nil, nil
 		}
-		return r.hold(ctx, t, s, log, runError(err))
+		return r.holdStart(ctx, t, s, runError(err))
 	}
 	defer h.Supervisor().AddReader(door)() // for a standby that follows a journal
 	boundHeap(h.MemoryLimit())
@@ -224,8 +238,8 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	defer b.Close()
 	if r.follower != nil {
 		b.Follow(r.follower.file, r.reloadLogger(log, logs))
+		defer r.follower.attach(ctx, b)()
 	}
-	running <- b
 	if h.OpensLate() {
 		socketDir = "" // the socket there is the leader's
 	}
@@ -233,7 +247,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if err != nil {
 		h.Drain()
 		bar.stop()
-		return runError(errors.Join(err, h.Wait()))
+		return nil, runError(errors.Join(err, h.Wait()))
 	}
 	door.Serve(serving, h.Dir(), h.OpensLate())
 	defer sdnotify.Start(h.Status, b.Hanging, s.asked, log)()
@@ -243,45 +257,15 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	err = h.Wait()
 	bar.stop()
 	if r.holds(err) {
-		door.Hold()
-		defer b.Hold()()
-		log.Error("stopped permanently; staying up until shut down", "error", err)
-		<-s.asked
+		door.Hold(t.Plan.Journal != nil && t.Plan.Cluster == nil)
+		next = r.hold(ctx, s, heldRun{target: t, server: serving, what: "stopped permanently", cause: err, backend: b})
 	}
 	closeServer(ctx, serving, log)
 	if door.WasOpened() { // otherwise the committed txid is unknown
 		obs.Resumed(h.Status().Txid) // a refused start has not reported it
 		printSummary(messages, bar.line(), new(h.Status()), run.PlanOf(h.Supervisor()).Outline)
 	}
-	return runError(err)
-}
-
-// holds reports whether the process stays up after err.
-func (r *Runner) holds(err error) bool {
-	return r.onStop == "hold" && exitCode(runError(err)) == exitStop
-}
-
-// hold keeps the process up after a failed start, if --on-stop asks for that. It returns err.
-func (r *Runner) hold(ctx context.Context, t *datadir.Target, s *Stopper, log hclog.Logger, err error) error {
-	if !r.holds(err) {
-		return err
-	}
-	b := backend.NewIdle(t, err, s.Stop)
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(engine.NewMetrics(t.Pipeline.Name(), b.RunStatus))
-	socketDir := ""
-	if info, serr := os.Stat(t.Dir); serr == nil && info.IsDir() {
-		socketDir = t.Dir
-	}
-	srv, serr := r.serve(b, reg, socketDir, log)
-	if serr != nil {
-		return errors.Join(err, serr)
-	}
-	log.Error("failed permanently at startup; staying up until shut down", "error", err, "url", srv.URL())
-	defer sdnotify.Start(b.RunStatus, nil, s.asked, log)()
-	<-s.asked
-	closeServer(ctx, srv, log)
-	return err
+	return next, runError(err)
 }
 
 func closeServer(ctx context.Context, srv *server.Server, log hclog.Logger) {

@@ -16,15 +16,19 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/server"
 )
 
 // follower reloads a running pipeline on SIGHUP and, with --watch, whenever its file is saved.
 type follower struct {
 	file  *backend.File
+	load  func() (*engine.Pipeline, error)
 	watch bool
 	// verbose logs what each reload has changed, even if --log-level would hide it.
 	verbose bool
 
+	// due has an element while a reload waits for its turn.
+	due     chan struct{}
 	hangups chan os.Signal
 	// hasTerminal is nil if the process has no controlling terminal, or no longer has one.
 	hasTerminal func() bool
@@ -38,10 +42,14 @@ func (c *catalog) followFile(args []string, watch bool) *follower {
 	if len(args) == 0 || c.load == nil || slices.ContainsFunc(c.pipelines, own) {
 		return nil
 	}
-	file := backend.OpenFile(args[0], func() (*plan.Plan, error) {
+	load := func() (*engine.Pipeline, error) {
 		p, err := c.load(args[0])
+		return p, usage.Wrap(notReloaded(err))
+	}
+	file := backend.OpenFile(args[0], func() (*plan.Plan, error) {
+		p, err := load()
 		if err != nil {
-			return nil, usage.Wrap(notReloaded(err))
+			return nil, err
 		}
 		pl, err := released.Unwrap(p.Plan())
 		return pl, usage.Wrap(err)
@@ -49,7 +57,10 @@ func (c *catalog) followFile(args []string, watch bool) *follower {
 	if file == nil {
 		return nil
 	}
-	f := &follower{file: file, watch: watch, hangups: make(chan os.Signal, 1), nohup: signal.Ignored(syscall.SIGHUP)}
+	f := &follower{
+		file: file, load: load, watch: watch, due: make(chan struct{}, 1),
+		hangups: make(chan os.Signal, 1), nohup: signal.Ignored(syscall.SIGHUP),
+	}
 	if hasControllingTerminal() {
 		f.hasTerminal = hasControllingTerminal
 	}
@@ -97,20 +108,25 @@ const (
 	hangupGrace = 250 * time.Millisecond
 )
 
-// follow reloads the backend that running yields whenever that is due, until the process is about to end. It also stops the
-// run when its terminal is closed.
-func (f *follower) follow(ctx context.Context, s *Stopper, running <-chan *backend.Backend) {
-	due := make(chan struct{}, 1)
-	defer close(due)
-	go func() { // neither the start nor a long reload may delay the end of the run
-		select {
-		case b := <-running:
-			for range due {
+// attach reloads b whenever that is due, until detach is called. That does not wait for a reload in progress.
+func (f *follower) attach(ctx context.Context, b server.Reloader) (detach func()) {
+	detached := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-f.due:
 				_, _ = b.Reload(ctx) // it logs the result
+			case <-detached:
+				return
 			}
-		case <-s.ended:
 		}
 	}()
+	return func() { close(detached) }
+}
+
+// follow finds out when a reload is due, until the process is about to end. It also stops the run when its terminal is
+// closed.
+func (f *follower) follow(s *Stopper) {
 	var polls <-chan time.Time
 	if f.watch {
 		tick := time.NewTicker(watchPoll)
@@ -135,7 +151,7 @@ func (f *follower) follow(ctx context.Context, s *Stopper, running <-chan *backe
 			return
 		}
 		select {
-		case due <- struct{}{}:
+		case f.due <- struct{}{}:
 		default: // the reload that is waiting reads the same file
 		}
 	}

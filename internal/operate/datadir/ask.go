@@ -25,20 +25,17 @@ const (
 	startEvery    = 50 * time.Millisecond
 )
 
-// running reports whether a process answers on the control socket of dir.
-func running(dir string) bool {
-	client, err := server.Dial(dir)
-	if err == nil {
-		client.Close()
+// refuseRunning fails if a process answers on the control socket, unless it is held and so has left the directory.
+func (t *Target) refuseRunning(ctx context.Context) error {
+	client, err := server.Dial(t.Dir)
+	if err != nil {
+		return nil
 	}
-	return err == nil
-}
-
-func (t *Target) refuseRunning() error {
-	if running(t.Dir) {
-		return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
+	defer client.Close()
+	if st, err := client.Status(ctx); err == nil && st.Held {
+		return nil
 	}
-	return nil
+	return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
 }
 
 // question asks a running process. began reports whether it has passed on a part of the answer.

@@ -49,9 +49,10 @@ func (t *Target) journaled(ctx context.Context, a access, f func() error) (err e
 	}
 	write := a != reading
 	st, err := statusIn(ctx, t.Dir)
-	standby := err == nil && st.Role == "standby"
+	running := err == nil && !st.Held
+	standby := running && st.Role == "standby"
 	switch {
-	case err == nil && !standby:
+	case running && !standby:
 		return f()
 	case standby && write && st.Cluster != nil:
 		return usage.Errorf("worker %s is using %s: stop all workers first", st.Cluster.Worker, t.Dir)

@@ -25,7 +25,7 @@ func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate
 // the only ones, it changes the store in place. Otherwise it creates a savepoint, migrates a copy of the store and then
 // replaces the store with the copy. No other process can open the store meanwhile.
 func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
-	if err := t.refuseRunning(); err != nil {
+	if err := t.refuseRunning(ctx); err != nil {
 		return m, err
 	}
 	if err := requireStore(ctx, t.Dir); err != nil {

@@ -50,7 +50,7 @@ type Restored struct {
 // Restore makes a savepoint the data directory of a stopped pipeline. No other process can open the directory
 // meanwhile.
 func Restore(ctx context.Context, t *Target, o RestoreOptions) (_ Restored, err error) {
-	if err := t.refuseRunning(); err != nil {
+	if err := t.refuseRunning(ctx); err != nil {
 		return Restored{}, err
 	}
 	swap, err := dirswap.New(t.Dir, t.notef)

@@ -3,15 +3,11 @@ package datadir
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -56,38 +52,9 @@ func Resync(ctx context.Context, t *Target, tables []string) ([]string, error) {
 	return sources, t.change(ctx, func(db *pebblestate.DB) error { return inbox.RequestLoad(ctx, db, sources) })
 }
 
-// Detach removes what a stopped pipeline has created in the databases that it reads, and notifies of each thing. The
-// stored rows stay. A later run copies all tables again.
-func Detach(ctx context.Context, t *Target) error {
-	servers := t.Plan.ReceivedByServer()
-	if len(servers) == 0 {
-		return errNoReplication
-	}
-	return t.change(ctx, func(db *pebblestate.DB) error {
-		saved, err := inbox.SavedBy(ctx, db)
-		if err != nil {
-			return err
-		}
-		for _, sources := range servers {
-			server, env := sources[0].Server, receiver.Env{Pipeline: t.Plan.Name, Logger: hclog.NewNullLogger()}
-			report, err := server.Detach(ctx, env, saved[server.Name()])
-			for _, line := range report {
-				t.notef("%s", line)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", server.Name(), err)
-			}
-			if err := inbox.Forget(ctx, db, server.Name()); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
 // change calls f with the store of a stopped pipeline, open for writing.
 func (t *Target) change(ctx context.Context, f func(*pebblestate.DB) error) error {
-	if err := t.refuseRunning(); err != nil {
+	if err := t.refuseRunning(ctx); err != nil {
 		return err
 	}
 	if err := requireStore(ctx, t.Dir); err != nil {

@@ -23,7 +23,7 @@ func StartOver(ctx context.Context, t *Target) (err error) {
 	if t.Plan.Cluster != nil {
 		return usage.Errorf("--start-over is not for a cluster, whose workers all have rows: give the pipeline a new name instead")
 	}
-	if err := t.refuseRunning(); err != nil {
+	if err := t.refuseRunning(ctx); err != nil {
 		return err
 	}
 	if len(t.Plan.ReceivedByServer()) > 0 && pebblestate.Exists(t.Dir) { // only the store knows the name of its slot

@@ -3,6 +3,8 @@ package run
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/tridentd/tridentd/internal/base/scratch"
@@ -63,6 +65,34 @@ func (c *storeCopy) link(ctx context.Context, dir string) error {
 		return err
 	}
 	return errors.Join(pebblestate.LinkStore(ctx, db, c.options.Dir), db.Close())
+}
+
+// openLinks opens a read-only copy of a data directory in o.Dir. The copy takes no space, because all its files are hard
+// links. Those that a later writer of the directory changes are read only now, under the directory's lock.
+func openLinks(ctx context.Context, dir string, o pebblestate.Options) (*pebblestate.DB, error) {
+	lock, err := pebblestate.LockDir(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close() //nolint:errcheck // nothing was written
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case name == pebblestate.BasesDir:
+			return fs.SkipDir
+		case entry.IsDir():
+			return os.Mkdir(filepath.Join(o.Dir, name), 0o700)
+		case !entry.Type().IsRegular() || entry.Name() == "LOCK": // the copy has locks of its own
+			return nil
+		}
+		return os.Link(filepath.Join(dir, name), filepath.Join(o.Dir, name))
+	})
+	if err != nil {
+		return nil, err
+	}
+	o.ReadOnly = true
+	return pebblestate.Open(ctx, o)
 }
 
 // close closes the database, if it is open. It does not wait for compactions.

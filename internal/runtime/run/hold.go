@@ -23,17 +23,44 @@ func Hold(ctx context.Context, s *Supervisor) {
 	if code == batch.CodeStoreDamaged || code == batch.CodeStoreMissing {
 		return // what the store holds is not what has committed
 	}
-	c, err := s.store.newCopy()
-	if err == nil {
-		defer c.remove()
-		h := &heldRun{s: s, copy: c}
-		defer h.withdraw()
-		// A worker with another plan is usually next to a running cluster, whose rows move on while they are gathered.
-		err = h.run(ctx, s.cfg.Plan.Cluster != nil && code != batch.CodePlanChanged)
+	// A worker with another plan is usually next to a running cluster, whose rows move on while they are gathered.
+	err := holdCopy(ctx, s, s.cfg.Plan.Cluster != nil && code != batch.CodePlanChanged)
+	if err != nil && ctx.Err() == nil && code == batch.CodeStoreFull && s.cfg.Plan.Cluster == nil {
+		err = holdLinks(ctx, s)
 	}
 	if err != nil && ctx.Err() == nil {
 		s.log.Warn("the committed data cannot be served", "error", err)
 	}
+}
+
+func holdCopy(ctx context.Context, s *Supervisor, gather bool) error {
+	c, err := s.store.newCopy()
+	if err != nil {
+		return err
+	}
+	defer c.remove()
+	h := &heldRun{s: s, copy: c}
+	defer h.withdraw()
+	return h.run(ctx, gather)
+}
+
+// holdLinks is for a disk that has no room for a copy that can be written.
+func holdLinks(ctx context.Context, s *Supervisor) error {
+	c, err := s.store.newCopy()
+	if err != nil {
+		return err
+	}
+	defer c.remove()
+	h := &heldRun{s: s, copy: c}
+	defer h.withdraw()
+	open := func(ctx context.Context, o pebblestate.Options) (*pebblestate.DB, error) {
+		return openLinks(ctx, s.cfg.Dir, o)
+	}
+	if err := h.open(ctx, open, c.options); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
 }
 
 // heldRun is one call of Hold.

@@ -1,0 +1,27 @@
+package datadir
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// MigrateForStart makes the automatic changes to the store of a stopped pipeline, if a start would be refused without
+// them. It leaves any other problem of the store to that start.
+func MigrateForStart(ctx context.Context, t *Target) (m migrate.Result, err error) {
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.Dir, ReadOnly: true, CacheBytes: offlineCache})
+	if err != nil {
+		return m, nil
+	}
+	_, refusal := migrate.AtStart(ctx, t.Plan, db)
+	if err := db.Close(); err != nil || batch.CodeOf(refusal) != batch.CodePlanChanged {
+		return m, err
+	}
+	err = t.Changing(ctx, func() (err error) {
+		m, err = Migrate(ctx, t, migrate.Options{})
+		return err
+	})
+	return m, err
+}
