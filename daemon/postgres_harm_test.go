@@ -103,25 +103,6 @@ func TestPostgresLeavesInheritanceChildrenAlone(t *testing.T) {
 	r.catchesUp()
 }
 
-func TestPostgresReportsLaterHarm(t *testing.T) {
-	t.Parallel()
-	for name, change := range map[string]string{
-		"the key is dropped":              "ALTER TABLE orders DROP CONSTRAINT orders_pkey",
-		"a partition without an identity": "CREATE TABLE log2 PARTITION OF log FOR VALUES IN (2)",
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newReplicated(t, createShop+`; CREATE TABLE log (n int) PARTITION BY LIST (n);
-				CREATE TABLE log1 PARTITION OF log FOR VALUES IN (1); ALTER TABLE log1 REPLICA IDENTITY FULL`)
-			r.declare(checkOften, []string{ordersTable, "log (n int)"}, "revenue", revenueByCustomer)
-			p := r.spawn(r.runArgs()...)
-			r.follows()
-			r.sql(change)
-			r.adviceIn(batch.CodeConfiguration, p.exit(patience), p.errs.String()).says("REFUSES the application's UPDATE", "REPLICA IDENTITY FULL")
-		})
-	}
-}
-
 // A user without the rights gets the statements for an administrator, and they work.
 func TestPostgresWithFewRights(t *testing.T) {
 	t.Parallel()
@@ -294,4 +275,53 @@ func TestPostgresPublicationThatHidesAPartition(t *testing.T) {
 		r.declare(theirs, []string{"whole (id int PRIMARY KEY)"})
 		r.haltsWith(batch.CodeConfiguration).says("row filter for public.low")
 	}
+}
+
+func TestPostgresUnpublishesATableWhoseWritesItBlocks(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+`; CREATE TABLE log (n int, s text) PARTITION BY LIST (n);
+		CREATE TABLE log1 PARTITION OF log FOR VALUES IN (1); ALTER TABLE log1 REPLICA IDENTITY FULL`)
+	const warning = "a new partition of public.log does not inherit REPLICA IDENTITY"
+	text, notes := r.initialize()
+	r.declare(checkOften, []string{ordersTable, "log (n int, s text)"}, "revenue", revenueByCustomer, "v", "TABLE log")
+	for _, said := range []string{text, notes, r.does("doctor"), r.catchesUp()} {
+		r.tells(said, warning)
+	}
+	for _, c := range []struct{ change, write, remedy string }{
+		{"ALTER TABLE orders DROP CONSTRAINT orders_pkey", "UPDATE orders SET amount = 0", "ALTER TABLE orders ADD PRIMARY KEY (id)"},
+		{
+			"CREATE TABLE log2 PARTITION OF log FOR VALUES IN (2)", "INSERT INTO log VALUES (2, 'a'); UPDATE log SET s = 'b'",
+			"ALTER TABLE log2 REPLICA IDENTITY FULL",
+		},
+	} {
+		r.slot()
+		p := r.spawn(r.runArgs()...)
+		r.untilTrue("SELECT active FROM " + ourSlots)
+		r.sql(c.change)
+		r.adviceIn(batch.CodeConfiguration, p.exit(patience), p.errs.String()).says("no replica identity", "REPLICA IDENTITY FULL")
+		r.tells(p.errs.String(), "taken out of the publication")
+		r.sql(c.write, c.remedy)
+		r.catchesUp()
+	}
+}
+
+func TestPostgresPublicationOfASchema(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+"; CREATE SCHEMA other")
+	if r.version() < 15 {
+		t.Skip("FOR TABLES IN SCHEMA needs PostgreSQL 15")
+	}
+	r.sql("CREATE PUBLICATION theirs FOR TABLES IN SCHEMA public")
+	owner := r.asUser("SUPERUSER")
+	r.declareShop("SET connections.postgres.publication = 'theirs';")
+	r.catchesUp()
+	const write = "UPDATE orders SET amount = amount + 1"
+	r.sql("ALTER PUBLICATION theirs ADD TABLES IN SCHEMA other", "ALTER PUBLICATION theirs DROP TABLES IN SCHEMA other", write)
+	r.lacks(r.catchesUp(), "copied")
+	r.sql("ALTER PUBLICATION theirs OWNER TO "+owner, write)
+	r.catchesUp()
+	r.sql("ALTER TABLE orders SET SCHEMA other", "UPDATE other.orders SET amount = 0", "ALTER TABLE other.orders SET SCHEMA public")
+	r.resyncs("removed from it and added again")
+	r.sql("ALTER PUBLICATION theirs DROP TABLES IN SCHEMA public", write, "ALTER PUBLICATION theirs ADD TABLES IN SCHEMA public")
+	r.resyncs("removed from it and added again")
 }

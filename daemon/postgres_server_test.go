@@ -134,8 +134,15 @@ func TestRemedyForChangesMissedByAnotherHistory(t *testing.T) {
 	}
 
 	t.Log("a promoted standby that has everything")
+	listed := newReplicated(t, createShop) // its URL will name the standby first
+	pg.Exec(t, "CREATE DATABASE "+listed.sql("SELECT current_database()"))
 	advance()
 	whileStopped(backUp + asStandby)
+	r.elsewhere().failsWith(batch.CodeConfiguration, r.runArgs()...).says("physical standby")
+	r.haltsWith(batch.CodeConfiguration).says("physical standby")
+	listed.as = strings.Replace(listed.url, "@", "@"+pg.Addr(t)+",", 1)
+	listed.declareShop("")
+	listed.catchesUp()
 	r.sql("SELECT pg_promote()")
 	advance()
 	if log := r.catchesUp(); strings.Contains(log, "copied") {

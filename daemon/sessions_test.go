@@ -54,16 +54,31 @@ func TestASessionOnAStandbyOutlivesItsPromotion(t *testing.T) {
 	if got := readAfter(t, second, txid, countWords); got != "3" {
 		t.Errorf("at txid %s the standby has %s", txid, got)
 	}
-	standby.tells(readAfter(t, second, "now", countWords), "not reading the sources")
+	b.produce("t", "d")
+	if got := readAfter(t, second, "now", countWords); got != "4" {
+		t.Errorf("the standby now has %s", got)
+	}
 	_, out, _ := standby.command("status")
 	standby.tells(out, "1 of 256 sessions, 1 idle")
+	addressOf := func(c *pgx.Conn) string { return c.PgConn().Conn().RemoteAddr().String() }
+	for role, hosts := range map[string][2]*pgx.Conn{"primary": {second, first}, "standby": {first, second}} {
+		list := addressOf(hosts[0]) + "," + addressOf(hosts[1])
+		conn, err := pgx.Connect(t.Context(), "postgres://reader@"+list+"/words?target_session_attrs="+role)
+		if err != nil || addressOf(conn) != addressOf(hosts[1]) {
+			t.Fatalf("the client has not found the %s: %v", role, err)
+		}
+		_ = conn.Close(t.Context())
+	}
+	before := second.PgConn().ParameterStatus("in_hot_standby")
 
 	stopLeader()
-	b.produce("t", "a")
-	standby.awaitNext(4)
+	standby.awaitRole("leader", 0)
 	b.produce("t", "c")
 	if got := readAfter(t, second, "now", countWords); got != "5" {
 		t.Errorf("the new leader has %s", got)
+	}
+	if after := second.PgConn().ParameterStatus("in_hot_standby"); before != "on" || after != "off" {
+		t.Errorf("in_hot_standby was %q, and is %q", before, after)
 	}
 }
 

@@ -33,10 +33,14 @@ type catalog struct {
 type publication struct {
 	// Version changes when the publication is recreated or its options change.
 	Version   string   `json:"version"`
+	Owner     uint32   `json:"owner"`
 	AllTables bool     `json:"all_tables"`
 	ViaRoot   bool     `json:"via_root"`
 	Complete  bool     `json:"complete"` // it publishes all kinds of changes
 	Members   []member `json:"members"`
+	// BySchema has those of our tables that it covers FOR TABLES IN SCHEMA. The text changes when the schema is added
+	// again, and when the table is moved.
+	BySchema map[uint32]string `json:"by_schema"`
 }
 
 // member is a table that has been added to a publication.
@@ -56,7 +60,7 @@ func (p *publication) member(oid uint32) *member {
 	if i := slices.IndexFunc(p.Members, func(m member) bool { return m.OID == oid }); i >= 0 {
 		return &p.Members[i]
 	}
-	if p.AllTables {
+	if p.AllTables || p.BySchema[oid] != "" {
 		return &member{OID: oid}
 	}
 	return nil
@@ -79,6 +83,8 @@ type relation struct {
 	Kind string `json:"kind"`
 	// Published identifies the publication and the table's entry in it. It is empty if there is none.
 	Published string `json:"published,omitempty"`
+	// Publisher is the owner of that publication, or 0 if it is not known.
+	Publisher uint32 `json:"publisher,omitempty"`
 	// Listed says that the publication names the table itself. The server then refuses to make it unlogged.
 	Listed bool `json:"listed,omitempty"`
 	// Columns has those of the declared columns that exist.
@@ -141,6 +147,7 @@ type index struct {
 // lasting returns a copy with only what later definitions are compared with.
 func (r *relation) lasting() *relation {
 	kept := &relation{OID: r.OID, Kind: r.Kind, Published: r.Published, Listed: r.Listed, Columns: r.Columns, Guards: r.Guards}
+	kept.Publisher = r.Publisher
 	for _, p := range r.Parts {
 		kept.Parts = append(kept.Parts, part{
 			OID: p.OID, Name: p.Name, Kind: p.Kind, Link: p.Link, File: p.File, Toast: p.Toast, Version: p.Version,
@@ -212,7 +219,11 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 		r.Guards = r.guardsOf(tables[i].Key)
 		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
 			r.Published = fmt.Sprintf("%s/%d", cat.Publication.Version, m.Entry)
+			r.Publisher = cat.Publication.Owner
 			r.Listed = m.Entry != 0
+			if !r.Listed {
+				r.Published += cat.Publication.BySchema[r.OID]
+			}
 		}
 	}
 	return cat, nil

@@ -11,6 +11,17 @@ SELECT json_build_object(
     SELECT json_build_object(
       'version', p.oid || '/' || p.xmin, 'all_tables', p.puballtables, 'via_root', p.pubviaroot,
       'complete', p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate,
+      'owner', p.pubowner::int8,
+      -- Version 14 has no pg_publication_namespace, so its rows are found by what they depend on.
+      'by_schema', (
+        SELECT json_object_agg(c.oid::text, '/' || entry.objid || '/' || placed.xmin)
+        FROM pg_depend entry
+        JOIN pg_depend covered USING (classid, objid)
+        JOIN pg_namespace n ON covered.refclassid = n.tableoid AND covered.refobjid = n.oid
+        JOIN (VALUES $tables) wanted (n, schema, name) ON wanted.schema = n.nspname
+        JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = wanted.name
+        JOIN pg_depend placed ON placed.classid = c.tableoid AND placed.objid = c.oid AND placed.refclassid = n.tableoid
+        WHERE entry.refclassid = p.tableoid AND entry.refobjid = p.oid),
       'members', (
         SELECT json_agg(json_build_object(
           'oid', r.prrelid::int8, 'name', r.prrelid::regclass::text, 'entry', r.oid::int8,

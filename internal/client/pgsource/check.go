@@ -311,6 +311,9 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	if faults != nil {
 		return nil
 	}
+	for _, w := range partitionWarnings(r) {
+		x.warn(batch.CodeConfiguration, w.remedy, "%s", w.text)
+	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.
 		sameColumns := !slices.ContainsFunc(t.Columns, func(name string) bool { return known.Seen.Columns[name].Number == 0 })

@@ -65,9 +65,10 @@ func (d Database) connect(ctx context.Context, p purpose) (*conn, error) {
 	if p == forReplication {
 		cfg.RuntimeParams["replication"] = "database"
 	}
+	cfg.ValidateConnect = requirePrimary
 	pg, err := pgconn.ConnectConfig(ctx, cfg)
 	if err != nil {
-		return nil, failure("connect", err)
+		return nil, connectFailure(cfg, err)
 	}
 	c := &conn{PgConn: pg, application: cfg.RuntimeParams["application_name"], user: cfg.User, prepared: map[string]string{}}
 	if err := c.adaptToVersion(ctx); err != nil {

@@ -3,6 +3,7 @@
 package pgsource
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -98,9 +99,21 @@ func TestAbandonedSlotsAreReleased(t *testing.T) {
 	create(open().stream, temporaryName("shop"))
 	create(open().stream, "shop_vanished")
 	slots("2")
-	open().releaseAbandonedSlots(t.Context())
+	fenced := open()
+	fenced.in = fencedInbox{f.in}
+	if err := fenced.takeSlots(t.Context(), nil); err == nil || f.sql("SELECT count(*) FROM pg_replication_slots") != "2" {
+		t.Errorf("a fenced leader has taken a slot: %v", err)
+	}
+	if err := open().takeSlots(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
 	slots("1")
 	if left := f.sql("SELECT slot_name FROM pg_replication_slots"); left == "shop_vanished" {
 		t.Error("the slot of this process was released, and not that of the earlier one")
 	}
 }
+
+// fencedInbox is that of a leader which has a successor.
+type fencedInbox struct{ *memoryInbox }
+
+func (fencedInbox) Save(context.Context, []byte) error { return errors.New("the lock is lost") }

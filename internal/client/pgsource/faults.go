@@ -136,7 +136,6 @@ func (c *tableCheck) harm() string {
 }
 
 func (c *tableCheck) checkLeaf(p part) {
-	const firstWithStrictFull = 18
 	identity, full := identityOf(p)
 	makeFull := "ALTER TABLE " + p.Name + " REPLICA IDENTITY FULL"
 	deferrable := slices.ContainsFunc(p.Unique, func(x index) bool { return x.Primary && !x.Immediate })

@@ -65,8 +65,12 @@ func gapBetween(was, is *relation) (g gap, attached []part) {
 	switch {
 	case was.OID != is.OID:
 		return certain("it was dropped and recreated, or another table was given its name"), nil
+	case was.Published == "":
+		return doubtful(causeWithdrawn), nil
 	case is.Published == "":
 		return certain("it is no longer published"), nil
+	case was.Publisher != 0 && was.Publisher != is.Publisher:
+		return doubtful("the publication has a new owner, which hides whether its options were changed too"), nil
 	case was.Published != is.Published:
 		return certain("the publication was changed or recreated, or the table was removed from it and added again"), nil
 	}

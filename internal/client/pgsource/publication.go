@@ -53,6 +53,9 @@ func (cat *catalog) unpublished(name string) error {
 
 // publish makes the publication cover the tables, which have no faults.
 func (s *session) publish(ctx context.Context, cat *catalog) error {
+	for _, r := range cat.Tables {
+		s.warnOnce(partitionWarnings(r))
+	}
 	name := s.publicationName()
 	statements := strings.Join(cat.toPublish(name), "; ")
 	remedy := "have an administrator run: " + statements + ";"

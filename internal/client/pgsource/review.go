@@ -20,6 +20,9 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.withdrawBlocked(ctx, cat); err != nil {
+		return nil, err
+	}
 	var faults []error
 	hasGaps := false
 	changed := s.state.noteUnseenFilters(cat, s.control.version)

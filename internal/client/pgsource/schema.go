@@ -64,6 +64,8 @@ type SchemaTable struct {
 	Key []string `json:"-"`
 	// Faults lists what keeps the table from being published or read.
 	Faults []error `json:"-"`
+	// Warnings says how publishing the table can harm the application later, with the remedy.
+	Warnings []string `json:"-"`
 	// Member is the table as CREATE PUBLICATION must name it.
 	Member    string `json:"-"`
 	Owned     bool   `json:"-"`
@@ -161,6 +163,9 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 	for i, t := range s.Tables {
 		if r := cat.Tables[i]; r != nil { // or else it has just been dropped
 			t.Key, t.Member, t.Owned, t.Inherited = r.key(), r.only(), r.Owned, r.Inherited
+		}
+		for _, w := range partitionWarnings(cat.Tables[i]) {
+			t.Warnings = append(t.Warnings, w.text+"; "+w.remedy)
 		}
 		declared[i].Key = t.Key
 		t.Faults = checkTable(declared[i], cat.Tables[i], nil, c.version, true).faults

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
@@ -13,19 +16,52 @@ import (
 
 // checkServer checks that the server can be read by logical replication.
 func checkServer(ctx context.Context, c *conn) error {
-	row, err := c.values(ctx, "check the server", "SELECT current_setting('wal_level'), pg_is_in_recovery()", 2)
+	row, err := c.values(ctx, "check the server", "SELECT current_setting('wal_level')", 1)
 	switch {
 	case err != nil:
 		return err
-	case row[1] == "t":
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, "connect", errors.New("the server is a standby"),
-			"connect to the primary; with several hosts in the URL, add target_session_attrs=primary")
 	case row[0] != "logical":
 		return refusal(fmt.Errorf("the server has wal_level = %s, and the source needs logical", row[0]),
 			"run ALTER SYSTEM SET wal_level = logical and restart the server; on RDS set rds.logical_replication = 1, "+
 				"on Cloud SQL cloudsql.logical_decoding = on, and on Azure the server parameter wal_level")
 	}
 	return nil
+}
+
+var errStandby = errors.New("the server is a physical standby, and the source can read only a primary")
+
+const remedyStandby = "connect to the primary, or list all hosts in the URL to follow a failover"
+
+// requirePrimary makes a connection skip the standbys among its hosts and their addresses. It replaces the URL's
+// target_session_attrs.
+func requirePrimary(_ context.Context, c *pgconn.PgConn) error {
+	if c.ParameterStatus("in_hot_standby") == "on" {
+		return errStandby
+	}
+	return nil
+}
+
+// connectFailure classifies the error of a connection attempt. With several hosts, it keeps what each has answered.
+func connectFailure(cfg *pgconn.Config, err error) error {
+	if !errors.Is(err, errStandby) || sqlState(err) != "" {
+		return failure("connect", err)
+	}
+	isOther := func(f *pgconn.FallbackConfig) bool { return f.Host != cfg.Host || f.Port != cfg.Port }
+	if !slices.ContainsFunc(cfg.Fallbacks, isOther) {
+		err = errStandby
+	}
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "connect", err, remedyStandby)
+}
+
+// standbyFailure makes errStandby permanent at the start of a run that has nothing to serve, or that is meant to end.
+// Any other run waits for a promotion, and its views stay readable.
+func (s *session) standbyFailure(err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	waits := s.hasLoggedIn || s.state.Started && !s.env.Bounded
+	if !ok || waits || !errors.Is(err, errStandby) || sqlState(err) != "" {
+		return err
+	}
+	return refusal(e.Err, remedyStandby)
 }
 
 // serverLog identifies a server's write-ahead log.

@@ -118,7 +118,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	s.received.Store(saved.Position)
 	log, err := s.connect(ctx)
 	if err != nil {
-		return s.loginFailure(err)
+		return s.loginFailure(s.standbyFailure(err))
 	}
 	s.hasLoggedIn = true
 	found, sameLog, err := s.checkContinuity(ctx, log)
@@ -132,7 +132,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err := s.suspend(ctx, saved.Serving); err != nil {
 		return err
 	}
-	s.releaseAbandonedSlots(ctx)
+	if err := s.takeSlots(ctx, found); err != nil {
+		return err
+	}
 	if len(s.state.Tables) == 0 {
 		err = s.startOver(ctx, found, sameLog)
 		if err == nil {

@@ -44,22 +44,6 @@ func (c *conn) endWithClient(ctx context.Context) {
 	_ = c.exec(ctx, "connect", "SET client_connection_check_interval = '250ms'; SELECT") // some platforms refuse it
 }
 
-// releaseAbandonedSlots ends the server's processes that hold a temporary or unfinished slot for an earlier run on this
-// store. The server does not do that itself if the machine of that run has vanished.
-func (s *session) releaseAbandonedSlots(ctx context.Context) {
-	if s.state.Slot == "" || s.state.Restored {
-		return
-	}
-	err := s.control.exec(ctx, "release abandoned slots", fmt.Sprintf(`SELECT pg_terminate_backend(active_pid, 1000)
-	FROM pg_replication_slots WHERE database = current_database() AND (
-	  temporary AND starts_with(slot_name, %s) AND NOT starts_with(slot_name, %s)
-	  OR slot_name = %s AND confirmed_flush_lsn IS NULL)`,
-		sqldb.Literal(s.state.Slot+"_"), sqldb.Literal(s.state.Slot+"_"+processID), sqldb.Literal(s.state.Slot)))
-	if err != nil && ctx.Err() == nil {
-		s.env.Logger.Warn("a temporary replication slot of an earlier run cannot be released", "error", err)
-	}
-}
-
 // awaitSlot creates a slot, and returns its consistent point and any snapshot. That waits for all transactions of the
 // server that have written anything. Meanwhile it reports the one that it waits for.
 func (s *session) awaitSlot(ctx context.Context, c *conn, name, options string) (_ pgoutput.LSN, exported string, _ error) {

@@ -23,6 +23,8 @@ const stampQuery = `SELECT sha256(string_agg(xmin::text, ' ')::bytea) FROM (
   UNION ALL SELECT xmin FROM pg_inherits WHERE inhparent = ANY ('{%[2]s}')
   UNION ALL SELECT xmin FROM pg_publication_rel WHERE prrelid = ANY ('{%[2]s}')
   UNION ALL SELECT xmin FROM pg_enum WHERE oid = ANY ('{%[3]s}')
+  UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 'pg_publication'::regclass
+    AND refobjid = (SELECT oid FROM pg_publication WHERE pubname = %[4]s) AND classid <> 'pg_publication_rel'::regclass
   UNION ALL SELECT xmin FROM pg_publication WHERE pubname = %[4]s) versions`
 
 // reviewIfChanged is reviewAll, unless the stamp is that of the last call. The caller holds s.mu.

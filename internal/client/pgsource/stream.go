@@ -138,6 +138,8 @@ func (d *decoder) take(ctx context.Context, frame []byte) error {
 		return d.takeRow(ctx)
 	case pgoutput.Truncate:
 		return d.truncate(ctx)
+	case pgoutput.Logical:
+		d.takeMark()
 	case pgoutput.Other:
 	}
 	return nil

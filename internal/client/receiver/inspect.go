@@ -11,6 +11,9 @@ import (
 type Inspector interface {
 	// Check reports everything that would keep the next run from reading the tables, or that can harm the server.
 	Check(ctx context.Context, tables []Table, known Known) []doctor.Finding
+	// CheckTables returns what would keep a receiver with the given saved state from copying some tables. The error is
+	// permanent unless the server could not be queried.
+	CheckTables(ctx context.Context, tables []Table, saved Saved) error
 	// Measure returns the status of a receiver that is not running. Its Lag is zero, because only a running receiver
 	// knows when the log was written. The status is zero if the receiver has never run.
 	Measure(ctx context.Context, saved Saved) (Status, error)
@@ -26,4 +29,11 @@ type Known struct {
 	// Outdated says that the receiver may be further than that: another process may use the same journal, or the one
 	// that runs is not ready.
 	Outdated bool
+}
+
+// Marker is a Server through whose stream any process can reach the receiver.
+type Marker interface {
+	// Mark sends a mark to the receiver that has the given saved state: see Env.Marked. It returns the mark's position,
+	// which follows all that the server has committed. A receiver that is not running may miss it.
+	Mark(ctx context.Context, saved Saved) (position uint64, err error)
 }

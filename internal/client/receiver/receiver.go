@@ -49,6 +49,11 @@ type Env struct {
 	Bounded bool
 	// Journaled says that each write to the store is also a write to some server, which may be this one.
 	Journaled bool
+	// Locked says that the process has taken the pipeline's lock, and that Inbox.Save fails once another one has the
+	// store. The receiver may then disconnect its predecessor from the server.
+	Locked bool
+	// Marked, if set, is called with the position of each Marker.Mark that arrives. It does not block.
+	Marked func(position uint64)
 }
 
 // Table is what one source reads.

@@ -44,7 +44,7 @@ func (l *LSN) UnmarshalText(text []byte) (err error) {
 type Kind byte
 
 // The kinds of messages. Keepalive is a frame of its own. Other stands for the messages that say nothing about rows:
-// origins, types, and those of pg_logical_emit_message.
+// origins and types. Logical is a message of pg_logical_emit_message.
 const (
 	Other     Kind = 0
 	Keepalive Kind = 'k'
@@ -55,6 +55,7 @@ const (
 	Update    Kind = 'U'
 	Delete    Kind = 'D'
 	Truncate  Kind = 'T'
+	Logical   Kind = 'M'
 )
 
 // Column is a column of a relation.
@@ -70,7 +71,7 @@ type Column struct {
 type Message struct {
 	Kind Kind
 	// LSN is where the commit record begins for Begin, and where it ends for Commit. For Keepalive, it is the end of
-	// the log that the server has decoded.
+	// the log that the server has decoded. For Logical, it is the result of pg_logical_emit_message.
 	LSN LSN
 	// Time is that of the commit, for Commit.
 	Time time.Time
@@ -92,6 +93,8 @@ type Message struct {
 	New []rowchange.Cell
 	// Truncated lists the relations of Truncate.
 	Truncated []uint32
+	// Content is that of Logical.
+	Content []byte
 }
 
 // epoch is the origin of the protocol's times.
@@ -142,7 +145,12 @@ func (m *Message) decodePlugin(r *reader) {
 		for ; n > 0 && r.err == nil; n-- {
 			m.Truncated = append(m.Truncated, r.uint32())
 		}
-	case 'O', 'Y', 'M':
+	case Logical:
+		r.byte() // whether it is transactional
+		m.LSN = LSN(r.uint64())
+		r.string() // the prefix
+		m.Content = r.take(r.uint32())
+	case 'O', 'Y':
 		m.Kind, r.rest = Other, nil
 	default:
 		r.fail(fmt.Errorf("unknown message %q", byte(m.Kind)))

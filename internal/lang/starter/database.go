@@ -93,6 +93,9 @@ func (f *databaseFile) notes() (all []string) {
 	if statement := f.publication(f.admitted); statement != "" {
 		all = append(all, "this user cannot publish the tables; have an administrator run: "+statement)
 	}
+	for _, t := range f.tables {
+		all = append(all, t.Warnings...)
+	}
 	for _, obstacle := range f.obstacles() {
 		all = append(all, "left out: "+obstacle)
 	}

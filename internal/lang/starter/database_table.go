@@ -108,6 +108,9 @@ func (y *types) declare(t *pgsource.SchemaTable) *declaredTable {
 	for _, err := range t.Faults {
 		table.obstacles = append(table.obstacles, withRemedy(err))
 	}
+	for _, text := range t.Warnings {
+		table.remarks = append(table.remarks, "Warning: "+text+".")
+	}
 	if t.Inherited {
 		table.remarks = append(table.remarks, "It has only its own rows, and not those of the tables that inherit from it.")
 	}

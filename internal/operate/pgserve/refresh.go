@@ -22,14 +22,14 @@ func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error 
 		return failure(pgerror.FeatureNotSupported, "WITH NO DATA is not supported").
 			withHint("to free a view's rows, remove it from the pipeline's file")
 	}
-	if _, err := s.checkView(n.Relation); err != nil {
+	if _, err := s.checkView(ctx, n.Relation); err != nil {
 		return err
 	}
 	if err := s.server.pipeline.CatchUp(ctx); err != nil {
 		return err
 	}
 	for {
-		unreadable, err := s.checkView(n.Relation)
+		unreadable, err := s.checkView(ctx, n.Relation)
 		if err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error 
 }
 
 // checkView finds a materialized view as of the last commit. unreadable is the error that a query of it would get.
-func (s *session) checkView(name *ast.RangeVar) (unreadable, err error) {
+func (s *session) checkView(ctx context.Context, name *ast.RangeVar) (unreadable, err error) {
 	v, err := s.server.latest()
 	if err != nil {
 		return nil, err
@@ -57,5 +57,5 @@ func (s *session) checkView(name *ast.RangeVar) (unreadable, err error) {
 	if err := stored.CheckLive(); err != nil {
 		return nil, err
 	}
-	return stored.Check(), nil
+	return stored.Check(ctx), nil
 }

@@ -25,7 +25,7 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 		in, err := inbox.Open(ctx, inbox.Config{
 			Env: receiver.Env{
 				Pipeline: p.plan.Name, Logger: p.log.With("source", sources[0].Server.Name()),
-				Bounded: p.cfg.Bounded, Journaled: p.plan.Journal != nil,
+				Bounded: p.cfg.Bounded, Journaled: p.plan.Journal != nil, Locked: p.plan.NewLock() != nil,
 			},
 			Sources: sources, DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
 			Spill: p.cfg.Limits.Spill.Budget, Essential: essentialSources(p.plan),

@@ -57,6 +57,7 @@ type Inbox struct {
 	requests chan *request
 	// resyncDue signals that a table may need a resync.
 	resyncDue chan struct{}
+	marks     marks
 
 	// open has the latest records of the current transaction. Only the receiver's writing goroutine uses it.
 	open draft
@@ -121,10 +122,12 @@ type closed struct {
 func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbox, error) {
 	cfg.Buffer = cmp.Or(cfg.Buffer, defaultBuffer)
 	server := cfg.Sources[0].Server
+	marks := make(marks, 1)
+	cfg.Marked = marks.put
 	in := &Inbox{
 		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
 		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),
-		requests: make(chan *request), resyncDue: make(chan struct{}, 1),
+		requests: make(chan *request), resyncDue: make(chan struct{}, 1), marks: marks,
 	}
 	in.open.tables, in.tail.tables = make([]draftPart, len(cfg.Sources)), make([]draftPart, len(cfg.Sources))
 	for _, s := range cfg.Sources {

@@ -27,6 +27,8 @@ type note struct {
 	Tables map[string]declared `json:"tables,omitempty"`
 	// Progress describes the copying of tables, for readers.
 	Progress string `json:"progress,omitempty"`
+	// Answer is the last answer to a standby's mark.
+	Answer markAnswer `json:"answer,omitzero"`
 }
 
 // declared says since which offset a source has had its table and its columns.

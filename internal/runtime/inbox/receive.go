@@ -29,6 +29,7 @@ func (in *Inbox) Start() {
 		defer close(in.stopped)
 		var resyncs sync.WaitGroup
 		resyncs.Go(func() { in.resyncAll(ctx) })
+		defer in.answerMarks(ctx)()
 		in.receive(ctx)
 		stop()
 		resyncs.Wait()

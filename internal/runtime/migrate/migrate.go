@@ -123,6 +123,9 @@ func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 	result := t.announce(r)
 	t.reportSinks(r.Resolution)
 	if result.refusal == nil {
+		result.refusal = t.warnIfUnavailable(CheckDeclarations(ctx, t.Plan, db))
+	}
+	if result.refusal == nil {
 		result.refusal = t.previewDestinations(ctx, r)
 	}
 	if result.refusal != nil || o.Decides() {
@@ -216,6 +219,9 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	result, edits := m.announce(r), m.edits(r)
 	if err := result.Undecided(); err != nil {
 		return result, r, edits, usage.Wrap(err)
+	}
+	if err := m.unlessOffline(CheckDeclarations(ctx, m.Plan, m.db)); err != nil {
+		return result, r, edits, err
 	}
 	if err := m.checkDestinations(ctx, r); err != nil || len(edits.Did) == 0 {
 		return result, r, edits, err

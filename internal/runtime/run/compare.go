@@ -32,9 +32,12 @@ func examine(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 	return migrates, err
 }
 
-// examineTakeover is examine for a process that waits. It also checks the destinations of the sinks that p changes.
+// examineTakeover is examine for a process that waits. It also checks the tables and sinks that p adds or changes.
 func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
 	if _, err := examine(ctx, db, p); err != nil {
+		return err
+	}
+	if err := migrate.CheckDeclarations(ctx, p, db); err != nil {
 		return err
 	}
 	return migrate.CheckTakeover(ctx, p, db)

@@ -76,6 +76,9 @@ func (f *Freshness) ask() {
 func (f *Freshness) query() (map[batch.Partition]int64, error) {
 	for {
 		st, err := f.running(context.Background())
+		if err != nil && f.follows() {
+			return f.queryAsStandby()
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -121,11 +124,17 @@ func (f *Freshness) Await(ctx context.Context, ends map[batch.Partition]int64) e
 	for {
 		_, changed := f.s.progress.get()
 		st, err := f.running(ctx)
-		if err != nil {
+		switch {
+		case err == nil:
+			if txid, through := st.exec.CommittedThrough(ofSources(st.plan, ends)); through {
+				return f.s.WaitFor(ctx, txid)
+			}
+		case f.follows():
+			if through, err := f.hasFollowed(ctx, ends); through || err != nil {
+				return err
+			}
+		default:
 			return err
-		}
-		if txid, through := st.exec.CommittedThrough(ofSources(st.plan, ends)); through {
-			return f.s.WaitFor(ctx, txid)
 		}
 		select {
 		case <-changed:

@@ -1,0 +1,128 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A hot standby has no source open. It queries the sources' servers for their ends, and waits until the journal has
+// brought it there. So a client can read its own writes behind a load balancer.
+
+// follows reports whether the process is a standby with a journal.
+func (f *Freshness) follows() bool {
+	c := f.s.health.get()
+	return c.role == Standby && !c.ended && f.s.member == nil && f.s.cfg.Plan.Journal != nil
+}
+
+var errNoAnswer = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+	errors.New("this standby could not find out in time what the sources hold"), "check the status of the leader")
+
+// queryAsStandby returns the ends of the sources that the leader has too. During a rollout, this process may have more.
+func (f *Freshness) queryAsStandby() (map[batch.Partition]int64, error) {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), endsTimeout, errNoAnswer)
+	defer cancel()
+	stored, err := read(f.s.store, func(db *pebblestate.DB) (plan.Definition, error) {
+		p, known, err := db.Plan(ctx)
+		if err != nil {
+			return plan.Definition{}, err
+		}
+		if !known {
+			return plan.Definition{}, errNoSources
+		}
+		return definition.Decode(p.Definition)
+	})
+	if err != nil {
+		return nil, err
+	}
+	var received plan.Computation
+	var surveyed []*plan.Source
+	for _, s := range PlanOf(f.s).Sources {
+		switch {
+		case !slices.ContainsFunc(stored.Sources, func(p plan.Part) bool { return p.Name == s.ID }):
+		case s.Received != nil:
+			received.Sources = append(received.Sources, s)
+		case s.Survey != nil:
+			surveyed = append(surveyed, s)
+		default:
+			return nil, errNoSources
+		}
+	}
+	ends, err := f.surveyEnds(ctx, surveyed)
+	if err != nil {
+		return nil, err
+	}
+	for _, sources := range received.ReceivedByServer() {
+		server, ok := sources[0].Server.(receiver.Marker)
+		if !ok {
+			return nil, errNoSources
+		}
+		more, err := inbox.AskEnds(ctx, server, sources, f.s.store.current)
+		if err != nil {
+			return nil, f.s.store.Explain(err)
+		}
+		maps.Copy(ends, more)
+	}
+	return ends, nil
+}
+
+// surveyEnds returns the ends of the partitions that have records which the store lacks.
+func (f *Freshness) surveyEnds(ctx context.Context, sources []*plan.Source) (map[batch.Partition]int64, error) {
+	head, err := f.s.store.Positions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ends, committed := map[batch.Partition]int64{}, nextOffsets(head.Positions)
+	for _, source := range exec.Survey(ctx, sources, head.Positions, emitter.SurveyQuery{}) {
+		if source.Err != nil {
+			return nil, source.Err
+		}
+		for _, part := range source.Parts {
+			if part.Err != nil {
+				return nil, part.Err
+			}
+			next, known := committed[part.Partition]
+			if !known {
+				next = part.Begin
+			}
+			if next < part.End {
+				ends[part.Partition] = part.End
+			}
+		}
+	}
+	return ends, nil
+}
+
+// hasFollowed reports whether a standby's store has reached some ends.
+func (f *Freshness) hasFollowed(ctx context.Context, ends map[batch.Partition]int64) (bool, error) {
+	head, err := f.s.store.Positions(ctx)
+	if err != nil {
+		return false, err
+	}
+	committed := nextOffsets(head.Positions)
+	for partition, end := range ends { // order: all must be reached
+		if committed[partition] < end {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+func nextOffsets(positions []txstate.SavedPosition) map[batch.Partition]int64 {
+	next := make(map[batch.Partition]int64, len(positions))
+	for _, p := range positions {
+		next[p.Partition] = p.Next
+	}
+	return next
+}
