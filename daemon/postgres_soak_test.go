@@ -277,6 +277,14 @@ type soakFault struct {
 // faults returns one fault of each kind, and in the long form also their variants and combinations.
 func (s *soak) faults() []soakFault {
 	basic := []soakFault{
+		{"tables are resynced, and then compared", func() {
+			leader := s.nodes[s.leader()]
+			leader.does("resync", "savings", "moves", "letters")
+			leader.await("the resync ends", func(st *server.Status) bool {
+				return len(st.Databases) == 1 && st.Databases[0].Suspended == nil
+			})
+			leader.does("resync", "--dry-run")
+		}},
 		{"the standby takes over", func() {
 			old := s.leader()
 			s.killNode(old)
@@ -301,6 +309,14 @@ func (s *soak) faults() []soakFault {
 	}
 	return append(basic, []soakFault{
 		{"the connections are cut", s.proxy.Cut},
+		{"the leader is killed during a resync", func() {
+			old, before := s.leader(), s.commits.Load()
+			s.nodes[old].does("resync", "checking", "moves")
+			later := before + rand.Int64N(100)
+			s.until("the writers commit", func() bool { return s.commits.Load() >= later })
+			s.killNode(old)
+			s.startNode(old)
+		}},
 		{"both nodes are killed, and one loses its disk", func() {
 			old := s.leader()
 			s.killNode(1 - old)

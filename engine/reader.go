@@ -195,7 +195,8 @@ func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Sna
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
 	}
-	if err := query.CheckLoaded(run.PlanOf(r.h.run), snap, r.schema.Name); err != nil {
+	snap, err := query.Loaded(run.PlanOf(r.h.run), snap, r.schema.Name)
+	if err != nil {
 		return err
 	}
 	if err := query.Readable(ctx, snap, r.schema.Name); err != nil {

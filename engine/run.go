@@ -119,6 +119,9 @@ func (h *Handle) WaitCaughtUp(ctx context.Context) error {
 	if err == nil {
 		err = h.freshness.Await(ctx, ends)
 	}
+	if err == nil {
+		err = run.AwaitResyncs(ctx, h.run)
+	}
 	if failure := h.Status().Failure; err != nil && failure != nil && batch.KindOf(failure) == batch.Permanent {
 		return failure // it is why the sources are no longer read
 	}

@@ -48,8 +48,9 @@ type DB struct {
 	journalFailure atomic.Pointer[error]
 
 	// current is what readers see. It is replaced only by what has been synced; nil once the database is closed.
-	current  atomic.Pointer[version]
-	versions sync.WaitGroup // versions that aren't released yet
+	current   atomic.Pointer[version]
+	retaining atomic.Pointer[retention] // for the next commit
+	versions  sync.WaitGroup            // versions that aren't released yet
 
 	// failure is the first error after which nothing may be written; failed is closed with it.
 	failure atomic.Pointer[error]
@@ -91,8 +92,10 @@ type version struct {
 	txid   batch.Txid
 	states map[string]*table // immutable
 	layout uint64            // see LayoutOf
-	refs   atomic.Int64
-	probes probes
+	// retained has the earlier versions that this one keeps open, by name: see DB.Retain. It is immutable.
+	retained map[string]*version
+	refs     atomic.Int64
+	probes   probes
 }
 
 // table is one state.
@@ -180,6 +183,9 @@ func (db *DB) release(v *version) {
 	if v.refs.Add(-1) > 0 {
 		return
 	}
+	for _, earlier := range v.retained { // order: they are independent
+		db.release(earlier)
+	}
 	db.upkeep.NoteReads(v.probes.reads.Load())
 	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
 	go func() {
@@ -213,6 +219,7 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	case <-db.failed: // a failure can leave Pebble's locks taken
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, db.Err())
 	}
+	v.retained = db.retainedAfter(old, txid)
 	v.refs.Store(1)
 	db.versions.Add(1)
 	db.current.Store(v)

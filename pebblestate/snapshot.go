@@ -24,6 +24,7 @@ type Snapshot struct {
 	db    *DB
 	v     *version
 	close sync.Once
+	later *Snapshot // keeps this one open, if it comes from Retained
 }
 
 // Row is one key of a state with its value, both encoded. The caller owns both.
@@ -46,6 +47,9 @@ func (s *Snapshot) Shards() int { return s.db.format.Shards }
 
 // Close releases the snapshot.
 func (s *Snapshot) Close() error {
+	if s.later != nil {
+		return s.later.Close()
+	}
 	s.close.Do(func() { s.db.release(s.v) })
 	return nil
 }

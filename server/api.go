@@ -259,7 +259,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 		code = http.StatusGatewayTimeout
 	case batch.CodeOf(err) == batch.CodeConfiguration:
 		code = http.StatusBadRequest
-	case batch.CodeOf(err) == batch.CodeViewFailed:
+	case batch.CodeOf(err) == batch.CodeViewFailed, batch.CodeOf(err) == batch.CodeSuspended:
 		code = http.StatusConflict
 	case batch.KindOf(err) == batch.Transient:
 		code = http.StatusServiceUnavailable

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/atleast"
 )
 
 // A standby or a worker may be behind the one that a client has asked before. A client that sends the highest txid that
@@ -21,21 +23,24 @@ func waitsFirst(rt route) bool {
 // atLeast delays a request until the process has the txid that it asks for.
 func (s *Server) atLeast(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := s.awaitTxid(w, r); err != nil {
+		txid, timeout, err := waitOf(r, r.URL.Query())
+		if err == nil {
+			err = s.awaitTxid(w, r, txid, timeout)
+		}
+		if err != nil {
 			s.fail(w, err)
 			return
 		}
-		next(w, r)
+		next(w, r.WithContext(atleast.With(r.Context(), txid)))
 	}
 }
 
-func (s *Server) awaitTxid(w http.ResponseWriter, r *http.Request) error {
-	txid, timeout, err := waitOf(r, r.URL.Query())
+func (s *Server) awaitTxid(w http.ResponseWriter, r *http.Request, txid batch.Txid, timeout time.Duration) error {
 	b, running := s.backend.(interface {
 		WaitFor(context.Context, batch.Txid) error
 	})
-	if err != nil || txid == 0 || !running { // a process that has failed to start serves no data
-		return err
+	if txid == 0 || !running { // a process that has failed to start serves no data
+		return nil
 	}
 	ctx, cancel := endingWith(r.Context(), s.closing)
 	defer cancel()

@@ -507,7 +507,7 @@ paths:
     post:
       summary: Copy tables from PostgreSQL again
       description: >-
-        Returns once the request is stored, and does not wait for the copy. Reads are answered from the last txid
+        Returns once the request is stored, and does not wait for the copy. The tables are suspended
         meanwhile, and views and sinks then get only the differences.
       x-role: operator
       parameters:
@@ -522,6 +522,32 @@ paths:
                 required: [sources]
                 properties:
                   sources: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/resync/dry-run:
+    post:
+      summary: Compare tables with PostgreSQL
+      description: Changes and suspends nothing. Both sides are compared as of the same transaction.
+      x-role: operator
+      parameters:
+        - {name: table, in: query, description: A table to compare; all by default, schema: {type: array, items: {type: string}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [source, txid, equal, missing, extra, changed]
+                  properties:
+                    source: {type: string}
+                    txid: {type: integer}
+                    equal: {type: integer}
+                    missing: {type: integer, description: Rows that only the database has}
+                    extra: {type: integer, description: Rows that only the store has}
+                    changed: {type: integer, description: Rows with other values}
+                    examples: {type: array, items: {type: string}, description: Up to 100 of the rows that differ}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/stop:
     post:
@@ -774,6 +800,7 @@ components:
         sources: {type: array, items: {type: string}}
         slot: {type: string, description: The replication slot}
         loading: {type: string, description: The progress of a load; absent if there is none}
+        suspended: {type: object, additionalProperties: {type: string}, description: "Why tables are suspended, by source"}
         copied_rows: {type: integer, description: Of the table that is being copied}
         expected_rows: {type: integer, description: The server's estimate for that table}
         measured: {type: string, format: date-time, description: When the server was last asked for the following}

@@ -39,6 +39,7 @@ type costs struct {
 	sql      cost // most of these wait: the backend computes only a few at once
 	save     cost
 	reload   cost // these take turns in the backend
+	compare  cost // copies tables, and needs a replication slot
 	streams  chan struct{}
 }
 
@@ -52,6 +53,7 @@ func newCosts() costs {
 		sql:      cost{limit: 2 * maxCallTimeout, slots: make(chan struct{}, 16), store: true},
 		save:     cost{limit: time.Hour, slots: make(chan struct{}, 1), store: true},
 		reload:   cost{limit: 24 * time.Hour, slots: make(chan struct{}, 16)},
+		compare:  cost{limit: 24 * time.Hour, slots: make(chan struct{}, 1), store: true},
 		streams:  make(chan struct{}, 64),
 	}
 }

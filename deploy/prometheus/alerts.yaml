@@ -114,6 +114,14 @@ groups:
           summary: "The server of {{ $labels.database }} keeps {{ $value | humanize1024 }}B of log for pipeline {{ $labels.pipeline }}."
           runbook: runbook.md#tridentdslotretainslog
 
+      - alert: TridentdTableSuspended
+        expr: max by (namespace, job, pipeline, table) (tridentd_database_table_suspended) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Table {{ $labels.table }} of pipeline {{ $labels.pipeline }} is suspended, so its views are stale or fail."
+          runbook: runbook.md#tridentdtablesuspended
+
       - alert: TridentdRowsRejected
         expr: sum by (namespace, job, pipeline, reason) (increase(tridentd_rows_rejected_total[15m])) > 0
         labels: {severity: warning}

@@ -220,6 +220,18 @@ tests:
           - {labels: '{alertname="TridentdSlotRetainsLog", pipeline="p", database="postgres"}', value: 1}
       - {expr: *firing, eval_time: 30m, exp_samples: []}
 
+  - name: a suspended table
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_database_table_suspended{pipeline="p", instance="a", database="postgres", table="orders"}', values: 1x15 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 8m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="TridentdTableSuspended", pipeline="p", table="orders"}', value: 1}
+      - {expr: *firing, eval_time: 18m, exp_samples: []}
+
   - name: rejected rows
     interval: 1m
     input_series:

@@ -44,7 +44,7 @@ func (s *session) suspend(ctx context.Context, serving bool) error {
 		if f, has := s.state.Faults[t.Source]; has {
 			s.suspended[t.Source] = receiver.Suspension{Cause: f.Cause, Faulty: true, Remedy: f.Remedy}
 		} else if serving && s.needsCopy(t) {
-			s.suspended[t.Source] = receiver.Suspension{Cause: cmp.Or(s.state.Missed[t.Source], "a resync was requested")}
+			s.suspended[t.Source] = receiver.Suspension{Cause: cmp.Or(s.state.Missed[t.Source], receiver.Requested)}
 		}
 	}
 	s.state.Missed = nil

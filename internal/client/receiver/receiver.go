@@ -133,6 +133,9 @@ type Fault struct {
 	Remedy string `json:"remedy"`
 }
 
+// Requested is the cause of a suspension that the user has asked for.
+const Requested = "a resync was requested"
+
 // Suspension says why the stored rows of a table may differ from the server's.
 type Suspension struct {
 	Cause string

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -55,6 +56,11 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err != nil {
 		return err
 	}
+	rewound := p.Rewind(snap)
+	snap = rewound.Snapshot
+	if err := atleast.Check(ctx, snap.Txid()); err != nil {
+		return err
+	}
 	now := time.Now()
 	q, err := e.compiledFor(ctx, snap, p, nil, now)
 	if err != nil {
@@ -63,6 +69,7 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err := r.describe(q, snap.Txid()); err != nil {
 		return err
 	}
+	r.warnings = append(r.warnings, rewound.Notices...)
 	if err := e.run(ctx, snap, &p.statement, q, nil, now, nil, r.add); err != nil && !errors.Is(err, errFull) {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/console"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -200,7 +201,7 @@ func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 	if warning := b.File().Warning(); warning != "" {
 		query.Warn(w, warning)
 	}
-	return call.Answer(ctx, snap, b.h.Entries, w)
+	return call.Answer(atleast.With(ctx, c.AtLeast), snap, b.h.Entries, w)
 }
 
 // Stop implements server.Backend.

@@ -231,6 +231,7 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 200 POST resume
 400 POST reload
 400 POST resync
+400 POST resync/dry-run
 404 POST checkpoint?dir=/copy
 202 POST stop`) {
 		want, request, _ := strings.Cut(strings.TrimSpace(line), " ")

@@ -33,6 +33,20 @@ func (b *Backend) Resync(ctx context.Context, tables []string) ([]string, error)
 	return sources, run.Resync(ctx, s, sources)
 }
 
+// CompareTables implements server.TableComparer.
+func (b *Backend) CompareTables(ctx context.Context, tables []string) (all []server.TableComparison, _ error) {
+	s := b.h.Supervisor()
+	sources, err := datadir.ReplicatedSources(run.PlanOf(s), tables)
+	if err != nil {
+		return nil, forClient(err)
+	}
+	verified, err := run.VerifyTables(ctx, s, sources)
+	for _, v := range verified {
+		all = append(all, server.TableComparison(v))
+	}
+	return all, err
+}
+
 // PauseMaster implements server.Worker.
 func (b *Backend) PauseMaster(ctx context.Context, paused bool) error {
 	return b.h.Supervisor().PauseMaster(ctx, paused)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -57,6 +58,7 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 	if warning != "" {
 		query.Warn(w, warning)
 	}
+	ctx = atleast.With(ctx, q.AtLeast)
 	taken := func() (*pebblestate.Snapshot, error) { return snap, nil }
 	return withWarning(sql.Answer(ctx, query.SQLRequest{Text: q.Text, Snapshot: taken, Timeout: timeout, MaxRows: q.MaxRows}, w), warning)
 }

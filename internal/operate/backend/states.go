@@ -86,6 +86,9 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 	if v.table, err = find(current, ctx, snap, sel.State); err != nil {
 		return err
 	}
+	if err := v.table.CheckAtLeast(ctx); err != nil {
+		return err
+	}
 	if v.warnings, err = v.table.Warnings(); err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func StatusOf(s engine.Status) server.Status {
 func databaseOf(d engine.DatabaseStatus) server.DatabaseStatus {
 	st := server.DatabaseStatus{
 		Name: d.Name, Sources: d.Sources, Slot: d.Slot, Loading: d.Loading, CopiedRows: d.CopiedRows, ExpectedRows: d.ExpectedRows,
-		LagBytes: server.Unknown, LagSeconds: float64(server.Unknown), RetainedBytes: server.Unknown,
+		LagBytes: server.Unknown, LagSeconds: float64(server.Unknown), RetainedBytes: server.Unknown, Suspended: d.Suspended,
 	}
 	if !d.Measured.IsZero() {
 		st.Measured, st.LagBytes, st.LagSeconds, st.RetainedBytes = d.Measured.UTC(), d.LagBytes, d.Lag.Seconds(), d.RetainedBytes

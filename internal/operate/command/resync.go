@@ -14,12 +14,14 @@ import (
 
 func resyncCommand(a *app) *cobra.Command {
 	var data string
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "resync FILE [TABLE...]",
 		Short: "Copy tables from PostgreSQL again, after changes were missed",
 		Long: "resync has the named tables copied again, or all of them: at once if the pipeline is running, and otherwise by its\n" +
-			"next run. The copy replaces the stored rows in one batch, so views and sinks get only the differences. Reads are\n" +
-			"answered meanwhile.",
+			"next run. One batch applies the differences. Meanwhile the views that read those tables keep their last rows, and\n" +
+			"the others advance.\n\n" +
+			"With --dry-run it only reports the rows that differ from the database, and exits with status 1 if there are any.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, tables, err := a.resolve(args, data)
 			if err != nil {
@@ -33,10 +35,18 @@ func resyncCommand(a *app) *cobra.Command {
 		},
 	}
 	dataFlag(cmd, &data)
-	offline := a.changes(cmd).RunE
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "compare the tables with the database, and change nothing")
+	request := a.changes(cmd).RunE
+	compare := a.reads(&cobra.Command{RunE: func(cmd *cobra.Command, args []string) error {
+		return a.compareStopped(cmd.Context(), args, data)
+	}}).RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		online, offline := a.resync, request
+		if dryRun {
+			online, offline = a.compareTables, compare
+		}
 		if a.client != nil {
-			return a.resync(cmd.Context(), a.client, args)
+			return online(cmd.Context(), a.client, args)
 		}
 		t, tables, err := a.resolve(args, data)
 		if err != nil {
@@ -50,7 +60,7 @@ func resyncCommand(a *app) *cobra.Command {
 		if st, err := client.Status(cmd.Context()); err == nil && st.Held {
 			return offline(cmd, args)
 		}
-		return a.resync(cmd.Context(), client, tables)
+		return online(cmd.Context(), client, tables)
 	}
 	return cmd
 }

@@ -14,11 +14,16 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// printDatabases prints a line for each database whose tables are replicated, and another for a load.
+// printDatabases prints a line for each database whose tables are replicated, and others for suspensions and a load.
 func printDatabases(w io.Writer, all []server.DatabaseStatus) {
 	w = safetext.NewWriter(w)
 	for _, d := range all {
 		fmt.Fprintf(w, "%s: %s\n", d.Name, databaseText(d))
+		for _, source := range d.Sources {
+			if cause, is := d.Suspended[source]; is {
+				fmt.Fprintf(w, "  table %s is suspended: %s\n", source, cause)
+			}
+		}
 		if d.Loading != "" {
 			fmt.Fprintf(w, "  loading: %s\n", d.Loading)
 		}

@@ -93,6 +93,7 @@ func (c *Call) Answer(ctx context.Context, snap *pebblestate.Snapshot, entries E
 	if err != nil {
 		return err
 	}
+	query.Warn(w, a.Notices...)
 	if err := w.Begin(a.Txid, c.query.Columns); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func codeOfFault(e *batch.Error) pgerror.Code {
 		return pgerror.QueryCanceled
 	case e.Code == batch.CodeUnavailable:
 		return pgerror.SystemError
-	case e.Kind == batch.Transient: // such as a table that is still loading
+	case e.Kind == batch.Transient, e.Code == batch.CodeSuspended: // such as a table that is still loading
 		return pgerror.ObjectNotInPrerequisiteState
 	}
 	return ""

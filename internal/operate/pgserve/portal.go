@@ -274,6 +274,7 @@ func (s *session) begin(ctx context.Context, p *portal, limit int64) (done bool,
 
 // planned returns the view that a command reads, after giving the command its plan.
 func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value) (*view, error) {
+	ownView := s.tx.view == nil
 	v, err := s.look(ctx)
 	if err != nil {
 		return nil, err
@@ -281,6 +282,9 @@ func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value)
 	err = s.prepare(ctx, c, v)
 	if err == nil && len(c.plan.Params) > len(args) {
 		err = failure("42P02", "there is no parameter $%d", len(c.plan.Params))
+	}
+	if err == nil && ownView {
+		err = s.avoidSuspended(ctx, c, v)
 	}
 	if err == nil {
 		err = s.warnAbout(c.plan)

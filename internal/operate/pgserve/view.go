@@ -84,14 +84,8 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 	if after == (readAfter{}) {
 		return nil
 	}
-	limit := s.server.limits.readAfter
-	if s.settings.statementTimeout == 0 {
-		late := failure(pgerror.QueryCanceled, "the pipeline has not reached tridentd.read_after within %s", limit).
-			withHint("see whether it is paused or lags; set statement_timeout to wait longer")
-		var cancel func()
-		ctx, cancel = context.WithTimeoutCause(ctx, limit, late)
-		defer cancel()
-	}
+	ctx, cancel := s.limitReadAfter(ctx)
+	defer cancel()
 	if after.now {
 		err = s.server.pipeline.CatchUp(ctx)
 	} else {
@@ -101,6 +95,17 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// limitReadAfter limits a wait for tridentd.read_after, unless the statement has a timeout.
+func (s *session) limitReadAfter(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.settings.statementTimeout != 0 {
+		return ctx, func() {}
+	}
+	limit := s.server.limits.readAfter
+	late := failure(pgerror.QueryCanceled, "the pipeline has not reached tridentd.read_after within %s", limit).
+		withHint("see whether it is paused or lags; set statement_timeout to wait longer")
+	return context.WithTimeoutCause(ctx, limit, late)
 }
 
 // loseSnapshots makes the session release its snapshots, because the store closes. It may be called from any goroutine.

@@ -99,6 +99,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 			return entries, err
 		}
 	}
+	c.retainForReaders(batches)
 	if err := c.write(func() error { return c.db().Commit(ctx, commits) }); err != nil {
 		if c.db().Err() != nil && !errors.Is(err, pebblestate.ErrUnknownOutcome) {
 			// Nothing was written, but the store needs the same reopening as after an unknown outcome.

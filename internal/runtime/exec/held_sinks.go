@@ -46,6 +46,9 @@ func (p *planner) whyIncomplete(source string, ranges []batch.Range) string {
 	if p.awaitsEnds(source, ranges) {
 		return "table " + source + " has been added and is still being read"
 	}
+	if p.isSuspended(source, ranges) {
+		return "table " + source + " is suspended"
+	}
 	return ""
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
 // request is work that must be done between two runs of the receiver.
@@ -26,11 +27,20 @@ func (in *Inbox) RequestLoad(ctx context.Context, sources []string) error {
 	}
 	// The receiver is stopped first, so that no earlier state of it can acknowledge the request.
 	return in.interrupt(ctx, func(ctx context.Context) error {
+		w := writer{in}
+		serving := w.Saved().Serving
+		suspended := map[string]receiver.Suspension{}
 		in.mu.Lock()
 		for _, l := range lanes {
 			in.resync.abandon(l)
+			if serving && l.logged() == nil {
+				suspended[l.source.Table.Source] = receiver.Suspension{Cause: receiver.Requested}
+			}
 		}
 		in.mu.Unlock()
+		if err := w.Suspend(ctx, suspended); err != nil {
+			return err
+		}
 		return in.writeAhead(ctx, func(n *note) { n.requestLoad(sources) })
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -35,11 +36,9 @@ const maxResyncRetry = time.Minute
 // resyncAll resyncs the suspended tables that have no fault, until ctx ends.
 func (in *Inbox) resyncAll(ctx context.Context) {
 	pause := minRetry
-	var retry <-chan time.Time
 	for {
 		select {
 		case <-in.resyncDue:
-		case <-retry:
 		case <-ctx.Done():
 			return
 		}
@@ -56,7 +55,10 @@ func (in *Inbox) resyncAll(ctx context.Context) {
 		if previous == nil || previous.Error() != err.Error() {
 			in.cfg.Logger.Warn("a resync has failed, and is retried", "error", err)
 		}
-		retry = time.After(pause)
+		if delay.Sleep(ctx, pause) != nil {
+			return
+		}
+		signal(in.resyncDue)
 		pause = min(2*pause, maxResyncRetry)
 	}
 }
@@ -191,8 +193,8 @@ func (in *Inbox) sync(ctx context.Context) error {
 		if err := in.receiver.Sync(ctx); err != nil || !in.cfg.Bounded {
 			return err
 		}
-		if done, err := in.resynced(); done || err != nil {
-			return err
+		if done, _ := in.resynced(); done {
+			return in.lastingFault(ctx)
 		}
 		if err := await(ctx, in.resynced); err != nil {
 			return err
@@ -200,22 +202,38 @@ func (in *Inbox) sync(ctx context.Context) error {
 	}
 }
 
-// resynced reports whether no table is suspended at the last consistent checkpoint. It fails if one will stay so.
+// resynced reports whether no table awaits a resync at the last consistent checkpoint. It fails if none can succeed.
 func (in *Inbox) resynced() (bool, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.resyncFailure != nil && batch.KindOf(in.resyncFailure) == batch.Permanent {
 		return false, in.resyncFailure
 	}
-	var fault error
+	return !slices.ContainsFunc(in.lanes, func(l *lane) bool {
+		s := l.suspensionAt(l.consistent)
+		return s != nil && !s.Faulty
+	}), nil
+}
+
+// lastingFault returns the error for a table that has a fault, or nil. It first lets the other tables catch up.
+func (in *Inbox) lastingFault(ctx context.Context) (fault error) {
+	in.mu.Lock()
+	position := in.position
 	for _, l := range in.lanes {
-		switch s := l.suspensionAt(l.consistent); {
-		case s == nil:
-		case s.Faulty:
+		if s := l.logged(); s != nil && s.Faulty {
 			fault = cmp.Or(fault, FaultError(l.source.Table.Source, s))
-		default:
-			return false, nil
 		}
 	}
-	return fault == nil, fault
+	in.mu.Unlock()
+	if fault == nil {
+		return nil
+	}
+	err := await(ctx, func() (bool, error) {
+		in.mu.Lock()
+		held := in.holder() != nil
+		marked := !slices.ContainsFunc(in.lanes, func(l *lane) bool { return len(l.marks) > 0 })
+		in.mu.Unlock()
+		return held || marked && in.appliedPosition() >= position, nil
+	})
+	return cmp.Or(err, fault)
 }

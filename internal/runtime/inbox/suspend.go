@@ -101,6 +101,32 @@ func (in *Inbox) SuspensionAt(p batch.Partition, offset int64) *receiver.Suspens
 	return l.suspensionAt(offset)
 }
 
+// Stale names the tables that are suspended without a fault once the next batches have committed the given ranges: those
+// that these batches suspend, and those that are suspended already.
+func (in *Inbox) Stale(ranges []batch.Range) (newly, still []string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, l := range in.lanes {
+		if l.suspension == nil && len(l.marks) == 0 {
+			continue
+		}
+		end := l.committed
+		for _, r := range ranges {
+			if r.Partition == l.source.Partition() {
+				end = max(end, r.End)
+			}
+		}
+		switch s := l.suspensionAt(end); {
+		case s == nil || s.Faulty:
+		case l.suspension == nil:
+			newly = append(newly, l.source.State)
+		default:
+			still = append(still, l.source.State)
+		}
+	}
+	return newly, still
+}
+
 // Suspended returns the tables that are suspended or about to be, by source.
 func (in *Inbox) Suspended() map[string]receiver.Suspension {
 	in.mu.Lock()

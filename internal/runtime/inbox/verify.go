@@ -94,8 +94,8 @@ func (v *Verified) add(d plan.RowDifference) {
 	}
 }
 
-// VerifyStopped compares a table of a stopped pipeline with the database's present rows. budget is as Config.Spill.
-func VerifyStopped(ctx context.Context, db *pebblestate.DB, env receiver.Env, source *plan.Received, budget int64) (Verified, error) {
+// VerifyStopped compares a table of a stopped pipeline with the database's present rows.
+func VerifyStopped(ctx context.Context, db *pebblestate.DB, env receiver.Env, source *plan.Received) (Verified, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return Verified{}, err
@@ -109,7 +109,7 @@ func VerifyStopped(ctx context.Context, db *pebblestate.DB, env receiver.Env, so
 		return Verified{}, batch.NewError(batch.Permanent, batch.CodePlanChanged, "compare",
 			errors.New("table "+source.Table.Source+" has not been copied as it is declared now"), "run the pipeline first")
 	}
-	return newComparison(db, snap, source, budget).verify(ctx, func(add func([]byte) error) error {
+	return newComparison(db, snap, source, 0).verify(ctx, func(add func([]byte) error) error {
 		return source.Server.Snapshot(ctx, env, []receiver.Table{source.Table}, func(_ int, record []byte) error { return add(record) })
 	})
 }

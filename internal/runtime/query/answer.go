@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -35,6 +36,8 @@ type Answers struct {
 
 	plan     *plan.Plan
 	loadedAt atomic.Uint64 // a txid from which on all tables are loaded, or 0
+	// currentAt has, by source, a txid at which its table is not suspended.
+	currentAt []atomic.Uint64
 
 	mu     sync.Mutex
 	tables map[string]builtTable // of static tables, the version that was asked last
@@ -47,7 +50,8 @@ type builtTable struct {
 
 // NewAnswers prepares to answer the queries of p. Without a plan, only states can be read.
 func NewAnswers(p *plan.Plan) *Answers {
-	return &Answers{plan: cmp.Or(p, new(plan.Plan)), tables: map[string]builtTable{}}
+	p = cmp.Or(p, new(plan.Plan))
+	return &Answers{plan: p, currentAt: make([]atomic.Uint64, len(p.Sources)), tables: map[string]builtTable{}}
 }
 
 // Named finds a query of a plan. The error for one that isn't there names those that are.
@@ -75,6 +79,8 @@ type Answer struct {
 	Query *plan.Query
 	// Parts is what the tasks left at the query's end, in their order.
 	Parts []any
+	// Notices are those of Rewound.
+	Notices []string
 }
 
 // Rows passes the rows of the answer to emit. The row may be used until emit returns.
@@ -89,8 +95,13 @@ func (a *Answer) Rows(emit func(row []value.Value) error) error {
 
 // Ask runs a query over a snapshot. clock is the Time of the snapshot's last batch.
 func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebblestate.Snapshot, clock time.Time) (_ *Answer, err error) {
+	rewound := a.Rewind(snap, q.States...)
+	snap = rewound.Snapshot
+	if err := cmp.Or(a.CheckSuspended(snap, q.States...), atleast.Check(ctx, snap.Txid())); err != nil {
+		return nil, err
+	}
 	r := &answering{
-		ctx: ctx, q: q, answer: &Answer{Txid: snap.Txid(), Query: q},
+		ctx: ctx, q: q, answer: &Answer{Txid: snap.Txid(), Query: q, Notices: rewound.Notices},
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
 		readers: map[string]state.Reader{}, snap: snap,
 	}

@@ -22,9 +22,15 @@ func checkFirstLoad(ctx context.Context, snap *pebblestate.Snapshot) error {
 	return stillLoading("the pipeline", progress)
 }
 
-// CheckLoaded fails with batch.CodeLoading if a state of a plan needs rows that have not been copied yet.
-func CheckLoaded(p *plan.Plan, snap *pebblestate.Snapshot, state string) error {
-	return (&Answers{plan: p}).checkLoaded(snap, state)
+// Loaded returns the snapshot from which a state of a plan is read: see Answers.Rewind. It fails if the state needs rows
+// that have not been copied yet, or that are suspended.
+func Loaded(p *plan.Plan, snap *pebblestate.Snapshot, state string) (*pebblestate.Snapshot, error) {
+	if !slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.Received != nil }) {
+		return snap, nil
+	}
+	a := NewAnswers(p)
+	snap = a.Rewind(snap, state).Snapshot
+	return snap, cmp.Or(a.CheckSuspended(snap, state), a.checkLoaded(snap, state))
 }
 
 // checkLoaded fails if one of some states needs rows or columns of a table that have not been copied from its database

@@ -32,7 +32,7 @@ func Warn(w RowWriter, warnings ...string) {
 // Warnings returns what a reader of the table must know about its rows.
 func (t *Table) Warnings() ([]string, error) {
 	if removed, err := t.isRemoved(); !removed {
-		return nil, err
+		return t.notices, err
 	}
 	return []string{t.Schema.Name + " is no longer in the pipeline, so its rows are not up to date; " + t.dropRemedy()}, nil
 }

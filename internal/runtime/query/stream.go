@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,8 @@ func (t *Table) Check(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := t.answers.checkLoaded(t.snap, t.states()...); err != nil {
+	states := t.states()
+	if err := cmp.Or(t.answers.CheckSuspended(t.snap, states...), t.answers.checkLoaded(t.snap, states...)); err != nil {
 		return err
 	}
 	if t.Stream == nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -32,7 +33,8 @@ type Table struct {
 
 	snap    *pebblestate.Snapshot
 	answers *Answers
-	planned bool // the store does not have the state yet
+	planned bool     // the store does not have the state yet
+	notices []string // see Rewound
 }
 
 // Definition returns that of the plan. It is empty if there is none.
@@ -104,7 +106,7 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	for _, t := range all {
 		switch {
 		case t.Schema.Name == name && (!t.planned || t.awaitsInput()):
-			return t, nil
+			return t.rewound(), nil
 		case !t.planned:
 			have = append(have, t.Schema)
 		}
@@ -120,7 +122,7 @@ func (a *Answers) Find(snap *pebblestate.Snapshot, name string) (*Table, error) 
 	}
 	for _, spelling := range []string{name, a.canonical(name)} {
 		if i := slices.IndexFunc(all, func(t *Table) bool { return t.Schema.Name == spelling }); i >= 0 {
-			return all[i], nil
+			return all[i].rewound(), nil
 		}
 	}
 	return a.Table(snap, name)
@@ -178,9 +180,17 @@ func (t *Table) TimeZone() string { return t.answers.Definition().TimeZone }
 // Txid is that of the table's snapshot.
 func (t *Table) Txid() batch.Txid { return t.snap.Txid() }
 
+// CheckAtLeast fails if a suspension has moved the table before the txid that a request needs.
+func (t *Table) CheckAtLeast(ctx context.Context) error {
+	if t.notices == nil {
+		return nil
+	}
+	return atleast.Check(ctx, t.Txid())
+}
+
 // Write is Rows for a RowWriter. It reports what is wrong with the request before it begins.
 func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
-	if err := t.Check(ctx); err != nil {
+	if err := cmp.Or(t.Check(ctx), t.CheckAtLeast(ctx)); err != nil {
 		return err
 	}
 	keys = t.Keys(keys)

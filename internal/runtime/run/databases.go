@@ -1,12 +1,14 @@
 package run
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
@@ -22,6 +24,7 @@ type DatabaseStatus struct {
 	LagBytes      int64
 	Lag           time.Duration
 	RetainedBytes int64
+	Suspended     map[string]string // the causes, by source
 }
 
 // addDatabases needs st.Partitions.
@@ -33,6 +36,10 @@ func (st *Status) addDatabases(x *exec.Executor) {
 			Measured: r.Measured, LagBytes: r.LagBytes, Lag: r.Lag, RetainedBytes: r.RetainedBytes,
 		}
 		copied, waiting := in.Unloaded()
+		resyncing := d.addSuspended(in.Suspended())
+		resync, failure := in.Resyncing()
+		r.Blocked = cmp.Or(r.Blocked, resync.Blocked)
+		r.Copy = cmp.Or(r.Copy, resync.Copy)
 		switch {
 		case r.Blocked != "":
 			d.Loading = r.Blocked
@@ -42,6 +49,10 @@ func (st *Status) addDatabases(x *exec.Executor) {
 			d.Loading = "preparing to copy " + strings.Join(waiting, ", ")
 		case copied != nil:
 			d.Loading = "applying the copied rows of " + strings.Join(copied, ", ")
+		case resyncing != nil && failure != nil:
+			d.Loading = "the resync has failed, and is retried: " + failure.Error()
+		case resyncing != nil:
+			d.Loading = "finding the differences of " + strings.Join(resyncing, ", ")
 		}
 		// Changes that have been received and not committed are older than any that have not been received.
 		for _, p := range st.Partitions {
@@ -51,6 +62,24 @@ func (st *Status) addDatabases(x *exec.Executor) {
 		}
 		st.Databases = append(st.Databases, d)
 	}
+}
+
+// addSuspended sets d.Suspended, and returns the tables that await a resync.
+func (d *DatabaseStatus) addSuspended(all map[string]receiver.Suspension) (resyncing []string) {
+	if len(all) == 0 {
+		return nil
+	}
+	d.Suspended = map[string]string{}
+	for _, source := range d.Sources {
+		switch s, is := all[source]; {
+		case s.Faulty:
+			d.Suspended[source] = s.Cause + "; " + s.Remedy
+		case is:
+			d.Suspended[source] = s.Cause
+			resyncing = append(resyncing, source)
+		}
+	}
+	return resyncing
 }
 
 // warnOfSlots says what a failure that ends the run does to the databases.
@@ -65,25 +94,29 @@ func (s *Supervisor) warnOfSlots(x *exec.Executor) {
 
 // databaseMetrics are the metrics of Status.Databases.
 type databaseMetrics struct {
-	loading, copied, expected, lagBytes, lag, retained, measured *prometheus.Desc
+	loading, suspended, copied, expected, lagBytes, lag, retained, measured *prometheus.Desc
 }
 
 func newDatabaseMetrics(desc func(name, help string, variable ...string) *prometheus.Desc) databaseMetrics {
 	const label = "database"
 	return databaseMetrics{
-		loading:  desc("database_loading", "1 while tables of a database are being loaded.", label),
-		copied:   desc("database_copied_rows", "Rows so far of the table that is being copied.", label),
-		expected: desc("database_expected_rows", "The server's estimate of the rows of that table.", label),
-		lagBytes: desc("database_lag_bytes", "The size of the database's log that has not been received.", label),
-		lag:      desc("database_lag_seconds", "The age of the oldest log that has not been received or committed.", label),
-		retained: desc("database_retained_bytes", "The size of the log that the server keeps for the replication slot.", label),
-		measured: desc("database_measured_timestamp_seconds", "When the lag and the retained log were last measured.", label),
+		loading:   desc("database_loading", "1 while tables of a database are being loaded.", label),
+		suspended: desc("database_table_suspended", "1 while a table is suspended.", label, "table"),
+		copied:    desc("database_copied_rows", "Rows so far of the table that is being copied.", label),
+		expected:  desc("database_expected_rows", "The server's estimate of the rows of that table.", label),
+		lagBytes:  desc("database_lag_bytes", "The size of the database's log that has not been received.", label),
+		lag:       desc("database_lag_seconds", "The age of the oldest log that has not been received or committed.", label),
+		retained:  desc("database_retained_bytes", "The size of the log that the server keeps for the replication slot.", label),
+		measured:  desc("database_measured_timestamp_seconds", "When the lag and the retained log were last measured.", label),
 	}
 }
 
 func (m *databaseMetrics) collect(out samples, all []DatabaseStatus) {
 	for _, d := range all {
 		out.gauge(m.loading, truth(d.Loading != ""), d.Name)
+		for source := range d.Suspended { // order: the registry sorts them
+			out.gauge(m.suspended, 1, d.Name, source)
+		}
 		if d.CopiedRows > 0 || d.ExpectedRows > 0 {
 			out.gauge(m.copied, float64(d.CopiedRows), d.Name)
 			out.gauge(m.expected, float64(d.ExpectedRows), d.Name)

@@ -55,6 +55,8 @@ type Watcher struct {
 	mayFail func() bool
 	wake    chan struct{}         // receives after each commit, and when the store closes
 	held    *pebblestate.Snapshot // of the last Update
+	// forReader says that NextReadable is used, and withheld that it has skipped changes during a suspension.
+	forReader, withheld bool
 
 	// feed.mu guards the remaining fields.
 	at      batch.Txid // of the last Update
@@ -86,7 +88,10 @@ func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
 	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
 	w.read = func() (*plan.Plan, *pebblestate.Snapshot, error) { return Read(s) }
-	w.mayFail = func() bool { return query.MayFail(PlanOf(s), o.State) }
+	w.mayFail = func() bool {
+		p := PlanOf(s)
+		return query.MayFail(p, o.State) || w.forReader && query.MayBeSuspended(p, o.State)
+	}
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
 	s.feed.mu.Unlock()
@@ -240,19 +245,36 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 }
 
 // NextReadable is Next for a reader of results. It returns the error of query.Readable instead of an update, and skips
-// the empty updates that Next has for a view that can fail.
+// the empty updates that Next has for a view that can fail. While a table that the state needs is being resynced, the
+// first update is from before that, and later ones are withheld. A reset then makes up for them.
 func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
+	first := !w.forReader
+	w.forReader = true
 	for {
 		u, err := w.Next(ctx)
 		if err != nil {
 			return nil, err
 		}
-		// The update has been taken, so the end of the caller's wait must not lose it.
-		if err := query.Readable(context.WithoutCancel(ctx), u.Snapshot, w.o.State); err != nil {
+		u.Reset = u.Reset || w.withheld
+		changed := u.Reset || len(u.Keys)+len(u.Dropped) > 0
+		answers, latest := query.NewAnswers(u.plan), u.Snapshot
+		if first {
+			u.Snapshot = answers.Rewind(latest, w.o.State).Snapshot
+		}
+		err = answers.CheckSuspended(u.Snapshot, w.o.State)
+		if batch.CodeOf(err) == batch.CodeLoading {
+			w.withheld = changed
+			continue
+		}
+		if err == nil { // the update has been taken, so the end of the caller's wait must not lose it
+			err = query.Readable(context.WithoutCancel(ctx), u.Snapshot, w.o.State)
+		}
+		if err != nil {
 			w.release()
 			return nil, err
 		}
-		if u.Reset || len(u.Keys)+len(u.Dropped) > 0 {
+		w.withheld = u.Snapshot != latest
+		if changed {
 			return u, nil
 		}
 	}

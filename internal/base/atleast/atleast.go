@@ -1,0 +1,31 @@
+// Package atleast carries the earliest txid that a request accepts. Waiting for that txid is not enough, because the
+// readers of a suspended table get an earlier one.
+package atleast
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+type key struct{}
+
+// With returns a context whose reads accept no txid before the given one.
+func With(ctx context.Context, txid batch.Txid) context.Context {
+	if txid == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, key{}, txid)
+}
+
+// Check fails if a context does not accept the txid from which a suspended table is read.
+func Check(ctx context.Context, txid batch.Txid) error {
+	least, _ := ctx.Value(key{}).(batch.Txid)
+	if txid >= least {
+		return nil
+	}
+	return batch.NewError(batch.Transient, batch.CodeLoading, "query",
+		fmt.Errorf("the rows stay at txid %d while a table is being copied again, and the request needs txid %d", txid, least),
+		"try again later")
+}

@@ -1,0 +1,50 @@
+package pgserve
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+)
+
+// avoidSuspended moves a view that nothing has read yet to a txid at which no table of a command is being resynced. That
+// is the last one before the suspension, unless tridentd.read_after needs a later one.
+func (s *session) avoidSuspended(ctx context.Context, c *command, v *view) error {
+	r := c.plan.Rewind(v.snap)
+	if !r.Resyncing {
+		return nil
+	}
+	if after := s.settings.readAfter; after.now || after.txid > r.Snapshot.Txid() {
+		return s.awaitResync(ctx, c, v)
+	}
+	v.snap = r.Snapshot
+	s.txid = v.snap.Txid()
+	for _, text := range r.Notices {
+		s.warn(failure(pgerror.Warning, "%s", text))
+	}
+	return nil
+}
+
+// awaitResync advances a view until no table of a command is being resynced. The batch that ends a resync covers all that
+// the batches before it do.
+func (s *session) awaitResync(ctx context.Context, c *command, v *view) error {
+	ctx, cancel := s.limitReadAfter(ctx)
+	defer cancel()
+	for c.plan.Rewind(v.snap).Resyncing {
+		if err := s.server.pipeline.WaitFor(ctx, v.snap.Txid()+1); err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		next, err := s.server.latest()
+		if err != nil {
+			return err
+		}
+		v.snap.Close() //nolint:errcheck // it only reads
+		next.owner, next.users = v.owner, v.users
+		*v = *next
+		s.txid = v.snap.Txid()
+		if err := s.prepare(ctx, c, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// While a table is suspended, the states that depend on it mix its old rows with newer ones of other tables. No reader
+// gets those. One that calls Rewind reads the last txid before the suspension instead, and any other gets an error.
+
+// Rewound is the result of Answers.Rewind.
+type Rewound struct {
+	// Snapshot is valid for as long as the one that was rewound.
+	Snapshot *pebblestate.Snapshot
+	// Resyncing says that a table is suspended until a resync ends.
+	Resyncing bool
+	// Notices are for the reader. There are none if the snapshot is the same.
+	Notices []string
+}
+
+// Rewind returns the latest snapshot in which no table that some states need is suspended. If that is gone, it returns
+// snap, on which reading the states fails.
+func (a *Answers) Rewind(snap *pebblestate.Snapshot, states ...string) Rewound {
+	r := Rewound{Snapshot: snap}
+	for {
+		table, s, _ := a.suspension(r.Snapshot, states) // the read reports an error
+		if s == nil {
+			return r
+		}
+		earlier := r.Snapshot.Retained(table, states...)
+		if s.Faulty || earlier == nil {
+			return Rewound{Snapshot: snap, Resyncing: r.Resyncing || !s.Faulty}
+		}
+		notice := fmt.Sprintf("the rows are those of txid %d, because table %s is being copied again: %s", earlier.Txid(), table, s.Cause)
+		r = Rewound{Snapshot: earlier, Resyncing: true, Notices: []string{notice}}
+	}
+}
+
+// RewindTables is Rewind for a statement that reads several tables.
+func RewindTables(snap *pebblestate.Snapshot, tables ...*Table) Rewound {
+	if len(tables) == 0 {
+		return Rewound{Snapshot: snap}
+	}
+	var states []string
+	for _, t := range tables {
+		states = append(states, t.states()...)
+	}
+	return tables[0].answers.Rewind(snap, states...)
+}
+
+// rewound returns the table in the snapshot that a reader of only this table gets.
+func (t *Table) rewound() *Table {
+	r := RewindTables(t.snap, t)
+	moved := t.At(r.Snapshot)
+	moved.notices = r.Notices
+	return &moved
+}
+
+// suspension returns a suspended table that one of some states needs, preferring one that has a fault.
+func (a *Answers) suspension(snap *pebblestate.Snapshot, states []string) (table string, found *receiver.Suspension, _ error) {
+	for i, source := range a.plan.Sources {
+		if source.Received == nil || a.currentAt[i].Load() == uint64(snap.Txid()) || !a.reads(states, source.Received) {
+			continue
+		}
+		switch s, err := replica.SuspensionOf(context.Background(), snap.Get, source.Received); { // the read is local
+		case err != nil:
+			return "", nil, err
+		case s == nil:
+			a.currentAt[i].Store(uint64(snap.Txid()))
+		case found == nil || s.Faulty && !found.Faulty:
+			table, found = source.Received.State, s
+		}
+	}
+	return table, found, nil
+}
+
+func (a *Answers) reads(states []string, source *plan.Received) bool {
+	return slices.ContainsFunc(states, func(state string) bool { return a.needs(state, source, nil, false) })
+}
+
+// CheckSuspended fails if one of some states needs a table that is suspended. The code is batch.CodeSuspended for a
+// fault, and otherwise batch.CodeLoading.
+func (a *Answers) CheckSuspended(snap *pebblestate.Snapshot, states ...string) error {
+	table, s, err := a.suspension(snap, states)
+	switch {
+	case s == nil:
+		return err
+	case s.Faulty:
+		return inbox.FaultError(table, s)
+	default:
+		return stillLoading("table "+table, "it is being copied again: "+s.Cause)
+	}
+}
+
+// MayBeSuspended reports whether a state needs a table of a database.
+func MayBeSuspended(p *plan.Plan, state string) bool {
+	a := Answers{plan: p}
+	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.Received != nil && a.reads([]string{state}, s.Received) })
+}
