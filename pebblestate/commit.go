@@ -307,7 +307,7 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 			t.id, t.prefix, t.cache = old.id, old.prefix, old.cache
 		} else {
 			var err error
-			if t.id, err = w.nextStateID(states); err != nil {
+			if t.id, err = w.newStateID(states); err != nil {
 				return err
 			}
 			t.prefix = rowPrefix(t.id)
@@ -416,6 +416,9 @@ func commitWrite(db *DB, w *write) error {
 	for i := range w.commits {
 		for _, set := range w.commits[i].Sets {
 			w.states[set.State].cache.Commit(number, set)
+			for _, watch := range db.watches {
+				watch.written(set)
+			}
 		}
 	}
 	db.residency.EndCommit()
@@ -432,6 +435,8 @@ func syncBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 		return err
 	}
 	switch {
+	case db.hosting != nil:
+		return syncStaged(db, &write{b: b})
 	case db.journal != nil:
 		return journalBatch(db, b, txid)
 	case db.rec.mark != txstate.Mark{}:
@@ -442,6 +447,9 @@ func syncBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 
 // syncWrite is sync for a write whose rows may be outside its batch.
 func syncWrite(db *DB, w *write) error {
+	if db.hosting != nil {
+		return syncStaged(db, w)
+	}
 	if w.stream != nil {
 		return syncStream(db, w)
 	}

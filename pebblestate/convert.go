@@ -44,6 +44,9 @@ func (db *DB) Convert(ctx context.Context, states []state.Schema, drop []string,
 			states[i] = old.schema
 		}
 	}
+	if _, err := db.DiscardStaged(); err != nil {
+		return err
+	}
 	s, err := stage(ctx, db, states, fill)
 	if err != nil {
 		return err

@@ -49,8 +49,8 @@ func (c *Cursor) Close() error {
 	}
 	c.resident.Close()
 	stats := iteratorOf(c).Stats()
-	c.snap.db.upkeep.NoteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
-	c.snap.db.upkeep.NoteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
+	c.snap.db.rowStore().upkeep.NoteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
+	c.snap.db.rowStore().upkeep.NoteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
 	return c.snap.db.closed(c.it, nil)
 }
 
@@ -66,7 +66,7 @@ func (c *Cursor) enter(shard int) error {
 	if c.it != nil {
 		iteratorOf(c).SetBounds(lower, upper)
 	} else {
-		it, err := snapshotOf(c.snap.v).NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		it, err := rowSnapshotOf(c.snap.v).NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 		if err != nil {
 			return c.snap.db.failedRead(err)
 		}

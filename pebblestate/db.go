@@ -61,6 +61,8 @@ type DB struct {
 	rec     record
 	// filedFormat is the version in the file FORMAT. writing guards it too.
 	filedFormat int
+	watches     []*Watch // writing guards them too
+	hosting     *hosting // nil unless the store is staged
 
 	// manifested tells that Pebble has begun a MANIFEST since it was opened. It hasn't while it has flushed nothing, which is
 	// so after a kill between the flush of old logs and the making of a new one: a checkpoint of Pebble's would then hold
@@ -88,6 +90,7 @@ type version struct {
 	format    format
 
 	snap   io.Closer // see snapshotOf
+	hosted *version  // of the host, which has the rows of a staged store
 	number uint64    // counts the versions of the handle from 1
 	txid   batch.Txid
 	states map[string]*table // immutable
@@ -186,11 +189,14 @@ func (db *DB) release(v *version) {
 	for _, earlier := range v.retained { // order: they are independent
 		db.release(earlier)
 	}
-	db.upkeep.NoteReads(v.probes.reads.Load())
+	db.rowStore().upkeep.NoteReads(v.probes.reads.Load())
 	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
 	go func() {
 		defer db.versions.Done()
 		v.probes.discard()
+		if v.hosted != nil {
+			db.opts.host.release(v.hosted)
+		}
 		if err := v.snap.Close(); err != nil {
 			db.opts.Logger.Warn("closing a snapshot", "error", err)
 		}
@@ -220,6 +226,12 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, db.Err())
 	}
 	v.retained = db.retainedAfter(old, txid)
+	if host := db.opts.host; host != nil {
+		var err error
+		if v.hosted, err = host.acquire(); err != nil {
+			return also(err, v.snap.Close())
+		}
+	}
 	v.refs.Store(1)
 	db.versions.Add(1)
 	db.current.Store(v)
@@ -244,7 +256,12 @@ func (db *DB) Close() error { return db.CloseBy(nil) }
 
 // CloseBy is like Close, but abandons running compactions once hurry is closed. They are redone after the next Open.
 func (db *DB) CloseBy(hurry <-chan struct{}) error {
-	db.closing.Do(func() { db.closeErr = db.close(hurry) })
+	db.closing.Do(func() {
+		db.closeErr = db.close(hurry)
+		if db.hosting != nil {
+			db.closeErr = errors.Join(db.closeErr, db.hosting.discard())
+		}
+	})
 	return db.closeErr
 }
 
@@ -343,7 +360,7 @@ func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok
 		value, ok, err = probe(v, t, shard, k)
 		return value, ok, db.failedRead(err)
 	}
-	b, closer, err := snapshotOf(v).Get(k)
+	b, closer, err := rowSnapshotOf(v).Get(k)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
 	}

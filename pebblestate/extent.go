@@ -19,7 +19,7 @@ func (s *Snapshot) LastKey(ctx context.Context, name string) (last []byte, err e
 	if t == nil {
 		return nil, nil
 	}
-	it, err := snapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix)})
+	it, err := rowSnapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix)})
 	if err != nil {
 		return nil, s.db.failedRead(err)
 	}
@@ -68,6 +68,7 @@ func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size,
 }
 
 func (db *DB) sizeOnDisk(prefix []byte) (Size, error) {
+	db = db.rowStore()
 	found := make(chan uint64, 1) // background may return before its function does
 	err := db.background(func() error {
 		n, err := pebbleOf(db).EstimateDiskUsage(prefix, enc.PrefixEnd(prefix))

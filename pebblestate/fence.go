@@ -55,7 +55,7 @@ func newFence(o *Options, dir string, fail func(error)) *fence {
 }
 
 // stagedPath names table n of a write that is to be ingested.
-func (f *fence) stagedPath(n int) string {
+func (f *fence) stagedPath(n uint64) string {
 	return f.PathJoin(f.dir, fmt.Sprintf("%s-%d.sst", stagedPrefix, n))
 }
 

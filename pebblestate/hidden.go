@@ -1,6 +1,8 @@
 package pebblestate
 
 import (
+	"cmp"
+
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 )
@@ -16,6 +18,9 @@ import (
 func pebbleOf(db *DB) *pebble.DB { return db.pebble.(*pebble.DB) }
 
 func snapshotOf(v *version) *pebble.Snapshot { return v.snap.(*pebble.Snapshot) }
+
+// rowSnapshotOf is snapshotOf for reading the rows of states.
+func rowSnapshotOf(v *version) *pebble.Snapshot { return snapshotOf(cmp.Or(v.hosted, v)) }
 
 func iteratorOf(c *Cursor) *pebble.Iterator { return c.it.(*pebble.Iterator) }
 

@@ -17,7 +17,7 @@ type tableRows struct {
 
 // writesTable reports whether the runs are certain to make a valid and large table. REQUIRES: db.writing is held.
 func (db *DB) writesTable(runs [][]*state.WriteSet) bool {
-	if db.journal != nil || db.rec.mark != (txstate.Mark{}) {
+	if db.rowStore().journal != nil || db.rec.mark != (txstate.Mark{}) {
 		return false
 	}
 	var keys, size int64 // at least, once the runs are folded

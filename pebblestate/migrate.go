@@ -43,11 +43,15 @@ type Migration struct {
 //
 // The rows of Fill are written first, in pieces that no reader sees. After an error or a crash, the store has either all
 // of the migration or nothing but such rows, which DiscardStaged removes.
-func (db *DB) Migrate(ctx context.Context, m Migration) error {
+func (db *DB) Migrate(ctx context.Context, m Migration) error { return MigrateStaged(ctx, db, m, nil) }
+
+// MigrateStaged is DB.Migrate, and also gives db some states of its staged stores, in place of any with the same names.
+// Those stores must not be written afterwards.
+func MigrateStaged(ctx context.Context, db *DB, m Migration, staged []StagedState) error {
 	if p := db.Placement(); p.Seeded {
 		return p.refuse("migrate", "it cannot be migrated")
 	}
-	s := new(staging)
+	s := &staging{staged: map[string]*table{}}
 	if len(m.Filled) > 0 {
 		var err error
 		if s, err = stage(ctx, db, m.Filled, m.Fill); err != nil {
@@ -56,6 +60,13 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 		if err := s.flush(); err != nil {
 			return err
 		}
+	}
+	for i := range staged {
+		t, err := staged[i].table()
+		if err != nil {
+			return err
+		}
+		s.staged[t.schema.Name] = t
 	}
 	if m.Complete != nil {
 		if err := m.Complete(&m.Entry); err != nil {
@@ -244,7 +255,7 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 }
 
 // Load creates a state with rows, or replaces its contents with them. Each key must occur once, in any order. Load uses
-// as many writes as needed and no txid, so it is only for a copy of a store that is not used until it is complete. An
+// as many writes as needed and no txid, so it is only for a store that is not used until it is complete. An
 // error leaves a partial result.
 func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row, error]) (n int64, err error) {
 	db.writing.Lock()
@@ -301,6 +312,14 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 
 // loadBytes bounds one write of Load.
 const loadBytes = 8 << 20
+
+// newStateID returns the id for a new state.
+func (w *writer) newStateID(states map[string]*table) (uint64, error) {
+	if h := w.db.hosting; h != nil {
+		return h.reserveID()
+	}
+	return w.nextStateID(states)
+}
 
 // nextStateID is an id that no state has had. Those of dropped states are above all others only in keyStates.
 func (w *writer) nextStateID(states map[string]*table) (uint64, error) {

@@ -85,12 +85,15 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		}
 	}
 	db := &DB{opts: o, lock: lock, failed: make(chan struct{})}
+	if o.host != nil {
+		db.hosting = &hosting{host: o.host}
+	}
 	db.upkeep = upkeep.New()
 	db.residency = cache.NewResidency(o.ResidentBytes, o.merge, db.upkeep.Wake)
 	if err := db.open(ctx); err != nil {
 		return nil, adviseRepair(ctx, o, err)
 	}
-	if !o.ReadOnly {
+	if !o.ReadOnly && o.host == nil {
 		db.startUpkeep()
 	}
 	return db, nil

@@ -97,6 +97,7 @@ type Options struct {
 	streamBytes    int64         // of rows in memory, beyond which a commit is streamed; 0: what the memtables hold
 	tableKeys      int64         // 0: streamTableKeys
 	partBytes      int           // 0: the constant
+	host           *DB           // of a staged store
 	complete       bool          // the defaults have been filled in
 	refusesLarge   bool          // the caller has set MaxBatchBytes
 	patience       time.Duration // how long readers are waited for, in tests; 0: lockPatience

@@ -55,7 +55,7 @@ func probe(v *version, t *table, shard int, key []byte) (value []byte, ok bool, 
 	it, reused := idle.(*pebble.Iterator)
 	if !reused {
 		options := pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix), UseL6Filters: true}
-		if it, err = snapshotOf(v).NewIter(&options); err != nil {
+		if it, err = rowSnapshotOf(v).NewIter(&options); err != nil {
 			return nil, false, err
 		}
 	}

@@ -73,7 +73,7 @@ func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 // keyHashes returns the hashes of all keys of a shard. complete is false if there are more than limit.
 func (db *DB) keyHashes(v *version, t *table, shard, limit int) (hashes []uint64, complete bool, err error) {
 	prefix := appendShard(slices.Clone(t.prefix), shard)
-	it, err := snapshotOf(v).NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+	it, err := rowSnapshotOf(v).NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {
 		return nil, false, db.failedRead(err)
 	}

@@ -59,7 +59,7 @@ func ReadStored(s *Snapshot, name string, position []byte, take func(key, value 
 	if position == nil {
 		position = t.prefix
 	}
-	it, err := snapshotOf(s.v).NewIter(&pebble.IterOptions{LowerBound: position, UpperBound: enc.PrefixEnd(t.prefix)})
+	it, err := rowSnapshotOf(s.v).NewIter(&pebble.IterOptions{LowerBound: position, UpperBound: enc.PrefixEnd(t.prefix)})
 	if err != nil {
 		return nil, s.db.failedRead(err)
 	}

@@ -61,7 +61,7 @@ func (s storedState) ReadShard(ctx context.Context, shard int, take func(key, va
 	}
 	defer s.db.release(v)
 	prefix := s.prefix(shard)
-	it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+	it, err := rowSnapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {
 		return 0, false, s.db.failedRead(err)
 	}

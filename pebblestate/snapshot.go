@@ -102,7 +102,7 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 		if t == nil {
 			return
 		}
-		m := merge{ctx: ctx, snap: snapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
+		m := merge{ctx: ctx, snap: rowSnapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
 		m.held, m.rowsAhead, m.bytesAhead = new(int), aheadMax, aheadBytes
 		if ahead != nil {
 			*ahead = 0
@@ -144,7 +144,7 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 		if to != nil {
 			upper = append(slices.Clone(prefix), to...)
 		}
-		it, err := snapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: append(slices.Clone(prefix), from...), UpperBound: upper})
+		it, err := rowSnapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: append(slices.Clone(prefix), from...), UpperBound: upper})
 		if err != nil {
 			yield(Row{}, s.db.failedRead(err))
 			return
@@ -413,7 +413,7 @@ func (db *DB) localFingerprint(ctx context.Context) (uint64, error) {
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {
 		t := v.states[name]
 		prefix := t.prefix
-		it, err := snapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+		it, err := rowSnapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 		if err != nil {
 			return 0, db.failedRead(err)
 		}

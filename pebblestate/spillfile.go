@@ -33,7 +33,21 @@ var _ io.ReaderAt = (*SpillFile)(nil)
 
 // NewSpillFile creates an empty file on the device of the database. It stays usable after the database is closed.
 func (db *DB) NewSpillFile() (*SpillFile, error) {
-	o := &db.opts
+	if db.hosting != nil {
+		return NewFillFile(db)
+	}
+	return newSpillFile(&db.opts)
+}
+
+// NewFillFile is DB.NewSpillFile for work that runs concurrently with batches. It leaves more space, so that it fails
+// before their commits do.
+func NewFillFile(db *DB) (*SpillFile, error) {
+	o := db.rowStore().opts
+	o.MinFreeBytes *= 2
+	return newSpillFile(&o)
+}
+
+func newSpillFile(o *Options) (*SpillFile, error) {
 	f := &SpillFile{opts: o, path: o.FS.PathJoin(o.Dir, fmt.Sprintf("%s%016x", spillPrefix, random()))}
 	var err error
 	if f.file, err = o.FS.Create(f.path, vfs.WriteCategoryUnspecified); err != nil {

@@ -1,102 +1,262 @@
 package pebblestate
 
 import (
-	"bytes"
+	"cmp"
+	"context"
 	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
-	"github.com/cockroachdb/pebble/v2/rangekey"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
 
-// A table ends after this many bytes or keys, because its writer keeps an index and a hash of each key in memory. Its Bloom
-// filter is also one block, and those of several overlapping tables must fit in the smallest block cache.
+// A staged store is a DB whose rows are in the Pebble database of another one, its host, under state ids that the host
+// has not named. Its ledger, positions and schemas are in memory. So batches can run in it as in any store, readers of the
+// host see nothing of them, and a migration gives the host its states without copying a row.
+
+// hosting connects a staged store to its host. DB.writing of the staged store guards it, and is taken before the host's.
+type hosting struct {
+	host    *DB
+	ids     []uint64 // that the host has reserved
+	written int64    // bytes
+}
+
 const (
-	streamTableBytes = 64 << 20
-	streamTableKeys  = 256 << 10
+	// stagedMemTableBytes is the size of the memtables for what a staged store keeps in memory.
+	stagedMemTableBytes = 1 << 20
+	// stagedEntries is how many ledger entries it keeps.
+	stagedEntries = 256
+	// hostWriteBytes bounds a write to the host's log and journal, for which the host's commits wait.
+	hostWriteBytes = 1 << 20
+	// maxHostReserve is the most disk space that a staged store leaves to the host, besides Options.MinFreeBytes.
+	maxHostReserve = 256 << 20
+	// compactionPoll is how often a staged store checks whether the host's compactions have caught up.
+	compactionPoll = 50 * time.Millisecond
 )
 
-// stagedTables writes operations in key order as tables that do not overlap.
-type stagedTables struct {
-	db    *DB
-	paths []string
-
-	w           sstable.RawWriter // of the last path; nil between tables
-	keys, bytes int64
-	deleted     []byte // the end of the table's last range deletion
+// OpenStaged returns an empty staged store, with a cache of the given size. It must be closed before its host, which
+// deletes the rows of the states that MigrateStaged has not taken. After a crash, DiscardStaged deletes them.
+//
+// Its writes are not atomic, so it must be closed after any error. It cannot be copied or reopened.
+func OpenStaged(ctx context.Context, host *DB, cacheBytes int64) (*DB, error) {
+	if p := host.Placement(); p.Seeded {
+		return nil, p.refuse("migrate", "it cannot be migrated")
+	}
+	return Open(ctx, Options{
+		FS: vfs.NewMem(), Dir: "staged", Pipeline: host.Pipeline(), Shards: host.Shards(), CreateIfMissing: true,
+		CacheBytes: cacheBytes, MemTableBytes: stagedMemTableBytes, MinFreeBytes: -1,
+		host: host, merge: host.opts.merge, streamBytes: host.opts.streamBytes, ingestKeys: host.opts.ingestKeys,
+	})
 }
 
-// ownTableKeys is how many writes give a state a table of its own. A read of any other state then skips that table by its
-// bounds, and a compaction of the one state leaves the others alone.
-const ownTableKeys = 8 << 10
+// rowStore returns the database whose Pebble has the rows.
+func (db *DB) rowStore() *DB { return cmp.Or(db.opts.host, db) }
 
-// beginState precedes the writes of one state.
-func (t *stagedTables) beginState(sets ...*state.WriteSet) error {
-	keys := 0
-	for _, s := range sets {
-		for _, writes := range s.Shards {
-			keys += len(writes)
+// reserveID returns a state id that the host never assigns again.
+func (h *hosting) reserveID() (id uint64, _ error) {
+	err := store{h.host}.write(context.Background(), func(w *writer) (_ func(), err error) {
+		if id, err = w.nextStateID(h.host.current.Load().states); err != nil {
+			return nil, err
 		}
-	}
-	if keys < ownTableKeys && t.keys < ownTableKeys {
-		return nil
-	}
-	return t.endTable()
+		return func() { h.ids = append(h.ids, id) }, w.set(keyStates, enc.AppendUvarint(nil, id))
+	})
+	return id, err
 }
 
-func (t *stagedTables) addAll(ops []operation) error {
-	for _, op := range ops {
-		if err := t.add(op.kind, op.key, op.value); err != nil {
+// write changes the host's Pebble between two of its commits, and publishes the result.
+func (h *hosting) write(change func(v *version) error) error {
+	h.host.writing.Lock()
+	defer h.host.writing.Unlock()
+	if err := h.host.writable(0); err != nil {
+		return err
+	}
+	v := h.host.current.Load()
+	if err := change(v); err != nil {
+		return err
+	}
+	return h.host.publish(v.txid, v.states)
+}
+
+// admit makes sure that a write of n bytes does not keep the host from committing. It leaves disk space for compacting
+// what has been written, and waits while level 0 is so deep that the host would soon hold back its batches.
+func (h *hosting) admit(n int64) error {
+	if err := h.host.writable(0); err != nil {
+		return err
+	}
+	h.written += n
+	if checkFree(&h.host.opts, n+min(h.written, maxHostReserve)) != nil {
+		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "fill",
+			fmt.Errorf("the device of %s has no room for the new rows", h.host.opts.Dir), "free some space, and try again")
+	}
+	for n >= hostWriteBytes {
+		var depth atomic.Int32
+		err := h.host.background(func() error {
+			depth.Store(pebbleOf(h.host).Metrics().Levels[0].Sublevels)
+			return nil
+		})
+		if err != nil || int64(depth.Load()) < h.host.opts.MaxSublevels*3/4 {
+			return err
+		}
+		time.Sleep(compactionPoll)
+	}
+	return nil
+}
+
+// syncStaged is syncWrite for a staged store.
+func syncStaged(db *DB, w *write) error {
+	h := db.hosting
+	size := int64(w.b.Len()) + w.streamBytes
+	if w.rows != nil {
+		size += w.rows.size
+	}
+	err := h.admit(size)
+	switch {
+	case err != nil:
+	case w.rows != nil:
+		err = ingestInHost(h, w.rows.addToTables)
+	case w.stream != nil && h.host.journal == nil:
+		err = ingestInHost(h, func(t *stagedTables) error { return w.stream(t.add) })
+	case w.stream != nil:
+		err = logInHost(h, w.stream)
+	}
+	if err != nil {
+		return err
+	}
+	own := pebbleOf(db).NewBatch()
+	if err := logInHost(h, func(emit emitFunc) error { return splitStaged(w.b, own, emit) }); err != nil {
+		return err
+	}
+	return errors.Join(applyBatch(db, own), w.b.Close())
+}
+
+// splitStaged emits the operations of b that change rows, and adds the others to own.
+func splitStaged(b, own *pebble.Batch, emit emitFunc) error {
+	for r := b.Reader(); len(r) > 0; {
+		kind, key, value, _, err := r.Next()
+		switch {
+		case err != nil:
+		case key[0] == kindRow:
+			err = emit(kind, key, value)
+		case key[0] == kindLedger:
+			err = errors.Join(addOperation(own, kind, key, value), trimStaged(own, key))
+		default:
+			err = addOperation(own, kind, key, value)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error {
-	full := t.keys >= t.db.opts.tableKeys || t.bytes >= streamTableBytes
-	if full && bytes.Compare(key, t.deleted) >= 0 {
-		if err := t.endTable(); err != nil {
-			return err
-		}
+// trimStaged deletes the ledger entry that the one with the given key displaces.
+func trimStaged(b *pebble.Batch, key []byte) error {
+	txid, err := decodeTxidKey(key)
+	if err != nil || txid <= stagedEntries {
+		return err
 	}
-	if t.w == nil {
-		path := t.db.fence.stagedPath(len(t.paths))
-		f, err := t.db.fence.Create(path, vfs.WriteCategoryUnspecified)
-		if err != nil {
-			return err
-		}
-		t.paths, t.w = append(t.paths, path), sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), tableOptionsOf(t.db))
-	}
-	t.keys, t.bytes = t.keys+1, t.bytes+int64(len(key)+len(value))
-	if kind != pebble.InternalKeyKindRangeDelete {
-		return t.w.Add(pebble.MakeInternalKey(key, 0, kind), value, false)
-	}
-	t.deleted = bytes.Clone(value)
-	t.keys += rangeDeletionKeys
-	deletion := rangekey.Key{Trailer: pebble.MakeInternalKeyTrailer(0, kind)}
-	return t.w.EncodeSpan(rangekey.Span{Start: bytes.Clone(key), End: t.deleted, Keys: []rangekey.Key{deletion}})
+	return b.Delete(txidKey(kindLedger, txid-stagedEntries), nil)
 }
 
-// rangeDeletionKeys is how many keys a range deletion counts as. Those of a table are one block, which every iterator loads.
-const rangeDeletionKeys = streamTableKeys / maxRangeDeletions
+func addOperation(b *pebble.Batch, kind pebble.InternalKeyKind, key, value []byte) error {
+	if kind == pebble.InternalKeyKindRangeDelete {
+		return b.DeleteRange(key, value, nil)
+	}
+	return b.AddInternalKey(new(pebble.MakeInternalKey(key, 0, kind)), value, nil)
+}
 
-func (t *stagedTables) endTable() error {
-	w := t.w
-	t.w, t.keys, t.bytes = nil, 0, 0
-	if w == nil {
+// ingestInHost writes tables while the host commits, and then has its Pebble take them.
+func ingestInHost(h *hosting, add func(*stagedTables) error) error {
+	t := &stagedTables{db: h.host, series: random()}
+	err := add(t)
+	if err = cmp.Or(err, t.endTable()); err != nil {
+		return also(h.host.failedWrite(err), t.remove())
+	}
+	return h.write(func(*version) error {
+		p := pebbleOf(h.host)
+		return guardWrite(h.host, p.NewBatch(), func() error { return p.Ingest(context.Background(), t.paths) })
+	})
+}
+
+// logInHost applies operations to the host in small writes, which also reach its journal.
+func logInHost(h *hosting, operations stream) error {
+	b := pebbleOf(h.host).NewBatch()
+	flush := func() error {
+		if b.Empty() {
+			return nil
+		}
+		full := b
+		b = pebbleOf(h.host).NewBatch()
+		return h.write(func(v *version) error { return syncBatch(h.host, full, v.txid) })
+	}
+	err := operations(func(kind pebble.InternalKeyKind, key, value []byte) error {
+		if err := addOperation(b, kind, key, value); err != nil || b.Len() < hostWriteBytes {
+			return err
+		}
+		return flush()
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+// discard deletes the rows of the states that the host has not named.
+func (h *hosting) discard() error {
+	if len(h.ids) == 0 {
 		return nil
 	}
-	return w.Close() // it syncs
+	return h.write(func(v *version) error {
+		named, b := v.stateIDs(), pebbleOf(h.host).NewBatch()
+		for _, id := range h.ids {
+			if named[id] {
+				continue
+			}
+			if err := deleteRows(b, &table{prefix: rowPrefix(id)}); err != nil {
+				return err
+			}
+		}
+		if b.Empty() {
+			return b.Close()
+		}
+		if err := syncBatch(h.host, b, v.txid); err != nil || h.written < hostWriteBytes {
+			return err
+		}
+		// Pebble removes the files that a deletion covers only once the deletion is in a table itself.
+		_, err := pebbleOf(h.host).AsyncFlush()
+		return err
+	})
 }
 
-func (t *stagedTables) remove() (err error) {
-	for _, path := range t.paths {
-		err = errors.Join(err, t.db.fence.RemoveAll(path))
+// StagedState is a state of a staged store that its host takes over.
+type StagedState struct {
+	Store  *DB
+	Name   string       // in Store. If that has no such state, the host gets an empty one.
+	Schema state.Schema // in the host
+}
+
+// table returns the state as the host will have it.
+func (s *StagedState) table() (*table, error) {
+	s.Store.writing.Lock()
+	defer s.Store.writing.Unlock()
+	v, h := s.Store.current.Load(), s.Store.hosting
+	if v == nil {
+		return nil, ErrClosed
 	}
-	return err
+	t := &table{schema: s.Schema, cache: cache.New(h.host.rec.budget, h.host.Shards())}
+	var err error
+	if staged := v.states[s.Name]; staged != nil {
+		t.id = staged.id
+	} else {
+		t.id, err = h.reserveID()
+	}
+	t.prefix = rowPrefix(t.id)
+	return t, err
 }

@@ -65,8 +65,7 @@ func (s *staging) writeLocked(complete func(*version) error) error {
 	return syncBatch(s.db, full, v.txid)
 }
 
-// reserve assigns the new ids, so that no release gives them to other states. It removes the rows that an interrupted
-// staging has left.
+// reserve assigns the new ids, so that no release gives them to other states.
 func (s *staging) reserve(v *version, states []state.Schema) error {
 	if v.placement.Seeded && len(states) > 0 {
 		return v.placement.refuse("convert", "they cannot be converted")
@@ -76,9 +75,6 @@ func (s *staging) reserve(v *version, states []state.Schema) error {
 		return err
 	}
 	s.earlier = next - 1
-	if err := deleteUnnamed(s.db, s.b, v); err != nil {
-		return err
-	}
 	for _, schema := range states {
 		c := cache.New(s.db.rec.budget, s.db.format.Shards)
 		s.staged[schema.Name] = &table{id: next, prefix: rowPrefix(next), schema: schema, cache: c}
@@ -147,13 +143,19 @@ func addWrite(b *pebble.Batch, key []byte, w state.Write) error {
 	return b.Set(key, w.Value, nil)
 }
 
-// deleteUnnamed adds to b the deletion of all rows whose id no state has. It seeks once for each id that has rows, so its
-// cost does not depend on how many states the store has ever had.
-func deleteUnnamed(db *DB, b *pebble.Batch, v *version) error {
+// stateIDs returns the set of the ids that have a name.
+func (v *version) stateIDs() map[uint64]bool {
 	named := map[uint64]bool{}
 	for _, t := range v.states { // order: a set
 		named[t.id] = true
 	}
+	return named
+}
+
+// deleteUnnamed adds to b the deletion of all rows whose id no state has. It seeks once for each id that has rows, so its
+// cost does not depend on how many states the store has ever had.
+func deleteUnnamed(db *DB, b *pebble.Batch, v *version) error {
+	named := v.stateIDs()
 	// Staged rows are not published, so the version's snapshot may lack them.
 	it, err := pebbleOf(db).NewIter(&pebble.IterOptions{LowerBound: []byte{kindRow}, UpperBound: []byte{kindRow + 1}})
 	if err != nil {
@@ -174,25 +176,14 @@ func deleteUnnamed(db *DB, b *pebble.Batch, v *version) error {
 	return db.closed(it, err)
 }
 
-// DiscardStaged removes the rows that an interrupted Migrate or Convert has written, and reports whether there were any.
-// It must not be called during one of those.
+// DiscardStaged removes the rows that an interrupted Migrate, Convert or staged store has left, and reports whether there
+// were any. It must not be called while one of those is at work.
 func (db *DB) DiscardStaged() (found bool, err error) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	v := db.current.Load()
 	if v == nil {
 		return false, ErrClosed
-	}
-	next, err := (&writer{db: db}).nextStateID(v.states)
-	if err != nil {
-		return false, err
-	}
-	var highest uint64
-	for _, t := range v.states { // order: a maximum
-		highest = max(highest, t.id)
-	}
-	if next == highest+1 { // staged rows would have higher ids
-		return false, nil
 	}
 	b := pebbleOf(db).NewBatch()
 	if err := deleteUnnamed(db, b, v); err != nil || b.Empty() {

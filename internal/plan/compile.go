@@ -139,9 +139,27 @@ func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
 type Deriver interface {
 	// States returns a plan that computes the named states, or nil if they need the sources.
 	States(names []string) *Plan
+	// Tolerant is States for a pipeline that stops at a failing row. The plan instead keeps such rows in failure states
+	// until they are retracted, because its input is incomplete at first. Those states must be empty in the end.
+	Tolerant(names []string) (*Plan, []Tolerated)
+	// Tables returns a plan with only the named sources, which are Received, and their tables. They take their usual records.
+	Tables(sources []string) *Plan
 	// Copies returns a plan that computes the named copies with the steps of an earlier Plan.Logical.
 	Copies(logical json.RawMessage, names []string) (*Plan, error)
 	// Inputs returns the states from which an earlier Plan.Logical computes the named ones. ok is false if they need the
 	// sources, or if this build cannot read that plan.
 	Inputs(logical json.RawMessage, names []string) (inputs []string, ok bool)
 }
+
+// Tolerated is a failure state of Deriver.Tolerant.
+type Tolerated struct {
+	State string
+	// Stop returns the error with which a run would stop at one of its rows.
+	Stop func(cause error) error
+}
+
+// The value of each record of a source with Source.Results is one of these bytes, followed by the result.
+const (
+	ResultInserted byte = iota
+	ResultRetracted
+)

@@ -16,8 +16,8 @@ type Failures struct {
 	Upstream []*Operator
 }
 
-// trackFailures decides which operators have Failures, and numbers their exchanges from the given slot.
-func (g *Graph) trackFailures(d *rel.Deriver, slot int) {
+// trackFailures decides which operators have Failures.
+func (g *Graph) trackFailures(d *rel.Deriver) {
 	for _, x := range slices.Backward(g.Operators) {
 		x.FeedsOnlyViews = x.isView() || x.Next != nil && x.Next.feedsOnlyViews()
 	}
@@ -26,15 +26,37 @@ func (g *Graph) trackFailures(d *rel.Deriver, slot int) {
 		return
 	}
 	for _, x := range g.Operators {
-		f := &Failures{Slot: slot, Stops: !x.MayFailViews() || g.stopsFor(d.Of(x.Node).Sources)}
+		f := &Failures{Stops: !x.MayFailViews() || g.stopsFor(d.Of(x.Node).Sources)}
 		if x.isView() {
 			f.Upstream = g.failingBefore(x)
 		}
 		if !f.Stops || len(f.Upstream) > 0 {
 			x.Failures = f
+		}
+	}
+	g.numberFailures()
+}
+
+func (g *Graph) numberFailures() {
+	slot := g.failureSlot
+	for _, x := range g.Operators {
+		if x.Failures != nil {
+			x.Failures.Slot = slot
 			slot++
 		}
 	}
+}
+
+// TolerateFailures makes all computed operators of a derivation keep their failing rows. It returns those that did not.
+func (g *Graph) TolerateFailures(d *Derivation) (changed []*Operator) {
+	for _, x := range d.Computed {
+		if x.Retracted && !x.KeepsFailures() {
+			x.Failures = new(Failures)
+			changed = append(changed, x)
+		}
+	}
+	g.numberFailures()
+	return changed
 }
 
 // MayFailViews reports whether the policy fail_view can apply to the operator's rows.

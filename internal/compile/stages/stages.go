@@ -22,7 +22,8 @@ type Graph struct {
 	Operators []*Operator // as rel.Flow.Operators
 	Queries   []*Graph    // as rel.Plan.Queries
 
-	FailsViews bool // true if any rel.Scan.FailsViews is
+	FailsViews  bool // true if any rel.Scan.FailsViews is
+	failureSlot int  // of the first exchange after those of the operators
 }
 
 // Stage is the work of one kind of task.
@@ -237,7 +238,8 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 			}
 		}
 	}
-	g.trackFailures(&c.Deriver, slot)
+	g.failureSlot = slot
+	g.trackFailures(&c.Deriver)
 	return g
 }
 

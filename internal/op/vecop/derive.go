@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -30,7 +31,65 @@ func (v Deriver) States(states []string) *plan.Plan {
 	if !ok {
 		return nil
 	}
-	p, all := c.derivation(g, &d)
+	return c.computing(g, &d)
+}
+
+// Tolerant implements plan.Deriver.
+func (v Deriver) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.Tolerated) {
+	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
+	d, ok := derive(g, states)
+	if !ok {
+		return nil, nil
+	}
+	c.noteFailurePolicy(g)
+	for _, x := range g.TolerateFailures(&d) {
+		stop := func(cause error) error {
+			remedy := c.stopRemedy(phrase.Of("the record or the %s", phrase.Step), x)
+			err := phrase.NewError(batch.Permanent, batch.CodeBadRecord, x.Inputs[0].Label, cause, remedy)
+			return err.At(batch.Partition{Source: x.Name}, batch.NoOffset)
+		}
+		tolerated = append(tolerated, plan.Tolerated{State: stored.Of(x).Failures.Name, Stop: stop})
+	}
+	return c.computing(g, &d), tolerated
+}
+
+// Tables implements plan.Deriver.
+func (v Deriver) Tables(sources []string) *plan.Plan {
+	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
+	all := c.exchanges(g)
+	p := idlePlan(all)
+	for _, s := range g.Sources {
+		if !slices.Contains(sources, s.Scan.Source) {
+			continue
+		}
+		table, src := s.Steps[0].To, v.Catalog.Sources[s.Scan.Source].Connector
+		c.replicaOf(table).Describe(&src)
+		onBad := plan.Skip // the plan has no dead letters
+		if src.OnBad == plan.Stop {
+			onBad = plan.Stop
+		}
+		p.Sources = append(p.Sources, &plan.Source{ID: src.ID, NewTask: src.NewTask, OnBad: onBad})
+		copy(p.Exchanges[table.Slot-1:table.Slot+1], all[table.Slot-1:])
+		e := p.Exchanges[table.Slot]
+		e.Next, e.Retract = nil, nil
+		e.Rows().Emit = 0
+	}
+	slices.SortFunc(p.Sources, func(a, b *plan.Source) int { return strings.Compare(a.ID, b.ID) })
+	return p
+}
+
+// idlePlan returns a plan with an exchange that does nothing in the place of each given one.
+func idlePlan(exchanges []*plan.Exchange) *plan.Plan {
+	p := new(plan.Plan)
+	for _, e := range exchanges {
+		p.Exchanges = append(p.Exchanges, plan.NewExchange(e.Name, nil))
+	}
+	return p
+}
+
+// computing returns the plan that computes all states of a derivation.
+func (c compiler) computing(g *stages.Graph, d *stages.Derivation) *plan.Plan {
+	p, all := c.derivation(g, d)
 	for _, x := range d.Computed {
 		p.Exchanges[x.ChangeSlot()], p.Exchanges[x.Slot] = all[x.ChangeSlot()], all[x.Slot]
 		if f := x.Failures; f != nil {
@@ -100,17 +159,16 @@ func (discard) End() error                    { return nil }
 func (c compiler) derivation(g *stages.Graph, d *stages.Derivation) (p *plan.Plan, all []*plan.Exchange) {
 	c.needs = d.Needs
 	c.noteFailurePolicy(g)
-	p, all = new(plan.Plan), c.exchanges(g)
-	for _, e := range all {
-		p.Exchanges = append(p.Exchanges, plan.NewExchange(e.Name, nil))
-	}
+	all = c.exchanges(g)
+	p = idlePlan(all)
 	for _, x := range d.Computed {
 		if x.Retractor != nil {
 			p.Exchanges[x.Retractor.Slot] = all[x.Retractor.Slot]
 		}
 	}
 	for _, x := range d.Stored {
-		p.Exchanges[x.Slot].Kind, p.Exchanges[x.Slot].Next = new(plan.Lookup), c.afterResults(x, all[x.Slot])
+		p.Exchanges[x.Slot].Kind = new(plan.Lookup)
+		p.Exchanges[x.Slot].Next = c.afterChanges(x)
 		p.Sources = append(p.Sources, &plan.Source{
 			ID: x.State.Name, Results: all[x.Slot], NewTask: func() plan.Task { return &storedResults{of: x} },
 		})
@@ -120,18 +178,55 @@ func (c compiler) derivation(g *stages.Graph, d *stages.Derivation) (p *plan.Pla
 }
 
 // afterResults returns the stage after an operator, for the results that are enumerated from its state.
-func (c compiler) afterResults(x *stages.Operator, e *plan.Exchange) func() plan.StageTask {
+func (c compiler) afterResults(x *stages.Operator) func() plan.StageTask {
 	switch x.Node.(type) {
 	case *rel.Latest:
 		return func() plan.StageTask { return c.newLatestStage(x) }
 	case *rel.Join:
 		return func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(x)} }
 	default:
-		return e.Next
+		all := c.exchangesOf(x, stored.Of(x))
+		return all[len(all)-1].Next
 	}
 }
 
-// storedResults is the task of a source whose records are the current results of an operator.
+// afterChanges is afterResults for results that are inserted or retracted. A retraction runs through the steps that lead
+// to operators without a copy, and makes the copies of the others drop its identity.
+func (c compiler) afterChanges(x *stages.Operator) func() plan.StageTask {
+	retracting := c
+	retracting.retracts = true
+	retracting.needs = func(s *stages.Step) bool { return c.needs(s) && s.Recomputes() }
+	inserts, retractions := c.afterResults(x), retracting.afterResults(x)
+	return func() plan.StageTask { return &changedResults{inserts: inserts(), retractions: retractions()} }
+}
+
+// changedResults is the stage that takes the records of a source with plan.Source.Results.
+type changedResults struct {
+	inserts, retractions plan.StageTask
+	silent               plan.TaskContext // of retractions, whose failures were reported when their rows were inserted
+}
+
+// Begin implements plan.StageTask.
+func (s *changedResults) Begin(tc *plan.TaskContext) error {
+	s.silent = *tc
+	s.silent.OnBad = plan.Skip
+	s.silent.StepPolicies = nil
+	s.silent.Silent = true
+	return cmp.Or(s.retractions.Begin(&s.silent), s.inserts.Begin(tc))
+}
+
+// Row implements plan.StageTask.
+func (s *changedResults) Row(key, row []byte) error {
+	if row[0] == plan.ResultRetracted {
+		return s.retractions.Row(key, row[1:])
+	}
+	return s.inserts.Row(key, row[1:])
+}
+
+// End implements plan.StageTask.
+func (s *changedResults) End() error { return cmp.Or(s.retractions.End(), s.inserts.End()) }
+
+// storedResults is the task of a source whose records are the changes of an operator's results.
 type storedResults struct {
 	of  *stages.Operator
 	out *plan.Deltas

@@ -28,7 +28,8 @@ const (
 
 // noteFailurePolicy prepares the compiler for the tasks of a pipeline, or of its derivation.
 func (c *compiler) noteFailurePolicy(g *stages.Graph) {
-	c.failsViews, c.blames = g.FailsViews, slices.ContainsFunc(g.Operators, (*stages.Operator).MayFailViews)
+	c.failsViews = g.FailsViews
+	c.blames = slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.MayFailViews() || x.KeepsFailures() })
 }
 
 // stopRemedy returns the remedy for a failing row on its way to the given operators. There are none if the row cannot

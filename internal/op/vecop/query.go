@@ -58,7 +58,7 @@ func Results(logical *rel.Plan, names *catalog.Catalog, x *stages.Operator, to *
 	c.needs = func(s *stages.Step) bool { return s.Reaches(to) }
 	all := c.exchangesOf(x, stored.Of(x))
 	e := all[len(all)-1]
-	return plan.StreamPart{Exchange: e, NewTask: c.afterResults(x, e)}
+	return plan.StreamPart{Exchange: e, NewTask: c.afterResults(x)}
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

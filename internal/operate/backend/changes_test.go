@@ -34,7 +34,7 @@ func reloadable(t *testing.T, text string) (w *world, reload func(text string)) 
 		p, err := released.Unwrap(file.Plan())
 		w.check(err)
 		w.check(run.CheckReload(t.Context(), w.h.Supervisor(), p))
-		_, err = run.Reload(w.h.Supervisor(), p, func(string) {})
+		_, err = run.Reload(t.Context(), w.h.Supervisor(), p, func(string) {})
 		w.check(err)
 	}
 }

@@ -1,13 +1,16 @@
 package backend
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 )
@@ -20,6 +23,7 @@ type File struct {
 	restart atomic.Pointer[Restart]
 
 	reloading sync.Mutex // held during a reload; taken before mu
+	loading   sync.Mutex // held during load; a leaf
 
 	mu       sync.Mutex // guards the fields below; held while the file is read
 	running  Content    // that the running version was read from
@@ -27,6 +31,9 @@ type File struct {
 	info     os.FileInfo
 	progress string // of the reload in progress
 	failure  *server.ErrorStatus
+	// pending is what that reload applies, and cancel ends its fill. cancel is nil without a reload.
+	pending Content
+	cancel  context.CancelCauseFunc
 }
 
 // Content identifies what a file holds. It is zero for one that cannot be read.
@@ -98,15 +105,46 @@ func (f *File) setProgress(text string) {
 	f.progress = text
 }
 
+// read reads the pipeline again.
+func (f *File) read() (*plan.Plan, error) {
+	f.loading.Lock()
+	defer f.loading.Unlock()
+	return f.load()
+}
+
+// beginReload notes the start of a reload of some content, which Supersede can cancel.
+func (f *File) beginReload(content Content, cancel context.CancelCauseFunc) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pending, f.cancel = content, cancel
+}
+
+var errSuperseded = errors.New("it was cancelled by a reload of another version of the file")
+
+// Supersede cancels the reload in progress if the file has changed since. A file with a mistake cancels nothing, because
+// a fill may have taken long.
+func (f *File) Supersede() {
+	f.mu.Lock()
+	pending, cancel := f.pending, f.cancel
+	f.mu.Unlock()
+	if cancel == nil || pending == f.Content() {
+		return
+	}
+	if _, err := f.read(); err == nil {
+		cancel(batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload", errSuperseded, ""))
+	}
+}
+
 // reloaded notes the end of a reload of some content. adopted says that the run now has that version.
 func (f *File) reloaded(content Content, adopted bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.progress, f.failure = "", nil
+	f.cancel = nil
 	if adopted {
 		f.running = content
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errSuperseded) {
 		f.failure = server.ErrorStatusOf(err, time.Now())
 	}
 }

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -34,7 +35,8 @@ func withWarning(err error, warning string) error {
 	return &warned
 }
 
-// Reload implements server.Reloader. Concurrent calls take turns.
+// Reload implements server.Reloader. Concurrent calls take turns, but one for another version of the file cancels the
+// fill of the earlier one.
 func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	f := b.file
 	if f.isHeld() {
@@ -44,14 +46,23 @@ func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 		return server.Reload{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload",
 			errors.New("the pipeline was not read from a regular file"), "restart it with the new version")
 	}
+	f.Supersede()
 	f.reloading.Lock()
 	defer f.reloading.Unlock()
 	content, was := f.Content(), run.PlanOf(b.h.Supervisor())
-	result, err := b.reload(context.WithoutCancel(ctx), content)
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	f.beginReload(content, cancel)
+	result, err := b.reload(ctx, content)
 	err = was.Speller().Error(err)
 	adopted := run.PlanOf(b.h.Supervisor()) != was
-	f.reloaded(content, adopted, err)
 	if err != nil && !adopted {
+		err = cmp.Or(context.Cause(ctx), err)
+	}
+	f.reloaded(content, adopted, err)
+	if errors.Is(err, errSuperseded) {
+		b.log.Info("the reload is cancelled, because the file has changed again", "file", f.path)
+	} else if err != nil && !adopted {
 		b.log.Error("the reload has failed, and has changed nothing", "file", f.path, "error", remedy.Fill(err.Error(), f.path, ""))
 	}
 	if err != nil {
@@ -71,7 +82,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 	f, s := b.file, b.h.Supervisor()
 	f.setProgress("checking the file")
 	was := run.PlanOf(s)
-	p, err := f.load()
+	p, err := f.read()
 	if err != nil {
 		return server.Reload{}, err
 	}
@@ -85,7 +96,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 	if err := datadir.CheckConnectors(ctx, b.targetOf(p), new(b.Status(ctx)), settings, checkTimeout); err != nil {
 		return server.Reload{}, err
 	}
-	done, err := run.Reload(s, p, f.setProgress)
+	done, err := run.Reload(ctx, s, p, f.setProgress)
 	result := server.Reload{Txid: done.Txid, Changes: done.Changes}
 	for _, path := range settings {
 		if section, _, _ := strings.Cut(path, "."); !slices.Contains(describedSections, section) {

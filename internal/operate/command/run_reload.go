@@ -150,6 +150,7 @@ func (f *follower) follow(s *Stopper) {
 		case <-s.ended:
 			return
 		}
+		f.file.Supersede()
 		select {
 		case f.due <- struct{}{}:
 		default: // the reload that is waiting reads the same file

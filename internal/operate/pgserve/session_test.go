@@ -180,7 +180,7 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 // reload replaces the pipeline's file.
 func (w *world) reload(text string) {
 	file := must(spec.Parse("shop.sql", []byte(text), spec.Options{Dir: filepath.Dir(w.orders.Name())}))
-	must(run.Reload(w.h.Supervisor(), must(released.Unwrap(file.Plan())), func(string) {}))
+	must(run.Reload(w.Context(), w.h.Supervisor(), must(released.Unwrap(file.Plan())), func(string) {}))
 }
 
 func TestSessionsFollowAReload(t *testing.T) {

@@ -181,18 +181,20 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 	return all
 }
 
-// Derivation returns the plan that computes the states to refill from states that the migration leaves as they are. It
+// DerivedStates returns the states to fill, if they can be computed from states that the migration leaves as they are. It
 // returns nil if the recorded batches must be run instead.
-func Derivation(p *plan.Plan, r *plandiff.Resolution) *plan.Plan {
+func DerivedStates(p *plan.Plan, r *plandiff.Resolution) []string {
 	if !isDerivable(p, r) {
 		return nil
 	}
 	available := func(name string) bool { return r.Keeps(name) || r.Unread(name) }
-	if d := derive(p, r.Refill, available); d != nil {
-		return d
-	}
 	// An operator that only a new stream feeds cannot be computed from states, but it has no rows yet.
-	return derive(p, slices.DeleteFunc(slices.Clone(r.Refill), r.Unread), available)
+	for _, states := range [][]string{r.Refill, slices.DeleteFunc(slices.Clone(r.Refill), r.Unread)} {
+		if derive(p, states, available) != nil {
+			return states
+		}
+	}
+	return nil
 }
 
 // isDerivable reports whether the stored states keep their names, their layouts and their event times.
@@ -214,7 +216,7 @@ func derive(p *plan.Plan, states []string, available func(name string) bool) *pl
 
 // NeedsInput reports whether a migration has to read the sources again.
 func (c *Change) NeedsInput(r *plandiff.Resolution) bool {
-	return len(r.Refill) > 0 && Derivation(c.Plan, r) == nil && c.Rereading(r) == nil
+	return len(r.Refill) > 0 && DerivedStates(c.Plan, r) == nil && c.Rereading(r) == nil
 }
 
 // Wording returns what describes the change to users.

@@ -82,6 +82,16 @@ func (b Budget) OfSlot(slots int) (cache, memTable int64) {
 	return max(cache, least), max(memTable, least)
 }
 
+// OfFill returns the budget of a fill that runs concurrently with the batches, and with their caches.
+func (b Budget) OfFill() Budget {
+	if b.Limit == 0 {
+		return b
+	}
+	share := NewBudget(max(b.Limit/2, MinMemoryLimit), 0, 0)
+	share.live = b.live // there is only one heap
+	return share
+}
+
 // MinMemoryLimit is the smallest memory limit, in bytes.
 const MinMemoryLimit = plan.MinMemoryLimit
 

@@ -1,5 +1,4 @@
-// Package memsource is a source whose records are in memory. A migration feeds stored rows to a plan through it, and
-// the test kits their input.
+// Package memsource is a source whose records are in memory. The test kits feed their input through it.
 package memsource
 
 import (
@@ -18,9 +17,6 @@ type Source struct {
 	ID     string
 	Parts  map[batch.Partition]*Part
 	Fields []string // the columns of a delimited source; nil elsewhere
-	// Shared passes the records themselves to a reader. Otherwise it gets copies that are overwritten afterwards, which
-	// finds a task that keeps them.
-	Shared bool
 }
 
 // Part holds the records of one partition, in the order of their offsets, which may have gaps.
@@ -117,9 +113,6 @@ func (m *memory) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk)
 	}
 	recs := part.from(r.Start)
 	recs = recs[:sort.Search(len(recs), func(i int) bool { return recs[i].Offset >= r.End })]
-	if m.s.Shared {
-		return yield(&batch.Chunk{Fields: m.s.Fields, Records: recs})
-	}
 	for some := range slices.Chunk(recs, chunkSize) {
 		// A copy: what is handed over may be used only until yield returns, and who keeps or changes it must be found.
 		c := batch.Chunk{Fields: m.s.Fields, Records: Clone(some)}

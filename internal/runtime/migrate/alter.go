@@ -18,19 +18,20 @@ type Altered struct {
 	States []state.Schema
 }
 
-// alter rewrites the states that hold rows of an altered table.
-func (f *filler) alter(a Altered) {
+// rewrites lists the states that hold rows of an altered table.
+func (a *Altered) rewrites() (all []rewrite) {
 	convert := alterationOf(a.Alteration)
 	for _, s := range a.States {
 		switch table := a.Is.Name; s.Name {
 		case table, plan.RoleMirror.Of(table):
-			f.rewrite(s, func(_, row []byte) ([]byte, error) { return convert.Row(row) })
+			all = append(all, rewrite{s, func(_, row []byte) ([]byte, error) { return convert.Row(row) }})
 		case plan.RolePositions.Of(table):
-			f.rewrite(s, convert.Position)
+			all = append(all, rewrite{s, convert.Position})
 		case plan.RoleMoves.Of(table):
-			f.rewrite(s, convert.Move)
+			all = append(all, rewrite{s, convert.Move})
 		}
 	}
+	return all
 }
 
 // alterationOf returns the conversion of a table's rows. It is not safe for concurrent use.

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -30,27 +29,28 @@ type Edits struct {
 	Drop            []string              // states
 	Rename, Sources map[string]string
 	Schemas         []state.Schema // of kept states that are described otherwise
-	// Refill lists the states that are taken over whole from another store, as of the same txid.
+	// Refill lists the states that are computed again, with their timers and windows.
 	Refill []state.Schema
-	From   *pebblestate.DB // may be nil if Refill is empty
 	// Resend has those of them, by name, whose rows the next batch sends to a sink.
 	Resend map[string]Resend
 	// Private names the states of which the ledger entry has no digest.
 	Private map[string]bool
-	// Retimed lists the sources whose event times are taken from there, too.
-	Retimed []string
-	Reorder []Reordered
+	// Retimed lists the sources whose event times are taken from Replayed, in which the ledger has been rerun.
+	Retimed  []string
+	Replayed *pebblestate.DB // may be nil
+	Reorder  []Reordered
 	// Alter lists the tables that keep their rows under other columns.
 	Alter []Altered
-	// Copies lists the copies of operators' inputs that are taken from CopiesFrom, as they are before the migration.
-	Copies     []state.Schema
-	CopiesFrom *pebblestate.DB
 	// Reindex lists the indexes that are filled from the rows that their views have afterwards.
 	Reindex []Reindexed
 	// Begin lists the new states that are created without rows, so that they can be read before the next batch.
 	Begin []state.Schema
-	Build string
-	Now   time.Time
+	// Staged has the new rows for Refill, Reorder, Alter and Reindex, as of the last txid.
+	Staged []pebblestate.StagedState
+	// Digests gives the ledger entry the digests of the states of Refill, which takes a scan of them.
+	Digests bool
+	Build   string
+	Now     time.Time
 }
 
 // Reordered is a kept state whose aggregates change places, as agg.Reorder has it.
@@ -66,8 +66,8 @@ type Reindexed struct {
 	Schema state.Schema // of its state
 }
 
-// Apply applies a migration and returns its ledger entry. It writes the new rows where no reader sees them, and one last
-// write decides, so db may be read meanwhile. No batch may run.
+// Apply applies a migration and returns its ledger entry. One write decides, so db may be read meanwhile.
+// No batch may run.
 func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
@@ -106,32 +106,30 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 	if err := describeImport(ctx, db); err != nil {
 		return e, err
 	}
-	f, err := newFiller(ctx, db, &m)
+	f, err := newSwitchRows(ctx, db, &m)
 	if err != nil {
 		return e, err
 	}
 	defer f.close()
 	migration := pebblestate.Migration{
-		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
+		Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 	}
 	if err := f.complete(&migration); err != nil {
 		return e, err
 	}
-	// The digests and the copy each read all new rows, so they run side by side.
-	var digesting sync.WaitGroup
-	var digestErr error
-	defer digesting.Wait() // before the snapshots are closed
-	var digests []txstate.StateDigest
-	digesting.Go(func() { digests, digestErr = f.digests() })
-	migration.Complete = func(written *txstate.Entry) error {
-		digesting.Wait()
-		e.States = digests
-		e.Chain = compute.Chain(snap.Chain, &e)
-		*written = e
-		return digestErr
+	if m.Digests {
+		if e.States, err = f.digests(); err != nil {
+			return e, err
+		}
 	}
-	err = db.Migrate(ctx, migration)
-	return e, err
+	e.Chain = compute.Chain(snap.Chain, &e)
+	migration.Entry = e
+	// The state of a sink is written again, together with its old rows.
+	taken := slices.DeleteFunc(slices.Clone(m.Staged), func(s pebblestate.StagedState) bool {
+		_, resent := m.Resend[s.Schema.Name]
+		return resent
+	})
+	return e, pebblestate.MigrateStaged(ctx, db, migration, taken)
 }
 
 // entryTime returns the timestamp of a migration that follows a store's last commit.
@@ -165,10 +163,10 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 // retime gives e the refill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
 // refill's event times.
 func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
-	if m.From == nil {
+	if m.Replayed == nil {
 		return nil, nil
 	}
-	from, err := m.From.Store().Load(ctx)
+	from, err := m.Replayed.Store().Load(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +177,7 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 	}
 	// The resets of a refill carry no watermarks on.
 	for txid, reset := from.Txid, true; txid > 0 && reset; txid-- {
-		for last, err := range m.From.Store().Entries(ctx, txid, txid) {
+		for last, err := range m.Replayed.Store().Entries(ctx, txid, txid) {
 			if err != nil {
 				return nil, err
 			}
@@ -226,6 +224,14 @@ func checkSettled(snap *txstate.Snapshot) error {
 
 func (m *Edits) refills(name string) bool {
 	return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
+}
+
+// stagedIn returns the store that has the new rows of a state, or nil.
+func (m *Edits) stagedIn(name string) *pebblestate.DB {
+	if i := slices.IndexFunc(m.Staged, func(s pebblestate.StagedState) bool { return s.Schema.Name == name }); i >= 0 {
+		return m.Staged[i].Store
+	}
+	return nil
 }
 
 // newName returns the name that a stored state has after the migration.

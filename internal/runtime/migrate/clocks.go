@@ -4,31 +4,36 @@ import (
 	"context"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// clocks returns the time for which each operator that follows the clock is computed, by the name of its state.
+// clocks returns the timestamp of a round, and the time for which it computes each operator of p that follows the clock,
+// by the name of its state.
 //
-// For a new operator that is the present. One that db has already may be behind, and the states that are kept have seen
-// only what it has emitted so far. Its copy in a scratch store must agree with that, so it stays before its first
-// timer. The next batch then brings all of them to the present together.
-func (m *migration) clocks(ctx context.Context, db *pebblestate.DB) (map[string]int64, error) {
-	head, err := db.Store().Load(ctx)
+// For a new operator that is the present. One that the store has already may be behind, and the states that are kept have
+// seen only what it has emitted so far. Its staged copy must agree with that, so it stays before its first timer, and
+// before any that a further batch could set. The next batch then brings all of them to the present together.
+func (f *filling) clocks(ctx context.Context, p *plan.Plan, last bool) (present time.Time, _ map[string]int64, _ error) {
+	head, err := f.env.Host.Store().Load(ctx)
 	if err != nil {
-		return nil, err
+		return present, nil, err
 	}
-	all, present := map[string]int64{}, entryTime(m.now, &head).UnixNano()
-	for _, e := range m.Plan.Exchanges {
+	all, present := map[string]int64{}, entryTime(f.now, &head)
+	for _, e := range p.Exchanges {
 		st := e.OwnState()
 		if st == nil || !st.FollowsClock {
 			continue
 		}
-		timer, err := compute.FirstTimer(ctx, db, st.Schema.Name)
+		name, at := st.Schema.Name, present
+		timer, err := compute.FirstTimer(ctx, f.env.Host, name)
 		if err != nil {
-			return nil, err
+			return present, nil, err
 		}
-		all[st.Schema.Name] = min(present, timer-int64(time.Millisecond))
+		if !last && f.r.change.Was.State(name) != nil {
+			at = head.Time
+		}
+		all[name] = min(at.UnixNano(), timer-int64(time.Millisecond))
 	}
-	return all, nil
+	return present, all, nil
 }

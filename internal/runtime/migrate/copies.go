@@ -2,7 +2,6 @@ package migrate
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -132,15 +132,28 @@ func beginsWithImport(ctx context.Context, db *pebblestate.DB) (bool, error) {
 	return false, nil
 }
 
-// computeCopies returns a store in dir with the copies to write, which it computes from the rows of db.
-func (m *migration) computeCopies(ctx context.Context, db *pebblestate.DB, write *plan.Plan, dir string) (*pebblestate.DB, error) {
-	write.Name = m.Plan.Name
+// addCopies adds the step that computes the copies to write, from the rows that the store has before the migration.
+func (f *filling) addCopies(ctx context.Context) error {
+	write := f.r.copies.write
+	if write == nil {
+		return nil
+	}
+	write.Name = f.Plan.Name
 	for _, s := range write.Sources {
 		s.OnBad = plan.Skip // the operator has not received a row that a step fails on
 	}
-	from, err := m.derive(ctx, write, db, nil, dir)
+	db, err := f.addOperators(ctx, write, func(name string) fill.Input { return fill.Input{Store: f.env.Host, State: name} })
 	if err != nil {
-		return nil, fmt.Errorf("computing the copies with the previous pipeline: %w", err)
+		return err
 	}
-	return from, nil
+	e := &f.edits
+	for _, s := range f.r.copies.written {
+		old := s.Name
+		s.Name = e.newName(old)
+		if i := slices.IndexFunc(e.Schemas, func(o state.Schema) bool { return o.Name == s.Name }); i >= 0 {
+			s = e.Schemas[i]
+		}
+		e.Staged = append(e.Staged, pebblestate.StagedState{Store: db, Name: old, Schema: s})
+	}
+	return nil
 }

@@ -207,6 +207,6 @@ func replayProgress(report func(text string)) replay.Progress {
 		o.Committed = func(*txstate.Entry) {
 			report(fmt.Sprintf("%s of %s batches rerun", humanize.Int(done.Add(1)), humanize.Int(total.Load())))
 		}
-		return func() { report("storing the recomputed states") }
+		return func() {}
 	}
 }

@@ -38,12 +38,13 @@ func FitsInPlace(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o Option
 // InPlace makes the automatic changes to db, which is the store of t. It writes nothing if no step needs a migration.
 func InPlace(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Result, error) {
 	m := &migration{Target: t, o: o, db: db, step: func(string) {}}
-	return m.inPlace(ctx)
+	return m.inPlace(ctx, m.apply)
 }
 
 // InPlace is like the function InPlace, for the migration at a start.
 func (d Run) InPlace(ctx context.Context) (Result, error) {
-	result, err := d.migration(Options{Automatic: true}).inPlace(ctx)
+	m := d.migration(Options{Automatic: true})
+	result, err := m.inPlace(ctx, m.apply)
 	return result, misfit(d.Plan, err)
 }
 
@@ -57,20 +58,6 @@ func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
 	}
 	_, err := reloading.check(ctx, p, db)
 	return err
-}
-
-// Reload changes the store of a run whose batches wait, so that the run's new plan continues it. It makes the automatic
-// changes and the declared migration. Any change of what the pipeline computes gets one ledger entry.
-func (d Run) Reload(ctx context.Context) (Result, error) {
-	if _, last := d.DB.Ledger(); last > 0 {
-		result, err := d.migration(reloading).inPlace(ctx)
-		return result, misfit(d.Plan, err)
-	}
-	stored, _, err := d.DB.Plan(ctx)
-	if err != nil || stored.Sum == d.Plan.Sum() {
-		return Result{}, err
-	}
-	return Result{}, checkSettledForReload(ctx, d.DB)
 }
 
 // checkSettledForReload refuses to change what the pipeline computes while a batch is recorded but not committed. A reload
@@ -87,30 +74,34 @@ func checkSettledForReload(ctx context.Context, db *pebblestate.DB) error {
 	return e
 }
 
-// inPlace applies the migration to the store itself. Only a user's decisions get a savepoint.
-func (m *migration) inPlace(ctx context.Context) (Result, error) {
+// decideInPlace is decide for a migration of the store itself.
+func (m *migration) decideInPlace(ctx context.Context) (Result, *resolution, Edits, error) {
 	result, r, e, err := m.decide(ctx)
 	if err != nil {
-		return result, err
+		return result, r, e, err
 	}
 	stored, _, err := m.db.Plan(ctx)
-	if err != nil {
-		return result, err
-	}
 	recordsReload := m.o.reloading && stored.Sum != e.Plan.Sum
-	if len(e.Did) == 0 && !recordsReload {
-		return result, nil
+	if err != nil || len(e.Did) == 0 && !recordsReload {
+		return result, r, e, err
+	}
+	if err := m.refuseConversion(r); err != nil {
+		return result, r, e, err
+	}
+	err = m.addCompatibleSteps(&e, r)
+	return result, r, e, err
+}
+
+// inPlace changes the store itself, with a function like migration.apply. Only a user's decisions get a savepoint.
+func (m *migration) inPlace(ctx context.Context, apply func(context.Context, *pebblestate.DB, Edits, *resolution) error) (Result, error) {
+	result, r, e, err := m.decideInPlace(ctx)
+	if err != nil || len(e.Did) == 0 {
+		return result, err
 	}
 	if m.o.reloading {
 		if err := checkSettledForReload(ctx, m.db); err != nil {
 			return result, err
 		}
-	}
-	if err := m.refuseConversion(r); err != nil {
-		return result, err
-	}
-	if err := m.addCompatibleSteps(&e, r); err != nil {
-		return result, err
 	}
 	if r.declared {
 		if err := m.keepSavepoint(ctx); err != nil {
@@ -118,8 +109,7 @@ func (m *migration) inPlace(ctx context.Context) (Result, error) {
 		}
 	}
 	m.reportSinks(r.Resolution)
-	m.step("computing the new rows")
-	if err := m.apply(ctx, m.db, &e, r); err != nil {
+	if err := apply(ctx, m.db, e, r); err != nil {
 		_, _ = m.db.DiscardStaged() // otherwise the next start does it
 		return result, err
 	}

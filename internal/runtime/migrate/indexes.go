@@ -21,7 +21,7 @@ const maxIndexWrites = 2 << 20
 
 // updateIndex brings an index in line with the states. If few of its rows change, it returns those writes, so that the
 // rows of other states cost nothing. Otherwise it fills the whole index.
-func (f *filler) updateIndex(index state.Schema) (writes []state.Write, _ error) {
+func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ error) {
 	stored, err := f.was.Schemas()
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (f *filler) updateIndex(index state.Schema) (writes []state.Write, _ error)
 }
 
 // leaving lists the names under which an index keeps none of the rows that it has.
-func (f *filler) leaving() []string {
+func (f *switchRows) leaving() []string {
 	names := slices.Concat(f.Drop, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
 	for _, s := range f.Refill {
 		names = append(names, s.Name)
@@ -67,7 +67,7 @@ func (f *filler) leaving() []string {
 }
 
 // indexRows yields the rows that an index has for one state.
-func (f *filler) indexRows(snap *pebblestate.Snapshot, index, name string) rows {
+func (f *switchRows) indexRows(snap *pebblestate.Snapshot, index, name string) rows {
 	prefix := value.AppendKeyString(nil, name)
 	return snap.Scan(f.ctx, index, prefix, enc.PrefixEnd(prefix))
 }
@@ -81,10 +81,10 @@ func underName(source rows, old, name string) rows {
 }
 
 // refilledIndexRows yields the rows that an index has for the refilled states.
-func (f *filler) refilledIndexRows(index string) rows {
+func (f *switchRows) refilledIndexRows(index string) rows {
 	var parts []rows
 	for _, s := range f.Refill {
-		parts = append(parts, f.indexRows(f.from, index, s.Name))
+		parts = append(parts, f.indexRows(f.from(s.Name), index, s.Name))
 		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
 			parts = append(parts, timersAtOnce(s.Name, f.refilled(s.Name)))
 		}
@@ -93,7 +93,7 @@ func (f *filler) refilledIndexRows(index string) rows {
 }
 
 // stayingIndexRows yields the rows of an index that the migration does not change.
-func (f *filler) stayingIndexRows(index string) rows {
+func (f *switchRows) stayingIndexRows(index string) rows {
 	leaving := f.leaving()
 	return func(yield func(pebblestate.Row, error) bool) {
 		for row, err := range f.scan(f.was, index) {

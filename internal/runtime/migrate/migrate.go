@@ -1,10 +1,10 @@
 // Package migrate adapts a store to a changed pipeline.
 //
 // Package plandiff resolves the differences between the two pipelines with the user's decisions, and with those that SQL
-// implies. The states that need new rows are then computed in a scratch store: from stored states upstream where those
-// suffice, and otherwise from a replay of the ledger. [Apply] moves them into the store with one deciding write.
+// implies. The states that need new rows are then filled where no reader sees them: from stored states upstream where
+// those suffice, and otherwise from a replay of the ledger. [Apply] switches the store to them with one write.
 //
-// [InPlace] does that to the store itself, for a reload and for the changes that need no decision. [Stage] creates a
+// [Reload] does that to the store of a running pipeline, and [InPlace] to that of a stopped one. [Stage] creates a
 // savepoint and does it to a copy, which [Install] makes the data directory. That also works for a store of an earlier
 // format and for the gathered rows of a cluster. The command migrate and a start use it for a user's decisions.
 package migrate
@@ -24,7 +24,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
-	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -178,7 +177,11 @@ type migration struct {
 	o       Options
 	db      *pebblestate.DB   // the old store
 	step    func(text string) // is called when the next step begins
-	now     time.Time         // when the computation of the new rows began
+	now     time.Time         // when the latest round of the fill began
+	// running is set while batches still commit.
+	running bool
+	// filled is set if the change has been decided once before, for its fill.
+	filled bool
 	// repeats is set if a failure is retried automatically, so that a new savepoint each time would fill the disk.
 	repeats bool
 	// reconnected is Run.Reconnected.
@@ -220,10 +223,17 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	if err := result.Undecided(); err != nil {
 		return result, r, edits, usage.Wrap(err)
 	}
-	if err := m.unlessOffline(CheckDeclarations(ctx, m.Plan, m.db)); err != nil {
-		return result, r, edits, err
+	if !m.filled {
+		if err := m.unlessOffline(CheckDeclarations(ctx, m.Plan, m.db)); err != nil {
+			return result, r, edits, err
+		}
 	}
-	if err := m.checkDestinations(ctx, r); err != nil || len(edits.Did) == 0 {
+	if m.running {
+		err = m.previewDestinations(ctx, r)
+	} else {
+		err = m.checkDestinations(ctx, r)
+	}
+	if err != nil || len(edits.Did) == 0 {
 		return result, r, edits, err
 	}
 	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Refill)
@@ -276,7 +286,6 @@ func (m *migration) edits(r *resolution) Edits {
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
 		Refill: copies.refilled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
-		Copies: copies.written,
 	}
 	for _, s := range copies.refilled {
 		e.Private[s.Name] = true
@@ -347,97 +356,13 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err
 	}
-	if err := m.apply(ctx, copied, &e, r); err != nil {
+	if err := m.apply(ctx, copied, e, r); err != nil {
 		return err
 	}
 	if err := convert.Store(ctx, copied, m.Plan, nil, hclog.NewNullLogger()); err != nil {
 		return err
 	}
 	// A migration cannot be replayed from the ledger, so later replays start at this base.
-	_, err = copied.MakeBase(ctx, e.Now)
+	_, err = copied.MakeBase(ctx, m.now)
 	return err
-}
-
-// apply computes the new rows in scratch stores, and applies the edits to db.
-func (m *migration) apply(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) (err error) {
-	m.now = time.Now() // clock: the ledger entry records it
-	e.Now = m.now
-	if len(e.Refill)+len(e.Copies) == 0 {
-		return m.store(ctx, db, e, r)
-	}
-	tmp, remove, err := scratch.Make("", "tridentd-migrate-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, remove()) }()
-	if r.copies.write != nil {
-		if e.CopiesFrom, err = m.computeCopies(ctx, db, r.copies.write, filepath.Join(tmp, "copies")); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, closeScratch(e.CopiesFrom)) }()
-	}
-	if len(e.Refill) > 0 {
-		if e.From, err = m.compute(ctx, db, e, r, tmp); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, closeScratch(e.From)) }()
-	}
-	return m.store(ctx, db, e, r)
-}
-
-// store applies the edits to db, unless a sink's table refuses their rows.
-func (m *migration) store(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) error {
-	if err := m.rehearse(ctx, db, e, r); err != nil {
-		return err
-	}
-	m.step("storing the new rows")
-	_, err := Apply(ctx, db, *e)
-	return err
-}
-
-// compute returns a store in the directory tmp that holds the states to refill.
-func (m *migration) compute(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution, tmp string) (*pebblestate.DB, error) {
-	if r.rereading != nil {
-		return m.reread(ctx, r.rereading, db, tmp, e)
-	}
-	store := filepath.Join(tmp, "store")
-	if d := m.o.derivation(m.Plan, r.Resolution); d != nil {
-		return m.derive(ctx, d, db, e.Alter, store)
-	}
-	return m.refill(ctx, store, e)
-}
-
-// closeScratch closes a store that is about to be removed, without waiting for its compactions.
-func closeScratch(db *pebblestate.DB) error {
-	now := make(chan struct{})
-	close(now)
-	return db.CloseBy(now)
-}
-
-// refilledCache is the size of each cache of a refilled store, which is only scanned.
-const refilledCache = 8 << 20
-
-// refill replays the ledger with the changed pipeline into dir, and opens the result.
-func (m *migration) refill(ctx context.Context, dir string, e *Edits) (*pebblestate.DB, error) {
-	clocks, err := m.clocks(ctx, m.db)
-	if err != nil {
-		return nil, err
-	}
-	o := replay.Options{Store: m.db, Dir: dir, MemoryLimit: m.MemoryLimit}
-	stop := m.o.Progress.Watch(&o)
-	err = replay.RefillAt(ctx, m.Plan, o, clocks, replay.Refilling{
-		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: m.o.FromInput,
-		Note: func(text string) { m.notef("%s", text) },
-	})
-	stop()
-	if err == nil {
-		return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name, ReadOnly: true, CacheBytes: refilledCache})
-	}
-	if batch.CodeOf(err) == batch.CodeBadRecord {
-		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
-	}
-	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
-		e.Remedy += "; or --from-input reads what the sources still hold"
-	}
-	return nil, err
 }

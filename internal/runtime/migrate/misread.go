@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,78 +16,55 @@ import (
 
 // This file refills the tables that the correction plan.ColumnTypes has made outdated, and the states after them.
 
-// reread returns a store in the directory tmp that holds the states to refill. It computes them in a copy of db, which
-// has the corrected tables.
-func (m *migration) reread(
-	ctx context.Context, way *definition.Rereading, db *pebblestate.DB, tmp string, e *Edits,
-) (from *pebblestate.DB, err error) {
-	if _, err := db.Checkpoint(ctx, filepath.Join(tmp, "copy")); err != nil {
-		return nil, err
-	}
-	copied, err := pebblestate.Open(ctx, pebblestate.Options{Dir: filepath.Join(tmp, "copy"), Pipeline: m.Plan.Name})
+// addRereading corrects the tables, and adds the step that computes the states after them.
+func (f *filling) addRereading(ctx context.Context) error {
+	way := f.r.rereading
+	db, err := f.correctedTables(ctx, way)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer closeScratch(copied) //nolint:errcheck // it is a scratch store that has been read
-	tables, err := m.correctedTables(ctx, way, tmp, e)
-	if err != nil {
-		return nil, err
-	}
-	defer tables.Close() //nolint:errcheck // it is a scratch store that has been read
-	var states []state.Schema
 	for _, t := range way.Tables {
-		states = append(states, m.statesOfTable(e.Refill, t.Source)...)
+		f.provide(db, f.statesOfTable(f.edits.Refill, t.Source)...)
 	}
-	for _, s := range states {
-		if err := loadState(ctx, copied, tables, s); err != nil {
-			return nil, err
-		}
-	}
-	dir := filepath.Join(tmp, "store")
 	if way.Derivation != nil {
-		from, err = m.derive(ctx, withPoliciesOf(m.Plan, way.Derivation), copied, e.Alter, dir)
+		db, err = f.addOperators(ctx, withPoliciesOf(f.Plan, way.Derivation), f.inputOf)
 	} else {
-		from, err = m.openScratch(ctx, dir, copied.Shards())
+		db, err = f.stage(ctx)
 	}
-	if err != nil {
-		return nil, err
-	}
-	for _, s := range states {
-		if err := adoptState(ctx, from, tables, s); err != nil {
-			return nil, errors.Join(err, from.Close())
-		}
-	}
-	return from, nil
+	f.provide(db, f.edits.Refill...)
+	return err
 }
 
 // correctedTables returns a store with the tables. They come from their stored rows if these leave no doubt, or if the
 // recorded input is gone. Otherwise they come from that input.
-func (m *migration) correctedTables(ctx context.Context, way *definition.Rereading, tmp string, e *Edits) (*pebblestate.DB, error) {
-	db, err := m.openScratch(ctx, filepath.Join(tmp, "reread"), m.db.Shards())
+func (f *filling) correctedTables(ctx context.Context, way *definition.Rereading) (*pebblestate.DB, error) {
+	db, err := f.stage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var warnings []string
 	for _, t := range way.Tables {
-		left, err := rereadTable(ctx, db, m.db, t, m.statesOfTable(e.Refill, t.Source))
+		left, err := rereadTable(ctx, db, f.db, t, f.statesOfTable(f.edits.Refill, t.Source))
 		if err != nil {
-			return nil, errors.Join(err, db.Close())
+			return nil, err
 		}
 		warnings = append(warnings, describeDoubts(t, left)...)
 	}
 	if len(warnings) == 0 {
 		return db, nil
 	}
-	m.notef("the stored rows leave some values in doubt, so the recorded batches are read again")
-	rerun, err := m.refill(ctx, filepath.Join(tmp, "rerun"), e)
+	f.notef("the stored rows leave some values in doubt, so the recorded batches are read again")
+	rerun, round, err := f.newReplay(ctx)
+	if err == nil {
+		err = round(ctx, true)
+	}
 	if failure, ok := errors.AsType[*batch.Error](err); ok && failure.Kind == batch.Permanent && ctx.Err() == nil {
-		m.notef("that is not possible (%v), so the tables are corrected from their stored rows", failure.Err)
+		f.notef("that is not possible (%v), so the tables are corrected from their stored rows", failure.Err)
 		for _, w := range warnings {
-			m.notef("warning: %s", w)
+			f.notef("warning: %s", w)
 		}
 		return db, nil
 	}
-	_ = db.Close() // it is not used
 	return rerun, err
 }
 

@@ -23,7 +23,7 @@ import (
 
 // rehearse refuses a migration whose first batch a table would not accept. e has the computed rows.
 func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) error {
-	f, err := newFiller(ctx, db, e)
+	f, err := newSwitchRows(ctx, db, e)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 
 // firstOutput returns what the batch after the migration writes to a sink that upserts. It is empty if a refused row
 // would not stop the pipeline, or if the sink awaits input.
-func (m *migration) firstOutput(f *filler, r *resolution, s *plan.Sink) *sink.Output {
+func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sink.Output {
 	out, def := new(sink.Output), r.change.Is.Sink(s.Name)
 	stops := slices.ContainsFunc(m.Plan.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
 	if def == nil || !def.Upserts || !f.refills(def.State) || !stops || r.awaitsInput(s.Name) {
@@ -76,6 +76,9 @@ func (m *migration) firstOutput(f *filler, r *resolution, s *plan.Sink) *sink.Ou
 func (r *resolution) awaitsInput(sinkName string) bool {
 	def := r.change.Is.Sink(sinkName)
 	return def != nil && slices.ContainsFunc(def.Sources, func(source string) bool {
+		if r.loaded && r.isCopied(source) {
+			return false
+		}
 		known := slices.ContainsFunc(r.change.Was.Sources, func(was plan.Part) bool {
 			return cmp.Or(r.decisions.Sources[was.Name], was.Name) == source
 		})
@@ -87,7 +90,7 @@ func (r *resolution) awaitsInput(sinkName string) bool {
 const rehearsedBytes = 256 << 10
 
 // encodeResent passes the rows of a sink's refilled state through the stage that makes its records.
-func (m *migration) encodeResent(f *filler, state string, sinkIndex int, yield func(sink.Part) bool) error {
+func (m *migration) encodeResent(f *switchRows, state string, sinkIndex int, yield func(sink.Part) bool) error {
 	holdsState := func(x *plan.Exchange) bool { return x.OwnState() != nil && x.OwnState().Schema.Name == state }
 	task := m.Plan.Exchanges[slices.IndexFunc(m.Plan.Exchanges, holdsState)].Next()
 	var piece []pebblestate.Row

@@ -34,7 +34,7 @@ var (
 	winnersSchema = state.Schema{Name: "_winners", Kind: "opaque"}
 )
 
-// rereadTable writes the corrected rows and timers of a table into a scratch store. states are those of the table, its own first.
+// rereadTable writes the corrected rows and timers of a table into a staged store. states are those of the table, its own first.
 func rereadTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misread, states []state.Schema) (doubts, error) {
 	old, err := from.Snapshot()
 	if err != nil {
@@ -67,7 +67,7 @@ func rereadTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misrea
 	return r.doubts, nil
 }
 
-// loadState makes a state's rows in a scratch store those that it has in from.
+// loadState makes a state's rows in a staged store those that it has in from.
 func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
 	snap, err := from.Snapshot()
 	if err != nil {

@@ -18,7 +18,7 @@ type Resend struct {
 }
 
 // oldValue returns the value that a refilled row has had, or nil.
-func (f *filler) oldValue(r Resend, oldName string, row pebblestate.Row) ([]byte, error) {
+func (f *switchRows) oldValue(r Resend, oldName string, row pebblestate.Row) ([]byte, error) {
 	if r.FormerKey == nil {
 		old, _, err := f.was.Get(f.ctx, oldName, row.Key)
 		return old, err
@@ -38,16 +38,16 @@ func (f *filler) oldValue(r Resend, oldName string, row pebblestate.Row) ([]byte
 }
 
 // refilled yields the rows that a refilled state gets.
-func (f *filler) refilled(name string) rows {
+func (f *switchRows) refilled(name string) rows {
 	if r, resent := f.Resend[name]; resent {
 		return f.merged(r, name)
 	}
-	return f.scan(f.from, name)
+	return f.scan(f.from(name), name)
 }
 
 // merged yields the new keys of a state, and then those that only the old one has.
-func (f *filler) merged(r Resend, name string) rows {
-	ctx, was, is, oldName := f.ctx, f.was, f.from, f.oldName(name)
+func (f *switchRows) merged(r Resend, name string) rows {
+	ctx, was, is, oldName := f.ctx, f.was, f.from(name), f.oldName(name)
 	return func(yield func(pebblestate.Row, error) bool) {
 		for row, err := range f.scan(is, name) {
 			var old []byte

@@ -35,6 +35,9 @@ type resolution struct {
 	histories map[string]plan.SinkHistory // of the sinks, after the change
 	// derived says that the refilled states are computed from stored ones, and not from the input.
 	derived bool
+	// copied has the tables that the fill copies from a database. loaded says that no batch needs to load them afterwards.
+	copied []*plan.Received
+	loaded bool
 }
 
 // announce returns the result of a migration that has written nothing yet.
@@ -183,7 +186,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if !o.FromInput {
 		r.rereading = c.Rereading(r.Resolution)
 	}
-	r.derived = r.rereading != nil || o.derivation(pl, r.Resolution) != nil
+	r.derived = r.rereading != nil || !o.FromInput && definition.DerivedStates(pl, r.Resolution) != nil
 	copies := copyPlanner{
 		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
 		derived: r.derived,

@@ -39,11 +39,45 @@ type ResultKeys struct {
 func EachResult(
 	ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange, keys ResultKeys, yield func(key, row []byte) error,
 ) error {
-	op := operatorOf(e)
-	if op == nil {
+	if !HasPrivateRows(e) {
 		return eachRow(ctx, snap, e.Rows().Schema.Name, keys, yield)
 	}
-	n := &enumerator{ctx: ctx, snap: snap, e: e, op: op, pace: keys.Pace, indexName: cmp.Or(e.IndexState(), e.OwnState()).Schema.Name}
+	n := newEnumerator(ctx, snap, e, yield)
+	n.pace = keys.Pace
+	if e.Process().IndexOnly {
+		return n.close(n.indexedKeys(keys))
+	}
+	return n.close(eachRow(ctx, snap, e.OwnState().Schema.Name, keys, n.results))
+}
+
+// EachResultOf is EachResult for the keys that a function visits. The exchange must have private rows.
+func EachResultOf(
+	ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange,
+	keys func(visit func(key []byte) error) error, yield func(key, row []byte) error,
+) error {
+	n := newEnumerator(ctx, snap, e, yield)
+	return n.close(keys(func(key []byte) error {
+		if e.Process().IndexOnly {
+			return n.results(key, nil)
+		}
+		val, exists, err := snap.Get(ctx, e.OwnState().Schema.Name, key)
+		if !exists {
+			return err
+		}
+		return n.results(key, val)
+	}))
+}
+
+// OperatorKey returns the key of an exchange's operator to which a stored row of its index belongs.
+func OperatorKey(e *plan.Exchange, stored []byte) ([]byte, error) {
+	var lead [8]byte
+	row := stored[len(index.AppendPart(lead[:0], 0, 0)):]
+	rest, err := afterKey(e, row)
+	return row[:len(row)-len(rest)], err
+}
+
+func newEnumerator(ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange, yield func(key, row []byte) error) *enumerator {
+	n := &enumerator{ctx: ctx, snap: snap, e: e, op: operatorOf(e), indexName: cmp.Or(e.IndexState(), e.OwnState()).Schema.Name}
 	n.index.Open = n.cursor
 	n.context = plan.KeyContext{
 		Batch: new(batch.Batch), Now: txstate.NoTime, Index: &n.index,
@@ -52,20 +86,19 @@ func EachResult(
 			return n.stopped
 		},
 	}
-	var err error
-	if e.Process().IndexOnly {
-		err = n.indexedKeys(keys)
-	} else {
-		err = eachRow(ctx, snap, e.OwnState().Schema.Name, keys, n.results)
-	}
+	return n
+}
+
+// close ends an enumeration whose outcome is err, and returns the first error.
+func (n *enumerator) close(err error) error {
 	for _, c := range n.cursors {
 		err = cmp.Or(err, c.Close())
 	}
 	return err
 }
 
-// hasPrivateRows reports whether the results of an exchange are computed from rows that only its operator can read.
-func hasPrivateRows(e *plan.Exchange) bool { return operatorOf(e) != nil }
+// HasPrivateRows reports whether the results of an exchange are computed from rows that only its operator can read.
+func HasPrivateRows(e *plan.Exchange) bool { return operatorOf(e) != nil }
 
 func operatorOf(e *plan.Exchange) (op plan.Enumerating) {
 	if e.Process() != nil {
@@ -165,7 +198,7 @@ func (n *enumerator) damaged(key []byte, err error) error {
 func (n *enumerator) indexedKeys(keys ResultKeys) error {
 	parts := [...]index.Cursor{n.cursor(), n.cursor()}
 	shard, end, from := 0, n.snap.Shards(), keys.From
-	if rest, err := n.afterKey(from); err == nil && len(rest) == 0 && bytes.Equal(keys.To, enc.PrefixEnd(from)) { // one key
+	if rest, err := afterKey(n.e, from); err == nil && len(rest) == 0 && bytes.Equal(keys.To, enc.PrefixEnd(from)) { // one key
 		shard = state.ShardOf(from, end)
 		end = shard + 1
 	}
@@ -204,7 +237,7 @@ func (n *enumerator) firstKey(c index.Cursor, shard, part int, from []byte) ([]b
 	if err != nil || !found {
 		return nil, err
 	}
-	rest, err := n.afterKey(row)
+	rest, err := afterKey(n.e, row)
 	if err != nil {
 		return nil, n.damaged(row, err)
 	}
@@ -212,8 +245,8 @@ func (n *enumerator) firstKey(c index.Cursor, shard, part int, from []byte) ([]b
 }
 
 // afterKey returns what follows the operator's key at the beginning of b.
-func (n *enumerator) afterKey(b []byte) (_ []byte, err error) {
-	for range n.e.OwnState().Schema.Key {
+func afterKey(e *plan.Exchange, b []byte) (_ []byte, err error) {
+	for range e.OwnState().Schema.Key {
 		if _, b, err = value.ViewKey(b); err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func (t *Table) Check(ctx context.Context) error {
 		case !slices.Equal(stored[i].Key, own.Key) || !slices.Equal(stored[i].Values, own.Values):
 			return refuse("the store has the state "+own.Name+" in another form than the pipeline describes",
 				"use the pipeline that has written the store, or run tridentd migrate")
-		case t.snap.Outdated(own.Name) && hasPrivateRows(p.Exchange):
+		case t.snap.Outdated(own.Name) && HasPrivateRows(p.Exchange):
 			return refuse("an earlier release has written the state "+own.Name, "run the pipeline once, which converts the store")
 		}
 	}

@@ -15,8 +15,10 @@ import (
 // So its watermarks, which may be others by another lateness, go no further than those that the store's last batch went by, and two
 // batches without records follow the last: one brings them there, and one goes by them.
 type pace struct {
-	ends map[string]int64 // by source; one that isn't there goes its own way
-	last batch.Txid       // of the batches with records
+	ends     map[string]int64 // by source; one that isn't there goes its own way
+	last     batch.Txid       // of the batches with records
+	setBy    batch.Txid       // the entry before the store's last batch; 0 if there is none
+	finishes bool             // this is the last round of the refill, which the batches without records follow
 }
 
 // paceBatches is how many batches a pace adds.
@@ -46,6 +48,7 @@ func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch
 		}
 		if behindBatch {
 			p.lower(left)
+			p.setBy = txid
 			break
 		}
 		behindBatch = !reset
@@ -73,7 +76,8 @@ func (p *pace) lower(to map[string]int64) {
 // watermark is exec.Config.Watermark.
 func (p *pace) watermark(txid batch.Txid, source string, own int64) int64 {
 	end, ok := p.ends[source]
-	if !ok || txid <= p.last && own < end {
+	hasRecords := !p.finishes || txid <= p.last
+	if !ok || hasRecords && own < end {
 		return own
 	}
 	return end

@@ -33,35 +33,94 @@ type Refilling struct {
 //
 // Removed sources are skipped, and no batch reads sources that were added.
 func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) error {
-	return RefillAt(ctx, p, o, nil, how)
+	f, err := NewFiller(ctx, p, o, how)
+	if err != nil {
+		return err
+	}
+	db, err := f.r.openStore(ctx)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Finish(ctx, db, nil), db.Close())
 }
 
-// RefillAt is Refill with the given exec.Overrides.Clocks.
-func RefillAt(ctx context.Context, p *plan.Plan, o Options, clocks map[string]int64, how Refilling) (err error) {
+// Filler is a Refill in several rounds, into a store that the caller provides. Unless Refilling.FromInput is set, batches
+// may commit to Options.Store until the last round.
+type Filler struct {
+	r    *run
+	how  Refilling
+	done batch.Txid // the last entry that has been rerun
+}
+
+// NewFiller reads the ledger. It reruns nothing yet.
+func NewFiller(ctx context.Context, p *plan.Plan, o Options, how Refilling) (_ *Filler, err error) {
 	r := newRun(p, o)
-	r.clocks = clocks
 	if err := r.choose(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	r.plan.Ledger.Changes, r.allCopies = false, true
 	r.first, _ = o.Store.Ledger()
 	r.first = max(r.first, 1)
 	if r.first > 1 && !how.FromInput {
-		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
+		return nil, batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
 			fmt.Errorf("the ledger begins at txid %d: txids 1 to %d have been trimmed, so their input isn't known any more", r.first, r.first-1),
 			"let the state begin empty, or keep a longer ledger")
 	}
 	if err := r.prepare(ctx, &how); err != nil {
+		return nil, err
+	}
+	if r.plan, err = r.withFirstCopies(ctx); err != nil {
+		return nil, err
+	}
+	return &Filler{r: r, how: how, done: r.first - 1}, nil
+}
+
+// Advance reruns the batches that have committed since the last round into db, which is the same in each round. clocks
+// is exec.Overrides.Clocks.
+func (f *Filler) Advance(ctx context.Context, db *pebblestate.DB, clocks map[string]int64) error {
+	if err := f.follow(ctx); err != nil {
 		return err
 	}
-	db, err := r.openStore(ctx)
-	if err != nil {
+	last := f.r.last
+	if p := f.r.pace; p != nil { // it would hold back the watermarks that the later entries leave to the next round
+		last = p.setBy
+	}
+	if last <= f.done {
+		return nil
+	}
+	return f.rerun(ctx, db, clocks, last)
+}
+
+// Finish is Advance for the last round.
+func (f *Filler) Finish(ctx context.Context, db *pebblestate.DB, clocks map[string]int64) error {
+	if err := f.follow(ctx); err != nil || f.r.last == f.done {
 		return err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	if r.last > 0 {
-		_, err = r.drive(ctx, db, r.first, r.last, r.last+1)
+	if p := f.r.pace; p != nil {
+		p.finishes = true
 	}
+	return f.rerun(ctx, db, clocks, f.r.last)
+}
+
+func (f *Filler) rerun(ctx context.Context, db *pebblestate.DB, clocks map[string]int64, last batch.Txid) error {
+	f.r.clocks = clocks
+	_, err := f.r.drive(ctx, db, f.done+1, last, last+1)
+	f.done = last
+	return err
+}
+
+// follow reads the entries that the ledger has gained.
+func (f *Filler) follow(ctx context.Context) (err error) {
+	r := f.r
+	_, last := r.o.Store.Ledger()
+	for e, err := range r.entries(ctx, r.last+1, last) {
+		if err != nil {
+			return err
+		}
+		r.outline.take(&e, last+1)
+	}
+	r.last = last
+	r.pace, err = r.paceOf(ctx, f.how.Retimed, r.sourceName)
 	return err
 }
 
@@ -131,15 +190,12 @@ func (r *run) prepare(ctx context.Context, how *Refilling) error {
 	if err != nil {
 		return err
 	}
-	named := func(txid batch.Txid, source string) string {
+	r.sourceName = func(txid batch.Txid, source string) string {
 		i := slices.IndexFunc(eras, func(a era) bool { return a.end == 0 || txid < a.end })
 		return cmp.Or(eras[i].now[source], source)
 	}
-	if r.pace, err = r.paceOf(ctx, how.Retimed, named); err != nil {
-		return err
-	}
 	r.translate = func(e *txstate.Entry) {
-		r.translateEntry(e, func(source string) string { return named(e.Txid, source) })
+		r.translateEntry(e, func(source string) string { return r.sourceName(e.Txid, source) })
 		e.Drain = slices.DeleteFunc(e.Drain, func(a batch.Advance) bool { return slices.Contains(how.Retimed, a.Source) })
 		e.Statics = append(e.Statics, imported[e.Txid]...)
 		if e.Txid == first {

@@ -148,6 +148,8 @@ type run struct {
 	pace      *pace            // of a refill; may be nil
 	clocks    map[string]int64 // of a refill; may be nil
 	input     *input           // nil: the ledger alone says what is read
+	// sourceName returns the present name of a source in the entry of a txid. Only a refill has it.
+	sourceName func(txid batch.Txid, source string) string
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.
@@ -367,8 +369,9 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		entries, n = r.input.around(entries), n+r.input.batches()
 		o.AnyInput, o.Kept = true, nil
 	}
-	if r.pace != nil {
-		r.pace.last = batch.Txid(n) // a refill begins at txid 1
+	if r.pace != nil && r.pace.finishes {
+		_, done := db.Ledger()
+		r.pace.last = done + batch.Txid(n)
 		entries, n = r.pace.behind(entries), n+paceBatches
 	}
 	if r.o.Begins != nil {

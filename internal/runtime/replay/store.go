@@ -39,6 +39,11 @@ func (r *run) withCopies(ctx context.Context, db *pebblestate.DB) (*plan.Plan, e
 	if _, last := db.Ledger(); last > 0 {
 		return definition.CopiesOn(db, r.plan)
 	}
+	return r.withFirstCopies(ctx)
+}
+
+// withFirstCopies is withCopies for an empty store.
+func (r *run) withFirstCopies(ctx context.Context) (*plan.Plan, error) {
 	stored, err := definition.Schemas(r.o.Store)
 	if err != nil {
 		return nil, err

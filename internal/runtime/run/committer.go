@@ -23,6 +23,7 @@ type committer struct {
 	*exec.Executor
 	gates   *gates
 	paused  *atomic.Bool
+	slowing *atomic.Bool  // see reloads
 	member  *membership   // nil without a cluster
 	zones   *zoneWatch    // nil if the plan needs none
 	durable atomic.Uint64 // the last txid that the store has confirmed
@@ -30,13 +31,14 @@ type committer struct {
 }
 
 func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch.Txid) *committer {
-	c := &committer{Executor: x, gates: g, paused: paused}
+	c := &committer{Executor: x, gates: g, paused: paused, slowing: new(atomic.Bool)}
 	c.durable.Store(uint64(resumed))
 	return c
 }
 
-// held reports whether no new batch may begin: during a pause, and while a cluster changes to another version.
-func (c *committer) held() bool { return c.paused.Load() || c.member.leaving() }
+// held reports whether no new batch may begin: during a pause, while a fill catches up, and while a cluster changes to
+// another version.
+func (c *committer) held() bool { return c.paused.Load() || c.slowing.Load() || c.member.leaving() }
 
 // Due reports no time during a pause. The runner asks again after the planning that Resume causes.
 func (c *committer) Due() time.Time {

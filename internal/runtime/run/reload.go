@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -18,8 +19,8 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A reload gives a run another plan within its term. Reload checks the plan while batches run. The term then drains its
-// runner, closes sources, sinks and mirrors, migrates the store in place, and opens them again. The store stays open, so
+// A reload gives a run another plan within its term. Reload fills the new states while batches run. The term then drains
+// its runner, closes sources, sinks and mirrors, switches the store, and opens them again. The store stays open, so
 // readers notice only that Read returns another plan from some txid on.
 
 // Reloaded describes a reload that has taken effect.
@@ -99,14 +100,34 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 
 // Reload makes a run continue with the plan p, which has passed CheckReload, and waits for that. It calls progress,
 // which does not block, with a short description of each step. After an error, the run still has its previous plan, unless
-// it has ended. Calls must not overlap.
-func Reload(s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
-	if db, err := s.store.current(); err == nil {
-		// The base snapshot at the change flushes the memtables, and batches need not wait for most of that.
-		_ = db.Flush(context.Background()) // the store logs its failure
+// it has ended. If ctx ends before the switch, the error is its cause. Concurrent calls take turns.
+func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
+	s.reloads.turn.Lock()
+	defer s.reloads.turn.Unlock()
+	w := new(reloadWork)
+	w.ctx, w.cancel = context.WithCancelCause(ctx)
+	w.reload.Run = migrate.Run{
+		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: progress,
+		Reconnected: reconnectedSinks(PlanOf(s), p),
 	}
+	defer s.store.filling.Store(nil)
+	defer w.stop()
+	for {
+		if err := w.fill(s); err != nil {
+			return Reloaded{}, err
+		}
+		result, err := requestSwitch(s, w)
+		if !errors.Is(err, migrate.ErrFillAgain) {
+			return result, err
+		}
+	}
+}
+
+// requestSwitch has the term switch to the plan of a reload, and waits until its batches run again.
+func requestSwitch(s *Supervisor, w *reloadWork) (Reloaded, error) {
+	progress := w.reload.Progress
 	progress("waiting for the batches in flight")
-	r := &reloadRequest{plan: p, progress: progress, decided: make(chan struct{}), resumed: newEvent()}
+	r := &reloadRequest{plan: w.reload.Plan, work: w, decided: make(chan struct{}), resumed: newEvent()}
 	s.reloads.post(r)
 	select {
 	case <-r.decided:
@@ -115,12 +136,12 @@ func Reload(s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, 
 	if !isClosed(r.decided) {
 		return Reloaded{}, cmp.Or(s.Wait(), errCannotReload("the pipeline has stopped", "start it again"))
 	}
-	if r.err != nil {
-		return Reloaded{}, r.err
-	}
 	progress("opening the sources and sinks")
 	for r.result.Stalled == nil && expires(stalledPoll, r.resumed.c) && !isClosed(s.Done()) {
 		r.result.Stalled = s.health.get().retrying.err
+	}
+	if r.err != nil {
+		return Reloaded{}, r.err
 	}
 	if !isClosed(r.resumed.c) && isClosed(s.Done()) && s.Wait() != nil {
 		return r.result, fmt.Errorf("the change has taken effect, but the new version has stopped: %w", s.Wait())
@@ -131,10 +152,10 @@ func Reload(s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, 
 // stalledPoll is how often a reload checks whether the new plan has failed to open.
 const stalledPoll = 20 * time.Millisecond
 
-// reloadRequest is one call of Reload.
+// reloadRequest asks the term for a switch.
 type reloadRequest struct {
-	plan     *plan.Plan
-	progress func(text string)
+	plan *plan.Plan
+	work *reloadWork
 
 	decided chan struct{} // closed when result and err are set
 	result  Reloaded
@@ -144,6 +165,9 @@ type reloadRequest struct {
 
 // reloads passes requests to the term.
 type reloads struct {
+	turn    sync.Mutex  // held by Reload
+	slowing atomic.Bool // no batch may begin, so that a fill catches up
+
 	mu      sync.Mutex // guards the fields below; a leaf
 	waiting *reloadRequest
 	asked   *event         // fires when one is waiting
@@ -265,7 +289,6 @@ func (t *term) writableStore(ctx context.Context) (db *pebblestate.DB, ok bool, 
 
 // migrateFor adapts the store to the plan of a request. A shutdown interrupts it.
 func (t *term) migrateFor(ctx context.Context, db *pebblestate.DB, r *reloadRequest) (migrate.Result, error) {
-	s := t.s
 	ctx, cancel := t.retrier.interruptible(ctx)
 	defer cancel()
 	if !t.connected {
@@ -273,16 +296,5 @@ func (t *term) migrateFor(ctx context.Context, db *pebblestate.DB, r *reloadRequ
 			return migrate.Result{}, err
 		}
 	}
-	// The run keeps its caches meanwhile, so the computation gets half of the limit.
-	halved := *r.plan
-	if limit := s.cfg.Memory.Limit; limit > 0 {
-		halved.Memory = max(limit/2, plan.MinMemoryLimit)
-	}
-	run := migrate.Run{Plan: &halved, DB: db, Dir: s.cfg.Dir, Logger: s.log, Progress: r.progress}
-	run.Reconnected = reconnectedSinks(PlanOf(s), r.plan)
-	result, err := run.Reload(ctx)
-	if err != nil && ctx.Err() != nil {
-		err = errCannotReload("the pipeline is stopping", "start it again")
-	}
-	return result, err
+	return r.work.switchStore(ctx, db)
 }

@@ -35,6 +35,9 @@ var (
 //
 // Lock order: reopening, then mu.
 type Store struct {
+	// filling is the reload that uses the database concurrently with the term, or nil.
+	filling atomic.Pointer[reloadWork]
+
 	// options are set before the goroutines that read them start.
 	options pebblestate.Options
 	tune    func(*pebblestate.Options)
@@ -128,7 +131,11 @@ func (s *Store) use(ctx context.Context, db *pebblestate.DB) (txstate.Snapshot, 
 }
 
 // detach ends the use of the database and returns it for the caller to close. It returns nil if none is open.
-func (s *Store) detach() *pebblestate.DB { return s.enter(storeClosed, nil) }
+func (s *Store) detach() *pebblestate.DB {
+	db := s.enter(storeClosed, nil)
+	s.filling.Load().stop()
+	return db
+}
 
 // standBy makes a detached store wait for the next term.
 func (s *Store) standBy() { s.enter(storeWaiting, nil) }
@@ -145,6 +152,7 @@ func (s *Store) Reopen(ctx context.Context) (*pebblestate.DB, error) {
 	s.reopening.Lock()
 	defer s.reopening.Unlock()
 	if old, _ := s.replace(nil); old != nil {
+		s.filling.Load().stop()
 		if err := old.Close(); err != nil {
 			s.options.Logger.Warn("closing the store after a failed write", "error", err)
 		}

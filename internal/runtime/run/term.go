@@ -156,6 +156,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	}
 	c := newCommitter(x, g, &s.paused, snap.Txid)
 	c.member, c.zones = s.member, t.zones
+	c.slowing = &s.reloads.slowing
 	c.repair(ms)
 	r, err := runner.New(runner.Config{
 		Coordinator: coordination(p), Snapshot: snap, Executor: c,

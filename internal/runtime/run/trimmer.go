@@ -57,7 +57,9 @@ func (t *trimmer) run(ctx context.Context, last <-chan struct{}) {
 	for failing := false; ; {
 		db, err := t.store.current()
 		if err == nil {
-			err = r.pass(ctx, db)
+			if w := t.store.filling.Load(); w == nil || !w.reload.ReadsLedger() {
+				err = r.pass(ctx, db)
+			}
 			if seen := r.seen; seen.First > 0 {
 				t.status.Store(&seen)
 			}

@@ -1,0 +1,164 @@
+package fill
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// feeder runs records through a plan into a staged store, with one batch for each piece.
+type feeder struct {
+	env      *Env
+	db       *pebblestate.DB
+	x        *exec.Executor
+	queues   []*queue   // as the plan's sources
+	last     batch.Txid // of the last piece
+	rejected int64      // rows, in all pieces
+
+	// These describe the current piece.
+	data []byte
+	rows int
+}
+
+// newFeeder returns a feeder with an empty store. clocks is exec.Overrides.Clocks, and may change between runs.
+func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]int64) (*feeder, error) {
+	db, err := env.Stage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := &feeder{env: env, db: db, data: []byte{}}
+	byID := map[string]*queue{}
+	for _, s := range p.Sources {
+		byID[s.ID] = newQueue(s.ID)
+		f.queues = append(f.queues, byID[s.ID])
+	}
+	cfg := exec.Config{
+		Plan: p, PlanSum: p.Sum(), Build: exec.Build(), DB: db, Shards: db.Shards(), Procs: env.Procs,
+		Now:       time.Now, // clock: no result depends on it
+		Hooks:     exec.Hooks{OnCommit: func(e *txstate.Entry) { f.rejected += e.Counts.Rejected }},
+		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return byID[id], nil }, Clocks: clocks},
+	}
+	env.Memory.Bound(&cfg)
+	f.x = exec.New(cfg)
+	if _, err := f.x.Open(ctx); err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, nil
+}
+
+func (f *feeder) close() error { return errors.Join(f.x.Close(context.Background()), f.db.Close()) }
+
+// errFailed ends the reading of records after a piece has failed.
+var errFailed = errors.New("an earlier piece has failed")
+
+// run computes the records that read adds, in batches with the given timestamp. read calls mayCut wherever a piece may end.
+// If always is set, there is a batch even without records.
+func (f *feeder) run(ctx context.Context, at time.Time, always bool, read func(mayCut func() error) error) error {
+	pieces := func(yield func(txstate.Entry, error) bool) {
+		failed := false
+		err := read(func() error {
+			if !failed && f.env.isFull(f.rows, len(f.data)) {
+				failed = !yield(f.cut(at), context.Cause(ctx))
+			}
+			if failed {
+				return errFailed
+			}
+			return nil
+		})
+		if !failed && (err != nil || f.rows > 0 || always) {
+			yield(f.cut(at), err)
+		}
+	}
+	_, err := f.x.DriveWith(ctx, pieces, exec.DriveOptions{Pending: piecesInFlight})
+	f.data = []byte{}
+	return err
+}
+
+// add adds a record to the current piece. Its value consists of head and body.
+func (f *feeder) add(source int, key, head, body []byte) {
+	start := len(f.data)
+	f.data = append(append(append(f.data, key...), head...), body...)
+	both := slices.Clip(f.data[start:])
+	q := f.queues[source]
+	q.open = append(q.open, batch.Record{Offset: q.end, Key: slices.Clip(both[:len(key)]), Value: both[len(key):]})
+	q.end++
+	f.rows++
+}
+
+// cut ends the current piece, and returns the entry of its batch.
+func (f *feeder) cut(at time.Time) txstate.Entry {
+	f.last++
+	e := txstate.Entry{Txid: f.last, Attempt: batch.Attempt{Epoch: f.x.Epoch(), N: 1}, Time: at}
+	for _, q := range f.queues {
+		if len(q.open) == 0 {
+			q.open = nil
+			continue
+		}
+		r := q.cut()
+		e.Ranges = append(e.Ranges, txstate.RangeEntry{Range: r})
+		if r.Start == 0 {
+			e.Joined = append(e.Joined, q.start)
+		}
+	}
+	f.data = make([]byte, 0, len(f.data)+len(f.data)/8)
+	f.rows = 0
+	return e
+}
+
+// queue is the emitter of one source of a feeder. It has the records of the pieces in flight.
+type queue struct {
+	emitter.Emitter // of a source without records
+	start           batch.Position
+
+	fields []string       // see batch.Chunk
+	open   []batch.Record // of the current piece
+	end    int64          // the offset after them
+
+	mu     sync.Mutex
+	pieces map[int64]*batch.Chunk // by their first offsets
+}
+
+func newQueue(id string) *queue {
+	empty := memsource.New(id)
+	start := empty.Part(batch.Partition{Source: id, Topic: id}).Start
+	return &queue{Emitter: empty.Open(), start: start, pieces: map[int64]*batch.Chunk{}}
+}
+
+// cut makes the records of the current piece readable, and returns their range.
+func (q *queue) cut() batch.Range {
+	r := batch.Range{Partition: q.start.Partition, Start: q.open[0].Offset, End: q.end, LeaderEpoch: batch.NoEpoch}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pieces[r.Start] = &batch.Chunk{Fields: q.fields, Records: q.open}
+	q.open = make([]batch.Record, 0, len(q.open))
+	return r
+}
+
+// Read implements emitter.Emitter.
+func (q *queue) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
+	q.mu.Lock()
+	piece := q.pieces[r.Start]
+	q.mu.Unlock()
+	return yield(piece)
+}
+
+// Ack implements emitter.Emitter.
+func (q *queue) Ack(_ batch.Txid, ranges []batch.Range) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, r := range ranges {
+		if r.Partition == q.start.Partition {
+			delete(q.pieces, r.Start)
+		}
+	}
+}

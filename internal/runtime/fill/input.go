@@ -1,0 +1,252 @@
+package fill
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Input is a state that a step reads.
+type Input struct {
+	Store *pebblestate.DB
+	State string
+	// Convert, if set, returns a stored row as the step takes it.
+	Convert func(row []byte) ([]byte, error)
+
+	// results is the exchange whose results are read. If it is nil, the rows of State are.
+	results *plan.Exchange
+}
+
+// enumerates reports whether an operator computes the input's rows from its state, any number for each key.
+func (in *Input) enumerates() bool { return in.results != nil && query.HasPrivateRows(in.results) }
+
+// takeChange receives the old and the new row of a key. Either may be nil. The arguments are valid only during the call.
+type takeChange func(key, was, is []byte) error
+
+// follower reads some states of one store in rounds. Within a round, they are all of the same txid.
+type follower struct {
+	inputs []Input
+	watch  *pebblestate.Watch
+	pool   *spill.Pool
+
+	was, is *pebblestate.Snapshot // of the previous round and of the current one
+	changed *keyLog               // between was and is
+	next    *keyLog               // since is
+}
+
+// keyLog collects the keys that commits write. Its parts are numbered like follower.inputs.
+type keyLog struct {
+	space *spill.Space
+	keys  *spill.Sorter
+	err   error
+}
+
+// followerMemory bounds the keys and rows that a follower sorts in memory.
+const followerMemory = 4 << 20
+
+// newFollower returns a follower of inputs that have the same store.
+func newFollower(inputs ...Input) *follower {
+	db := inputs[0].Store
+	create := func() (spill.File, error) { return pebblestate.NewFillFile(db) }
+	return &follower{inputs: inputs, watch: pebblestate.NewWatch(db), pool: spill.NewPool(spill.Limits{Budget: followerMemory}, 1, create)}
+}
+
+// begin begins a round.
+func (f *follower) begin() (err error) {
+	log := &keyLog{space: f.pool.NewSpace()}
+	log.keys = log.space.NewSorter()
+	inputOf := map[string]int{}
+	for i, in := range f.inputs {
+		if !in.enumerates() {
+			inputOf[in.State] = i
+			continue
+		}
+		for _, st := range in.results.Private() {
+			inputOf[st.Schema.Name] = i
+		}
+	}
+	f.was = f.is
+	f.changed, f.next = f.next, log
+	f.is, err = f.watch.Advance(func(set *state.WriteSet) {
+		if i, read := inputOf[set.State]; read && log.err == nil {
+			log.err = f.note(log, i, set)
+		}
+	})
+	return err
+}
+
+// note adds the keys of a write set to a log.
+func (f *follower) note(log *keyLog, input int, set *state.WriteSet) error {
+	in := &f.inputs[input]
+	for shard := range set.Shards {
+		for writes, err := range set.Pieces(shard) {
+			if err != nil {
+				return err
+			}
+			for _, w := range writes {
+				if in.results != nil && state.IsIndexKey(w.Key) {
+					if w.Key, err = query.OperatorKey(in.results, w.Key); err != nil {
+						return err
+					}
+				}
+				log.keys.Add(input, spill.Entry{Key: w.Key})
+			}
+		}
+	}
+	return log.space.Err()
+}
+
+// end releases what only the current round has needed.
+func (f *follower) end() {
+	if f.was != nil {
+		f.was.Close() //nolint:errcheck // it only reads
+		f.changed.space.Close()
+	}
+	f.was, f.changed = nil, nil
+}
+
+func (f *follower) close() {
+	f.watch.Close()
+	f.end()
+	if f.is != nil {
+		f.is.Close() //nolint:errcheck // it only reads
+	}
+	f.pool.Close()
+}
+
+// isFirst reports whether the current round reads all rows.
+func (f *follower) isFirst() bool { return f.was == nil }
+
+// read passes on the changes that the current round has for one input. After any number of them, no key of the input's
+// rows occurs twice.
+func (f *follower) read(ctx context.Context, input int, take takeChange) error {
+	in := &f.inputs[input]
+	take = converting(in.Convert, take)
+	switch {
+	case f.isFirst() && in.enumerates():
+		return query.EachResult(ctx, f.is, in.results, query.ResultKeys{ByShard: true}, func(key, row []byte) error {
+			return take(key, nil, row)
+		})
+	case f.isFirst():
+		return readAll(ctx, f.is, in.State, take)
+	case in.enumerates():
+		return f.readResults(ctx, input, take)
+	}
+	return f.eachChanged(ctx, input, func(key []byte) error {
+		was, existed, errWas := f.was.Get(ctx, in.State, key)
+		is, exists, errIs := f.is.Get(ctx, in.State, key)
+		if err := cmp.Or(errWas, errIs); err != nil || existed == exists && bytes.Equal(was, is) {
+			return err
+		}
+		return take(key, was, is)
+	})
+}
+
+func converting(convert func([]byte) ([]byte, error), take takeChange) takeChange {
+	if convert == nil {
+		return take
+	}
+	return func(key, was, is []byte) (err error) {
+		if was != nil {
+			was, err = convert(was)
+		}
+		if is != nil && err == nil {
+			is, err = convert(is)
+		}
+		if err != nil {
+			return err
+		}
+		return take(key, was, is)
+	}
+}
+
+// readAll inserts all rows of a state. It renews its iterator regularly, because that keeps Pebble from freeing memory.
+func readAll(ctx context.Context, snap *pebblestate.Snapshot, name string, take takeChange) error {
+	var position []byte
+	for {
+		var stopped error
+		rows := 0
+		next, err := pebblestate.ReadStored(snap, name, position, func(key, row []byte) bool {
+			if row == nil {
+				row = []byte{}
+			}
+			stopped = take(key, nil, row)
+			rows++
+			return stopped == nil && rows < pieceRows
+		})
+		if err = cmp.Or(stopped, err, context.Cause(ctx)); err != nil || next == nil {
+			return err
+		}
+		position = next
+	}
+}
+
+// eachChanged visits each key of an input that has been written between the two snapshots.
+func (f *follower) eachChanged(ctx context.Context, input int, visit func(key []byte) error) error {
+	log := f.changed
+	if log.err != nil {
+		return log.err
+	}
+	err := eachSum(spill.Reduce(log.keys.Runs(), input), input, func(key []byte, _ int) error {
+		return cmp.Or(visit(key), context.Cause(ctx))
+	})
+	return cmp.Or(log.space.Err(), err)
+}
+
+// eachSum visits each distinct key in a part of sorted runs, with the sum of its tags as signed numbers.
+func eachSum(runs []*spill.Run, part int, visit func(key []byte, sum int) error) error {
+	c := spill.Merge(runs, part)
+	for more := c.Next(); more; {
+		key, sum := c.Key, 0
+		for ; more && bytes.Equal(c.Key, key); more = c.Next() {
+			sum += int(int8(c.Tag))
+		}
+		if err := visit(key, sum); err != nil {
+			return err
+		}
+	}
+	return c.Err()
+}
+
+// readResults compares the results that an operator has for its changed keys in the two snapshots. All retractions come
+// first, because a row may have moved from one of the operator's keys to another.
+func (f *follower) readResults(ctx context.Context, input int, take takeChange) error {
+	results := f.changed.space.NewSorter()
+	var entry []byte
+	collect := func(snap *pebblestate.Snapshot, weight int8) error {
+		keys := func(visit func(key []byte) error) error { return f.eachChanged(ctx, input, visit) }
+		return query.EachResultOf(ctx, snap, f.inputs[input].results, keys, func(key, row []byte) error {
+			entry = append(enc.AppendBytes(entry[:0], key), row...)
+			results.Add(0, spill.Entry{Tag: byte(weight), Key: entry})
+			return nil
+		})
+	}
+	if err := cmp.Or(collect(f.was, -1), collect(f.is, 1)); err != nil {
+		return err
+	}
+	runs := spill.Reduce(results.Runs(), 0)
+	pass := func(sign int, take func(key, row []byte) error) error {
+		return eachSum(runs, 0, func(entry []byte, weight int) error {
+			r := enc.NewReader(entry)
+			key := r.Bytes()
+			for range weight * sign {
+				if err := take(key, r.Rest()); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	err := pass(-1, func(key, row []byte) error { return take(key, row, nil) })
+	if err == nil {
+		err = pass(1, func(key, row []byte) error { return take(key, nil, row) })
+	}
+	return cmp.Or(f.changed.space.Err(), err)
+}

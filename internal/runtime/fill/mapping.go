@@ -1,0 +1,115 @@
+package fill
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// MapRow converts a row of a state. Rows with different keys must get different keys. The results need to be valid only
+// until the next call.
+type MapRow = func(key, row []byte) (newKey, newRow []byte, _ error)
+
+// Mapping fills a state with one row for each row of another.
+type Mapping struct {
+	env      *Env
+	follower *follower
+	subject  string
+	convert  MapRow
+	db       *pebblestate.DB
+	name     string
+
+	// These describe the current piece.
+	shards      [][]state.Write
+	rows, bytes int
+}
+
+// NewMapping returns the step that fills the named state of a staged store. subject says for people what that is.
+func NewMapping(env *Env, from Input, convert MapRow, into *pebblestate.DB, name, subject string) *Mapping {
+	return &Mapping{
+		env: env, follower: newFollower(from), subject: subject, convert: convert, db: into, name: name,
+		shards: make([][]state.Write, into.Shards()),
+	}
+}
+
+// Close releases the step's snapshot.
+func (m *Mapping) Close() error {
+	m.follower.close()
+	return nil
+}
+
+// Round brings the state up to date.
+func (m *Mapping) Round(ctx context.Context) error {
+	f := m.follower
+	defer f.end()
+	if err := f.begin(); err != nil {
+		return err
+	}
+	var read *meter
+	if f.isFirst() {
+		read = &meter{report: m.env.Progress, subject: m.subject}
+		if err := read.expect(ctx, f.is, f.inputs[0].State); err != nil {
+			return err
+		}
+		read.show()
+	}
+	err := f.read(ctx, 0, func(key, was, is []byte) error {
+		read.count()
+		if err := m.change(key, was, is); err != nil {
+			return phrase.Errorf("%s: %w", phrase.State(m.name), err)
+		}
+		if !m.env.isFull(m.rows, m.bytes) {
+			return nil
+		}
+		return m.commit(ctx)
+	})
+	if err != nil || m.rows == 0 {
+		return err
+	}
+	return m.commit(ctx)
+}
+
+// change adds the writes for one changed row to the piece.
+func (m *Mapping) change(key, was, is []byte) error {
+	var newKey []byte
+	if is != nil {
+		mapped, row, err := m.convert(key, is)
+		if err != nil {
+			return err
+		}
+		newKey = m.add(state.Set, mapped, row)
+	}
+	if was == nil {
+		return nil
+	}
+	oldKey, _, err := m.convert(key, was)
+	if err == nil && (is == nil || !bytes.Equal(oldKey, newKey)) {
+		m.add(state.Delete, oldKey, nil)
+	}
+	return err
+}
+
+// add adds a write to the piece, and returns its copy of the key.
+func (m *Mapping) add(op state.Op, key, row []byte) []byte {
+	both, shard := slices.Concat(key, row), state.ShardOf(key, len(m.shards))
+	m.shards[shard] = append(m.shards[shard], state.Write{Op: op, Key: both[:len(key)], Value: both[len(key):]})
+	m.rows++
+	m.bytes += len(both)
+	return both[:len(key)]
+}
+
+func (m *Mapping) commit(ctx context.Context) error {
+	set := &state.WriteSet{State: m.name, Shards: m.shards}
+	for _, writes := range set.Shards {
+		slices.SortFunc(writes, func(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) })
+	}
+	m.shards = make([][]state.Write, len(m.shards))
+	m.rows, m.bytes = 0, 0
+	_, last := m.db.Ledger()
+	return m.db.Commit(ctx, []pebblestate.Commit{{Entry: txstate.Entry{Txid: last + 1}, Sets: []*state.WriteSet{set}}})
+}

@@ -1,0 +1,110 @@
+package fill
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Operators computes the states of a plan from a plan.Deriver.
+type Operators struct {
+	feeder    *feeder
+	plan      *plan.Plan
+	subject   string
+	clocks    map[string]int64
+	followers []*follower // one for each store
+}
+
+// NewOperators returns the step for a plan. inputOf locates the state of each of its sources. subject says for people
+// what is filled.
+func NewOperators(ctx context.Context, env *Env, p *plan.Plan, subject string, inputOf func(state string) Input) (_ *Operators, err error) {
+	o := &Operators{plan: p, subject: subject, clocks: map[string]int64{}}
+	if o.feeder, err = newFeeder(ctx, env, p, o.clocks); err != nil {
+		return nil, err
+	}
+	for _, s := range p.Sources {
+		in := inputOf(s.Results.Rows().Schema.Name)
+		in.results = s.Results
+		if i := slices.IndexFunc(o.followers, func(f *follower) bool { return f.inputs[0].Store == in.Store }); i >= 0 {
+			o.followers[i].inputs = append(o.followers[i].inputs, in)
+		} else {
+			o.followers = append(o.followers, newFollower(in))
+		}
+	}
+	return o, nil
+}
+
+// Store returns the staged store that has the results.
+func (o *Operators) Store() *pebblestate.DB { return o.feeder.db }
+
+// Close closes that store.
+func (o *Operators) Close() error {
+	for _, f := range o.followers {
+		f.close()
+	}
+	return o.feeder.close()
+}
+
+// Round brings the results up to date. at is the timestamp of its batches, and clocks has the time of each operator that
+// follows the clock, by the name of its state. Neither may go back.
+func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]int64) error {
+	maps.Copy(o.clocks, clocks)
+	for _, f := range o.followers {
+		defer f.end()
+		if err := f.begin(); err != nil {
+			return err
+		}
+	}
+	first := o.feeder.last == 0
+	var m *meter
+	if first {
+		var err error
+		if m, err = o.newMeter(ctx); err != nil {
+			return err
+		}
+	}
+	// A batch without records still creates the rows of totals, and fires timers.
+	return o.feeder.run(ctx, at, first || len(clocks) > 0, func(mayCut func() error) error {
+		for _, f := range o.followers {
+			for i := range f.inputs {
+				if err := f.read(ctx, i, o.adder(&f.inputs[i], m, mayCut)); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func (o *Operators) newMeter(ctx context.Context) (*meter, error) {
+	m := &meter{report: o.feeder.env.Progress, subject: o.subject}
+	for _, f := range o.followers {
+		for _, in := range f.inputs {
+			if err := m.expect(ctx, f.is, in.State); err != nil {
+				return nil, err
+			}
+		}
+	}
+	m.show()
+	return m, nil
+}
+
+// adder returns the function that adds the changes of an input to the current piece.
+func (o *Operators) adder(in *Input, m *meter, mayCut func() error) takeChange {
+	source := slices.IndexFunc(o.plan.Sources, func(s *plan.Source) bool { return s.Results == in.results })
+	retracted, inserted := []byte{plan.ResultRetracted}, []byte{plan.ResultInserted}
+	return func(key, was, is []byte) error {
+		if was != nil {
+			o.feeder.add(source, key, retracted, was)
+		}
+		if is != nil {
+			o.feeder.add(source, key, inserted, is)
+		}
+		m.count()
+		return mayCut()
+	}
+}

@@ -1,0 +1,66 @@
+package fill
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
+)
+
+const (
+	// shortRound is the duration of a round after which another would gain little.
+	shortRound = 25 * time.Millisecond
+	// tolerableRound is the longest that batches wait for, rather than being slowed down.
+	tolerableRound = 250 * time.Millisecond
+	// maxSlowdown limits how often the time of the batches is halved. The rounds may be long for another reason.
+	maxSlowdown = 3
+	// turn is for how long batches that are slowed down run at a time.
+	turn = 50 * time.Millisecond
+)
+
+// CatchUp runs rounds for as long as they get shorter. If they stay long, it slows the batches down, by calling hold with
+// true and false in turn. The batches are not held when it returns.
+func CatchUp(env *Env, round func() error, hold func(bool)) error {
+	previous, slowdown := time.Duration(math.MaxInt64), 0
+	for {
+		began := time.Now() // clock: no result depends on the number of rounds
+		stop := slowDown(slowdown, hold)
+		err := round()
+		stop()
+		took := time.Since(began) // clock: likewise
+		switch {
+		case err != nil || took <= shortRound:
+			return err
+		case took < previous-previous/4:
+		case took <= tolerableRound || slowdown == maxSlowdown:
+			return nil
+		default:
+			slowdown++
+		}
+		previous = took
+		if slowdown > 0 {
+			env.Progress("catching up with the batches, which are slowed down because rows change faster than they are filled")
+		} else {
+			env.Progress("catching up with the batches")
+		}
+	}
+}
+
+// slowDown lets the batches run for one of every 2^level turns, until stop is called.
+func slowDown(level int, hold func(bool)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var holding sync.WaitGroup
+	holding.Go(func() {
+		for level > 0 && delay.Sleep(ctx, turn) == nil {
+			hold(true)
+			_ = delay.Sleep(ctx, turn<<level-turn) // the loop checks ctx
+			hold(false)
+		}
+	})
+	return func() {
+		cancel()
+		holding.Wait()
+	}
+}

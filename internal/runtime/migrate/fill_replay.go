@@ -1,0 +1,72 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// addReplay adds the step that fills states from the recorded batches.
+func (f *filling) addReplay(ctx context.Context) error {
+	db, replay, err := f.newReplay(ctx)
+	if err != nil {
+		return err
+	}
+	f.steps = append(f.steps, replay)
+	f.provide(db, f.edits.Refill...)
+	f.edits.Replayed = db
+	return nil
+}
+
+// closerFunc is an io.Closer that cannot fail.
+type closerFunc func()
+
+func (c closerFunc) Close() error {
+	c()
+	return nil
+}
+
+// newReplay returns a step that reruns the ledger with the changed pipeline, and the store of its results.
+func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) {
+	db, err := f.stage(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	o := replay.Options{Store: f.db, Procs: f.env.Procs}
+	stop := sync.OnceFunc(f.o.Progress.Watch(&o))
+	f.closers = append(f.closers, closerFunc(stop))
+	limited, e := *f.Plan, &f.edits
+	limited.Memory = f.env.Memory.Limit
+	filler, err := replay.NewFiller(ctx, &limited, o, replay.Refilling{
+		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
+		Note: func(text string) { f.notef("%s", text) },
+	})
+	round := func(ctx context.Context, last bool) error {
+		_, clocks, err := f.clocks(ctx, f.Plan, last)
+		if err != nil {
+			return err
+		}
+		if !last {
+			return f.explainReplay(filler.Advance(ctx, db, clocks))
+		}
+		defer stop()
+		return f.explainReplay(filler.Finish(ctx, db, clocks))
+	}
+	return db, round, f.explainReplay(err)
+}
+
+// explainReplay words the error of a replay for a migration. It returns nil for nil.
+func (m *migration) explainReplay(err error) error {
+	if err != nil && batch.CodeOf(err) == batch.CodeBadRecord {
+		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
+	}
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
+		e.Remedy += "; or --from-input reads what the sources still hold"
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/fill"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// addDerivation adds the step that fills states from stored rows.
+func (f *filling) addDerivation(ctx context.Context) error {
+	states := definition.DerivedStates(f.Plan, f.r.Resolution)
+	var d *plan.Plan
+	var tolerated []plan.Tolerated
+	if f.Plan.IsSQL() && stopsAtFailures(f.Plan) {
+		d, tolerated = f.Plan.Deriver.Tolerant(states)
+	} else {
+		d = f.Plan.Deriver.States(states)
+	}
+	db, err := f.addOperators(ctx, withPoliciesOf(f.Plan, d), f.inputOf)
+	if err != nil {
+		return err
+	}
+	f.provide(db, f.edits.Refill...)
+	f.steps = append(f.steps, func(ctx context.Context, last bool) error {
+		if !last {
+			return nil
+		}
+		return f.checkFailures(ctx, db, d, tolerated)
+	})
+	return nil
+}
+
+// addOperators adds the step that runs a plan of a plan.Deriver, and returns the store of its results.
+func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(string) fill.Input) (*pebblestate.DB, error) {
+	operators, err := fill.NewOperators(ctx, &f.env, d, f.subject(), inputOf)
+	if err != nil {
+		return nil, err
+	}
+	f.closers = append(f.closers, operators)
+	f.steps = append(f.steps, func(ctx context.Context, last bool) error {
+		at, clocks, err := f.clocks(ctx, d, last)
+		if err != nil {
+			return err
+		}
+		return f.explain(operators.Round(ctx, at, clocks))
+	})
+	return operators.Store(), nil
+}
+
+// subject names what is filled, as the pipeline's file does.
+func (f *filling) subject() string {
+	var names []string
+	for _, name := range f.r.Refill {
+		if f.r.Roles.Is(name, plan.RoleNamed) {
+			names = append(names, name)
+		}
+	}
+	for _, s := range f.r.Resends {
+		names = append(names, s.Name)
+	}
+	const most = 3
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return cmp.Or(strings.Join(names, ", "), "the new states")
+}
+
+// checkFailures returns the error for a row that still fails after the last round.
+func (f *filling) checkFailures(ctx context.Context, db *pebblestate.DB, d *plan.Plan, tolerated []plan.Tolerated) error {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	for _, t := range tolerated {
+		rows, fails, err := failing.Read(ctx, snap, t.State)
+		if err != nil {
+			return err
+		}
+		if !fails {
+			continue
+		}
+		err = f.explain(t.Stop(rows))
+		if sources := f.uncopied(d); sources != nil {
+			return &uncopiedError{err, slices.Concat(sources, f.r.copied)}
+		}
+		return err
+	}
+	return nil
+}
+
+func stopsAtFailures(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
+}
+
+// withPoliciesOf gives a derivation the name and the policies for bad rows of its pipeline.
+func withPoliciesOf(pl, d *plan.Plan) *plan.Plan {
+	// A row that a step fails on stops the migration if it would stop a run. Otherwise it is left out.
+	onBad := plan.Skip
+	if stopsAtFailures(pl) {
+		onBad = plan.Stop
+	}
+	for _, s := range d.Sources {
+		s.OnBad = onBad
+	}
+	for _, p := range pl.StepPolicies {
+		if p.OnBad == plan.DeadLetter {
+			p.OnBad = plan.Skip
+		}
+		d.StepPolicies = append(d.StepPolicies, p)
+	}
+	d.Name = pl.Name
+	return d
+}
+
+// explain words the error of a derivation as the pipeline's file does. It removes the txid and the offset, which are
+// not the pipeline's.
+func (m *migration) explain(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		e.Partition.Topic = "" // the sources of a derivation are the pipeline's stages
+		if x := m.Plan.Outline.InternalOf(e.Partition.Source); x != nil {
+			e.Partition.Source = x.Name
+		}
+		*e = *m.Plan.ForUser(*e)
+		e.Txid, e.Partition, e.Offset = 0, batch.Partition{}, batch.NoOffset
+	}
+	return err
+}

@@ -1,0 +1,108 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// errStoreClosing is why a fill ends when its store is closed or reopened.
+var errStoreClosing = errors.New("the store is being closed")
+
+// reloadWork is the migration of one reload. The caller of Reload fills, the term switches, and whoever closes the store
+// stops it first.
+type reloadWork struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	mu     sync.Mutex // held while the migration works
+	reload migrate.Reload
+}
+
+// stop ends the work, and waits until it no longer uses the store. It does nothing for nil.
+func (w *reloadWork) stop() {
+	if w == nil {
+		return
+	}
+	w.cancel(errStoreClosing)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reload.Close()
+}
+
+// fill computes the new rows while batches run. If none can run at present, it leaves that to the switch.
+func (w *reloadWork) fill(s *Supervisor) (err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	x := s.health.get().term.get().exec
+	if x == nil {
+		return nil
+	}
+	s.store.filling.Store(w)
+	if w.reload.DB, err = s.store.current(); err != nil {
+		return err
+	}
+	return w.explain(w.reload.Fill(w.ctx, runningBatches{s, x}))
+}
+
+// switchStore changes the store while the batches wait. It ends with ctx too.
+func (w *reloadWork) switchStore(ctx context.Context, db *pebblestate.DB) (migrate.Result, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer context.AfterFunc(ctx, func() { w.cancel(errStoreClosing) })()
+	if err := w.ctx.Err(); err != nil {
+		return migrate.Result{}, w.explain(err)
+	}
+	w.reload.DB = db
+	result, err := w.reload.Switch(w.ctx)
+	return result, w.explain(err)
+}
+
+// explain replaces an error by the reason why the work was interrupted, if it was.
+func (w *reloadWork) explain(err error) error {
+	switch cause := context.Cause(w.ctx); {
+	case err == nil || cause == nil:
+		return err
+	case errors.Is(cause, errStoreClosing):
+		return errCannotReload("the pipeline is stopping, or is reopening its store", "reload it when it runs again")
+	default:
+		return cause
+	}
+}
+
+// runningBatches implements migrate.Batches.
+type runningBatches struct {
+	s *Supervisor
+	x *exec.Executor
+}
+
+func (b runningBatches) Hold(held bool) {
+	b.s.reloads.slowing.Store(held)
+	b.x.Wake()
+}
+
+func (b runningBatches) Copy(ctx context.Context, p *plan.Plan) (copies []migrate.Copy, _ error) {
+	if b.s.paused.Load() { // the batches would never reach the position of a copy
+		return nil, nil
+	}
+	for _, sources := range p.ReceivedByServer() {
+		for _, in := range b.x.Inboxes() {
+			if in.Name() != sources[0].Server.Name() {
+				continue
+			}
+			staged, err := in.Stage(ctx, sources)
+			if err != nil {
+				return copies, err
+			}
+			if staged != nil {
+				copies = append(copies, staged)
+			}
+		}
+	}
+	return copies, nil
+}
