@@ -251,7 +251,11 @@ func (f *fencedFile) WriteAt(p []byte, off int64) (n int, err error) {
 
 // Preallocate does nothing on a device that is nearly full. Pebble preallocates more than a memtable for each log, which
 // only makes syncs faster. That space must not come out of the reserve, or out of what the flush of the memtables needs.
+// On a file system in memory, it would only waste that memory.
 func (f *fencedFile) Preallocate(offset, length int64) error {
+	if platform.InMemory(f.Fd()) {
+		return nil
+	}
 	needed := f.fence.reserve + (1+MemTables)*length
 	if usage, err := f.fence.GetDiskUsage(f.fence.dir); err == nil && usage.AvailBytes < uint64(needed) {
 		return nil

@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"errors"
+	"math"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -93,7 +94,7 @@ type preallocatingFile struct {
 	free *atomic.Uint64
 }
 
-func (preallocatingFile) Fd() uintptr { return 0 } // Pebble preallocates only for a file that has one
+func (preallocatingFile) Fd() uintptr { return math.MaxInt32 } // Pebble preallocates only for a file that has one
 
 func (f preallocatingFile) Preallocate(_, length int64) error {
 	f.free.Add(-min(uint64(length), f.free.Load()))

@@ -251,3 +251,13 @@ func TestJournalDamaged(t *testing.T) {
 		wantCode(t, err, batch.CodeStoreDamaged, "the journal in postgres")
 	}
 }
+
+func TestJournalHasStagedStates(t *testing.T) {
+	j := newJournal(t)
+	o := j.options(vfs.NewMem())
+	o.streamBytes = 100
+	host := mustOpen(t, o)
+	j.want = fillAndSwitch(t, host)
+	mustClose(t, host)
+	j.holds(vfs.NewMem())
+}

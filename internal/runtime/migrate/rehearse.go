@@ -3,19 +3,19 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Types do not show whether a table takes the rows of a changed query: a constraint or a length can refuse one. So
@@ -66,7 +66,7 @@ func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sin
 		return out
 	}
 	out.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {
-		return m.encodeResent(f, def.State, slices.Index(m.Plan.Sinks, s), yield)
+		return deliver.Encode(m.Plan, s, def.State, resentChanges(f.refilled(def.State)), yield)
 	})
 	out.Stream.Room = m.memory().Limit / 4
 	return out
@@ -86,55 +86,17 @@ func (r *resolution) awaitsInput(sinkName string) bool {
 	})
 }
 
-// rehearsedBytes is the size of the stored rows that are encoded at once.
-const rehearsedBytes = 256 << 10
-
-// encodeResent passes the rows of a sink's refilled state through the stage that makes its records.
-func (m *migration) encodeResent(f *switchRows, state string, sinkIndex int, yield func(sink.Part) bool) error {
-	holdsState := func(x *plan.Exchange) bool { return x.OwnState() != nil && x.OwnState().Schema.Name == state }
-	task := m.Plan.Exchanges[slices.IndexFunc(m.Plan.Exchanges, holdsState)].Next()
-	var piece []pebblestate.Row
-	size := 0
-	flush := func() (more bool, _ error) {
-		tc := &plan.TaskContext{
-			Batch: &batch.Batch{Time: m.now}, OnBad: plan.Skip, Silent: true, EventTime: txstate.NoTime,
-			Sinks: make([]*sink.Buffer, len(m.Plan.Sinks)),
-		}
-		if err := runResent(task, tc, piece); err != nil {
-			return false, err
-		}
-		piece, size = nil, 0
-		return tc.Sinks[sinkIndex] == nil || yield(sink.Part{Records: tc.Sinks[sinkIndex].Records}), nil
-	}
-	for row, err := range f.refilled(state) {
-		if err != nil {
-			return err
-		}
-		piece = append(piece, row)
-		size += len(row.Key) + len(row.Value)
-		if size < rehearsedBytes {
-			continue
-		}
-		if more, err := flush(); !more {
-			return err
+// resentChanges yields what the first batch makes of the rows of a sink's filled state.
+func resentChanges(stored rows) iter.Seq2[deliver.StoredRow, error] {
+	return func(yield func(deliver.StoredRow, error) bool) {
+		for row, err := range stored {
+			resent := deliver.StoredRow{Key: row.Key}
+			if err == nil {
+				resent.Change, err = upsert.Resent(row.Value)
+			}
+			if !yield(resent, err) {
+				return
+			}
 		}
 	}
-	_, err := flush()
-	return err
-}
-
-func runResent(task plan.StageTask, tc *plan.TaskContext, rows []pebblestate.Row) error {
-	if err := task.Begin(tc); err != nil {
-		return err
-	}
-	for _, row := range rows {
-		change, err := upsert.Resent(row.Value)
-		if err == nil && len(change.Row) > 0 {
-			err = task.Row(row.Key, change.Append(nil))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return task.End()
 }

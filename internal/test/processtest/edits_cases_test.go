@@ -39,7 +39,7 @@ func (s *scenario) mustEdit(by func(*sqlFile) error, edit func(*sqlFile)) {
 	s.t.Helper()
 	edited := s.file.clone()
 	edit(edited)
-	s.must(by(edited))
+	s.must(s.applyBy(by, edited))
 	s.adopt(edited)
 }
 
@@ -116,7 +116,7 @@ func TestSinkWaitsForTheTableThatIsAddedWithIt(t *testing.T) {
 	quietly := func(f *sqlFile) error { return s.refusalOf(s.replicas[0], "reload", f) }
 	s.mustEdit(quietly, func(f *sqlFile) {
 		unmatched := shape{columns: "id, k, v", from: "totals a WHERE NOT EXISTS (SELECT 1 FROM t2 b WHERE b.id = a.id)"}
-		sink := statement{kind: sinkStatement, name: "unmatched", options: to.options, query: unmatched}
+		sink := statement{kind: sinkStatement, name: "unmatched", options: to.options, query: unmatched, reads: []string{"t2"}}
 		f.statements = append(f.statements, s.data.declaration("t2"), sink)
 	})
 	s.check()

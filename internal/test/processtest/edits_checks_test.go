@@ -113,8 +113,9 @@ func answerOf(ctx context.Context, conn *pgx.Conn, query string) ([]string, erro
 }
 
 // checkSinks waits until each destination has its rows. If no input has changed since its sink was added, it must never
-// have had any others.
+// have had any others. A sink of PostgreSQL's tables may only have had rows that some transaction has left.
 func (s *scenario) checkSinks() {
+	s.noteTruths()
 	for _, st := range s.file.all(sinkStatement) {
 		to := s.data.destinations[st.name]
 		want := s.data.rows(s.file.forPostgres(st.selectText()))
@@ -130,6 +131,11 @@ func (s *scenario) checkSinks() {
 		untrue := func(row string) bool { return !slices.Contains(want, row) }
 		if !to.checked && !s.step.wrote && slices.ContainsFunc(ever, untrue) {
 			s.t.Fatalf("sink %s has written rows that were never true:\n got %q\nwant %q", st.name, ever, want)
+		}
+		for _, row := range ever {
+			if !to.unordered && !slices.Contains(to.truths, row) {
+				s.t.Fatalf("sink %s has written the row %q, which its query has never had", st.name, row)
+			}
 		}
 		to.checked = true
 	}

@@ -198,6 +198,9 @@ type destination struct {
 	// read returns the current rows as rowsOf does, and all rows that the destination is known to have had.
 	read    func() (current, ever []string)
 	checked bool // after an earlier step
+
+	truths    []string // the rows that the sink's queries have had after any transaction
+	unordered bool     // one of them has read Kafka, so its input can have been in other states too
 }
 
 var destinationKinds = []func(d *dataset, name string) *destination{

@@ -210,7 +210,7 @@ func (s *scenario) leader() (leader *replica) {
 
 // command runs a command on a replica's file and directory. It does so in this process, which costs much less.
 func (s *scenario) command(r *replica, name string, flags ...string) (code int, output string) {
-	out, err := os.Create(r.file + ".out") // unlike a buffer, it may be written concurrently
+	out, err := os.CreateTemp(filepath.Dir(r.file), "out") // unlike a buffer, it may be written concurrently
 	s.must(err)
 	defer out.Close()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)

@@ -40,6 +40,9 @@ func (s *scenario) createTables() {
 	transports := []transport{changeEvents, appendedEvents}
 	if s.mode != onCluster {
 		transports = append(transports, replication, replication)
+		if s.oneIn(3) { // then every row that a sink gets can be checked
+			transports = []transport{replication}
+		}
 	}
 	for _, name := range tableNames {
 		s.data.createTable(name, pick(s.rng, transports))
@@ -54,6 +57,7 @@ func (s *scenario) write() {
 	s.step.wrote = true
 	for _, name := range tableNames {
 		s.data.write(s.rng, name, 1+s.rng.IntN(4))
+		s.noteTruths()
 	}
 }
 
@@ -100,7 +104,16 @@ func (s *scenario) editMethods() []editMethod {
 	rollOut := editMethod{"restarting", (*scenario).rollOut}
 	migrate := editMethod{"migrate", (*scenario).migrate}
 	if s.mode == alone {
-		return []editMethod{reload, reload, reload, rollOut, migrate, {"a killed reload", (*scenario).killReload}}
+		busy := editMethod{"a reload during writes", (*scenario).reloadWhileWriting}
+		return []editMethod{
+			reload, busy, busy, busy, rollOut, migrate,
+			{"two reloads", (*scenario).reloadTwice},
+			{"a killed reload", (*scenario).killReload},
+			{"a killed fill", (*scenario).killFill},
+		}
+	}
+	if s.mode == withStandby {
+		return []editMethod{rollOut, rollOut, migrate, {"a killed takeover", (*scenario).killTakeover}}
 	}
 	return []editMethod{rollOut, rollOut, rollOut, migrate}
 }
@@ -110,7 +123,7 @@ func (s *scenario) edit() {
 	kinds, edited := s.nextEdit()
 	by := pick(s.rng, s.editMethods())
 	s.t.Logf("%s, by %s:\n%s", strings.Join(kinds, "; "), by.name, s.file.diff(edited))
-	err := by.apply(s, edited)
+	err := s.applyBy(func(f *sqlFile) error { return by.apply(s, f) }, edited)
 	for _, kind := range kinds {
 		s.edits.add(kind, err == nil)
 	}
@@ -119,6 +132,13 @@ func (s *scenario) edit() {
 		return
 	}
 	s.adopt(edited)
+}
+
+func (s *scenario) applyBy(apply func(*sqlFile) error, edited *sqlFile) error {
+	s.applying = edited
+	defer func() { s.applying = nil }()
+	s.noteTruths()
+	return apply(edited)
 }
 
 // adopt notes that another version runs.
@@ -140,6 +160,11 @@ func (s *scenario) perhapsWrite() {
 func (s *scenario) refusalOf(r *replica, command string, edited *sqlFile) error {
 	s.install(r, edited)
 	code, out := s.command(r, command)
+	return s.refusal(r, command, code, out)
+}
+
+// refusal is refusalOf for a command that has ended.
+func (s *scenario) refusal(r *replica, command string, code int, out string) error {
 	if code == 0 {
 		return nil
 	}

@@ -69,6 +69,8 @@ type scenario struct {
 	edits *tally
 
 	file     *sqlFile // the version that runs
+	applying *sqlFile // the version of the edit in progress, or nil
+	detours  int      // see reloadTwice
 	replicas []*replica
 	replayer *replica // has replayed the batches of this version; nil if none has yet
 	step     effects  // of the current step

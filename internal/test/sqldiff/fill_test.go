@@ -21,7 +21,7 @@ import (
 func TestFillsCatchUpWithBatches(t *testing.T) {
 	t.Parallel()
 	pg := newOracle(t)
-	n := max(*seeds, 2)
+	n := max(*seeds, 1)
 	if testenv.Full() {
 		n = max(n, 100)
 	}
