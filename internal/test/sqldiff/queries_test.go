@@ -470,6 +470,11 @@ func (g *generator) window(k kind, own []column, partition, total string) string
 	case n < 5:
 		return oneOf(g, "lag(", "lead(") + value + oneOf(g, "", ", 2", ", 1, "+g.expr(k, 0, 0, own)) + ") OVER (" + total + ")"
 	case n == 5:
+		// PostgreSQL gives null for a frame that ends in ties and lacks the current row, although other rows remain.
+		hasCurrent := strings.Contains(rows, "CURRENT ROW") || strings.Contains(rows, "PRECEDING") && strings.Contains(rows, "FOLLOWING")
+		if !hasCurrent {
+			rows = strings.Replace(rows, "EXCLUDE TIES", "EXCLUDE GROUP", 1) // which means the same there
+		}
 		return oneOf(g, "first_value("+value, "last_value("+value, "nth_value("+value+", 2") + ") OVER (" + oneOf(g, total, rows) + ")"
 	}
 	frames := []string{partition, tied, rows, rows, tied + " GROUPS" + between("1", "2")}
