@@ -82,7 +82,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	}
 	h.freshness = run.NewFreshness(h.run)
 	h.sql = sync.OnceValue(func() query.SQL {
-		return query.NewSQL(query.NewAnswers(pl), query.SQLOptions{Dir: h.Dir(), Memory: query.SQLMemory(memory.Limit)})
+		return query.NewSQL(query.NewAnswers(pl), query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memory.Limit)})
 	})
 	return h, nil
 }

@@ -20,7 +20,7 @@ type viewDecoder[T any] struct {
 }
 
 func newViewDecoder[T any](h *Handle, view string) *viewDecoder[T] {
-	return &viewDecoder[T]{view: view, limit: query.SQLMemory(h.memoryLimit)}
+	return &viewDecoder[T]{view: view, limit: query.ResultMemory(h.memoryLimit)}
 }
 
 // match assigns columns to the fields of T.

@@ -50,7 +50,7 @@ func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte
 // a Scan. The arguments of take are valid only during the call, which must not wait.
 //
 // When take returns false, ReadStored returns the position from which another call continues. That is nil at the end,
-// and for the first call.
+// and for the first call. Without its last byte, it is the position of the row for which take has returned false.
 func ReadStored(s *Snapshot, name string, position []byte, take func(key, value []byte) bool) (next []byte, _ error) {
 	t := s.v.states[name]
 	if t == nil {

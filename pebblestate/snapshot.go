@@ -15,6 +15,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -106,11 +107,19 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 		m.held, m.rowsAhead, m.bytesAhead = new(int), aheadMax, aheadBytes
 		if ahead != nil {
 			*ahead = 0
-			m.held, m.rowsAhead, m.bytesAhead = ahead, aheadMax/4, aheadBytes/4
+			m.held = ahead
+		}
+		m.reader, m.memory = quota.ReaderOf(ctx), quota.Open(ctx)
+		defer m.memory.Release()
+		if ahead != nil || m.reader != nil {
+			m.rowsAhead, m.bytesAhead = aheadMax/4, aheadBytes/4
 		}
 		err := m.open()
 		for err == nil && len(m.cursors) > 0 {
-			row := m.cursors[0].rows[0]
+			var row Row
+			if row, err = m.first(); err != nil {
+				break
+			}
 			if row.Value, err = s.db.whole(s.v, t, row.Value); err == nil && detached {
 				err = m.detach()
 			}
@@ -121,9 +130,12 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 				_ = m.detach() // the caller has what it wanted
 				return
 			}
-			err = m.advance()
+			m.advance()
 		}
-		if err := s.db.failedRead(cmp.Or(err, m.detach())); err != nil {
+		if m.refused == nil {
+			err = s.db.failedRead(cmp.Or(err, m.detach()))
+		}
+		if err != nil {
 			yield(Row{}, err)
 		}
 	}
@@ -165,7 +177,8 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 }
 
 // merge brings the shards of a state, each sorted by key, into one order. A single iterator of Pebble serves all:
-// it fetches some rows of a shard ahead, the more the further that shard has been read.
+// it fetches some rows of a shard ahead, the more the further that shard has been read. Of the row after
+// those it keeps only the key, so a large value is not read before its turn.
 type merge struct {
 	ctx      context.Context
 	snap     *pebble.Snapshot
@@ -177,7 +190,11 @@ type merge struct {
 	key      []byte
 
 	rowsAhead, bytesAhead int  // the most that it fetches of one shard
-	held                  *int // the sum of cursor.size
+	held                  *int // the bytes of the cursors
+	widest                int  // the longest value that has been left out
+	reader                *quota.Reader
+	memory                quota.Account
+	refused               error // by memory, which is not a failure of the store
 }
 
 // cursor holds the next rows of a shard; it is never empty while it is in the heap.
@@ -185,8 +202,9 @@ type cursor struct {
 	shard int
 	ahead int   // rows to be fetched next
 	rows  []Row // fetched and not yet yielded
-	size  int   // of the last fetch, in bytes
-	ended bool  // nothing lies behind rows
+	room  int   // the number of rows that the last fetch has allocated
+	// more says that the last of rows has only its key. The next fetch begins there.
+	more bool
 }
 
 const (
@@ -194,7 +212,10 @@ const (
 	aheadMax = 512
 	// aheadBytes bounds what is fetched of one shard, so that a scan of large rows holds only a few megabytes.
 	aheadBytes = 32 << 10
-	rowSize    = 48 // of a Row, without its key and value
+	// When readers are short of memory, these apply in place of aheadMax and aheadBytes.
+	crowdedRows  = 6
+	crowdedBytes = 512
+	rowSize      = 48 // of a Row, without its key and value
 )
 
 type cursors []*cursor
@@ -231,28 +252,30 @@ func (m *merge) detach() error {
 }
 
 func (m *merge) open() error {
-	if err := m.attach(); err != nil {
-		return err
-	}
 	for shard := 0; shard < m.shards; shard++ {
-		if err := m.ctx.Err(); err != nil {
+		if err := cmp.Or(m.ctx.Err(), m.attach()); err != nil {
 			return err
 		}
 		c := &cursor{shard: shard, ahead: aheadMin}
 		m.it.SeekGE(m.at(shard, m.from))
 		if !m.it.Valid() {
+			if err := m.it.Error(); err != nil {
+				return err
+			}
 			break // no shard from here on has such a key
 		}
 		if at := m.shardOfIter(); at > shard && m.from == nil {
 			shard, c.shard = at, at // the shards between are empty
 		}
-		m.fetch(c)
+		if err := m.fetch(c); err != nil {
+			return err
+		}
 		if len(c.rows) > 0 {
 			m.cursors = append(m.cursors, c)
 		}
 	}
 	heap.Init(&m.cursors)
-	return m.it.Error()
+	return nil
 }
 
 func (m *merge) at(shard int, key []byte) []byte {
@@ -265,55 +288,81 @@ func (m *merge) shardOfIter() int {
 	return int(k[0])<<8 | int(k[1])
 }
 
-// fetch takes rows from where the iterator stands.
-func (m *merge) fetch(c *cursor) {
-	c.rows = make([]Row, 0, c.ahead)
-	lead, size := len(m.prefix)+2, 0
-	defer func() {
-		size += cap(c.rows) * rowSize
-		*m.held, c.size = *m.held+size-c.size, size
-	}()
-	for ; m.it.Valid(); m.it.Next() {
-		k := m.it.Key()
-		if m.shardOfIter() != c.shard || m.to != nil && bytes.Compare(k[lead:], m.to) >= 0 {
+// fetch replaces the rows of a cursor by those from the iterator's position on. It may detach.
+func (m *merge) fetch(c *cursor) error {
+	rows, room := c.ahead, m.bytesAhead
+	if m.reader.Crowded() {
+		rows, room = min(rows, crowdedRows), crowdedBytes
+	}
+	due := c.more // the first row is needed now, however large it is
+	*m.held += (rows + 1 - c.room) * rowSize
+	*c = cursor{shard: c.shard, ahead: min(2*c.ahead, m.rowsAhead), rows: make([]Row, 0, rows+1), room: rows + 1}
+	for ; m.it.Valid() && m.shardOfIter() == c.shard; m.it.Next() {
+		key := m.it.Key()[len(m.prefix)+2:]
+		if m.to != nil && bytes.Compare(key, m.to) >= 0 {
 			break
 		}
-		if len(c.rows) == c.ahead {
-			c.ahead = min(c.ahead*2, m.rowsAhead)
-			return
+		value := m.it.Value()
+		room -= len(key) + len(value)
+		c.more = !due && (room < 0 || len(c.rows) == rows)
+		due = false
+		if c.more {
+			m.widest = max(m.widest, len(value))
+			value = nil
 		}
-		if size >= m.bytesAhead {
-			return
+		buf := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
+		c.rows = append(c.rows, Row{Key: buf[:len(key):len(key)], Value: buf[len(key):]})
+		*m.held += len(buf)
+		if c.more {
+			break
 		}
-		size += len(k) + len(m.it.Value())
-		buf := append(append(make([]byte, 0, len(k)-lead+len(m.it.Value())), k[lead:]...), m.it.Value()...)
-		n := len(k) - lead
-		c.rows = append(c.rows, Row{Key: buf[:n:n], Value: buf[n:]})
 	}
-	c.ended = true
+	if err := m.it.Error(); err != nil {
+		return err
+	}
+	return m.reserve()
+}
+
+// reserve waits until the reader's budget covers the cursors, and the next value that has been left out.
+func (m *merge) reserve() error {
+	size := *m.held + m.widest
+	if m.memory.TryReserve(size) {
+		return nil
+	}
+	if err := m.detach(); err != nil {
+		return err
+	}
+	m.refused = m.memory.Reserve(m.ctx, size, "the rows that it reads ahead")
+	return m.refused
+}
+
+// first returns the first row of the first cursor.
+func (m *merge) first() (Row, error) {
+	c := m.cursors[0]
+	if c.more && len(c.rows) == 1 {
+		if err := cmp.Or(m.ctx.Err(), m.attach()); err != nil {
+			return Row{}, err
+		}
+		*m.held -= len(c.rows[0].Key)
+		m.it.SeekGE(m.at(c.shard, c.rows[0].Key))
+		if err := m.fetch(c); err != nil {
+			return Row{}, err
+		}
+	}
+	return c.rows[0], nil
 }
 
 // advance drops the first row of the first cursor.
-func (m *merge) advance() error {
+func (m *merge) advance() {
 	c := m.cursors[0]
-	last := c.rows[0].Key
+	*m.held -= len(c.rows[0].Key) + len(c.rows[0].Value)
+	c.rows[0] = Row{}
 	c.rows = c.rows[1:]
-	if len(c.rows) == 0 && !c.ended {
-		if err := cmp.Or(m.ctx.Err(), m.attach()); err != nil {
-			return err
-		}
-		m.it.SeekGE(append(m.at(c.shard, last), 0)) // the smallest key above last
-		m.fetch(c)
-		if err := m.it.Error(); err != nil {
-			return err
-		}
-	}
 	if len(c.rows) > 0 {
 		heap.Fix(&m.cursors, 0)
 	} else {
 		heap.Pop(&m.cursors)
 	}
-	return nil
 }
 
 // StateDigest is the digest of all that a state holds.

@@ -191,6 +191,9 @@ func (c *csvRows) Begin(txid batch.Txid, columns []state.Column) error {
 }
 
 func (c *csvRows) Row(values []value.Value) error {
+	if err := c.reserveRow(values); err != nil {
+		return err
+	}
 	c.line = AppendCSV(c.line[:0], values, false)
 	_, err := c.Write(c.line)
 	return err

@@ -50,7 +50,7 @@ func newCosts() costs {
 		external: cost{limit: 30 * time.Second, slots: make(chan struct{}, 8)},
 		replay:   cost{limit: MaxExplainTimeout + 30*time.Second, slots: make(chan struct{}, 2), store: true},
 		download: cost{limit: 30 * time.Minute, slots: make(chan struct{}, 16)},
-		sql:      cost{limit: 2 * maxCallTimeout, slots: make(chan struct{}, 16), store: true},
+		sql:      cost{limit: 2 * maxCallTimeout, slots: make(chan struct{}, 256), store: true},
 		save:     cost{limit: time.Hour, slots: make(chan struct{}, 1), store: true},
 		reload:   cost{limit: 24 * time.Hour, slots: make(chan struct{}, 16)},
 		compare:  cost{limit: 24 * time.Hour, slots: make(chan struct{}, 1), store: true},

@@ -76,6 +76,9 @@ func (j *jsonRows) Begin(txid batch.Txid, columns []state.Column) error {
 }
 
 func (j *jsonRows) Row(values []value.Value) error {
+	if err := j.reserveRow(values); err != nil {
+		return err
+	}
 	checkWidth(len(values), len(j.names))
 	if err := j.list.next(); err != nil {
 		return err
@@ -111,6 +114,9 @@ func (b *binaryRows) Begin(txid batch.Txid, columns []state.Column) error {
 }
 
 func (b *binaryRows) Row(values []value.Value) error {
+	if err := b.reserveRow(values); err != nil {
+		return err
+	}
 	checkWidth(len(values), b.columns)
 	b.buf = b.buf[:0]
 	for _, v := range values {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -50,6 +51,9 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 	}
 	q.Text = p.Get("q")
 	if r.Method == http.MethodPost {
+		if err := reserveBody(w, r, maxSQL, cmp.Or(q.Timeout, DefaultCallTimeout)); err != nil {
+			return q, err
+		}
 		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSQL))
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 			return q, &statusError{http.StatusRequestEntityTooLarge, invalid(fmt.Errorf("the query is longer than %d KiB", maxSQL>>10), "shorten it")}
@@ -83,7 +87,11 @@ func (s *Server) sql(b Computing, w http.ResponseWriter, r *http.Request) {
 	}
 	defer release()
 	extendWriteDeadline(w, q.Timeout)
-	s.streamRows(w, r, encode, func(ctx context.Context, rows RowWriter) error { return b.SQL(ctx, q, rows) })
+	withoutSlot := func(out *stream) rowEncoder {
+		out.slots = nil // unlike a download, the result holds no snapshot
+		return encode(out)
+	}
+	s.streamRows(w, r, withoutSlot, func(ctx context.Context, rows RowWriter) error { return b.SQL(ctx, q, rows) })
 }
 
 // sqlPage is the first rows of the result of an ad hoc query, with its columns.
@@ -96,6 +104,7 @@ type sqlPage struct {
 	textRequest
 
 	limit, bytes int
+	reserve      func(bytes int) error
 }
 
 var errPageFull = errors.New("the page is full")
@@ -112,6 +121,10 @@ func (p *sqlPage) Row(values []value.Value) error {
 	if p.More {
 		return errPageFull
 	}
+	size, _ := quota.SizeOf(values)
+	if err := p.reserve(p.bytes + size); err != nil {
+		return err
+	}
 	cells := CellsOf(values)
 	p.Rows, p.bytes = append(p.Rows, cells), p.bytes+cells.Size()
 	return nil
@@ -123,6 +136,8 @@ func firstRows(ctx context.Context, b Computing, p *params) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	memory := quota.Open(ctx) // the response needs it until the request ends
+	page.reserve = func(bytes int) error { return memory.Reserve(ctx, quota.PageCopies*bytes, "a page of rows") }
 	q.MaxRows = int64(page.limit) + 1
 	if err := b.SQL(ctx, q, page); err != nil && !page.More {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/quota"
 )
 
 const streamBuffer = 64 << 10
@@ -25,6 +26,7 @@ type stream struct {
 	r        *http.Request
 	ctx      context.Context // ends with the request, with EndReads, or at the time limit
 	buf      *bufio.Writer
+	memory   quota.Account // of the encoder of rows, until the request ends
 	slots    chan struct{}
 	release  func() // returns the slot; nil without one
 	begun    bool   // begin was called
@@ -38,7 +40,7 @@ type stream struct {
 // reading begins a response that is read from the store. The owner of the socket has no limit on slots or time.
 func (s *Server) reading(w http.ResponseWriter, r *http.Request) (out *stream, done func()) {
 	ctx, cancel := endingWith(r.Context(), s.untilClosed())
-	out = &stream{s: s, w: w, r: r, ctx: ctx}
+	out = &stream{s: s, w: w, r: r, ctx: ctx, memory: quota.Open(ctx)}
 	out.buf = bufio.NewWriterSize(progressWriter{out}, streamBuffer)
 	expire := func() {}
 	if r.Context().Value(viaSocket{}) == nil {

@@ -43,8 +43,8 @@ const (
 	Filter Op = "filter"
 	// Project computes Exprs.
 	Project Op = "project"
-	// Unnest makes a row for each element of the list Exprs[0]. Distinct says that the elements differ. Before
-	// planning, Into may have a second column for the element's position, from 1.
+	// Unnest makes a row for each element of the list Exprs[0]. Distinct says that the elements differ. Into may
+	// have a second column for the element's position, from 1. The planner replaces that in the query of a view.
 	Unnest Op = "unnest"
 	// Window makes a row for each of the Windows that holds the time Exprs[0], with the window's start and end. The planner
 	// replaces it. If the time is the event time, the Project or Unnest that then computes the start keeps the Windows.

@@ -7,8 +7,11 @@ import (
 )
 
 // expandOrdinality computes an Unnest whose positions are read. It makes a row for each position, and then takes the
-// element from the list.
+// element from the list. A query that is computed once numbers the elements as it goes, and needs no such rule.
 func expandOrdinality(root *node, columns *algebra.Columns) *node {
+	if columns.Once {
+		return root
+	}
 	return root.Rewrite(func(n *node) *node {
 		if n.Op != algebra.Unnest || len(n.Into) == 1 {
 			return n

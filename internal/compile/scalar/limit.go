@@ -12,10 +12,37 @@ var ErrLimit = pgerror.New(pgerror.QueryCanceled, "the evaluation was stopped")
 // Limit ends evaluations early. Kernels check it between small pieces of work, also within one costly call. A nil Limit
 // is never reached, and the zero value is reached when Stop is called.
 type Limit struct {
+	// Memory, if set, must agree to all bytes that are built.
+	Memory Memory
+
 	stopped atomic.Bool
 	// A counted limit allows only so many more steps. It belongs to one evaluation.
 	counted bool
 	steps   int
+}
+
+// Memory is a budget outside of an evaluation. Its methods may wait. If one returns false, the evaluation ends as if it
+// had reached its Limit.
+type Memory interface {
+	// Build adds n bytes to what has been built.
+	Build(n int) bool
+	// Expect announces up to n bytes before a kernel allocates them. Build follows with the actual sizes.
+	Expect(n int) bool
+}
+
+func (l *Limit) hasMemory() bool { return l != nil && l.Memory != nil }
+
+// HasRoomFor calls Memory.Expect, if there is a Memory.
+func (l *Limit) HasRoomFor(n int) bool { return !l.hasMemory() || l.Memory.Expect(n) }
+
+// allows calls Memory.Build, if there is a Memory.
+func (l *Limit) allows(n int) bool { return !l.hasMemory() || l.Memory.Build(n) }
+
+// Expect calls Memory.Expect with the result of size, if there is a Memory. It does not return if that refuses.
+func (c Caller) Expect(size func() int) {
+	if l := c.k.m.ctx.Limit; l.hasMemory() && !l.Memory.Expect(size()) {
+		panic(limitReached{})
+	}
 }
 
 // Stop ends the current evaluations and all later ones. It may be called from any goroutine.

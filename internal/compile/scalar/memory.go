@@ -60,6 +60,9 @@ func (m *machine) charge(row int32, n int, out *vec.Column) bool {
 		b.spent = append(b.spent, make([]int, max(record+1, m.n)-len(b.spent))...)
 	}
 	if n <= b.remaining(record) {
+		if !m.ctx.Limit.allows(n) {
+			panic(limitReached{})
+		}
 		b.spent[record] += n
 		if record < len(b.built) {
 			b.built[record] += n

@@ -66,12 +66,14 @@ func (p *Program) Eval(ctx *Context, in *vec.Rows, sel []int32, out *vec.Column)
 		panic("scalar: the result would overwrite a column of the input")
 	}
 	sel = p.begin(ctx, in, sel)
-	var res *vec.Column
-	if !p.within(sel, func() { res = p.root.eval(&p.m, sel, out) }) {
+	finished := p.within(sel, func() {
+		if res := p.root.eval(&p.m, sel, out); res != out {
+			out.Reset(res.Type, in.N)
+			p.m.copyRows(out, res, sel)
+		}
+	})
+	if !finished {
 		out.Reset(p.typ.Type, in.N)
-	} else if res != out {
-		out.Reset(res.Type, in.N)
-		p.m.copyRows(out, res, sel)
 	}
 	for _, e := range p.end(ctx) {
 		out.SetNull(int(e.Row))

@@ -117,10 +117,8 @@ func In(x Value, constants []Value) *scalar.Expr {
 	keyFor := keyForIn(x.Type)
 	key, null := keyFor(x), Truth(false)
 	var list []value.Value
-	var tests []*scalar.Expr
 	for _, c := range constants {
 		k := keyFor(c)
-		tests = append(tests, Compare("=", key, k))
 		if isNull(k) {
 			null = Null(Bool).X
 		} else {
@@ -128,6 +126,10 @@ func In(x Value, constants []Value) *scalar.Expr {
 		}
 	}
 	if len(list) < 2 || x.Type.IsFloat() || x.Type.Array { // scalar's In would miss NaN
+		var tests []*scalar.Expr
+		for _, c := range constants {
+			tests = append(tests, Compare("=", key, keyFor(c)))
+		}
 		return Or(tests...)
 	}
 	set := scalar.NewConstant(scalar.Source{}, x.Type.ArrayOf().Column(), value.ListOf(list))

@@ -66,7 +66,7 @@ func isOperator(name string) bool { return name[0] < 'a' || name[0] > 'z' }
 func helper(signature string, k kernel) *function {
 	f, id := parseSignature(signature)
 	f.takesNulls = k.takesNulls
-	k = f.withInfinities(k)
+	k = f.announcing(f.withInfinities(k))
 	f.scalar = scalar.Define(scalar.Definition{
 		ID: id, Name: f.name, Operator: isOperator(f.name), TakesNulls: k.takesNulls, Loop: k.loop, Size: f.estimate,
 		Zoned: f.name == "timezone" || strings.HasPrefix(f.name, "local_"), Checks: f.name == "narrow",

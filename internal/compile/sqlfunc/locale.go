@@ -19,6 +19,8 @@ type Locale struct {
 	Zone string
 	// Unicode gives all letters a case and a class, as the lc_ctype C.UTF-8 does. Otherwise only A to Z have them.
 	Unicode bool
+	// DefersLarge leaves calls with large results to the run, even if their arguments are constants. It changes no result.
+	DefersLarge bool
 }
 
 // namesOfUTC are the zones that have always been at UTC, without the region Etc.
@@ -82,6 +84,9 @@ var localized = map[string]localFunc{}
 
 // apply is function.apply in this Locale.
 func (l Locale) apply(f *function, args []Value, element Type) (Value, error) {
+	if l.DefersLarge {
+		args = f.deferringLarge(args)
+	}
 	local := f.local
 	if local == nil {
 		local = localized[f.id]

@@ -30,8 +30,10 @@ func finish(e *scalar.Expr) *scalar.Expr {
 }
 
 func foldable(e *scalar.Expr) bool {
-	return len(e.Args) > 0 && (e.Op != scalar.Apply || byFunc[e.Func] != nil) &&
-		!slices.ContainsFunc(e.Args, func(a *scalar.Expr) bool { return !isConstant(a) })
+	if e.Op == scalar.Apply && (byFunc[e.Func] == nil || e.Func == deferred.scalar) {
+		return false
+	}
+	return len(e.Args) > 0 && !slices.ContainsFunc(e.Args, func(a *scalar.Expr) bool { return !isConstant(a) })
 }
 
 // Failure returns the error of a node whose operands are constants, and which therefore fails for every row.

@@ -2,10 +2,12 @@ package sqlfunc
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
@@ -134,22 +136,39 @@ func Series(from, to *scalar.Expr) *scalar.Expr {
 	return set.List
 }
 
+// AsIntSeries returns the start, the end and the step of a generate_series of integers, and nil for any other expression.
+func AsIntSeries(e *scalar.Expr) []*scalar.Expr {
+	if f := byFunc[e.Func]; f == nil || f.name != "generate_series" || e.Type.Elem != vec.Int {
+		return nil
+	}
+	return append(slices.Clip(e.Args), integer(1).X)[:3]
+}
+
 var errStep = pgerror.New(pgerror.InvalidParameterValue, "the step cannot be zero")
 
-func intSeries(from, to, step int64) (all list, err error) {
+// SeriesLength returns the number of integers in a series, up to math.MaxInt64.
+func SeriesLength(from, to, step int64) (int64, error) {
 	distance, stride := uint64(to-from), uint64(step)
 	switch {
 	case step == 0:
-		return nil, errStep
+		return 0, errStep
 	case step > 0 && from > to, step < 0 && from < to:
-		return nil, nil
+		return 0, nil
 	case step < 0:
 		distance, stride = -distance, -stride
 	}
-	if distance/stride > scalar.MaxMemory/value.Size {
+	return int64(min(distance/stride, math.MaxInt64-1)) + 1, nil
+}
+
+func intSeries(from, to, step int64) (list, error) {
+	n, err := SeriesLength(from, to, step)
+	if n == 0 {
+		return nil, err
+	}
+	if n-1 > scalar.MaxMemory/value.Size {
 		return nil, scalar.ErrTooLarge
 	}
-	all = make(list, distance/stride+1)
+	all := make(list, n)
 	for i := range all {
 		all[i] = value.IntOf(from + int64(i)*step)
 	}

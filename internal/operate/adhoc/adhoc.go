@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -16,8 +17,8 @@ import (
 
 // Errors that a query's own error may wrap.
 var (
-	// ErrMemory means that the query needs more memory than is left.
-	ErrMemory = execute.ErrMemory
+	// ErrMemory means that the query needs more memory than one reader may have.
+	ErrMemory = quota.ErrMemory
 	// ErrDisk means that the temporary files of the queries have become too large.
 	ErrDisk = execute.ErrDisk
 )

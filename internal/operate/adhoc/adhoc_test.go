@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
@@ -170,27 +171,29 @@ func TestJoinSharesLists(t *testing.T) {
 func keys(w *world) {
 	r := New(w.answers, query.SQLOptions{})
 	for from, want := range map[string]struct{ read, found int }{
-		"t WHERE g = 'g3' AND id = 13":                          {1, 1},
-		"t WHERE 'g3' = g":                                      {600, 600},
-		"t WHERE g IN ('g1', 'g2', 'g1') AND id IN (1, 2, 12)":  {3, 3},
-		"t WHERE (g = 'g1' OR g = 'g2') AND id < 21":            {4, 4},
-		"t WHERE g = 'g0' AND id BETWEEN 10 AND 30":             {3, 3},
-		"t WHERE g = 'g0' AND id > 50 AND id < 10":              {0, 0},
-		"t WHERE g > 'g8'":                                      {600, 600},
-		"t WHERE g = 'g0' AND id < 10.5":                        {600, 2},
-		"t WHERE g = 'g0' OR id = 1":                            {size, 601},
-		"t WHERE g <> 'g0'":                                     {size, 5400},
-		"t WHERE g NOT IN ('g0', 'g1')":                         {size, 4800},
-		"t WHERE id = 1":                                        {size, 1},
-		"t a, t b WHERE a.g = 'g1' AND b.g = 'g2' AND b.id = 2": {601, 600},
-		"t WHERE g = ANY ('{g1,NULL,g2}') AND id = 11":          {1, 1},
-		"t WHERE g IS NULL":                                     {0, 0},
+		"t WHERE g = 'g3' AND id = 13":                                                   {1, 1},
+		"t WHERE 'g3' = g":                                                               {600, 600},
+		"t WHERE g IN ('g1', 'g2', 'g1') AND id IN (1, 2, 12)":                           {3, 3},
+		"t WHERE (g = 'g1' OR g = 'g2') AND id < 21":                                     {4, 4},
+		"t WHERE g = 'g0' AND id BETWEEN 10 AND 30":                                      {3, 3},
+		"t WHERE g = 'g0' AND id > 50 AND id < 10":                                       {0, 0},
+		"t WHERE g > 'g8'":                                                               {600, 600},
+		"t WHERE g = 'g0' AND id < 10.5":                                                 {600, 2},
+		"t WHERE g = 'g0' OR id = 1":                                                     {size, 601},
+		"t WHERE g <> 'g0'":                                                              {size, 5400},
+		"t WHERE g NOT IN ('g0', 'g1')":                                                  {size, 4800},
+		"t WHERE id = 1":                                                                 {size, 1},
+		"t a, t b WHERE a.g = 'g1' AND b.g = 'g2' AND b.id = 2":                          {601, 600},
+		"t WHERE g = ANY ('{g1,NULL,g2}') AND id = 11":                                   {1, 1},
+		"t WHERE (g, id) IN (('g1', 1), ('g2', 2), ('g2', 11))":                          {3, 2},
+		"t WHERE g = ANY (ARRAY(VALUES ('g1')))":                                         {600, 600},
+		"t WHERE g IS NULL":                                                              {0, 0},
 		"t a JOIN t b ON b.g = a.g AND b.id = a.id + 10 WHERE a.g = 'g1' AND a.id < 30":  {6, 3},
 		"t a WHERE g = 'g1' AND id = 1 AND 600 = (SELECT count(*) FROM t WHERE g = a.g)": {601, 1},
 		"(SELECT FROM t ORDER BY g, id LIMIT 3) s":                                       {1360, 3},
-		"best WHERE g = 'g4'":                             {2, 2},
-		"times WHERE at = '2026-01-01 00:00:00.000002Z'":  {5, 3},
-		"times WHERE at <= '2026-01-01 00:00:00.000002Z'": {8, 7},
+		"best WHERE g = 'g4'":                                                            {2, 2},
+		"times WHERE at = '2026-01-01 00:00:00.000002Z'":                                 {5, 3},
+		"times WHERE at <= '2026-01-01 00:00:00.000002Z'":                                {8, 7},
 	} {
 		text := "SELECT count(*) FROM " + from
 		read, _ := w.analyze(r, text)
@@ -238,20 +241,23 @@ func mistakes(w *world) {
 		`SELECT * FROM "best.top"`:      "an encoding that SQL cannot read",
 		"SELECT 1 / (id - 5999) FROM t": "division by zero",
 
-		"SELECT rank() OVER w FROM t WINDOW w AS (ORDER BY id), w AS (ORDER BY g)":        "window w is already defined",
-		"SELECT sum(x::int) FROM (VALUES ('1'), ('oops')) v(x)":                           "oops",
-		"SELECT count(*) FROM generate_series(1, 3) a, generate_series(1, a * 3000000) b": "more than 32 MiB",
-		"SELECT * FROM (VALUES (1)) a(x) LEFT JOIN (VALUES (1)) b(y) ON 1 / (x - y) > 0":  "division by zero",
+		"SELECT rank() OVER w FROM t WINDOW w AS (ORDER BY id), w AS (ORDER BY g)":          "window w is already defined",
+		"SELECT sum(x::int) FROM (VALUES ('1'), ('oops')) v(x)":                             "oops",
+		"SELECT count(*) FROM generate_series(1, 3) a WHERE repeat('x', a * 12000000) > ''": "more than 32 MiB",
+		"SELECT * FROM (VALUES (1)) a(x) LEFT JOIN (VALUES (1)) b(y) ON 1 / (x - y) > 0":    "division by zero",
 	} {
 		w.refuses(r, text, time.Minute, batch.CodeConfiguration, want)
 	}
 }
 
+// tight is a budget in which the rows of t must spill.
+const tight = 8 << 20
+
 const sortedJoin = "SELECT a.id, b.text FROM t a JOIN t b ON a.id = b.id ORDER BY b.text DESC"
 
 func spilling(w *world) {
 	dir := w.TempDir()
-	r := New(w.answers, query.SQLOptions{Memory: 1 << 20, Dir: dir})
+	r := New(w.answers, query.SQLOptions{Memory: quota.NewPool(tight), Dir: dir})
 	want := lines{"id,text"}
 	for id := size - 1; id >= 0; id-- {
 		want = append(want, fmt.Sprintf("%d,%0100[1]d", id))
@@ -273,6 +279,8 @@ func spilling(w *world) {
 		"SELECT a.id, count(b.id) FROM t a LEFT JOIN t b ON a.text > b.text WHERE a.id < 5 GROUP BY 1",
 		"SELECT text, count(*), sum(n), min(g), count(DISTINCT n % 2), array_agg(n) FROM t, generate_series(1, 3) n GROUP BY 1",
 		"SELECT count(DISTINCT text), max(text) FROM t",
+		"WITH RECURSIVE r AS (SELECT id, text || text AS s FROM t UNION ALL SELECT id - 999, s FROM r WHERE id > 4000) TABLE r",
+		"SELECT id, rank() OVER (ORDER BY lpad(g, 20000), id) FROM t WHERE id < 200",
 		"SELECT id, lag(text) OVER w, sum(id) OVER w FROM t WINDOW w AS (ORDER BY text DESC ROWS 2 PRECEDING)",
 		"SELECT text FROM t ORDER BY id DESC LIMIT 5000 OFFSET 7",
 	} {
@@ -287,15 +295,15 @@ func spilling(w *world) {
 func TestSpillingCreatesTheTemporaryDirectory(t *testing.T) {
 	w := newWorld(t)
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "new"))
-	if got, err := w.ask(New(w.answers, query.SQLOptions{Memory: 1 << 20}), sortedJoin, time.Minute); len(got) != size+1 {
+	if got, err := w.ask(New(w.answers, query.SQLOptions{Memory: quota.NewPool(tight)}), sortedJoin, time.Minute); len(got) != size+1 {
 		t.Errorf("got %d lines, %v", len(got), err)
 	}
 }
 
 func limits(w *world) {
-	r := New(w.answers, query.SQLOptions{Memory: 1 << 20, Dir: w.TempDir()})
-	w.refuses(r, "SELECT string_agg(text, '') FROM t", time.Minute, batch.CodeConfiguration, "1 MiB of memory")
-	w.refuses(r, "SELECT max(text) OVER (ORDER BY id ROWS 5000 PRECEDING) FROM t", time.Minute, batch.CodeConfiguration, "1 MiB of memory")
+	r := New(w.answers, query.SQLOptions{Memory: quota.NewPool(tight), Dir: w.TempDir()})
+	w.refuses(r, "SELECT string_agg(repeat(text, 10), '') FROM t", time.Minute, batch.CodeConfiguration, "6 MiB of memory")
+	w.refuses(r, "SELECT max(repeat(text, 20)) OVER (ORDER BY id ROWS 5000 PRECEDING) FROM t", time.Minute, batch.CodeConfiguration, "6 MiB of memory")
 
 	// Each would take minutes within one key of a join: the first with many results, and the second without any.
 	r = New(w.answers, query.SQLOptions{Dir: w.TempDir()})

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -26,7 +27,9 @@ import (
 // Answer implements query.SQL. The result is complete before its first row is written, so a reader gets either all rows
 // or an error, and a slow one holds no snapshot.
 func (e *Engine) Answer(ctx context.Context, q query.SQLRequest, w query.RowWriter) error {
-	r := &result{file: e.limits.NewFile(), maxRows: q.MaxRows, form: shown}
+	ctx = e.limits.Memory().Enter(ctx)
+	r := &result{file: e.limits.NewFile(), maxRows: q.MaxRows, form: shown, memory: quota.Open(ctx)}
+	defer r.memory.Release()
 	if query.WantsText(w) {
 		r.form = typed
 	}
@@ -52,6 +55,11 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err != nil {
 		return err
 	}
+	syntax := quota.Open(ctx)
+	defer syntax.Release()
+	if err := ReserveSyntax(ctx, &syntax, request.Text); err != nil {
+		return err
+	}
 	p, err := e.prepareText(ctx, c, request.Text, r.form)
 	if err != nil {
 		return err
@@ -70,10 +78,11 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 		return err
 	}
 	r.warnings = append(r.warnings, rewound.Notices...)
-	if err := e.run(ctx, snap, &p.statement, q, nil, now, nil, r.add); err != nil && !errors.Is(err, errFull) {
+	add := func(row []value.Value) error { return r.add(ctx, row) }
+	if err := e.run(ctx, snap, &p.statement, q, nil, now, add); err != nil && !errors.Is(err, errFull) {
 		return err
 	}
-	return r.flush()
+	return r.finish(ctx)
 }
 
 // prepareText prepares a text that must be one statement without parameters.
@@ -114,6 +123,8 @@ type result struct {
 	size          int64 // of the file
 	pending       []byte
 	rows, maxRows int64
+	widest        int // of the rows, in bytes
+	memory        quota.Account
 }
 
 func (r *result) describe(q *compiled, txid batch.Txid) error {
@@ -142,7 +153,34 @@ const (
 	pendingBytes = 64 << 10
 )
 
-func (r *result) add(row []value.Value) error {
+// rowCopies is how often a result has a row in memory: encoded, and as values.
+const rowCopies = 2
+
+// sizeWith returns the memory of the buffers, and of some copies of the widest row.
+func (r *result) sizeWith(copies int) int {
+	const buffered = 6 * pendingBytes // with the start of the file
+	return int(min(r.size, buffered)) + copies*r.widest
+}
+
+const aResultRow = "a row of its result"
+
+// finish also makes sure that the writer can have its copies of a row, so that it does not fail after the first rows.
+func (r *result) finish(ctx context.Context) error {
+	if err := r.flush(); err != nil {
+		return err
+	}
+	r.pending = nil
+	err := r.memory.Reserve(ctx, r.sizeWith(rowCopies+quota.RowCopies), aResultRow)
+	r.memory.Shrink(r.sizeWith(rowCopies))
+	return err
+}
+
+func (r *result) add(ctx context.Context, row []value.Value) error {
+	size, _ := quota.SizeOf(row)
+	r.widest = max(r.widest, size)
+	if err := r.memory.Reserve(ctx, r.sizeWith(rowCopies), aResultRow); err != nil {
+		return err
+	}
 	start := len(r.pending)
 	r.pending = append(r.pending, make([]byte, lengthBytes)...)
 	for i, v := range row {

@@ -8,7 +8,7 @@ import (
 )
 
 // cacheShare divides the memory of queries for each of the two generations of the cache.
-const cacheShare = 32
+const cacheShare = 128
 
 // cacheKey is all that a statement's plan depends on, besides the catalog.
 type cacheKey struct {

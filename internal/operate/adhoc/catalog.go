@@ -84,7 +84,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
 	c.outline = e.answers.Outline()
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
-	c.plans.limit = e.limits.Memory() / cacheShare
+	c.plans.limit = int64(e.limits.Memory().Size()) / cacheShare
 	for _, inSnapshot := range all {
 		stored := new(inSnapshot.At(nil))
 		t := &Table{Relation: relationOf(stored), Stored: stored, warnings: sync.OnceValues(stored.Warnings)}

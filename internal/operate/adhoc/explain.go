@@ -43,7 +43,7 @@ func (e *Engine) analyze(
 	ctx context.Context, snap *pebblestate.Snapshot, q *compiled, args []value.Value, emit func([]value.Value) error,
 ) error {
 	began, returned := time.Now(), 0
-	read, err := q.plan.Run(ctx, e.limits, snap, args, nil, func([]value.Value) error {
+	read, err := q.plan.Run(ctx, e.limits, snap, args, func([]value.Value) error {
 		returned++
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -200,14 +201,6 @@ const longText = 16 << 10
 // compiling calls compile with a limit that ctx ends. The evaluation of one constant does not check that limit, and can
 // take a second. So compile has a goroutine of its own, which the reader does not wait for once ctx has ended.
 func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scalar.Limit) (*compiled, error)) (*compiled, error) {
-	leave := func() {}
-	if len(s.file.Text) >= longText {
-		var err error
-		leave, err = e.limits.TakeTurn(ctx, execute.LongestTurn)
-		if err != nil {
-			return nil, err
-		}
-	}
 	var (
 		limit scalar.Limit
 		q     *compiled
@@ -217,8 +210,7 @@ func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scal
 	go func() {
 		defer close(done)
 		defer guard(&err)
-		defer leave()
-		q, err = compile(&limit)
+		q, err = e.withinLimits(ctx, s, &limit, compile)
 	}()
 	select {
 	case <-ctx.Done():
@@ -227,6 +219,27 @@ func (e *Engine) compiling(ctx context.Context, s *statement, compile func(*scal
 	case <-done:
 		return q, cmp.Or(context.Cause(ctx), err)
 	}
+}
+
+// withinLimits calls compile once it has its memory and, for a long text, a turn.
+func (e *Engine) withinLimits(
+	ctx context.Context, s *statement, limit *scalar.Limit, compile func(*scalar.Limit) (*compiled, error),
+) (*compiled, error) {
+	p := &planning{ctx: ctx, memory: quota.Open(e.limits.Memory().Enter(ctx))}
+	defer p.memory.Release()
+	if !p.Expect(int(s.file.Size())) { // the binder reports an expression only once it is whole
+		return nil, p.refusal
+	}
+	if len(s.file.Text) >= longText {
+		leave, err := e.limits.TakeTurn(ctx, execute.LongestTurn)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
+	limit.Memory = p
+	q, err := compile(limit)
+	return q, cmp.Or(p.refusal, err)
 }
 
 // ErrResultChanged is wrapped by the error of a prepared statement whose tables have changed so that its result has

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -107,7 +108,7 @@ func supplied(w *world) {
 }
 
 func keptPlans(w *world) {
-	e, snap := New(w.answers, query.SQLOptions{Memory: 16 << 20}), must(w.db.Snapshot())
+	e, snap := New(w.answers, query.SQLOptions{Memory: quota.NewPool(64 << 20)}), must(w.db.Snapshot())
 	defer snap.Close()
 	const used, unused = "SELECT now()::date::text", "SELECT * FROM best LIMIT 1"
 	p, old := must(prepare(e, snap, used)), must(prepare(e, snap, unused))

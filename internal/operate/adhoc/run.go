@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
@@ -22,19 +23,9 @@ import (
 func (e *Engine) Run(
 	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
 	emit func(row []value.Value) error,
-) error {
-	return e.runPrepared(ctx, snap, p, args, now, nil, emit)
-}
-
-// footprint is the memory that a run holds besides its statement and what the limits of queries count, in bytes.
-type footprint struct{ plan, buffers int64 }
-
-// runPrepared is Run. held may be nil.
-func (e *Engine) runPrepared(
-	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
-	held *footprint, emit func(row []value.Value) error,
 ) (err error) {
 	defer guard(&err)
+	ctx = e.limits.Memory().Enter(ctx)
 	if len(args) != len(p.Params) {
 		return execute.Invalid(pgerror.Errorf(pgerror.UndefinedParameter,
 			"the query has the parameter $%d, and %d values are given", len(p.Params), len(args)),
@@ -44,19 +35,18 @@ func (e *Engine) runPrepared(
 	if err != nil {
 		return err
 	}
-	if held == nil {
-		return e.run(ctx, snap, &p.statement, q, args, now, nil, emit)
-	}
-	if q != p.compiled.Load() { // it has been compiled for this run
-		held.plan = q.size
-	}
-	return e.run(ctx, snap, &p.statement, q, args, now, &held.buffers, emit)
+	return e.run(ctx, snap, &p.statement, q, args, now, emit)
 }
 
 func (e *Engine) run(
 	ctx context.Context, snap *pebblestate.Snapshot, s *statement, q *compiled, args []sqlfunc.Value, now time.Time,
-	size *int64, emit func(row []value.Value) error,
+	emit func(row []value.Value) error,
 ) error {
+	memory := quota.Open(ctx)
+	defer memory.Release()
+	if err := memory.Reserve(ctx, int(q.size), itsPlan); err != nil {
+		return err
+	}
 	if s.explains && !s.analyzes {
 		return emitLines(q.plan.Explain(), emit)
 	}
@@ -77,7 +67,7 @@ func (e *Engine) run(
 	if s.analyzes {
 		return q.catalog.blameView(e.analyze(ctx, snap, q, values, emit))
 	}
-	_, err = q.plan.Run(ctx, e.limits, snap, values, size, emit)
+	_, err = q.plan.Run(ctx, e.limits, snap, values, emit)
 	return q.catalog.blameView(err)
 }
 
@@ -86,7 +76,6 @@ type Rows struct {
 	next func() ([]value.Value, bool)
 	stop func()
 	err  error
-	held footprint
 }
 
 var errClosed = errors.New("the rows have been closed")
@@ -95,7 +84,7 @@ var errClosed = errors.New("the rows have been closed")
 func (e *Engine) Open(ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time) *Rows {
 	r := new(Rows)
 	r.next, r.stop = iter.Pull(func(yield func([]value.Value) bool) {
-		r.err = e.runPrepared(ctx, snap, p, args, now, &r.held, func(row []value.Value) error {
+		r.err = e.Run(ctx, snap, p, args, now, func(row []value.Value) error {
 			if !yield(row) {
 				return errClosed
 			}
@@ -112,10 +101,6 @@ func (r *Rows) Next() ([]value.Value, error) {
 	}
 	return nil, r.err
 }
-
-// Size estimates the bytes that the rows hold since the last call of Next. It leaves out Prepared.Size, and what the
-// limits of queries count.
-func (r *Rows) Size() int64 { return r.held.plan + r.held.buffers }
 
 // Close releases what the statement holds.
 func (r *Rows) Close() { r.stop() }

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
@@ -36,6 +37,7 @@ type Backend struct {
 	freshness *run.Freshness
 	sampler   *sampler
 	sizes     sizes
+	budget    *quota.Pool
 	verifier  verifier
 	held      atomic.Bool                   // Hold has been called
 	culprit   atomic.Pointer[server.Record] // the record that has stopped the run, once Hold has read it
@@ -60,6 +62,7 @@ var _ interface {
 // New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
 func New(h *engine.Handle, stop func()) *Backend {
 	b := &Backend{h: h, stop: stop, sampler: startSampler(h), freshness: run.NewFreshness(h.Supervisor())}
+	b.budget = query.NewBudget(h.MemoryLimit())
 	run.ServeReports(h.Supervisor(), b.report)
 	return b
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/atleast"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -17,12 +18,15 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-func newSQL(h *engine.Handle, answers *query.Answers) query.SQL {
+func newSQL(h *engine.Handle, answers *query.Answers, budget *quota.Pool) query.SQL {
 	clustered := run.PlanOf(h.Supervisor()).Cluster != nil // only the master knows which batches are in flight
 	o := query.SQLOptions{Dir: h.Dir(), Busy: func() bool { return clustered || len(h.Status().InFlight) > 0 }}
-	o.Memory = query.SQLMemory(h.MemoryLimit())
+	o.Memory = budget
 	return query.NewSQL(answers, o)
 }
+
+// Budget returns the memory that all readers share.
+func (b *Backend) Budget() *quota.Pool { return b.budget }
 
 // Streams implements server.Computing.
 func (b *Backend) Streams() (all []state.Schema) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -127,6 +128,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 // key at which the next page starts, or nil.
 func (v view) page(ctx context.Context, limit int, take func(key []byte, row []value.Value) int) (next []byte, _ error) {
 	var examined, rows, bytes int
+	memory := quota.Open(ctx) // the response needs it until the request ends
 	for r, err := range v.Candidates(ctx, v.table, v.start) {
 		if err != nil {
 			return nil, err
@@ -138,6 +140,9 @@ func (v view) page(ctx context.Context, limit int, take func(key []byte, row []v
 		}
 		if !selected {
 			continue
+		}
+		if err := memory.Reserve(ctx, quota.PageCopies*(bytes+len(r.Key)+len(r.Value)), "a page of rows"); err != nil {
+			return nil, err
 		}
 		row, err := query.DecodeFor(v.texts, nil, v.schema, r.Key, r.Value)
 		if err != nil {

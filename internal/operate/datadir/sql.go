@@ -16,7 +16,8 @@ func SQL(ctx context.Context, t *Target, at *Moment, q server.SQLQuery, w server
 		if err := checkReached(snap, q.AtLeast); err != nil {
 			return err
 		}
-		sql := query.NewSQL(t.answers(ctx, db), query.SQLOptions{Memory: t.MemoryLimit})
+		budget := query.NewBudget(2 * t.MemoryLimit) // no batch runs, so the query gets that half too
+		sql := query.NewSQL(t.answers(ctx, db), query.SQLOptions{Memory: budget})
 		return sql.Answer(ctx, query.SQLRequest{
 			Text: q.Text, Timeout: q.Timeout, MaxRows: q.MaxRows, Snapshot: func() (*pebblestate.Snapshot, error) { return snap, nil },
 		}, w)

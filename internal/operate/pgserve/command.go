@@ -40,13 +40,8 @@ func (s *session) commandsOf(ctx context.Context, text string, given []sqlfunc.T
 	if plan := s.cachedPlan(text, given); plan != nil {
 		return []*command{{given: given, plan: plan}}, nil
 	}
-	if len(text) > smallMessage {
-		select {
-		case s.server.parsing <- struct{}{}:
-			defer func() { <-s.server.parsing }()
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
+	if err := adhoc.ReserveSyntax(ctx, &s.message, text); err != nil {
+		return nil, err
 	}
 	file, mistakes := parse.Verbatim("query", text)
 	if len(mistakes) > 0 {

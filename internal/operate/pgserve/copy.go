@@ -3,6 +3,7 @@ package pgserve
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,11 +68,14 @@ func (s *session) copyOut(ctx context.Context, p *portal, n *ast.CopyStmt) (tag 
 	}
 	rows := 0
 	err = v.engine.Run(ctx, v.snap, p.plan, p.args, s.tx.began, func(row []value.Value) error {
-		start := s.wire.begin('d')
-		out, err := f.appendRow(append(s.out, header...), row)
+		m := rowMessage{kind: 'd', tail: []byte{'\n'}, appendValue: f.appendValue}
+		if f.name == "binary" {
+			m.head = binary.BigEndian.AppendUint16(header, uint16(len(row)))
+			m.tail = nil
+		}
 		header = nil
 		rows++
-		return s.finishRow(ctx, start, out, err)
+		return s.sendAs(ctx, &m, row)
 	})
 	if err != nil {
 		return "", err
@@ -208,24 +212,24 @@ func (f *copyFormat) headerLine(columns []adhoc.Column) (line []byte) {
 	return append(line, '\n')
 }
 
-func (f *copyFormat) appendRow(dst []byte, row []value.Value) (_ []byte, err error) {
+func (f *copyFormat) appendValue(dst []byte, column int, v value.Value) ([]byte, error) {
 	if f.name == "binary" {
-		return appendTuple(dst, f.encoders, row)
+		return pgvalue.AppendSized(dst, f.encoders[column], v)
 	}
-	for i, encode := range f.encoders {
-		if i > 0 {
-			dst = append(dst, f.delimiter)
-		}
-		if row[i].IsNull() {
-			dst = append(dst, f.null...)
-			continue
-		}
-		if f.field, err = encode(f.field[:0], row[i]); err != nil {
-			return nil, err
-		}
-		dst = f.appendField(dst, f.field, f.forced[i])
+	if column > 0 {
+		dst = append(dst, f.delimiter)
 	}
-	return append(dst, '\n'), nil
+	if v.IsNull() {
+		return append(dst, f.null...), nil
+	}
+	field, err := f.encoders[column](f.field[:0], v)
+	if err != nil {
+		return nil, err
+	}
+	if len(field) <= flushAt { // a larger one is accounted for only while its row is sent
+		f.field = field
+	}
+	return f.appendField(dst, field, f.forced[column]), nil
 }
 
 func (f *copyFormat) appendField(dst, field []byte, quoted bool) []byte {

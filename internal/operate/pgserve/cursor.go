@@ -46,10 +46,10 @@ func (s *session) declare(ctx context.Context, p *portal, n *ast.DeclareCursorSt
 	if err := s.announce(cursor, p.plan.Columns, v); err != nil {
 		return err
 	}
-	if err := s.addPortal(n.Portalname, cursor); err != nil {
+	if err := s.addPortal(ctx, n.Portalname, cursor); err != nil {
 		return err
 	}
-	q, err := s.open(v.retain(), p.plan, p.args)
+	q, err := s.open(ctx, v.retain(), p.plan, p.args)
 	if err != nil {
 		s.dropPortal(n.Portalname)
 		return err

@@ -72,7 +72,7 @@ func (s *session) bind(m *pgproto3.Bind) error {
 		if p.args, err = s.arguments(st, m); err != nil {
 			return err
 		}
-		if err := s.addPortal(m.DestinationPortal, p); err != nil {
+		if err := s.addPortal(ctx, m.DestinationPortal, p); err != nil {
 			return err
 		}
 		s.send(&pgproto3.BindComplete{})

@@ -36,8 +36,9 @@ var defaultLimits = limits{
 	slow: time.Second, freeLogins: 10, loginDelay: time.Second,
 }
 
-// All sessions together get a share of the memory limit for long messages, prepared statements, portals and
-// savepoints. One session may take half of it.
+// All sessions together get a share of the memory limit for prepared statements and savepoints, and one
+// session may take half of it. Idle sessions keep these indefinitely, so they are apart from the budget of readers, for
+// which queries wait. Messages, portals and queries count for that budget.
 const (
 	memoryShare   = 16
 	minMemory     = 20 << 20
@@ -58,7 +59,7 @@ const (
 	// argumentCost is what a parameter's constant takes besides its value.
 	argumentCost = 384
 	// cursorCost is for the goroutine of a query that is suspended.
-	cursorCost = 128 << 10
+	cursorCost = 32 << 10
 )
 
 // budget counts the bytes that sessions hold.
@@ -87,18 +88,7 @@ func (a *account) take(n int64) error {
 	}
 	return failure(pgerror.OutOfMemory,
 		"out of memory: sessions may hold %d MiB, and one session half of that", a.limit>>20).
-		withHint("send shorter messages, close statements and cursors, or raise memory_limit")
-}
-
-// resize changes what is held for one object, unless it fails.
-func (a *account) resize(held *int64, size int64) error {
-	if size <= *held {
-		a.give(*held - size)
-	} else if err := a.take(size - *held); err != nil {
-		return err
-	}
-	*held = size
-	return nil
+		withHint("deallocate prepared statements, or raise memory_limit")
 }
 
 func (a *account) give(n int64) {
@@ -107,3 +97,7 @@ func (a *account) give(n int64) {
 	}
 	a.own -= n
 }
+
+var errEvicted = failure(pgerror.OutOfMemory,
+	"terminating connection: it has held memory that other queries wait for, while its client did nothing").
+	withHint("read results and cursors without long pauses, or raise memory_limit")

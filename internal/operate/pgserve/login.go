@@ -1,6 +1,7 @@
 package pgserve
 
 import (
+	"bufio"
 	"crypto/rand"
 	"crypto/subtle"
 	"crypto/tls"
@@ -137,7 +138,7 @@ func (s *session) startTLS() error {
 	config := s.server.cfg.TLS().Clone()
 	config.NextProtos = []string{"postgresql"}
 	conn := tls.Server(peekedConn{s.conn, s.in}, config)
-	s.wire = newWire(conn, s.patience)
+	s.conn, s.in = conn, bufio.NewReaderSize(conn, smallMessage)
 	s.broken = conn.HandshakeContext(s.ctx)
 	if s.broken != nil {
 		s.server.refused.WithLabelValues(string(pgerror.InvalidAuthorization)).Inc()

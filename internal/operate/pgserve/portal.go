@@ -2,7 +2,6 @@ package pgserve
 
 import (
 	"context"
-	"encoding/binary"
 	"math"
 	"slices"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
@@ -38,10 +38,10 @@ type portal struct {
 	isCursor, holds, binary bool
 	position                int64 // the rows that a cursor has returned
 	number                  int   // counts the portals of a session, for savepoints
-	cost                    int64 // that is held for it
+	memory                  quota.Account
 }
 
-// size estimates the memory of a portal that has not begun.
+// size estimates the memory of a portal, without that of its rows.
 func (p *portal) size() int64 {
 	return int64(objectCost+len(p.text)+2*len(p.formats)+columnCost*len(p.promised)) + p.command.size() + sizeOf(p.args)
 }
@@ -54,13 +54,14 @@ func sizeOf(args []sqlfunc.Value) (size int64) {
 	return size
 }
 
-// dropPlan is called once a portal has begun. Its cost does not cover a plan that it has got since it was bound, and a
+// dropPlan is called once a portal has begun. Its memory does not cover a plan that it has got since it was bound, and a
 // query that is suspended pays for its own.
 func (p *portal) dropPlan() {
 	if p.isQuery() {
 		p.command = new(command)
 	}
 	p.plan, p.args = nil, nil
+	p.memory.Shrink(int(p.size()))
 }
 
 // rowSource returns rows one by one.
@@ -90,20 +91,19 @@ type openQuery struct {
 	// linked is the context of the statement that is reading. Its end cancels the query, until unlink is called.
 	linked context.Context
 	unlink func() bool
-	// fixed is the memory that it needs besides its rows, and cost is all that is held for it.
-	fixed, cost int64
+	memory quota.Account // of the statement and its arguments
 }
 
 // open begins a query, and takes over a view.
-func (s *session) open(v *view, plan *adhoc.Prepared, args []sqlfunc.Value) (*openQuery, error) {
-	cost := cursorCost + plan.Size + sizeOf(args)
-	if err := s.memory.take(cost); err != nil {
+func (s *session) open(statement context.Context, v *view, plan *adhoc.Prepared, args []sqlfunc.Value) (*openQuery, error) {
+	memory := quota.Open(statement)
+	if err := memory.Reserve(statement, int(cursorCost+plan.Size+sizeOf(args)), "its cursor"); err != nil {
 		v.release()
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	rows := v.engine.Open(ctx, v.snap, plan, args, s.tx.began)
-	return &openQuery{rows: rows, view: v, cancel: cancel, fixed: cost, cost: cost}, nil
+	return &openQuery{rows: rows, view: v, cancel: cancel, memory: memory}, nil
 }
 
 func (q *openQuery) next(ctx context.Context) ([]value.Value, error) {
@@ -111,14 +111,7 @@ func (q *openQuery) next(ctx context.Context) ([]value.Value, error) {
 		q.pause()
 		q.linked, q.unlink = ctx, context.AfterFunc(ctx, func() { q.cancel(context.Cause(ctx)) })
 	}
-	row, err := q.rows.Next()
-	if row == nil {
-		return nil, err
-	}
-	if err := q.view.owner.memory.resize(&q.cost, q.fixed+q.rows.Size()); err != nil {
-		return nil, err
-	}
-	return row, nil
+	return q.rows.Next()
 }
 
 // pause is called when a statement has read what it needs.
@@ -133,7 +126,7 @@ func (q *openQuery) close() {
 	q.pause()
 	q.cancel(nil)
 	q.rows.Close()
-	q.view.owner.memory.give(q.cost)
+	q.memory.Release()
 	q.view.release()
 }
 
@@ -155,7 +148,7 @@ func (s *session) stop(p *portal) {
 	}
 }
 
-func (s *session) addPortal(name string, p *portal) error {
+func (s *session) addPortal(ctx context.Context, name string, p *portal) error {
 	if name == "" {
 		s.dropPortal("")
 	} else if s.portals[name] != nil {
@@ -164,8 +157,8 @@ func (s *session) addPortal(name string, p *portal) error {
 		return failure(pgerror.ProgramLimitExceeded,
 			"a session can have at most %d cursors and portals", most).withHint("close some")
 	}
-	p.cost = int64(len(name)) + p.size()
-	if err := s.memory.take(p.cost); err != nil {
+	p.memory = quota.Open(ctx)
+	if err := p.memory.Reserve(ctx, len(name)+int(p.size()), "its text and its parameters"); err != nil {
 		return err
 	}
 	s.created++
@@ -177,7 +170,7 @@ func (s *session) dropPortal(name string) {
 	if p := s.portals[name]; p != nil {
 		s.stop(p)
 		p.failed = failure(pgerror.InvalidCursorName, "cursor %q has been closed", name)
-		s.memory.give(p.cost)
+		p.memory.Release()
 		delete(s.portals, name)
 	}
 }
@@ -322,7 +315,7 @@ func (s *session) beginQuery(ctx context.Context, p *portal, limit int64) (done 
 		return false, err
 	}
 	if limit > 0 {
-		q, err := s.open(v.retain(), p.plan, p.args)
+		q, err := s.open(ctx, v.retain(), p.plan, p.args)
 		if err == nil {
 			p.rows = q
 		}
@@ -390,41 +383,6 @@ func (s *session) sendDescription(columns []adhoc.Column, formats []int16) {
 		}
 	}
 	s.send(&m)
-}
-
-// sendRow sends a DataRow.
-func (s *session) sendRow(ctx context.Context, encoders []pgvalue.Encoder, row []value.Value) error {
-	start := s.wire.begin('D')
-	out, err := appendTuple(s.out, encoders, row)
-	return s.finishRow(ctx, start, out, err)
-}
-
-// finishRow completes the message of a row that has been appended to s.out, or removes it after an error.
-func (s *session) finishRow(ctx context.Context, start int, out []byte, err error) error {
-	if err != nil {
-		s.out = s.out[:start]
-		return err
-	}
-	s.out = out
-	s.finish(start)
-	if len(s.out) < flushAt {
-		return nil
-	}
-	if err := s.flush(); err != nil {
-		return err
-	}
-	return context.Cause(ctx)
-}
-
-// appendTuple appends the number of values, and each with its length.
-func appendTuple(dst []byte, encoders []pgvalue.Encoder, row []value.Value) (_ []byte, err error) {
-	dst = binary.BigEndian.AppendUint16(dst, uint16(len(encoders)))
-	for i, encode := range encoders {
-		if dst, err = pgvalue.AppendSized(dst, encode, row[i]); err != nil {
-			return nil, err
-		}
-	}
-	return dst, nil
 }
 
 func (s *session) complete(tag string, rows int64) {

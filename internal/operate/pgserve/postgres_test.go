@@ -20,7 +20,7 @@ import (
 // The tests of this file send the same messages to a server and to PostgreSQL, and compare all answers.
 
 // sameShop returns the URL of a database with the tables and the rows of shopFile.
-func sameShop(t *testing.T) string {
+func sameShop(t testing.TB) string {
 	url := testenv.Postgres(t).Database(t, testenv.CollationC)
 	statements := []string{
 		moodType, ordersTable, "CREATE VIEW revenue AS " + revenueQuery, "CREATE SCHEMA sales",

@@ -35,15 +35,13 @@ func Serve(l net.Listener, cfg pgport.Config, p query.Pipeline) pgport.Server {
 // server implements pgport.Server.
 type server struct {
 	*metrics
-	cfg      pgport.Config
-	log      hclog.Logger
-	pipeline query.Pipeline // nil if it has failed to start
-	limits   limits
-	memory   budget
-	scram    *scramKeys
-	failures failedLogins
-	// parsing has an element while a long text is being parsed, which takes far more memory than the text.
-	parsing     chan struct{}
+	cfg         pgport.Config
+	log         hclog.Logger
+	pipeline    query.Pipeline // nil if it has failed to start
+	limits      limits
+	memory      budget
+	scram       *scramKeys
+	failures    failedLogins
 	storeClosed atomic.Bool
 	catalog     atomic.Pointer[pgcatalog.Catalog]
 
@@ -61,7 +59,7 @@ type server struct {
 
 func newServer(cfg pgport.Config, p query.Pipeline, l limits) *server {
 	s := &server{
-		cfg: cfg, log: cfg.Logger, limits: l, scram: newScramKeys(), parsing: make(chan struct{}, 1),
+		cfg: cfg, log: cfg.Logger, limits: l, scram: newScramKeys(),
 		pipeline: p, sessions: map[int32]*session{},
 	}
 	s.metrics = newMetrics(s)

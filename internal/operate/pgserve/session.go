@@ -17,6 +17,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 )
 
 // session is the state of one connection.
@@ -35,8 +36,9 @@ type session struct {
 	defaults    *settings // what RESET returns to
 
 	activity activity
-	deadline time.Time    // for reading
-	received atomic.Int64 // when the current message arrived, in microseconds since 1970
+	deadline time.Time     // for reading
+	received atomic.Int64  // when the current message arrived, in microseconds since 1970
+	message  quota.Account // of the current message and its syntax tree
 
 	// mu guards the fields below, and wire's output. It is held while a message is handled, and not while the session
 	// waits for one.
@@ -67,6 +69,10 @@ func newSession(srv *server, conn net.Conn) *session {
 	s.activity.Address, s.activity.Started = conn.RemoteAddr().String(), time.Now().UTC()
 	s.activity.State, s.activity.Since = stateIdle, s.activity.Started
 	s.ctx, s.end = context.WithCancelCause(srv.ctx)
+	if srv.pipeline != nil {
+		s.ctx, s.reader = srv.pipeline.Budget().NewReader(s.ctx, func() { s.end(errEvicted) })
+	}
+	s.message = quota.Open(s.ctx)
 	context.AfterFunc(s.ctx, func() {
 		if !errors.Is(context.Cause(s.ctx), net.ErrClosed) {
 			conn.SetReadDeadline(longAgo) //nolint:errcheck // it is closed next
@@ -97,6 +103,7 @@ func (s *session) close() {
 	defer s.mu.Unlock()
 	s.releaseSnapshots()
 	s.memory.give(s.memory.own)
+	s.reader.Close()
 }
 
 // guarded turns a panic into an error, so that no client can stop the pipeline.
@@ -184,20 +191,20 @@ func (s *session) idleLimit() (limit time.Duration, expired *sqlError) {
 
 // next reads and handles one message. An error ends the session.
 func (s *session) next() error {
+	defer s.message.Release()
+	s.reader.Stall()
 	kind, n, err := s.header(s.server.limits.message)
 	if err != nil {
 		return err
 	}
 	var refused error
 	if n > smallMessage {
+		s.reader.Resume()
+		refused = s.message.Reserve(s.ctx, n*messageCopies, "its message")
 		if err := s.setReadDeadline(time.Now().Add(s.server.limits.idle)); err != nil {
 			return err
 		}
-		cost := int64(n) * messageCopies
-		s.locked(func() { refused = s.memory.take(cost) })
-		if refused == nil {
-			defer s.locked(func() { s.memory.give(cost) })
-		}
+		s.reader.Stall()
 	}
 	var body []byte
 	if refused == nil {
@@ -205,6 +212,7 @@ func (s *session) next() error {
 	} else {
 		_, err = s.in.Discard(n)
 	}
+	s.reader.Resume()
 	if err != nil {
 		return err
 	}
@@ -214,12 +222,6 @@ func (s *session) next() error {
 		return err
 	}
 	return s.flushIfFull()
-}
-
-func (s *session) locked(f func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f()
 }
 
 // handlers has the messages that can fail without ending the session.
@@ -339,13 +341,6 @@ func (s *session) simpleQuery(m *pgproto3.Query) error {
 	})
 	if err == nil && len(commands) == 0 {
 		s.send(&pgproto3.EmptyQueryResponse{})
-	}
-	if len(commands) > 0 && len(m.String) > smallMessage { // they share one syntax tree
-		size := commands[0].size()
-		if err := s.memory.take(size); err != nil {
-			return err
-		}
-		defer s.memory.give(size)
 	}
 	for i := 0; i < len(commands) && err == nil; i++ {
 		s.beginImplicitly()

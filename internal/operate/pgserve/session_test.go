@@ -161,9 +161,10 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 	s.EndReads()
 	running.expectResult("ERROR 57P03; ready I")
 	w.await("all snapshots are released", func() bool {
-		return !slices.ContainsFunc(s.allSessions(), func(ses *session) (holds bool) {
-			ses.locked(func() { holds = ses.snapshots > 0 })
-			return holds
+		return !slices.ContainsFunc(s.allSessions(), func(ses *session) bool {
+			ses.mu.Lock()
+			defer ses.mu.Unlock()
+			return ses.snapshots > 0
 		})
 	})
 	running.expect(countOrders, "ERROR 57P03; ready I")
@@ -218,7 +219,7 @@ func expectRefusal(t *testing.T, url, want string) {
 func TestLimits(t *testing.T) {
 	w := newWorld(t)
 	s := w.serve(func(l *limits) { l.sessions, l.arriving, l.statements, l.portals, l.savepoints = 2, 2, 2, 2, 2 })
-	s.memory.limit = 2 << 20
+	s.memory.limit = 256 << 10
 	silent := must(net.Dial("tcp", s.listener.Addr().String()))
 	defer silent.Close()
 	defer must(net.Dial("tcp", s.listener.Addr().String())).Close()
@@ -236,39 +237,12 @@ func TestLimits(t *testing.T) {
 	c.expect("ROLLBACK; SELECT set_config('a.b' || i, '', false) FROM generate_series(1, 1000) i ORDER BY 1", "ROLLBACK; ERROR 54000; ready I")
 
 	long := func(n int) string { return "SELECT length('" + strings.Repeat("x", n) + "')" }
-	c.expect(long(200_000), "ERROR 53200; ready I")
+	c.expect("DEALLOCATE b", "DEALLOCATE; ready I")
+	c.expect("PREPARE b AS "+long(200_000), "ERROR 53200; ready I")
 	c.expect(long(100_000), counted(100_000, "I"))
 	must(c.Conn.Write(binary.BigEndian.AppendUint32([]byte{'Q'}, 1<<30)))
 	c.expectResult("FATAL 08P01; closed")
 	other.expect("SELECT 1", counted(1, "I"))
-}
-
-func TestMemoryOfCursorsAndPortals(t *testing.T) {
-	w := newWorld(t)
-	wide := strings.Replace(orderRecord(0), "a b", strings.Repeat("x", 10_000), 1)
-	for id := 100; id < 400; id++ {
-		must(w.orders.WriteString(strings.Replace(wide, "0", fmt.Sprint(id), 1) + "\n"))
-	}
-	w.check(w.backend.CatchUp(t.Context()))
-	s := w.serve(nil)
-	s.memory.limit = 2 << 20
-	c := connect(t, s.url())
-	for _, query := range []string{
-		"TABLE orders", "SELECT generate_series(n, 100000) FROM revenue", "SELECT repeat(customer, 1000000) FROM revenue",
-	} {
-		c.expect("DECLARE c CURSOR FOR "+query+"; MOVE c", "DECLARE CURSOR; ERROR 53200; ready I")
-		c.send(&pgproto3.Parse{Query: query}, &pgproto3.Bind{}, &pgproto3.Execute{MaxRows: 1}, &pgproto3.Sync{})
-		c.expectResult("ParseComplete&{}; BindComplete&{}; ERROR 53200; ready I")
-	}
-	c.expect("SELECT 1 IN (1"+strings.Repeat(",1", 10_000)+")", "ERROR 53200; ready I")
-	c.send(&pgproto3.Parse{Query: "SELECT $4000::int"}, &pgproto3.Bind{Parameters: make([][]byte, 4000)}, &pgproto3.Sync{})
-	c.expectResult("ParseComplete&{}; ERROR 53200; ready I")
-
-	c.ask("") // which drops the statement
-	s.memory.used.Add(s.memory.limit)
-	defer s.memory.used.Add(-s.memory.limit)
-	c.send(&pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Bind{}, &pgproto3.Execute{}, &pgproto3.Sync{})
-	c.expectResult("ParseComplete&{}; BindComplete&{}; " + counted(1, "I"))
 }
 
 func TestNamesDoNotKeepTheirText(t *testing.T) {

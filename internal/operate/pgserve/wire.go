@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 )
 
 // flushAt is how many bytes of answers are collected before they are written.
@@ -26,6 +27,7 @@ type wire struct {
 	out  []byte
 	// patience is for how long a write may wait for the client.
 	patience time.Duration
+	reader   *quota.Reader
 	broken   error // the first failure to write
 }
 
@@ -108,17 +110,23 @@ func (w *wire) flushIfFull() error {
 }
 
 func (w *wire) flush() error {
-	if w.broken == nil && len(w.out) > 0 {
-		w.broken = w.conn.SetWriteDeadline(time.Now().Add(w.patience))
-	}
-	if w.broken == nil && len(w.out) > 0 {
-		_, w.broken = w.conn.Write(w.out)
-	}
+	w.write(w.out)
 	w.out = w.out[:0]
 	if cap(w.out) > 2*flushAt {
 		w.out = nil
 	}
 	return w.broken
+}
+
+// write sends bytes at once. A failure is left in w.broken.
+func (w *wire) write(b []byte) {
+	if w.broken != nil || len(b) == 0 {
+		return
+	}
+	w.broken = w.conn.SetWriteDeadline(time.Now().Add(w.patience))
+	if w.broken == nil {
+		_, w.broken = w.reader.Write(w.conn, b)
+	}
 }
 
 // awaitHangup blocks until the client has closed the connection, and then returns true. It returns false if the read

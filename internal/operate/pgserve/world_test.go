@@ -78,6 +78,9 @@ func worldOf(tb testing.TB, name, text string) *world {
 	w.h = must(engine.Start(context.WithoutCancel(tb.Context()), engine.Wrap(must(file.Plan())), engine.Options{DataDir: dir}))
 	w.backend = backend.New(w.h, w.h.Drain)
 	tb.Cleanup(func() {
+		if held, _ := w.backend.Budget().Usage(); held != 0 {
+			tb.Errorf("readers that have ended hold %d bytes", held)
+		}
 		w.backend.Close()
 		w.h.Drain()
 		w.check(w.h.Wait())

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -36,18 +37,28 @@ type RowWriter interface {
 	Row(values []value.Value) error
 }
 
-// SQLMemory returns the part of a run's memory limit that ad hoc queries get, or 0 if the run has no limit.
-func SQLMemory(limit int64) int64 {
+// ResultMemory returns the part of a run's memory limit that one result of engine.ReadView may take, or 0 if the run has no
+// limit.
+func ResultMemory(limit int64) int64 {
 	if limit == 0 {
 		return 0
 	}
 	return max(limit/8, 16<<20)
 }
 
+// NewBudget returns the budget of all readers for a run's memory limit, which is 0 if the run has none.
+func NewBudget(limit int64) *quota.Pool {
+	const least, withoutLimit = 32 << 20, 1 << 30
+	if limit == 0 {
+		return quota.NewPool(withoutLimit)
+	}
+	return quota.NewPool(max(limit/2, least))
+}
+
 // SQLOptions limit all ad hoc queries of a process together.
 type SQLOptions struct {
-	Memory int64  // in bytes; 0 for a default
-	Dir    string // for temporary files; empty for the system's
+	Memory *quota.Pool // nil for a budget of their own, of the default size
+	Dir    string      // for temporary files; empty for the system's
 	// Busy reports whether a batch is being processed. It is nil if the process runs no pipeline.
 	Busy func() bool
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -39,6 +40,8 @@ type Pipeline interface {
 	CatchUp(ctx context.Context) error
 	// IsStandby reports whether the process only follows what another one commits.
 	IsStandby() bool
+	// Budget returns the memory that all readers share.
+	Budget() *quota.Pool
 	// FileWarning is empty unless the pipeline's file differs from what is running.
 	FileWarning() string
 	// MemoryLimit is that of the process in bytes, or 0 if there is none.

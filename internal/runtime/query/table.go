@@ -28,8 +28,6 @@ type Table struct {
 	Indexes []plan.Index
 	// Pace may be set. It is called between small pieces of the work of computing a stream, and may wait.
 	Pace func()
-	// Ahead may be set. It is the last argument of pebblestate.ScanDetached.
-	Ahead *int
 
 	snap    *pebblestate.Snapshot
 	answers *Answers
@@ -252,7 +250,7 @@ func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[peb
 	}
 	span.Narrow(start, nil)
 	if !t.isOneRow(span) {
-		return pebblestate.ScanDetached(ctx, t.snap, t.Schema.Name, span.From, span.To, t.Ahead)
+		return pebblestate.ScanDetached(ctx, t.snap, t.Schema.Name, span.From, span.To, nil)
 	}
 	return func(yield func(pebblestate.Row, error) bool) { // a scan would seek in every shard
 		if val, ok, err := t.snap.Get(ctx, t.Schema.Name, span.From); ok || err != nil {

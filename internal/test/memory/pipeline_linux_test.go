@@ -116,10 +116,17 @@ func (p *pipeline) command(name string, args ...string) (output string, _ error)
 	if cmd.ProcessState == nil {
 		p.t.Fatal(err)
 	}
+	p.checkPeak(name, cmd)
+	return string(out), err
+}
+
+// checkPeak checks the peak memory of a process that has ended.
+func (p *pipeline) checkPeak(name string, cmd *exec.Cmd) {
+	p.t.Helper()
 	written, missing := os.ReadFile(filepath.Join(p.dir, peakFile(cmd.Process.Pid)))
 	if missing != nil {
-		p.t.Errorf("%s has died: %v", name, err)
-		return string(out), err
+		p.t.Errorf("%s has died: %v", name, cmd.ProcessState)
+		return
 	}
 	peak := must(strconv.ParseInt(string(written), 10, 64))
 	report := p.t.Logf
@@ -129,7 +136,6 @@ func (p *pipeline) command(name string, args ...string) (output string, _ error)
 	p.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	report("%s: a peak of %d MiB, %.2f times the limit; %s of CPU", name, peak>>20, float64(peak)/float64(p.limit),
 		p.cpu.Round(time.Millisecond))
-	return string(out), err
 }
 
 func (p *pipeline) succeeds(name string, args ...string) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgserve"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
@@ -34,6 +35,7 @@ func (s *servedStore) ReadSQL() (query.SQL, *pebblestate.Snapshot, error) {
 	return s.engine, snap, err
 }
 
+func (*servedStore) Budget() *quota.Pool { return query.NewBudget(0) }
 func (*servedStore) MemoryLimit() int64  { return 0 }
 func (*servedStore) FileWarning() string { return "" }
 

@@ -40,9 +40,25 @@ type File struct {
 }
 
 // Size estimates the memory of the text and its syntax tree, in bytes.
-func (f *File) Size() int64 {
+func (f *File) Size() int64 { return int64(sizeOf(f.Text, f.tokens, len(f.lineEnds))) }
+
+func sizeOf(text string, tokens, lines int) int {
 	const perToken, perLine = 200, 8
-	return int64(2*len(f.Text) + perToken*f.tokens + perLine*len(f.lineEnds))
+	return 2*len(text) + perToken*tokens + perLine*lines
+}
+
+// ExpectedSize estimates File.Size without parsing. It takes each word and each sign outside of single quotes for a token.
+func ExpectedSize(text string) int {
+	tokens, quoted, inWord := 0, false, false
+	for _, r := range text {
+		isLetter := r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r)
+		if !quoted && !unicode.IsSpace(r) && (!isLetter || !inWord) {
+			tokens++
+		}
+		quoted = quoted != (r == '\'')
+		inWord = isLetter
+	}
+	return sizeOf(text, tokens, strings.Count(text, "\n"))
 }
 
 // Parse returns the statements of a text that are valid, and one error for each of the others. The File is never nil.

@@ -86,11 +86,17 @@ const (
 
 // exhausted reports whether the binding must end. The reason has then been reported.
 func (b *Binder) exhausted() bool {
-	if b.Limit.Reached() {
+	if b.Limit.Reached() || !b.reserve() {
 		b.Errorf(pgerror.QueryCanceled, 0, "", "%v", scalar.ErrLimit)
 		return true
 	}
 	return b.allNodes > maxAllNodes || b.constantBytes > maxConstantBytes
+}
+
+// reserve asks the Limit for the memory that it takes to plan the expressions so far.
+func (b *Binder) reserve() bool {
+	const perNode = 768 // the planner makes several copies
+	return b.Limit.HasRoomFor(perNode*b.allNodes + b.constantBytes)
 }
 
 // Errors returns the mistakes so far, in the order of the text.
@@ -100,6 +106,7 @@ func (b *Binder) Errors() []*parse.Error { return slices.Concat(b.errs, b.custom
 // its mistakes refer to the Binder's own file.
 func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bind func(), relocate func(*parse.Error)) {
 	ownFile, ownLocale, ownTypes, known := b.File, b.Locale, b.Types, len(b.errs)
+	locale.DefersLarge = ownLocale.DefersLarge
 	b.File, b.Locale, b.Types = file, locale, types
 	bind()
 	b.File, b.Locale, b.Types = ownFile, ownLocale, ownTypes

@@ -45,6 +45,9 @@ func (b *Binder) operation(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	case ast.A_Expr_Kind_AEXPR_IN:
 		return negateIf(op == "<>", b.in(e, s))
 	case ast.A_Expr_Kind_AEXPR_OP_ANY, ast.A_Expr_Kind_AEXPR_OP_ALL:
+		if link := b.withoutArray(e); link != nil {
+			return s.Subquery(link)
+		}
 		return b.quantified(op, e.Kind == ast.A_Expr_Kind_AEXPR_OP_ALL, b.bind(e.Lexpr, s), b.bind(e.Rexpr, s), at)
 	case ast.A_Expr_Kind_AEXPR_DISTINCT, ast.A_Expr_Kind_AEXPR_NOT_DISTINCT:
 		return negateIf(e.Kind == ast.A_Expr_Kind_AEXPR_DISTINCT, b.notDistinct(b.operand(e.Lexpr, s), b.operand(e.Rexpr, s), at))
@@ -168,7 +171,13 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 		}
 		tests, items = []sqlfunc.Value{b.inList(all[0], all[1:], at)}, others
 	}
+	if b.AdHoc && len(x) > 1 && len(items) > 1 {
+		tests, items = b.inRows(x, items, at)
+	}
 	for _, item := range items {
+		if b.exhausted() {
+			return sqlfunc.Value{}
+		}
 		tests = append(tests, b.compare("=", x, item, at))
 	}
 	return combine(sqlfunc.Or, tests...)

@@ -215,7 +215,7 @@ func (s *scope) condition(n *ast.Node) (all []*expr) {
 	for inner.GetBoolExpr().GetBoolop() == ast.BoolExprType_NOT_EXPR {
 		inner, negated = inner.GetBoolExpr().Args[0], !negated
 	}
-	if link := inner.GetSubLink(); link != nil && isQuantified(link) {
+	if link := s.AsSubquery(inner); link != nil && isQuantified(link) {
 		s.semiJoin(link, negated)
 		return nil
 	}

@@ -37,6 +37,13 @@ func (c *compiler) calls(n *node, in *rows) (_ *rows, all []call) {
 	return s.after(in), all
 }
 
+func argumentsOf(calls []call) (all []*vec.Column) {
+	for _, c := range calls {
+		all = append(all, c.arg, c.by)
+	}
+	return slices.DeleteFunc(all, func(c *vec.Column) bool { return c == nil })
+}
+
 func kindOf(c *vec.Column) vec.Kind {
 	if c == nil {
 		return vec.Null
@@ -62,12 +69,14 @@ type aggregate struct {
 	keys         []*vec.Column
 	total        bool
 	calls        []call
+	arguments    []*vec.Column   // of the calls
 	accumulators []accum.Grouped // of the calls that have one
 
 	table   keytable.Table
 	memory  account
-	size    int // of the keys
-	widest  int // the most bytes that the accumulators keep of one row
+	scratch account // of data and current, and of the rows that the table takes before it spills
+	size    int     // of the keys
+	widest  int     // the most bytes that the accumulators keep of one row
 	sorter  *sorter
 	sorts   bool           // the sorter has entries
 	recent  keytable.Table // the entries of count_distinct in the current block
@@ -90,12 +99,13 @@ type group struct {
 }
 
 func (c *compiler) aggregate(n *node, w want) *rows {
-	a := &aggregate{total: n.Total, memory: account{run: c.run}, sorter: c.newSorter()}
+	a := &aggregate{total: n.Total, memory: c.account(), scratch: c.account(), sorter: c.newSorter()}
 	if extreme, ok := wantedForExtreme(n); ok {
 		a.in, a.calls = c.calls(n, untilValue(c.build(n.In[0], n.Uses(), extreme), extreme.order[0].Column))
 	} else {
 		a.in, a.calls = c.calls(n, c.input(n, nil, w))
 	}
+	a.arguments = argumentsOf(a.calls)
 	keys := algebra.Distinct(n.Keys...)
 	a.keys, a.out = a.in.all(keys), c.newBuffer(n, slices.Concat(keys, algebra.IDs(n.Into)))
 	a.current = group{distinct: make([]int64, len(a.calls)), lists: make([][]value.Value, len(a.calls)), memory: a.memory}
@@ -147,8 +157,9 @@ func (a *aggregate) newAccumulators() {
 }
 
 func (a *aggregate) clear() {
+	outgrown := a.size+a.widest > smallBuffer // it may have failed to reserve that
 	a.size, a.widest = 0, 0
-	if a.memory.release() {
+	if a.memory.release() || outgrown {
 		a.table = keytable.Table{}
 		a.newAccumulators()
 	}
@@ -187,10 +198,24 @@ func (a *aggregate) run(emit consumer) error {
 	return a.out.flush(emit)
 }
 
+// add takes a block in pieces of bounded size, because the table can spill only between them.
 func (a *aggregate) add(sel []int32) error {
-	if err := a.number(sel); err != nil {
+	const copies = 3
+	width := max(widest(sel, a.keys, a.arguments), 1)
+	n := max(min(a.out.run.blockBytes/width, len(sel)), 1)
+	if err := a.scratch.pin((n+copies-1)*width, "a row that it groups"); err != nil {
 		return err
 	}
+	for piece := range slices.Chunk(sel, n) {
+		if err := a.addPiece(piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *aggregate) addPiece(sel []int32) error {
+	a.number(sel)
 	accumulators, width := a.accumulators, 0
 	for k := range a.calls {
 		c := &a.calls[k]
@@ -204,7 +229,8 @@ func (a *aggregate) add(sel []int32) error {
 		if _, err := accumulators[0].Add(c.arg, c.by, sel, a.groups); err != nil {
 			return Invalid(err, "")
 		}
-		accumulators, width = accumulators[1:], width+longest(c.arg, sel)
+		accumulators = accumulators[1:]
+		width += longest(c.arg, sel) + longest(c.by, sel)
 	}
 	const perGroup, perCall = 64, 64
 	a.widest = max(a.widest, width)
@@ -217,44 +243,22 @@ func (a *aggregate) add(sel []int32) error {
 }
 
 // number sets a.groups to the group of each row.
-func (a *aggregate) number(sel []int32) error {
+func (a *aggregate) number(sel []int32) {
 	if len(a.keys) == 0 {
 		a.table.Number(nil)
 		a.groups = oneRecord[:len(sel)]
-		return nil
+		return
 	}
-	a.groups = a.groups[:0]
-	for len(sel) > 0 {
-		a.data, a.ends = a.data[:0], a.ends[:0]
-		for ; len(sel) > 0 && len(a.data) < blockBytes; sel = sel[1:] {
-			a.data = appendKey(a.data, a.keys, sel[0])
-			a.ends = append(a.ends, len(a.data))
-		}
-		before := a.table.Len()
-		a.groups = a.table.NumberAll(a.groups, a.data, a.ends)
-		for g := before; g < a.table.Len(); g++ {
-			a.size += len(a.table.Key(g))
-		}
-		if len(sel) > 0 { // the block cannot be spilled in the middle
-			if err := a.memory.pin(a.size, "a block of large keys"); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// longest returns the length of the longest string among some rows of a column, which may be nil.
-func longest(c *vec.Column, sel []int32) (n int) {
-	if kind := kindOf(c); kind != vec.String && kind != vec.Bytes {
-		return 0
-	}
+	a.data, a.ends = a.data[:0], a.ends[:0]
 	for _, i := range sel {
-		if !c.IsNull(int(i)) {
-			n = max(n, len(c.Str[i]))
-		}
+		a.data = appendKey(a.data, a.keys, i)
+		a.ends = append(a.ends, len(a.data))
 	}
-	return n
+	before := a.table.Len()
+	a.groups = a.table.NumberAll(a.groups[:0], a.data, a.ends)
+	for g := before; g < a.table.Len(); g++ {
+		a.size += len(a.table.Key(g))
+	}
 }
 
 // addValues adds the entries of a call that needsValues.
@@ -313,7 +317,7 @@ func (a *aggregate) merge(emit consumer) error {
 		return err
 	}
 	g, open := &a.current, false
-	err := a.sorter.each(func(e spill.Entry) (err error) {
+	err := a.sorter.each(keysAndValues, func(e spill.Entry) (err error) {
 		if err := a.out.run.progress(1); err != nil {
 			return err
 		}

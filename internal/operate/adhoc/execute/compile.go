@@ -103,6 +103,7 @@ type spool struct {
 	ids     []id
 	columns []*vec.Column
 	sorter  *sorter
+	scratch account
 	filled  bool
 }
 
@@ -111,7 +112,7 @@ func (c *compiler) reference(n *node) *rows {
 	subtree := subtrees[slices.IndexFunc(subtrees, func(v *node) bool { return v.Name == n.Name })]
 	s := c.shared[n.Name]
 	if s == nil {
-		s = &spool{ids: algebra.Distinct(subtree.Columns[0]...), sorter: c.newSorter()}
+		s = &spool{ids: algebra.Distinct(subtree.Columns[0]...), sorter: c.newSorter(), scratch: c.account()}
 		s.in = c.build(subtree, s.ids, want{})
 		s.columns, c.shared[n.Name] = s.in.all(s.ids), s
 		c.run.resets = append(c.run.resets, func() { s.filled = false })
@@ -134,7 +135,11 @@ func (s *spool) fill() error {
 	}
 	s.sorter.reset(keepAll)
 	var row []byte
+	defer s.scratch.release()
 	err := s.in.run(func(sel []int32) error {
+		if err := s.scratch.pin(widest(sel, s.columns), "a row of a WITH query"); err != nil {
+			return err
+		}
 		for _, i := range sel {
 			row = vec.AppendRow(row[:0], s.columns, int(i))
 			if err := s.sorter.add(spill.Entry{Value: row}); err != nil {

@@ -8,17 +8,21 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 )
 
-// A block ends at one of these limits.
+// The limits of a block: see run.sizeBlocks.
 const (
-	blockRows  = 2048
-	blockBytes = 256 << 10
+	maxBlockRows  = 2048
+	maxBlockBytes = 256 << 10
 )
 
 // blockSize estimates the memory of a block whose rows take some bytes in their encoding.
-func blockSize(rows, columns, encoded int) int { return 2*encoded + rows*(columns+3)*value.Size }
+func blockSize(rows, columns, encoded int) int {
+	return encoded + encoded/4 + rows*(columns+2)*value.Size
+}
+
+const aBlock = "a block of rows"
 
 // allRows[:n] selects all rows of a block. It is never modified.
-var allRows = vec.Iota(nil, blockRows)
+var allRows = vec.Iota(nil, maxBlockRows)
 
 // frame holds the current block of an operator. Filters and projections work on the frame of their input.
 type frame struct {
@@ -71,14 +75,14 @@ type buffer struct {
 	run     *run
 	columns []*vec.Column // in the order of the encoding
 	// The owner appends a row to data, and then calls endRow.
-	data []byte
-	ends []int
-	rows [][]byte
-	most int // for run.keep
+	data   []byte
+	ends   []int
+	rows   [][]byte
+	memory account
 }
 
 func (c *compiler) newBuffer(n *node, ids []id) *buffer {
-	b := &buffer{run: c.run}
+	b := &buffer{run: c.run, memory: c.account()}
 	b.frame, b.columns = newFrame(n, ids)
 	return b
 }
@@ -87,6 +91,9 @@ func (b *buffer) reset() { b.data, b.ends = b.data[:0], b.ends[:0] }
 
 // add appends a whole row.
 func (b *buffer) add(row []byte, emit consumer) error {
+	if err := b.memory.pin(len(b.data)+len(row), aBlock); err != nil {
+		return err
+	}
 	b.data = append(b.data, row...)
 	return b.endRow(emit)
 }
@@ -94,7 +101,7 @@ func (b *buffer) add(row []byte, emit consumer) error {
 // emitAll emits the rows that are the values of a sorter.
 func (b *buffer) emitAll(s *sorter, emit consumer) error {
 	b.reset()
-	if err := s.each(func(e spill.Entry) error { return b.add(e.Value, emit) }); err != nil {
+	if err := s.each(valuesOnly, func(e spill.Entry) error { return b.add(e.Value, emit) }); err != nil {
 		return err
 	}
 	return b.flush(emit)
@@ -102,7 +109,7 @@ func (b *buffer) emitAll(s *sorter, emit consumer) error {
 
 func (b *buffer) endRow(emit consumer) error {
 	b.ends = append(b.ends, len(b.data))
-	if len(b.ends) < blockRows && len(b.data) < blockBytes {
+	if len(b.ends) < b.run.blockRows && len(b.data) < b.run.blockBytes {
 		return nil
 	}
 	return b.flush(emit)
@@ -114,9 +121,12 @@ func (b *buffer) flush(emit consumer) error {
 	}
 	b.n, b.rows = len(b.ends), cut(b.rows[:0], b.data, b.ends)
 	work := b.n + len(b.data)/bytesPerWork
-	b.run.keep(&b.most, blockSize(b.n, len(b.columns), len(b.data)))
+	size := blockSize(b.n, len(b.columns), len(b.data))
 	b.reset()
 	if err := decodeRows(b.columns, b.rows); err != nil {
+		return err
+	}
+	if err := b.memory.pin(size+elementBytes(b.columns), aBlock); err != nil {
 		return err
 	}
 	if err := b.run.progress(work); err != nil {

@@ -47,6 +47,9 @@ type join struct {
 	lefts, rights   []int32       // of the pairs; -1 for none
 	toLeft, toRight []*vec.Column
 	errFull         error
+	// scratch is for the copies of the widest row, and for spilling. block is for the keys and the pairs.
+	scratch, block account
+	widest         int
 
 	// Consecutive pairs with the same right row share it, because it may hold a long list.
 	rightRows    [][]byte
@@ -68,7 +71,8 @@ type side struct {
 func (c *compiler) join(n *node, need []id, w want) *rows {
 	j := &join{
 		run: c.run, kind: n.Kind, nullsMatch: n.NullsMatch, errFull: errors.New("the right side does not fit in memory"),
-		table: hashTable{account: account{run: c.run}}, keyData: []byte{}, reloads: changesByRound(n.In[1]),
+		table: hashTable{account: c.account()}, scratch: c.account(), block: c.account(), keyData: []byte{},
+		reloads: changesByRound(n.In[1]),
 	}
 	read := algebra.ColumnsOf(n.Exprs...)
 	carried := [2][]id{among(n.In[0], need, read), among(n.In[1], need, read)}
@@ -134,6 +138,9 @@ func (j *join) read(emit consumer) error {
 
 // addLeft joins a block of the left side, in pieces whose keys take little memory.
 func (j *join) addLeft(sel []int32) error {
+	if err := j.pinRows(widest(sel, j.left.keys)); err != nil {
+		return err
+	}
 	for len(sel) > 0 {
 		piece := j.encodeKeys(sel)
 		sel = sel[len(piece):]
@@ -158,10 +165,21 @@ func (j *join) addLeft(sel []int32) error {
 	return nil
 }
 
+// pinRows reserves the memory for copying rows of up to the given width. A row is encoded, and then added to the table or
+// to the buffer of a spilled side, which is copied once more when it is written.
+func (j *join) pinRows(width int) error {
+	j.widest = max(j.widest, width)
+	size := 2 * j.widest
+	if j.spilled != nil {
+		size = 4*j.widest + 2*j.run.space().Piece()
+	}
+	return j.scratch.pin(size, "a row that it joins")
+}
+
 // encodeKeys sets j.keys for the first of some left rows, and returns those.
 func (j *join) encodeKeys(sel []int32) []int32 {
 	j.keyData, j.keyEnds = j.keyData[:0], j.keyEnds[:0]
-	for len(j.keyEnds) < len(sel) && len(j.keyData) < blockBytes {
+	for len(j.keyEnds) < len(sel) && len(j.keyData) < j.run.blockBytes {
 		j.keyData = appendKey(j.keyData, j.left.keys, sel[len(j.keyEnds)])
 		j.keyEnds = append(j.keyEnds, len(j.keyData))
 	}
@@ -235,6 +253,9 @@ func (j *join) load(right *side, maySpill bool) error {
 	j.table.clear()
 	j.spilled = nil
 	return right.run(func(sel []int32) error {
+		if err := j.pinRows(widest(sel, right.keys, right.carried)); err != nil {
+			return err
+		}
 		for _, i := range sel {
 			alone := j.matchesNothing(right.keys, i)
 			if alone && j.kind != algebra.Full {
@@ -255,8 +276,11 @@ func (j *join) load(right *side, maySpill bool) error {
 				}
 			case j.table.fits(size):
 			case maySpill:
-				j.spillTable()
+				if err := j.spillTable(); err != nil {
+					return err
+				}
 			default:
+				j.dropTable()
 				return j.errFull
 			}
 		}
@@ -336,7 +360,7 @@ func (j *join) pair(left, right int32, take consumer) error {
 	}
 	j.lefts, j.rights = append(j.lefts, left), append(j.rights, right)
 	j.rightPlaces = append(j.rightPlaces, int32(len(j.rightRows)-1))
-	if len(j.lefts) < blockRows && (j.rightBytes < blockBytes || len(j.rightRows) == 1) {
+	if len(j.lefts) < j.run.blockRows && (j.rightBytes < j.run.blockBytes || len(j.rightRows) == 1) {
 		return nil
 	}
 	return j.flush(take)
@@ -363,6 +387,10 @@ func (j *join) flush(take consumer) error {
 		}
 	}
 	if err := decodeRows(j.rightColumns, j.rightRows); err != nil {
+		return err
+	}
+	size := blockSize(j.n, len(j.toLeft)+2*len(j.toRight), len(j.keyData)) + elementBytes(j.rightColumns)
+	if err := j.block.pin(size, aBlock); err != nil {
 		return err
 	}
 	for k, c := range j.toRight {

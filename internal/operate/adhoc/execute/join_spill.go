@@ -50,8 +50,11 @@ func (s *spilledSide) each(part int, take func(spill.Entry) error) error {
 }
 
 // spillTable moves the right rows so far to disk.
-func (j *join) spillTable() {
+func (j *join) spillTable() error {
 	j.spilled = &spilledJoin{right: &spilledSide{j.run.space().NewSorter()}}
+	if err := j.pinRows(0); err != nil {
+		return err
+	}
 	for i, row := range j.table.rows {
 		var key []byte
 		if row.key >= 0 {
@@ -60,6 +63,7 @@ func (j *join) spillTable() {
 		j.spilled.right.add(key, j.table.row(int32(i)), row.key < 0)
 	}
 	j.dropTable()
+	return nil
 }
 
 // dropTable also frees the buffers of a table that has just failed to reserve them.
@@ -70,6 +74,9 @@ func (j *join) dropTable() {
 
 // spillLeft moves some left rows, whose keys are j.keys, to disk.
 func (j *join) spillLeft(sel []int32) error {
+	if err := j.pinRows(widest(sel, j.left.keys, j.left.carried)); err != nil {
+		return err
+	}
 	if j.spilled.left == nil {
 		j.spilled.left = &spilledSide{j.run.space().NewSorter()}
 	}
@@ -158,7 +165,7 @@ func (p *spilledPart) eachLeftBlock(take consumer) error {
 			e.Key = nil
 		}
 		p.rows, p.keys, size = append(p.rows, e.Value), append(p.keys, e.Key), size+len(e.Key)+len(e.Value)
-		if len(p.rows) < blockRows && size < blockBytes {
+		if len(p.rows) < p.run.blockRows && size < p.run.blockBytes {
 			return nil
 		}
 		return flush()

@@ -2,7 +2,7 @@
 //
 // Each node of the query's tree becomes an operator that pushes blocks of columns to its consumer, and computes with
 // the expressions and accumulators of pipelines. A table is read by its key or by an index where the conditions, the
-// order or a join allow that. Sorts, groups and joins spill to disk when they exceed the memory that [Limits] has left.
+// order or a join allow that. Sorts, groups and joins spill to disk when memory is short, and all other buffers wait for it.
 //
 // The operators of a plan are kept from one short run to the next, so a lookup allocates almost nothing.
 package execute
@@ -15,6 +15,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -74,17 +75,16 @@ func (p *Plan) wanted() want {
 // Run passes the rows of the result to emit, which may keep a row until it returns. While emit runs, the query holds
 // only its memory and its temporary file. Run returns how many rows it has read from tables.
 //
-// A caller that suspends the run passes size. During emit, that has an estimate of the bytes that limits do not count.
+// The memory counts for the quota.Reader of ctx.
 func (p *Plan) Run(
-	ctx context.Context, limits *Limits, snap *pebblestate.Snapshot, args []value.Value, size *int64,
+	ctx context.Context, limits *Limits, snap *pebblestate.Snapshot, args []value.Value,
 	emit func(row []value.Value) error,
 ) (read int64, err error) {
 	x, _ := p.idle.Get().(*instance)
-	if x == nil {
+	if x == nil || x.held > smallBuffer && quota.ReaderOf(ctx).Crowded() { // a new one has smaller blocks
 		x = p.newInstance(nil)
 	}
 	x.begin(ctx, limits, snap, args)
-	x.size = size
 	succeeded := false
 	defer func() {
 		if x.end() && succeeded {
@@ -118,6 +118,7 @@ type instance struct {
 
 	skip, take int64 // the rows that are still to be skipped and returned
 	row        []value.Value
+	lists      account // of row
 	emit       func(row []value.Value) error
 }
 
@@ -125,8 +126,8 @@ func (p *Plan) newInstance(notes map[*node]string) *instance {
 	p.building.Lock()
 	defer p.building.Unlock()
 	q := &p.query
-	c := &compiler{Plan: p, run: &run{given: q.Parameters}, notes: notes, shared: map[string]*spool{}}
-	x := &instance{run: c.run, offset: -1, limit: -1, row: make([]value.Value, len(q.Results))}
+	c := &compiler{Plan: p, run: newRun(q.Parameters), notes: notes, shared: map[string]*spool{}}
+	x := &instance{run: c.run, offset: -1, limit: -1, row: make([]value.Value, len(q.Results)), lists: c.account()}
 	if q.Offset != nil {
 		x.offset = c.argument(q.Offset)
 	}
@@ -189,7 +190,9 @@ func (x *instance) cut(sel []int32) error {
 
 func (x *instance) write(sel []int32) error {
 	x.leaveTurn() // the reader may be slow
-	x.reportSize()
+	if err := x.lists.pin(elementBytes(x.columns), "the arrays of a result"); err != nil {
+		return err
+	}
 	for _, i := range sel {
 		for k, c := range x.columns {
 			x.row[k] = c.Value(int(i))

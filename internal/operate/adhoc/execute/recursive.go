@@ -20,6 +20,7 @@ type recursion struct {
 	last, current *sorter // the rows of two rounds
 	emitted       int64
 	row           []byte
+	scratch       account // of row
 
 	seen      keytable.Table
 	seenBytes int
@@ -32,7 +33,7 @@ func changesByRound(n *node) bool { return len(n.WorkingTables()) > 0 }
 func (c *compiler) recursive(n *node, w want) *rows {
 	r := &recursion{
 		distinct: n.Distinct, out: c.newBuffer(n, algebra.IDs(n.Into)), last: c.newSorter(), current: c.newSorter(),
-		memory: account{run: c.run},
+		memory: c.account(), scratch: c.account(),
 	}
 	inner := *c // a join keeps it, to build its right side later
 	inner.recursions = map[string]*recursion{}
@@ -80,6 +81,9 @@ func (r *recursion) clear() {
 
 // add emits the new ones among some rows of a term, and keeps them for the next round.
 func (r *recursion) add(term *side, sel []int32, emit consumer) error {
+	if err := r.scratch.pin(widest(sel, term.keys, term.carried), "a row of a recursive query"); err != nil {
+		return err
+	}
 	for _, i := range sel {
 		if r.distinct && !r.isNew(term, i) {
 			continue

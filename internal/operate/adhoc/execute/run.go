@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -29,7 +30,6 @@ type run struct {
 	limits  *Limits
 	snap    *pebblestate.Snapshot
 	exprs   scalar.Context
-	built   [1]int // for exprs
 	stop    scalar.Limit
 	unwatch func() bool
 	read    int64 // rows of tables
@@ -37,17 +37,20 @@ type run struct {
 	work, nextCheck int
 	// allowance is the work at which progress returns errAllowance.
 	allowance int
-	// large says that the run has been long or has had large buffers, so that its instance is not worth keeping.
+	// large says that the run has been long or has spilled, so that its instance is not worth keeping.
 	large bool
 
-	// buffers estimates the bytes that the operators keep outside of accounts, and arguments is the part that computed
-	// has. They last as long as the instance.
-	buffers, arguments int
-	// size, if it is not nil, receives the number of bytes that the run holds outside of accounts.
-	size *int64
-
-	blocks    account // of a long run
+	reader    *quota.Reader
+	memory    quota.Account
 	held      int     // by all accounts
+	arguments builder // of computed
+	spilling  account
+	built     int // the bytes that all steps have built so far
+	nodes     int // of the expressions of all steps
+	// A block ends at one of these limits. They may change at any time.
+	blockRows, blockBytes int
+
+	wide      *wideFile // nil until a sorter needs it
 	pool      *spill.Pool
 	spilled   *spill.Space
 	endTurn   func() // nil without a turn
@@ -55,10 +58,21 @@ type run struct {
 	worked    time.Duration // in earlier turns, since the last rest
 }
 
+func newRun(given int) *run {
+	r := &run{given: given}
+	r.arguments.run = r
+	r.spilling.run = r
+	return r
+}
+
 func (r *run) begin(ctx context.Context, limits *Limits, snap *pebblestate.Snapshot, args []value.Value) {
-	r.ctx, r.limits, r.snap, r.blocks.run = ctx, limits, snap, r
+	r.ctx, r.limits, r.snap = ctx, limits, snap
+	r.reader = quota.ReaderOf(ctx)
+	r.memory = quota.Open(ctx)
+	r.arguments.built = 0
+	r.sizeBlocks()
 	r.read, r.work, r.nextCheck, r.allowance = 0, 0, 0, math.MaxInt
-	r.exprs.Limit, r.exprs.Built, r.exprs.Records = &r.stop, r.built[:], oneRecord[:]
+	r.exprs.Limit, r.exprs.Records = &r.stop, oneRecord[:]
 	r.exprs.Parameters = r.exprs.Parameters[:0]
 	for _, v := range args[:r.given] {
 		r.exprs.Parameters = append(r.exprs.Parameters, scalar.Argument{Value: v})
@@ -72,53 +86,39 @@ func (r *run) end() bool {
 	for _, reset := range r.resets {
 		reset()
 	}
-	if r.held > 0 {
-		r.limits.used.Add(-int64(r.held))
-	}
+	r.memory.Release()
+	r.wide.close()
 	r.pool.Close()
-	r.ctx, r.snap, r.size = nil, nil, nil
-	return r.unwatch() && !r.large
-}
-
-// keep notes that an operator has used size bytes of a buffer, which does not shrink. most is its largest size so far.
-func (r *run) keep(most *int, size int) {
-	if size > *most {
-		r.buffers, *most = r.buffers+size-*most, size
-	}
-}
-
-// reportSize is called before the reader gets rows, because it may pause then.
-func (r *run) reportSize() {
-	if r.size == nil {
-		return
-	}
-	*r.size = int64(r.buffers)
-	if r.pool != nil {
-		*r.size += r.pool.Held()
-	}
+	r.ctx, r.snap, r.reader, r.memory = nil, nil, nil, quota.Account{}
+	const maxIdle = 1 << 20
+	return r.unwatch() && !r.large && r.held <= maxIdle
 }
 
 // space returns where the run spills.
 func (r *run) space() *spill.Space {
 	if r.spilled == nil {
 		const piecesInBudget, maxPiece = 16, 1 << 20
-		piece := min(max(r.limits.memory/64, unaccounted), maxPiece)
+		piece := int64(min(max(r.limits.memory.Size()/256, smallBuffer), maxPiece))
 		create := func() (spill.File, error) { return r.limits.NewFile(), nil }
 		r.pool = spill.NewPool(spill.Limits{Budget: piecesInBudget * piece}, 1, create)
 		r.spilled, r.large = r.pool.NewSpace(), true
+		r.spilling.set(2 * inMemory) // the start of the file, and the buffer of a writer
 	}
 	return r.spilled
 }
 
 var errAllowance = errors.New("the attempt has used up its allowance")
 
-// progress notes work. It fails if the query has been cancelled, and may wait for a turn.
+// progress notes work. It fails if the query has been cancelled, and may wait for memory or for a turn.
 func (r *run) progress(work int) error {
 	r.work += work
 	if r.work < r.nextCheck {
 		return nil
 	}
 	r.nextCheck = r.work + workPerCheck
+	if err := r.reserve("the buffers of its steps"); err != nil {
+		return err
+	}
 	switch {
 	case r.ctx.Err() != nil:
 		return context.Cause(r.ctx)
@@ -133,9 +133,6 @@ func (r *run) progress(work int) error {
 func (r *run) nextTurn() error {
 	r.leaveTurn()
 	r.large = true
-	if err := r.blocks.pin(int(min(2*blockBytes, r.limits.memory/64)), "a further long query"); err != nil {
-		return err
-	}
 	leave, err := r.limits.TakeTurn(r.ctx, LongestTurn)
 	if err != nil {
 		return err

@@ -47,8 +47,10 @@ type scan struct {
 	wholeKeys          [][]byte
 	decoded            []value.Value
 	failure            error // of add
-	ahead              int   // the bytes that the store has read in advance
-	most               int   // for run.keep
+	stored             int   // the bytes of the rows in the store, also those that have not been copied
+	memory             account
+	// lacks is the size that the block must reserve before it can take the next row, or 0.
+	lacks int
 }
 
 func (c *compiler) table(n *node, need []id, w want) *rows {
@@ -58,6 +60,7 @@ func (c *compiler) table(n *node, need []id, w want) *rows {
 	}
 	a := c.chooseAccess(n, w)
 	s := &scan{spanner: c.newSpanner(a, w.seek), table: t.stored, keyOrder: w.keyOrder || a.sorted > 0}
+	s.memory = c.account()
 	s.frame, _ = newFrame(n, nil)
 	stored, keys := query.Columns(t.stored.Schema), len(t.stored.Schema.Key)
 	columns := make([]*vec.Column, len(stored))
@@ -128,12 +131,17 @@ func (s *scan) read(emit consumer) error {
 
 func (s *scan) readPoints(spans []query.Span) error {
 	r := s.run
-	for _, span := range spans {
+	for len(spans) > 0 {
 		if err := r.progress(s.seekWork()); err != nil {
 			return err
 		}
-		val, found, err := r.snap.Get(r.ctx, s.table.Schema.Name, span.From)
-		if found && !s.add(span.From, val) {
+		key := spans[0].From
+		val, found, err := r.snap.Get(r.ctx, s.table.Schema.Name, key)
+		full := found && !s.add(key, val)
+		if s.lacks == 0 {
+			spans = spans[1:]
+		}
+		if full {
 			err = s.flush()
 		}
 		if err != nil {
@@ -150,6 +158,9 @@ func (s *scan) readAll() (err error) {
 		if err != nil || position == nil {
 			return err
 		}
+		if s.lacks > 0 {
+			position = position[:len(position)-1] // that of the same row
+		}
 		if err := s.flush(); err != nil {
 			return err
 		}
@@ -160,9 +171,6 @@ func (s *scan) readSpans(spans []query.Span) error {
 	r := s.run
 	t := s.table.At(r.snap)
 	t.Pace = func() { _ = r.progress(1) } // a later call reports the error again
-	if r.size != nil {
-		t.Ahead = &s.ahead
-	}
 	for _, span := range spans {
 		if err := s.readRows(t.Scan(r.ctx, span, nil), s.add); err != nil {
 			return err
@@ -176,7 +184,8 @@ func (s *scan) readRows(all iter.Seq2[pebblestate.Row, error], add func(key, val
 		return err
 	}
 	for row, err := range all {
-		if err == nil && !add(row.Key, row.Value) {
+		for again := true; again && err == nil && !add(row.Key, row.Value); {
+			again = s.lacks > 0
 			err = s.flush()
 		}
 		if err != nil {
@@ -196,7 +205,7 @@ func (s *scan) readIndex(shard int, spans []query.Span) error {
 	}
 	for !s.inSlots && len(spans) > 0 {
 		cursor := r.snap.Cursor(s.index.State) // it is closed before the rows go on, which may take long
-		done, err := s.fill(cursor, shard, spans[:min(len(spans), blockRows)])
+		done, err := s.fill(cursor, shard, spans[:min(len(spans), maxBlockRows)])
 		if err := cmp.Or(err, cursor.Close(), r.progress(done*localSeek)); err != nil {
 			return err
 		}
@@ -226,6 +235,10 @@ func (s *scan) fill(cursor *pebblestate.Cursor, shard int, spans []query.Span) (
 			if key == nil || bytes.Compare(key, span.From) < 0 || bytes.Compare(key, span.To) >= 0 {
 				break
 			}
+			hasRoom := s.addIndexed(key, val)
+			if s.lacks > 0 {
+				return done, nil
+			}
 			position = append(position[:0], key...)
 			if s.reversed {
 				span.To = position
@@ -233,7 +246,7 @@ func (s *scan) fill(cursor *pebblestate.Cursor, shard int, spans []query.Span) (
 				position = append(position, 0)
 				span.From = position
 			}
-			if !s.addIndexed(key, val) {
+			if !hasRoom {
 				return done, nil
 			}
 		}
@@ -251,13 +264,27 @@ func (s *scan) addIndexed(key, val []byte) bool {
 }
 
 // add copies a stored row to the block. It returns false if the block must be flushed before the next call.
+//
+// It must not wait, because the store holds the row meanwhile. If there is no memory for a large row, it sets s.lacks, and
+// the caller must pass that row again after the flush.
 func (s *scan) add(key, val []byte) bool {
-	if len(s.keyColumns) > 0 || s.keepsKeys || len(s.texts) > 0 {
+	needsKey := len(s.keyColumns) > 0 || s.keepsKeys || len(s.texts) > 0
+	needsValue := len(s.valueColumns) > 0 || len(s.texts) > 0
+	size := len(key) + len(val)
+	if needsKey && len(key) > smallBuffer || needsValue && len(val) > smallBuffer {
+		const copies = 2 // in the block and in the store
+		if needed := s.stored + copies*size; !s.memory.tryPin(needed) {
+			s.lacks = needed
+			return false
+		}
+	}
+	s.stored += size
+	if needsKey {
 		s.keyData = append(s.keyData, key...)
 		s.keyEnds = append(s.keyEnds, len(s.keyData))
 	}
 	switch schema := &s.table.Schema; {
-	case len(s.valueColumns) == 0 && len(s.texts) == 0:
+	case !needsValue:
 	case schema.Kind == "rows":
 		s.valueData = append(s.valueData, val...)
 	default:
@@ -270,25 +297,30 @@ func (s *scan) add(key, val []byte) bool {
 		}
 	}
 	s.valueEnds = append(s.valueEnds, len(s.valueData))
-	return len(s.valueEnds) < s.capacity && len(s.keyData)+len(s.valueData) < blockBytes
+	return len(s.valueEnds) < s.capacity && max(s.stored, len(s.valueData)) < s.run.blockBytes
 }
 
 func (s *scan) clear() {
+	s.stored, s.lacks = 0, 0
 	s.keyData, s.keyEnds, s.valueData, s.valueEnds = s.keyData[:0], s.keyEnds[:0], s.valueData[:0], s.valueEnds[:0]
 }
 
 func (s *scan) flush() error {
+	if err := s.memory.pin(s.lacks, "a stored row"); err != nil {
+		return err
+	}
+	s.lacks = 0
 	if s.failure != nil || len(s.valueEnds) == 0 {
 		return s.failure
 	}
-	s.n, s.capacity = len(s.valueEnds), min(4*s.capacity, blockRows)
+	s.n, s.capacity = len(s.valueEnds), min(4*s.capacity, s.run.blockRows)
 	s.keys, s.values = cut(s.keys[:0], s.keyData, s.keyEnds), cut(s.values[:0], s.valueData, s.valueEnds)
 	if s.keepsKeys {
 		s.wholeKeys = append(s.wholeKeys[:0], s.keys...)
 	}
-	work := s.n + (len(s.keyData)+len(s.valueData))/bytesPerWork
+	work := s.n + s.stored/bytesPerWork
 	s.run.read += int64(s.n)
-	s.run.keep(&s.most, s.ahead+blockSize(s.n, len(s.columns), len(s.keyData)+len(s.valueData)))
+	size := blockSize(s.n, len(s.columns), len(s.keyData)+len(s.valueData))
 	s.clear()
 	if err := s.fillScaledTexts(); err != nil {
 		return err
@@ -302,6 +334,9 @@ func (s *scan) flush() error {
 		if err := s.decode(c, len(s.table.Schema.Key)+i, s.values, (*vec.Column).Decode, value.ViewBinary); err != nil {
 			return err
 		}
+	}
+	if err := s.memory.pin(size+elementBytes(s.keyColumns)+elementBytes(s.valueColumns), aBlock); err != nil {
+		return err
 	}
 	if err := s.run.progress(work); err != nil {
 		return err
@@ -351,11 +386,13 @@ func (c *compiler) supplied(n *node, t *Table, need []id) *rows {
 		name := n.Column(needed).Name
 		positions = append(positions, slices.IndexFunc(t.columns, func(c sqlquery.Column) bool { return c.Name == name }))
 	}
-	r, most := c.run, 0
+	r, memory := c.run, c.account()
 	return &rows{frame: f, run: func(emit consumer) error {
 		all := t.supplied()
-		r.keep(&most, blockSize(len(all), len(t.columns)+len(columns), 0))
-		for block := range slices.Chunk(all, blockRows) {
+		if err := memory.pin(blockSize(len(all), len(t.columns)+len(columns), 0), "the rows of the catalog"); err != nil {
+			return err
+		}
+		for block := range slices.Chunk(all, r.blockRows) {
 			f.n, r.read = len(block), r.read+int64(len(block))
 			for k, column := range columns {
 				column.Reset(column.Type, f.n)

@@ -12,7 +12,10 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 )
 
-const keepAll = math.MaxInt64
+const (
+	keepAll    = math.MaxInt64
+	aSortedRow = "a row that it sorts"
+)
 
 // sorter sorts entries by key, in memory as far as they fit. Entries with equal keys keep their order.
 type sorter struct {
@@ -37,7 +40,7 @@ type sortEntry struct {
 
 const sortEntryBytes = 40 // with its element of sorter.order
 
-func (c *compiler) newSorter() *sorter { return &sorter{account: account{run: c.run}} }
+func (c *compiler) newSorter() *sorter { return &sorter{account: c.account()} }
 
 // reset empties the sorter.
 func (s *sorter) reset(keep int64) {
@@ -53,13 +56,23 @@ func (s *sorter) clear() {
 }
 
 // wants reports whether an entry with the given key can be among those that are kept.
-func (s *sorter) wants(key []byte) bool { return !s.hasBound || bytes.Compare(key, s.bound) < 0 }
+func (s *sorter) wants(key []byte) bool {
+	return !s.hasBound || bytes.Compare(key, s.bound) < 0 || isCut(s.bound) && bytes.HasPrefix(key, s.bound)
+}
 
 // add copies an entry.
 func (s *sorter) add(e spill.Entry) error {
+	wide := isWide(e)
+	if wide {
+		var err error
+		if e, err = s.run.wideFile().store(e); err != nil {
+			return err
+		}
+	}
 	s.append(e)
 	const minTruncated = 256
-	if n := int64(len(s.entries)); n >= minTruncated && n/2 >= s.keep {
+	n := int64(len(s.entries))
+	if n/2 >= s.keep && (n >= minTruncated || wide || len(s.data) >= smallBuffer/2) {
 		s.truncate()
 	}
 	if s.fits(cap(s.data) + sortEntryBytes*cap(s.entries)) {
@@ -88,7 +101,15 @@ func (s *sorter) sort() []uint64 {
 		}
 		keysort.Sort(s.order, s.mask, func(word uint64) []byte { return s.entry(word).Key })
 	}
-	return s.order[:min(int64(len(s.order)), s.keep)]
+	if int64(len(s.order)) <= s.keep {
+		return s.order
+	}
+	last, next := s.entry(s.order[s.keep-1]).Key, s.entry(s.order[s.keep]).Key
+	if isCut(last) && bytes.Equal(last, next) { // it is not known yet which of them is needed
+		s.keep = keepAll
+		return s.order
+	}
+	return s.order[:s.keep]
 }
 
 // truncate drops the entries that are not needed.
@@ -114,7 +135,20 @@ func (s *sorter) spill() error {
 }
 
 // each passes the entries to take, in order. It may be called again, also from take.
-func (s *sorter) each(take func(spill.Entry) error) error {
+func (s *sorter) each(parts entryParts, take func(spill.Entry) error) error {
+	if s.run.wide == nil {
+		return s.eachSorted(take)
+	}
+	r := restorer{file: s.run.wide, parts: parts, take: take, memory: account{run: s.run}}
+	defer r.memory.close()
+	if err := s.eachSorted(r.add); err != nil {
+		return err
+	}
+	return r.flush()
+}
+
+// eachSorted is each with stubs in place of the wide entries.
+func (s *sorter) eachSorted(take func(spill.Entry) error) error {
 	if len(s.runs) == 0 {
 		for _, word := range s.sort() {
 			if err := take(s.entry(word)); err != nil {
@@ -127,6 +161,11 @@ func (s *sorter) each(take func(spill.Entry) error) error {
 		if err := s.spill(); err != nil {
 			return err
 		}
+	}
+	merging := account{run: s.run}
+	defer merging.close()
+	if err := merging.pin(2*s.run.space().Piece(), "the rows that it merges"); err != nil {
+		return err
 	}
 	s.runs = spill.Reduce(s.runs, 0)
 	cursor := s.run.space().Sorted(s.runs, 0)
@@ -149,7 +188,8 @@ type sort struct {
 	out    *buffer
 
 	added            int64
-	key, row, leader []byte // leader has the sorted columns of the last row
+	key, row, leader []byte  // leader has the sorted columns of the last row
+	scratch          account // of those three
 	enough           error
 }
 
@@ -165,7 +205,7 @@ func (c *compiler) ordered(n *node, need []id, w want, keep func() int64) *rows 
 		c.note(n, "sorted")
 	}
 	s := &sort{
-		in: in, order: w.order, by: in.all(algebra.Sorted(w.order)), values: in.all(need), keep: keep,
+		in: in, order: w.order, by: in.all(algebra.Sorted(w.order)), values: in.all(need), keep: keep, scratch: c.account(),
 		sorter: c.newSorter(), out: c.newBuffer(n, need), enough: errors.New("no further row can be among the first"),
 	}
 	return &rows{frame: s.out.frame, run: s.run}
@@ -178,11 +218,17 @@ func (s *sort) run(emit consumer) error {
 	if err := s.in.run(s.add); err != nil && !errors.Is(err, s.enough) {
 		return err
 	}
+	if s.scratch.release() {
+		s.key, s.row, s.leader = nil, nil, nil
+	}
 	return s.out.emitAll(s.sorter, emit)
 }
 
 func (s *sort) add(sel []int32) error {
 	sorted := s.in.sorted
+	if err := s.scratch.pin(widest(sel, s.by, s.by[:sorted], s.values), aSortedRow); err != nil {
+		return err
+	}
 	for _, i := range sel {
 		s.key = appendSortKey(s.key[:0], s.by[:sorted], s.order, i)
 		if sorted > 0 && !bytes.Equal(s.key, s.leader) {

@@ -28,13 +28,14 @@ type spanner struct {
 	choiceArguments [][]int
 	boundArguments  []int
 
-	key   []byte // the current prefix
-	data  []byte // of the spans
-	spans []query.Span
+	key        []byte // the current prefix
+	data       []byte // of the spans
+	spans      []query.Span
+	spanMemory account
 }
 
 func (c *compiler) newSpanner(a *access, s *seek) *spanner {
-	sp := &spanner{access: a, run: c.run, seek: s, choiceArguments: make([][]int, len(a.equal))}
+	sp := &spanner{access: a, run: c.run, seek: s, choiceArguments: make([][]int, len(a.equal)), spanMemory: c.account()}
 	for i, e := range a.equal {
 		for _, choice := range e.choices {
 			sp.choiceArguments[i] = append(sp.choiceArguments[i], c.argument(choice.value))
@@ -107,6 +108,10 @@ func (s *spanner) expandWith(i int, v value.Value, row int32) error {
 
 // addSpans adds those of the keys that begin with s.key.
 func (s *spanner) addSpans() error {
+	const perSpan = 48
+	if err := s.spanMemory.pin(2*(len(s.data)+len(s.key))+perSpan*cap(s.spans), "the keys that it looks up"); err != nil {
+		return err
+	}
 	start := len(s.data)
 	s.data = append(s.data, s.key...)
 	prefix := slices.Clip(s.data[start:])

@@ -2,7 +2,7 @@ package execute
 
 import (
 	"context"
-	"errors"
+	"math"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
@@ -10,10 +10,13 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
 // evaluator is an expression over the columns of a frame.
 type evaluator struct {
+	expr    *expr
+	ids     []id // of in
 	program *scalar.Program
 	in      vec.Rows
 	out     vec.Column
@@ -21,10 +24,66 @@ type evaluator struct {
 
 func newEvaluator(f *frame, e *expr) *evaluator {
 	ids := algebra.Distinct(e.Columns()...)
-	program := scalar.Compile(e, func(c id) int { return slices.Index(ids, c) })
-	v := &evaluator{program: program, in: vec.Rows{Cols: f.all(ids)}}
-	v.out.Reset(program.Type().Type, 0)
+	v := &evaluator{expr: e, ids: ids, in: vec.Rows{Cols: f.all(ids)}}
+	v.compile()
 	return v
+}
+
+// compile makes a new program, and drops all buffers of the previous one.
+func (v *evaluator) compile() {
+	v.program = scalar.Compile(v.expr, func(c id) int { return slices.Index(v.ids, c) })
+	v.out = *newColumn(v.program.Type().Type)
+}
+
+// builder is the scalar.Memory of some expressions.
+type builder struct {
+	account
+	columns int   // the bytes of their columns
+	built   int   // by the current evaluation
+	most    int   // that it may build
+	err     error // why the budget has refused
+}
+
+const computedValues = "the values that it computes"
+
+// begin makes the builder that of the following evaluations.
+func (b *builder) begin(most int) {
+	b.most = most
+	b.run.stop.Memory = b
+}
+
+// Build implements scalar.Memory.
+func (b *builder) Build(n int) bool {
+	b.built += n
+	if b.built > b.most {
+		return false
+	}
+	b.err = b.pin(b.columns+b.built, computedValues)
+	return b.err == nil
+}
+
+// Expect implements scalar.Memory. The size is only a bound, so a query does not fail for it.
+func (b *builder) Expect(n int) bool {
+	if n > b.most-b.built {
+		return false
+	}
+	r := b.run
+	size := r.held - b.held + b.columns + b.built + n
+	if !r.memory.TryReserve(size) {
+		r.leaveTurn()
+		b.err = r.memory.Reserve(r.ctx, min(size, r.memory.Size()+r.reader.Room()), computedValues)
+	}
+	return b.err == nil
+}
+
+// end returns what has been expected but not built. It fails if the budget or a cancellation has ended an evaluation.
+func (b *builder) end() error {
+	r := b.run
+	r.memory.Shrink(r.held + reservationStep)
+	if r.stop.Reached() {
+		return context.Cause(r.ctx)
+	}
+	return b.err
 }
 
 // computed is an argument that a run derives from the given ones, once. It is either a constant or an expression.
@@ -41,6 +100,12 @@ func (c *compiler) argument(e *expr) int {
 	case scalar.Constant:
 		c.run.computed = append(c.run.computed, computed{constant: e.Value.Value})
 	default:
+		const recent = 64 // ORDER BY and GROUP BY repeat the results, whose values may be large
+		for i := max(len(c.run.computed)-recent, 0); i < len(c.run.computed); i++ {
+			if known := c.run.computed[i].evaluator; known != nil && known.expr.Equal(e) {
+				return c.run.given + i
+			}
+		}
 		c.run.computed = append(c.run.computed, computed{evaluator: newEvaluator(new(frame), e)})
 	}
 	return c.run.given + len(c.run.computed) - 1
@@ -58,28 +123,63 @@ func isFixed(e *expr) bool {
 
 // hoisted returns an expression whose fixed parts are arguments, so that they are not computed for each row.
 func (c *compiler) hoisted(e *expr) *expr {
-	switch {
-	case len(e.Args) == 0:
+	e = e.Rewrite(c.withLookup)
+	if c.hoistBelow(e) {
+		return c.asArgument(e)
+	}
+	return e
+}
+
+// withLookup returns a faster form of x = ANY (array) for a fixed array, and any other node as it is.
+func (c *compiler) withLookup(e *expr) *expr {
+	x, array, isAny := sqlfunc.AsAnyEquality(e)
+	if !isAny || !isFixed(array) || !sqlfunc.IsHashable(x) {
 		return e
-	case isFixed(e):
-		return scalar.NewParameter(e.Source, c.argument(e), e.Type)
 	}
-	changed := *e
-	changed.Args = make([]*expr, len(e.Args))
+	for n := range x.Nodes() {
+		if n.Op == scalar.Element { // x cannot be moved out of the test of an element
+			return e
+		}
+	}
+	return sqlfunc.AnyAsLookup(e, x, scalar.NewParameter(array.Source, c.argument(array), array.Type))
+}
+
+// hoistBelow reports whether an expression isFixed. If not, it replaces the fixed parts in place.
+func (c *compiler) hoistBelow(e *expr) bool {
+	var fixed []int
 	for i, a := range e.Args {
-		changed.Args[i] = c.hoisted(a)
+		if c.hoistBelow(a) {
+			fixed = append(fixed, i)
+		}
 	}
-	return &changed
+	if len(fixed) == len(e.Args) && isFixed(&expr{Op: e.Op, Func: e.Func}) {
+		return true
+	}
+	for _, i := range fixed {
+		e.Args[i] = c.asArgument(e.Args[i])
+	}
+	return false
+}
+
+func (c *compiler) asArgument(e *expr) *expr {
+	if len(e.Args) == 0 {
+		return e
+	}
+	return scalar.NewParameter(e.Source, c.argument(e), e.Type)
 }
 
 // computeArguments computes those that the run does not have yet. One that fails does so only where it is used.
 func (r *run) computeArguments() error {
-	r.built[0] = 0
+	before := r.arguments.built
+	r.arguments.begin(math.MaxInt)
 	for _, c := range r.computed[len(r.exprs.Parameters)-r.given:] {
 		a := scalar.Argument{Value: c.constant}
 		if c.evaluator != nil {
 			r.exprs.Errs, c.in.N = r.exprs.Errs[:0], 1
 			c.program.Eval(&r.exprs, &c.in, allRows[:1], &c.out)
+			if err := r.arguments.end(); err != nil {
+				return err
+			}
 			a.Value = c.out.Value(0)
 			if len(r.exprs.Errs) > 0 {
 				a.Failure = pgerror.New(r.exprs.Errs[0].Code, r.exprs.Errs[0].Msg)
@@ -87,8 +187,7 @@ func (r *run) computeArguments() error {
 		}
 		r.exprs.Parameters = append(r.exprs.Parameters, a)
 	}
-	r.keep(&r.arguments, builtCopies*r.built[0])
-	return r.progress(r.built[0] / bytesPerWork)
+	return r.progress((r.arguments.built - before) / bytesPerWork)
 }
 
 func (r *run) valueOf(argument int) (value.Value, error) {
@@ -100,13 +199,7 @@ func (r *run) valueOf(argument int) (value.Value, error) {
 }
 
 // oneRecord is scalar.Context.Records. It makes all rows of a block share one limit on memory. It is never modified.
-var oneRecord [blockRows]int32
-
-// builtCopies is how often a value that an expression has built may be in memory: in its buffer, and in a column.
-const builtCopies = 2
-
-// pieceMemory is what the expressions of a step may build for several rows together.
-const pieceMemory = 4 << 20
+var oneRecord [maxBlockRows]int32
 
 // step filters the rows of a frame, or computes columns for them.
 type step struct {
@@ -116,14 +209,21 @@ type step struct {
 	filters    bool
 	kept       []int32
 	piece      int // how many rows it evaluates at once
-	most       int // for run.keep
+	nodes      int // of its expressions
+	memory     builder
+	compiledAt int // run.built when the evaluators were compiled
 }
 
 func (c *compiler) newStep(f *frame, exprs []*expr, filters bool) *step {
-	s := &step{run: c.run, frame: f, filters: filters, piece: blockRows}
+	s := &step{run: c.run, frame: f, filters: filters, piece: maxBlockRows, memory: builder{account: c.account()}}
 	for _, e := range exprs {
-		s.evaluators = append(s.evaluators, newEvaluator(f, c.hoisted(e)))
+		e = c.hoisted(e)
+		s.evaluators = append(s.evaluators, newEvaluator(f, e))
+		for range e.Nodes() {
+			s.nodes++
+		}
 	}
+	c.run.nodes += s.nodes
 	return s
 }
 
@@ -135,22 +235,26 @@ func (s *step) apply(sel []int32, emit consumer) error {
 	r := s.run
 	for len(sel) > 0 {
 		piece := sel[:min(len(sel), s.piece)]
-		kept, built := s.evaluate(piece)
-		if err := r.progress(len(piece) + built/bytesPerWork); err != nil {
+		kept, err := s.evaluate(piece)
+		if err != nil {
+			return err
+		}
+		const nodesPerWork = 32
+		if err := r.progress(len(piece)*(1+s.nodes/nodesPerWork) + s.memory.built/bytesPerWork); err != nil {
 			return err
 		}
 		switch failures := r.exprs.Errs; {
 		case len(failures) == 0:
-		case errors.Is(failures[0].Err, scalar.ErrLimit):
-			return context.Cause(r.ctx)
 		case len(piece) == 1:
 			return Invalid(failure(failures[0]), "")
 		default:
 			s.piece = len(piece) / 2
 			continue
 		}
-		r.keep(&s.most, builtCopies*built+s.frame.n*len(s.evaluators)*value.Size)
-		sel, s.piece = sel[len(piece):], min(s.piece+s.piece/8+1, blockRows)
+		sel = sel[len(piece):]
+		if s.memory.built < r.pieceBytes()/2 {
+			s.piece = min(s.piece+s.piece/8+1, maxBlockRows)
+		}
 		if len(kept) > 0 {
 			if err := emit(kept); err != nil {
 				return err
@@ -160,13 +264,49 @@ func (s *step) apply(sel []int32, emit consumer) error {
 	return nil
 }
 
-// evaluate returns the rows that remain, and the bytes that it has built. It stops at the first expression that fails.
-func (s *step) evaluate(sel []int32) (kept []int32, built int) {
-	ctx, before := &s.run.exprs, 0
-	if len(sel) > 1 {
-		before = scalar.MaxTotalMemory - pieceMemory
+// pieceBytes is what the expressions of a step may build for several rows together.
+func (r *run) pieceBytes() int { return 4 * r.blockBytes }
+
+// dropStale frees the values of earlier evaluations once they may be many. The columns of a program keep them in the rows
+// that later evaluations have not selected, also if another step has built them.
+func (s *step) dropStale() {
+	const perNode = 4 << 10 // so that compiling takes little time compared with building
+	if s.run.built-s.compiledAt >= 2*s.run.pieceBytes()+perNode*s.nodes {
+		s.recompile()
 	}
-	ctx.Errs, ctx.Built[0] = ctx.Errs[:0], before
+}
+
+// release frees large values at the end of the input, because later operators may still have work to do.
+func (s *step) release() {
+	if s.memory.built > maxBlockBytes {
+		s.recompile()
+		s.memory.built = 0
+		s.memory.close()
+	}
+}
+
+func (s *step) recompile() {
+	s.compiledAt = s.run.built
+	for _, e := range s.evaluators {
+		e.compile()
+	}
+}
+
+// evaluate returns the rows that remain. It stops at the first expression that fails, which is then in run.exprs.Errs.
+func (s *step) evaluate(sel []int32) (kept []int32, _ error) {
+	s.dropStale()
+	s.memory.built = 0
+	s.memory.columns = s.frame.n * s.nodes * cellBytes
+	if err := s.memory.pin(s.memory.columns, computedValues); err != nil {
+		return nil, err
+	}
+	most := math.MaxInt
+	if len(sel) > 1 {
+		most = s.run.pieceBytes()
+	}
+	s.memory.begin(most)
+	ctx := &s.run.exprs
+	ctx.Errs = ctx.Errs[:0]
 	for _, e := range s.evaluators {
 		e.in.N = s.frame.n
 		if s.filters {
@@ -179,7 +319,8 @@ func (s *step) evaluate(sel []int32) (kept []int32, built int) {
 			break
 		}
 	}
-	return sel, ctx.Built[0] - before
+	s.run.built += s.memory.built
+	return sel, s.memory.end()
 }
 
 // after returns the rows of an operator after the step.
@@ -192,6 +333,7 @@ func (s *step) after(in *rows) *rows {
 	apply := func(sel []int32) error { return s.apply(sel, next) }
 	out.run = func(emit consumer) error {
 		next = emit
+		defer s.release()
 		return in.run(apply)
 	}
 	return &out
@@ -225,61 +367,6 @@ func (c *compiler) filter(n *node, need []id, w want) *rows {
 	in := c.input(n, need, w)
 	open := slices.DeleteFunc(slices.Clone(n.Exprs), func(e *expr) bool { return slices.Contains(in.satisfied, e) })
 	return c.newStep(in.frame, open, true).after(in)
-}
-
-// unnest makes a row for each element of a list.
-type unnest struct {
-	*frame
-	run             *run
-	list, element   *vec.Column
-	from, to        []*vec.Column // the columns that are repeated
-	parents, places []int32
-}
-
-func (c *compiler) unnest(n *node, need []id, w want) *rows {
-	in, carried := c.input(n, need, w), among(n.In[0], need)
-	s, lists := c.projection(in.frame, n.Exprs)
-	u := &unnest{run: c.run, list: lists[0], element: newColumn(n.Into[0].Type), from: in.all(carried)}
-	u.frame, u.to = newFrame(n, carried)
-	u.columns[n.Into[0].ID], in = u.element, s.after(in)
-	return &rows{frame: u.frame, run: func(emit consumer) error {
-		return in.run(func(sel []int32) error { return u.expand(sel, emit) })
-	}}
-}
-
-func (u *unnest) expand(sel []int32, emit consumer) error {
-	u.parents, u.places = u.parents[:0], u.places[:0]
-	for _, i := range sel {
-		if u.list.IsNull(int(i)) {
-			continue
-		}
-		span := u.list.List[i]
-		for place := span.Start; place < span.Start+span.Len; place++ {
-			u.parents, u.places = append(u.parents, i), append(u.places, place)
-			if len(u.places) < blockRows {
-				continue
-			}
-			if err := u.flush(emit); err != nil {
-				return err
-			}
-		}
-	}
-	return u.flush(emit)
-}
-
-func (u *unnest) flush(emit consumer) error {
-	if len(u.places) == 0 {
-		return nil
-	}
-	u.element.Gather(u.list.Elems, u.places)
-	for k, column := range u.to {
-		column.Share(u.from[k], u.parents)
-	}
-	u.n, u.parents, u.places = len(u.places), u.parents[:0], u.places[:0]
-	if err := u.run.progress(u.n); err != nil {
-		return err
-	}
-	return emit(allRows[:u.n])
 }
 
 // failure is the error of an expression.

@@ -17,10 +17,12 @@ type partitions struct {
 	in          *rows
 	keys, order []*vec.Column
 	carried     []*vec.Column
-	out         *buffer // has the carried columns, and then those of the node
+	arguments   []*vec.Column // of the calls of an Over
+	out         *buffer       // has the carried columns, and then those of the node
 
 	begun                bool
 	key, last, lastOrder []byte
+	scratch              account // of the copies of one row
 }
 
 func (c *compiler) partitions(n *node, need []id, w want, keep int64) *partitions {
@@ -38,7 +40,7 @@ func (c *compiler) partitions(n *node, need []id, w want, keep int64) *partition
 	in := c.ordered(n.In[0], read, w, func() int64 { return keep })
 	return &partitions{
 		in: in, keys: in.all(n.Keys), order: in.all(algebra.Sorted(n.Order)), carried: in.all(carried),
-		out: c.newBuffer(n, slices.Concat(carried, algebra.IDs(n.Into))),
+		out: c.newBuffer(n, slices.Concat(carried, algebra.IDs(n.Into))), scratch: c.account(),
 	}
 }
 
@@ -47,6 +49,10 @@ func (p *partitions) each(take func(i int32, first, tied bool) error) error {
 	p.begun = false
 	p.out.reset()
 	return p.in.run(func(sel []int32) error {
+		size := 3*widest(sel, p.keys, p.order) + widest(sel, p.carried, p.arguments)
+		if err := p.scratch.pin(size, "a row of a window function"); err != nil {
+			return err
+		}
 		for _, i := range sel {
 			p.key = appendKey(p.key[:0], p.keys, i)
 			first := !p.begun || !bytes.Equal(p.key, p.last)
@@ -126,8 +132,9 @@ type heldRow struct {
 }
 
 func (c *compiler) over(n *node, need []id, w want) *rows {
-	o := &over{partitions: c.partitions(n, need, w, keepAll), width: int(n.Rows), span: n.Range, memory: account{run: c.run}}
+	o := &over{partitions: c.partitions(n, need, w, keepAll), width: int(n.Rows), span: n.Range, memory: c.account()}
 	o.in, o.calls = c.calls(n, o.in)
+	o.arguments = argumentsOf(o.calls)
 	return &rows{frame: o.out.frame, run: o.run}
 }
 

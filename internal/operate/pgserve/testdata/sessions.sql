@@ -43,6 +43,34 @@ SELECT id, (WITH RECURSIVE r(n) AS (SELECT id UNION SELECT n / 2 FROM r) SELECT 
 SELECT id, n FROM orders, LATERAL (WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < id) TABLE r) s WHERE id < 4 ORDER BY 1, 2
 SELECT CASE WHEN id < 4 THEN (WITH RECURSIVE r(n) AS (SELECT id UNION ALL SELECT n + 1 FROM r WHERE n <> 4) SELECT count(*) FROM r) END FROM orders ORDER BY id
 
+-- Lists and series
+SELECT a, b, (a, b) IN ((1, 'x'), (2, NULL), (3.0, 'y'), (a + 1, 'x')), (a, b) NOT IN ((1, 'x'), (3, 'y')) FROM unnest('{1,2,3,4,NULL}'::int[]) a, unnest('{x,y,NULL}'::text[]) b ORDER BY 1, 2
+SELECT id FROM orders WHERE (id, amount, mood, at, customer::char(4)) IN ((1, 2.500, 'ok', '2026-07-01 12:00:01.25Z', 'c1 '), ('2', 4.5, 'sad', NULL, 'c2'))
+SELECT f, (f, i) IN (('NaN', '24 hours'), ('-0', '1 day'), (0.1, '1 day')) FROM unnest('{0,0.1,NaN}'::real[]) f, CAST('1 day' AS interval) i ORDER BY 1
+SELECT (1, 2) IN ((1, 2), (3, 4)), (1, NULL) IN ((1, 2), (3, 4)), ('a', 2) IN (('b', NULL), ('a', 4))
+SELECT FROM orders WHERE (id, customer) IN ((1, 'a'), (2, 3))
+SELECT FROM orders WHERE (id, customer) IN ((1, 'a'), ('x', 'b'))
+SELECT FROM orders WHERE (id, customer) IN ((1, 'a'), (2, 'b', 3))
+PREPARE pairs AS SELECT id, (id, customer) IN (($1, $2), ($3, $4)) FROM orders WHERE id < 4 ORDER BY id
+EXECUTE pairs(1, 'c1', 2, NULL); EXECUTE pairs(NULL, 'c2', 3, 'c0')
+PREPARE listed AS SELECT n, n = ANY ($1), n <> ALL ($1), n = ANY ('{1,NULL}'), n = ANY ('{}') FROM unnest('{1,2,NULL}'::int[]) n
+EXECUTE listed('{1,5}'); EXECUTE listed('{2,NULL}'); EXECUTE listed('{}'); EXECUTE listed(NULL)
+SELECT n, m, n = ANY (ARRAY(SELECT nullif(id, 2) FROM orders WHERE id < m)), n <> ALL (ARRAY(SELECT nullif(id, 2) FROM orders WHERE id < m)) FROM unnest('{1,9,NULL}'::int[]) n, generate_series(1, 3) m ORDER BY 1, 2
+SELECT id FROM orders WHERE id = ANY (ARRAY(SELECT id / 2 FROM orders ORDER BY id DESC LIMIT 5)) ORDER BY id
+SELECT * FROM generate_series(90000, 1, -7) WITH ORDINALITY OFFSET 12855
+SELECT generate_series(9223372036854775800, 9223372036854775807, id) FROM orders WHERE id = 3
+SELECT generate_series(1, 9000000000000) LIMIT 2
+SELECT count(*) FROM orders, generate_series(1, 5, id - 30)
+
+-- Large values
+SELECT id FROM orders ORDER BY repeat('x', 16370 + id::int) || customer DESC, id
+SELECT id FROM orders ORDER BY repeat('x', 50000) || customer, -id LIMIT 4
+SELECT id FROM orders ORDER BY -id / 9, repeat('x', 50000) || id LIMIT 1
+SELECT id, md5(lag(x) OVER (ORDER BY -id)) FROM (SELECT id, repeat(customer, id::int * 2000) AS x FROM orders) s ORDER BY id
+SELECT md5(x), count(DISTINCT x || id % 4), array_agg(id ORDER BY id) FROM (SELECT id, lpad(customer, 40000) AS x FROM orders) s GROUP BY x ORDER BY 1
+SELECT id, repeat(customer, 20000), NULL, repeat('y', 20000), repeat('z', 20000)::bytea FROM orders WHERE id < 3 ORDER BY id
+COPY (SELECT 1, repeat('a"', 20000), NULL) TO STDOUT CSV; COPY (SELECT 1, repeat('a', 40000), NULL) TO STDOUT BINARY
+
 -- Settings
 SHOW TimeZone; SHOW search_path; SHOW DateStyle; SHOW transaction isolation level; SHOW standard_conforming_strings
 SET TIME ZONE 'asia/kolkata'; SELECT at, at::date, at::text, ARRAY[at] FROM orders WHERE id = 1

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -162,15 +163,21 @@ func (r *remote) Scan(
 
 // stream is one slot's part of a scan.
 type stream struct {
-	rows []pebblestate.Row // fetched and not yet yielded
-	full int               // the length of rows after the last fetch
-	more bool
-	next request
+	rows  []pebblestate.Row // fetched and not yet yielded
+	bytes int               // of rows after the last fetch
+	full  int               // the length of rows after the last fetch
+	more  bool
+	next  request
 }
 
 func (s *stream) take(p page) {
 	s.rows, s.more, s.next.cursor = append(slices.Clip(s.rows), p.rows...), p.more, p.next
 	s.full = len(s.rows)
+	const perRow = 48
+	s.bytes = 0
+	for _, row := range s.rows {
+		s.bytes += perRow + len(row.Key) + len(row.Value)
+	}
 }
 
 // merge yields the rows of all slots in key order.
@@ -179,6 +186,8 @@ func (r *remote) merge(ctx context.Context, q request, yield func(pebblestate.Ro
 	for i := range streams {
 		streams[i] = stream{more: true, next: q}
 	}
+	memory := quota.Open(ctx)
+	defer memory.Release()
 	held := time.Now()
 	for {
 		// Slots run out of rows at about the same time, so all that have few left are asked together. The others are
@@ -197,10 +206,19 @@ func (r *remote) merge(ctx context.Context, q request, yield func(pebblestate.Ro
 			}
 			p, err := r.fetch(ctx, slot, s.next)
 			s.take(p)
-			s.next.limit = min(s.next.limit*pageGrowth, maxPageRows)
+			if !quota.ReaderOf(ctx).Crowded() {
+				s.next.limit = min(s.next.limit*pageGrowth, maxPageRows)
+			}
 			return err
 		})
 		if err != nil {
+			return err
+		}
+		size := 0
+		for _, s := range streams {
+			size += 2 * s.bytes // with room for the next page
+		}
+		if err := memory.Reserve(ctx, size, "the rows that it reads ahead"); err != nil {
 			return err
 		}
 		for {
