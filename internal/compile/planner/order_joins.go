@@ -49,6 +49,9 @@ func orderJoinsIn(n *node, columns *algebra.Columns, frozen bool) *node {
 		g.pair(first, second).take()
 	}
 	for len(g.parts) > 1 || len(g.attachments) > 0 {
+		if columns.Limit.Reached() {
+			return n
+		}
 		g.best().take()
 	}
 	return g.parts[0].node

@@ -246,7 +246,10 @@ func checkClock(root *node) (err error) {
 	root.Contains(func(n *node) bool {
 		for _, e := range n.Expressions() {
 			clock := sqlfunc.FindClock(e)
-			if clock != nil && n.Op != algebra.Track {
+			if clock == nil {
+				continue
+			}
+			if n.Op != algebra.Track {
 				err = &ClockError{Clock: clock}
 			} else if through := sqlfunc.Unpredictable(e); through != nil {
 				err = &ClockError{Clock: clock, Through: through}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
 
@@ -130,12 +129,15 @@ type result struct {
 func (r *result) describe(q *compiled, txid batch.Txid) error {
 	r.txid = txid
 	var types []sqlfunc.Type
+	taken, repeats := map[string]bool{}, map[string]int{}
 	for i, c := range q.columns {
 		types = append(types, c.Type)
 		name := c.Name
-		for n := 2; slices.ContainsFunc(r.columns, func(earlier state.Column) bool { return earlier.Name == name }); n++ {
-			name = c.Name + "_" + strconv.Itoa(n)
+		for taken[name] {
+			repeats[c.Name]++
+			name = c.Name + "_" + strconv.Itoa(1+repeats[c.Name])
 		}
+		taken[name] = true
 		r.columns = append(r.columns, state.Column{Name: name, Type: q.kinds[i].String()})
 	}
 	if r.form == typed {

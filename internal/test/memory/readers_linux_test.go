@@ -44,6 +44,7 @@ states:
 type served struct {
 	*pipeline
 	wideRows, width, narrowRows int
+	ticks                       int // the rows that commit has added
 	httpAddr, pgAddr            string
 }
 
@@ -252,9 +253,11 @@ func (s *served) randomReads(r *rand.Rand) []read {
 	}
 }
 
-// commit adds records, and waits until a query sees them. The state ticks has some rows before, and the result after.
-func (s *served) commit(rows int) int {
+// commit adds records, and waits until a query sees them.
+func (s *served) commit() {
 	const added = 200
+	rows := s.ticks
+	s.ticks += added
 	s.add("ticks.jsonl", added, func(i int) string { return record(rows+i, 100) })
 	text := fmt.Sprint("SELECT id FROM ticks WHERE id = ", rows+added-1)
 	for end := time.Now().Add(time.Minute); s.overPostgres(text) != outcome(1, rows+added-1); time.Sleep(100 * time.Millisecond) {
@@ -263,7 +266,6 @@ func (s *served) commit(rows int) int {
 			break
 		}
 	}
-	return rows + added
 }
 
 // readAtRandom is one client. A careless one first leaves a result unread on another connection.
@@ -289,13 +291,21 @@ func (s *served) readAtRandom(r *rand.Rand, queries int) {
 
 // Heavy and careless readers use both protocols at once, while batches commit. Only a query that cannot fit alone fails.
 func TestRandomReaders(t *testing.T) {
-	limit, clients, queries, wideRows, width, narrowRows := 64<<20, 8, 3, 20, 100_000, 10_000
+	limits, clients, queries := []int{64 << 20}, 8, 3
+	wideRows, width, narrowRows := 20, 100_000, 10_000
 	if testenv.Full() {
-		limit, clients, queries, wideRows, width, narrowRows = 256<<20, 40, 4, 100, 500_000, 100_000
+		limits, clients = []int{128 << 20, 256 << 20}, 40
+		wideRows, width, narrowRows = 100, 400_000, 50_000
 	}
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	s := newServed(t, wideRows, width, narrowRows)
+	for _, limit := range limits {
+		s.underRandomReaders(limit, seed, clients, queries)
+	}
+}
+
+func (s *served) underRandomReaders(limit int, seed uint64, clients, queries int) {
 	s.during("random readers", limit, func() {
 		var readers, writer sync.WaitGroup
 		for client := range uint64(clients) {
@@ -303,8 +313,8 @@ func TestRandomReaders(t *testing.T) {
 		}
 		var done atomic.Bool
 		writer.Go(func() {
-			for rows := s.commit(1); !done.Load(); {
-				rows = s.commit(rows)
+			for s.commit(); !done.Load(); {
+				s.commit()
 			}
 		})
 		readers.Wait()

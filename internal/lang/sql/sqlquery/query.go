@@ -337,6 +337,11 @@ func (b *binder) copyTree(n *algebra.Node) (*algebra.Node, algebra.Renaming) {
 		}
 		return n, nil
 	}
+	const perNode = 2 << 10
+	if !b.Limit.HasRoomFor(perNode * b.copied) {
+		b.Errorf(pgerror.QueryCanceled, b.at, "", "%v", scalar.ErrLimit)
+		return n, nil
+	}
 	return b.ids.Clone(n)
 }
 
