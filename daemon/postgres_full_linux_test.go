@@ -17,6 +17,15 @@ func TestPostgresOnAFullDisk(t *testing.T) {
 	r := newReplicated(t, createShop)
 	r.declareShop("")
 	ballast, fill := r.onSmallDevice("128m")
+	detach := func() { // in a process of its own, because a store keeps its files open after a failed write
+		t.Helper()
+		p := r.spawn("detach")
+		if code := p.exit(patience); code != 0 {
+			t.Errorf("detach: exit %d", code)
+		}
+		r.tells(p.errs.String(), "dropped the replication slot", "will need a resync")
+		r.leavesNothing()
+	}
 	p := r.holding()
 	r.follows()
 	fill(0)
@@ -26,8 +35,7 @@ func TestPostgresOnAFullDisk(t *testing.T) {
 		_, body := p.get("/api/v1/states/revenue")
 		return strings.Contains(body, "165")
 	})
-	r.tells(r.does("detach"), "dropped the replication slot", "will need a resync")
-	r.leavesNothing()
+	detach()
 
 	t.Log("the disk has no room for a start either")
 	r.failsWith(batch.CodeStoreFull, "reload")
@@ -39,6 +47,5 @@ func TestPostgresOnAFullDisk(t *testing.T) {
 
 	r.slot()
 	fill(0)
-	r.does("detach")
-	r.leavesNothing()
+	detach()
 }

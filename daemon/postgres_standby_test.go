@@ -76,6 +76,14 @@ func TestPostgresRolloutAndRollback(t *testing.T) {
 		}
 	}
 	wrong.terminate(0)
+
+	t.Log("the first file takes over again")
+	r.declareShop(settings)
+	back := r.startReplica()
+	back.awaitReady()
+	leader.terminate(0)
+	r.sql("ALTER TABLE orders DROP note; UPDATE orders SET amount = 7")
+	r.followsOn(back)
 }
 
 func TestPostgresSlotIsTakenFromAHungLeader(t *testing.T) {

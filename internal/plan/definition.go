@@ -22,6 +22,8 @@ type Definition struct {
 	States []StateDefinition `json:"states"`
 	// Roles has the identity of each state. It is not stored: see RecoverRoles.
 	Roles Roles `json:"-"`
+	// Replicas lists the tables that are copied from a database. It is not stored.
+	Replicas []Replica `json:"-"`
 	// Flows are sorted by name.
 	Flows []Flow `json:"flows,omitempty"`
 	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.

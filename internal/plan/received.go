@@ -87,3 +87,29 @@ func (c *Computation) NamePartition(p batch.Partition) string {
 	}
 	return p.String()
 }
+
+// Replica is a table whose source is received, and can therefore send all rows again.
+type Replica struct {
+	Source, State string
+	// LookedUp says that records look up its rows, so that their results depend on its history.
+	LookedUp bool
+}
+
+// ReplicasOf lists the tables of a plan's received sources.
+func ReplicasOf(p *Plan) (all []Replica) {
+	for _, s := range p.Sources {
+		if s.Received == nil {
+			continue
+		}
+		looksUp := func(e *Exchange) bool {
+			lookup, ok := e.Kind.(*Lookup)
+			if !ok {
+				return false
+			}
+			_, isDerived := s.Received.Readers[lookup.State]
+			return isDerived || s.Received.Readers == nil || lookup.State == s.Received.State
+		}
+		all = append(all, Replica{Source: s.ID, State: s.Received.State, LookedUp: slices.ContainsFunc(p.Exchanges, looksUp)})
+	}
+	return all
+}

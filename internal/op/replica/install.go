@@ -124,3 +124,14 @@ func Unloaded(ctx context.Context, get Getter, source *plan.Received) (columns [
 	}
 	return columns, true, r.Err()
 }
+
+// LoadedOnly returns a row of the state LoadSchema without the columns that a table no longer has. If they return, they
+// have to be loaded again.
+func LoadedOnly(row []byte, table *state.Schema) ([]byte, error) {
+	columns := slices.Concat(table.Key, table.Values)
+	r := enc.NewReader(row)
+	loaded := slices.DeleteFunc(enc.ReadList(r, (*enc.Reader).String), func(name string) bool {
+		return !slices.ContainsFunc(columns, func(c state.Column) bool { return c.Name == name })
+	})
+	return append(enc.AppendList(nil, loaded, enc.AppendString), r.Rest()...), r.Err()
+}

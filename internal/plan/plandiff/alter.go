@@ -15,6 +15,8 @@ import (
 // Alteration is a table whose stored rows get other columns. A new column is null.
 type Alteration struct {
 	Was, Is state.Schema // both have the table's new name
+	// Emptied says that the table loses its rows instead, until it is copied from its database again.
+	Emptied bool
 }
 
 // IsTable reports whether a state holds the rows of a table in SQL, or is a companion of such a state.
@@ -32,15 +34,15 @@ func (r *resolver) alterTables() {
 			continue
 		}
 		a := Alteration{Was: r.was.State(name).Schema, Is: r.is.State(name).Schema}
-		changes, onlyGains, possible := a.changes(&source)
-		resent := onlyGains && slices.Contains(r.d.Extend, name)
+		changes, possible := a.changes(&source)
+		resent := r.d.Recopy && slices.ContainsFunc(r.is.Replicas, func(t plan.Replica) bool { return t.State == name })
 		allowed := resent || r.d.Accept && !isKeyedByRow(&a.Is)
 		if len(changes) == 0 || !possible || !allowed || !r.differsOnlyInColumns(name) {
 			continue
 		}
 		means := strings.Join(changes, "; ")
-		if resent && len(a.Is.Values) > len(a.Was.Values) {
-			means = "it is copied from its source again, because it has more columns"
+		if resent {
+			means = meansRecopied
 		}
 		r.adoptColumns(&a, &source)
 		r.out.Alterations = append(r.out.Alterations, a)
@@ -54,11 +56,10 @@ func isKeyedByRow(table *state.Schema) bool {
 }
 
 // changes describes what happens to the columns. possible is false if the stored rows cannot be given the new ones.
-func (a *Alteration) changes(source *plan.Part) (all []string, onlyGains, possible bool) {
+func (a *Alteration) changes(source *plan.Part) (all []string, possible bool) {
 	if !slices.Equal(a.Was.Key, a.Is.Key) {
-		return nil, false, false
+		return nil, false
 	}
-	onlyGains = true
 	for _, c := range a.Is.Values {
 		switch i := ColumnIndex(a.Was.Values, c.Name); {
 		case i < 0:
@@ -66,21 +67,19 @@ func (a *Alteration) changes(source *plan.Part) (all []string, onlyGains, possib
 		case a.Was.Values[i] == c:
 		case widens(a.Was.Values[i], c, source):
 			all = append(all, "the values of column "+c.Name+" are converted")
-			onlyGains = false
 		default:
-			return nil, false, false
+			return nil, false
 		}
 	}
 	for _, c := range a.Was.Values {
 		if ColumnIndex(a.Is.Values, c.Name) < 0 {
 			all = append(all, "the values of column "+c.Name+" are deleted")
-			onlyGains = false
 		}
 	}
 	if all == nil && !slices.Equal(a.Was.Values, a.Is.Values) {
 		all = []string{"its columns have another order"}
 	}
-	return all, onlyGains, true
+	return all, true
 }
 
 // ColumnIndex returns the index of the column with a name, or -1.

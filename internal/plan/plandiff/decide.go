@@ -31,8 +31,8 @@ type Decisions struct {
 	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
 	// before them as they are.
 	Fill []string
-	// Extend names the tables in SQL that may gain columns without Accept, because their sources send all rows again.
-	Extend []string
+	// Recopy settles any change of a plan.Replica in SQL, by copying it again.
+	Recopy bool
 }
 
 // Any reports whether a user has decided anything.
@@ -92,7 +92,7 @@ type Resolution struct {
 	Retimed []string
 	// Resends lists the sinks whose states are refilled.
 	Resends []Resend
-	// Alterations lists the tables that keep their rows under other columns.
+	// Alterations lists the tables that get other columns without their recorded input.
 	Alterations []Alteration
 
 	// Roles has the identities of the stored states and of the new pipeline's.
@@ -117,7 +117,8 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 		return nil, err
 	}
 	r.alterTables()
-	r.out.Differences = Compare(r.was, r.is)
+	stale := r.emptyReplicas()
+	r.out.Differences = append(Compare(r.was, r.is), stale...)
 	r.left()
 	r.followViews()
 	r.compareSinks()

@@ -150,6 +150,9 @@ func (r *resolver) covers(list []string, name string) bool {
 // remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
 // existing downstream states are rebuilt. An index is rebuilt with its view, and any migration fills a new one.
 func (r *resolver) remade(name string) bool {
+	if r.out.Empties(r.roles.Owner(name)) {
+		return false
+	}
 	if r.asked(name) || r.filled(name) {
 		return true
 	}

@@ -121,7 +121,7 @@ func (s suggester) addRefills(d *Decisions, r *Resolution) (added bool) {
 func (s suggester) shortened(d, given Decisions) Decisions {
 	refilled := func() []string {
 		if r, err := Resolve(s.was, s.is, s.stored, d); err == nil && len(r.Open) == 0 {
-			return slices.Concat(r.Refill, r.Reindex)
+			return slices.Concat(r.Refill, r.Reindex, r.emptiedStates(&s.is))
 		}
 		return nil
 	}

@@ -14,11 +14,7 @@ import (
 
 // WithFills adds to the given decisions those that fill the views and sinks of a pipeline in SQL that are new or changed.
 func (c *Change) WithFills(given plandiff.Decisions) plandiff.Decisions {
-	for _, s := range c.Plan.Sources {
-		if s.Received != nil { // it copies a table again that has gained a column
-			given.Extend = append(slices.Clip(given.Extend), s.ID)
-		}
-	}
+	given.Recopy = true
 	stored := c.WithAbsentCopies()
 	filled := plandiff.Complete(c.Was, c.Is, stored, given, false, c.mayFill)
 	if r := c.settled(filled); r != nil && !c.NeedsInput(r) {

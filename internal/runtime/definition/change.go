@@ -248,7 +248,12 @@ func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, reread
 		return d, false, false
 	}
 	rereads = c.NeedsInput(r)
-	d.FromInput = d.FromInput || rereads && c.Trimmed
+	if rereads && c.Trimmed && !d.FromInput {
+		d.FromInput = true
+		if len(is.Replicas) > 0 { // those are then copied again, which concerns all their readers
+			d = plandiff.Suggest(c.Was, is, stored, d)
+		}
+	}
 	return d, rereads, true
 }
 
@@ -294,7 +299,7 @@ func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) string {
 	given.Accept = true
 	d, rereads, ok := c.suggest(given)
 	r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d)
-	if !ok || err != nil || len(r.Alterations) == 0 {
+	if !ok || err != nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
 		return ""
 	}
 	var effects []string

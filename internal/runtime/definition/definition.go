@@ -37,6 +37,7 @@ func Of(p *plan.Plan) plan.Definition {
 	}
 	d := p.Define(schemas)
 	d.Logical, d.Producers = p.Logical, producers
+	d.Replicas = plan.ReplicasOf(p)
 	for i := range d.States {
 		d.States[i].Cells = cellsOf(p, &d.States[i].Schema)
 	}

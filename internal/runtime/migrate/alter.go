@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
@@ -25,6 +26,8 @@ func (a *Altered) rewrites() (all []rewrite) {
 		switch table := a.Is.Name; s.Name {
 		case table, plan.RoleMirror.Of(table):
 			all = append(all, rewrite{s, func(_, row []byte) ([]byte, error) { return convert.Row(row) }})
+		case plan.RoleLoad.Of(table):
+			all = append(all, rewrite{s, func(_, row []byte) ([]byte, error) { return replica.LoadedOnly(row, &a.Is) }})
 		case plan.RolePositions.Of(table):
 			all = append(all, rewrite{s, convert.Position})
 		case plan.RoleMoves.Of(table):

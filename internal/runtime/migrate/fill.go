@@ -96,7 +96,7 @@ func (f *filling) followsBatches() bool {
 
 // addSteps adds the steps for all edits, after any that copy tables from a database.
 func (f *filling) addSteps(ctx context.Context) error {
-	for _, add := range []func(context.Context) error{f.addCopies, f.addRewrites, f.addComputation, f.addIndexes} {
+	for _, add := range []func(context.Context) error{f.addEmptied, f.addCopies, f.addRewrites, f.addComputation, f.addIndexes} {
 		if err := add(ctx); err != nil {
 			return err
 		}

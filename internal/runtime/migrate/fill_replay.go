@@ -37,12 +37,16 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	if err != nil {
 		return nil, nil, err
 	}
+	skipped, err := f.unreplayed(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	o := replay.Options{Store: f.db, Procs: f.env.Procs}
 	stop := sync.OnceFunc(f.o.Progress.Watch(&o))
 	f.closers = append(f.closers, closerFunc(stop))
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
-	filler, err := replay.NewFiller(ctx, &limited, o, replay.Refilling{
+	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Refilling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
 	})
@@ -63,6 +67,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 // explainReplay words the error of a replay for a migration. It returns nil for nil.
 func (m *migration) explainReplay(err error) error {
 	if err != nil && batch.CodeOf(err) == batch.CodeBadRecord {
+		m.adviseCopy(err)
 		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {

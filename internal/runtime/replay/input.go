@@ -55,6 +55,9 @@ func (r *run) survey(ctx context.Context, how *Refilling, tables []txstate.Stati
 	}
 	partitions := sorting.Sorted(maps.Keys(begins), batch.Partition.Compare)
 	for _, s := range r.plan.Sources {
+		if slices.Contains(r.skippedSources, s.ID) {
+			continue
+		}
 		if s.Survey == nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay",
 				fmt.Errorf("source %s cannot report which offsets it holds", s.ID), "implement its Survey method, or let the state begin empty")

@@ -33,7 +33,7 @@ type Refilling struct {
 //
 // Removed sources are skipped, and no batch reads sources that were added.
 func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) error {
-	f, err := NewFiller(ctx, p, o, how)
+	f, err := NewFiller(ctx, p, o, nil, how)
 	if err != nil {
 		return err
 	}
@@ -52,9 +52,10 @@ type Filler struct {
 	done batch.Txid // the last entry that has been rerun
 }
 
-// NewFiller reads the ledger. It reruns nothing yet.
-func NewFiller(ctx context.Context, p *plan.Plan, o Options, how Refilling) (_ *Filler, err error) {
+// NewFiller reads the ledger. It reruns nothing yet. The sources in skipped get no records.
+func NewFiller(ctx context.Context, p *plan.Plan, o Options, skipped []string, how Refilling) (_ *Filler, err error) {
 	r := newRun(p, o)
+	r.skippedSources = skipped
 	if err := r.choose(ctx); err != nil {
 		return nil, err
 	}
@@ -236,7 +237,8 @@ func migrationOf(migrated []string) *Refilling {
 
 func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	has := func(source string) bool {
-		return slices.ContainsFunc(r.plan.Sources, func(s *plan.Source) bool { return s.ID == source })
+		declared := slices.ContainsFunc(r.plan.Sources, func(s *plan.Source) bool { return s.ID == source })
+		return declared && !slices.Contains(r.skippedSources, source)
 	}
 	e.Ranges = slices.DeleteFunc(e.Ranges, func(g txstate.RangeEntry) bool { return !has(name(g.Source)) })
 	for i := range e.Ranges {

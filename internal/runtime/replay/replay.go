@@ -150,6 +150,8 @@ type run struct {
 	input     *input           // nil: the ledger alone says what is read
 	// sourceName returns the present name of a source in the entry of a txid. Only a refill has it.
 	sourceName func(txid batch.Txid, source string) string
+	// skippedSources get no records in a refill.
+	skippedSources []string
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.

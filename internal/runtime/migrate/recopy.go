@@ -1,0 +1,93 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+)
+
+// A migration can empty a database's table, so that it is copied again: see plandiff.Alteration.
+
+// addEmptied replaces the states of those tables by empty ones, unless the fill has a copy of them.
+func (f *filling) addEmptied(ctx context.Context) (err error) {
+	for _, a := range f.edits.Alter {
+		if !a.Emptied {
+			continue
+		}
+		if f.mapped == nil {
+			if f.mapped, err = f.stage(ctx); err != nil {
+				return err
+			}
+		}
+		f.provide(f.mapped, a.States...)
+	}
+	return nil
+}
+
+// lacksHistory reports whether a fill from the input must do without the recorded changes of a table.
+func (r *resolution) lacksHistory(t plan.Replica) bool {
+	return r.decisions.FromInput || r.Empties(t.State)
+}
+
+// unreplayed lists the sources whose records a fill from the input skips. That includes the tables which it does not need
+// and which an earlier migration has altered, because their old records may have other types.
+func (f *filling) unreplayed(ctx context.Context) (sources []string, _ error) {
+	is := &f.r.change.Is
+	if len(is.Replicas) == 0 {
+		return nil, nil
+	}
+	altered := map[string]bool{}
+	for e, err := range f.db.Store().Entries(ctx, 1, 0) {
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range plandiff.DecodeSteps(e.Migrated) {
+			if s.Action == plandiff.ActionAlter {
+				altered[s.Name] = true
+			}
+		}
+	}
+	for _, t := range is.Replicas {
+		needed := t.LookedUp || slices.ContainsFunc(f.r.Refill, func(name string) bool {
+			return slices.Contains(is.SourcesOf(is.State(name).Paths), t.Source)
+		})
+		if f.r.lacksHistory(t) || altered[t.State] && !needed {
+			sources = append(sources, t.Source)
+		}
+	}
+	return sources, nil
+}
+
+// checkLookups refuses to rerun records that would look up a table without its history, and so find no row.
+func (r *resolution) checkLookups() error {
+	is, sources := &r.change.Is, r.change.Plan.Sources
+	for _, t := range is.Replicas {
+		if !t.LookedUp || !r.lacksHistory(t) {
+			continue
+		}
+		readers := sources[slices.IndexFunc(sources, func(s *plan.Source) bool { return s.ID == t.Source })].Received.Readers
+		for _, name := range r.refilledFromInput() {
+			_, reads := readers[name]
+			if (reads || readers == nil) && plandiff.HasStream(is, is.State(name)) {
+				return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
+					phrase.Errorf("%s cannot be filled, because its records look up earlier rows of table %s, "+
+						"and the database has only the present ones", phrase.State(r.Roles.Owner(name)), t.State),
+					"keep its rows with --accept, or give it a new name and let it begin empty"+remedy.OrStartOver)
+			}
+		}
+	}
+	return nil
+}
+
+// adviseCopy replaces the remedy for a recorded change of a database's table on which a fill has failed.
+func (m *migration) adviseCopy(err error) {
+	if e, ok := errors.AsType[*batch.Error](err); ok && slices.Contains(m.Plan.DatabaseTables(), e.Partition.Source) {
+		e.Remedy = "name what is to be filled with --rebuild or --backfill, and add --from-input, which copies the table instead"
+	}
+}
