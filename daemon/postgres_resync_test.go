@@ -150,6 +150,18 @@ func TestPostgresResyncInTheBackground(t *testing.T) {
 		r.tells(next(), `"reset":true`, `"rows":[]`)
 	})
 
+	t.Run("a sink is added", func(t *testing.T) {
+		r, _, release := begin(t, orphansView)
+		r.awaitState("paid", "1")
+		r.sql("CREATE TABLE receipts (id int PRIMARY KEY, customer text NOT NULL)")
+		r.replace("CREATE TABLE sunk", `CREATE TABLE receipts (id int PRIMARY KEY, customer text) WITH (connector = 'postgres', table = 'receipts');
+			INSERT INTO receipts SELECT id, customer FROM payments LEFT JOIN orders USING (id); CREATE TABLE sunk`)
+		r.does("reload")
+		r.holds("orphans")
+		release()
+		r.untilTrue("SELECT count(*) = 1 FROM receipts WHERE customer = 'new'")
+	})
+
 	t.Run("kills", func(t *testing.T) {
 		r, p, release := begin(t, orphansView)
 		r.awaitState("paid", "1")

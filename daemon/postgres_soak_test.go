@@ -280,10 +280,7 @@ func (s *soak) faults() []soakFault {
 		{"tables are resynced, and then compared", func() {
 			leader := s.nodes[s.leader()]
 			leader.does("resync", "savings", "moves", "letters")
-			leader.await("the resync ends", func(st *server.Status) bool {
-				return len(st.Databases) == 1 && st.Databases[0].Suspended == nil
-			})
-			leader.does("resync", "--dry-run")
+			leader.does("resync", "--dry-run") // it waits for the resync
 		}},
 		{"the standby takes over", func() {
 			old := s.leader()

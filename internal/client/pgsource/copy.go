@@ -140,7 +140,8 @@ func (c *copier) watchLocks(ctx context.Context, t receiver.Table, locked *atomi
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if cause = c.checkWaiters(ctx, pid); cause != nil {
+		cause = c.checkWaiters(ctx, pid)
+		if cause != nil {
 			_ = socket.Close() // the reader's statement fails
 			return
 		}

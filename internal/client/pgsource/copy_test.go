@@ -117,3 +117,18 @@ func TestAbandonedSlotsAreReleased(t *testing.T) {
 type fencedInbox struct{ *memoryInbox }
 
 func (fencedInbox) Save(context.Context, []byte) error { return errors.New("the lock is lost") }
+
+func TestARestartedCopyFreesItsRowsAndSaysWhy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.sql(`DROP TABLE b; CREATE TABLE b (id int PRIMARY KEY) PARTITION BY LIST (id);
+		CREATE TABLE b1 PARTITION OF b FOR VALUES IN (1); CREATE TABLE b2 PARTITION OF b DEFAULT; INSERT INTO b VALUES (1), (2)`)
+	for range 2 {
+		f.onRecord(1, 2, "TRUNCATE b2")
+		if err := f.Run(t.Context(), f.in); err == nil || !strings.Contains(err.Error(), "table b or one of its partitions") {
+			t.Fatal(err)
+		}
+	}
+	f.follow()
+	f.has("0L 0S1 1L 1S1")
+}

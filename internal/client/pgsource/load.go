@@ -13,6 +13,9 @@ import (
 // slot names the store's own slot.
 func (s *session) load(ctx context.Context, slot string) error {
 	for slices.ContainsFunc(s.tables, s.needsCopy) {
+		if err := s.pauseAfterRestarts(ctx); err != nil {
+			return err
+		}
 		if err := s.loadFromNewSnapshot(ctx, temporaryName(slot)); err != nil {
 			return err
 		}
@@ -56,8 +59,7 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		c.progress = receiver.Copy{Table: t.Source, Done: i, Tables: len(tables)}
 		empty, err := c.copyTable(ctx, t, r)
 		if errors.Is(err, errChangedSinceSnapshot) {
-			s.env.Logger.Info("a table has changed since the snapshot, so it is copied from a new one", "table", t.Source)
-			return nil
+			return s.restartCopy(t, c.progress.Rows)
 		}
 		if err != nil {
 			return err
@@ -72,6 +74,7 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		if err := s.save(ctx); err != nil {
 			return err
 		}
+		s.restarts = restarts{}
 		s.env.Logger.Info("a table is copied", "table", t.Source, "rows", c.progress.Rows, "took", time.Since(began).Round(time.Millisecond))
 	}
 	return nil

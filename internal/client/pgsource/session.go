@@ -29,6 +29,7 @@ type Receiver struct {
 	// Only Run uses these, with session.mu held if the session streams.
 	warned      map[warning]bool
 	hasLoggedIn bool
+	restarts    restarts
 
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status

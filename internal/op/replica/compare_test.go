@@ -66,7 +66,8 @@ func TestComparisonFindsExactlyTheDifferences(t *testing.T) {
 			later := db.changes(8)
 			s.check(s.apply(slices.Concat(repairs, later)...))
 			s.has(db.rows...)
-			if repairs, equal = s.compare(slices.Concat(copied, later)); repairs != nil || equal != len(db.rows) {
+			repairs, equal = s.compare(slices.Concat(copied, later))
+			if repairs != nil || equal != len(db.rows) {
 				t.Fatalf("the copy with its changes has %d of the rows %q, and the repairs %v", equal, db.rows, repairs)
 			}
 		}

@@ -94,7 +94,7 @@ func AskEnds(
 		if mark != 0 && n.Answer.Mark >= mark && n.Answer.Mark != earlier {
 			return n.Answer.endsOf(sources), nil
 		}
-		if time.Since(marked) >= markAgain {
+		if time.Since(marked) >= markAgain { // clock: it only times a repetition
 			position, err := server.Mark(ctx, receiver.Saved{State: n.State})
 			if err != nil {
 				return nil, err
@@ -102,7 +102,7 @@ func AskEnds(
 			if mark == 0 || position < mark {
 				mark, earlier = position, n.Answer.Mark
 			}
-			marked = time.Now()
+			marked = time.Now() // clock: it only times a repetition
 		}
 		if err := delay.Sleep(ctx, answerPoll); err != nil {
 			return nil, err

@@ -80,10 +80,11 @@ func (in *Inbox) resyncOnce(ctx context.Context) error {
 	if r.lanes == nil {
 		return nil
 	}
-	if err := in.runResync(ctx, r); ctx.Err() == nil {
-		return err
+	err := in.runResync(ctx, r)
+	if ctx.Err() != nil {
+		return nil
 	}
-	return nil
+	return err
 }
 
 func (in *Inbox) runResync(ctx context.Context, r *resync) error {
@@ -160,13 +161,13 @@ func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, r
 // held, or take so long that they may be paused or failing.
 func (in *Inbox) awaitSettled(ctx context.Context, l *lane) (settled bool, err error) {
 	const patience = 10 * time.Second
-	began := time.Now()
+	began := time.Now() // clock: either way, the table gets the same rows
 	err = await(ctx, func() (bool, error) {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		resumes := slices.ContainsFunc(l.marks, func(m mark) bool { return m.suspension == nil })
 		settled = !resumes && l.whole-l.committed == int64(len(l.marks))
-		return settled || in.holder() != nil || time.Since(began) > patience, nil
+		return settled || in.holder() != nil || time.Since(began) > patience, nil // clock: either way, the table gets the same rows
 	})
 	return settled, err
 }

@@ -121,9 +121,9 @@ func (s *Staged) retry(failure error) error {
 	}
 	if s.retryAt.IsZero() {
 		s.in.cfg.Logger.Warn("a copy has failed, and is retried", "error", failure)
-		s.retryAt = time.Now().Add(stagedRetry)
+		s.retryAt = time.Now().Add(stagedRetry) // clock: it only delays a retry
 	}
-	if time.Now().Before(s.retryAt) {
+	if time.Now().Before(s.retryAt) { // clock: it only delays a retry
 		return nil
 	}
 	f, err := s.in.startFork(s.copied)

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -118,7 +119,8 @@ var errHolding = batch.NewError(batch.Transient, batch.CodeLoading, "compare",
 	errors.New("the pipeline is waiting for the copy of a table"), "try again later; `tridentd status FILE` shows the progress")
 
 // Verify compares the tables of some sources with the database's, while batches run. It ignores those of other inboxes.
-// Both sides are compared as of the same transaction, so writes cause no differences.
+// Both sides are compared as of the same transaction, so writes cause no differences. It first waits for any resync of
+// the tables.
 func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, error) {
 	lanes := in.lanesOf(sources)
 	if len(lanes) == 0 {
@@ -126,6 +128,9 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 	}
 	ctx, cancel := in.whileOpen(ctx)
 	defer cancel()
+	if err := await(ctx, func() (bool, error) { return in.areCurrent(lanes) }); err != nil {
+		return nil, err
+	}
 	if in.Holding() {
 		return nil, errHolding
 	}
@@ -149,6 +154,9 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 	f.stop()
 	all := make([]Verified, len(lanes))
 	for table, l := range lanes {
+		if err := checkCurrent(ctx, snap, l.source); err != nil {
+			return nil, err
+		}
 		all[table], err = newComparison(in.cfg.DB(), snap, l.source, in.cfg.Spill).verify(ctx, func(add func([]byte) error) error {
 			return f.readTable(ctx, table, changes, add)
 		})
@@ -157,6 +165,34 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 		}
 	}
 	return all, nil
+}
+
+// areCurrent reports whether none of some tables is suspended. It fails if waiting for that may be in vain.
+func (in *Inbox) areCurrent(lanes []*lane) (bool, error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, l := range lanes {
+		switch s := cmp.Or(l.logged(), l.suspension); {
+		case s == nil:
+		case s.Faulty && l.logged() != nil:
+			return false, FaultError(l.source.Table.Source, s)
+		case in.resync == nil:
+			return false, in.resyncFailure
+		default:
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// checkCurrent fails if a table is suspended in a snapshot.
+func checkCurrent(ctx context.Context, snap *pebblestate.Snapshot, source *plan.Received) error {
+	s, err := replica.SuspensionOf(ctx, snap.Get, source)
+	if s == nil {
+		return err
+	}
+	return batch.NewError(batch.Transient, batch.CodeLoading, "compare",
+		errors.New("table "+source.Table.Source+" was suspended during the comparison: "+s.Cause), "try again")
 }
 
 // readTable passes the copy of a table to add, and then its records among some changes.

@@ -72,12 +72,16 @@ func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sin
 	return out
 }
 
-// awaitsInput reports whether a sink reads a table that is new or altered. Reading that table can change its rows.
+// awaitsInput reports whether a sink reads a table that is new, altered or suspended. Reading that table can change
+// its rows.
 func (r *resolution) awaitsInput(sinkName string) bool {
 	def := r.change.Is.Sink(sinkName)
 	return def != nil && slices.ContainsFunc(def.Sources, func(source string) bool {
 		if r.loaded && r.isCopied(source) {
 			return false
+		}
+		if slices.Contains(r.suspended, source) {
+			return true
 		}
 		known := slices.ContainsFunc(r.change.Was.Sources, func(was plan.Part) bool {
 			return cmp.Or(r.decisions.Sources[was.Name], was.Name) == source

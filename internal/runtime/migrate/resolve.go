@@ -30,6 +30,8 @@ type resolution struct {
 	rereading *definition.Rereading // nil unless outdated tables are corrected from their rows
 	refusal   error                 // nil unless a difference is open
 	warnings  []string              // about what the change leaves outside the store
+	// suspended names the sources whose tables are suspended.
+	suspended []string
 
 	given     []compute.Given             // as Plan.Sinks
 	histories map[string]plan.SinkHistory // of the sinks, after the change
@@ -156,6 +158,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		return nil, err
 	}
 	if r.warnings, err = inbox.SlotWarnings(ctx, db, pl); err != nil {
+		return nil, err
+	}
+	if r.suspended, err = suspendedSources(ctx, db, pl); err != nil {
 		return nil, err
 	}
 	all := r.decisions
