@@ -39,6 +39,9 @@ type Database struct {
 	// ResyncOnGap copies tables again if their changes may have been missed. By default the run stops with
 	// batch.CodeChangesMissed.
 	ResyncOnGap bool
+	// FollowSchema keeps the pipeline running when a table no longer fits its Go type. Reads that depend on the table fail
+	// until it fits again. It also implies ResyncOnGap, unless the server may be another one. By default the run stops.
+	FollowSchema bool
 	// CheckEvery is the interval at which the tables' definitions are checked for changes that send no rows. The
 	// default is five seconds.
 	CheckEvery time.Duration
@@ -49,7 +52,7 @@ type Database struct {
 func (d Database) Table(name string) emitter.Source {
 	db := pgsource.Database{
 		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication,
-		Resync: d.ResyncOnGap, Poll: d.CheckEvery,
+		Resync: d.ResyncOnGap, Poll: d.CheckEvery, Follow: d.FollowSchema,
 	}
 	return table{db.Source(name)}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/state"
 )
@@ -35,6 +36,10 @@ type Definition struct {
 	// SinkForms says how each sink of a pipeline file writes its rows, by name. The definitions of d8447103 and earlier
 	// releases lack it.
 	SinkForms map[string]sinkport.Form `json:"sink_forms,omitempty"`
+
+	// Adopted lists the columns that have their database's type in place of the declared one, oldest first. A query whose
+	// results depend on that has it in its plan, so a change to this field is not a change of the pipeline.
+	Adopted []receiver.Adoption `json:"adopted,omitempty"`
 
 	// TimeZone and UnicodeCase are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
 	// depend on them has them in its plan, so a change to these two fields is not a change of the pipeline.

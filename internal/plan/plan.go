@@ -39,6 +39,8 @@ type Plan struct {
 	// QueryHistory has an element for each query of a pipeline in SQL. It recognizes the query in a store whose release
 	// gave the same text another meaning.
 	QueryHistory []QueryHistory
+	// Following is zero unless the pipeline is in SQL.
+	Following Following
 	// Compiler implements Compile. It may be nil if no choice can affect the plan.
 	Compiler Compiler
 	// Deriver lets a migration fill states from other states. It is nil for a pipeline in Go.

@@ -101,6 +101,12 @@ type relation struct {
 	Owned       bool                  `json:"owned,omitempty"`
 	RowSecurity bool                  `json:"row_security,omitempty"` // a policy applies to our user
 	Inherited   bool                  `json:"inherited,omitempty"`    // it has children that are not partitions
+	// PartitionedBy is empty unless the table is partitioned by one column, in the usual order of its type.
+	PartitionedBy string `json:"partitioned_by,omitempty"`
+
+	// These are empty without follow_schema. Unusable says why columns are not in Columns and Types: see setAside.
+	Unusable  map[string]string   `json:"-"`
+	Adoptions []receiver.Adoption `json:"-"`
 }
 
 type column struct {
@@ -127,6 +133,8 @@ type part struct {
 	File    uint32 `json:"file"`
 	Toast   uint32 `json:"toast,omitempty"`
 	Version uint32 `json:"version"` // the transaction that has last changed its row in pg_class
+	// Bound has the values of the table's direct partition that it is, or is a part of, as SQL.
+	Bound string `json:"bound,omitempty"`
 
 	Logged        bool    `json:"logged,omitempty"`
 	Identity      string  `json:"identity,omitempty"` // pg_class.relreplident
@@ -150,7 +158,7 @@ func (r *relation) lasting() *relation {
 	kept.Publisher = r.Publisher
 	for _, p := range r.Parts {
 		kept.Parts = append(kept.Parts, part{
-			OID: p.OID, Name: p.Name, Kind: p.Kind, Link: p.Link, File: p.File, Toast: p.Toast, Version: p.Version,
+			OID: p.OID, Name: p.Name, Kind: p.Kind, Link: p.Link, File: p.File, Toast: p.Toast, Version: p.Version, Bound: p.Bound,
 		})
 	}
 	return kept
@@ -217,6 +225,8 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 			continue
 		}
 		r.Guards = r.guardsOf(tables[i].Key)
+		r.Adoptions = adoptionsOf(tables[i], r)
+		r.setAside(tables[i])
 		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
 			r.Published = fmt.Sprintf("%s/%d", cat.Publication.Version, m.Entry)
 			r.Publisher = cat.Publication.Owner

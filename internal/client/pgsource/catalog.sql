@@ -33,6 +33,12 @@ SELECT json_build_object(
       SELECT json_build_object(
         'oid', c.oid::int8, 'kind', c.relkind, 'is_partition', c.relispartition,
         'readable', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
+        'partitioned_by', (
+          SELECT a.attname FROM pg_partitioned_table k
+          JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = k.partattrs[0]
+          JOIN pg_opclass o ON o.oid = k.partclass[0] AND o.opcdefault
+          WHERE k.partrelid = c.oid AND k.partnatts = 1 AND NOT EXISTS (
+            SELECT FROM pg_collation l WHERE l.oid IN (a.attcollation, k.partcollation[0]) AND NOT l.collisdeterministic)),
         'owned', pg_has_role(c.relowner, 'USAGE'),
         'row_security', row_security_active(c.oid),
         'inherited', c.relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
@@ -92,13 +98,14 @@ SELECT json_build_object(
           FROM pg_attribute a
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
         'parts', (
-          WITH RECURSIVE tree (oid, link, depth) AS (
-            SELECT c.oid, 0::int8, 0
+          WITH RECURSIVE tree (oid, link, depth, top) AS (
+            SELECT c.oid, 0::int8, 0, NULL::oid
             UNION ALL
-            SELECT i.inhrelid, i.xmin::text::int8, depth + 1
+            SELECT i.inhrelid, i.xmin::text::int8, depth + 1, coalesce(top, i.inhrelid)
             FROM tree JOIN pg_inherits i ON i.inhparent = tree.oid WHERE c.relkind = 'p')
           SELECT json_agg(json_build_object(
             'oid', p.oid::int8, 'name', p.oid::regclass::text, 'kind', p.relkind, 'link', tree.link,
+            'bound', (SELECT pg_get_expr(relpartbound, 0) FROM pg_class WHERE oid = tree.top),
             'file', p.relfilenode::int8, 'toast', p.reltoastrelid::int8, 'version', p.xmin::text::int8,
             'logged', p.relpersistence = 'p', 'identity', p.relreplident, 'rows', greatest(p.reltuples, 0)::int8,
             'has_generated', EXISTS (

@@ -125,6 +125,7 @@ func (x *examination) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	x.tables = cat.afterAdoption(x.tables)
 	x.fail(checkSynchronous(cat.Synchronous, x.control.application))
 	x.fail(x.checkSlot(ctx))
 	x.fail(x.checkResources(ctx, cat))
@@ -132,11 +133,21 @@ func (x *examination) run(ctx context.Context) (err error) {
 	for i, t := range x.tables {
 		x.fail(x.checkTable(ctx, t, cat.Tables[i], cat.Publication))
 	}
+	x.suggestStoringLess()
 	warnings, err := collationWarnings(ctx, x.control, x.tables, cat)
 	for _, w := range warnings {
 		x.warn(doctor.CodeCollation, w.remedy, "%s", w.text)
 	}
 	return err
+}
+
+// suggestStoringLess mentions store = 'used' if only some of the tables have views.
+func (x *examination) suggestStoringLess() {
+	unread := slices.DeleteFunc(slices.Clone(x.tables), func(t receiver.Table) bool { return !t.Unread })
+	if len(unread) > 0 && len(unread) < len(x.tables) {
+		x.ok(x.subject, "no materialized view or sink reads %d of the %d tables; to publish and store only what is read, "+
+			"SET connections.postgres.store = 'used'", len(unread), len(x.tables))
+	}
 }
 
 // checkMayReplicate checks the user's permission to replicate, without using it.
@@ -182,11 +193,13 @@ func (x *examination) checkSlot(ctx context.Context) error {
 		return nil
 	}
 	position, cause := pgoutput.LSN(x.known.Saved.Position), ""
+	heals := x.db.Resync
 	if x.stream != nil {
 		log, err := identify(ctx, x.stream)
 		if err != nil {
 			return err
 		}
+		heals = x.db.healsOn(&x.state, log)
 		if cause, err = logGap(ctx, x.stream, &x.state, log, max(position, x.state.lastPoint())); err != nil {
 			return err
 		}
@@ -196,19 +209,19 @@ func (x *examination) checkSlot(ctx context.Context) error {
 	}
 	cause = cmp.Or(cause, x.state.slotGap(found, position))
 	if cause != "" {
-		x.reportGap(gap{cause: cause}, nil)
+		x.reportGap(cause, heals, nil)
 		clear(x.state.Tables)
 	}
 	return nil
 }
 
 // reportGap reports a gap of some sources, or else of all.
-func (x *examination) reportGap(g gap, sources []string) {
-	if !g.doubtful && !x.db.Resync {
-		x.fail(missed(g.cause, sources))
+func (x *examination) reportGap(cause string, heals bool, sources []string) {
+	if !heals {
+		x.fail(missed(cause, sources))
 		return
 	}
-	x.warn(batch.CodeChangesMissed, "expect the next run to copy the rows again", "changes may have been missed: %s", g.cause)
+	x.warn(batch.CodeChangesMissed, "expect the next run to copy the rows again", "changes may have been missed: %s", cause)
 }
 
 // checkResources checks the server's limits on slots and on the log that they retain.
@@ -306,7 +319,11 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	subject, needsCopy := "table "+t.Source, x.needsCopy(t, r)
 	faults := checkTable(t, r, p, x.control.version, needsCopy).faults
 	for _, err := range faults {
-		x.findings = append(x.findings, doctor.Of(subject, err))
+		f := doctor.Of(subject, err)
+		if t.Follows && t.Unread { // only ad hoc reads of it fail
+			f.Level = doctor.Warn
+		}
+		x.findings = append(x.findings, f)
 	}
 	if faults != nil {
 		return nil
@@ -323,7 +340,7 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 		}
 		if g.cause != "" && sameColumns {
 			g.cause = subject + ": " + g.cause
-			x.reportGap(g, []string{t.Source})
+			x.reportGap(g.cause, g.doubtful || x.db.heals(), []string{t.Source})
 			return nil
 		}
 	}

@@ -24,7 +24,8 @@ func (d Database) CheckTables(ctx context.Context, tables []receiver.Table, save
 	if err != nil {
 		return err
 	}
-	if faults := cat.faults(tables, x.control.version, func(receiver.Table) bool { return true }); faults != nil {
+	x.tables = cat.afterAdoption(tables)
+	if faults := cat.faults(x.tables, x.control.version, func(receiver.Table) bool { return true }); faults != nil {
 		return together(faults)
 	}
 	return x.checkPublication(ctx, cat)

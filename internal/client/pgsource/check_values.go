@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/client/receiver"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
 // A declared type need not be the database's, as long as it takes the values. This file tries some of them for doctor.
@@ -27,7 +26,10 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 	for _, w := range meaningWarnings(t, r) {
 		warn(doctor.CodeCollation, w.text, w.remedy)
 	}
-	if !x.needsCopy(t, r) {
+	for _, w := range lossWarnings(t, r.Unusable) {
+		warn(batch.CodeColumnMissing, w.text, w.remedy)
+	}
+	if !x.needsCopy(t, r) || r.Adoptions != nil {
 		return
 	}
 	bad, err := x.tryValues(ctx, t, r)
@@ -45,7 +47,7 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 // tryValues reads the first rows of a table, and returns the first error of each column.
 func (x *examination) tryValues(ctx context.Context, t receiver.Table, r *relation) (bad []error, _ error) {
 	bad = make([]error, len(t.Columns))
-	results := x.control.Exec(ctx, limitLocks+fmt.Sprintf("SELECT %s FROM %s LIMIT %d", join(t.Columns, sqldb.QuoteColumn), r.only(), sampledRows))
+	results := x.control.Exec(ctx, limitLocks+fmt.Sprintf("SELECT %s FROM %s LIMIT %d", r.selectList(t), r.only(), sampledRows))
 	for results.NextResult() {
 		for rows := results.ResultReader(); rows.NextRow(); {
 			for i, text := range rows.Values() {

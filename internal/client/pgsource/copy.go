@@ -10,7 +10,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
 )
 
@@ -213,7 +212,7 @@ func (c *copier) emitRows(ctx context.Context, t receiver.Table, r *relation) er
 	table, logged := c.indexOf(t.Source), time.Now()
 	change := rowchange.Change{Op: rowchange.Set, New: make([]rowchange.Cell, len(t.Columns))}
 	var record []byte
-	query := fmt.Sprintf("SELECT %s FROM %s OFFSET %d", join(t.Columns, sqldb.QuoteColumn), r.only(), c.progress.Rows)
+	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s OFFSET %d", r.selectList(t), r.only(), conditionOf(t.Range), c.progress.Rows)
 	// Leaving the results unread would make closing them wait for the rest of the table.
 	ctx, abandon := context.WithCancel(ctx)
 	results := c.reader.Exec(ctx, inStoredOrder+query)

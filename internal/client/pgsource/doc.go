@@ -14,6 +14,8 @@
 //   - stream.go decodes the slot's changes, which routes.go and labels.go compare with the definitions. Next to it,
 //     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync with stamp.go.
 //
+// schema_changes.go describes what differs under follow_schema, and ranges.go the resync of a partition.
+//
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
 //
 // Whatever calls for a new copy of a table ends the session. The next one suspends the table (suspend.go), and a

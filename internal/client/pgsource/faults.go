@@ -98,6 +98,7 @@ func (c *tableCheck) check(p *publication, needsCopy bool) {
 func (c *tableCheck) checkColumns() {
 	for _, name := range c.table.Columns {
 		switch column, exists := c.relation.Columns[name]; {
+		case c.relation.Unusable[name] != "":
 		case !exists:
 			c.add(batch.CodeColumnMissing, c.missingColumnRemedy(name),
 				"the database's table %s has no column %s", c.table.Name, name)

@@ -25,6 +25,9 @@ func (s *session) follow(parent context.Context) error {
 	if err := s.startReplication(parent); err != nil {
 		return err
 	}
+	if err := s.announceLosses(parent); err != nil {
+		return err
+	}
 	ctx, end := context.WithCancelCause(parent)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()

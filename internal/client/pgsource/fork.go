@@ -23,6 +23,7 @@ func (r *Receiver) Fork(state []byte, tables []receiver.Table) receiver.Fork {
 	r.forks.Add(1)
 	f := &fork{Receiver: r.db.newReceiver(r.env, tables), original: r, saved: state}
 	f.forked = true
+	f.originals = r.tables
 	f.db.Resync = true // a gap ends the fork, and not the run
 	return f
 }
@@ -106,6 +107,19 @@ func (f *fork) Join(original, own []byte, position uint64) ([]byte, error) {
 		known := copied.Tables[t.Source]
 		if known == nil {
 			return nil, errChangedSinceSnapshot
+		}
+		if t.Range != nil {
+			rest := joined.Tables[t.Source]
+			if rest == nil || !rest.Range.isOpen() || rest.Range.Encode() != t.Range.Encode() {
+				return nil, errChangedSinceSnapshot
+			}
+			rest.Range.Point = pgoutput.LSN(position)
+			for column, cause := range known.Lost { // order: any cause will do
+				if rest.Lost[column] == "" {
+					rest.noteColumn(t, column, doubtful("%s", cause))
+				}
+			}
+			continue
 		}
 		known.Point = pgoutput.LSN(position)
 		joined.Tables[t.Source] = known

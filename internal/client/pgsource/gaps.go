@@ -82,10 +82,15 @@ func gapBetween(was, is *relation) (g gap, attached []part) {
 			g = g.or(certain("its partition %s was detached or dropped", old.Name))
 		}
 	}
+	return g, attachedSince(was, is)
+}
+
+// attachedSince returns the leaves that have been attached between two definitions.
+func attachedSince(was, is *relation) []part {
 	// A partition that was created in place is empty too, unless that was below one that has been attached since.
 	added := slices.DeleteFunc(slices.Clone(is.Parts), func(p part) bool { return was.part(p.OID) != nil })
 	attachedTree := slices.ContainsFunc(added, func(p part) bool { return p.Kind == partitionedTable && !p.NeverAttached })
-	return g, slices.DeleteFunc(added, func(p part) bool { return p.Kind == partitionedTable || p.NeverAttached && !attachedTree })
+	return slices.DeleteFunc(added, func(p part) bool { return p.Kind == partitionedTable || p.NeverAttached && !attachedTree })
 }
 
 func columnGap(name string, was, is *relation) (g gap) {

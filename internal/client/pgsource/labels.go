@@ -84,7 +84,7 @@ func (d *decoder) checkLabels(ctx context.Context, r *route) error {
 			if c.valid[label] {
 				continue
 			}
-			if err := d.checkLabel(ctx, r.table, c.name, label); err != nil {
+			if err := d.checkLabel(ctx, r, c.name, label); err != nil {
 				return err
 			}
 			c.valid[label] = true
@@ -94,11 +94,11 @@ func (d *decoder) checkLabels(ctx context.Context, r *route) error {
 }
 
 // checkLabel ends the session if a label that the current transaction uses may have been renamed since.
-func (d *decoder) checkLabel(ctx context.Context, table int, column string, used usedLabel) error {
+func (d *decoder) checkLabel(ctx context.Context, r *route, column string, used usedLabel) error {
 	label := used.text
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	known, err := d.known(table)
+	known, err := d.known(r.table)
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,10 @@ func (d *decoder) checkLabel(ctx context.Context, table int, column string, used
 		return s.Kind == newLabel && s.Column == column && s.Label == label && !precedes(s.XID, d.xid)
 	}
 	if exists() && !slices.ContainsFunc(known.Suspicions, isNewer) {
+		r.guardLimits(d.tables[r.table], known, d.relations[d.message.OID]) // no message announces a new label
 		return nil
 	}
-	known.note(doubtful("the label '%s' of its column %s may have been renamed after rows had used it", label, column))
+	known.noteColumn(d.tables[r.table], column,
+		doubtful("the label '%s' of its column %s may have been renamed after rows had used it", label, column))
 	return d.settle(ctx)
 }

@@ -52,6 +52,9 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 	}
 	for i, t := range tables {
 		r, began := cat.Tables[i], time.Now()
+		if err := s.checkCopyFits(t, r); err != nil {
+			return err
+		}
 		if r.Inherited {
 			s.env.Logger.Warn("a table has inheritance children, whose rows are not read with it; declare them as tables of their own",
 				"table", t.Source)
@@ -67,7 +70,7 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(s.position())}); err != nil {
 			return err
 		}
-		s.state.Tables[t.Source] = &tracked{Point: at.point, Seen: r.lasting(), Horizon: cat.Horizon, Empty: empty}
+		s.state.Tables[t.Source] = &tracked{Point: at.point, Seen: r.lasting(), Horizon: cat.Horizon, Empty: empty, Lost: r.Unusable}
 		if i == len(tables)-1 {
 			c.finish() // the store notes the progress with the state
 		}

@@ -60,7 +60,7 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	statements := strings.Join(cat.toPublish(name), "; ")
 	remedy := "have an administrator run: " + statements + ";"
 	switch {
-	case statements == "":
+	case statements == "", s.db.Publication != "" && len(cat.Tables) == 0:
 	case s.db.Publication != "":
 		return refusal(cat.unpublished(name), remedy)
 	default:

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
 // The callers of this file's methods hold session.mu if the session streams.
@@ -27,26 +29,14 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	hasGaps := false
 	changed := s.state.noteUnseenFilters(cat, s.control.version)
 	for i, t := range s.tables {
-		known, now := s.state.Tables[t.Source], cat.Tables[i]
-		check := checkTable(t, now, cat.Publication, s.control.version, known == nil)
-		faults = append(faults, check.faults...)
-		if known == nil {
-			continue
+		result, err := s.reviewTable(ctx, t, cat.Tables[i], cat)
+		if err != nil {
+			return nil, err
 		}
-		if check.faults == nil {
-			s.warnOnce(slices.Concat(typeWarnings(t, now), meaningWarnings(t, now)))
-			advanced, err := s.advance(ctx, known, now, cat.Horizon)
-			if err != nil {
-				return nil, err
-			}
-			changed = changed || advanced
-		} else if check.gap.cause != "" {
-			known.note(check.gap)
-			if err := s.save(ctx); err != nil {
-				return nil, err
-			}
-		}
-		hasGaps = hasGaps || known.gap().cause != ""
+		faults = append(faults, result.faults...)
+		changed = changed || result.changed
+		known := s.state.Tables[t.Source]
+		hasGaps = hasGaps || known != nil && known.gap().cause != ""
 	}
 	if changed {
 		if err := s.save(ctx); err != nil {
@@ -59,7 +49,7 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	switch {
 	case faults != nil:
 		return nil, together(faults)
-	case hasGaps:
+	case hasGaps, s.ending:
 		return cat, s.settle(ctx)
 	case changed:
 		return cat, s.warnOfCollations(ctx, cat)
@@ -67,9 +57,57 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	return cat, nil
 }
 
+// tableReview is the result of reviewTable.
+type tableReview struct {
+	faults  []error // that end the run
+	changed bool    // the state must be saved
+}
+
+// reviewTable checks one table of a catalog. now may be nil.
+func (s *session) reviewTable(ctx context.Context, t receiver.Table, now *relation, cat *catalog) (r tableReview, err error) {
+	var fault *receiver.Fault
+	if t.Follows && !s.forked {
+		fault = s.faultOf(t, now, cat.Publication, s.requestAdoptions(t, now))
+	}
+	if s.setFault(t.Source, fault) {
+		s.ending = true
+		if fault != nil && !fault.Passing {
+			s.env.Logger.Warn("a table is suspended", "table", t.Source, "cause", fault.Cause, "remedy", fault.Remedy)
+		}
+	}
+	if fault != nil {
+		return r, nil
+	}
+	known := s.state.Tables[t.Source]
+	check := checkTable(t, now, cat.Publication, s.control.version, known == nil)
+	r.faults = check.faults
+	switch {
+	case known == nil:
+	case r.faults == nil:
+		s.warnOnce(slices.Concat(typeWarnings(afterAdoption(t, now), now), meaningWarnings(t, now)))
+		r.changed, err = s.advance(ctx, t, known, now, cat.Horizon)
+	default:
+		known.note(check.gap)
+		r.changed = check.gap.cause != ""
+		if !t.Follows {
+			r.faults[0] = suggestFollowing(r.faults[0])
+		}
+	}
+	return r, err
+}
+
 // advance brings the state of a table without faults to its present definition, or else notes a gap. It reports whether
 // the state must be saved.
-func (s *session) advance(ctx context.Context, known *tracked, now *relation, horizon uint32) (changed bool, _ error) {
+func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked, now *relation, horizon uint32) (changed bool, _ error) {
+	lost, err := known.noteLosses(ctx, s.control, t, now)
+	if err != nil {
+		return false, err
+	}
+	moved, err := s.noteMovedPartitions(ctx, t, known, now)
+	if err != nil {
+		return false, err
+	}
+	s.ending = s.ending || lost || moved
 	changed = known.decideSuspicions(s.position())
 	g, suspicions, err := compare(ctx, s.control, known, now)
 	if err != nil {
@@ -104,11 +142,12 @@ func (s *session) advance(ctx context.Context, known *tracked, now *relation, ho
 // otherwise the error that stops the run.
 func (s *session) settle(ctx context.Context) error {
 	s.stamp = "" // no Sync may succeed while the session ends
+	s.ending = true
 	var causes, stopped []string
 	for _, source := range slices.Sorted(maps.Keys(s.state.Tables)) {
 		switch g := s.state.Tables[source].gap(); {
 		case g.cause == "":
-		case g.doubtful || s.db.Resync:
+		case g.doubtful || s.db.heals():
 			s.env.Logger.Warn("changes of a table may have been missed, so it is copied again", "table", source, "cause", g.cause)
 			s.state.untrack(source, g.cause)
 		default:

@@ -31,7 +31,7 @@ func (d *decoder) findRoutes(ctx context.Context, oid uint32, relation *announce
 			return err
 		}
 		if known.Seen.part(oid) != nil {
-			relation.routes = append(relation.routes, newRoute(table, t, known.Point, relation))
+			relation.routes = append(relation.routes, newRoute(table, t, known, relation))
 		}
 	}
 	relation.routed = true
@@ -73,8 +73,8 @@ func (d *decoder) awaitVisible(ctx context.Context) error {
 	}
 }
 
-func newRoute(table int, t receiver.Table, point pgoutput.LSN, relation *announced) route {
-	r := route{table: table, point: point}
+func newRoute(table int, t receiver.Table, known *tracked, relation *announced) route {
+	r := route{table: table, point: known.Point}
 	var identity []string
 	for _, c := range relation.columns {
 		if c.Key {
@@ -86,7 +86,9 @@ func newRoute(table int, t receiver.Table, point pgoutput.LSN, relation *announc
 	}
 	for _, name := range t.Columns {
 		at := slices.IndexFunc(relation.columns, func(c pgoutput.Column) bool { return c.Name == name })
-		if at < 0 {
+		if known.Lost[name] != "" {
+			at = -1
+		} else if at < 0 && !losesInPlace(t, name) {
 			r.mismatch = "rows were changed while it had no column " + name
 		}
 		r.cells = append(r.cells, at)
@@ -105,6 +107,9 @@ func (d *decoder) admit(ctx context.Context, r *route, relation *announced) erro
 		return err
 	}
 	differs := func(cell int) bool {
+		if cell < 0 {
+			return false
+		}
 		sent := relation.columns[cell]
 		seen := known.Seen.Columns[sent.Name]
 		return sent.Type != seen.Type || sent.Modifier != seen.Modifier
@@ -114,14 +119,22 @@ func (d *decoder) admit(ctx context.Context, r *route, relation *announced) erro
 			return err
 		}
 	}
-	for _, cell := range r.cells {
+	table := d.tables[r.table]
+	for i, cell := range r.cells {
+		if known.Lost[table.Columns[i]] != "" {
+			continue
+		}
+		if cell < 0 {
+			known.noteColumn(table, table.Columns[i], doubtful("rows were changed while the database's table had no such column"))
+			return d.settle(ctx)
+		}
 		sent := relation.columns[cell]
 		g, err := typeGap(ctx, d.control, sent.Name, sent.Type, known.Seen.Columns[sent.Name].Type)
 		if err != nil {
 			return err
 		}
 		if g.cause != "" {
-			known.note(g)
+			known.noteColumn(table, sent.Name, g)
 			return d.settle(ctx)
 		}
 		if t := known.types[sent.Name]; t.Nested.hasEnum() {
@@ -130,6 +143,10 @@ func (d *decoder) admit(ctx context.Context, r *route, relation *announced) erro
 			})
 		}
 	}
+	if r.split, err = newSplit(table, known); err != nil {
+		return err
+	}
+	r.guardLimits(table, known, relation)
 	r.admitted = true
 	if known.noteRows(d.message.OID, relation.full) {
 		return d.save(ctx)

@@ -25,11 +25,14 @@ type Receiver struct {
 	// forked says that it is a fork of another receiver, and forks counts its own that are open.
 	forked bool
 	forks  atomic.Int32
+	// originals are the tables of the running pipeline. Those of a fork may be declared differently.
+	originals []receiver.Table
 
 	// Only Run uses these, with session.mu held if the session streams.
 	warned      map[warning]bool
 	hasLoggedIn bool
 	restarts    restarts
+	adopting    map[string][]receiver.Adoption // what has been requested, by source
 
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status
@@ -53,7 +56,8 @@ func (r *Receiver) update(f func(*receiver.Status)) {
 type session struct {
 	*Receiver
 	in     receiver.Inbox
-	stream *conn // for replication
+	stream *conn          // for replication
+	saved  receiver.Saved // as the session began
 	// received is the position of the last checkpoint.
 	received atomic.Uint64
 	// suspended has the tables that the session neither copies nor follows, by source. Only prepare changes it.
@@ -64,6 +68,7 @@ type session struct {
 	control *conn // for queries
 	state   state
 	stamp   string // see reviewIfChanged
+	ending  bool   // the state has changed in a way that only the next session follows
 }
 
 // errStartAgain ends a session so that the next one copies a table, or connects again.
@@ -111,6 +116,7 @@ func (r *Receiver) indexOf(source string) int {
 // exactly the tables that need no copy.
 func (s *session) prepare(ctx context.Context) (err error) {
 	saved := s.in.Saved()
+	s.saved = saved
 	if s.state, err = stateOf(saved); err != nil {
 		return err
 	}
@@ -127,7 +133,11 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	cat, err := s.review(ctx)
-	if err != nil && !errors.Is(err, errStartAgain) {
+	for errors.Is(err, errStartAgain) { // nothing has relied on the state yet
+		s.ending = false
+		cat, err = s.review(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.suspend(ctx, saved.Serving); err != nil {
@@ -196,12 +206,15 @@ func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *sl
 	if cause == "" {
 		cause = s.state.slotGap(found, s.position())
 	}
+	// Tables that are only suspended have not been given up by anyone.
+	awaitsPerson := s.db.Follow && s.saved.Serving && !s.saved.Requested
 	switch {
 	case cause == "":
+		s.state.Hosts = s.db.hosts()
 		s.update(func(st *receiver.Status) { st.Subscription = s.state.Slot })
 		s.measure(found, time.Now())
-	case len(s.state.Tables) == 0:
-	case s.db.Resync:
+	case len(s.state.Tables) == 0 && !awaitsPerson:
+	case s.db.healsOn(&s.state, log):
 		s.env.Logger.Warn("changes may have been missed, so all tables are copied again", "cause", cause)
 		for _, t := range s.tables {
 			s.state.untrack(t.Source, cause)

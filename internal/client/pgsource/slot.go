@@ -113,6 +113,7 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 	}
 	s.env.Logger.Info("the replication slot is created", "slot", s.state.Slot, "position", start.String())
 	s.state.Started, s.state.System, s.state.Database, s.state.Timeline = true, log.system, log.database, log.timeline
+	s.state.Hosts = s.db.hosts()
 	s.received.Store(uint64(start))
 	if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(start)}); err != nil {
 		return err

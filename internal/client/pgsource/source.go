@@ -24,6 +24,9 @@ type Database struct {
 	Publication string
 	// Resync says that tables whose changes may have been missed are copied again. Otherwise the run stops.
 	Resync bool
+	// Follow says that the database owns the schema: see schema_changes.go. Unless StopOnGap is set, it implies Resync for
+	// as long as the server is certainly the same.
+	Follow, StopOnGap bool
 	// Poll is the interval between two checks of the catalog. Zero means DefaultPoll. A position that no batch has
 	// recorded is saved at most at every second check.
 	Poll time.Duration
@@ -45,7 +48,10 @@ func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receive
 
 func (d Database) newReceiver(env receiver.Env, tables []receiver.Table) *Receiver {
 	d.Poll = cmp.Or(max(d.Poll, 0), DefaultPoll)
-	return &Receiver{db: d, env: env, tables: tables, syncs: newSyncs(), warned: map[warning]bool{}}
+	return &Receiver{
+		db: d, env: env, tables: tables, originals: tables, syncs: newSyncs(), warned: map[warning]bool{},
+		adopting: map[string][]receiver.Adoption{},
+	}
 }
 
 // Source returns the source of a table. Its name is written as for relname.Parse, and its schema defaults to public.

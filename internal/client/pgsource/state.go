@@ -26,6 +26,8 @@ type state struct {
 	System   string `json:"system,omitempty"`
 	Database string `json:"database,omitempty"`
 	Timeline int    `json:"timeline,omitempty"`
+	// Hosts is Database.hosts of the last session that has read that log.
+	Hosts string `json:"hosts,omitempty"`
 	// Entries is nil unless a table has partitions.
 	Entries *entryAccount `json:"entries,omitempty"`
 	// Tables has the tables that have been copied, by source.
@@ -46,6 +48,10 @@ type tracked struct {
 	Gap string `json:"gap,omitempty"`
 	// Doubt is like Gap, for a cause that calls for a copy without stopping the run.
 	Doubt string `json:"doubt,omitempty"`
+	// Range is the latest gap that concerns only some rows, or nil.
+	Range *rangeGap `json:"range,omitempty"`
+	// Lost says why the values of some columns are not followed, by column.
+	Lost map[string]string `json:"lost,omitempty"`
 	// Horizon is the catalog.Horizon of a check that has found Seen, or 0.
 	Horizon uint32 `json:"horizon,omitempty"`
 	// Suspicions are the changes of Seen that the stream has yet to explain.
@@ -104,6 +110,9 @@ func (s *state) encode() []byte {
 func (s *state) lastPoint() (last pgoutput.LSN) {
 	for _, t := range s.Tables { // order: a maximum
 		last = max(last, t.Point)
+		if t.Range != nil {
+			last = max(last, t.Range.Point)
+		}
 	}
 	return last
 }

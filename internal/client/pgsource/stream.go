@@ -50,13 +50,16 @@ type announced struct {
 type route struct {
 	table int
 	point pgoutput.LSN // see tracked
-	cells []int        // for each declared column, its index in the relation
+	cells []int        // for each declared column, its index in the relation; -1 if it is lost
 	keys  []bool       // for each declared column, whether it identifies the row
 	// mismatch says why the changes cannot be used, or is empty.
 	mismatch string
-	// admitted says that decoder.admit has checked the relation, and has set enums.
+	// admitted says that decoder.admit has checked the relation, and has set the fields below.
 	admitted bool
 	enums    []enumColumn
+	split    *split
+	// These are indexes of declared columns: see guardLimits.
+	notNull, limited []int
 }
 
 func newDecoder(s *session, f *feedback) *decoder {
@@ -210,6 +213,16 @@ func (d *decoder) takeRow(ctx context.Context) error {
 			return err
 		}
 		r.convert(&d.change, m, relation, len(d.tables[r.table].Key) == 0)
+		takes, ok := r.split.takes(&d.change, d.commit)
+		if !ok {
+			return d.gap(ctx, r.table, doubtful("a row may have moved into or out of a partition that was being copied"))
+		}
+		if !takes {
+			continue
+		}
+		if err := d.checkFit(ctx, r); err != nil {
+			return err
+		}
 		if err := d.append(ctx, r.table); err != nil {
 			return err
 		}
@@ -232,11 +245,14 @@ func (r *route) convert(c *rowchange.Change, m *pgoutput.Message, of *announced,
 	hasOld, moved := len(m.Old) > 0, keyless
 	for i, at := range r.cells {
 		var old rowchange.Cell
-		if hasOld {
+		if hasOld && at >= 0 {
 			old = m.Old[at]
 		}
 		if m.Kind != pgoutput.Delete {
-			cell := m.New[at]
+			var cell rowchange.Cell
+			if at >= 0 {
+				cell = m.New[at]
+			}
 			if cell.Unchanged && hasOld && (of.full || of.columns[at].Key) {
 				cell = old
 			}
@@ -277,6 +293,9 @@ func (d *decoder) truncate(ctx context.Context) error {
 			g.doubtful = !slices.ContainsFunc(spared, func(p part) bool { return precedes(p.Link, d.xid) })
 			return d.gap(ctx, table, g)
 		}
+		if t.Range != nil || known.Range.covers(d.commit) {
+			return d.gap(ctx, table, doubtful("it was truncated while a partition was being copied"))
+		}
 		if err := d.noteTruncate(ctx, table); err != nil {
 			return err
 		}
@@ -315,7 +334,7 @@ func (d *decoder) gap(ctx context.Context, table int, g gap) error {
 
 // known returns the state of a table, unless another goroutine has found a gap. The caller holds d.mu.
 func (d *decoder) known(table int) (*tracked, error) {
-	if known := d.state.Tables[d.tables[table].Source]; known != nil {
+	if known := d.state.Tables[d.tables[table].Source]; known != nil && !d.ending {
 		return known, nil
 	}
 	return nil, errStartAgain

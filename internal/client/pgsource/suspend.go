@@ -3,6 +3,7 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
@@ -40,15 +41,19 @@ func (s *session) setFault(source string, f *receiver.Fault) (changed bool) {
 // suspend suspends the tables that have a fault. If the inbox is serving, it also suspends those that need a copy.
 func (s *session) suspend(ctx context.Context, serving bool) error {
 	s.suspended = map[string]receiver.Suspension{}
+	all := map[string]receiver.Suspension{}
 	for _, t := range s.tables {
-		if f, has := s.state.Faults[t.Source]; has {
-			s.suspended[t.Source] = receiver.Suspension{Cause: f.Cause, Faulty: true, Remedy: f.Remedy}
+		if known := s.state.Tables[t.Source]; known != nil && known.Range.isOpen() {
+			all[t.Source] = receiver.Suspension{Cause: known.Range.Cause, Range: known.Range.Encode()}
+		} else if f, has := s.state.Faults[t.Source]; has {
+			s.suspended[t.Source] = receiver.Suspension{Cause: f.Cause, Faulty: !f.Passing, Remedy: f.Remedy, Waits: f.Passing}
 		} else if serving && s.needsCopy(t) {
 			s.suspended[t.Source] = receiver.Suspension{Cause: cmp.Or(s.state.Missed[t.Source], receiver.Requested)}
 		}
 	}
 	s.state.Missed = nil
-	return s.in.Suspend(ctx, s.suspended)
+	maps.Copy(all, s.suspended)
+	return s.in.Suspend(ctx, all)
 }
 
 func (s *session) isSuspended(t receiver.Table) bool {

@@ -94,9 +94,13 @@ func (s *session) catchUp(ctx context.Context, f *feedback) error {
 		}
 	}
 	if suspects || s.env.Bounded {
-		return s.check(ctx)
+		err = s.check(ctx)
 	}
-	return nil
+	if err == nil && s.env.Bounded {
+		s.awaitAdoptions(ctx)
+		err = context.Cause(ctx)
+	}
+	return err
 }
 
 // markAndReview commits a message, and reviews the catalog while that is on its way: the stream does not show that

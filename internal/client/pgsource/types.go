@@ -11,10 +11,12 @@ import (
 // This file compares the declared types with the database's. Values arrive as text, and a declared type reads them as a
 // cast would: it rounds some without an error, and rejects others.
 
-// columnType is the type of a column in the database. All fields but Name describe what is inside its domains and
-// arrays.
+// columnType is the type of a column in the database. All fields but Name, NotNull and Nested describe what is inside
+// its domains and arrays.
 type columnType struct {
 	Name     string   `json:"name"`
+	NotNull  bool     `json:"not_null"`
+	OID      uint32   `json:"oid"`
 	Kind     string   `json:"kind"`     // pg_type.typname
 	Modifier int      `json:"modifier"` // -1 if there is none
 	IsText   bool     `json:"is_text"`
@@ -108,6 +110,27 @@ func lossOf(declared receiver.Declared, is columnType, isKey bool) string {
 	return ""
 }
 
+// misfitOf says why a column cannot be read by its declared type, or returns "". Under follow_schema nobody may be there
+// to read a warning, so that includes any type of another meaning.
+func misfitOf(t receiver.Table, column string, is columnType) string {
+	declared := t.Types[column]
+	if loss := lossOf(declared, is, slices.Contains(t.Key, column)); loss != "" || !t.Follows {
+		return loss
+	}
+	if uses := differingUses(t.TextUses, column, declared, is); uses != "" {
+		return "gives other results for " + uses
+	}
+	actual, element := is.as(declared.Type), declared.Elem()
+	isText := element == sqltype.Text || element.IsOpaque()
+	switch {
+	case isText && (!declared.Array || actual.Array), sqltype.SameFamily(declared.Type, actual):
+	case !declared.InSQL && (declared.Kind == "" || declared.IsDocument() || declared.Category() == actual.Category()):
+	default:
+		return "has another meaning"
+	}
+	return ""
+}
+
 // common returns the labels of a that b has too.
 func common(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(label string) bool { return !slices.Contains(b, label) })
@@ -162,9 +185,7 @@ func mismatches(t receiver.Table, r *relation, compare func(name string, declare
 
 // typeLosses describes the columns whose declared types would change values without an error.
 func typeLosses(t receiver.Table, r *relation) []warning {
-	return mismatches(t, r, func(name string, declared receiver.Declared, is columnType) string {
-		return lossOf(declared, is, slices.Contains(t.Key, name))
-	})
+	return mismatches(t, r, func(name string, _ receiver.Declared, is columnType) string { return misfitOf(t, name, is) })
 }
 
 // typeWarnings describes the columns whose declared types have a risk.

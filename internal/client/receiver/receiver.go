@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 )
 
@@ -54,6 +55,8 @@ type Env struct {
 	Locked bool
 	// Marked, if set, is called with the position of each Marker.Mark that arrives. It does not block.
 	Marked func(position uint64)
+	// Adopter is nil if the pipeline cannot change its types.
+	Adopter Adopter
 }
 
 // Table is what one source reads.
@@ -62,6 +65,10 @@ type Table struct {
 	Name    string   // its name on the server
 	Columns []string // in the order of the cells of its records
 	Key     []string // empty if rows can occur several times
+	// Follows says that the server owns the schema: a change of the table must not end the run.
+	Follows bool
+	// Unread says that only ad hoc queries can read it. Only SQL sets it.
+	Unread bool
 	// Types has the declared types, by column.
 	Types map[string]Declared
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
@@ -70,6 +77,21 @@ type Table struct {
 	TextUses []TextUse
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
 	CheckValue func(column string, text []byte) error
+	// KeepsUnfit says that such a value fails only what reads it.
+	KeepsUnfit bool
+	// LossRecord returns the record that says why some columns have no valid values, until the table is copied again. It
+	// also ends a suspension.
+	LossRecord func(causes map[string]string) []byte
+	// NewRangeFilter fails if the declared type cannot hold a bound.
+	NewRangeFilter func(*Range) (RangeFilter, error)
+	// Range, if it is set, limits a Fork to some rows.
+	Range *Range
+}
+
+// RemedyLost returns the remedy for a column of Table.LossRecord.
+func RemedyLost(source string) string {
+	return "remove the column from the file, or declare it as in the database; if it is so already, " +
+		"copy the table again with `tridentd resync FILE " + remedy.Quote(source) + "`"
 }
 
 // TextUse is an operation of a query on the values of a column.
@@ -97,6 +119,11 @@ type Declared struct {
 	sqltype.Type
 	Spelling string // of the type, in the language of the pipeline
 	InSQL    bool
+
+	// Only SQL sets these. NotNull and Unread are false for a column of the key.
+	NotNull bool
+	Unread  bool // no materialized view or sink reads it
+	Adopted bool // Type is not that of the file: see Adoption
 }
 
 // Receiver reads the transactions of one server.
@@ -131,6 +158,8 @@ type Fork interface {
 type Fault struct {
 	Cause  string `json:"cause"`
 	Remedy string `json:"remedy"`
+	// Passing says that the pipeline is correcting itself.
+	Passing bool `json:"passing,omitempty"`
 }
 
 // Requested is the cause of a suspension that the user has asked for.
@@ -142,6 +171,10 @@ type Suspension struct {
 	// Faulty says that the cause is a Fault, which has a Remedy. Otherwise a resync ends the suspension.
 	Faulty bool
 	Remedy string
+	// Waits says that the resync cannot begin yet.
+	Waits bool
+	// Range is empty, or an encoded Range. Only its rows then need the resync, and the receiver still follows the others.
+	Range string
 }
 
 // Inbox takes the records of a Receiver. One goroutine calls Append, Commit, Suspend and Wait. Any may call the
@@ -190,6 +223,8 @@ type Saved struct {
 	Load []string
 	// Serving says that no batch waits for a copy. The receiver then suspends a table instead of copying it.
 	Serving bool
+	// Requested says that the user has asked for some of those.
+	Requested bool
 	// Restored says that the store comes from a savepoint. Its original may still use what State names.
 	Restored bool
 }

@@ -33,7 +33,7 @@ const (
 	Remove Op = 'K'
 	// Suspend says that the table's rows may differ from the database's from here on. Its body says why.
 	Suspend Op = 'P'
-	// Resume says that the table is complete and current again. So does Load.
+	// Resume says that the table is complete and current again. So does Load. Its body, if any, excepts some columns.
 	Resume Op = 'U'
 )
 
@@ -101,10 +101,10 @@ func (c *Change) Decode(record []byte, columns int) (err error) {
 		if c.Old, rest, err = readCells(c.Old, rest, columns); err == nil {
 			c.New, rest, err = readCells(c.New, rest, columns)
 		}
-	case Remove, Suspend:
+	case Remove, Suspend, Resume:
 		c.Body = rest
 		return nil
-	case Truncate, Load, Resume:
+	case Truncate, Load:
 	default:
 		return fmt.Errorf("%q is not the operation of a change", record[0])
 	}

@@ -43,7 +43,12 @@ func ReplicationSettings(shared bool) []connector.Setting {
 		Name: "check_every", Kind: connector.Duration, Min: 1, Default: "5s",
 		Doc: "How often sources check the definitions of their tables for changes that send no rows.",
 	}
-	all := []connector.Setting{onGap, publication, checkEvery}
+	follow := connector.Setting{
+		Name: "follow_schema", Kind: connector.Bool, Default: "false",
+		Doc: "Keeps running when the database's schema changes. A table that no longer fits its declaration is suspended " +
+			"until it does. Unless `on_gap` is set, gaps on the same server are resynced.",
+	}
+	all := []connector.Setting{onGap, publication, checkEvery, follow}
 	for i := 0; i < len(all) && !shared; i++ {
 		all[i].Default = "from `connections`"
 	}
@@ -59,10 +64,14 @@ func newPostgresSource(c connector.Config) (emitter.Source, error) {
 	if !c.Get("url").Set {
 		shared = c.Connections.Get(c.Key)
 	}
+	onGap := firstSet(c.Get("on_gap"), shared.Get("on_gap")).Text
+	follow := firstSet(c.Get("follow_schema"), shared.Get("follow_schema")).Bool
 	db := pgsource.Database{
 		URL: url, PasswordFile: passwordFile, Connection: c.Get("connection").Text,
 		Publication: firstSet(c.Get("publication"), shared.Get("publication")).Text,
-		Resync:      firstSet(c.Get("on_gap"), shared.Get("on_gap")).Text == "resync",
+		Resync:      onGap == "resync",
+		StopOnGap:   onGap == "stop" && follow,
+		Follow:      follow,
 		Poll:        firstSet(c.Get("check_every"), shared.Get("check_every")).Duration,
 	}
 	table := c.Get("table")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -16,7 +17,21 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 		return nil, err
 	}
 	pl.Compiler = p.compileFor
+	follows := func(s *plan.Source) bool { return s.Received != nil && s.Received.Table.Follows }
+	if pl.IsSQL() && slices.ContainsFunc(pl.Sources, follows) {
+		pl.Following.Retype = p.retype
+	}
 	return pl, nil
+}
+
+// retype implements plan.Following.Retype. It uses the text that the pipeline was read from.
+func (p *Pipeline) retype(adopted []receiver.Adoption) (*plan.Plan, error) {
+	retyped, err := p.reparse(Choices{Adopted: adopted})
+	if err != nil {
+		return nil, err
+	}
+	retyped.reparse = p.reparse
+	return retyped.Compile()
 }
 
 // compileWith is Compile for a store that has the named copies.
@@ -71,7 +86,7 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 {
 		return p.compileWith(c.Copies)
 	}
-	kept := Choices{Choices: c}
+	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted}
 	for _, op := range p.Binder.Written.Operators {
 		if s := op.Base().State; s != nil && s.TTL != nil && p.Binder.Builder.Retracted(op) {
 			kept.RetractingTTLs = append(kept.RetractingTTLs, s.Name)

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -73,4 +74,6 @@ type Choices struct {
 	// RetractingTTLs names the states with a TTL that retract in the corrected plan. If an outdated state upstream
 	// makes their input append-only, their TTLs have the old meaning too.
 	RetractingTTLs []string
+	// Adopted has the types that replace declared ones.
+	Adopted []receiver.Adoption
 }

@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/client/pgsource"
@@ -24,9 +23,8 @@ func receivedOf(s *decl.Source) *plan.Received {
 	}
 	r := &plan.Received{Table: receiver.Table{Source: s.Name, OrderedBy: s.OrderedBy, TextUses: s.TextUses}, Layout: s.Decode.Text()}
 	r.Server, r.Table.Name = src.Received()
-	for _, c := range s.SQLColumns {
-		r.Layout += fmt.Sprintf("; %s %s", c.Name, c.Type)
-	}
+	db, _ := r.Server.(pgsource.Database)
+	r.Table.Follows = db.Follow
 	return r
 }
 

@@ -91,6 +91,7 @@ func (s *script) Correct(pl *plan.Plan) {
 		pl.QueryHistory = append(pl.QueryHistory, q.history)
 	}
 	s.describeValues(pl)
+	s.describeFollowing(pl)
 	s.planTombstones(pl)
 }
 

@@ -78,6 +78,12 @@ func (s *script) relations() (all []*plan.Relation) {
 		r := add(t.Name, plan.KindTable, t.At, t.Columns, t.Key)
 		r.Stored, r.Connector = t.Changes(), connectorOf(t.Options)
 	}
+	for _, t := range s.unused {
+		r := add(t.Name, plan.KindTable, t.At, t.Columns, t.Key)
+		r.Connector = connectorOf(t.Options)
+		r.Unreadable = "is not stored, because no view or sink reads it"
+		r.Remedy = plan.RemedyStoreAll
+	}
 	for _, v := range s.content.Declarations.Relations {
 		if columns, plain := s.content.Declarations.Results[v.Name]; plain {
 			add(v.Name, plan.KindView, v.At, columns, nil)
@@ -102,7 +108,7 @@ func connectorOf(options []sqlfile.Option) string {
 // explainUnreadable sets Unreadable and Remedy if an ad hoc query cannot read a relation.
 func explainUnreadable(o *plan.Outline, r *plan.Relation) {
 	switch {
-	case r.Stored:
+	case r.Stored, r.Unreadable != "":
 	case r.Kind == plan.KindTable:
 		r.Unreadable = "has no primary key, so its rows pass through the views and are not stored"
 		r.Remedy = "to keep them, declare a PRIMARY KEY, or add CREATE MATERIALIZED VIEW name AS SELECT * FROM " +

@@ -42,6 +42,10 @@ type script struct {
 
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
 
+	// These have what store = 'used' has removed from content.
+	unused   []*sqlfile.Table
+	unstored map[string][]plan.UnstoredColumn // by table
+
 	// Bind sets these.
 	binder    *pipeline.Binder
 	streams   []*stream      // by name
@@ -49,11 +53,15 @@ type script struct {
 }
 
 func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
-	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept.QueryPlans)
+	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept)
 	for _, q := range s.queries {
 		q.outdated = f.Kept.KeepsSink(q.Name)
 	}
-	d, err := f.Declare(s.settings(f.Env))
+	settings := s.settings(f.Env)
+	if !s.Failed() && s.leaveOutUnused(settings) {
+		settings = s.settings(f.Env)
+	}
+	d, err := f.Declare(settings)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -86,17 +94,17 @@ type query struct {
 	changes *stream    // nil unless it is a sink that takes changes
 }
 
-// readStatements reads a file and plans its queries. A query keeps its plan among chosen if it has not changed.
-func readStatements(r *diag.Reporter, functions *scalar.Functions, chosen []plan.QueryPlan) *script {
+// readStatements reads a file and plans its queries. A query keeps its stored plan if it has not changed.
+func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline.Choices) *script {
 	keepsBytes := func(connector string) bool { return connectors.TraitsOf(connector).Bytes }
-	s := &script{Reporter: r, content: sqlfile.Read(r.File, r.Text, functions, keepsBytes), functions: functions}
+	s := &script{Reporter: r, content: sqlfile.Read(r.File, r.Text, functions, keepsBytes, kept.Adopted...), functions: functions}
 	for _, e := range s.content.Errors {
 		r.Add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
 	}
 	for i, q := range slices.Concat(s.content.Views, s.content.Sinks) {
 		s.queries = append(s.queries, &query{Query: q, sink: i >= len(s.content.Views)})
 		if q.Bound != nil {
-			s.plan(s.queries[i], chosen)
+			s.plan(s.queries[i], kept.QueryPlans)
 		}
 	}
 	slices.SortFunc(s.queries, func(a, b *query) int { return strings.Compare(a.Name, b.Name) })

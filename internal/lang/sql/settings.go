@@ -28,6 +28,7 @@ func grammar() *setting.Field {
 	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
 	allowAnyName(g)
+	allowStoreOption(g)
 	source, sink := g.Child("sources").Item, g.Child("sinks").Item
 	source.NameInSQL = "table"
 	source.Child("decode").NameInSQL = "format"

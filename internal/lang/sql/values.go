@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -45,13 +46,16 @@ func storedTypes(t *sqlfile.Table) (all []plan.Setting) {
 		return nil
 	}
 	for _, c := range t.Columns {
-		name := withoutLimits(c.Type)
-		if slices.Contains(t.Key, c.Name) && c.Type.Is(sqlfunc.Text) { // a varchar cuts trailing spaces, which can merge keys
-			name = c.Type.String()
-		}
-		all = append(all, plan.Setting{Name: "type of column " + c.Name, Value: name, Optional: true})
+		all = append(all, plan.Setting{Name: "type of column " + c.Name, Value: storedType(t, c), Optional: true})
 	}
 	return all
+}
+
+func storedType(t *sqlfile.Table, c sqlquery.Column) string {
+	if slices.Contains(t.Key, c.Name) && c.Type.Is(sqlfunc.Text) { // a varchar cuts trailing spaces, which can merge keys
+		return c.Type.String()
+	}
+	return withoutLimits(c.Type)
 }
 
 // withoutLimits names a type without what leaves its stored values as they are, such as the length of a varchar.

@@ -143,6 +143,12 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 	t.line("SET pipeline = %s;\n", sqldb.Literal(f.Name))
 	t.migratesAutomatically()
 	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
+	t.line("")
+	t.comment("When the database's schema changes, wider types are adopted, and only the views that need something that is\n" +
+		"gone give an error. Tables whose changes were missed are copied again.")
+	t.line("SET connections.postgres.follow_schema = true;")
+	t.comment("To publish, copy and store only the tables and columns that views and sinks read:\n" +
+		"SET connections.postgres.store = 'used';")
 	if statement := f.publication(active); statement != "" {
 		t.line("")
 		t.comment("This user cannot publish the tables. Before the first run, have an administrator run:\n  " + statement)

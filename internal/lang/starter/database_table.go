@@ -84,7 +84,7 @@ func (y *types) write(t *text, tables []*declaredTable) {
 		}
 	}
 	if needs != nil {
-		t.line("\n-- When an enum gets a new label in the database, add it here too.")
+		t.line("")
 		t.WriteString(y.declarations(needs))
 	}
 }

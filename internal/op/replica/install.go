@@ -71,6 +71,9 @@ func (t *Table) Describe(src *plan.Source) {
 	received := *src.Received
 	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
 	received.Table.CheckValue = t.checkValue
+	received.Table.KeepsUnfit = t.KeepsUnfit
+	received.Table.LossRecord = lossRecord
+	received.Table.NewRangeFilter = t.newRangeFilter
 	received.NewComparison = t.newComparison
 	received.Table.Types = map[string]receiver.Declared{}
 	for _, c := range slices.Concat(t.Key, t.Values) {
@@ -122,7 +125,13 @@ func Unloaded(ctx context.Context, get Getter, source *plan.Received) (columns [
 			columns = append(columns, name)
 		}
 	}
-	return columns, true, r.Err()
+	lost, err := readLosses(r)
+	for _, l := range lost {
+		if c, declared := source.Table.Types[l.Column]; declared && !c.Unread { // a new view reads it
+			columns = append(columns, l.Column)
+		}
+	}
+	return columns, true, err
 }
 
 // LoadedOnly returns a row of the state LoadSchema without the columns that a table no longer has. If they return, they

@@ -14,6 +14,8 @@ func SuspendRecord(s receiver.Suspension) []byte {
 	body := enc.AppendString(nil, s.Cause)
 	body = enc.AppendBool(body, s.Faulty)
 	body = enc.AppendString(body, s.Remedy)
+	body = enc.AppendBool(body, s.Waits)
+	body = enc.AppendString(body, s.Range)
 	return (&rowchange.Change{Op: rowchange.Suspend, Body: body}).Append(nil)
 }
 
@@ -40,7 +42,7 @@ func SuspensionOf(ctx context.Context, get Getter, source *plan.Received) (*rece
 	r := enc.NewReader(row)
 	enc.ReadList(r, (*enc.Reader).Bytes) // the columns
 	body := r.Rest()
-	if len(body) == 0 {
+	if len(body) == 0 || body[0] == lossTag {
 		return nil, r.Err()
 	}
 	return decodeSuspension(body)
@@ -48,6 +50,6 @@ func SuspensionOf(ctx context.Context, get Getter, source *plan.Received) (*rece
 
 func decodeSuspension(body []byte) (*receiver.Suspension, error) {
 	r := enc.NewReader(body)
-	s := &receiver.Suspension{Cause: r.String(), Faulty: r.Bool(), Remedy: r.String()}
+	s := &receiver.Suspension{Cause: r.String(), Faulty: r.Bool(), Remedy: r.String(), Waits: r.Bool(), Range: r.String()}
 	return s, r.Done()
 }

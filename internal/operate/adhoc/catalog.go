@@ -158,6 +158,9 @@ func relationOf(t *query.Table) *sqlquery.Relation {
 			}
 		}
 	}
+	for _, c := range t.Unstored() { // so that * cannot silently leave them out
+		r.Columns = slices.Insert(r.Columns, min(c.Index, len(r.Columns)), sqlquery.Column{Name: c.Name, Type: c.Type})
+	}
 	if t.SQL != nil {
 		return r
 	}

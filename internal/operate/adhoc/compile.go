@@ -26,7 +26,8 @@ type compiled struct {
 
 	// plan is nil if the statement must be compiled for each run.
 	plan   *execute.Plan
-	tables []*Table // that it reads
+	tables []*Table            // that it reads
+	read   map[string][]string // the columns that it reads, by table
 	size   int64
 	// ofSession says that no other session may use it.
 	ofSession bool
@@ -118,6 +119,12 @@ func (b *binding) plan(q *compiled, bound *sqlquery.AdHoc) error {
 		}
 		return false
 	})
+	q.read = algebra.ReadColumns(query.Root)
+	for _, t := range q.tables {
+		if err := t.Stored.CheckStored(q.read[t.Name]); err != nil {
+			return err
+		}
+	}
 	q.plan = execute.NewPlan(query)
 	return nil
 }

@@ -52,7 +52,7 @@ func (e *Engine) run(
 	}
 	for _, t := range q.tables {
 		stored := t.Stored.At(snap)
-		if err := stored.Check(ctx); err != nil {
+		if err := stored.CheckColumns(ctx, q.read[t.Name]); err != nil {
 			return err
 		}
 	}

@@ -55,7 +55,7 @@ func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	f.beginReload(content, cancel)
 	result, err := b.reload(ctx, content)
 	err = was.Speller().Error(err)
-	adopted := run.PlanOf(b.h.Supervisor()) != was
+	adopted := run.PlanOf(b.h.Supervisor()).AsWritten() != was.AsWritten()
 	if err != nil && !adopted {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
@@ -89,7 +89,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 	if err := run.CheckReload(ctx, s, p); err != nil {
 		return server.Reload{}, err
 	}
-	if content == f.Running() && p.Sum() == was.Sum() && len(p.Statics) == 0 { // static tables are read again
+	if content == f.Running() && p.Sum() == was.AsWritten().Sum() && len(p.Statics) == 0 { // static tables are read again
 		return server.Reload{}, nil
 	}
 	settings := run.ChangedSettings(was, p)

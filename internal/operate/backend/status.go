@@ -78,6 +78,7 @@ func databaseOf(d engine.DatabaseStatus) server.DatabaseStatus {
 		Name: d.Name, Sources: d.Sources, Slot: d.Slot, Loading: d.Loading, CopiedRows: d.CopiedRows, ExpectedRows: d.ExpectedRows,
 		LagBytes: server.Unknown, LagSeconds: float64(server.Unknown), RetainedBytes: server.Unknown, Suspended: d.Suspended,
 	}
+	st.Adopted = d.Adopted
 	if !d.Measured.IsZero() {
 		st.Measured, st.LagBytes, st.LagSeconds, st.RetainedBytes = d.Measured.UTC(), d.LagBytes, d.Lag.Seconds(), d.RetainedBytes
 	}

@@ -24,6 +24,9 @@ func printDatabases(w io.Writer, all []server.DatabaseStatus) {
 				fmt.Fprintf(w, "  table %s is suspended: %s\n", source, cause)
 			}
 		}
+		for _, edit := range d.Adopted {
+			fmt.Fprintf(w, "  adopted from the database; update %s\n", edit)
+		}
 		if d.Loading != "" {
 			fmt.Fprintf(w, "  loading: %s\n", d.Loading)
 		}

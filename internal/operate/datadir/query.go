@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -63,7 +64,8 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 
 // answers returns the reader of a store that no process has checked against the pipeline.
 func (t *Target) answers(ctx context.Context, db definition.Reader) *query.Answers {
-	a := query.NewAnswers(t.Plan)
+	typed, _ := definition.TypesOn(ctx, db, t.Plan) // Unchanged reports the error
+	a := query.NewAnswers(cmp.Or(typed, t.Plan))
 	a.Unchanged = sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
 	a.LastDeclared = func() (all []state.Schema, _ error) {
 		was, _, err := definition.Stored(ctx, db, plan.Definition{})

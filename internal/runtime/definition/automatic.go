@@ -112,7 +112,8 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 			continue
 		}
 		renamed := func(o plandiff.Difference) bool { return o.Kind == plandiff.State && o.Like == name }
-		if c.Was.Roles.IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
+		isUnused := slices.Contains(c.Plan.Following.Unused, name) // the database has its rows
+		if isUnused || c.Was.Roles.IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
 			d.Drop = append(d.Drop, name)
 		}
 	}

@@ -79,6 +79,9 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	if err != nil || head.Txid == 0 {
 		return err
 	}
+	if p, err = TypesOn(ctx, db, p); err != nil {
+		return err
+	}
 	if err := CheckQueries(ctx, db, p); err != nil {
 		return err
 	}

@@ -28,8 +28,11 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 
 // Continuing is PlanOn without the copies, which a migration decides on.
 func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	p, err := sinksOn(ctx, db, p, log)
+	p, err := TypesOn(ctx, db, p)
 	if err != nil {
+		return nil, err
+	}
+	if p, err = sinksOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
 	if p, err = queriesOn(ctx, db, p, log); err != nil {

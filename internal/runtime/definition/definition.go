@@ -66,6 +66,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
 	d.Split = was.Split
+	d.Adopted = was.Adopted
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }

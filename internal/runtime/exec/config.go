@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
@@ -47,6 +48,8 @@ type Config struct {
 
 	// Bounded is set for a run that stops at the end offsets of its sources.
 	Bounded bool
+	// Adopter takes the requests of sources for wider types. It may be nil.
+	Adopter receiver.Adopter
 	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
 	// more records are read, and OnDrained is called when nothing is left open. It must not block.
 	OnDrained func()

@@ -27,6 +27,9 @@ type sinkHolds struct {
 	// These are fixed once open has returned.
 	sinks  []plan.QuerySink    // those that can be held
 	groups map[string][]string // the sinks that are held with it, including itself
+	// widened has the sinks that read an adopted type, which their destination may not hold. Each batch counts as a
+	// correction of those, so that a refused row holds the sink.
+	widened map[string]bool
 
 	mu          sync.Mutex        // guards the fields below; a leaf
 	causes      map[string]string // why the next batch holds it
@@ -59,8 +62,11 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	h.groups = map[string][]string{}
 	h.uncorrected = map[string]bool{}
 	h.refusals = map[string]refusedCorrection{}
+	h.widened = map[string]bool{}
+	hasAdopted := func(source string) bool { return p.plan.Following.Edits[source] != nil }
 	for _, s := range h.sinks {
 		h.groups[s.Name] = h.groupOf(s.Name, ties)
+		h.widened[s.Name] = slices.ContainsFunc(s.Sources, hasAdopted)
 	}
 	head, _ := p.line.state()
 	if head.Txid == 0 || len(h.sinks) == 0 {
@@ -166,7 +172,7 @@ func (h *sinkHolds) begin(held []string) (corrects []string) {
 	for _, s := range h.sinks {
 		if slices.Contains(held, s.Name) {
 			h.uncorrected[s.Name] = true
-		} else if h.uncorrected[s.Name] {
+		} else if h.uncorrected[s.Name] || h.widened[s.Name] {
 			corrects = append(corrects, s.Name)
 		}
 	}

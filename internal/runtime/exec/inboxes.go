@@ -26,6 +26,7 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 			Env: receiver.Env{
 				Pipeline: p.plan.Name, Logger: p.log.With("source", sources[0].Server.Name()),
 				Bounded: p.cfg.Bounded, Journaled: p.plan.Journal != nil, Locked: p.plan.NewLock() != nil,
+				Adopter: p.cfg.Adopter,
 			},
 			Sources: sources, DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
 			Spill: p.cfg.Limits.Spill.Budget, Essential: essentialSources(p.plan),

@@ -39,6 +39,11 @@ type fork struct {
 
 // startFork begins to copy some tables. The caller must close the fork.
 func (in *Inbox) startFork(sources []*plan.Received) (*fork, error) {
+	return in.startForkOf(sources, plan.TablesOf(sources))
+}
+
+// startForkOf is startFork for the sources' tables with ranges.
+func (in *Inbox) startForkOf(sources []*plan.Received, tables []receiver.Table) (*fork, error) {
 	spool, err := in.newSpool()
 	if err != nil {
 		return nil, err
@@ -48,7 +53,7 @@ func (in *Inbox) startFork(sources []*plan.Received) (*fork, error) {
 	in.mu.Unlock()
 	ctx, end := context.WithCancelCause(context.Background())
 	f := &fork{
-		sources: sources, receiver: in.receiver.Fork(state, plan.TablesOf(sources)), spool: spool, running: ctx,
+		sources: sources, receiver: in.receiver.Fork(state, tables), spool: spool, running: ctx,
 		copied: make(chan struct{}), copies: make([]extent, len(sources)), copying: -1,
 	}
 	var run sync.WaitGroup

@@ -108,11 +108,12 @@ func (w writer) Saved() receiver.Saved {
 	defer in.mu.Unlock()
 	in.closeTail()
 	saved := receiver.Saved{State: in.note.State, Position: in.position, Load: slices.Clone(in.note.Load), Restored: in.note.Restored}
+	saved.Requested = len(saved.Load) > 0
 	unloaded := func(l *lane) bool { return l.whole <= l.since }
 	begun := func(l *lane) bool { return l.committed > 0 }
 	saved.Serving = slices.ContainsFunc(in.lanes, begun) && !slices.ContainsFunc(in.lanes, unloaded)
 	for _, l := range in.lanes {
-		if unloaded(l) || l.logged() != nil {
+		if s := l.logged(); unloaded(l) || s != nil && s.Range == "" {
 			saved.Load = append(saved.Load, l.source.Table.Source)
 		}
 	}

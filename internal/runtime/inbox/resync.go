@@ -17,6 +17,7 @@ import (
 // compare them with a copy at leisure, and then log the differences, followed by the changes since the copy.
 type resync struct {
 	lanes  []*lane
+	ranges []string // as lanes: see receiver.Suspension
 	cancel context.CancelCauseFunc
 	fork   *fork // nil until it has started; guarded by Inbox.mu
 }
@@ -71,8 +72,9 @@ func (in *Inbox) resyncOnce(ctx context.Context) error {
 	in.mu.Lock()
 	in.closeTail()
 	for _, l := range in.lanes {
-		if s := l.logged(); in.streaming && s != nil && !s.Faulty {
+		if s := l.logged(); in.streaming && s != nil && !s.Faulty && !s.Waits {
 			r.lanes = append(r.lanes, l)
+			r.ranges = append(r.ranges, s.Range)
 		}
 	}
 	in.resync = r
@@ -88,7 +90,11 @@ func (in *Inbox) resyncOnce(ctx context.Context) error {
 }
 
 func (in *Inbox) runResync(ctx context.Context, r *resync) error {
-	f, err := in.startFork(sourcesOf(r.lanes))
+	tables, err := r.tables()
+	if err != nil {
+		return err
+	}
+	f, err := in.startForkOf(sourcesOf(r.lanes), tables)
 	if err != nil {
 		return err
 	}
@@ -105,7 +111,11 @@ func (in *Inbox) runResync(ctx context.Context, r *resync) error {
 	}
 	defer repairs.close()
 	for table, l := range r.lanes {
-		if err := in.findRepairs(ctx, f, table, l, repairs); err != nil {
+		err := in.findRepairs(ctx, f, table, l, tables[table].Range, repairs)
+		if errors.Is(err, errNeedsWholeTable) {
+			return in.RequestLoad(ctx, []string{tables[table].Source})
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -126,11 +136,14 @@ func sourcesOf(lanes []*lane) (sources []*plan.Received) {
 	return sources
 }
 
-// findRepairs adds the records that make a stored table equal to its copy to a spool.
-func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, repairs *spool) error {
-	settled, err := in.awaitSettled(ctx, l)
+// findRepairs adds the records that make a stored table equal to its copy to a spool. within may be nil.
+func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, within *receiver.Range, repairs *spool) error {
+	settled, err := in.awaitSettled(ctx, l, within != nil)
 	if err != nil {
 		return err
+	}
+	if !settled && within != nil {
+		return errNeedsWholeTable
 	}
 	if !settled { // the copy then replaces whatever the pending records leave
 		return f.spool.records(ctx, f.copies[table], repairs.add)
@@ -143,6 +156,9 @@ func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, r
 	defer snap.Close() //nolint:errcheck // it only reads
 	c := newComparison(db, snap, l.source, in.cfg.Spill)
 	defer c.close()
+	if err := c.limitTo(within); err != nil {
+		return err
+	}
 	if err := f.spool.records(ctx, f.copies[table], func(_ int, record []byte) error { return c.Add(record) }); err != nil {
 		return err
 	}
@@ -159,7 +175,7 @@ func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, r
 
 // awaitSettled waits until batches have applied all changes of a suspended table's rows. It returns false if they are
 // held, or take so long that they may be paused or failing.
-func (in *Inbox) awaitSettled(ctx context.Context, l *lane) (settled bool, err error) {
+func (in *Inbox) awaitSettled(ctx context.Context, l *lane, inRange bool) (settled bool, err error) {
 	const patience = 10 * time.Second
 	began := time.Now() // clock: either way, the table gets the same rows
 	err = await(ctx, func() (bool, error) {
@@ -167,6 +183,9 @@ func (in *Inbox) awaitSettled(ctx context.Context, l *lane) (settled bool, err e
 		defer in.mu.Unlock()
 		resumes := slices.ContainsFunc(l.marks, func(m mark) bool { return m.suspension == nil })
 		settled = !resumes && l.whole-l.committed == int64(len(l.marks))
+		if inRange { // the changes after the last mark are outside the range
+			settled = len(l.marks) == 0
+		}
 		return settled || in.holder() != nil || time.Since(began) > patience, nil // clock: either way, the table gets the same rows
 	})
 	return settled, err
@@ -216,12 +235,13 @@ func (in *Inbox) resynced() (bool, error) {
 	}), nil
 }
 
-// lastingFault returns the error for a table that has a fault, or nil. It first lets the other tables catch up.
+// lastingFault returns the error for a table that has a fault and that a view or a sink reads, or nil.
+// It first lets the other tables catch up.
 func (in *Inbox) lastingFault(ctx context.Context) (fault error) {
 	in.mu.Lock()
 	position := in.position
 	for _, l := range in.lanes {
-		if s := l.logged(); s != nil && s.Faulty {
+		if s := l.logged(); s != nil && s.Faulty && !l.source.Table.Unread {
 			fault = cmp.Or(fault, FaultError(l.source.Table.Source, s))
 		}
 	}

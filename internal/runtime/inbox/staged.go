@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -37,10 +38,16 @@ const (
 
 // Stage begins to copy those of the next version's sources of this server that need it. It returns nil if none does, or
 // if no batch can run at present. The next version then loads them itself.
-func (in *Inbox) Stage(_ context.Context, sources []*plan.Received) (*Staged, error) {
+func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, error) {
+	snap, err := in.cfg.DB().Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
 	copied := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool {
 		l := in.byPart[s.Partition()]
-		return l != nil && layoutOf(l.source) == layoutOf(s)
+		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error it has all columns
+		return l != nil && layoutOf(l.source) == layoutOf(s) && len(lost) == 0
 	})
 	if len(copied) == 0 || in.Holding() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
 		return nil, nil

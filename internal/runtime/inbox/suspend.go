@@ -71,7 +71,7 @@ func (w writer) Suspend(_ context.Context, tables map[string]receiver.Suspension
 	for table, l := range in.lanes {
 		s, suspends := tables[l.source.Table.Source]
 		old := l.logged()
-		known := old != nil && l.whole > l.since && (*old == s || !old.Faulty && !s.Faulty)
+		known := old != nil && l.whole > l.since && (*old == s || needsWholeCopy(old) && needsWholeCopy(&s))
 		if suspends && !known {
 			in.tail.add(table, replica.SuspendRecord(s))
 			in.resync.abandon(l)
@@ -80,6 +80,8 @@ func (w writer) Suspend(_ context.Context, tables map[string]receiver.Suspension
 	in.closeTail()
 	return nil
 }
+
+func needsWholeCopy(s *receiver.Suspension) bool { return !s.Faulty && !s.Waits && s.Range == "" }
 
 // suspends reports whether a pending segment suspends a table. The caller holds in.mu.
 func (in *Inbox) suspends(c *closed) bool {

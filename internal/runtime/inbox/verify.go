@@ -33,6 +33,7 @@ type comparison struct {
 	snap   *pebblestate.Snapshot
 	source *plan.Received
 	close  func()
+	within receiver.RangeFilter // nil for all rows
 }
 
 // newComparison sorts in db's directory. budget is as Config.Spill.
@@ -50,6 +51,7 @@ func newComparison(db *pebblestate.DB, snap *pebblestate.Snapshot, source *plan.
 
 func (c *comparison) compare(ctx context.Context, yield func(plan.RowDifference) error) (equal int64, _ error) {
 	return c.Compare(func(shard int, take func(key, row []byte) error) error {
+		take = c.limited(take)
 		for row, err := range c.snap.ScanShard(ctx, c.source.State, shard, nil, nil) {
 			if err := cmp.Or(err, ctx.Err()); err != nil {
 				return err

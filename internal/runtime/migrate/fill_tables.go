@@ -236,7 +236,7 @@ func (f *filling) addLiveCopies(ctx context.Context, copies []Copy) error {
 	}
 	for _, t := range f.r.copied {
 		if slices.ContainsFunc(f.r.readersOf(t), f.r.keepsOwner) {
-			f.addComparison(t.State)
+			f.addComparison(t)
 		}
 	}
 	return nil
@@ -278,12 +278,18 @@ func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.Tak
 
 // addComparison adds the step that compares the copy of a table with its stored rows, in the columns that both have. They
 // differ if the stored rows were stale. The states that are kept need to get that difference, which takes a batch.
-func (f *filling) addComparison(table string) {
+func (f *filling) addComparison(t *plan.Received) {
+	table := t.State
 	stored, copied := fill.Input{Store: f.env.Host, State: f.edits.oldName(table)}, f.inputOf(table)
-	if a := f.r.alterationOf(table); a != nil {
+	a := f.r.alterationOf(table)
+	if a == nil && t.Table.Follows {
+		schema := f.r.change.Is.State(table).Schema
+		a = &plandiff.Alteration{Was: schema, Is: schema}
+	}
+	if a != nil {
 		common := a.Is
 		common.Values = slices.DeleteFunc(slices.Clone(a.Is.Values), func(c state.Column) bool {
-			return plandiff.ColumnIndex(a.Was.Values, c.Name) < 0
+			return plandiff.ColumnIndex(a.Was.Values, c.Name) < 0 || f.r.mayHaveLost(t, c.Name)
 		})
 		stored.Convert = alterationOf(plandiff.Alteration{Was: a.Was, Is: common}).Row
 		copied.Convert = alterationOf(plandiff.Alteration{Was: a.Is, Is: common}).Row
@@ -297,4 +303,10 @@ func (f *filling) addComparison(table string) {
 		}
 		return err
 	})
+}
+
+// mayHaveLost reports whether the stored values of a column may be outdated without harm to the states that are kept.
+func (r *resolution) mayHaveLost(t *plan.Received, column string) bool {
+	needs := func(name string) bool { return r.keepsOwner(name) && slices.Contains(t.Readers[name], column) }
+	return t.Table.Follows && !slices.ContainsFunc(r.readersOf(t), needs)
 }

@@ -21,9 +21,9 @@ import (
 // This file computes the rows of a stream. They look like those of a state of the kind "rows". The key of a row is that
 // of its operator, followed by the row's number within that key. In a merged stream, the number of the part comes first.
 
-// Check returns the error for a stream whose rows cannot be computed from the snapshot, for a new view that a migration
+// checkRows returns the error for a stream whose rows cannot be computed from the snapshot, for a new view that a migration
 // has yet to fill, and that of Readable.
-func (t *Table) Check(ctx context.Context) error {
+func (t *Table) checkRows(ctx context.Context) error {
 	if t.planned && t.SQL != nil && t.answers.Unchanged != nil {
 		if err := t.answers.Unchanged(); err != nil {
 			return err

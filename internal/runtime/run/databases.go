@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
@@ -25,15 +26,19 @@ type DatabaseStatus struct {
 	Lag           time.Duration
 	RetainedBytes int64
 	Suspended     map[string]string // the causes, by source
+	Adopted       []string
 }
 
 // addDatabases needs st.Partitions.
-func (st *Status) addDatabases(x *exec.Executor) {
+func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 	for _, in := range x.Inboxes() {
 		r := in.Status()
 		d := DatabaseStatus{
 			Name: in.Name(), Sources: in.Sources(), Slot: r.Subscription,
 			Measured: r.Measured, LagBytes: r.LagBytes, Lag: r.Lag, RetainedBytes: r.RetainedBytes,
+		}
+		for _, source := range d.Sources {
+			d.Adopted = append(d.Adopted, p.Following.Edits[source]...)
 		}
 		copied, waiting := in.Unloaded()
 		resyncing := d.addSuspended(in.Suspended())

@@ -104,6 +104,15 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
 	s.reloads.turn.Lock()
 	defer s.reloads.turn.Unlock()
+	p, err := withAdoptedTypes(ctx, s, p)
+	if err != nil {
+		return Reloaded{}, err
+	}
+	return reloadInTurn(ctx, s, p, progress)
+}
+
+// reloadInTurn is Reload for a caller that holds s.reloads.turn.
+func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
 	w := new(reloadWork)
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	w.reload.Run = migrate.Run{

@@ -49,7 +49,7 @@ func (s *Supervisor) Status() Status {
 		}
 		st.addDelays(t.gates, c.retrying.err)
 		st.addPartitions(t.exec, t.plan)
-		st.addDatabases(t.exec)
+		st.addDatabases(t.exec, t.plan)
 		st.addSinks(t.exec, t.plan)
 		st.Watermarks = t.exec.Watermarks()
 	case fatal.err != nil:

@@ -206,6 +206,9 @@ func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, 
 			return errors.Join(err, s.store.detach().Close())
 		}
 	}
+	if open, err := s.store.current(); err == nil {
+		s.takeStoredTypes(ctx, open)
+	}
 	if db != nil { // it has been promoted, and its watchers continue
 		before, _ := s.progress.get()
 		s.feed.followed(ctx, db.Store(), before.txid, snap.Txid)

@@ -36,6 +36,7 @@ type term struct {
 	master    *cluster.Master // of the open executor; nil without a cluster. Only the term's goroutine uses it.
 	zones     *zoneWatch      // of the open executor
 	retrier   retrier
+	adoptions *adoptions
 	connected bool          // an executor has been open. Only the term's goroutine uses it.
 	compacts  bool          // the store is to be compacted before it closes: see compact.go. Only the term's goroutine uses it.
 	abandoned chan struct{} // closed by abandon
@@ -83,6 +84,7 @@ func (t *term) update(f func(*termState)) termState {
 // runTerm runs one term on the open store, and closes the store. lease is nil without a lock.
 func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err error) {
 	t := &term{s: s, lease: lease, abandoned: make(chan struct{}), finished: make(chan struct{})}
+	t.adoptions = newAdoptions()
 	t.retrier = s.retrier(t.abandoned)
 	s.health.update(func(c *condition) { c.term = t })
 	// leased ends when the lease is lost. Everything that writes for the pipeline uses it, so nothing is written then.
@@ -105,6 +107,7 @@ func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err erro
 	if ok, err := t.prepare(leased); !ok {
 		return err
 	}
+	defer t.serveAdoptions(leased)()
 	return t.connectAndReload(ctx, leased)
 }
 
@@ -125,7 +128,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	t.update(func(st *termState) { st.mirrors = ms })
+	t.update(func(st *termState) { st.mirrors, st.ends = ms, nil })
 	closed := make(chan struct{})
 	defer close(closed)
 	for r := range only[txstate.Recorder](ms) {
@@ -197,6 +200,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
 	}
 	cfg.Notices = s.notices
+	cfg.Adopter = t.adoptions.begin(PlanOf(s))
 	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
 	}

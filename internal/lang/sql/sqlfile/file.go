@@ -10,6 +10,8 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -26,6 +28,10 @@ type File struct {
 	Views    []*Query // the materialized ones
 	Sinks    []*Query
 	Indexes  []*Index
+	// PlainTrees has the bound query of each plain view.
+	PlainTrees []*algebra.Node
+	// Adopted has the adoptions that apply, in their order.
+	Adopted []Adopted
 	// Definitions has one for each view and sink, by name.
 	Definitions map[string]Definition
 	// Declarations lets ad hoc queries read the plain views.
@@ -60,8 +66,8 @@ type Query struct {
 }
 
 // Read reads a file. functions are the Go functions that its queries may call. keepsBytes reports whether the sink of a
-// connector takes a bytea as it is, and not as text.
-func Read(name, text string, functions *scalar.Functions, keepsBytes func(connector string) bool) *File {
+// connector takes a bytea as it is, and not as text. adopted has types that replace declared ones.
+func Read(name, text string, functions *scalar.Functions, keepsBytes func(connector string) bool, adopted ...receiver.Adoption) *File {
 	parsed, errs := parse.Script(name, []byte(text))
 	r := &reader{
 		File:      &File{File: parsed, Errors: errs, Skipped: map[string]int{}, Definitions: map[string]Definition{}},
@@ -81,6 +87,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 		r.at = r.skipBlank(int(s.StmtLocation))
 		r.firstPass(s.Stmt)
 	}
+	r.adopt(adopted)
 	r.catalog, r.binder.SearchPath = nil, nil
 	for _, s := range parsed.Statements {
 		r.statement(s.Stmt, r.skipBlank(int(s.StmtLocation)))
@@ -208,6 +215,7 @@ func (r *reader) view(v *ast.ViewStmt, at int) {
 	}
 	if q != nil {
 		r.plainViews[rel.Name] = q.Columns
+		r.PlainTrees = append(r.PlainTrees, q.Root)
 	}
 }
 
@@ -357,6 +365,7 @@ func (r *reader) insert(s *ast.InsertStmt) {
 	q := &Query{Name: t.Name, At: t.At, Options: t.Options, Key: t.Key, relation: rel}
 	r.Sinks = append(r.Sinks, q)
 	if !t.Broken && rel.Columns != nil {
+		r.widenSink(rel, t.Options)
 		q.Bound = r.bind(rel)
 		r.bindForKeys(q, rel)
 	}

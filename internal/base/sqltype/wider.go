@@ -1,0 +1,52 @@
+package sqltype
+
+import (
+	"math"
+	"slices"
+)
+
+// SameFamily reports whether two types differ at most in which values fit: in a length, a precision or the labels.
+func SameFamily(a, b Type) bool {
+	if a.Array != b.Array {
+		return false
+	}
+	a, b = a.Elem(), b.Elem()
+	if a.IsNumber() && b.IsNumber() {
+		return a.IsFloat() == b.IsFloat()
+	}
+	return a.Kind == b.Kind && (!a.IsOpaque() || a.Is(b))
+}
+
+// Holds reports whether t is of the family of u, and takes each of its values unchanged.
+func (t Type) Holds(u Type) bool {
+	if !SameFamily(t, u) {
+		return false
+	}
+	switch t, u = t.Elem(), u.Elem(); {
+	case t.IsEnum():
+		return !slices.ContainsFunc(u.Labels(), func(label string) bool { return t.Position(label) < 0 })
+	case t.Bits() > 0 && u.Bits() > 0:
+		return t.Bits() >= u.Bits()
+	case t.IsInt():
+		return u.Scale == 0 && u.wholeDigits() < t.wholeDigits()
+	case t.Precision == 0:
+		return true
+	case t.IsNumber():
+		return t.Scale >= u.Scale && t.wholeDigits() >= u.wholeDigits()
+	}
+	return u.Precision > 0 && t.Precision >= u.Precision && t.Scale >= u.Scale
+}
+
+// Exceeds reports whether t is of the family of u, and has values that u does not hold.
+func (t Type) Exceeds(u Type) bool { return SameFamily(t, u) && !u.Holds(t) }
+
+// wholeDigits returns the most digits that an exact number has before the point.
+func (t Type) wholeDigits() int {
+	switch {
+	case t.IsInt():
+		return int(math.Ceil(float64(t.Bits()-1) * math.Log10(2)))
+	case t.Precision == 0:
+		return math.MaxInt
+	}
+	return t.Precision - t.Scale
+}

@@ -1,0 +1,51 @@
+package algebra
+
+import "slices"
+
+// ReadColumns returns the names of the columns that some trees read, by table. It has an entry for each of their tables,
+// even if only the number of its rows matters.
+func ReadColumns(roots ...*Node) map[string][]string {
+	read := map[string][]string{}
+	for _, root := range roots {
+		used := map[ID]bool{}
+		var tables, references []*Node
+		root.Contains(func(n *Node) bool {
+			for _, id := range n.Uses() {
+				used[id] = true
+			}
+			if n.Op == Table {
+				tables = append(tables, n)
+			}
+			if n.Op == Shared {
+				references = append(references, n)
+			}
+			return false
+		})
+		useThrough(references, used)
+		for _, t := range tables {
+			names := read[t.Name]
+			for _, c := range t.Into {
+				if used[c.ID] && !slices.Contains(names, c.Name) {
+					names = append(names, c.Name)
+				}
+			}
+			read[t.Name] = names
+		}
+	}
+	return read
+}
+
+// useThrough marks the columns of shared subtrees that are used through references to them, which may be nested.
+func useThrough(references []*Node, used map[ID]bool) {
+	for changed := true; changed; {
+		changed = false
+		for _, n := range references {
+			for i, id := range n.From {
+				if used[n.Into[i].ID] && !used[id] {
+					used[id] = true
+					changed = true
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// describeFollowing sets what a plan's replicated tables need in order to follow the schema of their database.
+func (s *script) describeFollowing(pl *plan.Plan) {
+	sources := slices.Concat(pl.ReceivedByServer()...)
+	pl.Following = plan.Following{Unstored: s.unstored, Edits: map[string][]string{}}
+	for _, t := range s.unused {
+		pl.Following.Unused = append(pl.Following.Unused, t.Name)
+	}
+	if len(sources) == 0 {
+		return
+	}
+	read := algebra.ReadColumns(s.maintainedTrees()...)
+	for _, source := range sources {
+		table := &source.Table
+		columns, isRead := read[table.Source]
+		table.Unread = !isRead
+		for _, c := range s.table(table.Source).Columns {
+			source.Layout += fmt.Sprintf("; %s %s", c.Name, s.layoutType(s.table(table.Source), c))
+			isKey := slices.Contains(table.Key, c.Name)
+			declared := table.Types[c.Name]
+			declared.NotNull = c.NotNull && !isKey
+			declared.Unread = !isKey && !slices.Contains(columns, c.Name)
+			if a := s.adopted(table.Source, c.Name); a != nil {
+				declared.Adopted = a.Type != a.Declared
+				pl.Following.Edits[table.Source] = append(pl.Following.Edits[table.Source], s.editFor(a, c))
+			}
+			table.Types[c.Name] = declared
+		}
+	}
+	for _, a := range s.content.Adopted {
+		pl.Definition.Adopted = append(pl.Definition.Adopted, a.Adoption)
+	}
+}
+
+// adopted returns the adoption of a column, or nil.
+func (s *script) adopted(table, column string) *sqlfile.Adopted {
+	for i, a := range s.content.Adopted {
+		if a.Source == table && a.Column == column {
+			return &s.content.Adopted[i]
+		}
+	}
+	return nil
+}
+
+// layoutType returns the type of a column for plan.Received.Layout. An adoption that leaves the stored values as they are
+// does not change it, and so copies nothing.
+func (s *script) layoutType(t *sqlfile.Table, c sqlquery.Column) string {
+	if a := s.adopted(t.Name, c.Name); a != nil && storedType(t, a.Written) == storedType(t, c) {
+		return a.Written.Type.String()
+	}
+	return c.Type.String()
+}
+
+// editFor says how to declare a column so that it needs no adoption.
+func (s *script) editFor(a *sqlfile.Adopted, c sqlquery.Column) string {
+	declaration := parse.Identifier(c.Name) + " " + c.Type.String()
+	if c.NotNull && !slices.Contains(s.table(a.Source).Key, c.Name) {
+		declaration += " NOT NULL"
+	}
+	if labels := c.Type.Labels(); !slices.Equal(labels, a.Written.Type.Labels()) {
+		for i, label := range labels {
+			labels[i] = sqldb.Literal(label)
+		}
+		declaration += fmt.Sprintf(", with CREATE TYPE %s AS ENUM (%s)", sqlquery.Spelling(c.Type.Name()), strings.Join(labels, ", "))
+	}
+	return fmt.Sprintf("line %d, table %s: %s", s.pos(c.At).Line, a.Source, declaration)
+}

@@ -1,0 +1,93 @@
+package sql
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file implements store = 'used'. The queries are bound against all that the file declares. What none of them reads
+// is then removed, so the rest of the compiler sees a file that has never declared it.
+
+const (
+	storeOption = "store"
+	storeUsed   = "used"
+)
+
+// allowStoreOption adds the option to the connector postgres and to its connection. Only SQL has it.
+func allowStoreOption(g *setting.Field) {
+	for _, f := range []*setting.Field{g.Child("connections").Child("postgres"), g.Child("sources").Item.Child("postgres")} {
+		option := &setting.Field{Name: storeOption, Kind: setting.Enum, Enum: []string{"all", storeUsed}}
+		f.Fields = append(slices.Clip(f.Fields), option)
+	}
+}
+
+func storesOnlyUsed(settings *setting.Node, table string) bool {
+	own := settings.Get("sources").Get(table).Get("postgres")
+	if own == nil {
+		return false
+	}
+	option := own.Get(storeOption)
+	if own.Get("url") == nil {
+		option = cmp.Or(option, settings.Get("connections").Get("postgres").Get(storeOption))
+	}
+	return option.Str() == storeUsed
+}
+
+// maintainedTrees returns those of the materialized views and the sinks, as they are written and as they are planned.
+func (s *script) maintainedTrees() (roots []*algebra.Node) {
+	for _, q := range s.queries {
+		roots = append(roots, q.Bound.Root, q.root)
+	}
+	return roots
+}
+
+// leaveOutUnused removes the tables and columns that are not to be stored, and reports whether there are any. The file has
+// no mistakes so far.
+func (s *script) leaveOutUnused(settings *setting.Node) bool {
+	if !slices.ContainsFunc(s.content.Tables, func(t *sqlfile.Table) bool { return storesOnlyUsed(settings, t.Name) }) {
+		return false
+	}
+	read := algebra.ReadColumns(slices.Concat(s.maintainedTrees(), s.content.PlainTrees)...)
+	s.unstored = map[string][]plan.UnstoredColumn{}
+	var kept []*sqlfile.Table
+	for _, t := range s.content.Tables {
+		switch columns, isRead := read[t.Name]; {
+		case !storesOnlyUsed(settings, t.Name):
+			kept = append(kept, t)
+		case isRead:
+			kept = append(kept, s.withOnly(t, slices.Concat(t.Key, columns)))
+		default:
+			s.unused = append(s.unused, t)
+		}
+	}
+	if kept == nil {
+		s.Add(s.pos(s.unused[0].At), "add a view, or give a table the option store = 'all'",
+			"no view or sink reads a table, so with store = 'used' the pipeline would do nothing")
+		return false
+	}
+	s.content.Tables = kept
+	return len(s.unused)+len(s.unstored) > 0
+}
+
+// withOnly returns a copy of a table with some of its columns, and notes the others.
+func (s *script) withOnly(t *sqlfile.Table, names []string) *sqlfile.Table {
+	if len(names) == 0 { // its rows are only counted, but a row needs a column
+		names = []string{t.Columns[0].Name}
+	}
+	narrow := *t
+	narrow.Relation = new(*t.Relation)
+	narrow.Columns = nil
+	for i, c := range t.Columns {
+		if slices.Contains(names, c.Name) {
+			narrow.Columns = append(narrow.Columns, c)
+		} else {
+			s.unstored[t.Name] = append(s.unstored[t.Name], plan.UnstoredColumn{Name: c.Name, Type: c.Type, Index: i})
+		}
+	}
+	return &narrow
+}

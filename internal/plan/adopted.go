@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+)
+
+// Following is the part of a plan in SQL that depends on what its queries read of a database, and on that database's types.
+type Following struct {
+	// Retype implements Plan.WithTypes. It is nil unless a table follows its database's schema.
+	Retype func([]receiver.Adoption) (*Plan, error)
+	// Written is nil, or for a result of Plan.WithTypes the plan with the declared types. The adoptions of a store apply
+	// only to that.
+	Written *Plan
+	// Edits says, for each of Definition.Adopted, how to bring the file up to date. It is keyed by source.
+	Edits map[string][]string
+	// Unstored has the declared columns that store = 'used' leaves out, by table.
+	Unstored map[string][]UnstoredColumn
+	// Unused names the tables that it leaves out altogether.
+	Unused []string
+}
+
+// UnstoredColumn is a declared column that its table's state lacks.
+type UnstoredColumn struct {
+	Name  string
+	Type  sqltype.Type
+	Index int // among the declared columns
+}
+
+// RemedyStoreAll is the remedy for a read of what store = 'used' leaves out.
+const RemedyStoreAll = "give the table the option store = 'all', or add a view that reads it"
+
+// AsWritten returns the plan without adopted types. It identifies a version of the file.
+func (p *Plan) AsWritten() *Plan { return cmp.Or(p.Following.Written, p) }
+
+// WithTypes compiles the pipeline with some adopted types, in place of those that p has. Of several for one column, the
+// last counts. The result has the settings of p, and the zero Choices.
+func (p *Plan) WithTypes(adopted []receiver.Adoption) (*Plan, error) {
+	var own []receiver.Adoption
+	for _, a := range adopted {
+		follows := func(s *Source) bool { return s.ID == a.Source && s.Received != nil && s.Received.Table.Follows }
+		if slices.ContainsFunc(p.Sources, follows) {
+			own = slices.DeleteFunc(own, func(o receiver.Adoption) bool { return o.Source == a.Source && o.Column == a.Column })
+			own = append(own, a)
+		}
+	}
+	q, err := p.AsWritten().Following.Retype(own)
+	if err != nil {
+		return nil, err
+	}
+	q.Name = p.Name
+	q.RunSettings = p.RunSettings
+	q.Following.Written = p.AsWritten()
+	return q, nil
+}
+
+// CheckAdopted fails if a column does not have the type that it has adopted. That happens if columns share a declared
+// enum, and have different ones in the database.
+func (p *Plan) CheckAdopted() error {
+	for _, a := range p.Definition.Adopted {
+		lacks := func(c SQLColumn) bool { return c.Name == a.Column && !c.Type.Holds(sqltype.MustDecode(a.Type)) }
+		if a.Type != a.Declared && slices.ContainsFunc(p.SQLColumns[a.Source], lacks) {
+			return fmt.Errorf("column %s of %s shares its declared enum with one that has other labels", a.Column, a.Source)
+		}
+	}
+	return nil
+}
