@@ -58,6 +58,9 @@ func TestASessionOnAStandbyOutlivesItsPromotion(t *testing.T) {
 	if got := readAfter(t, second, "now", countWords); got != "4" {
 		t.Errorf("the standby now has %s", got)
 	}
+	standby.acceptsStaleness(second, "1h")
+	standby.awaitAnswer(second, "SELECT 'it answers' FROM counts", "it answers")
+	standby.acceptsStaleness(second, "0")
 	_, out, _ := standby.command("status")
 	standby.tells(out, "1 of 256 sessions, 1 idle")
 	addressOf := func(c *pgx.Conn) string { return c.PgConn().Conn().RemoteAddr().String() }

@@ -71,6 +71,7 @@ func TestARefusedRowOfAnAddedTableHoldsOnlyItsSink(t *testing.T) {
 	j.awaitNext(5)
 	j.sells("2", "4,south,jam,1,2026-03-03T12:00:00Z")
 	j.awaitNext(6)
+	j.tells(j.succeeds("status"), "sink copied is held")
 	_, log := stop()
 	j.tells(log, "the sink is held", "positive")
 	j.outDBHas("SELECT count(*) FROM other UNION ALL SELECT count(*) FROM stock", "4", "0")

@@ -52,7 +52,7 @@ func TestARowStaysUntilItsLastSinkDeletesIt(t *testing.T) {
 		sqliteSink("large", "T", "SELECT item, id, units FROM sales WHERE units > 1"))
 	j.replace("table = 't'", "table = 't', key = 'id, item'")
 	j.replace("table = 'T'", "table = 'T', key = 'item, id'")
-	j.outDBHas("CREATE TABLE t (id integer, item text, shop text, units integer, note text DEFAULT '', PRIMARY KEY (id, item))")
+	j.outDBHas("CREATE TABLE t (id integer NOT NULL, item text NOT NULL, shop text, units integer, note text DEFAULT '', PRIMARY KEY (id, item))")
 	j.lacks(j.run(0), "two sinks write one table")
 	j.outDBHas("UPDATE t SET note = 'kept'")
 	j.sells("2", "1,west,tea,2,2026-03-02T09:00:00Z", "2,north,jam,1,2026-03-02T15:00:00Z", "3,north,tea,4,2026-03-03T11:00:00Z")

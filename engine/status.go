@@ -122,6 +122,7 @@ type DatabaseStatus = run.DatabaseStatus
 //	Describe string      the destination, in one line
 //	Txid     batch.Txid  the last txid with output for the sink; 0 if there was none
 //	Records  int64       of all batches so far
+//	Held     string      why the sink gets no rows at present; empty if it does
 type SinkStatus = run.SinkStatus
 
 // MirrorStatus is the state of one mirror of the committed positions.

@@ -116,6 +116,9 @@ func readsStore(path string) bool {
 func (s *Server) handler(socket bool) http.Handler {
 	mux := http.NewServeMux()
 	for _, rt := range s.routes() {
+		if rt.role == RoleReader {
+			rt.handle = s.reportingStaleness(rt.handle)
+		}
 		if waitsFirst(rt) {
 			rt.handle = s.atLeast(rt.handle)
 		}

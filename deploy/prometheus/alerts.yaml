@@ -98,6 +98,14 @@ groups:
           summary: "Pipeline {{ $labels.pipeline }} reads source {{ $labels.source }}, but its watermark does not advance."
           runbook: runbook.md#tridentdwatermarkstuck
 
+      - alert: TridentdSinkHeld
+        expr: max by (namespace, job, pipeline, sink) (tridentd_sink_held) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Sink {{ $labels.sink }} of pipeline {{ $labels.pipeline }} is held, and gets no rows."
+          runbook: runbook.md#tridentdsinkheld
+
       - alert: TridentdViewFailed
         expr: max by (namespace, job, pipeline, view) (tridentd_view_failing_rows) > 0
         for: 1m

@@ -196,6 +196,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="TridentdWatermarkStuck", pipeline="p", source="stuck"}', value: 1}
 
+  - name: a sink stays held
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_sink_held{pipeline="p", instance="a", sink="due"}', values: 1x20 0x5}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="TridentdSinkHeld", pipeline="p", sink="due"}', value: 1}
+      - {expr: *firing, eval_time: 24m, exp_samples: []}
+
   - name: a view fails and recovers
     interval: 1m
     input_series:

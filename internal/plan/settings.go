@@ -34,6 +34,8 @@ type RunSettings struct {
 	Migration *Migration
 	// AutoMigration makes a start of a pipeline in SQL apply the changes that need no decision, as a reload does.
 	AutoMigration bool
+	// MaxStaleness is the staleness from which reads fail, unless the reader sets another; 0 for none.
+	MaxStaleness time.Duration
 	// Declared has a digest of the value of each setting in a pipeline file, by its path, such as "ledger.kafka" or
 	// "sources.orders". A reload compares them. It is nil for a pipeline in Go.
 	Declared map[string]uint64

@@ -25,6 +25,8 @@ type feedback struct {
 	s *session
 	// heard counts the frames that have been read.
 	heard atomic.Uint64
+	// messages counts those that are not keepalives.
+	messages atomic.Uint64
 	// consistent is the position of the last consistent checkpoint, and advanced signals that it has changed.
 	consistent atomic.Uint64
 	advanced   chan struct{}

@@ -128,6 +128,9 @@ func (d *decoder) take(ctx context.Context, frame []byte) error {
 	if err := m.Decode(frame); err != nil {
 		return failure(opStream, err)
 	}
+	if m.Kind != pgoutput.Keepalive {
+		d.feedback.messages.Add(1)
+	}
 	switch m.Kind {
 	case pgoutput.Keepalive:
 		return d.keepalive(ctx)

@@ -238,6 +238,10 @@ type Status struct {
 	Copy *Copy
 	// Blocked says what the receiver waits for on the server, if that takes long.
 	Blocked string
+	// Complete is a time up to which the inbox has all commits of the server. It is zero if none is known.
+	Complete time.Time
+	// Withheld says why that time does not advance although the server answers, or is empty.
+	Withheld string
 	// Measured is when the following were measured. It is zero if they have not been.
 	Measured time.Time
 	// LagBytes is the size of the server's log that has not been received.

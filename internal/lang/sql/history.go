@@ -93,6 +93,7 @@ func (s *script) Correct(pl *plan.Plan) {
 	s.describeValues(pl)
 	s.describeFollowing(pl)
 	s.planTombstones(pl)
+	pl.MaxStaleness = s.maxStaleness
 }
 
 // warnOfTolerated warns of the mistakes with which a query runs only in a store that has it already.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -41,6 +42,7 @@ type script struct {
 	queries   []*query // by name
 
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
+	maxStaleness  time.Duration
 
 	// These have what store = 'used' has removed from content.
 	unused   []*sqlfile.Table

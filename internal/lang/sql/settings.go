@@ -27,6 +27,9 @@ var declaredBySQL = map[string]string{
 func grammar() *setting.Field {
 	// SQL has statements in place of these sections. Their names stay known, so that declaredBySQL can explain that.
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
+	g.Fields = append(g.Fields, &setting.Field{Name: "tridentd", Kind: setting.Object, Fields: []*setting.Field{
+		{Name: "max_staleness", Kind: setting.Duration, Doc: "The default of the readers' setting of that name."},
+	}})
 	allowAnyName(g)
 	allowStoreOption(g)
 	source, sink := g.Child("sources").Item, g.Child("sinks").Item
@@ -83,6 +86,9 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	g.Child("states").Item.Child("latest").Child("key").Required = false // a table can have duplicates instead
 	g.Child("sources").Required = false                                  // checkPurpose has reported it
 	n := s.reading(&setting.Reader{Reporter: s.Reporter, Env: env}, root)(g, "the file", diag.Pos{})
+	if limit := n.Get("tridentd").Get("max_staleness"); limit != nil {
+		s.maxStaleness = limit.Duration
+	}
 	nameInputs(n)
 	return n
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
@@ -26,10 +27,13 @@ type Catalog struct {
 	Tables []*Table
 	// Locale is that of the pipeline, and the default of its queries.
 	Locale sqlfunc.Locale
+	// MaxStaleness is the default of the setting tridentd.max_staleness.
+	MaxStaleness time.Duration
 	// Types are the enums, domains and opaque types that a query can name.
 	Types sqlexpr.Types
 
-	relations []*sqlquery.Relation // of Tables
+	relations []*sqlquery.Relation      // of Tables and status
+	status    map[string]*execute.Table // see status.go
 	byName    map[string]*Table
 	outline   *plan.Outline     // nil unless the pipeline is in SQL
 	functions *scalar.Functions // the program's own; may be nil
@@ -50,6 +54,7 @@ type Table struct {
 	Definition string
 
 	rows     *execute.Table
+	sources  func() []string
 	warnings func() ([]string, error)
 }
 
@@ -88,6 +93,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	for _, inSnapshot := range all {
 		stored := new(inSnapshot.At(nil))
 		t := &Table{Relation: relationOf(stored), Stored: stored, warnings: sync.OnceValues(stored.Warnings)}
+		t.sources = sync.OnceValue(stored.Sources)
 		t.rows = execute.Stored(t.Columns, stored, snap)
 		c.add(t)
 	}
@@ -105,6 +111,8 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		}
 	}
 	c.Types = sqlquery.TypesOf(c.relations, c.Types)
+	c.MaxStaleness = e.answers.MaxStaleness()
+	c.addStatus(e.answers)
 	return c, nil
 }
 

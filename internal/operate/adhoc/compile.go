@@ -25,10 +25,11 @@ type compiled struct {
 	kinds   []vec.Kind // of the values of each column in the form shown
 
 	// plan is nil if the statement must be compiled for each run.
-	plan   *execute.Plan
-	tables []*Table            // that it reads
-	read   map[string][]string // the columns that it reads, by table
-	size   int64
+	plan    *execute.Plan
+	tables  []*Table            // that it reads
+	read    map[string][]string // the columns that it reads, by table
+	size    int64
+	sources []string // that those depend on
 	// ofSession says that no other session may use it.
 	ofSession bool
 }
@@ -146,7 +147,11 @@ func (b *binding) tablesOf(bound *sqlquery.AdHoc) (all []*Table) {
 func (b *binding) table(q *compiled, name string) *execute.Table {
 	if t := b.catalog.byName[name]; t != nil {
 		q.tables = append(q.tables, t)
+		q.sources = append(q.sources, t.sources()...)
 		return t.rows
+	}
+	if t := b.catalog.status[name]; t != nil {
+		return t
 	}
 	s := b.supplied()[slices.IndexFunc(b.supplied(), func(s *Supplied) bool { return s.Name == name })]
 	q.ofSession = true

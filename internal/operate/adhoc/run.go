@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
@@ -55,6 +56,9 @@ func (e *Engine) run(
 		if err := stored.CheckColumns(ctx, q.read[t.Name]); err != nil {
 			return err
 		}
+	}
+	if err := staleness.FromContext(ctx).Check(q.sources); err != nil {
+		return err
 	}
 	clock, err := value.FromTime(now.Truncate(time.Microsecond))
 	if err != nil {

@@ -3,6 +3,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,9 @@ type Backend struct {
 
 	versions  versions
 	freshness *run.Freshness
+	staleness *run.Staleness
+	unwatch   func() // stops staleness
+	relayed   *relayed
 	sampler   *sampler
 	sizes     sizes
 	budget    *quota.Pool
@@ -63,6 +67,7 @@ var _ interface {
 func New(h *engine.Handle, stop func()) *Backend {
 	b := &Backend{h: h, stop: stop, sampler: startSampler(h), freshness: run.NewFreshness(h.Supervisor())}
 	b.budget = query.NewBudget(h.MemoryLimit())
+	b.unwatch = b.watchStaleness()
 	run.ServeReports(h.Supervisor(), b.report)
 	return b
 }
@@ -85,6 +90,7 @@ func (s ownStore) Checkpoint(ctx context.Context, dir string) (batch.Txid, error
 // Close stops the backend's goroutines.
 func (b *Backend) Close() {
 	b.sampler.stop()
+	b.unwatch()
 	b.CancelVerifying()
 }
 
@@ -149,6 +155,7 @@ func (b *Backend) States(context.Context) ([]state.Schema, error) {
 
 // Query implements server.Backend.
 func (b *Backend) Query(ctx context.Context, name string, keys []string, w server.RowWriter) error {
+	reader := b.beginRead(ctx)
 	v, snap, err := b.read()
 	if err != nil {
 		return err
@@ -161,6 +168,9 @@ func (b *Backend) Query(ctx context.Context, name string, keys []string, w serve
 	}
 	if warning != "" {
 		query.Warn(w, warning)
+	}
+	if err := reader.Check(t.Sources()); err != nil {
+		return cmp.Or(t.Check(ctx), err)
 	}
 	return t.Write(ctx, keys, w)
 }
@@ -191,6 +201,7 @@ func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 	if err := b.h.WaitFor(ctx, c.AtLeast); err != nil {
 		return fmt.Errorf("query %s: waiting for txid %d: %w", c.Name, c.AtLeast, err)
 	}
+	reader := b.beginRead(ctx)
 	v, snap, err := b.read()
 	if err != nil {
 		return err
@@ -203,6 +214,13 @@ func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 	}
 	if warning := b.File().Warning(); warning != "" {
 		query.Warn(w, warning)
+	}
+	q, err := query.Named(v.target.Plan, c.Name)
+	if err != nil {
+		return err
+	}
+	if err := reader.Check(v.answers.SourcesOf(q.States...)); err != nil {
+		return err
 	}
 	return call.Answer(atleast.With(ctx, c.AtLeast), snap, b.h.Entries, w)
 }

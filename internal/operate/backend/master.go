@@ -14,9 +14,10 @@ import (
 // Only the master of a cluster sees batches, sources and sinks, so the other workers show its reports. They hear its
 // summary when it changes, and request its graph when a client does.
 const (
-	reportSummary = ""
-	reportGraph   = "graph"
-	reportEnds    = "ends" // of the sources, for a reader that waits for them
+	reportSummary   = ""
+	reportGraph     = "graph"
+	reportEnds      = "ends" // of the sources, for a reader that waits for them
+	reportStaleness = "staleness"
 )
 
 const (
@@ -48,6 +49,8 @@ func (b *Backend) report(ctx context.Context, about string) ([]byte, error) {
 		return json.Marshal(s)
 	case reportEnds:
 		return b.reportEnds(ctx)
+	case reportStaleness:
+		return b.reportStaleness(ctx)
 	case reportGraph:
 		return json.Marshal(b.ownGraph(ctx))
 	}

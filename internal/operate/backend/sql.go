@@ -53,6 +53,7 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 		}
 		timeout = max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
 	}
+	b.beginRead(ctx)
 	sql, snap, err := b.ReadSQL()
 	if err != nil {
 		return err

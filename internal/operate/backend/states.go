@@ -124,6 +124,17 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 	return f(v)
 }
 
+// withRows is withView for a request that reads the current rows, and so may refuse stale ones.
+func (b *Backend) withRows(ctx context.Context, sel server.Selection, f func(view) error) error {
+	reader := b.beginRead(ctx)
+	return b.withView(ctx, (*version).find, sel, func(v view) error {
+		if err := reader.Check(v.table.Sources()); err != nil {
+			return err
+		}
+		return f(v)
+	})
+}
+
 // page passes selected rows to take, which returns how many bytes it keeps, or 0 if it skips the row. The result is the
 // key at which the next page starts, or nil.
 func (v view) page(ctx context.Context, limit int, take func(key []byte, row []value.Value) int) (next []byte, _ error) {
@@ -157,7 +168,7 @@ func (v view) page(ctx context.Context, limit int, take func(key []byte, row []v
 
 // Page implements server.Browser.
 func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p server.Page, err error) {
-	err = b.withView(ctx, (*version).find, sel, func(v view) (err error) {
+	err = b.withRows(ctx, sel, func(v view) (err error) {
 		p = server.Page{
 			Txid: v.table.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{},
 			Warnings: v.warnings,
@@ -177,7 +188,7 @@ func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p 
 
 // Scan implements server.Browser.
 func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWriter) error {
-	return b.withView(ctx, (*version).find, sel, func(v view) error {
+	return b.withRows(ctx, sel, func(v view) error {
 		query.Warn(w, v.warnings...)
 		if err := w.Begin(v.table.Txid(), query.Columns(v.schema)); err != nil {
 			return err

@@ -67,7 +67,7 @@ func (s *session) copyOut(ctx context.Context, p *portal, n *ast.CopyStmt) (tag 
 		s.send(&pgproto3.CopyData{Data: f.headerLine(columns)})
 	}
 	rows := 0
-	err = v.engine.Run(ctx, v.snap, p.plan, p.args, s.tx.began, func(row []value.Value) error {
+	err = v.engine.Run(s.checkingStaleness(ctx, v), v.snap, p.plan, p.args, s.tx.began, func(row []value.Value) error {
 		m := rowMessage{kind: 'd', tail: []byte{'\n'}, appendValue: f.appendValue}
 		if f.name == "binary" {
 			m.head = binary.BigEndian.AppendUint16(header, uint16(len(row)))

@@ -102,7 +102,7 @@ func (s *session) open(statement context.Context, v *view, plan *adhoc.Prepared,
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(s.ctx)
-	rows := v.engine.Open(ctx, v.snap, plan, args, s.tx.began)
+	rows := v.engine.Open(s.checkingStaleness(ctx, v), v.snap, plan, args, s.tx.began)
 	return &openQuery{rows: rows, view: v, cancel: cancel, memory: memory}, nil
 }
 
@@ -322,7 +322,7 @@ func (s *session) beginQuery(ctx context.Context, p *portal, limit int64) (done 
 		return false, err
 	}
 	var sent int64
-	err = v.engine.Run(ctx, v.snap, p.plan, p.args, s.tx.began, func(row []value.Value) error {
+	err = v.engine.Run(s.checkingStaleness(ctx, v), v.snap, p.plan, p.args, s.tx.began, func(row []value.Value) error {
 		sent++
 		return s.sendRow(ctx, p.encoders, row)
 	})

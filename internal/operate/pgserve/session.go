@@ -56,6 +56,8 @@ type session struct {
 	binding    binding
 	txid       batch.Txid // that the last query has read
 	warned     []string   // see warnAbout
+	// warnedOfStale is when it last had a warning about stale rows.
+	warnedOfStale time.Time
 }
 
 // lastWrite is for how long a session that must end, or must release its snapshots, may still wait for its client.

@@ -42,6 +42,7 @@ type settings struct {
 	application  string
 	isolation    string // of new transactions
 	readAfter    readAfter
+	maxStaleness time.Duration
 
 	statementTimeout, idleInTransaction, idleSession time.Duration
 }
@@ -83,6 +84,7 @@ var parameters = []parameter{
 	{name: "idle_session_timeout", initial: "0", apply: duration(func(s *settings) *time.Duration { return &s.idleSession })},
 	{name: "idle_in_transaction_session_timeout", initial: "0", apply: duration(func(s *settings) *time.Duration { return &s.idleInTransaction })},
 	{name: "tridentd.read_after", initial: "off", apply: parseReadAfter},
+	{name: maxStalenessName, initial: "0", apply: duration(func(s *settings) *time.Duration { return &s.maxStaleness })},
 
 	// These would change how values are written or read, so they take only what this server does.
 	{name: "client_encoding", initial: "UTF8", reported: true, apply: encoding},
@@ -229,8 +231,8 @@ func (s *settings) size() (n int64) {
 	return n
 }
 
-// startupSettings returns the settings of a new session. locale is the pipeline's.
-func startupSettings(locale sqlfunc.Locale, startup map[string]string) (s *settings, err error) {
+// startupSettings returns the settings of a new session. locale and maxStaleness are the pipeline's.
+func startupSettings(locale sqlfunc.Locale, maxStaleness time.Duration, startup map[string]string) (s *settings, err error) {
 	s = &settings{
 		values: map[string]string{"TimeZone": cmp.Or(locale.Zone, "UTC")},
 		locale: locale, zone: locale.Location(), path: []string{"$user", "public"}, isolation: "read committed",
@@ -241,6 +243,10 @@ func startupSettings(locale sqlfunc.Locale, startup map[string]string) (s *setti
 	changes, err := commandLineSettings(startup["options"])
 	if err != nil {
 		return nil, err
+	}
+	if maxStaleness > 0 {
+		millis := min(max(maxStaleness.Milliseconds(), 1), math.MaxInt32)
+		changes = slices.Insert(changes, 0, assignment{name: maxStalenessName, value: strconv.FormatInt(millis, 10)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(startup)) {
 		if !slices.Contains([]string{"user", "database", "options", "replication"}, name) {

@@ -17,6 +17,7 @@ func (s *session) avoidSuspended(ctx context.Context, c *command, v *view) error
 	if after := s.settings.readAfter; after.now || after.txid > r.Snapshot.Txid() {
 		return s.awaitResync(ctx, c, v)
 	}
+	v.freshness.rewound = r.Snapshot != v.snap
 	v.snap = r.Snapshot
 	s.txid = v.snap.Txid()
 	for _, text := range r.Notices {
@@ -40,6 +41,7 @@ func (s *session) awaitResync(ctx context.Context, c *command, v *view) error {
 		}
 		v.snap.Close() //nolint:errcheck // it only reads
 		next.owner, next.users = v.owner, v.users
+		next.freshness = s.freshness(ctx)
 		*v = *next
 		s.txid = v.snap.Txid()
 		if err := s.prepare(ctx, c, v); err != nil {

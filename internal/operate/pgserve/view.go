@@ -18,8 +18,10 @@ type view struct {
 	snap    *pebblestate.Snapshot
 	engine  *adhoc.Engine
 	catalog *pgcatalog.Catalog
-	owner   *session
-	users   int
+	// freshness is set if statements read its rows.
+	freshness freshness
+	owner     *session
+	users     int
 }
 
 func (v *view) retain() *view {
@@ -62,15 +64,20 @@ func (s *session) look(ctx context.Context) (*view, error) {
 	if s.tx.lost {
 		return nil, errLostSnapshot
 	}
+	var known freshness
 	if s.tx.view == nil {
 		if err := s.awaitWrites(ctx); err != nil {
 			return nil, err
 		}
+		known = s.freshness(ctx)
+	} else {
+		known = s.tx.view.freshness
 	}
 	v, err := s.peek()
 	if err != nil {
 		return nil, err
 	}
+	v.freshness = known
 	if s.tx.view == nil && s.tx.readsOneTxid() {
 		s.tx.view = v.retain()
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -42,6 +43,9 @@ type Pipeline interface {
 	IsStandby() bool
 	// Budget returns the memory that all readers share.
 	Budget() *quota.Pool
+	// Staleness returns what is known about the sources. A later snapshot has all that it claims. It may wait for another
+	// process, and waits longer if the result is required.
+	Staleness(ctx context.Context, required bool) staleness.Report
 	// FileWarning is empty unless the pipeline's file differs from what is running.
 	FileWarning() string
 	// MemoryLimit is that of the process in bytes, or 0 if there is none.

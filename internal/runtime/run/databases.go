@@ -59,6 +59,9 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 		case resyncing != nil:
 			d.Loading = "finding the differences of " + strings.Join(resyncing, ", ")
 		}
+		if r.Withheld != "" {
+			st.Reasons = append(st.Reasons, in.Name()+": "+r.Withheld)
+		}
 		// Changes that have been received and not committed are older than any that have not been received.
 		for _, p := range st.Partitions {
 			if !p.Oldest.IsZero() && slices.Contains(d.Sources, p.Source) {

@@ -19,7 +19,7 @@ type statusMetrics struct {
 	run       struct{ ready, paused, leading, epoch, inFlight, failing, lastError *prometheus.Desc }
 	partition struct{ position, end, logEnd, lag, oldest, unavailable *prometheus.Desc }
 	mirror    struct{ txid, failing, failures *prometheus.Desc }
-	sink      struct{ txid, records *prometheus.Desc }
+	sink      struct{ txid, records, held *prometheus.Desc }
 	ledger    struct{ first, held, base, bytes *prometheus.Desc }
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
@@ -71,6 +71,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 		"Failures of a mirror since the process started, by code.", "mirror", "code")
 
 	m.sink.txid = desc("sink_txid", "The last committed txid that had output for a sink.", "sink")
+	m.sink.held = desc("sink_held", "1 while a sink gets no rows, and waits for its correction.", "sink")
 	m.sink.records = desc("sink_records_total",
 		"Records committed to a sink since the pipeline began.", "sink")
 
@@ -161,6 +162,7 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 	}
 	for _, s := range st.Sinks {
 		out.gauge(m.sink.txid, float64(s.Txid), s.Name)
+		out.gauge(m.sink.held, truth(s.Held != ""), s.Name)
 		out.counter(m.sink.records, float64(s.Records), s.Name)
 	}
 	if l := st.Ledger; l != nil {

@@ -205,6 +205,10 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 	for i, g := range x.Given() {
-		st.Sinks = append(st.Sinks, SinkStatus{Name: g.Sink, Describe: p.Sinks[i].Describe, Txid: g.Txid, Records: g.Records})
+		s := SinkStatus{Name: g.Sink, Describe: p.Sinks[i].Describe, Txid: g.Txid, Records: g.Records, Held: x.WhyHeld(g.Sink)}
+		st.Sinks = append(st.Sinks, s)
+		if s.Held != "" {
+			st.Warnings = append(slices.Clip(st.Warnings), "sink "+s.Name+" is held, because "+s.Held)
+		}
 	}
 }

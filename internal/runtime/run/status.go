@@ -101,6 +101,7 @@ type SinkStatus struct {
 	Describe string
 	Txid     batch.Txid // the last with output; 0 if there was none
 	Records  int64
+	Held     string // why it gets no rows at present; empty if it does
 }
 
 // MirrorStatus is the state of one mirror of the committed positions.

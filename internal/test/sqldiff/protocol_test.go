@@ -3,6 +3,7 @@
 package sqldiff
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgserve"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
@@ -35,8 +37,10 @@ func (s *servedStore) ReadSQL() (query.SQL, *pebblestate.Snapshot, error) {
 	return s.engine, snap, err
 }
 
-func (*servedStore) Budget() *quota.Pool { return query.NewBudget(0) }
-func (*servedStore) MemoryLimit() int64  { return 0 }
+func (*servedStore) Budget() *quota.Pool                              { return query.NewBudget(0) }
+func (*servedStore) MemoryLimit() int64                               { return 0 }
+func (*servedStore) Staleness(context.Context, bool) staleness.Report { return staleness.Report{} }
+
 func (*servedStore) FileWarning() string { return "" }
 
 // serve runs the first batches of a pipeline, and returns a session that reads it.

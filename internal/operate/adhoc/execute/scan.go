@@ -388,7 +388,10 @@ func (c *compiler) supplied(n *node, t *Table, need []id) *rows {
 	}
 	r, memory := c.run, c.account()
 	return &rows{frame: f, run: func(emit consumer) error {
-		all := t.supplied()
+		all, err := t.supplied(r.ctx, r.snap)
+		if err != nil {
+			return err
+		}
 		if err := memory.pin(blockSize(len(all), len(t.columns)+len(columns), 0), "the rows of the catalog"); err != nil {
 			return err
 		}

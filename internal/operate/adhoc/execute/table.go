@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ import (
 type Table struct {
 	columns []sqlquery.Column
 	// It has either supplied or the other fields.
-	supplied func() [][]value.Value
+	supplied Supplier
 	stored   *query.Table
 	inSlots  bool
 	paths    []*path // the first is by the key
@@ -26,6 +27,14 @@ type Table struct {
 
 // Supplied returns a table whose rows a function returns, in the representation of the columns' types.
 func Supplied(columns []sqlquery.Column, rows func() [][]value.Value) *Table {
+	return Computed(columns, func(context.Context, *pebblestate.Snapshot) ([][]value.Value, error) { return rows(), nil })
+}
+
+// Supplier computes the rows of a table for one run of a query.
+type Supplier func(context.Context, *pebblestate.Snapshot) ([][]value.Value, error)
+
+// Computed is Supplied for rows that depend on the run.
+func Computed(columns []sqlquery.Column, rows Supplier) *Table {
 	return &Table{columns: columns, supplied: rows}
 }
 

@@ -1,0 +1,186 @@
+package adhoc
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/staleness"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// The relations tridentd.sources and tridentd.views show the status of what the pipeline declares.
+
+var statusColumns = []sqlquery.Column{
+	{Name: "name", Type: sqlfunc.Text, NotNull: true},
+	{Name: "kind", Type: sqlfunc.Text},
+	{Name: "status", Type: sqlfunc.Text, NotNull: true},
+	{Name: "staleness", Type: sqlfunc.Interval},
+	{Name: "rows", Type: sqlfunc.Int8},
+	{Name: "bytes", Type: sqlfunc.Int8},
+	{Name: "cause", Type: sqlfunc.Text},
+}
+
+// subject is what one of their rows is about.
+type subject struct {
+	name, kind string
+	isSource   bool
+	sources    []string
+	state      string   // the one with its rows; empty if there is none
+	reads      []*Table // the stored tables that a read of it needs
+}
+
+// addStatus adds both relations, unless the pipeline uses their names.
+func (c *Catalog) addStatus(a *query.Answers) {
+	c.status = map[string]*execute.Table{}
+	add := func(name string, subjects func(*query.Answers) []subject) {
+		if c.byName[name] != nil {
+			return
+		}
+		c.relations = append(c.relations, &sqlquery.Relation{Name: name, Columns: statusColumns})
+		c.status[name] = execute.Computed(statusColumns, func(ctx context.Context, snap *pebblestate.Snapshot) ([][]value.Value, error) {
+			var rows [][]value.Value
+			for _, s := range subjects(a) {
+				rows = append(rows, s.row(ctx, snap))
+			}
+			return rows, context.Cause(ctx)
+		})
+	}
+	add("tridentd.sources", c.sourceSubjects)
+	add("tridentd.views", c.viewSubjects)
+}
+
+func (c *Catalog) sourceSubjects(a *query.Answers) (all []subject) {
+	for _, name := range a.Sources() {
+		s := subject{name: name, isSource: true, sources: []string{name}}
+		if r := c.outline.Relation(name); r != nil {
+			s.kind = r.Connector
+			if r.Stored {
+				s.state = name
+			}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func (c *Catalog) viewSubjects(a *query.Answers) (all []subject) {
+	if c.outline == nil {
+		return c.stateSubjects()
+	}
+	for _, r := range c.outline.Relations {
+		s := subject{name: r.Name, kind: string(r.Kind)}
+		switch r.Kind {
+		case plan.KindTable:
+			continue
+		case plan.KindSink:
+			if def := a.Definition().Sink(r.Name); def != nil {
+				s.sources, s.state = def.Sources, def.State
+			}
+		case plan.KindMaterializedView:
+			s.state = r.Name
+			c.addInputs(&s, a)
+		case plan.KindView:
+			c.addInputs(&s, a)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// addInputs sets what a view depends on. It follows plain views down to stored relations and sources.
+func (c *Catalog) addInputs(s *subject, a *query.Answers) {
+	names := []string{s.name}
+	for i := 0; i < len(names); i++ {
+		switch t, r := c.byName[names[i]], c.outline.Relation(names[i]); {
+		case r == nil:
+		case r.Stored && t != nil && t.Stored != nil:
+			s.reads = append(s.reads, t)
+			s.sources = append(s.sources, t.sources()...)
+		case slices.Contains(a.Sources(), r.Name):
+			s.sources = append(s.sources, r.Name)
+		default:
+			for _, read := range r.Reads {
+				if !slices.Contains(names, read) {
+					names = append(names, read)
+				}
+			}
+		}
+	}
+}
+
+// stateSubjects lists the readable states and streams of a pipeline in YAML or Go.
+func (c *Catalog) stateSubjects() (all []subject) {
+	for _, t := range c.Tables {
+		if t.Stored == nil || t.Unreadable != "" || len(t.sources()) == 0 {
+			continue
+		}
+		s := subject{name: t.Name, kind: "stream", sources: t.sources(), reads: []*Table{t}}
+		if t.Stored.Stream == nil {
+			s.kind, s.state = "state", t.Name
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// row returns the values of statusColumns. A size that cannot be read is null, so that the status still shows.
+func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.Value {
+	reader := staleness.FromContext(ctx)
+	m := reader.Report.Measure(s.sources, reader.At)
+	condition, cause := s.trouble(ctx, reader.Report, snap)
+	var age, rows, bytes value.Value
+	if m.Known {
+		age = sqlfunc.Argument(sqlfunc.IntervalOf(pgtext.Interval{Micros: m.Age.Microseconds()}))
+	}
+	if _, stored := snap.Schema(s.state); stored {
+		if size, err := snap.Size(ctx, s.state); err == nil {
+			bytes = value.IntOf(size.Bytes)
+			if size.Keys >= 0 {
+				rows = value.IntOf(size.Keys)
+			}
+		}
+	}
+	status := string(cmp.Or(condition, m.Condition()))
+	return []value.Value{
+		value.StringOf(s.name), textOrNull(s.kind), value.StringOf(status), age, rows, bytes, textOrNull(cmp.Or(cause, m.Cause)),
+	}
+}
+
+// trouble returns the condition of a subject and its cause, if that is more than a matter of its staleness.
+func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pebblestate.Snapshot) (staleness.Condition, string) {
+	if s.isSource {
+		return report.Sources[s.name].Condition, ""
+	}
+	if cause, held := report.HeldSinks[s.name]; held {
+		return staleness.Held, cause
+	}
+	for _, t := range s.reads {
+		rewound := query.RewindTables(snap, t.Stored)
+		stored := t.Stored.At(rewound.Snapshot)
+		switch err := stored.Check(ctx); {
+		case batch.CodeOf(err) == batch.CodeLoading:
+			return staleness.Loading, err.Error()
+		case err != nil:
+			return staleness.Failed, err.Error()
+		case len(rewound.Notices) > 0:
+			return staleness.Stale, rewound.Notices[0]
+		}
+	}
+	return "", ""
+}
+
+func textOrNull(text string) value.Value {
+	if text == "" {
+		return value.NullValue()
+	}
+	return value.StringOf(text)
+}

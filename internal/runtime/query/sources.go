@@ -1,0 +1,40 @@
+package query
+
+import (
+	"slices"
+	"time"
+)
+
+// MaxStaleness returns that of the plan.
+func (a *Answers) MaxStaleness() time.Duration { return a.plan.MaxStaleness }
+
+// Sources names all sources of the plan.
+func (a *Answers) Sources() (all []string) {
+	for _, s := range a.plan.Sources {
+		all = append(all, s.ID)
+	}
+	return all
+}
+
+// SourcesOf names the sources that some states depend on, also through the states that they look up.
+func (a *Answers) SourcesOf(states ...string) (sources []string) {
+	d := a.Definition()
+	states = slices.Clone(states)
+	for i := 0; i < len(states); i++ {
+		def := d.State(states[i])
+		if def == nil {
+			continue
+		}
+		sources = append(sources, d.SourcesOf(def.Paths)...)
+		for _, joined := range def.Joins {
+			if !slices.Contains(states, joined) {
+				states = append(states, joined)
+			}
+		}
+	}
+	slices.Sort(sources)
+	return slices.Compact(sources)
+}
+
+// Sources names the sources that the table's rows depend on.
+func (t *Table) Sources() []string { return t.answers.SourcesOf(t.states()...) }
