@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/server"
@@ -102,4 +103,36 @@ func TestASourceThatIsLoadedFirstLeavesAHalfWrittenLine(t *testing.T) {
 	j.put("t.csv", "id\n1\n23\n")
 	j.run(0)
 	j.holds("v", "1", "23")
+}
+
+func TestAnAddedTableThatFailsIsPausedUntilTheEditIsCorrected(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ key, units, cause string }{
+		"an appended row is refused": {"", "units", "positive"},
+		"the query fails":            {"PRIMARY KEY", "25 / units AS units", "division by zero"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := salesJob(t, sqliteSink("other", "other", "SELECT id FROM sales"))
+			j.outDBHas("CREATE TABLE stock (id integer PRIMARY KEY, units integer CONSTRAINT positive CHECK (units > 0))")
+			stop := j.start()
+			j.awaitNext(3)
+			j.put("stock.csv", lines("id,units", "1,5", "2,0"))
+			j.add("CREATE TABLE stock (id int " + c.key + ", units int) WITH (connector = 'file', paths = 'stock.csv', format = 'csv');" +
+				sqliteSink("copied", "stock", "SELECT id, "+c.units+" FROM stock"))
+			j.succeeds("reload")
+			j.await("the pause", func(st *server.Status) bool {
+				return st.Ready && strings.Contains(strings.Join(st.Warnings, " "), c.cause)
+			})
+			j.sells("2", "4,south,jam,1,2026-03-03T12:00:00Z")
+			j.awaitNext(4)
+			j.outDBHas("SELECT count(*) FROM other UNION ALL SELECT count(*) FROM stock", "4", "0")
+
+			j.replace("FROM stock;", "FROM stock WHERE units > 0; SET migration.name = 'fix'; SET migration.accept = true;")
+			j.succeeds("reload")
+			j.awaitNext(6)
+			stop()
+			j.outDBHas("SELECT units FROM stock", "5")
+		})
+	}
 }

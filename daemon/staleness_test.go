@@ -33,7 +33,7 @@ func (j *job) acceptsStaleness(conn *pgx.Conn, limit string) {
 	}
 }
 
-func TestReadersCanTellThatRowsAreStale(t *testing.T) {
+func TestRemedyForStale(t *testing.T) {
 	t.Parallel()
 	j := salesJob(t, `SET tridentd.max_staleness = '2s'; SET on_bad_record = 'fail_view';
 		CREATE TABLE idle (id int PRIMARY KEY) WITH (connector = 'file', paths = 'idle.csv', format = 'csv');

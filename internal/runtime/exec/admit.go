@@ -109,6 +109,7 @@ func (p *planner) admitDiscovered(ctx context.Context) error {
 			return err
 		}
 		p.appeared[i] = nil
+		p.sources.unheeded[i].Store(0)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -136,9 +137,10 @@ func (x *Executor) keepHolding(ctx context.Context, f *flight, head compute.Head
 	x.stages.Recycle(j.Txid, was.Tasks)
 	f.closeRecomputed()
 	f.result = res
-	pause := holds.refuse(refused.Target, refused.Rows[0].Cause, x.cfg.Now())
-	x.log.Error("the sink is held, because its destination refuses a row; the rest of the pipeline continues",
-		"sink", refused.Target, "error", refused.Rows[0].Cause, "retry_in", pause,
+	pause := holds.refuse(refused.Target, "its destination refuses a row: "+refused.Rows[0].Cause, x.cfg.Now())
+	x.log.Error("the sink is held, because its destination refuses a row; views and unrelated sinks continue",
+		"sink", refused.Target, "held", strings.Join(holds.groups[refused.Target], ", "),
+		"error", refused.Rows[0].Cause, "retry_in", pause,
 		"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
 	return nil
 }

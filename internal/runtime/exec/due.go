@@ -87,7 +87,7 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 	if flying > 0 {
 		return false, nil
 	}
-	if p.needsFirstBatch() {
+	if p.needsFirstBatch() || p.holds.rerun.Load() == uint64(b.Txid) {
 		return true, nil
 	}
 	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due || !head.WaitsForWatermark(p.program) {

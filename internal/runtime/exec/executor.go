@@ -135,9 +135,10 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // Process computes what batch b changes. It may be called for several batches at once: each waits for what it needs
 // from its predecessor.
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
-	compute.RefuseGoexit(func() { err = x.process(ctx, x.line.flight(b)) })
+	f := x.line.flight(b)
+	compute.RefuseGoexit(func() { err = x.process(ctx, f) })
 	err = x.located(x.sources.locate(ctx, b, err), b.Txid)
-	return x.sources.inboxes.postponed(b, err)
+	return x.sources.inboxes.postponed(b, x.pauseOnTrial(f, err))
 }
 
 func (x *Executor) process(ctx context.Context, f *flight) error {
@@ -175,6 +176,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		return err
 	}
 	if err := x.check.compare(res); err != nil {
+		return err
+	}
+	if err := x.tryOutput(ctx, f, previous, res); err != nil {
 		return err
 	}
 	if res.Reworded && !x.cfg.replaying() {

@@ -1,10 +1,12 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -31,14 +33,17 @@ type sinkHolds struct {
 	// correction of those, so that a refused row holds the sink.
 	widened map[string]bool
 
-	mu          sync.Mutex        // guards the fields below; a leaf
-	causes      map[string]string // why the next batch holds it
-	uncorrected map[string]bool   // it has been held or migrated, and no batch has written to it since
-	refusals    map[string]refusedCorrection
+	// rerun is the last txid that has paused a source. It runs even without data, because only a commit ends a failure.
+	rerun atomic.Uint64
+
+	mu          sync.Mutex         // guards the fields below; a leaf
+	causes      map[string]string  // why the next batch holds it
+	uncorrected map[string]bool    // it has been held or migrated, and no batch has written to it since
+	refusals    map[string]refusal // also of sources, which in SQL cannot have the name of a sink
 }
 
-// refusedCorrection is the last failed attempt to correct a sink.
-type refusedCorrection struct {
+// refusal is the last failed attempt to correct a sink, or to read a source on trial.
+type refusal struct {
 	cause string
 	pause time.Duration
 	retry time.Time // zero once it has passed
@@ -61,9 +66,9 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	h.sinks = p.plan.StoredSinks()
 	h.groups = map[string][]string{}
 	h.uncorrected = map[string]bool{}
-	h.refusals = map[string]refusedCorrection{}
 	h.widened = map[string]bool{}
 	hasAdopted := func(source string) bool { return p.plan.Following.Edits[source] != nil }
+	h.refusals = map[string]refusal{}
 	for _, s := range h.sinks {
 		h.groups[s.Name] = h.groupOf(s.Name, ties)
 		h.widened[s.Name] = slices.ContainsFunc(s.Sources, hasAdopted)
@@ -135,16 +140,16 @@ func (p *planner) decideHolds(ranges []batch.Range, now time.Time) {
 	}
 }
 
-// whyPaused returns the cause of a refused correction until it is time to retry that.
-func (h *sinkHolds) whyPaused(sink string, now time.Time) string {
+// whyPaused returns the cause of a refusal until it is time to retry.
+func (h *sinkHolds) whyPaused(name string, now time.Time) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r, refused := h.refusals[sink]
+	r, refused := h.refusals[name]
 	if !refused || now.Before(r.retry) {
 		return r.cause
 	}
 	r.retry = time.Time{}
-	h.refusals[sink] = r
+	h.refusals[name] = r
 	return ""
 }
 
@@ -191,12 +196,23 @@ func (h *sinkHolds) finish(corrects, held []string) {
 	}
 }
 
-// refuse notes that a destination has refused its correction, and returns the pause before the next attempt.
-func (h *sinkHolds) refuse(sink, cause string, now time.Time) time.Duration {
+// passed is called when a batch with sources on trial has committed. A later one may have paused them already.
+func (h *sinkHolds) passed(sources []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	pause := min(max(2*h.refusals[sink].pause, firstHoldPause), maxHoldPause)
-	h.refusals[sink] = refusedCorrection{cause: "its destination refuses a row: " + cause, pause: pause, retry: now.Add(pause)}
+	for _, name := range sources {
+		if h.refusals[name].retry.IsZero() {
+			delete(h.refusals, name)
+		}
+	}
+}
+
+// refuse notes a refusal, and returns the pause before the next attempt.
+func (h *sinkHolds) refuse(name, cause string, now time.Time) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	pause := min(max(2*h.refusals[name].pause, firstHoldPause), maxHoldPause)
+	h.refusals[name] = refusal{cause: cause, pause: pause, retry: now.Add(pause)}
 	return pause
 }
 
@@ -213,13 +229,20 @@ func (h *sinkHolds) nextRetry() int64 {
 	return first
 }
 
-// WhyHeld says why a sink gets no rows at present, or returns "".
-func (x *Executor) WhyHeld(sink string) string {
+// WhyHeld says why a sink gets no rows at present or why a source is paused, or returns "".
+func (x *Executor) WhyHeld(name string) string {
 	h := &x.planner.holds
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if r, refused := h.refusals[sink]; refused {
+	if r, refused := h.refusals[name]; refused {
 		return r.cause
 	}
-	return h.causes[sink]
+	if x.plan.IsSQL() && len(h.refusals) > 0 {
+		for _, source := range cmp.Or(x.plan.Definition.Sink(name), new(plan.QuerySink)).Sources {
+			if r, paused := h.refusals[source]; paused {
+				return r.cause
+			}
+		}
+	}
+	return h.causes[name]
 }

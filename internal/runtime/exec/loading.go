@@ -52,11 +52,12 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 	return nil
 }
 
-// isAdded reports whether a sink that can be held reads a source that is new to a pipeline that has run, or whose
+// isAdded reports whether a sink in SQL reads a source that is new to a pipeline that has run, or whose
 // loading has begun. The copy of a database's table is applied at once, so that does not count.
 func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
 	head, _ := p.line.state()
-	feedsSink := slices.ContainsFunc(p.holds.sinks, func(q plan.QuerySink) bool { return slices.Contains(q.Sources, s.ID) })
+	reads := func(q plan.QuerySink) bool { return slices.Contains(q.Sources, s.ID) }
+	feedsSink := p.plan.IsSQL() && slices.ContainsFunc(p.plan.Definition.Sinks, reads)
 	if head.Txid == 0 || !feedsSink || p.sources.inboxes.emitter(s.ID) != nil {
 		return false
 	}

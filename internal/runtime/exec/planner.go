@@ -119,6 +119,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{}), committed: make(chan struct{})}
 	f.corrects = p.holds.begin(j.HeldSinks)
+	if !recorded {
+		f.onTrial = p.onTrial(b)
+	}
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
 	if err := p.launch(f, tables, recorded); err != nil {
@@ -187,6 +190,7 @@ func (p *planner) retire(f *flight) bool {
 	if len(f.corrects) > 0 {
 		p.holds.finish(f.corrects, f.result.Job.HeldSinks)
 	}
+	p.holds.passed(f.onTrial)
 	return waiting || len(f.corrects) > 0 || p.program.Loads || len(p.groups) > 0
 }
 
@@ -383,7 +387,7 @@ func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int6
 			p.active[i] = 0 // chooseAligned counts them
 			continue
 		}
-		if p.waitsForLoading(em.ID()) {
+		if p.holds.whyPaused(em.ID(), b.Time) != "" || p.waitsForLoading(em.ID()) {
 			continue
 		}
 		n := 0

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -17,11 +18,13 @@ type sources struct {
 	emitters []emitter.Emitter // as Plan.Sources
 	inboxes  inboxes           // of those that are received
 	// misses counts, for each source, the plannings that have found nothing since it last signalled or had a range.
-	misses  []atomic.Int32
-	ready   chan struct{}
-	closing chan struct{}
-	stop    func() // closes closing, once
-	pumps   sync.WaitGroup
+	misses []atomic.Int32
+	// unheeded has, for each source, the time of its first signal since planning last visited it, or 0.
+	unheeded []atomic.Int64
+	ready    chan struct{}
+	closing  chan struct{}
+	stop     func() // closes closing, once
+	pumps    sync.WaitGroup
 }
 
 // restAfter is the number of misses after which a source is left alone until it signals. A batch then costs no more for
@@ -31,18 +34,20 @@ const restAfter = 64
 
 func newSources(n int) *sources {
 	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1), closing: make(chan struct{})}
+	s.unheeded = make([]atomic.Int64, n)
 	s.stop = sync.OnceFunc(func() { close(s.closing) })
 	return s
 }
 
 // add takes ownership of an open emitter.
 func (s *sources) add(em emitter.Emitter) {
-	misses := &s.misses[len(s.emitters)]
+	misses, unheeded := &s.misses[len(s.emitters)], &s.unheeded[len(s.emitters)]
 	s.emitters = append(s.emitters, em)
 	s.pumps.Go(func() {
 		for {
 			select {
 			case <-em.Ready():
+				unheeded.CompareAndSwap(0, time.Now().UnixNano()) // clock: it only bounds the staleness
 				misses.Store(0)
 				s.signal()
 			case <-s.closing:
@@ -136,4 +141,13 @@ func (s *sources) close(ctx context.Context) error {
 		errs = append(errs, em.Close(ctx))
 	}
 	return errors.Join(errs...)
+}
+
+// ListedAt returns the latest time up to now at which the status of the source with the given index had all partitions
+// that it had discovered. Only planning admits new ones, and that may be paused.
+func (x *Executor) ListedAt(source int, now time.Time) time.Time {
+	if at := x.sources.unheeded[source].Load(); at != 0 && at < now.UnixNano() {
+		return time.Unix(0, at)
+	}
+	return now
 }

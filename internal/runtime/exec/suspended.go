@@ -49,11 +49,7 @@ func (p *planner) isSuspended(source string, ranges []batch.Range) bool {
 // postponed makes a batch's failure on its rows transient if a table is suspended. The batch then waits, and runs
 // together with the end of the suspension.
 func (all inboxes) postponed(b *batch.Batch, failure error) error {
-	if failure == nil || batch.KindOf(failure) != batch.Permanent {
-		return failure
-	}
-	ofRows := []batch.Code{batch.CodeBadRecord, batch.CodeOverflow, batch.CodeUserError, batch.CodeDeadLetters}
-	if !slices.Contains(ofRows, batch.CodeOf(failure)) {
+	if !failsOnRows(failure) {
 		return failure
 	}
 	for _, in := range all {

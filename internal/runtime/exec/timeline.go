@@ -52,6 +52,7 @@ type flight struct {
 	screened []string // see forgetRefusals
 	// corrects names the sinks to which the batch is the first to write since a hold or a migration. It is fixed by Plan.
 	corrects []string
+	onTrial  []string // see planner.onTrial
 }
 
 // finish publishes the batch's result to its successors.

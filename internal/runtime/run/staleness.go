@@ -104,13 +104,15 @@ func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness
 		committed[at.Partition] = at.Next
 	}
 	behind := map[batch.Partition]*staleness.Marks{}
-	for _, em := range x.Emitters() {
+	for i, em := range x.Emitters() {
 		source := sources[em.ID()]
+		source.Cause = cmp.Or(source.Cause, x.WhyHeld(em.ID()))
 		seen, isDatabase := received[em.ID()]
-		if !isDatabase {
-			seen = now
-		}
 		applied := now
+		if !isDatabase {
+			seen = x.ListedAt(i, now)
+			applied = seen
+		}
 		for _, st := range em.Status() {
 			if st.Err != nil && source.Condition != staleness.Suspended {
 				source.Condition = cmp.Or(source.Condition, staleness.Unavailable)
