@@ -46,7 +46,7 @@ func TestPostgresTableIsRepairedByCopying(t *testing.T) {
 		r.declare(fmt.Sprintf(`SET ledger.retention.batches = %d;
 			CREATE TABLE clicks (who text) WITH (connector = 'file', paths = 'clicks.jsonl', format = 'json');
 			CREATE MATERIALIZED VIEW clicked AS SELECT count(*) AS n FROM clicks JOIN orders ON who = customer;
-			CREATE TABLE totals WITH (connector = 'postgres', key = 'customer') AS %s;`, batches, revenueByCustomer),
+			CREATE TABLE totals WITH (connector = 'postgres', table = 'totals', key = 'customer') AS %s;`, batches, revenueByCustomer),
 			[]string{ordersTable, "people (name text PRIMARY KEY)"},
 			"revenue", revenueByCustomer, "known", "SELECT id::text FROM orders JOIN people ON name = customer")
 		start()

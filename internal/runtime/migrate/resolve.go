@@ -211,7 +211,8 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		r.refusal = c.Refusal(r.Open, r.decisions)
 		return r, nil
 	}
-	if r.refusal = r.checkLookups(); r.refusal != nil {
+	r.refusal = r.checkLookups()
+	if r.refusal != nil {
 		return r, nil
 	}
 	if err := c.MigrateFailures(ctx, db, r.Resolution); err != nil {
