@@ -92,17 +92,15 @@ func sqliteSink(name, table, query string) string {
 	return fmt.Sprintf("CREATE TABLE %s WITH (%s, table = '%s') AS %s;", name, options, table, query)
 }
 
-func TestASourceThatIsLoadedFirstLeavesAHalfWrittenLine(t *testing.T) {
+func TestASourceThatIsLoadedFirstNeedsNoFinalLineEnd(t *testing.T) {
 	t.Parallel()
 	j := sqlJob(t, `CREATE TABLE t (id int PRIMARY KEY) WITH (connector = 'file', paths = 't.csv', format = 'csv', load = 'first');
 		CREATE MATERIALIZED VIEW v AS SELECT id FROM t;`)
 	j.put("t.csv", "id\n1\n2")
 	stop := j.start()
-	j.awaitNext(1)
+	j.awaitNext(2)
 	stop()
-	j.put("t.csv", "id\n1\n23\n")
-	j.run(0)
-	j.holds("v", "1", "23")
+	j.holds("v", "1", "2")
 }
 
 func TestAnAddedTableThatFailsIsPausedUntilTheEditIsCorrected(t *testing.T) {

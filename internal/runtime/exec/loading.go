@@ -31,7 +31,8 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 		if loaded || !s.LoadFirst && !added {
 			continue
 		}
-		ends, err := endsOf(ctx, p.sources.emitters[i], !p.cfg.Bounded)
+		live := !p.cfg.Bounded && !s.LoadFirst // a file that is loaded first is complete, even without a final line end
+		ends, err := endsOf(ctx, p.sources.emitters[i], live)
 		if !s.LoadFirst && batch.CodeOf(err) == batch.CodeConfiguration { // it has no end
 			continue
 		}
