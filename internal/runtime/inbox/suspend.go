@@ -147,7 +147,9 @@ func (in *Inbox) Suspended() map[string]receiver.Suspension {
 func (in *Inbox) HoldAfter(ranges []batch.Range, failure error) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	suspended := slices.ContainsFunc(in.lanes, func(l *lane) bool { return l.mayBeSuspendedIn(ranges) || l.logged() != nil })
+	suspended := slices.ContainsFunc(in.lanes, func(l *lane) bool {
+		return !l.source.Table.Unread && (l.mayBeSuspendedIn(ranges) || l.logged() != nil)
+	})
 	if suspended {
 		in.batchFailure = failure
 	}
@@ -156,7 +158,8 @@ func (in *Inbox) HoldAfter(ranges []batch.Range, failure error) bool {
 
 // holds reports whether a suspension keeps batches from running with a table at an offset. The caller holds in.mu.
 func (in *Inbox) holds(l *lane, offset int64) bool {
-	return (l.essential || in.batchFailure != nil) && l.suspensionAt(offset) != nil
+	mayExplainFailure := in.batchFailure != nil && !l.source.Table.Unread
+	return (l.essential || mayExplainFailure) && l.suspensionAt(offset) != nil
 }
 
 // waitsFor reports whether no batch can run until a table has been copied. The caller holds in.mu.

@@ -75,3 +75,13 @@ func TestAFailureDuringASuspensionHoldsBatches(t *testing.T) {
 		t.Error("a failure after the suspension does not count")
 	}
 }
+
+// Such a table may have been dropped, and then stays suspended.
+func TestATableThatNoViewReadsExplainsNoFailure(t *testing.T) {
+	t.Parallel()
+	r := suspendedRig(t)
+	r.in.lanes[0].source.Table.Unread = true
+	if r.in.HoldAfter(nil, errors.New("division by zero")) {
+		t.Error("the batches wait")
+	}
+}
