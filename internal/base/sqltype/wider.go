@@ -22,7 +22,8 @@ func (t Type) Holds(u Type) bool {
 	if !SameFamily(t, u) {
 		return false
 	}
-	switch t, u = t.Elem(), u.Elem(); {
+	t, u = t.Elem(), u.Elem()
+	switch {
 	case t.IsEnum():
 		return !slices.ContainsFunc(u.Labels(), func(label string) bool { return t.Position(label) < 0 })
 	case t.Bits() > 0 && u.Bits() > 0:
