@@ -49,7 +49,7 @@ func generationOf(db Store) uint64 {
 var ErrUndelivered = errors.New("the slots of a cluster were delivering its output, and may not have finished")
 
 func (t *target) undelivered() error {
-	return sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkBehind, "",
+	return t.blame(batch.NewError(batch.Permanent, batch.CodeSinkBehind, "",
 		fmt.Errorf("%w txid %d", ErrUndelivered, t.progress.Txid),
 		"start the cluster as it last ran, run `tridentd pause FILE` once it is ready, and then stop it gracefully; if its "+
 			"topics are lost, give the sink another name, and check the destination for the rows of that txid"))
@@ -116,7 +116,7 @@ func (t *target) mark(ctx context.Context, p sink.Progress) error {
 		err = t.Commit(ctx)
 	}
 	if err != nil {
-		return sinkError(t.name, err)
+		return t.blame(err)
 	}
 	t.claimed, t.progress = true, p
 	return nil

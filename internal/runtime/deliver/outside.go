@@ -50,7 +50,7 @@ func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err erro
 		c.outside = append(c.outside, t)
 		p, err := t.Progress(ctx)
 		if err != nil {
-			return 0, sinkError(t.name, err)
+			return 0, t.blame(err)
 		}
 		highest = max(highest, p.Epoch)
 	}
@@ -61,9 +61,9 @@ func openTable(o *plan.ExternalState, log hclog.Logger) (*table, error) {
 	name := compute.OutsideName(o.Schema.Name)
 	out, err := o.Open(plan.Env{Logger: log.With("state", o.Schema.Name)})
 	if err != nil {
-		return nil, sinkError(name, err)
+		return nil, withOp(name, err)
 	}
-	return &table{target: target{Sink: out, name: name}, rows: out, of: o}, nil
+	return &table{target: target{Sink: out, name: name, external: true}, rows: out, of: o}, nil
 }
 
 // point identifies a committed batch in the ledger.
@@ -123,7 +123,7 @@ func askTable(ctx context.Context, o *plan.ExternalState, db Store, snap *txstat
 	}
 	defer t.Close(ctx) //nolint:errcheck // it was only asked
 	if t.progress, err = t.Progress(ctx); err != nil {
-		return t.progress, sinkError(t.name, err)
+		return t.progress, t.blame(err)
 	}
 	if t.progress.Txid > 0 { // otherwise it may not have been made yet, and is the same to every store
 		_, err = t.compare(ctx, db, point{snap.Txid, snap.Chain}, t.pending(snap))
@@ -155,7 +155,7 @@ func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (
 	// A refill destroys what the table holds, so every remedy names it last.
 	refill := fmt.Sprintf("; to replace the table's rows with the store's, run `tridentd run FILE --refill %s`", remedy.Quote(name))
 	fail := func(code batch.Code, advice, format string, args ...any) (verdict, error) {
-		return verdict{}, sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice+refill))
+		return verdict{}, t.blame(batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice+refill))
 	}
 	if pending && p.Txid == at.txid+1 {
 		return verdict{}, nil
@@ -165,7 +165,7 @@ func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (
 	}
 	empty, err := t.rows.Empty(ctx)
 	if err != nil {
-		return verdict{}, sinkError(t.name, err)
+		return verdict{}, t.blame(err)
 	}
 	switch {
 	case p.Txid == 0 && !empty:
@@ -268,7 +268,7 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 	}
 	t.claimed = false
 	if err := t.rows.Refill(ctx, r); err != nil {
-		return sinkError(t.name, err)
+		return t.blame(err)
 	}
 	t.claimed, t.progress, t.stands = true, r.Progress, r.Progress
 	return nil

@@ -66,14 +66,14 @@ func (c *Targets) overwriteOf(ctx context.Context, t *table, snap *txstate.Snaps
 		return nil, err
 	}
 	if empty, err := t.rows.Empty(ctx); err != nil {
-		return nil, sinkError(t.name, err)
+		return nil, t.blame(err)
 	} else if empty {
 		return nil, nil
 	}
 	o := &Overwrite{State: t.of.Schema.Name, Table: t.of.Describe, Rows: -1, TableTxid: t.progress.Txid, StoreTxid: snap.Txid}
 	if counter, ok := t.rows.(rowCounter); ok {
 		if o.Rows, err = counter.CountRows(ctx); err != nil {
-			return nil, sinkError(t.name, err)
+			return nil, t.blame(err)
 		}
 	}
 	return o, nil

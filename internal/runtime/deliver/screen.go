@@ -56,10 +56,10 @@ func (c *Targets) MayAmend() bool {
 func (d delivery) refusal(found []sink.Refusal, j *compute.Job) error {
 	rows := d.identify(found, compute.ByOutlet(j.Refusals()))
 	if err := d.out.Err(); err != nil {
-		return sinkError(d.name, err)
+		return d.blame(err)
 	}
 	if len(rows) != len(found) {
-		return sinkError(d.name, errBadRefusals)
+		return d.blame(errBadRefusals)
 	}
 	return &RefusedError{Target: d.name, Rows: rows}
 }
@@ -118,7 +118,8 @@ func (c *Targets) ReopenLetters(ctx context.Context, head compute.Head, res *com
 			t.recall(head.Given[i], c.epoch)
 			t.claimed = false
 		default:
-			return sinkError(refused.Target, batch.NewError(batch.Permanent, batch.CodeBadRecord, "",
+			refusing := target{name: refused.Target, external: refused.Rows[0].State != ""}
+			return refusing.blame(batch.NewError(batch.Permanent, batch.CodeBadRecord, "",
 				fmt.Errorf("%s; the batch's dead letters are already published, so none can be added", refused.Rows[0].Cause),
 				"change the table so that it accepts the batch, and start again"))
 		}

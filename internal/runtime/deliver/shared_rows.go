@@ -39,7 +39,7 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 			}
 			out, err := withRecords(sink.Output{}, read, derivedBytes(res.Job.Space), res.Job.Space)
 			if err != nil {
-				return sinkError(t.name, err)
+				return t.blame(err)
 			}
 			if out.Count > 0 {
 				tx.held = append(tx.held, sinkport.Member{Sink: t.Sink, Out: out, Held: true})

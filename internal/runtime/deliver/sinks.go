@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -24,6 +23,8 @@ type target struct {
 	name     string
 	progress sink.Progress // as the target holds it; valid if claimed
 	claimed  bool          // no failure since the last Claim
+	// external is set for the table of an external state. Its name is compute.OutsideName.
+	external bool
 	// divisible is set if slots can deliver its output.
 	divisible bool
 	// inherited is the output that the sink has written elsewhere, if it has had none since it got this destination.
@@ -113,7 +114,7 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 			c.cfg.Logger.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
 			t.claimed = false
 			if err := t.Forget(ctx); err != nil {
-				return sinkError(t.name, err)
+				return t.blame(err)
 			}
 			t.claimed, t.progress = true, sink.Progress{Epoch: c.epoch}
 		}
@@ -140,7 +141,7 @@ func (t *target) repeats() bool {
 func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
 	p, err := t.Claim(ctx, epoch)
 	if err != nil {
-		return sinkError(t.name, err)
+		return t.blame(err)
 	}
 	t.found(p)
 	t.claimed = true
@@ -162,7 +163,7 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot, generation uint
 		return err
 	}
 	fail := func(code batch.Code, advice, format string, args ...any) error {
-		return sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
+		return t.blame(batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
 	}
 	p := t.progress
 	switch {
@@ -261,11 +262,11 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 			c.cfg.Logger.Info("the sink's target holds the batch already", "sink", t.name, "txid", uint64(out.Txid))
 			continue
 		case p.Txid == out.Txid:
-			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+			return nil, t.blame(batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
 				fmt.Errorf("the target holds txid %d with different output: digest %016x, this attempt has %016x", p.Txid, p.Chain, out.Chain),
 				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
 		case p.Txid != before.Txid || p.Chain != before.Chain:
-			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+			return nil, t.blame(batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
 				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.Txid, before.Chain),
 				"make sure that only one process runs the pipeline and that nothing else changes its progress, then start again"))
 		}
@@ -274,17 +275,24 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 	return all, nil
 }
 
-// sinkError adds the name of the target to an error.
-func sinkError(name string, err error) error {
+// blame adds the name of the target to an error.
+func (t *target) blame(err error) error {
+	if t.external {
+		return withOp(t.name, err)
+	}
+	return sinkError(t.name, err)
+}
+
+// sinkError adds the name of a sink to an error.
+func sinkError(name string, err error) error { return withOp("sink "+name, err) }
+
+func withOp(op string, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok {
 		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
 	}
 	c := *e
-	c.Op = name
-	if !strings.HasPrefix(name, compute.OutsideName("")) {
-		c.Op = "sink " + name
-	}
+	c.Op = op
 	return &c
 }
 
@@ -292,7 +300,7 @@ func sinkError(name string, err error) error {
 func (c *Targets) RollBack(ctx context.Context, to compute.Head) error {
 	for _, t := range c.sinks {
 		if t.progress.Txid > to.Txid && !isDivided(t.progress) {
-			return c.cfg.Program.Located(sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
+			return c.cfg.Program.Located(t.blame(batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
 				errors.New("the target holds the batch, which can't be rolled back"),
 				"run the pipeline as it is until the batch has committed")), t.progress.Txid)
 		}

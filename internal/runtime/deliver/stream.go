@@ -71,7 +71,7 @@ func (d *delivery) inMemory(space *spill.Space) error {
 		err = wholeOutput.Refusal(space.Ceiling())
 	}
 	if err != nil {
-		return sinkError(d.name, err)
+		return d.blame(err)
 	}
 	d.out = whole
 	return nil

@@ -80,7 +80,7 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 	}
 	d := tx.deliveries[screened.Member]
 	if err != nil {
-		return sinkError(d.name, err)
+		return d.blame(err)
 	}
 	tx.setClaimed(true)
 	if len(screened.Refused) > 0 {
@@ -109,7 +109,7 @@ func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened
 func (tx *transaction) commit(ctx context.Context) error {
 	if err := tx.prepared.Commit(ctx); err != nil {
 		tx.setClaimed(false)
-		return sinkError(tx.deliveries[0].name, err)
+		return tx.deliveries[0].blame(err)
 	}
 	for _, d := range tx.deliveries {
 		d.progress = sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
