@@ -59,12 +59,13 @@ func TestCallsThatCannotBeMadeOnceForEachRowAreRefused(t *testing.T) {
 
 func TestTheCatalogHasWhatTheFileDeclares(t *testing.T) {
 	text := strings.Replace(shopFile, "varchar(10)", "varchar(10) NOT NULL", 1) +
-		`CREATE MATERIALIZED VIEW named ("A", b) AS SELECT id, mood, at FROM orders WITH NO DATA;`
+		`CREATE MATERIALIZED VIEW named ("A", b) AS SELECT id,/* a */mood, -- b
+  '--' AS c FROM orders WITH NO DATA;`
 	c := connect(t, worldOf(t, "shop.sql", text).serve(nil).url())
 	for view, query := range map[string]string{
 		"revenue":    revenueQuery,
 		"Big Orders": "SELECT id, amount FROM orders WHERE amount > 50",
-		"named":      `SELECT * FROM (SELECT id, mood, at FROM orders) AS renamed ("A", b)`,
+		"named":      "SELECT * FROM (SELECT id, mood,\n  '--' AS c FROM orders) AS renamed (\"A\", b)",
 	} {
 		c.expect(`SELECT pg_get_viewdef(oid, true), definition, view_definition FROM pg_class
 			JOIN pg_views ON viewname = relname JOIN information_schema.views ON table_name = relname

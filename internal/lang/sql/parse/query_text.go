@@ -1,7 +1,10 @@
 package parse
 
 import (
+	"cmp"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/sqlc-dev/oliphant/ast"
 )
@@ -63,4 +66,24 @@ func afterWord(tokens []token, word string) []token {
 		}
 	}
 	return nil
+}
+
+// WithoutComments returns a valid query without its comments. A token that begins a line keeps its indentation.
+func WithoutComments(query string) string {
+	tokens, err := scan(query)
+	if err != nil {
+		return query
+	}
+	var out strings.Builder
+	end := 0
+	for _, t := range tokens {
+		gap := query[end:t.start]
+		if strings.TrimSpace(gap) != "" {
+			gap = cmp.Or(gap[len(strings.TrimRightFunc(gap, unicode.IsSpace)):], " ")
+		}
+		out.WriteString(gap)
+		out.WriteString(query[t.start:t.end])
+		end = t.end
+	}
+	return out.String()
 }

@@ -46,6 +46,7 @@ func (d *Declarations) PlainViews(states []*Relation) (views []*Relation) {
 
 // Definition adds to the text of a view's query the column names that its CREATE statement lists.
 func (d *Declarations) Definition(name, query string) string {
+	query = parse.WithoutComments(query) // some tools put a definition on one line
 	view := withName(d.Relations, name)
 	if view == nil || len(view.Aliases) == 0 || query == "" {
 		return query
