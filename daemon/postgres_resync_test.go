@@ -94,12 +94,16 @@ func TestPostgresResyncInTheBackground(t *testing.T) {
 		r.valueOn(reader, "ROLLBACK; SELECT 1")
 		fresh := make(chan string, 1)
 		go func() { fresh <- readAfter(t, reader, "now", "SELECT sum(total) FROM revenue") }()
+		job := r.job.session().PgConn().Exec(t.Context(), "REFRESH MATERIALIZED VIEW revenue; SELECT sum(total) FROM revenue")
 		if got := r.sql("SELECT array_agg(id) FROM sunk"); got != "{465}" {
 			t.Errorf("during the suspension, the sink has %s", got)
 		}
 		release()
 		if got := <-fresh; got != "469" {
 			t.Errorf("a read of the latest writes gives %s", got)
+		}
+		if results, err := job.ReadAll(); err != nil || string(results[1].Rows[0][0]) != "469" {
+			t.Errorf("a read after REFRESH gives %+v, %v", results, err)
 		}
 		r.follows()
 		r.untilTrue("SELECT array_agg(id) = '{469}' FROM sunk")

@@ -2,7 +2,6 @@ package pgserve
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -22,21 +21,22 @@ func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error 
 		return failure(pgerror.FeatureNotSupported, "WITH NO DATA is not supported").
 			withHint("to free a view's rows, remove it from the pipeline's file")
 	}
-	if _, err := s.checkView(ctx, n.Relation); err != nil {
-		return err
-	}
-	if err := s.server.pipeline.CatchUp(ctx); err != nil {
-		return err
-	}
+	// A copy that was under way may be older than the statement, so the wait for the sources comes after it.
+	caughtUp := false
 	for {
 		unreadable, err := s.checkView(ctx, n.Relation)
-		if err != nil {
-			return err
-		}
-		if fault, ok := errors.AsType[*batch.Error](unreadable); !ok || fault.Kind != batch.Transient {
+		switch {
+		case err != nil:
+		case batch.CodeOf(unreadable) == batch.CodeLoading:
+			caughtUp = false
+			err = delay.Sleep(ctx, refreshInterval)
+		case !caughtUp: // which may also correct a failing row
+			caughtUp = true
+			err = s.server.pipeline.CatchUp(ctx)
+		default:
 			return unreadable
 		}
-		if err := delay.Sleep(ctx, refreshInterval); err != nil {
+		if err != nil {
 			return err
 		}
 	}
