@@ -60,12 +60,13 @@ func (rc *rec) bad(step string, cause error) {
 		return
 	}
 	if rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
+		var name string
 		if rc.from != nil && !rc.from.record {
-			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
+			name = fmt.Sprintf("row of %s at offset %d", part, offset)
 		}
-		rc.rejectWith(plan.Rejected{
+		rc.rejectWith(plan.NameRow(name, plan.Rejected{
 			Kind: plan.RejectBad, Step: step, Cause: inGo.Error(cause).Error(), Remedy: inGo.RemedyOf(cause),
-		})
+		}))
 		return
 	}
 	if rc.key != nil {

@@ -3,7 +3,6 @@ package cdc
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -206,18 +205,19 @@ func (o *rules) handOver(e *Event, row []byte) error {
 // reject handles an event whose effect is not known.
 func reject(c *plan.KeyContext, table string, e *Event, cause, remedy string) error {
 	step := "latest " + table
-	var key string
+	var key, name string
 	if len(e.Key) > 0 {
 		key = value.KeyText(e.Key)
-		cause = fmt.Sprintf("key %s: %s", key, cause)
+		name = "key " + key
 	}
-	if c.OnBad == plan.Stop {
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(cause), remedy).
-			At(e.Origin.Partition, e.Origin.Offset)
-	}
-	c.Reject(plan.Rejected{
+	row := plan.NameRow(name, plan.Rejected{
 		Kind: plan.RejectBad, Step: step, Cause: cause, Remedy: remedy, Key: []byte(key),
 		Offset: e.Origin.Offset, From: new(e.Origin),
 	})
+	if c.OnBad == plan.Stop {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(row.Cause), remedy).
+			At(e.Origin.Partition, e.Origin.Offset)
+	}
+	c.Reject(row)
 	return nil
 }

@@ -103,13 +103,15 @@ func (o *operator) finishPatches(c *plan.KeyContext, key []byte) error {
 		return nil
 	}
 	o.exists = false
-	cause := fmt.Errorf("key %s: an update has not sent the large value of column %s again, and the table lacks the old row",
-		value.KeyText(key), o.table.Values[unknown].Name)
+	cause := fmt.Sprintf("an update has not sent the large value of column %s again, and the table lacks the old row",
+		o.table.Values[unknown].Name)
 	step, remedy := "table "+o.table.Name, "copy the table again with `tridentd resync FILE`"
+	text := value.KeyText(key)
+	row := plan.NameRow("key "+text, plan.Rejected{Kind: plan.RejectBad, Step: step, Key: []byte(text), Cause: cause, Remedy: remedy})
 	if c.OnBad == plan.Stop {
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause, remedy)
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(row.Cause), remedy)
 	}
-	c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: step, Key: []byte(value.KeyText(key)), Cause: cause.Error(), Remedy: remedy})
+	c.Reject(row)
 	return nil
 }
 

@@ -107,7 +107,7 @@ func (t *task) Process(c *batch.Chunk) error {
 			err = t.change.Decode(r.Value, len(t.columns))
 		}
 		if err != nil {
-			err = t.reject(r, bytes.Clone(r.Value), err)
+			err = t.reject(r, bytes.Clone(r.Value), "", err)
 		} else {
 			err = t.take(r)
 		}
@@ -154,7 +154,7 @@ func (t *task) take(r *batch.Record) (err error) {
 		err = t.sendKeyed()
 	}
 	if bad, is := errors.AsType[badValue](err); is {
-		return t.reject(r, t.change.AppendJSON(nil, t.columns), fmt.Errorf("%s: %w", t.rowName(), bad.error))
+		return t.reject(r, t.change.AppendJSON(nil, t.columns), t.rowName(), bad.error)
 	}
 	t.sent++
 	return err
@@ -181,16 +181,20 @@ func (t *task) rowName() string {
 	return prefix + strings.Join(texts, ", ")
 }
 
-// reject applies the source's policy to a bad record. shown is the record for people.
-func (t *task) reject(r *batch.Record, shown []byte, cause error) error {
+// reject applies the source's policy to a bad record. shown is the record for people, and name is that of its row, if
+// it is known.
+func (t *task) reject(r *batch.Record, shown []byte, name string, cause error) error {
 	if t.tc.Policy(plan.RejectBad, decodeStep) == plan.Stop {
+		if name != "" {
+			cause = fmt.Errorf("%s: %w", name, cause)
+		}
 		advice := phrase.Of("correct the value in the database and run `tridentd resync FILE`, "+
 			"or declare the column with a type that takes it, such as text, or %s", remedy.SkipBad)
 		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, decodeStep, cause, advice).At(t.tc.Partition, r.Offset)
 	}
-	t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
+	t.tc.Rejected = append(t.tc.Rejected, plan.NameRow(name, plan.Rejected{
 		Kind: plan.RejectBad, Offset: r.Offset, Step: decodeStep, Cause: cause.Error(), Value: shown,
-	})
+	}))
 	return t.tc.CheckRejected()
 }
 

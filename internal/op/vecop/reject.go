@@ -107,13 +107,14 @@ func (t *task) flushRejected() error {
 	for _, r := range t.rejected {
 		rec := &t.records[r.record]
 		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
-		unnamed := r.cause
+		name, unnamed := "", r.cause
 		from, row := t.feeder.origin(r.record)
 		if from != nil {
 			key, val, at = nil, row, *from
 		} else if t.feeder != nil && !(t.arguments != nil && len(key) == 0) {
 			key = []byte(value.KeyText(key))
-			r.cause = fmt.Sprintf("key %s: %s", key, r.cause)
+			name = "key " + string(key)
+			r.cause = name + ": " + unnamed
 			if r.showsRow || t.feeder.showsRows {
 				val = t.feeder.document(r.record)
 			}
@@ -149,10 +150,10 @@ func (t *task) flushRejected() error {
 		if policy == plan.DeadLetter {
 			headers = batch.CloneHeaders(rec.Headers)
 		}
-		t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
-			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: r.cause, Remedy: remedy,
+		t.tc.Rejected = append(t.tc.Rejected, plan.NameRow(name, plan.Rejected{
+			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: unnamed, Remedy: remedy,
 			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
-		})
+		}))
 	}
 	if len(t.rejected) > 0 {
 		t.fail(t.tc.CheckRejected())

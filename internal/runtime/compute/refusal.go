@@ -93,16 +93,16 @@ func (p *Program) refusedStateRows(j *Job) (tasks []Task, _ error) {
 		if r.State == "" || !j.heedsRefusals(p.OnBad) {
 			continue
 		}
-		name, cause := OutsideName(r.State), "key "+r.Key+": "+r.Cause
+		name := OutsideName(r.State)
+		row := plan.NameRow("key "+r.Key, plan.Rejected{Kind: plan.RejectBad, Step: name, Cause: r.Cause, Key: []byte(r.Key)})
 		if p.OnBad == plan.Stop {
-			return nil, refusedError(name, cause)
+			return nil, refusedError(name, row.Cause)
 		}
 		at := stagePartition(name, 0)
 		if len(tasks) == 0 || tasks[len(tasks)-1].Partition != at {
 			out := &exchange.TaskOutput{Partition: at}
 			tasks = append(tasks, Task{TaskOutput: out, Policy: p.OnBad})
 		}
-		row := plan.Rejected{Kind: plan.RejectBad, Step: name, Cause: cause, Key: []byte(r.Key)}
 		if r.Value != "" {
 			row.Value = []byte(r.Value)
 		}

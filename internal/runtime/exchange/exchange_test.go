@@ -39,10 +39,10 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 		},
 		Kept: []exchange.Kept{{Records: 2, Digest: 1 << 62, Moves: true}, {}},
 		Rejected: []plan.Rejected{
-			{
+			plan.NameRow("key 1", plan.Rejected{
 				Kind: plan.RejectLate, Offset: 9, Timestamp: 8, Key: []byte{}, Value: []byte("v"), Headers: headers,
 				Step: "window", Cause: "late", Remedy: "wait", From: &plan.Origin{Partition: p, Offset: 6},
-			},
+			}),
 			{Kind: plan.RejectBad},
 		},
 	}

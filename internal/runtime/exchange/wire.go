@@ -10,7 +10,7 @@ import (
 )
 
 // wireVersion is the first byte of an encoded TaskOutput. The encoding is never stored.
-const wireVersion = 2
+const wireVersion = 3
 
 // Wire is an Exchange that encodes and decodes every output. Determinism tests use it to show in one process that no
 // result depends on memory shared between stages, which the workers of a cluster do not have.
@@ -130,7 +130,9 @@ func appendRejected(b []byte, row plan.Rejected) []byte {
 	b = enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, string(row.Kind)), row.Offset), row.Timestamp)
 	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
 	b = enc.AppendList(b, row.Headers, plan.AppendHeader)
-	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), row.Cause), row.Remedy)
+	name, reason := plan.PartsOfCause(&row)
+	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), reason), row.Remedy)
+	b = enc.AppendString(b, name)
 	b = enc.AppendBool(b, row.From != nil)
 	if row.From != nil {
 		b = enc.AppendVarint(AppendPartition(b, row.From.Partition), row.From.Offset)
@@ -144,6 +146,7 @@ func readRejected(r *enc.Reader) plan.Rejected {
 		Key: r.Nullable(), Value: r.Nullable(), Headers: enc.ReadList(r, plan.ReadHeader),
 		Step: r.String(), Cause: r.String(), Remedy: r.String(),
 	}
+	row = plan.NameRow(r.String(), row)
 	if r.Bool() {
 		row.From = &plan.Origin{Partition: ReadPartition(r), Offset: r.Varint()}
 	}

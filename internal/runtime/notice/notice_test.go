@@ -43,6 +43,17 @@ func TestRejectedRowsAreGroupedByCauseAndLoggedOnceAMinute(t *testing.T) {
 	}
 }
 
+func TestTheNameOfARowIsNoPartOfItsCause(t *testing.T) {
+	b, _ := newBoard(new(time.Time))
+	for _, key := range []string{"a: b", "o'clock", strings.Repeat("k", maxCauseBytes)} {
+		row := plan.NameRow("key "+key, plan.Rejected{Kind: plan.RejectBad, Cause: "division by zero"})
+		b.Rejected(plan.Origin{}, &row, false)
+	}
+	if got, _ := b.Report(); len(got) != 1 || got[0].Count != 3 || got[0].Cause != "key a: b: division by zero" {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestTheNumberOfCausesIsBounded(t *testing.T) {
 	b, _ := newBoard(new(time.Time))
 	for i := range 200 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
@@ -55,7 +56,8 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	}
 	s := shape{kind: r.Kind, step: r.Step, deadLetter: deadLetter}
 	if r.Kind == plan.RejectBad {
-		s.text = withoutData(text)
+		_, reason := plan.PartsOfCause(r)
+		s.text = fingerprint(reason[:min(len(reason), maxCauseBytes)])
 	}
 	b.mu.Lock()
 	c := b.byShape[s]
@@ -95,26 +97,21 @@ func (b *Board) locate(at plan.Origin) string {
 	return fmt.Sprintf("%s offset %d", at.Partition, at.Offset)
 }
 
-// withoutData removes what differs between the rows of one cause: the key, quoted text, and words with digits. It keeps
-// the names of fields.
-func withoutData(cause string) string {
-	if strings.HasPrefix(cause, "key ") || strings.HasPrefix(cause, "row of ") {
-		if _, rest, ok := strings.Cut(cause, ": "); ok {
-			cause = rest
-		}
-	}
+// fingerprint is equal for errors that probably differ only in their data. They come from any library and from the
+// user's functions, so it knows no wording. It drops quoted text and words with digits, except for a label such as
+// "line2:".
+func fingerprint(cause string) string {
 	if first := strings.IndexAny(cause, `"'`+"`{["); first >= 0 {
 		last := max(first, strings.LastIndexAny(cause, `"'`+"`}]"))
 		cause = cause[:first] + cause[last+1:]
 	}
 	var b strings.Builder
-	previous := ""
 	for word := range strings.FieldsSeq(cause) {
-		if previous == "field" || !strings.ContainsAny(word, "0123456789") {
+		isLabel := strings.HasSuffix(word, ":") && strings.IndexFunc(word, unicode.IsLetter) == 0
+		if isLabel || !strings.ContainsAny(word, "0123456789") {
 			b.WriteString(word)
 			b.WriteByte(' ')
 		}
-		previous = word
 	}
 	return b.String()
 }
