@@ -29,16 +29,19 @@ var volatileFunctions = map[string]struct {
 	"clock_timestamp": {sqlfunc.Timestamptz, clockTimestamp},
 }
 
-func randomFraction([]value.Value) (value.Value, error) { return value.FloatOf(rand.Float64()), nil }
+func randomFraction([]value.Value) (value.Value, error) {
+	return value.FloatOf(rand.Float64()), nil // clock: only ad hoc queries call it
+}
 
 func randomUUID([]value.Value) (value.Value, error) {
 	var id [16]byte
-	cryptorand.Read(id[:])
+	cryptorand.Read(id[:]) // clock: only ad hoc queries call it
+
 	id[6] = id[6]&0x0f | 0x40 // version 4
 	id[8] = id[8]&0x3f | 0x80 // the variant of RFC 9562
 	return sqlfunc.ParseText(hex.EncodeToString(id[:]), sqlfunc.UUID)
 }
 
 func clockTimestamp([]value.Value) (value.Value, error) {
-	return value.FromTime(time.Now().Truncate(time.Microsecond))
+	return value.FromTime(time.Now().Truncate(time.Microsecond)) // clock: only ad hoc queries call it
 }
