@@ -3,7 +3,7 @@
 // A [Reader] is a session or a request. Each of its buffers has an [Account], and reserves bytes before it grows. Nobody
 // knows in advance what a query needs, so readers wait for memory while they hold some. That cannot deadlock, because a
 // [Pool] has two parts. All readers draw on the shared part. One that finds no room there moves to the exclusive part,
-// which serves one reader at a time, in the order of their requests. That reader never waits, and fails only if it
+// which serves one reader at a time, the longest waiting first. That reader never waits, and fails only if it
 // outgrows the exclusive part. So whether a query fails does not depend on the other readers.
 //
 // A client that stops reading keeps its memory only while no other reader needs it: see [Reader.Stall].
@@ -35,7 +35,8 @@ type Pool struct {
 	mu      sync.Mutex       // guards the fields below, and those of the readers; a leaf
 	used    int              // of the shared part
 	owner   *Reader          // of the exclusive part, or nil
-	queue   []*request       // oldest first
+	queue   []*request       // by Reader.ticket
+	tickets int              // that have been issued
 	holders map[*Reader]bool // those that hold more than Guaranteed
 }
 
@@ -113,6 +114,9 @@ func (p *Pool) add(r *Reader, n int) {
 // REQUIRES: p.mu is held.
 func (p *Pool) release(r *Reader, n int) {
 	p.add(r, -n)
+	if r.held <= Guaranteed {
+		r.ticket = 0
+	}
 	p.dispatch()
 }
 
@@ -143,7 +147,7 @@ func (p *Pool) await(ctx context.Context, r *Reader, more int) error {
 		return nil
 	}
 	q := &request{reader: r, more: more, granted: make(chan struct{})}
-	p.queue = append(p.queue, q)
+	p.enqueue(q)
 	p.mu.Unlock()
 
 	check := time.NewTicker(patience / 5)
@@ -161,6 +165,22 @@ func (p *Pool) await(ctx context.Context, r *Reader, more int) error {
 			}
 		}
 	}
+}
+
+// enqueue puts a request in the place that its reader has had since its first wait. Otherwise a reader that grows in small
+// steps, some of which are granted, would never reach the front.
+//
+// REQUIRES: p.mu is held.
+func (p *Pool) enqueue(q *request) {
+	if q.reader.ticket == 0 {
+		p.tickets++
+		q.reader.ticket = p.tickets
+	}
+	at := len(p.queue)
+	for at > 0 && p.queue[at-1].reader.ticket > q.reader.ticket {
+		at--
+	}
+	p.queue = slices.Insert(p.queue, at, q)
 }
 
 // withdraw cancels a request, which may have been granted meanwhile.

@@ -72,6 +72,20 @@ func TestLargeReadersTakeTurnsAndSmallOnesPass(t *testing.T) {
 	})
 }
 
+func TestAGrowingReaderKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool()
+		owner, other, growing := holding(t, p, 48*mib), holding(t, p, 6*mib), holding(t, p, 6*mib)
+		asking(t.Context(), growing, 7*mib)
+		asking(t.Context(), holding(t, p, 0), 40*mib)
+		other.Release()
+		expectUsage(t, p, 55*mib, 1)
+		asking(t.Context(), growing, 20*mib)
+		owner.Release()
+		expectUsage(t, p, 20*mib, 1)
+	})
+}
+
 func TestStalledReadersAreEvictedOnlyForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool()

@@ -17,6 +17,7 @@ type Reader struct {
 
 	// Pool.mu guards these.
 	held   int
+	ticket int // its place in the queue; 0 until it waits, and again once it holds little
 	closed bool
 }
 

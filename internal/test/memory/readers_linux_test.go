@@ -219,6 +219,15 @@ func TestHeavyReads(t *testing.T) {
 	s.during("series", 256<<20, func() { s.atOnce(20, countOfSeries(1_000_000/scale)) })
 	s.during("a sort of large values", 256<<20, func() { s.atOnce(1, sortOfValues(69, 10_000_000/scale/scale)) })
 	s.during("a value in many columns", 256<<20, func() { s.atOnce(1, repeatedValue(40, 10_000_000/scale)) })
+	s.during("large values behind stalled clients", 256<<20, func() {
+		large := repeatedValue(1, 15_000_000/scale)
+		for _, overHTTP := range []bool{true, false} {
+			conn := s.stall(large.text, overHTTP)
+			defer conn.Close()
+			must(io.ReadFull(conn, make([]byte, 1000)))
+			s.expect(large, s.overHTTP)
+		}
+	})
 	s.during("counts beside stalled clients", 256<<20, func() {
 		for range 60 / scale {
 			defer s.stall("TABLE narrow", false).Close()
