@@ -47,6 +47,7 @@ func (w *evictableWriter) evict() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.finished {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now())  // as in extendWriteDeadline
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // as in extendWriteDeadline
 	}
 }

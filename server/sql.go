@@ -54,7 +54,10 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 		if err := reserveBody(w, r, maxSQL, cmp.Or(q.Timeout, DefaultCallTimeout)); err != nil {
 			return q, err
 		}
+		reader := quota.ReaderOf(r.Context())
+		reader.Stall()
 		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSQL))
+		reader.Resume()
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 			return q, &statusError{http.StatusRequestEntityTooLarge, invalid(fmt.Errorf("the query is longer than %d KiB", maxSQL>>10), "shorten it")}
 		} else if err != nil {

@@ -77,8 +77,15 @@ func regexHelper(signature string, valid regexCheck, run regexRun) *function {
 	f := helper(signature, perCall(func(call *scalar.Expr) kernel {
 		fixed := isConstant(call.Args[1]) && isConstant(call.Args[len(call.Args)-1])
 		var re *regex
-		return compiled(regexCompiler(call.Name == unicodeRegex), func(compile func(string) (*regex, error)) kernel {
-			return costly(func(c *scalar.Caller) kernel {
+		return costly(func(c *scalar.Caller) kernel {
+			admit := func(translated string) (err error) {
+				c.Expect(func() (size int) { // only an ad hoc query calls it
+					size, err = programBytes(translated)
+					return size
+				})
+				return err
+			}
+			return compiled(regexCompiler(call.Name == unicodeRegex, admit), func(compile func(string) (*regex, error)) kernel {
 				return fnN(func(args []value.Value) (_ value.Value, err error) {
 					if fixed && re != nil {
 						err = valid(re, args)
@@ -94,7 +101,13 @@ func regexHelper(signature string, valid regexCheck, run regexRun) *function {
 		})
 	}))
 	f.local = func(l Locale, args []Value) (Value, error) {
-		if err := checkRegex(regexCompiler(l.Unicode), valid, args); err != nil || !l.Unicode {
+		admit := func(translated string) (err error) {
+			if l.AdHoc {
+				_, err = programBytes(translated)
+			}
+			return err
+		}
+		if err := checkRegex(regexCompiler(l.Unicode, admit), valid, args); err != nil || !l.Unicode {
 			return Value{}, err
 		}
 		return Value{X: f.typed(unicodeRegex, f.result, exprs(args)...), Type: f.result}, nil

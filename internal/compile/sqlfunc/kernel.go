@@ -177,8 +177,9 @@ func compiled[P any](compile func(string) (P, error), build func(func(string) (P
 		var err error
 		return build(func(s string) (P, error) {
 			if last == nil || *last != s {
-				last = new(strings.Clone(s))
-				p, err = compile(*last)
+				own := strings.Clone(s)
+				p, err = compile(own)
+				last = &own // only now, because a Limit may end compile
 			}
 			return p, err
 		})

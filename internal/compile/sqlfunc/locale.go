@@ -19,8 +19,8 @@ type Locale struct {
 	Zone string
 	// Unicode gives all letters a case and a class, as the lc_ctype C.UTF-8 does. Otherwise only A to Z have them.
 	Unicode bool
-	// DefersLarge leaves calls with large results to the run, even if their arguments are constants. It changes no result.
-	DefersLarge bool
+	// AdHoc is set for the query of a reader, which must not build large values while it is bound. It changes no result.
+	AdHoc bool
 }
 
 // namesOfUTC are the zones that have always been at UTC, without the region Etc.
@@ -84,7 +84,7 @@ var localized = map[string]localFunc{}
 
 // apply is function.apply in this Locale.
 func (l Locale) apply(f *function, args []Value, element Type) (Value, error) {
-	if l.DefersLarge {
+	if l.AdHoc {
 		args = f.deferringLarge(args)
 	}
 	local := f.local

@@ -3,6 +3,7 @@ package sqlfunc
 import (
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,12 +35,27 @@ const maxPattern = 10_000
 const maxUnicodeClasses = 100
 
 // regexCompiler returns compileRegex for the given Locale.Unicode.
-func regexCompiler(unicode bool) func(string) (*regex, error) {
-	return func(text string) (*regex, error) { return compileRegex(text, unicode) }
+func regexCompiler(unicode bool, admit func(translated string) error) func(string) (*regex, error) {
+	return func(text string) (*regex, error) { return compileRegex(text, unicode, admit) }
 }
 
-// compileRegex takes the flags, a space, and the pattern.
-func compileRegex(text string, unicode bool) (*regex, error) {
+// programBytes estimates the memory that it takes to compile a translated pattern. It fails if that is too much for an
+// ad hoc query. Counted repetitions make a large program of a short pattern.
+func programBytes(translated string) (int, error) {
+	const maxInstructions, perInstruction = 50_000, 256
+	n := 0
+	if tree, err := syntax.Parse(translated, syntax.Perl); err == nil { // the compiler reports the error
+		n = instructionsOf(tree)
+	}
+	if n > maxInstructions {
+		return 0, pgerror.New(pgerror.InvalidRegularExpression,
+			"the regular expression is too complex for a query; use fewer or lower counts of repetitions")
+	}
+	return n * perInstruction, nil
+}
+
+// compileRegex takes the flags, a space, and the pattern. admit may refuse the translation before it is compiled.
+func compileRegex(text string, unicode bool, admit func(translated string) error) (*regex, error) {
 	flags, pattern, _ := strings.Cut(text, " ")
 	if strings.Trim(flags, "gic") != "" {
 		return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
@@ -59,6 +75,9 @@ func compileRegex(text string, unicode bool) (*regex, error) {
 	}
 	if t.err != nil {
 		return nil, fmt.Errorf("the regular expression %.60q %w", pattern, t.err)
+	}
+	if err := admit(whole.text); err != nil {
+		return nil, err
 	}
 	re, err := regexp.Compile("(?s)" + whole.text)
 	if err != nil {

@@ -60,7 +60,7 @@ func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 	if b.env != nil && b.env.Configure != nil {
 		volatile = b.env.Configure(exprs)
 	}
-	exprs.Locale.DefersLarge = true
+	exprs.Locale.AdHoc = true
 	relations := slices.Clip(b.catalog.relations)
 	for _, s := range b.supplied() {
 		relations = append(relations, s.Relation)

@@ -47,6 +47,10 @@ func TestQueriesWaitForMemory(t *testing.T) {
 	c.expect("SELECT n FROM revenue WHERE customer = 'c1'", counted(firstOrders/3, "I"))
 	c.expect("SELECT count(*) FROM generate_series(1, 2000000)", counted(2_000_000, "I"))
 	c.expect("SET statement_timeout = '20ms'; "+heavy, "SET; ERROR 57014; ready I")
+	cancelled.send(&pgproto3.Query{String: "SELECT 1" + strings.Repeat(" ", 20_000)}) // which waits before it is read
+	w.awaitWaiting(2)
+	cancel(t, s, cancelled.PID, cancelled.SecretKey)
+	cancelled.expectResult("ERROR 57014; ready I")
 	for _, hog := range hogs {
 		hog.Close()
 	}
@@ -63,11 +67,14 @@ func TestWhatCannotFitAloneFails(t *testing.T) {
 		"SELECT string_agg(x, '')" + large,
 		"SELECT " + many + large + "ORDER BY -id",
 		"WITH RECURSIVE r(n, s) AS (SELECT 1, repeat('x', 50000) UNION SELECT n + 1, s FROM r) SELECT count(*) FROM r",
-		strings.Repeat("SELECT 1;", 100_000),
+		"-- it's long\n" + strings.Repeat("SELECT 1;", 100_000),
 		"SELECT " + strings.Repeat("nullif(", 14) + "id" + strings.Repeat(", 1)", 14) + " FROM orders",
 	} {
 		c.expect(text, "ERROR 53200; ready I")
 	}
+	c.expect("SELECT 'a' ~ repeat('(a|bc){200}', 600)", "ERROR 2201B; ready I")
+	c.expect("SELECT 'a' ~ (repeat('(a|bc){200}', 600) || id) FROM orders", "ERROR 2201B; ready I")
+	c.expect("SELECT count(*) FROM orders WHERE customer ~ (repeat('x{200}', id::int) || '|' || customer)", counted(firstOrders, "I"))
 	// A session does not wait for its own cursors.
 	c.expect("BEGIN; DECLARE a CURSOR FOR "+heavy+"; MOVE a; "+heavy, "BEGIN; DECLARE CURSOR; MOVE 1; "+counted(10_000_000, "T"))
 	c.expect("DECLARE b CURSOR FOR "+heavy+"; MOVE b; "+heavy, "DECLARE CURSOR; MOVE 1; ERROR 53200; ready E")

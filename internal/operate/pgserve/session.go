@@ -202,7 +202,7 @@ func (s *session) next() error {
 	var refused error
 	if n > smallMessage {
 		s.reader.Resume()
-		refused = s.message.Reserve(s.ctx, n*messageCopies, "its message")
+		refused = s.reserveMessage(n * messageCopies)
 		if err := s.setReadDeadline(time.Now().Add(s.server.limits.idle)); err != nil {
 			return err
 		}
@@ -224,6 +224,14 @@ func (s *session) next() error {
 		return err
 	}
 	return s.flushIfFull()
+}
+
+// reserveMessage waits for the memory of a long message. The statement_timeout and a cancel request end the wait.
+func (s *session) reserveMessage(size int) error {
+	if s.message.TryReserve(size) {
+		return nil
+	}
+	return s.work("", func(ctx context.Context) error { return s.message.Reserve(ctx, size, "its message") })
 }
 
 // handlers has the messages that can fail without ending the session.

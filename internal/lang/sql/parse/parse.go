@@ -47,18 +47,28 @@ func sizeOf(text string, tokens, lines int) int {
 	return 2*len(text) + perToken*tokens + perLine*lines
 }
 
-// ExpectedSize estimates File.Size without parsing. It takes each word and each sign outside of single quotes for a token.
+// ExpectedSize estimates File.Size without parsing. It takes each word, sign, quoted text and comment for a token.
 func ExpectedSize(text string) int {
-	tokens, quoted, inWord := 0, false, false
-	for _, r := range text {
-		isLetter := r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r)
-		if !quoted && !unicode.IsSpace(r) && (!isLetter || !inWord) {
-			tokens++
-		}
-		quoted = quoted != (r == '\'')
-		inWord = isLetter
+	tokens := 0
+	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(afterToken(rest)) {
+		tokens++
 	}
 	return sizeOf(text, tokens, strings.Count(text, "\n"))
+}
+
+// afterToken returns a text without what ExpectedSize takes for its first token.
+func afterToken(text string) string {
+	for _, ends := range [][2]string{{"'", "'"}, {`"`, `"`}, {"--", "\n"}, {"/*", "*/"}, {"$$", "$$"}} {
+		if inside, ok := strings.CutPrefix(text, ends[0]); ok {
+			_, rest, _ := strings.Cut(inside, ends[1])
+			return rest
+		}
+	}
+	rest := strings.TrimLeftFunc(text, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) })
+	if len(rest) == len(text) {
+		return text[1:]
+	}
+	return rest
 }
 
 // Parse returns the statements of a text that are valid, and one error for each of the others. The File is never nil.

@@ -106,7 +106,7 @@ func (b *Binder) Errors() []*parse.Error { return slices.Concat(b.errs, b.custom
 // its mistakes refer to the Binder's own file.
 func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bind func(), relocate func(*parse.Error)) {
 	ownFile, ownLocale, ownTypes, known := b.File, b.Locale, b.Types, len(b.errs)
-	locale.DefersLarge = ownLocale.DefersLarge
+	locale.AdHoc = ownLocale.AdHoc
 	b.File, b.Locale, b.Types = file, locale, types
 	bind()
 	b.File, b.Locale, b.Types = ownFile, ownLocale, ownTypes

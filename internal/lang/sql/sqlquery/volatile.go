@@ -29,10 +29,19 @@ func (s *scope) callOnce(call *ast.FuncCall, v sqlfunc.Value) sqlfunc.Value {
 		return sqlfunc.Value{}
 	}
 	x := v.X
-	for enclosing := s; enclosing != nil && mayHaveEffect; enclosing = enclosing.parent {
+	afterLimit := mayHaveEffect && s.isLimitedResult()
+	first := s
+	if afterLimit { // the call stays in its expression, which decides whether it is reached
+		first = s.parent
+	}
+	for enclosing := first; enclosing != nil && mayHaveEffect; enclosing = enclosing.parent {
 		x = sqlfunc.If(s.Reached(enclosing), x, algebra.Null(x.Type.Type))
 	}
 	s.volatile = true
+	if afterLimit {
+		v.X = x
+		return v
+	}
 	into := s.ids.New(v.X.Text, x.Type.Type)
 	s.steps.add(&algebra.Node{Op: algebra.Project, Exprs: []*expr{x}, Into: []algebra.Column{into}})
 	return sqlfunc.Column(into.ID, into.Name, v.Type, mayHaveEffect)
@@ -41,6 +50,12 @@ func (s *scope) callOnce(call *ast.FuncCall, v sqlfunc.Value) sqlfunc.Value {
 // isFinalResult reports whether the scope binds results that the reader computes, after ORDER BY and LIMIT.
 func (s *scope) isFinalResult() bool {
 	return s.stmt == s.outermost.stmt && s.windows != nil && len(s.stmt.DistinctClause) == 0
+}
+
+// isLimitedResult reports whether the scope binds results of a query with a LIMIT. settledQuery makes their calls, so
+// they are made only for the rows that remain.
+func (s *scope) isLimitedResult() bool {
+	return s.stmt.LimitCount != nil && s.windows != nil && len(s.stmt.DistinctClause) == 0
 }
 
 // varies reports whether two copies of a tree could have different rows.
@@ -52,6 +67,9 @@ func (b *binder) varies(tree *algebra.Node) bool {
 
 // settledQuery returns the result of a query with its volatile calls settled.
 func (k *block) settledQuery(r relation) relation {
+	if k.volatile && k.stmt != k.outermost.stmt {
+		r = k.computedUnless(r, func(x *expr) bool { return !x.Volatile() })
+	}
 	switch {
 	case !k.varies(r.node):
 		return r

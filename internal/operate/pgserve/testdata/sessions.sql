@@ -62,6 +62,11 @@ SELECT generate_series(9223372036854775800, 9223372036854775807, id) FROM orders
 SELECT generate_series(1, 9000000000000) LIMIT 2
 SELECT count(*) FROM orders, generate_series(1, 5, id - 30)
 
+-- set_config in a subquery with LIMIT
+WITH s AS (SELECT set_config('a.b', id::text, false) FROM orders ORDER BY id LIMIT 1) TABLE s; SHOW a.b
+SELECT (SELECT set_config('a.b', id::text, false) FROM orders ORDER BY customer DESC, id LIMIT 1); SHOW a.b
+SELECT CASE WHEN n < 0 THEN (SELECT set_config('a.b', id::text, false) FROM orders LIMIT 1) END FROM revenue; SHOW a.b
+
 -- Large values
 SELECT id FROM orders ORDER BY repeat('x', 16370 + id::int) || customer DESC, id
 SELECT id FROM orders ORDER BY repeat('x', 50000) || customer, -id LIMIT 4
