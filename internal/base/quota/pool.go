@@ -150,7 +150,7 @@ func (p *Pool) await(ctx context.Context, r *Reader, more int) error {
 	p.enqueue(q)
 	p.mu.Unlock()
 
-	check := time.NewTicker(patience / 5)
+	check := time.NewTicker(patience / 5) // clock: it only decides who is evicted
 	defer check.Stop()
 	for {
 		select {

@@ -48,7 +48,7 @@ func ReaderOf(ctx context.Context) *Reader {
 // wait for its memory, it is evicted.
 func (r *Reader) Stall() {
 	if r != nil {
-		r.stalledSince.Store(new(time.Now()))
+		r.stalledSince.Store(new(time.Now())) // clock: it only decides who is evicted
 	}
 }
 
@@ -61,7 +61,7 @@ func (r *Reader) Resume() {
 
 func (r *Reader) hasStalled() bool {
 	since := r.stalledSince.Load()
-	return since != nil && time.Since(*since) >= patience
+	return since != nil && time.Since(*since) >= patience // clock: it only decides who is evicted
 }
 
 // Write writes to the reader's client. It does so in pieces, so that a slow client does not count as stalled.
