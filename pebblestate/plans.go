@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
@@ -35,6 +36,19 @@ func (p *Plan) check() uint64 {
 	return xxhash.Sum64(append(enc.AppendUint64(nil, p.Sum), p.Definition...))
 }
 
+// lastValid is the hash of the description that isValid has last accepted. A run reads the same one many times.
+var lastValid atomic.Uint64
+
+// isValid reports whether the description is JSON.
+func (p *Plan) isValid() bool {
+	hash := xxhash.Sum64(p.Definition)
+	if hash != lastValid.Load() && !json.Valid(p.Definition) {
+		return false
+	}
+	lastValid.Store(hash)
+	return true
+}
+
 func decodePlan(key, b []byte) (Plan, error) {
 	k := enc.NewReader(key[1:])
 	p := Plan{Sum: k.Uint64()}
@@ -52,7 +66,7 @@ func decodePlan(key, b []byte) (Plan, error) {
 		return p, err
 	case check != p.check():
 		return p, fmt.Errorf("%w: its checksum is wrong", enc.ErrMalformed)
-	case !json.Valid(p.Definition):
+	case !p.isValid():
 		return p, fmt.Errorf("%w: its description is not valid JSON", enc.ErrMalformed)
 	}
 	return p, nil
@@ -129,7 +143,7 @@ func (db *DB) SetPlan(ctx context.Context, p Plan) error {
 }
 
 func (w *writer) putPlan(p *Plan) error {
-	if !json.Valid(p.Definition) {
+	if !p.isValid() {
 		panic(fmt.Sprintf("pebblestate: the description of plan %016x is not valid JSON", p.Sum))
 	}
 	if err := w.set(planKey(p.Sum), appendPlan(nil, p)); err != nil {

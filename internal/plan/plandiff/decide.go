@@ -33,6 +33,8 @@ type Decisions struct {
 	Fill []string
 	// Recopy settles any change of a plan.Replica in SQL, by copying it again.
 	Recopy bool
+	// Empty names the tables of a database that are to be copied again in any case.
+	Empty []string
 }
 
 // Any reports whether a user has decided anything.

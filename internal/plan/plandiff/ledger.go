@@ -16,6 +16,7 @@ const (
 	ActionInPlace  = "in place"    // the migration has changed the store itself, not a copy; it comes first
 	ActionDeclared = "declared as" // the pipeline has declared the migration under Name
 	ActionCorrect  = "correct"     // a state or a source has the Correction from now on
+	ActionFetch    = "fetch"       // the fill has copied a table from its database, so no batch has recorded those rows
 )
 
 // LedgerStep is one step of a migration, as its ledger entry records it.
@@ -151,7 +152,7 @@ func (s LedgerStep) isInternal(roles plan.Roles) bool {
 	switch {
 	case s.Action == ActionCopy:
 		return true
-	case s.Action == ActionAlter, s.Action == ActionRenameSource, s.Action == ActionAccept && s.Kind != State:
+	case s.Action == ActionAlter, s.Action == ActionFetch, s.Action == ActionRenameSource, s.Action == ActionAccept && s.Kind != State:
 		return false
 	case roles.Is(plan.RoleCopies.Of(s.Name), plan.RoleCopies): // only views and tables have copies
 		return false

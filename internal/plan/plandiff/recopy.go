@@ -58,6 +58,9 @@ func (r *resolver) mustEmpty(t plan.Replica, differences []Difference) bool {
 	if r.was.State(t.State) == nil { // the rows of a table that was removed earlier are out of date
 		return r.holds(t.State) && !r.leaves(t.State) && r.wasReplica(t.State) && (r.d.Recopy || r.asked(t.State))
 	}
+	if slices.Contains(r.d.Empty, t.State) {
+		return true
+	}
 	if r.d.FromInput { // all that a database still holds is the present rows
 		return r.asked(t.State) || slices.ContainsFunc(r.readersOf(t), r.remade)
 	}

@@ -82,15 +82,6 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	return bytes.Equal(encoded, PlanFor(0, d).Definition)
 }
 
-// Decode reads a stored definition. Its states are those that a conversion leaves.
-func Decode(stored []byte) (d plan.Definition, err error) {
-	if err = json.Unmarshal(stored, &d); err == nil {
-		convert.Redefine(&d)
-		d.RecoverRoles(nil)
-	}
-	return d, err
-}
-
 // Stored returns the stored definition of the plan that produced the store's states. A store without one is
 // assumed to have the definition is, except for the states, which have their own schemas. The states are those
 // that a conversion leaves. The definition's Roles cover all of them.

@@ -20,6 +20,14 @@ import (
 // MarkSplit records the split states of a store in its definition. Only the placement shows which those are, so it must
 // be called before the placement or the definition changes.
 func MarkSplit(ctx context.Context, db Store) error {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	if !snap.Placement().Seeded {
+		return nil
+	}
 	stored, known, err := db.Plan(ctx)
 	if err != nil || !known {
 		return err
@@ -28,7 +36,7 @@ func MarkSplit(ctx context.Context, db Store) error {
 	if err := json.Unmarshal(stored.Definition, &was); err != nil {
 		return undecodable(stored.Sum, err)
 	}
-	found, err := unmarkedSplit(ctx, db, &was)
+	found, err := unmarkedSplit(ctx, snap, &was)
 	if err != nil || len(found) == 0 {
 		return err
 	}
@@ -37,15 +45,7 @@ func MarkSplit(ctx context.Context, db Store) error {
 }
 
 // unmarkedSplit returns the states of a definition that still have rows in the store of a cluster's master.
-func unmarkedSplit(ctx context.Context, db Reader, was *plan.Definition) (found []string, _ error) {
-	snap, err := db.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	if !snap.Placement().Seeded {
-		return nil, nil
-	}
+func unmarkedSplit(ctx context.Context, snap *pebblestate.Snapshot, was *plan.Definition) (found []string, _ error) {
 	for _, s := range was.States {
 		name := s.Schema.Name
 		if pebblestate.InSlots(snap, name) || slices.Contains(was.Split, name) {

@@ -24,6 +24,11 @@ type feeder struct {
 	queues   []*queue   // as the plan's sources
 	last     batch.Txid // of the last piece
 	rejected int64      // rows, in all pieces
+	meter    *meter     // counts the rows of the pieces that have been written; may be nil
+
+	// limit is the number of rows at which a piece ends. It follows from the pieces after probed.
+	limit  int
+	probed batch.Txid
 
 	// These describe the current piece.
 	data []byte
@@ -36,7 +41,7 @@ func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]in
 	if err != nil {
 		return nil, err
 	}
-	f := &feeder{env: env, db: db, data: []byte{}}
+	f := &feeder{env: env, db: db, data: []byte{}, limit: pieceRows}
 	byID := map[string]*queue{}
 	for _, s := range p.Sources {
 		byID[s.ID] = newQueue(s.ID)
@@ -45,7 +50,7 @@ func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]in
 	cfg := exec.Config{
 		Plan: p, PlanSum: p.Sum(), Build: exec.Build(), DB: db, Shards: db.Shards(), Procs: env.Procs,
 		Now:       time.Now, // clock: no result depends on it
-		Hooks:     exec.Hooks{OnCommit: func(e *txstate.Entry) { f.rejected += e.Counts.Rejected }},
+		Hooks:     exec.Hooks{OnCommit: f.committed},
 		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return byID[id], nil }, Clocks: clocks},
 	}
 	env.Memory.Bound(&cfg)
@@ -58,6 +63,26 @@ func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]in
 
 func (f *feeder) close() error { return errors.Join(f.x.Close(context.Background()), f.db.Close()) }
 
+// One row can have any number of results, and a piece cannot be cancelled within one key. So pieces begin small, and grow
+// for as long as they take less than pieceTime.
+const (
+	probeRows = 1000
+	pieceTime = 2 * time.Second
+)
+
+// probe makes the pieces small again, for rows of another kind.
+func (f *feeder) probe() { f.limit, f.probed = probeRows, f.last+1 }
+
+// committed is called for each piece, in the goroutine of run.
+func (f *feeder) committed(e *txstate.Entry) {
+	f.rejected += e.Counts.Rejected
+	f.meter.add(e.Counts.Read)
+	if e.Txid > f.probed {
+		fitting := e.Counts.Read * int64(pieceTime) / int64(max(e.Took.Process, time.Millisecond))
+		f.limit = int(min(max(fitting, probeRows), pieceRows))
+	}
+}
+
 // errFailed ends the reading of records after a piece has failed.
 var errFailed = errors.New("an earlier piece has failed")
 
@@ -67,7 +92,8 @@ func (f *feeder) run(ctx context.Context, at time.Time, always bool, read func(m
 	pieces := func(yield func(txstate.Entry, error) bool) {
 		failed := false
 		err := read(func() error {
-			if !failed && f.env.isFull(f.rows, len(f.data)) {
+			full := f.rows >= f.limit || f.env.isFull(f.rows, len(f.data))
+			if full && !failed {
 				failed = !yield(f.cut(at), context.Cause(ctx))
 			}
 			if failed {

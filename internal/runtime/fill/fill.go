@@ -38,23 +38,17 @@ func (e *Env) isFull(rows, bytes int) bool {
 	return rows >= pieceRows || int64(bytes) >= min(pieceBytes, e.Memory.InFlight/share)
 }
 
-// meter reports how many rows the first round of a step has read.
+// meter reports how many rows the first round of a step has finished.
 type meter struct {
 	report         func(text string)
 	subject        string
 	done, expected int64
 }
 
-// meterRows is the number of rows between two reports.
-const meterRows = 10_000
-
-// count counts a row. A nil meter ignores it.
-func (m *meter) count() {
-	if m == nil {
-		return
-	}
-	m.done++
-	if m.done%meterRows == 0 {
+// add counts the rows of a piece. A nil meter ignores them.
+func (m *meter) add(rows int64) {
+	if m != nil {
+		m.done += rows
 		m.show()
 	}
 }

@@ -59,13 +59,13 @@ func (m *Mapping) Round(ctx context.Context) error {
 		read.show()
 	}
 	err := f.read(ctx, 0, func(key, was, is []byte) error {
-		read.count()
 		if err := m.change(key, was, is); err != nil {
 			return phrase.Errorf("%s: %w", phrase.State(m.name), err)
 		}
 		if !m.env.isFull(m.rows, m.bytes) {
 			return nil
 		}
+		read.add(int64(m.rows))
 		return m.commit(ctx)
 	})
 	if err != nil || m.rows == 0 {

@@ -60,10 +60,10 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 		}
 	}
 	first := o.feeder.last == 0
-	var m *meter
+	o.feeder.meter = nil
 	if first {
 		var err error
-		if m, err = o.newMeter(ctx); err != nil {
+		if o.feeder.meter, err = o.newMeter(ctx); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,10 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 	return o.feeder.run(ctx, at, first || len(clocks) > 0, func(mayCut func() error) error {
 		for _, f := range o.followers {
 			for i := range f.inputs {
-				if err := f.read(ctx, i, o.adder(&f.inputs[i], m, mayCut)); err != nil {
+				if first {
+					o.feeder.probe()
+				}
+				if err := f.read(ctx, i, o.adder(&f.inputs[i], mayCut)); err != nil {
 					return err
 				}
 			}
@@ -94,7 +97,7 @@ func (o *Operators) newMeter(ctx context.Context) (*meter, error) {
 }
 
 // adder returns the function that adds the changes of an input to the current piece.
-func (o *Operators) adder(in *Input, m *meter, mayCut func() error) takeChange {
+func (o *Operators) adder(in *Input, mayCut func() error) takeChange {
 	source := slices.IndexFunc(o.plan.Sources, func(s *plan.Source) bool { return s.Results == in.results })
 	retracted, inserted := []byte{plan.ResultRetracted}, []byte{plan.ResultInserted}
 	return func(key, was, is []byte) error {
@@ -104,7 +107,6 @@ func (o *Operators) adder(in *Input, m *meter, mayCut func() error) takeChange {
 		if is != nil {
 			o.feeder.add(source, key, inserted, is)
 		}
-		m.count()
 		return mayCut()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -186,6 +187,9 @@ func (f *filling) round(ctx context.Context, last bool) error {
 func (f *filling) finish(ctx context.Context) error {
 	if err := f.round(ctx, true); err != nil {
 		return err
+	}
+	for _, t := range f.r.copied {
+		f.edits.Did = append(slices.Clip(f.edits.Did), plandiff.LedgerStep{Action: plandiff.ActionFetch, Name: t.State})
 	}
 	f.edits.Now = f.now
 	f.edits.Digests = !f.o.reloading

@@ -94,9 +94,28 @@ func (f *filling) checkFailures(ctx context.Context, db *pebblestate.DB, d *plan
 		if sources := f.uncopied(d); sources != nil {
 			return &uncopiedError{err, slices.Concat(sources, f.r.copied)}
 		}
+		f.adviseTwoSteps(err)
 		return err
 	}
 	return nil
+}
+
+// adviseTwoSteps adds a remedy to the failure of a query, if the fill has taken a new table for empty.
+func (f *filling) adviseTwoSteps(err error) {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || !f.Plan.IsSQL() {
+		return
+	}
+	is := &f.r.change.Is
+	for _, name := range f.r.Refill {
+		for _, source := range is.SourcesOf(is.State(name).Paths) {
+			known := slices.ContainsFunc(f.r.change.Was.Sources, func(was plan.Part) bool { return was.Name == source })
+			if !known && !f.r.isCopied(source) {
+				e.Remedy += "; table " + source + " is new and has not been read yet: if the query needs its rows, add only the table first"
+				return
+			}
+		}
+	}
 }
 
 func stopsAtFailures(p *plan.Plan) bool {

@@ -268,7 +268,7 @@ func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.Tak
 			expected[copying.Table] = max(copying.Expected, copying.Rows)
 			f.step("copying table " + copying.Table + ": " + fill.RowsDone(copying.Rows, copying.Expected))
 		default:
-			f.step("waiting for the copy of " + strings.Join(c.Sources(), ", ") + " and the batches to reach the same position")
+			f.step("waiting for the copy of " + strings.Join(c.Sources(), ", "))
 		}
 		if err := delay.Sleep(ctx, copyPoll); err != nil {
 			return err

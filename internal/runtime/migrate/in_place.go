@@ -92,12 +92,20 @@ func (m *migration) decideInPlace(ctx context.Context) (Result, *resolution, Edi
 	return result, r, e, err
 }
 
-// inPlace changes the store itself, with a function like migration.apply. Only a user's decisions get a savepoint.
-func (m *migration) inPlace(ctx context.Context, apply func(context.Context, *pebblestate.DB, Edits, *resolution) error) (Result, error) {
+// applyFunc is like migration.apply.
+type applyFunc func(context.Context, *pebblestate.DB, Edits, *resolution) error
+
+// inPlace changes the store itself.
+func (m *migration) inPlace(ctx context.Context, apply applyFunc) (Result, error) {
 	result, r, e, err := m.decideInPlace(ctx)
 	if err != nil || len(e.Did) == 0 {
 		return result, err
 	}
+	return m.applyInPlace(ctx, result, r, e, apply)
+}
+
+// applyInPlace carries out what decideInPlace has returned. Only a user's decisions get a savepoint.
+func (m *migration) applyInPlace(ctx context.Context, result Result, r *resolution, e Edits, apply applyFunc) (Result, error) {
 	if m.o.reloading {
 		if err := checkSettledForReload(ctx, m.db); err != nil {
 			return result, err

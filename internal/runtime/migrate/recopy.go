@@ -8,8 +8,11 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 // A migration can empty a database's table, so that it is copied again: see plandiff.Alteration.
@@ -32,7 +35,58 @@ func (f *filling) addEmptied(ctx context.Context) (err error) {
 
 // lacksHistory reports whether a fill from the input must do without the recorded changes of a table.
 func (r *resolution) lacksHistory(t plan.Replica) bool {
-	return r.decisions.FromInput || r.Empties(t.State)
+	return r.decisions.FromInput || r.Empties(t.State) || slices.Contains(r.fetched, t.State)
+}
+
+// fillsFrom reports whether a table's rows flow into a state that is filled.
+func (r *resolution) fillsFrom(t plan.Replica) bool {
+	is := &r.change.Is
+	return slices.ContainsFunc(r.Refill, func(name string) bool {
+		return slices.Contains(is.SourcesOf(is.State(name).Paths), t.Source)
+	})
+}
+
+// emptyFetched changes a resolution that reruns the recorded batches, if it needs tables whose rows those lack. Such tables
+// are copied again. stored and d are what it has been resolved with.
+func (r *resolution) emptyFetched(ctx context.Context, db *pebblestate.DB, stored []state.Schema, d plandiff.Decisions) (err error) {
+	c := r.change
+	if len(c.Is.Replicas) == 0 || !c.NeedsInput(r.Resolution) {
+		return nil
+	}
+	fetched, err := fetchedTables(ctx, db)
+	if err != nil {
+		return err
+	}
+	for _, name := range fetched {
+		r.fetched = append(r.fetched, r.NewName(name))
+	}
+	for { // filling the readers of one table can concern another
+		i := slices.IndexFunc(c.Is.Replicas, func(t plan.Replica) bool {
+			return slices.Contains(r.fetched, t.State) && !slices.Contains(d.Empty, t.State) && r.fillsFrom(t)
+		})
+		if i < 0 {
+			return nil
+		}
+		d.Empty = append(d.Empty, c.Is.Replicas[i].State)
+		if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, d); err != nil {
+			return usage.Wrap(err)
+		}
+	}
+}
+
+// fetchedTables returns the present names of the tables that an earlier fill has copied.
+func fetchedTables(ctx context.Context, db *pebblestate.DB) (tables []string, _ error) {
+	for e, err := range db.Store().Entries(ctx, 1, 0) {
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range plandiff.DecodeSteps(e.Migrated) {
+			if s.Action == plandiff.ActionFetch || s.Action == plandiff.ActionRename && slices.Contains(tables, s.Old) {
+				tables = append(tables, s.Name)
+			}
+		}
+	}
+	return tables, nil
 }
 
 // unreplayed lists the sources whose records a fill from the input skips. That includes the tables which it does not need
@@ -54,9 +108,7 @@ func (f *filling) unreplayed(ctx context.Context) (sources []string, _ error) {
 		}
 	}
 	for _, t := range is.Replicas {
-		needed := t.LookedUp || slices.ContainsFunc(f.r.Refill, func(name string) bool {
-			return slices.Contains(is.SourcesOf(is.State(name).Paths), t.Source)
-		})
+		needed := t.LookedUp || f.r.fillsFrom(t)
 		if f.r.lacksHistory(t) || altered[t.State] && !needed {
 			sources = append(sources, t.Source)
 		}

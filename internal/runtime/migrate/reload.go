@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -29,6 +30,9 @@ type Reload struct {
 	filling *filling // nil unless Fill has prepared the switch
 	copies  []Copy
 	replays atomic.Bool
+	// decided is the result of the fill's decision, and layout is what pebblestate.LayoutOf has returned before that.
+	decided Result
+	layout  uint64
 
 	// These are what earlier attempts have found out.
 	needsLoad bool
@@ -82,7 +86,8 @@ func (c *Reload) learn(err error) bool {
 func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	m := c.migration(reloading)
 	m.running = true
-	_, r, e, err := m.decideInPlace(ctx)
+	c.layout = layoutOf(c.DB)
+	result, r, e, err := m.decideInPlace(ctx)
 	if err != nil || len(e.Did) == 0 {
 		return err
 	}
@@ -90,7 +95,10 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if !f.followsBatches() {
 		return nil
 	}
-	c.filling = f
+	c.filling, c.decided = f, result
+	if _, err := definition.Decode(e.Plan.Definition); err != nil { // so that the new version finds it decoded
+		return err
+	}
 	c.replays.Store(len(r.refilledFromInput()) > 0)
 	if _, err := c.DB.DiscardStaged(); err != nil {
 		return err
@@ -135,24 +143,55 @@ func (c *Reload) Switch(ctx context.Context) (Result, error) {
 		}
 		return Result{}, checkSettledForReload(ctx, c.DB)
 	}
-	m := c.migration(reloading)
-	m.filled = c.filling != nil
-	result, err := m.inPlace(ctx, func(ctx context.Context, db *pebblestate.DB, e Edits, r *resolution) error {
-		if c.filling == nil {
-			return m.apply(ctx, db, e, r)
-		}
-		return c.finish(ctx, m.newFilling(db, r, e))
-	})
+	result, err := c.switchStore(ctx)
 	if c.learn(err) {
 		return result, ErrFillAgain
 	}
 	return result, misfit(c.Plan, err)
 }
 
-// finish completes the fill. Some edits depend on the last batch, so they are taken from now, which has been decided
-// after it.
-func (c *Reload) finish(ctx context.Context, now *filling) error {
-	defer c.Close()
+func (c *Reload) switchStore(ctx context.Context) (Result, error) {
+	m, f := c.migration(reloading), c.filling
+	if f == nil {
+		return m.inPlace(ctx, m.apply)
+	}
+	if c.decisionHolds(ctx) {
+		return f.applyInPlace(ctx, c.decided, f.r, f.edits, func(ctx context.Context, _ *pebblestate.DB, _ Edits, _ *resolution) error {
+			return c.finish(ctx)
+		})
+	}
+	m.filled = true
+	return m.inPlace(ctx, func(ctx context.Context, db *pebblestate.DB, e Edits, r *resolution) error {
+		if err := c.update(m.newFilling(db, r, e)); err != nil {
+			c.Close()
+			return err
+		}
+		return c.finish(ctx)
+	})
+}
+
+// decisionHolds reports whether the batches during the fill cannot have affected its edits. Deciding again takes longer
+// than all the rest of a switch.
+func (c *Reload) decisionHolds(ctx context.Context) bool {
+	r := c.filling.r
+	if len(r.Resends) > 0 || len(r.editedSinks(c.Reconnected)) > 0 || layoutOf(c.DB) != c.layout {
+		return false
+	}
+	return r.change.MigrateFailures(ctx, c.DB, new(*r.Resolution)) == nil
+}
+
+// layoutOf returns the current pebblestate.LayoutOf, or 0 if the store is closed.
+func layoutOf(db *pebblestate.DB) uint64 {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return 0
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	return pebblestate.LayoutOf(snap)
+}
+
+// update gives the fill the edits of one that has been decided after the last batch.
+func (c *Reload) update(now *filling) error {
 	f := c.filling
 	if f.r.copied != nil && !now.fillReaders(f.r.copied, f.r.loaded) {
 		return ErrFillAgain
@@ -162,7 +201,13 @@ func (c *Reload) finish(ctx context.Context, now *filling) error {
 	}
 	now.edits.Staged, now.edits.Replayed = f.edits.Staged, f.edits.Replayed
 	f.r, f.edits = now.r, now.edits
-	if err := f.finish(ctx); err != nil {
+	return nil
+}
+
+// finish completes the fill, and closes it.
+func (c *Reload) finish(ctx context.Context) error {
+	defer c.Close()
+	if err := c.filling.finish(ctx); err != nil {
 		return err
 	}
 	for _, copied := range c.copies {

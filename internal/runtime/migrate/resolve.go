@@ -37,6 +37,8 @@ type resolution struct {
 	histories map[string]plan.SinkHistory // of the sinks, after the change
 	// derived says that the refilled states are computed from stored ones, and not from the input.
 	derived bool
+	// fetched names the tables that earlier fills have copied. It is set only if the recorded batches are rerun.
+	fetched []string
 	// copied has the tables that the fill copies from a database. loaded says that no batch needs to load them afterwards.
 	copied []*plan.Received
 	loaded bool
@@ -173,6 +175,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	}
 	if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, all); err != nil {
 		return nil, usage.Wrap(err)
+	}
+	if err := r.emptyFetched(ctx, db, stored, all); err != nil {
+		return nil, err
 	}
 	for _, e := range pl.Exchanges {
 		if e.OwnState() == nil || !r.Keeps(e.OwnState().Schema.Name) {

@@ -84,7 +84,8 @@ func (s *scenario) reloadTwice(edited *sqlFile) error {
 	s.perhapsWrite()
 	err := s.refusalOf(s.replicas[0], "reload", edited)
 	<-first.ended
-	if cancelled := first.code == exitUsage; !cancelled && (first.code != 0 || err != nil) {
+	// The first reload may be cancelled or refused. If it has taken effect, the second only removes a view.
+	if first.code != exitUsage && (first.code != 0 || err != nil) {
 		s.t.Fatalf("the first reload exits with status %d:\n%s\nthe second gives %v", first.code, first.output, err)
 	}
 	return err
@@ -231,4 +232,23 @@ func TestViewsAdvanceWhileAFillWaitsForItsCopy(t *testing.T) {
 	if log := r.output(); strings.Contains(log, "other batches wait") || strings.Contains(log, "copied once more") {
 		t.Error("a batch has had to load the tables")
 	}
+}
+
+// The recorded batches lack the rows that a fill has copied.
+func TestAFillFromRecordedBatchesHasTheTablesThatWereCopied(t *testing.T) {
+	t.Parallel()
+	s := replicatedTables(t)
+	s.data.createTable("events", appendedEvents)
+	s.data.write(s.rng, "events", 8)
+	s.mustEdit(s.reload, func(f *sqlFile) {
+		f.statements[0].wide = true
+		f.statements = append(f.statements, s.data.declaration("t2"), s.data.declaration("events"))
+	})
+	s.checkViews()
+	s.mustEdit(s.reload, func(f *sqlFile) {
+		joined := shape{columns: "e.id, a.w AS k, b.v", from: "events e LEFT JOIN t1 a USING (id) LEFT JOIN t2 b USING (id)"}
+		f.statements = append(f.statements, statement{kind: viewStatement, name: "joined", query: joined})
+	})
+	s.check()
+	s.take(writeStep)
 }

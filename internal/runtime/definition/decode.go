@@ -1,0 +1,70 @@
+package definition
+
+import (
+	"encoding/json"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/convert"
+)
+
+// decoded is a stored definition with its result, which is never modified.
+type decoded struct {
+	stored     string
+	definition plan.Definition
+}
+
+// lastDecoded spares a run from decoding its definition for each of its checks, for which the batches of a reload wait.
+var lastDecoded atomic.Pointer[decoded]
+
+// Decode reads a stored definition. Its states are those that a conversion leaves. The caller may modify the result.
+func Decode(stored []byte) (plan.Definition, error) {
+	last := lastDecoded.Load()
+	if last == nil || last.stored != string(stored) {
+		last = &decoded{stored: string(stored)}
+		if err := json.Unmarshal(stored, &last.definition); err != nil {
+			return plan.Definition{}, err
+		}
+		lastDecoded.Store(last)
+	}
+	d := last.definition
+	unshare(reflect.ValueOf(&d).Elem())
+	convert.Redefine(&d)
+	d.RecoverRoles(nil)
+	return d, nil
+}
+
+// unshare replaces the slices, maps and pointers in a value that was decoded from JSON with copies.
+func unshare(v reflect.Value) {
+	switch kind := v.Kind(); {
+	case !v.CanSet():
+	case kind == reflect.Struct:
+		for _, field := range v.Fields() {
+			unshare(field)
+		}
+	case kind == reflect.Pointer && !v.IsNil():
+		v.Set(unshared(v.Elem()).Addr())
+	case kind == reflect.Slice && !v.IsNil():
+		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
+		if element := v.Type().Elem().Kind(); element == reflect.Uint8 || element == reflect.String {
+			return
+		}
+		for i := range v.Len() {
+			unshare(v.Index(i))
+		}
+	case kind == reflect.Map && !v.IsNil():
+		own := reflect.MakeMapWithSize(v.Type(), v.Len())
+		for key, element := range v.Seq2() {
+			own.SetMapIndex(key, unshared(element))
+		}
+		v.Set(own)
+	}
+}
+
+func unshared(v reflect.Value) reflect.Value {
+	own := reflect.New(v.Type()).Elem()
+	own.Set(v)
+	unshare(own)
+	return own
+}
