@@ -492,3 +492,13 @@ func differing(a, b map[string]string) []string {
 
 // lines joins lines of a file.
 func lines(l ...string) string { return strings.Join(l, "\n") + "\n" }
+
+// does runs a command, of one word or two, that must succeed, and returns all that it printed.
+func (j *job) does(command string, args ...string) string {
+	j.t.Helper()
+	var out lockedBuffer
+	if code := daemon.Execute(j.t.Context(), append(append(strings.Fields(command), j.file, "--data", j.data), args...), &out, &out); code != 0 {
+		j.t.Fatalf("%s: exit %d\n%s", command, code, out.String())
+	}
+	return out.String()
+}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
@@ -117,16 +116,6 @@ func (e *everywhere) exact() {
 		t.Errorf("the topic has %d records, %d different ones; want %d", len(values), len(distinct), want)
 	}
 	e.tells(e.elsewhere().does("replay", "--verify"), "final state equal")
-}
-
-// does runs a command, of one word or two, that must succeed, and returns all that it printed.
-func (j *job) does(command string, args ...string) string {
-	j.t.Helper()
-	var out lockedBuffer
-	if code := daemon.Execute(j.t.Context(), append(append(strings.Fields(command), j.file, "--data", j.data), args...), &out, &out); code != 0 {
-		j.t.Fatalf("%s: exit %d\n%s", command, code, out.String())
-	}
-	return out.String()
 }
 
 // leads starts a process, and waits until it has committed a batch behind a txid.

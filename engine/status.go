@@ -106,7 +106,7 @@ type PartitionStatus = run.PartitionStatus
 //	Sources       []string       the sources that read its tables
 //	Slot          string         the replication slot; empty until there is one
 //	Loading       string         the progress of a load in words; empty if there is none
-//	Suspended     map            why tables are suspended, by source; nil if none is
+//	Suspended     map[string]string  why tables are suspended, by source; nil if none is
 //	Adopted       []string       the lines of a file in SQL whose types the database has outgrown
 //	CopiedRows    int64          of the table that is being copied
 //	ExpectedRows  int64          the server's estimate for that table; 0 if it has none

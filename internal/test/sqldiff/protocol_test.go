@@ -41,6 +41,7 @@ func (*servedStore) Budget() *quota.Pool                              { return q
 func (*servedStore) MemoryLimit() int64                               { return 0 }
 func (*servedStore) Staleness(context.Context, bool) staleness.Report { return staleness.Report{} }
 
+func (*servedStore) IsStandby() bool     { return false }
 func (*servedStore) FileWarning() string { return "" }
 
 // serve runs the first batches of a pipeline, and returns a session that reads it.
