@@ -61,8 +61,8 @@ type DB struct {
 	rec     record
 	// filedFormat is the version in the file FORMAT. writing guards it too.
 	filedFormat int
-	watches     []*Watch // writing guards them too
-	hosting     *hosting // nil unless the store is staged
+	watches     []*writeWatch // writing guards them too
+	hosting     *hosting      // nil unless the store is staged
 
 	// manifested tells that Pebble has begun a MANIFEST since it was opened. It hasn't while it has flushed nothing, which is
 	// so after a kill between the flush of old logs and the making of a new one: a checkpoint of Pebble's would then hold

@@ -43,11 +43,11 @@ type Migration struct {
 //
 // The rows of Fill are written first, in pieces that no reader sees. After an error or a crash, the store has either all
 // of the migration or nothing but such rows, which DiscardStaged removes.
-func (db *DB) Migrate(ctx context.Context, m Migration) error { return MigrateStaged(ctx, db, m, nil) }
+func (db *DB) Migrate(ctx context.Context, m Migration) error { return migrateStaged(ctx, db, m, nil) }
 
-// MigrateStaged is DB.Migrate, and also gives db some states of its staged stores, in place of any with the same names.
+// migrateStaged is DB.Migrate, and also gives db some states of its staged stores, in place of any with the same names.
 // Those stores must not be written afterwards.
-func MigrateStaged(ctx context.Context, db *DB, m Migration, staged []StagedState) error {
+func migrateStaged(ctx context.Context, db *DB, m Migration, staged []takenState) error {
 	if p := db.Placement(); p.Seeded {
 		return p.refuse("migrate", "it cannot be migrated")
 	}
@@ -62,7 +62,7 @@ func MigrateStaged(ctx context.Context, db *DB, m Migration, staged []StagedStat
 		}
 	}
 	for i := range staged {
-		t, err := staged[i].table()
+		t, err := hostedTable(&staged[i])
 		if err != nil {
 			return err
 		}

@@ -34,14 +34,14 @@ var _ io.ReaderAt = (*SpillFile)(nil)
 // NewSpillFile creates an empty file on the device of the database. It stays usable after the database is closed.
 func (db *DB) NewSpillFile() (*SpillFile, error) {
 	if db.hosting != nil {
-		return NewFillFile(db)
+		return newFillFile(db)
 	}
 	return newSpillFile(&db.opts)
 }
 
-// NewFillFile is DB.NewSpillFile for work that runs concurrently with batches. It leaves more space, so that it fails
+// newFillFile is DB.NewSpillFile for work that runs concurrently with batches. It leaves more space, so that it fails
 // before their commits do.
-func NewFillFile(db *DB) (*SpillFile, error) {
+func newFillFile(db *DB) (*SpillFile, error) {
 	o := db.rowStore().opts
 	o.MinFreeBytes *= 2
 	return newSpillFile(&o)

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
-	"github.com/tridentd/tridentd/state"
 )
 
 // A staged store is a DB whose rows are in the Pebble database of another one, its host, under state ids that the host
@@ -41,11 +40,11 @@ const (
 	compactionPoll = 50 * time.Millisecond
 )
 
-// OpenStaged returns an empty staged store, with a cache of the given size. It must be closed before its host, which
-// deletes the rows of the states that MigrateStaged has not taken. After a crash, DiscardStaged deletes them.
+// openStaged returns an empty staged store, with a cache of the given size. It must be closed before its host, which
+// deletes the rows of the states that migrateStaged has not taken. After a crash, DiscardStaged deletes them.
 //
 // Its writes are not atomic, so it must be closed after any error. It cannot be copied or reopened.
-func OpenStaged(ctx context.Context, host *DB, cacheBytes int64) (*DB, error) {
+func openStaged(ctx context.Context, host *DB, cacheBytes int64) (*DB, error) {
 	if p := host.Placement(); p.Seeded {
 		return nil, p.refuse("migrate", "it cannot be migrated")
 	}
@@ -235,15 +234,8 @@ func (h *hosting) discard() error {
 	})
 }
 
-// StagedState is a state of a staged store that its host takes over.
-type StagedState struct {
-	Store  *DB
-	Name   string       // in Store. If that has no such state, the host gets an empty one.
-	Schema state.Schema // in the host
-}
-
-// table returns the state as the host will have it.
-func (s *StagedState) table() (*table, error) {
+// hostedTable returns a state as the host will have it.
+func hostedTable(s *takenState) (*table, error) {
 	s.Store.writing.Lock()
 	defer s.Store.writing.Unlock()
 	v, h := s.Store.current.Load(), s.Store.hosting

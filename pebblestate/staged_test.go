@@ -12,7 +12,7 @@ import (
 
 func mustStage(t *testing.T, host *DB) *DB {
 	t.Helper()
-	staged, err := OpenStaged(t.Context(), host, 1<<20)
+	staged, err := openStaged(t.Context(), host, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,8 +39,8 @@ func fillAndSwitch(t *testing.T, host *DB) model {
 	mustCommit(t, host, commitOf(2, setOf("b", 4, set("k", "2"))))
 	mustHold(t, staged, filled)
 	mustHold(t, host, model{"a": {"k": "old"}, "b": {"k": "2"}, "unused": {}})
-	taken := []StagedState{{Store: staged, Name: "a", Schema: state.Schema{Name: "a"}}}
-	if err := MigrateStaged(t.Context(), host, migrationOf(3), taken); err != nil {
+	taken := []takenState{{Store: staged, Name: "a", Schema: state.Schema{Name: "a"}}}
+	if err := migrateStaged(t.Context(), host, migrationOf(3), taken); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, staged)

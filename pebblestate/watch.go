@@ -3,27 +3,27 @@ package pebblestate
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/state"
 )
 
-// Watch reports the writes that separate successive snapshots of a database.
-type Watch struct {
+// writeWatch reports the writes that separate successive snapshots of a database.
+type writeWatch struct {
 	db      *DB
 	written func(*state.WriteSet) // guarded by db.writing
 }
 
-// NewWatch returns a watch that reports nothing until Advance is called. It must be closed.
-func NewWatch(db *DB) *Watch {
-	w := &Watch{db: db, written: func(*state.WriteSet) {}}
+// newWatch returns a watch that reports nothing until Advance is called. It must be closed.
+func newWatch(db *DB) stageport.Watch[*Snapshot] {
+	w := &writeWatch{db: db, written: func(*state.WriteSet) {}}
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	db.watches = append(db.watches, w)
 	return w
 }
 
-// Advance returns a snapshot. Each later commit calls written with its write sets, in place of the function of the
-// previous call. Commits wait for written, which must not retain its argument or write to the database.
-func (w *Watch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
+// Advance implements stageport.Watch.
+func (w *writeWatch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
 	w.db.writing.Lock()
 	defer w.db.writing.Unlock()
 	w.written = written
@@ -31,8 +31,8 @@ func (w *Watch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
 }
 
 // Close ends the reports.
-func (w *Watch) Close() {
+func (w *writeWatch) Close() {
 	w.db.writing.Lock()
 	defer w.db.writing.Unlock()
-	w.db.watches = slices.DeleteFunc(w.db.watches, func(other *Watch) bool { return other == w })
+	w.db.watches = slices.DeleteFunc(w.db.watches, func(other *writeWatch) bool { return other == w })
 }

@@ -4,7 +4,7 @@
 // row of each key that has changed in between, and inserts the new one. After a round, the results belong to the txid of
 // its snapshot. [CatchUp] repeats rounds until one is short enough for the batches to wait for the last.
 //
-// Results go to a staged store (pebblestate.OpenStaged), which can be the input of a further step:
+// Results go to a staged store (Stores.OpenStaged), which can be the input of a further step:
 //
 //   - [Tables] stores the copies of a database's tables.
 //   - [Operators] runs rows through the operators of a plan.

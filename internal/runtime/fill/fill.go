@@ -18,7 +18,7 @@ type Env struct {
 
 // Stage returns an empty staged store. The caller closes it.
 func (e *Env) Stage(ctx context.Context) (*pebblestate.DB, error) {
-	return pebblestate.OpenStaged(ctx, e.Host, e.Memory.Cache)
+	return Stores.OpenStaged(ctx, e.Host, e.Memory.Cache)
 }
 
 // A piece is the rows that are computed and written together. It ends at one of these limits.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -33,7 +34,7 @@ type takeChange func(key, was, is []byte) error
 // follower reads some states of one store in rounds. Within a round, they are all of the same txid.
 type follower struct {
 	inputs []Input
-	watch  *pebblestate.Watch
+	watch  stageport.Watch[*pebblestate.Snapshot]
 	pool   *spill.Pool
 
 	was, is *pebblestate.Snapshot // of the previous round and of the current one
@@ -54,8 +55,8 @@ const followerMemory = 4 << 20
 // newFollower returns a follower of inputs that have the same store.
 func newFollower(inputs ...Input) *follower {
 	db := inputs[0].Store
-	create := func() (spill.File, error) { return pebblestate.NewFillFile(db) }
-	return &follower{inputs: inputs, watch: pebblestate.NewWatch(db), pool: spill.NewPool(spill.Limits{Budget: followerMemory}, 1, create)}
+	create := func() (spill.File, error) { return Stores.NewFillFile(db) }
+	return &follower{inputs: inputs, watch: Stores.NewWatch(db), pool: spill.NewPool(spill.Limits{Budget: followerMemory}, 1, create)}
 }
 
 // begin begins a round.

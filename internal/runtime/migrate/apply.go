@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -46,7 +47,7 @@ type Edits struct {
 	// Begin lists the new states that are created without rows, so that they can be read before the next batch.
 	Begin []state.Schema
 	// Staged has the new rows for Refill, Reorder, Alter and Reindex, as of the last txid.
-	Staged []pebblestate.StagedState
+	Staged []fill.StagedState
 	// Digests gives the ledger entry the digests of the states of Refill, which takes a scan of them.
 	Digests bool
 	Build   string
@@ -125,11 +126,11 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 	e.Chain = compute.Chain(snap.Chain, &e)
 	migration.Entry = e
 	// The state of a sink is written again, together with its old rows.
-	taken := slices.DeleteFunc(slices.Clone(m.Staged), func(s pebblestate.StagedState) bool {
+	taken := slices.DeleteFunc(slices.Clone(m.Staged), func(s fill.StagedState) bool {
 		_, resent := m.Resend[s.Schema.Name]
 		return resent
 	})
-	return e, pebblestate.MigrateStaged(ctx, db, migration, taken)
+	return e, fill.Stores.MigrateStaged(ctx, db, migration, taken)
 }
 
 // entryTime returns the timestamp of a migration that follows a store's last commit.
@@ -228,7 +229,7 @@ func (m *Edits) refills(name string) bool {
 
 // stagedIn returns the store that has the new rows of a state, or nil.
 func (m *Edits) stagedIn(name string) *pebblestate.DB {
-	if i := slices.IndexFunc(m.Staged, func(s pebblestate.StagedState) bool { return s.Schema.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(m.Staged, func(s fill.StagedState) bool { return s.Schema.Name == name }); i >= 0 {
 		return m.Staged[i].Store
 	}
 	return nil

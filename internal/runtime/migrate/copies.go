@@ -153,7 +153,7 @@ func (f *filling) addCopies(ctx context.Context) error {
 		if i := slices.IndexFunc(e.Schemas, func(o state.Schema) bool { return o.Name == s.Name }); i >= 0 {
 			s = e.Schemas[i]
 		}
-		e.Staged = append(e.Staged, pebblestate.StagedState{Store: db, Name: old, Schema: s})
+		e.Staged = append(e.Staged, fill.StagedState{Store: db, Name: old, Schema: s})
 	}
 	return nil
 }

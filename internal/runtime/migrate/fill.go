@@ -77,7 +77,7 @@ func (f *filling) stage(ctx context.Context) (*pebblestate.DB, error) {
 func (f *filling) provide(db *pebblestate.DB, states ...state.Schema) {
 	for _, s := range states {
 		if f.edits.stagedIn(s.Name) == nil {
-			f.edits.Staged = append(f.edits.Staged, pebblestate.StagedState{Store: db, Name: s.Name, Schema: s})
+			f.edits.Staged = append(f.edits.Staged, fill.StagedState{Store: db, Name: s.Name, Schema: s})
 		}
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -166,7 +165,7 @@ func (f *filling) stageTables(ctx context.Context) (*fill.Tables, error) {
 	f.closers = append(f.closers, tables)
 	for _, t := range f.r.copied {
 		f.provide(tables.Store(), f.r.change.Is.State(t.State).Schema)
-		load := pebblestate.StagedState{Store: tables.Store(), Schema: replica.LoadSchema(t.State)}
+		load := fill.StagedState{Store: tables.Store(), Schema: replica.LoadSchema(t.State)}
 		if f.r.loaded { // otherwise the state is empty, and readers wait for the load
 			load.Name = load.Schema.Name
 		}

@@ -1,0 +1,45 @@
+// Package stageport gives fills the operations of package pebblestate that are not meant for users. That package
+// imports this one, so its types appear here as type parameters.
+package stageport
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/state"
+)
+
+// State is a state of a staged store that its host takes over.
+type State[DB any] struct {
+	Store  DB
+	Name   string       // in Store. If that has no such state, the host gets an empty one.
+	Schema state.Schema // in the host
+}
+
+// Watch reports the writes that separate successive snapshots of a store.
+type Watch[Snapshot any] interface {
+	// Advance returns a snapshot. Each later commit calls written with its write sets, in place of the function of the
+	// previous call. Commits wait for written, which must not retain its argument or write to the store.
+	Advance(written func(*state.WriteSet)) (Snapshot, error)
+	// Close ends the reports.
+	Close()
+}
+
+// Operations are documented at the functions of the same names in package pebblestate.
+type Operations[DB, Snapshot, Migration, File any] struct {
+	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64) (DB, error)
+	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
+	NewWatch      func(DB) Watch[Snapshot]
+	NewFillFile   func(DB) (File, error)
+}
+
+var registered any
+
+// Register is called when package pebblestate is initialized.
+func Register[DB, Snapshot, Migration, File any](o Operations[DB, Snapshot, Migration, File]) {
+	registered = o
+}
+
+// Registered returns the operations. To name their types, the caller imports pebblestate, which has registered them.
+func Registered[DB, Snapshot, Migration, File any]() Operations[DB, Snapshot, Migration, File] {
+	return registered.(Operations[DB, Snapshot, Migration, File])
+}
