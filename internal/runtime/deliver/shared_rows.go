@@ -28,7 +28,11 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 		if keeper == "" || t.connection() != tx.joiner.Connection() {
 			continue
 		}
-		for _, deleter := range c.deletersOf(t, tx, res) {
+		deleters, err := c.deletersOf(t, tx, res)
+		if err != nil {
+			return err
+		}
+		for _, deleter := range deleters {
 			read := func(yield func(sink.Part) bool) error {
 				snap, err := c.cfg.Store().Snapshot()
 				if err != nil {
@@ -50,19 +54,22 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 }
 
 // deletersOf names the states of the other sinks of a transaction that delete rows in the table of t.
-func (c *Targets) deletersOf(t *target, tx *transaction, res *compute.Result) (states []string) {
+func (c *Targets) deletersOf(t *target, tx *transaction, res *compute.Result) (states []string, _ error) {
 	own, _ := sinkport.As[sinkport.Joiner](t.Sink)
 	for _, d := range tx.deliveries {
 		name := c.cfg.Plan.SinkTraits[d.name].SharedRows
 		if name == "" || d.target == t || own.Relation(d.Sink) != sinkport.SameRows {
 			continue
 		}
-		for range deletedKeys(res.SetOf(name)) {
+		for _, err := range deletedKeys(res.SetOf(name)) {
+			if err != nil {
+				return nil, err
+			}
 			states = append(states, name)
 			break
 		}
 	}
-	return states
+	return states, nil
 }
 
 // deletedKeys yields the keys that a write set deletes. The set may be nil.

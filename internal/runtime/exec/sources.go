@@ -47,7 +47,8 @@ func (s *sources) add(em emitter.Emitter) {
 		for {
 			select {
 			case <-em.Ready():
-				unheeded.CompareAndSwap(0, time.Now().UnixNano()) // clock: it only bounds the staleness
+				// clock: it only bounds the staleness
+				unheeded.CompareAndSwap(0, time.Now().UnixNano()) //nolint:forbidigo // staleness is in real time, unlike Config.Now
 				misses.Store(0)
 				s.signal()
 			case <-s.closing:
