@@ -151,7 +151,7 @@ func Refill(ctx context.Context, p *engine.Pipeline, o Options, how Refilling) e
 	if err != nil {
 		return err
 	}
-	return replay.Refill(ctx, pl, replay.Options(o), replay.Refilling(how))
+	return replay.Fill(ctx, pl, replay.Options(o), replay.Filling(how))
 }
 
 func planOf(p *engine.Pipeline) (*plan.Plan, error) { return released.Unwrap(p.Plan()) }

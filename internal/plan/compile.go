@@ -69,7 +69,7 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 		}
 	}
 	if replans {
-		q.Lines, q.Deriver = other.Lines, other.Deriver
+		q.Lines, q.FillPlanner = other.Lines, other.FillPlanner
 	}
 	q.Choices = c
 	q.Choices.Copies = q.optionalCopies()
@@ -134,9 +134,9 @@ func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
 	return &q
 }
 
-// Deriver builds the one-off plans with which a migration fills states from other states, without reading the sources
+// FillPlanner builds the one-off plans with which a migration fills states from other states, without reading the sources
 // again. Each source of such a plan is named after a stored state, and has Source.Results.
-type Deriver interface {
+type FillPlanner interface {
 	// States returns a plan that computes the named states, or nil if they need the sources.
 	States(names []string) *Plan
 	// Tolerant is States for a pipeline that stops at a failing row. The plan instead keeps such rows in failure states
@@ -151,7 +151,7 @@ type Deriver interface {
 	Inputs(logical json.RawMessage, names []string) (inputs []string, ok bool)
 }
 
-// Tolerated is a failure state of Deriver.Tolerant.
+// Tolerated is a failure state of FillPlanner.Tolerant.
 type Tolerated struct {
 	State string
 	// Stop returns the error with which a run would stop at one of its rows.

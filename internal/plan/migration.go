@@ -23,11 +23,11 @@ type Migration struct {
 
 // Check returns an error if the migration cannot be applied to any store.
 func (m *Migration) Check() error {
-	refills := len(m.Rebuild)+len(m.Backfill) > 0
+	fills := len(m.Rebuild)+len(m.Backfill) > 0
 	switch {
-	case m.FromInput && !refills:
+	case m.FromInput && !fills:
 		return errors.New("it reads from the input, but rebuilds and backfills no state")
-	case !refills && !m.Accept && len(m.Rename)+len(m.Drop) == 0:
+	case !fills && !m.Accept && len(m.Rename)+len(m.Drop) == 0:
 		return errors.New("it decides nothing")
 	}
 	return nil

@@ -21,15 +21,15 @@ type Misread struct {
 	// Removes is set if the table has a condition for removing rows, which has seen the wrong values.
 	Removes bool
 	// IsNotText reports whether a stored value shows that the source sends a jsonb column as values, and not as their text.
-	// The Rereader's corrections of that column are then Doubtful: "12" may well be a string.
+	// The Corrector's corrections of that column are then Doubtful: "12" may well be a string.
 	IsNotText func(column string, stored value.Value) bool
-	// NewRereader returns a Rereader for one goroutine.
-	NewRereader func() Rereader
+	// NewCorrector returns a Corrector for one goroutine.
+	NewCorrector func() Corrector
 }
 
-// Rereader returns the value that a table holds today for one that release 5435f998 has stored. It is valid until the
+// Corrector returns the value that a table holds today for one that release 5435f998 has stored. It is valid until the
 // next call.
-type Rereader func(column string, stored value.Value) (value.Value, Verdict)
+type Corrector func(column string, stored value.Value) (value.Value, Verdict)
 
 // Verdict says how a stored value compares with the right one.
 type Verdict uint8

@@ -43,8 +43,8 @@ type Plan struct {
 	Following Following
 	// Compiler implements Compile. It may be nil if no choice can affect the plan.
 	Compiler Compiler
-	// Deriver lets a migration fill states from other states. It is nil for a pipeline in Go.
-	Deriver Deriver
+	// FillPlanner lets a migration fill states from other states. It is nil for a pipeline in Go.
+	FillPlanner FillPlanner
 }
 
 // Computation is what a plan computes: the results of its batches, and the ways in which clients can read them.
@@ -91,7 +91,7 @@ type Computation struct {
 	// Copies says, for each operator that receives retractions, whether it stores a copy of its input. It may be empty
 	// if no copy is optional.
 	Copies []Copy
-	// Logical is the encoded relational plan, which the store keeps for Deriver.Copies. It is nil unless a copy is
+	// Logical is the encoded relational plan, which the store keeps for FillPlanner.Copies. It is nil unless a copy is
 	// optional.
 	Logical json.RawMessage
 }

@@ -23,7 +23,7 @@ type Source struct {
 	Received *Received
 	// NewTask creates a task, which processes the records of one partition.
 	NewTask func() Task
-	// Results is set only in a plan from a Deriver. The source's records are then the stored results of that exchange.
+	// Results is set only in a plan from a FillPlanner. The source's records are then the stored results of that exchange.
 	Results *Exchange
 	// Fields lists the fields that the pipeline reads, for warnings about those that the records lack.
 	Fields Fields

@@ -47,8 +47,8 @@ func (g *Graph) numberFailures() {
 	}
 }
 
-// TolerateFailures makes all computed operators of a derivation keep their failing rows. It returns those that did not.
-func (g *Graph) TolerateFailures(d *Derivation) (changed []*Operator) {
+// TolerateFailures makes all computed operators of a fill keep their failing rows. It returns those that did not.
+func (g *Graph) TolerateFailures(d *Fill) (changed []*Operator) {
 	for _, x := range d.Computed {
 		if x.Retracted && !x.KeepsFailures() {
 			x.Failures = new(Failures)

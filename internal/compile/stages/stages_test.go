@@ -116,7 +116,7 @@ func TestExchangesAndCopies(t *testing.T) {
 }
 
 // A migration computes these states without the sources, so a wrong yes would store wrong rows.
-func TestDerive(t *testing.T) {
+func TestFillOf(t *testing.T) {
 	g := stages.Cut(chain())
 	for states, want := range map[string]string{
 		"pure":         "table",
@@ -128,7 +128,7 @@ func TestDerive(t *testing.T) {
 		"table":        "",
 	} {
 		got := ""
-		if d, ok := g.Derive(strings.Fields(states)); ok {
+		if d, ok := g.FillOf(strings.Fields(states)); ok {
 			got = names(d.Stored)
 		}
 		if got != want {
@@ -136,7 +136,7 @@ func TestDerive(t *testing.T) {
 		}
 	}
 	g = stages.Cut(stages.WithCopies(chain(), []string{"chained.inputs"}))
-	d := g.DeriveCopies([]string{"chained.inputs", "random.inputs"})
+	d := g.FillOfCopies([]string{"chained.inputs", "random.inputs"})
 	if names(d.Computed) != "chained" || names(d.Stored) != "pure" {
 		t.Errorf("the copies of %q are computed from %q, want chained from pure", names(d.Computed), names(d.Stored))
 	}

@@ -215,7 +215,7 @@ streams:
 				states = append(states, s.Schema.Name)
 			}
 		}
-		if got := pl.Deriver.States(states) != nil; got != derived {
+		if got := pl.FillPlanner.States(states) != nil; got != derived {
 			t.Errorf("with a function that is %s, %v can be derived: %t", purity, states, got)
 		}
 	}

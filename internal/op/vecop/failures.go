@@ -26,7 +26,7 @@ const (
 		"cover a record that cannot be decoded, a row that can never change or a query that feeds a sink"
 )
 
-// noteFailurePolicy prepares the compiler for the tasks of a pipeline, or of its derivation.
+// noteFailurePolicy prepares the compiler for the tasks of a pipeline, or of its fill.
 func (c *compiler) noteFailurePolicy(g *stages.Graph) {
 	c.failsViews = g.FailsViews
 	c.blames = slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.MayFailViews() || x.KeepsFailures() })
@@ -113,7 +113,7 @@ func (t *task) targetsOf(all []*stages.Operator, steps []*stages.Step) []*stages
 }
 
 // isTracked reports whether a rejection goes to failure states. That does not depend on the policy of the stage,
-// because retractions and the derivation of copies run under Skip.
+// because retractions and the fill of copies run under Skip.
 func (t *task) isTracked(r *rejection) bool {
 	if len(r.to) == 0 || r.kind != plan.RejectBad || t.isTransient(r) {
 		return false

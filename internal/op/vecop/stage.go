@@ -43,7 +43,7 @@ type stage struct {
 
 func (c compiler) newStage(x *stages.Operator) *stage {
 	s := &stage{t: c.newTask(x.Next), exchange: x, columns: x.Node.Defines(), next: new(int64)}
-	// Steps that a derivation skips count too, because decoding a column can reject its row.
+	// Steps that a fill skips count too, because decoding a column can reject its row.
 	s.vectors = make([]*vec.Column, len(s.columns))
 	for step := range x.Next.All() {
 		for _, id := range step.Uses().All() {

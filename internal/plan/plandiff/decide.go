@@ -86,13 +86,13 @@ type Resolution struct {
 	Steps       []Step
 	// Schemas are those of kept states whose descriptions change, though not their bytes.
 	Schemas []state.Schema
-	// Refill lists the states to be made from the recorded batches: rebuilt and backfilled ones, by name.
-	Refill []string
-	// Reindex lists the states of the indexes to be filled from their views. They are not in Refill.
+	// Filled lists the states to be made from the recorded batches: rebuilt and backfilled ones, by name.
+	Filled []string
+	// Reindex lists the states of the indexes to be filled from their views. They are not in Filled.
 	Reindex []string
-	// Retimed lists the sources that continue with the event times that the refill computes.
+	// Retimed lists the sources that continue with the event times that the fill computes.
 	Retimed []string
-	// Resends lists the sinks whose states are refilled.
+	// Resends lists the sinks whose states are filled.
 	Resends []Resend
 	// Alterations lists the tables that get other columns without their recorded input.
 	Alterations []Alteration
@@ -133,7 +133,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	}
 	r.hideFollowers()
 	r.drop()
-	r.refill()
+	r.listFilled()
 	r.resend()
 	r.out.Retimed = r.retimed()
 	for i := range r.is.States {
@@ -422,7 +422,7 @@ func (r *resolver) drop() {
 	}
 }
 
-func (r *resolver) refill() {
+func (r *resolver) listFilled() {
 	from := "the recorded batches"
 	if r.d.FromInput {
 		from = "what the sources still hold"
@@ -436,10 +436,10 @@ func (r *resolver) refill() {
 			means := "filled from the rows of view " + r.is.States[i].IndexOf
 			r.step(Step{Action: ActionReindex, Kind: State, Subject: name, Name: name, Means: means})
 		case r.was.State(name) != nil:
-			r.out.Refill = append(r.out.Refill, name)
+			r.out.Filled = append(r.out.Filled, name)
 			r.step(Step{Action: ActionRebuild, Kind: State, Subject: name, Name: name, Means: "rebuilt from " + from})
 		default:
-			r.out.Refill = append(r.out.Refill, name)
+			r.out.Filled = append(r.out.Filled, name)
 			r.step(Step{Action: ActionBackfill, Kind: State, Subject: name, Name: name, Means: "filled from " + from})
 		}
 	}

@@ -189,7 +189,7 @@ func (r *resolver) hideFollowers() {
 	})
 }
 
-// retimed lists the sources whose event time is to be that of the refill: it is taken from another field by now, or from another input.
+// retimed lists the sources whose event time is to be that of the fill: it is taken from another field by now, or from another input.
 func (r *resolver) retimed() (sources []string) {
 	for _, p := range r.is.Sources {
 		was := part(r.was.Sources, p.Name)

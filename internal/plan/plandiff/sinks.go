@@ -9,7 +9,7 @@ import (
 )
 
 // The destination of a sink in SQL is meant to hold the rows of its query. If a state holds those rows, a migration
-// refills it and the next batch writes the difference. Where that is not possible, the user must accept what remains.
+// fills it and the next batch writes the difference. Where that is not possible, the user must accept what remains.
 
 // Resend is a sink that the batch after the migration brings in line with its query.
 type Resend struct {
@@ -95,7 +95,7 @@ func (r *resolver) compareSinks() {
 	}
 }
 
-// followSharedTables also refills the unchanged sinks that share a table with a refilled one. That one may delete a row
+// followSharedTables also fills the unchanged sinks that share a table with a filled one. That one may delete a row
 // which they still have, and the row stays only if they write it in the same batch.
 func (r *resolver) followSharedTables() {
 	invalidated := r.invalidated() // these need a decision of their own
@@ -116,10 +116,10 @@ func (r *resolver) rezoned(sink string) bool {
 	return r.was.SinkForms[sink].ZoneInUse() != r.is.SinkForms[sink].ZoneInUse()
 }
 
-// reword replaces the differences for which the state of a sink must be refilled by one that speaks of the sink.
+// reword replaces the differences for which the state of a sink must be filled by one that speaks of the sink.
 func (r *resolver) reword(s *plan.QuerySink) {
-	needsRefill := func(d Difference) bool { return d.Kind == State && d.Name == s.State && d.Need == Rebuild }
-	i := slices.IndexFunc(r.out.Differences, needsRefill)
+	needsFill := func(d Difference) bool { return d.Kind == State && d.Name == s.State && d.Need == Rebuild }
+	i := slices.IndexFunc(r.out.Differences, needsFill)
 	if i < 0 {
 		return
 	}
@@ -131,7 +131,7 @@ func (r *resolver) reword(s *plan.QuerySink) {
 	if was := r.was.Sink(s.Name); was != nil && was.Query == s.Query && r.rezoned(s.Name) {
 		d.Aspect = "it converts its times in another zone"
 	}
-	r.out.Differences = slices.Insert(slices.DeleteFunc(r.out.Differences, needsRefill), i, d)
+	r.out.Differences = slices.Insert(slices.DeleteFunc(r.out.Differences, needsFill), i, d)
 }
 
 // written returns Resend.Written. deletable is false if the state holds rows that the sink could no longer delete.
@@ -173,7 +173,7 @@ func Holding(c state.Column) func(state.Column) bool {
 
 func (r *resolver) resend() {
 	for _, s := range r.is.Sinks {
-		if slices.Contains(r.out.Refill, s.State) {
+		if slices.Contains(r.out.Filled, s.State) {
 			resend := Resend{QuerySink: s}
 			resend.Written, _ = r.written(&s)
 			was, sameName := r.was.State(s.State), func(a, b state.Column) bool { return a.Name == b.Name }

@@ -18,7 +18,7 @@ func Suggest(was, is plan.Definition, stored []state.Schema, given Decisions) De
 		switch {
 		case err == nil && len(r.Open) == 0:
 			return s.shortened(d, given)
-		case err == nil && (s.addRename(&d, r) || s.addRefills(&d, r)):
+		case err == nil && (s.addRename(&d, r) || s.addFills(&d, r)):
 		default:
 			d.Rebuild, d.Backfill, d.RebuildAll = nil, nil, true
 			return d
@@ -85,8 +85,8 @@ func (s suggester) addRename(d *Decisions, r *Resolution) bool {
 	return false
 }
 
-// addRefills rebuilds or backfills the states of the open differences. It reports whether it has added a decision.
-func (s suggester) addRefills(d *Decisions, r *Resolution) (added bool) {
+// addFills rebuilds or backfills the states of the open differences. It reports whether it has added a decision.
+func (s suggester) addFills(d *Decisions, r *Resolution) (added bool) {
 	for _, open := range r.Open {
 		if open.Kind == Source && open.Need == Rename && !d.Accept { // another source has taken over the positions
 			d.Accept, added = true, true
@@ -119,18 +119,18 @@ func (s suggester) addRefills(d *Decisions, r *Resolution) (added bool) {
 // shortened leaves out the states that are recomputed along with others, and replaces a list of all states with
 // RebuildAll.
 func (s suggester) shortened(d, given Decisions) Decisions {
-	refilled := func() []string {
+	filled := func() []string {
 		if r, err := Resolve(s.was, s.is, s.stored, d); err == nil && len(r.Open) == 0 {
-			return slices.Concat(r.Refill, r.Reindex, r.emptiedStates(&s.is))
+			return slices.Concat(r.Filled, r.Reindex, r.emptiedStates(&s.is))
 		}
 		return nil
 	}
-	want, said := refilled(), slices.Concat(given.Rebuild, given.Backfill)
+	want, said := filled(), slices.Concat(given.Rebuild, given.Backfill)
 	for _, list := range []*[]string{&d.Rebuild, &d.Backfill} {
 		for _, name := range slices.Clone(*list) {
 			before := *list
 			*list = slices.DeleteFunc(slices.Clone(before), func(other string) bool { return other == name })
-			if slices.Contains(said, name) || !slices.Equal(refilled(), want) {
+			if slices.Contains(said, name) || !slices.Equal(filled(), want) {
 				*list = before
 			}
 		}

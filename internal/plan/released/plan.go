@@ -79,8 +79,8 @@ func Of(compiled *plan.Plan) *Plan {
 			return Of(old), err
 		}
 	}
-	if compiled.Deriver != nil {
-		p.Derive = func(states []string) *Plan { return Of(compiled.Deriver.States(states)) }
+	if compiled.FillPlanner != nil {
+		p.Derive = func(states []string) *Plan { return Of(compiled.FillPlanner.States(states)) }
 	}
 	return p
 }

@@ -101,14 +101,14 @@ func TestRemovedQueriesAndParallelismReachTheEngine(t *testing.T) {
 	}
 }
 
-// namingDeriver returns plans that are named after the first state.
-type namingDeriver struct{ plan.Deriver }
+// namingPlanner returns plans that are named after the first state.
+type namingPlanner struct{ plan.FillPlanner }
 
-func (namingDeriver) States(names []string) *plan.Plan { return &plan.Plan{Name: names[0]} }
+func (namingPlanner) States(names []string) *plan.Plan { return &plan.Plan{Name: names[0]} }
 
 func TestAPlanStillDerivesOtherPlans(t *testing.T) {
 	original := sample()
-	original.Deriver = namingDeriver{}
+	original.FillPlanner = namingPlanner{}
 	affects := func(plan.Stored) ([]string, error) { return []string{"initial"}, nil }
 	original.Correct(plan.Correction{Name: plan.Retractions, Affects: affects})
 	original.Compiler = func(c plan.Choices) (*plan.Plan, error) {

@@ -138,6 +138,6 @@ func (c *Change) isRecomputable(view string) bool {
 			states = append(states, s.Schema.Name)
 		}
 	}
-	inputs, ok := c.Plan.Deriver.Inputs(c.Was.Logical, states)
+	inputs, ok := c.Plan.FillPlanner.Inputs(c.Was.Logical, states)
 	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !plandiff.IsTable(&c.Was, name) })
 }

@@ -184,33 +184,33 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 	return all
 }
 
-// DerivedStates returns the states to fill, if they can be computed from states that the migration leaves as they are. It
+// FilledFromStored returns the states to fill, if they can be computed from states that the migration leaves as they are. It
 // returns nil if the recorded batches must be run instead.
-func DerivedStates(p *plan.Plan, r *plandiff.Resolution) []string {
-	if !isDerivable(p, r) {
+func FilledFromStored(p *plan.Plan, r *plandiff.Resolution) []string {
+	if !canFillFromStored(p, r) {
 		return nil
 	}
 	available := func(name string) bool { return r.Keeps(name) || r.Unread(name) }
 	// An operator that only a new stream feeds cannot be computed from states, but it has no rows yet.
-	for _, states := range [][]string{r.Refill, slices.DeleteFunc(slices.Clone(r.Refill), r.Unread)} {
-		if derive(p, states, available) != nil {
+	for _, states := range [][]string{r.Filled, slices.DeleteFunc(slices.Clone(r.Filled), r.Unread)} {
+		if planFill(p, states, available) != nil {
 			return states
 		}
 	}
 	return nil
 }
 
-// isDerivable reports whether the stored states keep their names, their layouts and their event times.
-func isDerivable(p *plan.Plan, r *plandiff.Resolution) bool {
+// canFillFromStored reports whether the stored states keep their names, their layouts and their event times.
+func canFillFromStored(p *plan.Plan, r *plandiff.Resolution) bool {
 	moves := func(s plandiff.Step) bool {
 		return s.Action == plandiff.ActionRename || s.Difference != nil && s.Difference.Order != nil
 	}
-	return p.Deriver != nil && len(r.Retimed) == 0 && !slices.ContainsFunc(r.Steps, moves)
+	return p.FillPlanner != nil && len(r.Retimed) == 0 && !slices.ContainsFunc(r.Steps, moves)
 }
 
-// derive returns the plan that computes some states from others that are available, or nil if there is none.
-func derive(p *plan.Plan, states []string, available func(name string) bool) *plan.Plan {
-	d := p.Deriver.States(states)
+// planFill returns the plan that computes some states from others that are available, or nil if there is none.
+func planFill(p *plan.Plan, states []string, available func(name string) bool) *plan.Plan {
+	d := p.FillPlanner.States(states)
 	if d == nil || slices.ContainsFunc(d.Sources, func(s *plan.Source) bool { return !available(s.ID) }) {
 		return nil
 	}
@@ -219,7 +219,7 @@ func derive(p *plan.Plan, states []string, available func(name string) bool) *pl
 
 // NeedsInput reports whether a migration has to read the sources again.
 func (c *Change) NeedsInput(r *plandiff.Resolution) bool {
-	return len(r.Refill) > 0 && DerivedStates(c.Plan, r) == nil && c.Rereading(r) == nil
+	return len(r.Filled) > 0 && FilledFromStored(c.Plan, r) == nil && c.TableCorrection(r) == nil
 }
 
 // Wording returns what describes the change to users.
@@ -243,21 +243,21 @@ func (c *Change) Unreplayable(why string, given plandiff.Decisions) error {
 
 // suggest adds to the given decisions those that settle the change, and reports whether the migration then reads the
 // sources again. ok is false if no decisions settle it.
-func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, rereads, ok bool) {
+func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, needsInput, ok bool) {
 	is, stored := Of(c.Plan), c.WithAbsentCopies()
 	d := plandiff.Suggest(c.Was, is, stored, given)
 	r, err := plandiff.Resolve(c.Was, is, stored, d)
 	if err != nil || len(r.Open) > 0 {
 		return d, false, false
 	}
-	rereads = c.NeedsInput(r)
-	if rereads && c.Trimmed && !d.FromInput {
+	needsInput = c.NeedsInput(r)
+	if needsInput && c.Trimmed && !d.FromInput {
 		d.FromInput = true
 		if len(is.Replicas) > 0 { // those are then copied again, which concerns all their readers
 			d = plandiff.Suggest(c.Was, is, stored, d)
 		}
 	}
-	return d, rereads, true
+	return d, needsInput, true
 }
 
 func (c *Change) refuse(cause error, given plandiff.Decisions) error {
@@ -272,14 +272,14 @@ func (c *Change) remedy(given plandiff.Decisions) string {
 		return "run `tridentd migrate FILE`, which fills what is new or changed; to have each start do that, add " +
 			"`SET migration.auto = true;`"
 	}
-	d, rereads, ok := c.suggest(given)
+	d, needsInput, ok := c.suggest(given)
 	if !ok {
 		return "undo the change, or make it in smaller steps, each with its own migration"
 	}
 	if text := c.remedyByAltering(given, d); text != "" {
 		return text
 	}
-	text := "undo the change, or " + c.spell(d, inputNeeded(d, rereads))
+	text := "undo the change, or " + c.spell(d, inputNeeded(d, needsInput))
 	if !d.Accept && !given.RebuildAll && len(given.Rebuild) == 0 && (d.RebuildAll || len(d.Rebuild) > 0) {
 		replaced := "--rebuild"
 		if d.FromInput {
@@ -300,7 +300,7 @@ func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) string {
 		return ""
 	}
 	given.Accept = true
-	d, rereads, ok := c.suggest(given)
+	d, needsInput, ok := c.suggest(given)
 	r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d)
 	if !ok || err != nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
 		return ""
@@ -311,7 +311,7 @@ func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) string {
 			effects = append(effects, "in "+s.What()+", "+s.Means)
 		}
 	}
-	return "undo the change, or " + c.spell(d, inputNeeded(d, rereads)) + "; " + strings.Join(effects, "; ") +
+	return "undo the change, or " + c.spell(d, inputNeeded(d, needsInput)) + "; " + strings.Join(effects, "; ") +
 		"; to read the input again instead, pass" + flagsOf(new(c.migrationOf(rebuilding)))
 }
 
@@ -333,11 +333,11 @@ func (c *Change) spell(d plandiff.Decisions, note string) string {
 }
 
 // inputNeeded returns the clause that tells which input a suggested migration reads, or "" if it reads none.
-func inputNeeded(d plandiff.Decisions, rereads bool) string {
+func inputNeeded(d plandiff.Decisions, needsInput bool) string {
 	switch {
 	case d.FromInput:
 		return ", which counts only the records that the sources still hold"
-	case rereads:
+	case needsInput:
 		return ", which reads all recorded input again"
 	}
 	return ""

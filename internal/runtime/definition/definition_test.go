@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// fromTable is a plan.Deriver that computes all states from the table t.
-type fromTable struct{ plan.Deriver }
+// fromTable is a plan.FillPlanner that computes all states from the table t.
+type fromTable struct{ plan.FillPlanner }
 
 func (fromTable) States([]string) *plan.Plan {
 	return &plan.Plan{Computation: plan.Computation{Sources: []*plan.Source{{ID: "t"}}}}
@@ -28,7 +28,7 @@ type views map[string]string
 // plan returns a plan in SQL with the table t and the views.
 func (v views) plan() *plan.Plan {
 	d := &plan.Definition{Roles: plan.Roles{}}
-	p := &plan.Plan{Name: "p", Definition: d, Deriver: fromTable{}}
+	p := &plan.Plan{Name: "p", Definition: d, FillPlanner: fromTable{}}
 	p.Sources = []*plan.Source{{ID: "t"}}
 	p.SQLColumns = map[string][]plan.SQLColumn{"t": nil}
 	add := func(name, step string, companion plan.Role) {
@@ -129,7 +129,7 @@ func TestSuggestedFlagsAreQuotedAndUnambiguous(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	r := c.settled(plandiff.Decisions{Rebuild: []string{"public.all"}})
-	if r == nil || !slices.Equal(r.Refill, []string{"all", "all.copies"}) {
+	if r == nil || !slices.Equal(r.Filled, []string{"all", "all.copies"}) {
 		t.Errorf("--rebuild public.all gives %+v", r)
 	}
 }

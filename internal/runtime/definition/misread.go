@@ -68,7 +68,7 @@ func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txs
 	if err != nil {
 		return false, err
 	}
-	reread := m.NewRereader()
+	correct := m.NewCorrector()
 	for _, s := range schemas {
 		isMirror := plan.StoredIdentity(s) == plan.Identity{Role: plan.RoleMirror, Owner: m.Source}
 		if s.Name != m.Source && !isMirror {
@@ -78,7 +78,7 @@ func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txs
 			if err != nil {
 				return false, err
 			}
-			if hasWrongValue(m, reread, s.Key, row.Key, value.ViewKey) || hasWrongValue(m, reread, s.Values, row.Value, value.ViewBinary) {
+			if hasWrongValue(m, correct, s.Key, row.Key, value.ViewKey) || hasWrongValue(m, correct, s.Values, row.Value, value.ViewBinary) {
 				return true, nil
 			}
 		}
@@ -88,7 +88,7 @@ func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txs
 
 // hasWrongValue checks the key or the values of a row. A corrupt one counts as wrong, and the migration reports it.
 func hasWrongValue(
-	m *plan.Misread, reread plan.Rereader, columns []state.Column, b []byte, decode func([]byte) (value.Value, []byte, error),
+	m *plan.Misread, correct plan.Corrector, columns []state.Column, b []byte, decode func([]byte) (value.Value, []byte, error),
 ) bool {
 	for _, c := range columns {
 		v, rest, err := decode(b)
@@ -99,7 +99,7 @@ func hasWrongValue(
 		if !slices.Contains(m.Columns, c.Name) {
 			continue
 		}
-		if _, verdict := reread(c.Name, v); verdict != plan.Right {
+		if _, verdict := correct(c.Name, v); verdict != plan.Right {
 			return true
 		}
 	}
@@ -144,7 +144,7 @@ func (c *Change) KeepingMisread(r *plandiff.Resolution) (*plan.Plan, error) {
 		undecided := slices.ContainsFunc(r.Open, func(d plandiff.Difference) bool {
 			return d.Name == m.Source && d.Aspect == plan.MisreadSetting.Name
 		})
-		if m.Table && !slices.Contains(r.Refill, m.Source) || !m.Table && undecided {
+		if m.Table && !slices.Contains(r.Filled, m.Source) || !m.Table && undecided {
 			choices.Outdated = append(choices.Outdated, plan.OutdatedSource(m.Source))
 		}
 	}
@@ -161,41 +161,41 @@ func (c *Change) MisreadNotes() (notes []plandiff.LedgerStep) {
 	return notes
 }
 
-// Rereading is a way to refill states that needs no input: outdated tables are corrected from their own rows, and the
+// TableCorrection is a way to fill states that needs no input: outdated tables are corrected from their own rows, and the
 // other states are computed from the tables.
-type Rereading struct {
+type TableCorrection struct {
 	Tables []*plan.Misread
-	// Derivation computes the other states; nil if there are none.
-	Derivation *plan.Plan
+	// Rest computes the other states; nil if there are none.
+	Rest *plan.Plan
 
 	roles plan.Roles
 }
 
 // Covers reports whether a state is one of the tables, or belongs to one. r may be nil.
-func (r *Rereading) Covers(name string) bool {
+func (r *TableCorrection) Covers(name string) bool {
 	return r != nil && slices.ContainsFunc(r.Tables, func(m *plan.Misread) bool { return m.Source == r.roles.Owner(name) })
 }
 
-// Rereading returns nil unless a resolution refills an outdated table and can do without the input.
-func (c *Change) Rereading(r *plandiff.Resolution) *Rereading {
-	way := &Rereading{roles: r.Roles}
+// TableCorrection returns nil unless a resolution fills an outdated table and can do without the input.
+func (c *Change) TableCorrection(r *plandiff.Resolution) *TableCorrection {
+	way := &TableCorrection{roles: r.Roles}
 	for _, m := range c.Misread {
 		changed := func(d plandiff.Difference) bool {
 			return r.Roles.Owner(d.Name) == m.Source && d.Need != plandiff.Nothing && d.Aspect != plan.MisreadSetting.Name
 		}
-		if m.Table && slices.Contains(r.Refill, m.Source) && !slices.ContainsFunc(r.Differences, changed) {
+		if m.Table && slices.Contains(r.Filled, m.Source) && !slices.ContainsFunc(r.Differences, changed) {
 			way.Tables = append(way.Tables, m)
 		}
 	}
-	if len(way.Tables) == 0 || !isDerivable(c.Plan, r) {
+	if len(way.Tables) == 0 || !canFillFromStored(c.Plan, r) {
 		return nil
 	}
-	others := slices.DeleteFunc(slices.Clone(r.Refill), way.Covers)
+	others := slices.DeleteFunc(slices.Clone(r.Filled), way.Covers)
 	if len(others) == 0 {
 		return way
 	}
-	way.Derivation = derive(c.Plan, others, func(name string) bool { return r.Keeps(name) || way.Covers(name) })
-	if way.Derivation == nil {
+	way.Rest = planFill(c.Plan, others, func(name string) bool { return r.Keeps(name) || way.Covers(name) })
+	if way.Rest == nil {
 		return nil
 	}
 	return way

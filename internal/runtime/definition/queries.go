@@ -112,8 +112,8 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {
 	if corrected.Plan, err = c.keepingCurrentQueries(nil); err != nil {
 		return err
 	}
-	d, rereads, _ := corrected.suggest(plandiff.Decisions{})
-	remedy := "stop the pipeline and run tridentd migrate with" + flagsOf(new(c.migrationOf(d))) + inputNeeded(d, rereads)
+	d, needsInput, _ := corrected.suggest(plandiff.Decisions{})
+	remedy := "stop the pipeline and run tridentd migrate with" + flagsOf(new(c.migrationOf(d))) + inputNeeded(d, needsInput)
 	log.Warn("this release corrects the results of stored queries; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(slices.Compact(corrections), ", "), "queries", strings.Join(queries, ", "),
 		"remedy", remedy)

@@ -14,10 +14,10 @@ func recordKeysOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, err
 	return KeepingUncheckedKeys(ctx, db, p, nil, nil)
 }
 
-// KeepingUncheckedKeys is recordKeysOn for a migration. reread lists the states that it computes from the input, and
+// KeepingUncheckedKeys is recordKeysOn for a migration. filled lists the states that it computes from the input, and
 // oldNames maps the new name of each renamed source to its old one.
 func KeepingUncheckedKeys(
-	ctx context.Context, db Reader, p *plan.Plan, reread []string, oldNames map[string]string,
+	ctx context.Context, db Reader, p *plan.Plan, filled []string, oldNames map[string]string,
 ) (*plan.Plan, error) {
 	if p.Definition == nil || !slices.ContainsFunc(p.Definition.Sources, plan.ChecksKeys) {
 		return p, nil
@@ -33,7 +33,7 @@ func KeepingUncheckedKeys(
 	choices := p.Choices
 	for _, is := range p.Definition.Sources {
 		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[is.Name], is.Name))
-		if feeds && plan.ChecksKeys(is) && !plan.ChecksKeys(old) && !slices.Contains(reread, is.Name) {
+		if feeds && plan.ChecksKeys(is) && !plan.ChecksKeys(old) && !slices.Contains(filled, is.Name) {
 			choices.Outdated = append(slices.Clip(choices.Outdated), plan.UncheckedKeys(is.Name))
 		}
 	}
@@ -42,12 +42,12 @@ func KeepingUncheckedKeys(
 
 // RebuiltWithTombstones returns what must be rebuilt along with the given states, which are computed from the input. A
 // table that treats old tombstones differently now gets other rows, and so does all that is computed from it.
-func (c *Change) RebuiltWithTombstones(reread []string) []string {
+func (c *Change) RebuiltWithTombstones(filled []string) []string {
 	var sources []string
 	for _, is := range c.Is.Sources {
 		old, feeds := stored{definition: c.Was}.Source(is.Name)
 		mayDiffer := plan.ChecksKeys(is) && !plan.ChecksKeys(old) || is.Setting(plan.DeclaredKeys) != ""
-		if feeds && mayDiffer && slices.Contains(reread, is.Name) {
+		if feeds && mayDiffer && slices.Contains(filled, is.Name) {
 			sources = append(sources, plan.OutdatedSource(is.Name))
 		}
 	}

@@ -65,7 +65,7 @@ func unmarkedSplit(ctx context.Context, snap *pebblestate.Snapshot, was *plan.De
 // SplitAfter returns the states that are still split after a migration, by their new names.
 func (c *Change) SplitAfter(r *plandiff.Resolution) (split []string) {
 	for _, old := range c.Was.Split {
-		if name := r.NewName(old); r.OldName(name) == old && !slices.Contains(r.Refill, name) {
+		if name := r.NewName(old); r.OldName(name) == old && !slices.Contains(r.Filled, name) {
 			split = append(split, name)
 		}
 	}
@@ -83,9 +83,9 @@ func WarnOfSplit(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger)
 		return nil
 	}
 	wrong := withDownstream(c.Is, &c.Was, used)
-	d, rereads, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
+	d, needsInput, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
 	log.Warn("some results are wrong until they are rebuilt: after a change of the pipeline, a cluster of an earlier release "+
 		"continued them without their earlier rows",
-		"results", strings.Join(wrong, ", "), "remedy", c.spell(d, inputNeeded(d, rereads)))
+		"results", strings.Join(wrong, ", "), "remedy", c.spell(d, inputNeeded(d, needsInput)))
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Operators computes the states of a plan from a plan.Deriver.
+// Operators computes the states of a plan from a plan.FillPlanner.
 type Operators struct {
 	feeder    *feeder
 	plan      *plan.Plan

@@ -22,7 +22,7 @@ type Tables struct {
 // NewTables returns the step for the named sources of a pipeline.
 func NewTables(ctx context.Context, env *Env, pipeline *plan.Plan, sources []string) (_ *Tables, err error) {
 	t := &Tables{sourceAt: map[string]int{}}
-	p := pipeline.Deriver.Tables(sources)
+	p := pipeline.FillPlanner.Tables(sources)
 	p.Name = pipeline.Name
 	for i, s := range p.Sources {
 		t.sourceAt[s.ID] = i

@@ -30,8 +30,8 @@ type Edits struct {
 	Drop            []string              // states
 	Rename, Sources map[string]string
 	Schemas         []state.Schema // of kept states that are described otherwise
-	// Refill lists the states that are computed again, with their timers and windows.
-	Refill []state.Schema
+	// Filled lists the states that are computed again, with their timers and windows.
+	Filled []state.Schema
 	// Resend has those of them, by name, whose rows the next batch sends to a sink.
 	Resend map[string]Resend
 	// Private names the states of which the ledger entry has no digest.
@@ -46,9 +46,9 @@ type Edits struct {
 	Reindex []Reindexed
 	// Begin lists the new states that are created without rows, so that they can be read before the next batch.
 	Begin []state.Schema
-	// Staged has the new rows for Refill, Reorder, Alter and Reindex, as of the last txid.
+	// Staged has the new rows for Filled, Reorder, Alter and Reindex, as of the last txid.
 	Staged []fill.StagedState
-	// Digests gives the ledger entry the digests of the states of Refill, which takes a scan of them.
+	// Digests gives the ledger entry the digests of the states of Filled, which takes a scan of them.
 	Digests bool
 	Build   string
 	Now     time.Time
@@ -143,7 +143,7 @@ func entryTime(now time.Time, head *txstate.Snapshot) time.Time {
 }
 
 // describeImport keeps what the states are like under the plan of the import that the ledger begins with, if that plan has never
-// run: a later refill must know the columns of the imported rows.
+// run: a later fill must know the columns of the imported rows.
 func describeImport(ctx context.Context, db *pebblestate.DB) error {
 	for e, err := range db.Store().Entries(ctx, 1, 1) {
 		if err != nil || e.Imported == "" {
@@ -161,8 +161,8 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// retime gives e the refill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
-// refill's event times.
+// retime gives e the fill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
+// fill's event times.
 func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
 	if m.Replayed == nil {
 		return nil, nil
@@ -176,7 +176,7 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 	for _, w := range e.Watermarks {
 		stays[w.Source] = true
 	}
-	// The resets of a refill carry no watermarks on.
+	// The resets of a fill carry no watermarks on.
 	for txid, reset := from.Txid, true; txid > 0 && reset; txid-- {
 		for last, err := range m.Replayed.Store().Entries(ctx, txid, txid) {
 			if err != nil {
@@ -223,8 +223,8 @@ func checkSettled(snap *txstate.Snapshot) error {
 	return e
 }
 
-func (m *Edits) refills(name string) bool {
-	return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
+func (m *Edits) fills(name string) bool {
+	return slices.ContainsFunc(m.Filled, func(s state.Schema) bool { return s.Name == name })
 }
 
 // stagedIn returns the store that has the new rows of a state, or nil.

@@ -41,12 +41,12 @@ func keptFrom(r *plandiff.Resolution, name string) (old string, kept bool) {
 	for i := range r.Steps {
 		switch s := &r.Steps[i]; {
 		case s.Action == plandiff.ActionRename && s.Name == name:
-			return s.Old, !slices.Contains(r.Refill, name)
+			return s.Old, !slices.Contains(r.Filled, name)
 		case s.Action == plandiff.ActionRename && s.Old == name, s.Action == plandiff.ActionDrop && s.Name == name:
 			kept = false
 		}
 	}
-	return old, kept && !slices.Contains(r.Refill, name)
+	return old, kept && !slices.Contains(r.Filled, name)
 }
 
 // mayHaveCells reports whether a state is empty or has a row with these kinds of cells, in any order. One row is enough,

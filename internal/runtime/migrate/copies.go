@@ -20,26 +20,26 @@ import (
 //
 //   - If the operator keeps its rows while its steps or the rows of its producers change, the copy is first computed from
 //     the stored results of the producers, with the previous plan.
-//   - If it is refilled from the recorded batches while a producer keeps its rows, it takes the copy from the refill.
+//   - If it is filled from the recorded batches while a producer keeps its rows, it takes the copy from the fill.
 //
-// Any other operator that is refilled loses its copy.
+// Any other operator that is filled loses its copy.
 
 // copyEdits is what a migration does about copies.
 type copyEdits struct {
-	write    *plan.Plan     // computes the copies to write; nil if there are none
-	written  []state.Schema // as they are before the migration
-	refilled []state.Schema
-	dropped  []string // by their names before the migration
+	write   *plan.Plan     // computes the copies to write; nil if there are none
+	written []state.Schema // as they are before the migration
+	filled  []state.Schema
+	dropped []string // by their names before the migration
 }
 
 // copyPlanner decides the copyEdits of a resolution.
 type copyPlanner struct {
-	plan     *plan.Plan
-	was      *plan.Definition
-	holds    func(name string) bool // of the store
-	r        *plandiff.Resolution
-	derived  bool // the states to refill are computed from stored ones
-	imported bool // the ledger begins with imported rows
+	plan       *plan.Plan
+	was        *plan.Definition
+	holds      func(name string) bool // of the store
+	r          *plandiff.Resolution
+	fromStored bool // the states to fill are computed from stored ones
+	imported   bool // the ledger begins with imported rows
 }
 
 // edits returns the edits, and adds a step to the resolution for each copy that is written.
@@ -48,17 +48,17 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 	for _, c := range p.copies() {
 		name, old := c.Schema.Name, p.r.OldName(c.Schema.Name)
 		switch {
-		case slices.Contains(p.r.Refill, name):
+		case slices.Contains(p.r.Filled, name):
 			if c.Needed != "" {
 				continue // it is one of the plan's states
 			}
-			if !p.derived && (p.imported || slices.ContainsFunc(c.Producers, func(s string) bool { return !p.refills(s) })) {
-				e.refilled = append(e.refilled, c.Schema)
+			if !p.fromStored && (p.imported || slices.ContainsFunc(c.Producers, func(s string) bool { return !p.fills(s) })) {
+				e.filled = append(e.filled, c.Schema)
 			} else if p.holds(old) {
 				e.dropped = append(e.dropped, old)
 			}
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
-		case p.was.Producers[old] == nil || p.plan.Deriver == nil:
+		case p.was.Producers[old] == nil || p.plan.FillPlanner == nil:
 			owner := p.r.Roles.Owner(name)
 			return e, usage.Errorf("%s cannot keep its rows: it has no copy of the rows that it has received, and the "+
 				"steps that it received them through are not known any more: add --rebuild %s", phrase.State(owner), owner)
@@ -73,7 +73,7 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 	if len(names) == 0 {
 		return e, nil
 	}
-	if e.write, err = p.plan.Deriver.Copies(p.was.Logical, names); err != nil {
+	if e.write, err = p.plan.FillPlanner.Copies(p.was.Logical, names); err != nil {
 		owner := p.r.Roles.Owner(names[0])
 		return e, usage.Errorf("the previous pipeline cannot compute the rows that %s has received: %v: "+
 			"register the functions that it called, or add --rebuild %s", phrase.State(owner), err, owner)
@@ -101,10 +101,10 @@ func (p *copyPlanner) copies() []plan.Copy {
 	return all
 }
 
-func (p *copyPlanner) refills(name string) bool { return slices.Contains(p.r.Refill, name) }
+func (p *copyPlanner) fills(name string) bool { return slices.Contains(p.r.Filled, name) }
 
 // stays reports whether a state has its stored rows after the migration.
-func (p *copyPlanner) stays(name string) bool { return p.holds(p.r.OldName(name)) && !p.refills(name) }
+func (p *copyPlanner) stays(name string) bool { return p.holds(p.r.OldName(name)) && !p.fills(name) }
 
 // disturbs reports whether an operator that keeps its rows could not recompute its retractions after the migration.
 func (p *copyPlanner) disturbs(c plan.Copy) bool {

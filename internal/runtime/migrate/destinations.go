@@ -220,7 +220,7 @@ func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err e
 func (r *resolution) followSink(is *plan.QuerySink, written, now batch.Txid) {
 	was, h := r.change.Was.Sink(is.Name), r.histories[is.Name]
 	switch {
-	case was == nil && is.Upserts && slices.Contains(r.Refill, is.State): // it returns, perhaps to another destination
+	case was == nil && is.Upserts && slices.Contains(r.Filled, is.State): // it returns, perhaps to another destination
 		h.MovedAt = now
 	case was != nil && was.Destination != is.Destination:
 		if written > h.MovedAt && !slices.Contains(h.Left, was.Destination) {

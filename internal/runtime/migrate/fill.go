@@ -92,7 +92,7 @@ func (f *filling) inputOf(name string) fill.Input {
 
 // followsBatches reports whether the steps can catch up with batches. The others are for rare decisions of the user.
 func (f *filling) followsBatches() bool {
-	return !f.o.FromInput && f.r.rereading == nil && f.r.copies.write == nil && len(f.edits.Reorder) == 0
+	return !f.o.FromInput && f.r.correction == nil && f.r.copies.write == nil && len(f.edits.Reorder) == 0
 }
 
 // addSteps adds the steps for all edits, after any that copy tables from a database.
@@ -107,12 +107,12 @@ func (f *filling) addSteps(ctx context.Context) error {
 
 func (f *filling) addComputation(ctx context.Context) error {
 	switch {
-	case len(f.edits.Refill) == 0:
+	case len(f.edits.Filled) == 0:
 		return nil
-	case f.r.rereading != nil:
-		return f.addRereading(ctx)
-	case f.r.derived:
-		return f.addDerivation(ctx)
+	case f.r.correction != nil:
+		return f.addTableCorrection(ctx)
+	case f.r.fromStored:
+		return f.addFromStored(ctx)
 	}
 	return f.addReplay(ctx)
 }

@@ -18,7 +18,7 @@ func (f *filling) addReplay(ctx context.Context) error {
 		return err
 	}
 	f.steps = append(f.steps, replay)
-	f.provide(db, f.edits.Refill...)
+	f.provide(db, f.edits.Filled...)
 	f.edits.Replayed = db
 	return nil
 }
@@ -46,7 +46,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	f.closers = append(f.closers, closerFunc(stop))
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
-	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Refilling{
+	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
 	})

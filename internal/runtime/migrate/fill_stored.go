@@ -16,21 +16,21 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// addDerivation adds the step that fills states from stored rows.
-func (f *filling) addDerivation(ctx context.Context) error {
-	states := definition.DerivedStates(f.Plan, f.r.Resolution)
+// addFromStored adds the step that fills states from stored rows.
+func (f *filling) addFromStored(ctx context.Context) error {
+	states := definition.FilledFromStored(f.Plan, f.r.Resolution)
 	var d *plan.Plan
 	var tolerated []plan.Tolerated
 	if f.Plan.IsSQL() && stopsAtFailures(f.Plan) {
-		d, tolerated = f.Plan.Deriver.Tolerant(states)
+		d, tolerated = f.Plan.FillPlanner.Tolerant(states)
 	} else {
-		d = f.Plan.Deriver.States(states)
+		d = f.Plan.FillPlanner.States(states)
 	}
 	db, err := f.addOperators(ctx, withPoliciesOf(f.Plan, d), f.inputOf)
 	if err != nil {
 		return err
 	}
-	f.provide(db, f.edits.Refill...)
+	f.provide(db, f.edits.Filled...)
 	f.steps = append(f.steps, func(ctx context.Context, last bool) error {
 		if !last {
 			return nil
@@ -40,7 +40,7 @@ func (f *filling) addDerivation(ctx context.Context) error {
 	return nil
 }
 
-// addOperators adds the step that runs a plan of a plan.Deriver, and returns the store of its results.
+// addOperators adds the step that runs a plan of a plan.FillPlanner, and returns the store of its results.
 func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(string) fill.Input) (*pebblestate.DB, error) {
 	operators, err := fill.NewOperators(ctx, &f.env, d, f.subject(), inputOf)
 	if err != nil {
@@ -60,7 +60,7 @@ func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(s
 // subject names what is filled, as the pipeline's file does.
 func (f *filling) subject() string {
 	var names []string
-	for _, name := range f.r.Refill {
+	for _, name := range f.r.Filled {
 		if f.r.Roles.Is(name, plan.RoleNamed) {
 			names = append(names, name)
 		}
@@ -107,7 +107,7 @@ func (f *filling) adviseTwoSteps(err error) {
 		return
 	}
 	is := &f.r.change.Is
-	for _, name := range f.r.Refill {
+	for _, name := range f.r.Filled {
 		for _, source := range is.SourcesOf(is.State(name).Paths) {
 			known := slices.ContainsFunc(f.r.change.Was.Sources, func(was plan.Part) bool { return was.Name == source })
 			if !known && !f.r.isCopied(source) {
@@ -122,7 +122,7 @@ func stopsAtFailures(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
 }
 
-// withPoliciesOf gives a derivation the name and the policies for bad rows of its pipeline.
+// withPoliciesOf gives the plan of a fill the name and the policies for bad rows of its pipeline.
 func withPoliciesOf(pl, d *plan.Plan) *plan.Plan {
 	// A row that a step fails on stops the migration if it would stop a run. Otherwise it is left out.
 	onBad := plan.Skip
@@ -142,11 +142,11 @@ func withPoliciesOf(pl, d *plan.Plan) *plan.Plan {
 	return d
 }
 
-// explain words the error of a derivation as the pipeline's file does. It removes the txid and the offset, which are
+// explain words the error of a fill as the pipeline's file does. It removes the txid and the offset, which are
 // not the pipeline's.
 func (m *migration) explain(err error) error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
-		e.Partition.Topic = "" // the sources of a derivation are the pipeline's stages
+		e.Partition.Topic = "" // the sources of a fill are the pipeline's stages
 		if x := m.Plan.Outline.InternalOf(e.Partition.Source); x != nil {
 			e.Partition.Source = x.Name
 		}

@@ -48,7 +48,7 @@ type uncopiedError struct {
 
 func (e *uncopiedError) Unwrap() error { return e.error }
 
-// uncopied returns the tables that a derivation reads, and that wait for a copy.
+// uncopied returns the tables that a fill reads, and that wait for a copy.
 func (f *filling) uncopied(d *plan.Plan) (sources []*plan.Received) {
 	for _, s := range f.Plan.Sources {
 		if s.Received == nil || f.r.isCopied(s.ID) {
@@ -105,9 +105,9 @@ func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 	for _, name := range readers {
 		r.alsoFill(name)
 	}
-	derived := definition.DerivedStates(f.Plan, r.Resolution)
-	r.derived = derived != nil
-	lacksReader := slices.ContainsFunc(readers, func(name string) bool { return !slices.Contains(derived, name) })
+	fromStored := definition.FilledFromStored(f.Plan, r.Resolution)
+	r.fromStored = fromStored != nil
+	lacksReader := slices.ContainsFunc(readers, func(name string) bool { return !slices.Contains(fromStored, name) })
 	onlyAppends := slices.ContainsFunc(r.change.Is.Sinks, func(s plan.QuerySink) bool {
 		return s.State == "" && slices.ContainsFunc(s.Sources, r.isCopied)
 	})
@@ -126,10 +126,10 @@ func (r *resolution) isCopied(source string) bool {
 
 // alsoFill adds a state to those that are filled, with its indexes and its sink. It does not write to shared slices.
 func (r *resolution) alsoFill(name string) {
-	if slices.Contains(r.Refill, name) {
+	if slices.Contains(r.Filled, name) {
 		return
 	}
-	r.Refill = append(slices.Clip(r.Refill), name)
+	r.Filled = append(slices.Clip(r.Filled), name)
 	for _, s := range r.change.Is.States {
 		if s.IndexOf == name && !slices.Contains(r.Reindex, s.Schema.Name) {
 			r.Reindex = append(slices.Clip(r.Reindex), s.Schema.Name)

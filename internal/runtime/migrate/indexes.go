@@ -41,11 +41,11 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 		leaving = append(leaving, f.indexRows(f.was, index.Name, name))
 	}
 	for _, old := range slices.Sorted(maps.Keys(f.Rename)) {
-		if name := f.Rename[old]; !f.refills(name) {
+		if name := f.Rename[old]; !f.fills(name) {
 			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
 		}
 	}
-	entering := concat(concat(renamed...), f.refilledIndexRows(index.Name))
+	entering := concat(concat(renamed...), f.filledIndexRows(index.Name))
 	err = eachRow(concat(leaving...), add(state.Delete))
 	if err == nil {
 		err = eachRow(entering, add(state.Set))
@@ -60,7 +60,7 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 // leaving lists the names under which an index keeps none of the rows that it has.
 func (f *switchRows) leaving() []string {
 	names := slices.Concat(f.Drop, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
-	for _, s := range f.Refill {
+	for _, s := range f.Filled {
 		names = append(names, s.Name)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
@@ -80,13 +80,13 @@ func underName(source rows, old, name string) rows {
 	})
 }
 
-// refilledIndexRows yields the rows that an index has for the refilled states.
-func (f *switchRows) refilledIndexRows(index string) rows {
+// filledIndexRows yields the rows that an index has for the filled states.
+func (f *switchRows) filledIndexRows(index string) rows {
 	var parts []rows
-	for _, s := range f.Refill {
+	for _, s := range f.Filled {
 		parts = append(parts, f.indexRows(f.from(s.Name), index, s.Name))
 		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
-			parts = append(parts, timersAtOnce(s.Name, f.refilled(s.Name)))
+			parts = append(parts, timersAtOnce(s.Name, f.filledRows(s.Name)))
 		}
 	}
 	return concat(parts...)

@@ -236,7 +236,7 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	if err != nil || len(edits.Did) == 0 {
 		return result, r, edits, err
 	}
-	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Refill)
+	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Filled)
 	edits.Did = slices.Concat(edits.Did, notes, r.change.MisreadNotes())
 	return result, r, edits, err
 }
@@ -285,9 +285,9 @@ func (m *migration) edits(r *resolution) Edits {
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
-		Refill: copies.refilled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
+		Filled: copies.filled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
 	}
-	for _, s := range copies.refilled {
+	for _, s := range copies.filled {
 		e.Private[s.Name] = true
 	}
 	if r.declared {
@@ -314,8 +314,8 @@ func (m *migration) edits(r *resolution) Edits {
 		}
 	}
 	for _, s := range schemas {
-		if slices.Contains(r.Refill, s.Name) {
-			e.Refill = append(e.Refill, s)
+		if slices.Contains(r.Filled, s.Name) {
+			e.Filled = append(e.Filled, s)
 		}
 	}
 	for _, s := range is.States {
@@ -351,7 +351,7 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	defer func() { err = errors.Join(err, copied.Close()) }()
 	// The states that keep their rows and their names are converted first, since others may be computed from them.
 	unchanged := func(name string) bool {
-		return r.Keeps(r.Roles.Owner(name)) && len(e.Rename) == 0 && !slices.Contains(r.Refill, name)
+		return r.Keeps(r.Roles.Owner(name)) && len(e.Rename) == 0 && !slices.Contains(r.Filled, name)
 	}
 	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err

@@ -14,37 +14,37 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// This file refills the tables that the correction plan.ColumnTypes has made outdated, and the states after them.
+// This file fills the tables that the correction plan.ColumnTypes has made outdated, and the states after them.
 
-// addRereading corrects the tables, and adds the step that computes the states after them.
-func (f *filling) addRereading(ctx context.Context) error {
-	way := f.r.rereading
+// addTableCorrection corrects the tables, and adds the step that computes the states after them.
+func (f *filling) addTableCorrection(ctx context.Context) error {
+	way := f.r.correction
 	db, err := f.correctedTables(ctx, way)
 	if err != nil {
 		return err
 	}
 	for _, t := range way.Tables {
-		f.provide(db, f.statesOfTable(f.edits.Refill, t.Source)...)
+		f.provide(db, f.statesOfTable(f.edits.Filled, t.Source)...)
 	}
-	if way.Derivation != nil {
-		db, err = f.addOperators(ctx, withPoliciesOf(f.Plan, way.Derivation), f.inputOf)
+	if way.Rest != nil {
+		db, err = f.addOperators(ctx, withPoliciesOf(f.Plan, way.Rest), f.inputOf)
 	} else {
 		db, err = f.stage(ctx)
 	}
-	f.provide(db, f.edits.Refill...)
+	f.provide(db, f.edits.Filled...)
 	return err
 }
 
 // correctedTables returns a store with the tables. They come from their stored rows if these leave no doubt, or if the
 // recorded input is gone. Otherwise they come from that input.
-func (f *filling) correctedTables(ctx context.Context, way *definition.Rereading) (*pebblestate.DB, error) {
+func (f *filling) correctedTables(ctx context.Context, way *definition.TableCorrection) (*pebblestate.DB, error) {
 	db, err := f.stage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var warnings []string
 	for _, t := range way.Tables {
-		left, err := rereadTable(ctx, db, f.db, t, f.statesOfTable(f.edits.Refill, t.Source))
+		left, err := correctTable(ctx, db, f.db, t, f.statesOfTable(f.edits.Filled, t.Source))
 		if err != nil {
 			return nil, err
 		}

@@ -41,7 +41,7 @@ func (r *resolution) lacksHistory(t plan.Replica) bool {
 // fillsFrom reports whether a table's rows flow into a state that is filled.
 func (r *resolution) fillsFrom(t plan.Replica) bool {
 	is := &r.change.Is
-	return slices.ContainsFunc(r.Refill, func(name string) bool {
+	return slices.ContainsFunc(r.Filled, func(name string) bool {
 		return slices.Contains(is.SourcesOf(is.State(name).Paths), t.Source)
 	})
 }
@@ -124,7 +124,7 @@ func (r *resolution) checkLookups() error {
 			continue
 		}
 		readers := sources[slices.IndexFunc(sources, func(s *plan.Source) bool { return s.ID == t.Source })].Received.Readers
-		for _, name := range r.refilledFromInput() {
+		for _, name := range r.filledFromInput() {
 			_, reads := readers[name]
 			if (reads || readers == nil) && plandiff.HasStream(is, is.State(name)) {
 				return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",

@@ -9,12 +9,12 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// refilledFromInput returns the states that the migration computes by reading the input again.
-func (r *resolution) refilledFromInput() []string {
-	if r.derived {
+// filledFromInput returns the states that the migration computes by reading the input again.
+func (r *resolution) filledFromInput() []string {
+	if r.fromStored {
 		return nil
 	}
-	return r.Refill
+	return r.Filled
 }
 
 // oldSourceNames maps the new name of each renamed source to its old one.
@@ -28,7 +28,7 @@ func (r *resolution) oldSourceNames() map[string]string {
 	return names
 }
 
-// followRecordKeys drops, renames and refills the plan.RecordKeysState of each table along with the table. schemas are
+// followRecordKeys drops, renames and fills the plan.RecordKeysState of each table along with the table. schemas are
 // those of the new plan.
 func (m *Edits) followRecordKeys(r *resolution, schemas []state.Schema) {
 	holds := definition.Holds(r.change.Stored)
@@ -41,10 +41,10 @@ func (m *Edits) followRecordKeys(r *resolution, schemas []state.Schema) {
 			m.Rename[old] = name
 		}
 	}
-	for _, table := range r.refilledFromInput() {
+	for _, table := range r.filledFromInput() {
 		name := plan.RecordKeysState(table)
 		if i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name }); i >= 0 {
-			m.Refill = append(m.Refill, schemas[i])
+			m.Filled = append(m.Filled, schemas[i])
 		}
 	}
 }

@@ -62,11 +62,11 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sink.Output {
 	out, def := new(sink.Output), r.change.Is.Sink(s.Name)
 	stops := slices.ContainsFunc(m.Plan.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
-	if def == nil || !def.Upserts || !f.refills(def.State) || !stops || r.awaitsInput(s.Name) {
+	if def == nil || !def.Upserts || !f.fills(def.State) || !stops || r.awaitsInput(s.Name) {
 		return out
 	}
 	out.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {
-		return deliver.Encode(m.Plan, s, def.State, resentChanges(f.refilled(def.State)), yield)
+		return deliver.Encode(m.Plan, s, def.State, resentChanges(f.filledRows(def.State)), yield)
 	})
 	out.Stream.Room = m.memory().Limit / 4
 	return out

@@ -99,7 +99,7 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if _, err := definition.Decode(e.Plan.Definition); err != nil { // so that the new version finds it decoded
 		return err
 	}
-	c.replays.Store(len(r.refilledFromInput()) > 0)
+	c.replays.Store(len(r.filledFromInput()) > 0)
 	if _, err := c.DB.DiscardStaged(); err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (c *Reload) update(now *filling) error {
 	if f.r.copied != nil && !now.fillReaders(f.r.copied, f.r.loaded) {
 		return ErrFillAgain
 	}
-	if !now.followsBatches() || !slices.Equal(now.r.Refill, f.r.Refill) || !slices.Equal(now.r.Reindex, f.r.Reindex) {
+	if !now.followsBatches() || !slices.Equal(now.r.Filled, f.r.Filled) || !slices.Equal(now.r.Reindex, f.r.Reindex) {
 		return ErrFillAgain
 	}
 	now.edits.Staged, now.edits.Replayed = f.edits.Staged, f.edits.Replayed

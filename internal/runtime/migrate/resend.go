@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Resend describes the refill of an operator's state whose keys all get a timer at plan.WakeAtOnce.
+// Resend describes the fill of an operator's state whose keys all get a timer at plan.WakeAtOnce.
 type Resend struct {
 	Deletes bool // the keys and values that the state has had count too
 	// Merge returns the value of a key, given the old and the new one. Either can be nil.
@@ -17,7 +17,7 @@ type Resend struct {
 	FormerKey, NewKey func(val []byte) ([]byte, error)
 }
 
-// oldValue returns the value that a refilled row has had, or nil.
+// oldValue returns the value that a filled row has had, or nil.
 func (f *switchRows) oldValue(r Resend, oldName string, row pebblestate.Row) ([]byte, error) {
 	if r.FormerKey == nil {
 		old, _, err := f.was.Get(f.ctx, oldName, row.Key)
@@ -37,8 +37,8 @@ func (f *switchRows) oldValue(r Resend, oldName string, row pebblestate.Row) ([]
 	return old, nil
 }
 
-// refilled yields the rows that a refilled state gets.
-func (f *switchRows) refilled(name string) rows {
+// filledRows yields the rows that a filled state gets.
+func (f *switchRows) filledRows(name string) rows {
 	if r, resent := f.Resend[name]; resent {
 		return f.merged(r, name)
 	}

@@ -22,21 +22,21 @@ import (
 // resolution is what the decisions make of a change.
 type resolution struct {
 	*plandiff.Resolution
-	change    *definition.Change
-	declared  bool    // the pipeline declares a migration that the store has not applied
-	options   Options // with the decisions of that migration
-	decisions plandiff.Decisions
-	copies    copyEdits
-	rereading *definition.Rereading // nil unless outdated tables are corrected from their rows
-	refusal   error                 // nil unless a difference is open
-	warnings  []string              // about what the change leaves outside the store
+	change     *definition.Change
+	declared   bool    // the pipeline declares a migration that the store has not applied
+	options    Options // with the decisions of that migration
+	decisions  plandiff.Decisions
+	copies     copyEdits
+	correction *definition.TableCorrection // nil unless outdated tables are corrected from their rows
+	refusal    error                       // nil unless a difference is open
+	warnings   []string                    // about what the change leaves outside the store
 	// suspended names the sources whose tables are suspended.
 	suspended []string
 
 	given     []compute.Given             // as Plan.Sinks
 	histories map[string]plan.SinkHistory // of the sinks, after the change
-	// derived says that the refilled states are computed from stored ones, and not from the input.
-	derived bool
+	// fromStored says that the filled states are computed from stored ones, and not from the input.
+	fromStored bool
 	// fetched names the tables that earlier fills have copied. It is set only if the recorded batches are rerun.
 	fetched []string
 	// copied has the tables that the fill copies from a database. loaded says that no batch needs to load them afterwards.
@@ -127,7 +127,7 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 	if err != nil {
 		return nil, err
 	}
-	if more := r.change.RebuiltWithTombstones(r.refilledFromInput()); more != nil && !r.decisions.RebuildAll {
+	if more := r.change.RebuiltWithTombstones(r.filledFromInput()); more != nil && !r.decisions.RebuildAll {
 		o.Rebuild = slices.Concat(o.Rebuild, more)
 		slices.Sort(o.Rebuild)
 		o.Rebuild = slices.Compact(o.Rebuild)
@@ -139,7 +139,7 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 	if err != nil {
 		return nil, err
 	}
-	kept, err = definition.KeepingUncheckedKeys(ctx, db, kept, r.refilledFromInput(), r.oldSourceNames())
+	kept, err = definition.KeepingUncheckedKeys(ctx, db, kept, r.filledFromInput(), r.oldSourceNames())
 	if err != nil || kept == pl {
 		return r, err
 	}
@@ -198,17 +198,17 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		return nil, err
 	}
 	if !o.FromInput {
-		r.rereading = c.Rereading(r.Resolution)
+		r.correction = c.TableCorrection(r.Resolution)
 	}
-	r.derived = r.rereading != nil || !o.FromInput && definition.DerivedStates(pl, r.Resolution) != nil
+	r.fromStored = r.correction != nil || !o.FromInput && definition.FilledFromStored(pl, r.Resolution) != nil
 	copies := copyPlanner{
 		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
-		derived: r.derived,
+		fromStored: r.fromStored,
 	}
-	if copies.derived {
+	if copies.fromStored {
 		for i, s := range r.Steps {
 			if s.Action == plandiff.ActionRebuild || s.Action == plandiff.ActionBackfill {
-				r.Steps[i].Means = r.derivedFrom(s.Name)
+				r.Steps[i].Means = r.filledFrom(s.Name)
 			}
 		}
 	}
@@ -230,9 +230,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	return r, err
 }
 
-// derivedFrom says where the rows of a state come from that is refilled without the input.
-func (r *resolution) derivedFrom(name string) string {
-	if r.rereading.Covers(name) {
+// filledFrom says where the rows of a state come from that is filled without the input.
+func (r *resolution) filledFrom(name string) string {
+	if r.correction.Covers(name) {
 		return "corrected from its stored rows, or from the recorded batches if those leave a doubt"
 	}
 	return "computed from stored rows"

@@ -14,7 +14,7 @@ import (
 // A migration writes to no sink. For a sink in SQL it stores the old and the new rows together, with timers that make
 // the next batch write the difference. That batch is recorded, delivered and replayed like any other.
 
-// resends returns the edits for the sinks whose states are refilled, by state.
+// resends returns the edits for the sinks whose states are filled, by state.
 func resends(r *plandiff.Resolution) map[string]Resend {
 	all := map[string]Resend{}
 	for _, s := range r.Resends {
@@ -75,7 +75,7 @@ func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 func (t *Target) reportSinks(r *plandiff.Resolution) {
 	for _, s := range t.Plan.Sinks {
 		states := slices.DeleteFunc(slices.Clone(t.Plan.Report.SinkStates[s.Name]), func(name string) bool {
-			return !slices.Contains(r.Refill, name)
+			return !slices.Contains(r.Filled, name)
 		})
 		slices.Sort(states)
 		switch i := slices.IndexFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }); {

@@ -54,12 +54,12 @@ func (f *switchRows) close() {
 	}
 }
 
-// from returns the snapshot that has the new rows of a state of Edits.Refill.
+// from returns the snapshot that has the new rows of a state of Edits.Filled.
 func (f *switchRows) from(name string) *pebblestate.Snapshot { return f.staged[f.stagedIn(name)] }
 
-// digests describes the visible states that are refilled and have rows, by name.
+// digests describes the visible states that are filled and have rows, by name.
 func (f *switchRows) digests() (all []txstate.StateDigest, _ error) {
-	for _, s := range f.Refill {
+	for _, s := range f.Filled {
 		if f.Private[s.Name] {
 			continue
 		}
@@ -77,9 +77,9 @@ func (f *switchRows) digests() (all []txstate.StateDigest, _ error) {
 
 // complete adds the rows to a migration of the store.
 func (f *switchRows) complete(m *pebblestate.Migration) error {
-	for _, s := range f.Refill {
+	for _, s := range f.Filled {
 		if _, resent := f.Resend[s.Name]; resent {
-			f.fill(s, f.refilled(s.Name))
+			f.fill(s, f.filledRows(s.Name))
 		}
 	}
 	for _, s := range f.Begin {

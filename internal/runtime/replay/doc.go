@@ -1,5 +1,5 @@
 // Package replay runs the batches of a ledger again, in a separate store. [Verify] compares the results with the
-// recorded ones, [Refill] computes the states of a changed pipeline for a migration, and [Input], [Writes] and [Trace]
+// recorded ones, [Fill] computes the states of a changed pipeline for a migration, and [Input], [Writes] and [Trace]
 // show what batches have read and written.
 //
 // The public package replay wraps these functions for an engine.Pipeline, and documents them for users. The types that

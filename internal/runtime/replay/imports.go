@@ -26,7 +26,7 @@ type imported struct {
 type imports []*imported
 
 // follow takes the rows through a migration.
-func (all *imports) follow(m *Refilling) {
+func (all *imports) follow(m *Filling) {
 	*all = slices.DeleteFunc(*all, func(i *imported) bool { return slices.Contains(m.Drop, i.state) })
 	for _, i := range *all {
 		i.state = cmp.Or(m.States[i.state], i.state)

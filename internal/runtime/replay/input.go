@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// input is what the sources still hold. The batches that the ledger has keep their borders and clocks, so that a refill ends with
+// input is what the sources still hold. The batches that the ledger has keep their borders and clocks, so that a fill ends with
 // the windows closed that the store has closed; for what lies before them batches are made up.
 type input struct {
 	starts map[batch.Partition]int64 // the lowest offset of each partition that is there
@@ -39,7 +39,7 @@ type phase struct {
 const madeUpRecords = 20_000
 
 // survey asks the sources what they hold.
-func (r *run) survey(ctx context.Context, how *Refilling, tables []txstate.StaticVersion) (*input, error) {
+func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticVersion) (*input, error) {
 	in := &input{starts: map[batch.Partition]int64{}, tables: tables, clock: r.stands.Time}
 	if e := r.entry(ctx, r.first); e != nil {
 		in.clock = e.Time

@@ -65,7 +65,7 @@ func (l testLedger) runOf(source string) *run {
 	return r
 }
 
-func TestARefillFollowsASourceThroughItsRenames(t *testing.T) {
+func TestAFillFollowsASourceThroughItsRenames(t *testing.T) {
 	l := newTestLedger(t)
 	l.add(`"a=b"`)
 	l.add("c d", `rename source:"a=b"=c d`)
@@ -75,7 +75,7 @@ func TestARefillFollowsASourceThroughItsRenames(t *testing.T) {
 	l.add("e")
 
 	r := l.runOf("now")
-	l.must(r.prepare(t.Context(), &Refilling{Sources: map[string]string{"e": "now"}}))
+	l.must(r.prepare(t.Context(), &Filling{Sources: map[string]string{"e": "now"}}))
 	var got []string
 	for e, err := range r.entries(t.Context(), r.first, r.last) {
 		l.must(err)
@@ -84,7 +84,7 @@ func TestARefillFollowsASourceThroughItsRenames(t *testing.T) {
 		}
 	}
 	if want := []string{"1 now", "3 now", "6 now"}; !slices.Equal(got, want) {
-		t.Errorf("the refill reads %q, want %q", got, want)
+		t.Errorf("the fill reads %q, want %q", got, want)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// pace has a refill end with just the windows closed, and the timers fired, that the store has closed and fired. A refill sends
+// pace has a fill end with just the windows closed, and the timers fired, that the store has closed and fired. A fill sends
 // nothing: what it closed beyond that would never reach a sink, and what it left open would reach it twice.
 //
 // So its watermarks, which may be others by another lateness, go no further than those that the store's last batch went by, and two
@@ -18,7 +18,7 @@ type pace struct {
 	ends     map[string]int64 // by source; one that isn't there goes its own way
 	last     batch.Txid       // of the batches with records
 	setBy    batch.Txid       // the entry before the store's last batch; 0 if there is none
-	finishes bool             // this is the last round of the refill, which the batches without records follow
+	finishes bool             // this is the last round of the fill, which the batches without records follow
 }
 
 // paceBatches is how many batches a pace adds.

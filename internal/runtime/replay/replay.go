@@ -34,7 +34,7 @@ const DefaultPending = 4
 // batches change is written once. With more, reads would pass through too many overlays.
 const together = 16
 
-// Options are the settings of a replay. The public type of this name documents the fields.
+// Options are the settings of a replay. The public type Refilling documents the fields.
 type Options struct {
 	Store          *pebblestate.DB
 	To             batch.Txid
@@ -63,7 +63,7 @@ func (p Progress) Watch(o *Options) (stop func()) {
 	return p(o)
 }
 
-// Report is the result of a replay. The public type of this name documents the fields.
+// Report is the result of a replay. The public type Refilling documents the fields.
 type Report struct {
 	From, To       batch.Txid
 	Batches        int64
@@ -145,12 +145,12 @@ type run struct {
 	outline outline
 	// allCopies makes every operator keep a copy, so that a migration can combine the new states with kept ones.
 	allCopies bool
-	pace      *pace            // of a refill; may be nil
-	clocks    map[string]int64 // of a refill; may be nil
+	pace      *pace            // of a fill; may be nil
+	clocks    map[string]int64 // of a fill; may be nil
 	input     *input           // nil: the ledger alone says what is read
-	// sourceName returns the present name of a source in the entry of a txid. Only a refill has it.
+	// sourceName returns the present name of a source in the entry of a txid. Only a fill has it.
 	sourceName func(txid batch.Txid, source string) string
-	// skippedSources get no records in a refill.
+	// skippedSources get no records in a fill.
 	skippedSources []string
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)

@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// doubts are what rereadTable could not decide from the stored rows.
+// doubts are what correctTable could not decide from the stored rows.
 type doubts struct {
 	columns []string // that have a plan.Doubtful value, which is kept
 	// keys counts the keys that were stored in several spellings, of which the latest is not known. key is one of them.
@@ -26,7 +26,7 @@ type doubts struct {
 	key  string
 }
 
-// The states in which rereadTable sorts keys, so that their number is not limited by memory.
+// The states in which correctTable sorts keys, so that their number is not limited by memory.
 var (
 	// spellingsSchema has a row for each stored key: the corrected key and the stored one, with the latter as the value.
 	spellingsSchema = state.Schema{Name: "_spellings", Kind: "opaque"}
@@ -34,14 +34,14 @@ var (
 	winnersSchema = state.Schema{Name: "_winners", Kind: "opaque"}
 )
 
-// rereadTable writes the corrected rows and timers of a table into a staged store. states are those of the table, its own first.
-func rereadTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misread, states []state.Schema) (doubts, error) {
+// correctTable writes the corrected rows and timers of a table into a staged store. states are those of the table, its own first.
+func correctTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misread, states []state.Schema) (doubts, error) {
 	old, err := from.Snapshot()
 	if err != nil {
 		return doubts{}, err
 	}
 	defer old.Close() //nolint:errcheck // it only reads
-	r := &rereading{ctx: ctx, into: into, old: old, table: states[0], reread: m.NewRereader()}
+	r := &correcting{ctx: ctx, into: into, old: old, table: states[0], corrector: m.NewCorrector()}
 	var keyed []state.Schema
 	for _, s := range states {
 		switch s.Name {
@@ -145,20 +145,20 @@ func loadWith(ctx context.Context, db *pebblestate.DB, s state.Schema, fill func
 	return err
 }
 
-// rereading is one call of rereadTable.
-type rereading struct {
+// correcting is one call of correctTable.
+type correcting struct {
 	ctx       context.Context
 	into      *pebblestate.DB
 	old       *pebblestate.Snapshot
 	table     state.Schema
-	reread    plan.Rereader
+	corrector plan.Corrector
 	positions *cdc.StoredKeys // nil unless the table follows change events
 	notText   map[string]bool // by column; see plan.Misread.IsNotText
 	doubts    doubts
 }
 
 // findNotText fills r.notText from the table's rows.
-func (r *rereading) findNotText(m *plan.Misread) error {
+func (r *correcting) findNotText(m *plan.Misread) error {
 	r.notText = map[string]bool{}
 	return eachRow(r.old.Scan(r.ctx, r.table.Name, nil, nil), func(_, row []byte) error {
 		for _, c := range r.table.Values {
@@ -176,7 +176,7 @@ func (r *rereading) findNotText(m *plan.Misread) error {
 }
 
 // run corrects the states that have the table's key.
-func (r *rereading) run(keyed []state.Schema) error {
+func (r *correcting) run(keyed []state.Schema) error {
 	err := loadWith(r.ctx, r.into, spellingsSchema, func(_ *pebblestate.Snapshot, put putRow) error {
 		return r.listSpellings(keyed, put)
 	})
@@ -201,7 +201,7 @@ func (r *rereading) run(keyed []state.Schema) error {
 	return nil
 }
 
-func (r *rereading) listSpellings(keyed []state.Schema, put putRow) error {
+func (r *correcting) listSpellings(keyed []state.Schema, put putRow) error {
 	for _, s := range keyed {
 		err := eachRow(r.old.Scan(r.ctx, s.Name, nil, nil), func(stored, _ []byte) error {
 			key, err := r.correctKey(stored)
@@ -218,7 +218,7 @@ func (r *rereading) listSpellings(keyed []state.Schema, put putRow) error {
 }
 
 // chooseWinners picks one of the spellings of each key: the one that was changed last, if that is known.
-func (r *rereading) chooseWinners(own *pebblestate.Snapshot, put putRow) error {
+func (r *correcting) chooseWinners(own *pebblestate.Snapshot, put putRow) error {
 	var key, winner []byte
 	doubted := false
 	return eachRow(own.Scan(r.ctx, spellingsSchema.Name, nil, nil), func(both, stored []byte) (err error) {
@@ -242,7 +242,7 @@ func (r *rereading) chooseWinners(own *pebblestate.Snapshot, put putRow) error {
 	})
 }
 
-func (r *rereading) moveRows(own *pebblestate.Snapshot, name string, put putRow) error {
+func (r *correcting) moveRows(own *pebblestate.Snapshot, name string, put putRow) error {
 	holdsRows := name == r.table.Name || name == plan.RoleMirror.Of(r.table.Name)
 	return eachRow(own.Scan(r.ctx, winnersSchema.Name, nil, nil), func(key, stored []byte) error {
 		row, ok, err := r.old.Get(r.ctx, name, stored)
@@ -261,7 +261,7 @@ func (r *rereading) moveRows(own *pebblestate.Snapshot, name string, put putRow)
 	})
 }
 
-func (r *rereading) moveTimers(own *pebblestate.Snapshot, name string, put putRow) error {
+func (r *correcting) moveTimers(own *pebblestate.Snapshot, name string, put putRow) error {
 	if err := eachRow(own.Scan(r.ctx, compute.TimersState, nil, nil), put); err != nil {
 		return err
 	}
@@ -282,12 +282,12 @@ func (r *rereading) moveTimers(own *pebblestate.Snapshot, name string, put putRo
 	})
 }
 
-func (r *rereading) correctKey(stored []byte) ([]byte, error) {
+func (r *correcting) correctKey(stored []byte) ([]byte, error) {
 	return r.correct(r.table.Key, stored, value.ViewKey, value.AppendKey)
 }
 
 // correct returns a copy of an encoded key or row with the right values. It keeps what follows the columns.
-func (r *rereading) correct(
+func (r *correcting) correct(
 	columns []state.Column, b []byte, decode func([]byte) (value.Value, []byte, error), encode func([]byte, value.Value) []byte,
 ) (out []byte, err error) {
 	for _, c := range columns {
@@ -295,7 +295,7 @@ func (r *rereading) correct(
 		if stored, b, err = decode(b); err != nil {
 			return nil, fmt.Errorf("column %s: %w", c.Name, err)
 		}
-		v, verdict := r.reread(c.Name, stored)
+		v, verdict := r.corrector(c.Name, stored)
 		if verdict == plan.Corrected && r.notText[c.Name] {
 			v, verdict = stored, plan.Doubtful
 		}

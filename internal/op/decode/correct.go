@@ -31,7 +31,7 @@ type SQLSource struct {
 func (s SQLSource) Misread() *plan.Misread {
 	f := s.Format
 	m := &plan.Misread{Source: s.Name, Table: s.Key != nil, Unseen: s.Key == nil, Removes: s.Removes}
-	m.NewRereader = func() plan.Rereader { return (&rereader{format: f, readers: map[string]*sqlReader{}}).reread }
+	m.NewCorrector = func() plan.Corrector { return (&corrector{format: f, readers: map[string]*sqlReader{}}).correct }
 	m.IsNotText = func(name string, stored value.Value) bool {
 		return f.SQL[name] != nil && isNotText(stored, f.SQL[name].Type)
 	}
@@ -104,8 +104,8 @@ func maySendValues(f *catalog.Format, c *catalog.SQLColumn) bool {
 	return i >= 0 && !c.Type.Array && f.Schema.Fields[i].Type.Kind == vec.Any
 }
 
-// rereader implements plan.Rereader.
-type rereader struct {
+// corrector implements plan.Corrector.
+type corrector struct {
 	format    *catalog.Format
 	readers   map[string]*sqlReader
 	mem       vec.Arena
@@ -113,7 +113,7 @@ type rereader struct {
 	old, next []byte
 }
 
-func (r *rereader) reread(name string, stored value.Value) (value.Value, plan.Verdict) {
+func (r *corrector) correct(name string, stored value.Value) (value.Value, plan.Verdict) {
 	c := r.format.SQL[name]
 	if c == nil || stored.IsNull() {
 		return stored, plan.Right
@@ -147,7 +147,7 @@ func (r *rereader) reread(name string, stored value.Value) (value.Value, plan.Ve
 }
 
 // isDoubtful reports whether several inputs that differ today would all have been stored as v.
-func (r *rereader) isDoubtful(v value.Value, t sqlfunc.Type) bool {
+func (r *corrector) isDoubtful(v value.Value, t sqlfunc.Type) bool {
 	changes := r.format.Changes != nil
 	switch {
 	case !wasMisread(r.format, t), r.format.Encoding != catalog.JSON && !changes:
@@ -175,7 +175,7 @@ func contains(v value.Value, kind value.Kind) bool {
 }
 
 // read reads a stored value as if the source had sent it.
-func (r *rereader) read(c *catalog.SQLColumn, stored value.Value) (_ value.Value, err error) {
+func (r *corrector) read(c *catalog.SQLColumn, stored value.Value) (_ value.Value, err error) {
 	r.mem.Reset()
 	r.column.Reset(c.Type.Decoded(), 1)
 	reader := r.readers[c.Name]

@@ -17,9 +17,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Refilling describes how a pipeline differs from the one that wrote the ledger. The public type of this name documents
+// Filling describes how a pipeline differs from the one that wrote the ledger. The public type Refilling documents
 // the fields.
-type Refilling struct {
+type Filling struct {
 	Sources, States map[string]string
 	Drop            []string
 	Retimed         []string
@@ -27,12 +27,12 @@ type Refilling struct {
 	Note            func(text string)
 }
 
-// Refill reruns the whole ledger of o.Store with a possibly changed pipeline, into a new store in o.Dir. The new states
+// Fill reruns the whole ledger of o.Store with a possibly changed pipeline, into a new store in o.Dir. The new states
 // hold what they would if that pipeline had run from the beginning, with the original batch boundaries, timestamps and
 // seeds. The input must match the recording; the results are not compared.
 //
 // Removed sources are skipped, and no batch reads sources that were added.
-func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) error {
+func Fill(ctx context.Context, p *plan.Plan, o Options, how Filling) error {
 	f, err := NewFiller(ctx, p, o, nil, how)
 	if err != nil {
 		return err
@@ -44,16 +44,16 @@ func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) error {
 	return errors.Join(f.Finish(ctx, db, nil), db.Close())
 }
 
-// Filler is a Refill in several rounds, into a store that the caller provides. Unless Refilling.FromInput is set, batches
+// Filler is a Fill in several rounds, into a store that the caller provides. Unless Filling.FromInput is set, batches
 // may commit to Options.Store until the last round.
 type Filler struct {
 	r    *run
-	how  Refilling
+	how  Filling
 	done batch.Txid // the last entry that has been rerun
 }
 
 // NewFiller reads the ledger. It reruns nothing yet. The sources in skipped get no records.
-func NewFiller(ctx context.Context, p *plan.Plan, o Options, skipped []string, how Refilling) (_ *Filler, err error) {
+func NewFiller(ctx context.Context, p *plan.Plan, o Options, skipped []string, how Filling) (_ *Filler, err error) {
 	r := newRun(p, o)
 	r.skippedSources = skipped
 	if err := r.choose(ctx); err != nil {
@@ -133,7 +133,7 @@ type era struct {
 
 // prepare reads the whole ledger for what must be known before it is run, and has it run in the names and with the sources and
 // tables of the run's plan.
-func (r *run) prepare(ctx context.Context, how *Refilling) error {
+func (r *run) prepare(ctx context.Context, how *Filling) error {
 	var eras []era // the last one first
 	var migrations []txstate.Entry
 	var first batch.Txid
@@ -220,8 +220,8 @@ func (r *run) prepare(ctx context.Context, how *Refilling) error {
 }
 
 // migrationOf returns what a migration has renamed and dropped.
-func migrationOf(migrated []string) *Refilling {
-	m := &Refilling{Sources: map[string]string{}, States: map[string]string{}}
+func migrationOf(migrated []string) *Filling {
+	m := &Filling{Sources: map[string]string{}, States: map[string]string{}}
 	for _, s := range plandiff.DecodeSteps(migrated) {
 		switch s.Action {
 		case plandiff.ActionDrop:

@@ -6,15 +6,15 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 )
 
-// Derivation says how some operators follow from the stored results of others, without the sources.
-type Derivation struct {
+// Fill says how some operators follow from the stored results of others, without the sources.
+type Fill struct {
 	Computed []*Operator
 	Stored   []*Operator
 }
 
-// Derive returns the Derivation of the operators with the named states. It returns false unless that gives what reading
+// FillOf returns the Fill of the operators with the named states. It returns false unless that gives what reading
 // all input again would: each of them depends only on the current results of its producers, and these are stored.
-func (g *Graph) Derive(states []string) (d Derivation, ok bool) {
+func (g *Graph) FillOf(states []string) (d Fill, ok bool) {
 	for _, x := range g.Operators {
 		constant := len(x.Inputs) == 0 // the one row that VALUES starts from
 		if (x.Retracted || constant) && x.State != nil && slices.Contains(states, x.State.Name) ||
@@ -41,9 +41,9 @@ func (g *Graph) Derive(states []string) (d Derivation, ok bool) {
 	return d, len(d.Computed) > 0
 }
 
-// DeriveCopies returns the Derivation of the named copies alone. Each must be that of an operator that can do without.
+// FillOfCopies returns the Fill of the named copies alone. Each must be that of an operator that can do without.
 // The state of a windowed producer lacks the windows that it has dropped, but those are never retracted.
-func (g *Graph) DeriveCopies(copies []string) (d Derivation) {
+func (g *Graph) FillOfCopies(copies []string) (d Fill) {
 	for _, x := range g.Operators {
 		if x.Retractor == nil || x.NeedsCopy != "" || !slices.Contains(copies, x.Retractor.Name) {
 			continue
@@ -99,7 +99,7 @@ func (s *Step) Reaches(n rel.Node) bool {
 }
 
 // Needs reports whether a step leads updating rows to a computed operator.
-func (d *Derivation) Needs(s *Step) bool {
+func (d *Fill) Needs(s *Step) bool {
 	if s.To != nil {
 		return slices.Contains(d.Computed, s.To) && s.Rows.Updating()
 	}

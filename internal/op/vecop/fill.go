@@ -17,27 +17,27 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Deriver implements plan.Deriver for the arguments of Compile.
-type Deriver struct {
+// FillPlanner implements plan.FillPlanner for the arguments of Compile.
+type FillPlanner struct {
 	Logical   *rel.Plan // without optional copies
 	Catalog   *catalog.Catalog
 	Functions *scalar.Functions // those that an earlier plan may call
 }
 
-// States implements plan.Deriver.
-func (v Deriver) States(states []string) *plan.Plan {
+// States implements plan.FillPlanner.
+func (v FillPlanner) States(states []string) *plan.Plan {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
-	d, ok := derive(g, states)
+	d, ok := fillOf(g, states)
 	if !ok {
 		return nil
 	}
 	return c.computing(g, &d)
 }
 
-// Tolerant implements plan.Deriver.
-func (v Deriver) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.Tolerated) {
+// Tolerant implements plan.FillPlanner.
+func (v FillPlanner) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.Tolerated) {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
-	d, ok := derive(g, states)
+	d, ok := fillOf(g, states)
 	if !ok {
 		return nil, nil
 	}
@@ -53,8 +53,8 @@ func (v Deriver) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.Toler
 	return c.computing(g, &d), tolerated
 }
 
-// Tables implements plan.Deriver.
-func (v Deriver) Tables(sources []string) *plan.Plan {
+// Tables implements plan.FillPlanner.
+func (v FillPlanner) Tables(sources []string) *plan.Plan {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
 	all := c.exchanges(g)
 	p := idlePlan(all)
@@ -87,9 +87,9 @@ func idlePlan(exchanges []*plan.Exchange) *plan.Plan {
 	return p
 }
 
-// computing returns the plan that computes all states of a derivation.
-func (c compiler) computing(g *stages.Graph, d *stages.Derivation) *plan.Plan {
-	p, all := c.derivation(g, d)
+// computing returns the plan that computes all states of a fill.
+func (c compiler) computing(g *stages.Graph, d *stages.Fill) *plan.Plan {
+	p, all := c.fillPlan(g, d)
 	for _, x := range d.Computed {
 		p.Exchanges[x.ChangeSlot()], p.Exchanges[x.Slot] = all[x.ChangeSlot()], all[x.Slot]
 		if f := x.Failures; f != nil {
@@ -99,9 +99,9 @@ func (c compiler) computing(g *stages.Graph, d *stages.Derivation) *plan.Plan {
 	return p
 }
 
-// derive is Graph.Derive, on the condition that each of the states belongs to a computed operator.
-func derive(g *stages.Graph, states []string) (stages.Derivation, bool) {
-	d, ok := g.Derive(states)
+// fillOf is Graph.FillOf, on the condition that each of the states belongs to a computed operator.
+func fillOf(g *stages.Graph, states []string) (stages.Fill, bool) {
+	d, ok := g.FillOf(states)
 	covered := 0
 	for _, x := range d.Computed {
 		covered += len(stored.Of(x).All())
@@ -109,27 +109,27 @@ func derive(g *stages.Graph, states []string) (stages.Derivation, bool) {
 	return d, ok && covered == len(states)
 }
 
-// Inputs implements plan.Deriver.
-func (v Deriver) Inputs(encoded json.RawMessage, states []string) (inputs []string, ok bool) {
+// Inputs implements plan.FillPlanner.
+func (v FillPlanner) Inputs(encoded json.RawMessage, states []string) (inputs []string, ok bool) {
 	logical, err := rel.Unmarshal(encoded, v.Functions)
 	if err != nil {
 		return nil, false
 	}
-	d, ok := derive(stages.Cut(logical), states)
+	d, ok := fillOf(stages.Cut(logical), states)
 	for _, x := range d.Stored {
 		inputs = append(inputs, x.State.Name)
 	}
 	return inputs, ok
 }
 
-// Copies implements plan.Deriver.
-func (v Deriver) Copies(encoded json.RawMessage, copies []string) (*plan.Plan, error) {
+// Copies implements plan.FillPlanner.
+func (v FillPlanner) Copies(encoded json.RawMessage, copies []string) (*plan.Plan, error) {
 	logical, err := rel.Unmarshal(encoded, v.Functions)
 	if err != nil {
 		return nil, err
 	}
 	g := stages.Cut(stages.WithCopies(logical, copies))
-	d := g.DeriveCopies(copies)
+	d := g.FillOfCopies(copies)
 	if len(d.Computed) != len(copies) {
 		return nil, fmt.Errorf("it has %d of the operators of %s", len(d.Computed), strings.Join(copies, ", "))
 	}
@@ -140,7 +140,7 @@ func (v Deriver) Copies(encoded json.RawMessage, copies []string) (*plan.Plan, e
 			x.TimeSources = []int{0}
 		}
 	}
-	p, _ := newCompiler(v.Catalog, logical).derivation(g, &d)
+	p, _ := newCompiler(v.Catalog, logical).fillPlan(g, &d)
 	for _, x := range d.Computed { // the operator's own exchange may be busy with its stored results
 		p.Exchanges[x.Retractor.Slot].Next = func() plan.StageTask { return discard{} }
 	}
@@ -154,9 +154,9 @@ func (discard) Begin(*plan.TaskContext) error { return nil }
 func (discard) Row(_, _ []byte) error         { return nil }
 func (discard) End() error                    { return nil }
 
-// derivation returns a plan in which the results of the stored operators reach the copies of the computed ones, and all
+// fillPlan returns a plan in which the results of the stored operators reach the copies of the computed ones, and all
 // exchanges of the pipeline. The plan's exchanges keep their slots, and those that are not needed do nothing.
-func (c compiler) derivation(g *stages.Graph, d *stages.Derivation) (p *plan.Plan, all []*plan.Exchange) {
+func (c compiler) fillPlan(g *stages.Graph, d *stages.Fill) (p *plan.Plan, all []*plan.Exchange) {
 	c.needs = d.Needs
 	c.noteFailurePolicy(g)
 	all = c.exchanges(g)
