@@ -138,9 +138,9 @@ def refreshing(option: LiteralString) -> Alternative:
     return alternative
 
 
-def readable(process: subprocess.Popen[bytes], log: Path) -> str:
-    """Waits until a run of tridentd has loaded the tables, and returns the URL of its views."""
-    deadline, cause = time.monotonic() + PATIENCE, "it does not listen"
+def readable(process: subprocess.Popen[bytes], log: Path, query: LiteralString, patience: float = PATIENCE) -> str:
+    """Waits until a run of tridentd has loaded the tables that a query reads, and returns the URL of its views."""
+    deadline, cause = time.monotonic() + patience, "it does not listen"
     while process.poll() is None and time.monotonic() < deadline:
         time.sleep(0.05)
         entries = [json.loads(line) for line in log.read_text().split("\n")[:-1] if line.startswith("{")]
@@ -150,7 +150,7 @@ def readable(process: subprocess.Popen[bytes], log: Path) -> str:
         url = f"postgres://reader@{addresses[0]}/bank"
         try:
             with connect(url) as db:
-                value(db, "SELECT count(*) FROM audit")
+                value(db, query)
         except psycopg.Error as error:  # it is starting or loading
             cause = str(error)
         else:
@@ -167,7 +167,7 @@ def tridentd(url: str, scratch: Path) -> Generator[Views]:
     command = [TRIDENTD, "run", file, "--listen=127.0.0.1:0", "--pg-listen=127.0.0.1:0", "--log-format=json"]
     with log.open("w") as out, subprocess.Popen(command, env=environment, stdout=out, stderr=out) as process:
         try:
-            yield Views(readable(process, log), process.pid)
+            yield Views(readable(process, log, "SELECT count(*) FROM audit"), process.pid)
         finally:
             process.terminate()
     if process.returncode:
