@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"strings"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -54,26 +52,26 @@ type Rejected struct {
 	// From is the source record of a row in a later stage. It is nil if the row results from several.
 	From *Origin
 
-	row string // the name that NameRow has put in front of Cause
+	row, reason string // what NameRow has made Cause of
 }
 
 // NameRow returns r with the name of its row, such as "key 7", in front of its cause. An empty name changes nothing.
 // It is not a method, because released signatures expose Rejected.
 func NameRow(name string, r Rejected) Rejected {
 	if name != "" {
+		r.row = name
+		r.reason = r.Cause
 		r.Cause = name + ": " + r.Cause
-		r.row = r.Cause[:len(name)]
 	}
 	return r
 }
 
 // PartsOfCause returns the name and the cause that NameRow has been given.
 func PartsOfCause(r *Rejected) (name, reason string) {
-	reason, named := strings.CutPrefix(r.Cause, r.row+": ")
-	if r.row == "" || !named {
+	if r.row == "" {
 		return "", r.Cause
 	}
-	return r.row, reason
+	return r.row, r.reason
 }
 
 // Origin is the location of a source record.
