@@ -860,12 +860,16 @@ components:
         A source or an operator, with the stateless steps that follow it. Totals count the batches that have committed
         since this process began to run them.
       type: object
-      required: [kind, name, rows_in, retractions, filtered, rejected, reads, writes, seconds]
+      required: [kind, name, rows_in, retractions, filtered, rejected, reads, writes, seconds, processor_seconds]
       properties:
         kind: {enum: [source, operator]}
         name: {type: string, description: Unique within the kind}
         serves: {type: string, description: "In SQL, the tables, views and sinks that need it, as in `views a and b`"}
         role: {type: string, description: "In SQL, what it does for them, such as `read` or `GROUP BY`"}
+        owners:
+          type: array
+          items: {type: string}
+          description: In SQL, the tables, views and sinks that are charged for it, in equal parts
         rows_in: {type: integer, description: "Records read, or rows received"}
         retractions: {type: integer, description: Rows received earlier that were then updated or deleted upstream}
         rows_out:
@@ -878,6 +882,7 @@ components:
         writes: {type: integer, description: Keys written to or deleted from those states}
         disk_bytes: {type: integer, description: Their estimated disk space without the writes that are still in memory}
         seconds: {type: number, description: Elapsed time}
+        processor_seconds: {type: number, description: The time of all threads that have worked on it}
     Catalog:
       description: It is empty for a pipeline in YAML or Go. It never has settings or the options of connectors.
       type: object

@@ -18,6 +18,9 @@ type OperatorStats struct {
 	// for them. Both are empty unless the pipeline is in SQL.
 	Serves string `json:"serves,omitempty"`
 	Role   string `json:"role,omitempty"`
+	// Owners are the tables, views and sinks that are charged for it, in equal parts: those that need it, unless they
+	// only read another one that does. It is empty unless the pipeline is in SQL.
+	Owners []string `json:"owners,omitempty"`
 	// RowsIn is the number of records read, or of rows received.
 	RowsIn int64 `json:"rows_in"`
 	// Retractions is the number of received rows that were taken back, because they were updated or deleted upstream.
@@ -36,6 +39,8 @@ type OperatorStats struct {
 	DiskBytes *int64 `json:"disk_bytes,omitempty"`
 	// Seconds is elapsed time, not CPU time.
 	Seconds float64 `json:"seconds"`
+	// ProcessorSeconds adds up the time of all threads that have worked on it.
+	ProcessorSeconds float64 `json:"processor_seconds"`
 }
 
 func operators(ctx context.Context, p Profiler, _ *params) (any, error) {

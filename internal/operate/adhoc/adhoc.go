@@ -5,6 +5,7 @@
 package adhoc
 
 import (
+	"context"
 	"runtime/debug"
 	"sync/atomic"
 
@@ -27,17 +28,18 @@ var (
 type Engine struct {
 	answers *query.Answers
 	limits  *execute.Limits
-	catalog atomic.Pointer[Catalog] // the one that was used last
+	costs   func(context.Context) []query.Cost // may be nil
+	catalog atomic.Pointer[Catalog]            // the one that was used last
 }
 
 // New returns an engine with limits of its own.
 func New(a *query.Answers, o query.SQLOptions) *Engine {
-	return &Engine{answers: a, limits: execute.NewLimits(o)}
+	return &Engine{answers: a, limits: execute.NewLimits(o), costs: o.Costs}
 }
 
 // WithAnswers implements query.SQL.
 func (e *Engine) WithAnswers(a *query.Answers) query.SQL {
-	return &Engine{answers: a, limits: e.limits}
+	return &Engine{answers: a, limits: e.limits, costs: e.costs}
 }
 
 // guard is deferred. It turns a panic into an error, because a reader must not be able to stop the pipeline.

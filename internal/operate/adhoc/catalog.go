@@ -112,7 +112,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	}
 	c.Types = sqlquery.TypesOf(c.relations, c.Types)
 	c.MaxStaleness = e.answers.MaxStaleness()
-	c.addStatus(e.answers)
+	c.addStatus(e.answers, e.costs)
 	return c, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/staleness"
@@ -27,6 +29,11 @@ var statusColumns = []sqlquery.Column{
 	{Name: "rows", Type: sqlfunc.Int8},
 	{Name: "bytes", Type: sqlfunc.Int8},
 	{Name: "cause", Type: sqlfunc.Text},
+	{Name: "processor_time", Type: sqlfunc.Interval},
+	{Name: "shared_processor_time", Type: sqlfunc.Interval},
+	{Name: "disk_bytes", Type: sqlfunc.Int8},
+	{Name: "shared_disk_bytes", Type: sqlfunc.Int8},
+	{Name: "shared_with", Type: sqlfunc.Text},
 }
 
 // subject is what one of their rows is about.
@@ -39,7 +46,7 @@ type subject struct {
 }
 
 // addStatus adds both relations, unless the pipeline uses their names.
-func (c *Catalog) addStatus(a *query.Answers) {
+func (c *Catalog) addStatus(a *query.Answers, readCosts func(context.Context) []query.Cost) {
 	c.status = map[string]*execute.Table{}
 	add := func(name string, subjects func(*query.Answers) []subject) {
 		if c.byName[name] != nil {
@@ -47,9 +54,13 @@ func (c *Catalog) addStatus(a *query.Answers) {
 		}
 		c.relations = append(c.relations, &sqlquery.Relation{Name: name, Columns: statusColumns})
 		c.status[name] = execute.Computed(statusColumns, func(ctx context.Context, snap *pebblestate.Snapshot) ([][]value.Value, error) {
+			var costs []query.Cost
+			if readCosts != nil && c.outline != nil {
+				costs = readCosts(ctx)
+			}
 			var rows [][]value.Value
 			for _, s := range subjects(a) {
-				rows = append(rows, s.row(ctx, snap))
+				rows = append(rows, slices.Concat(s.row(ctx, snap), s.cost(costs)))
 			}
 			return rows, context.Cause(ctx)
 		})
@@ -132,14 +143,15 @@ func (c *Catalog) stateSubjects() (all []subject) {
 	return all
 }
 
-// row returns the values of statusColumns. A size that cannot be read is null, so that the status still shows.
+// row returns the values of statusColumns up to the cause. A size that cannot be read is null, so that the status still
+// shows.
 func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.Value {
 	reader := staleness.FromContext(ctx)
 	m := reader.Report.Measure(s.sources, reader.At)
 	condition, cause := s.trouble(ctx, reader.Report, snap)
 	var age, rows, bytes value.Value
 	if m.Known {
-		age = sqlfunc.Argument(sqlfunc.IntervalOf(pgtext.Interval{Micros: m.Age.Microseconds()}))
+		age = intervalOf(m.Age)
 	}
 	if _, stored := snap.Schema(s.state); stored {
 		if size, err := snap.Size(ctx, s.state); err == nil {
@@ -152,6 +164,19 @@ func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.V
 	status := string(cmp.Or(condition, m.Condition()))
 	return []value.Value{
 		value.StringOf(s.name), textOrNull(s.kind), value.StringOf(status), age, rows, bytes, textOrNull(cmp.Or(cause, m.Cause)),
+	}
+}
+
+// cost returns the values of the remaining columns. They are null if the subject's cost is not among the given ones.
+func (s *subject) cost(all []query.Cost) []value.Value {
+	at := slices.IndexFunc(all, func(c query.Cost) bool { return c.Name == s.name })
+	if at < 0 {
+		return make([]value.Value, 5)
+	}
+	c := all[at]
+	return []value.Value{
+		intervalOf(c.Time), intervalOf(c.SharedTime), value.IntOf(c.Bytes), value.IntOf(c.SharedBytes),
+		textOrNull(strings.Join(c.SharedWith, ", ")),
 	}
 }
 
@@ -183,4 +208,8 @@ func textOrNull(text string) value.Value {
 		return value.NullValue()
 	}
 	return value.StringOf(text)
+}
+
+func intervalOf(d time.Duration) value.Value {
+	return sqlfunc.Argument(sqlfunc.IntervalOf(pgtext.Interval{Micros: d.Microseconds()}))
 }

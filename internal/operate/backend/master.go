@@ -16,6 +16,7 @@ import (
 const (
 	reportSummary   = ""
 	reportGraph     = "graph"
+	reportCosts     = "costs"
 	reportEnds      = "ends" // of the sources, for a reader that waits for them
 	reportStaleness = "staleness"
 )
@@ -51,6 +52,8 @@ func (b *Backend) report(ctx context.Context, about string) ([]byte, error) {
 		return b.reportEnds(ctx)
 	case reportStaleness:
 		return b.reportStaleness(ctx)
+	case reportCosts:
+		return json.Marshal(CostsOf(b.Operators(ctx)))
 	case reportGraph:
 		return json.Marshal(b.ownGraph(ctx))
 	}

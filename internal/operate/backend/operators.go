@@ -16,6 +16,7 @@ func (b *Backend) Operators(ctx context.Context) []server.OperatorStats {
 	for _, op := range run.OperatorsIn(profile) {
 		s := statsOf(&op, sizes)
 		s.Serves, s.Role = purposeOf(profile.Plan.Outline, &op)
+		s.Owners = ownersOf(profile.Plan.Outline, &op)
 		all = append(all, s)
 	}
 	return all
@@ -41,7 +42,7 @@ func statsOf(op *run.Operator, sizes map[string]int64) server.OperatorStats {
 	s := server.OperatorStats{
 		Kind: op.Kind, Name: op.Name, RowsIn: op.RowsIn, Retractions: op.Retractions,
 		Filtered: op.Filtered, Rejected: op.Rejected, States: op.States, Reads: op.Reads, Writes: op.Writes,
-		Seconds: op.Took.Seconds(),
+		Seconds: op.Took.Seconds(), ProcessorSeconds: op.Worked.Seconds(),
 	}
 	if op.Emits {
 		s.RowsOut = new(op.RowsOut)

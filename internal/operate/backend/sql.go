@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -18,10 +17,12 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-func newSQL(h *engine.Handle, answers *query.Answers, budget *quota.Pool) query.SQL {
+func (b *Backend) newSQL(answers *query.Answers) query.SQL {
+	h := b.h
 	clustered := run.PlanOf(h.Supervisor()).Cluster != nil // only the master knows which batches are in flight
 	o := query.SQLOptions{Dir: h.Dir(), Busy: func() bool { return clustered || len(h.Status().InFlight) > 0 }}
-	o.Memory = budget
+	o.Memory = b.budget
+	o.Costs = b.costs
 	return query.NewSQL(answers, o)
 }
 

@@ -78,7 +78,7 @@ func (b *Backend) versionOf(p *plan.Plan) *version {
 		previous = latest[0]
 		v.sql = previous.sql.WithAnswers(v.answers) // the limits of queries are those of the process
 	} else {
-		v.sql = newSQL(h, v.answers, b.budget)
+		v.sql = b.newSQL(v.answers)
 	}
 	vs.latest.Store(&[2]*version{v, previous})
 	return v

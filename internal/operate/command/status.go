@@ -81,7 +81,10 @@ func printReport(
 		return err
 	}
 	fmt.Fprintln(w)
-	return printOperators(w, operators, internals)
+	if err := printOperators(w, operators, internals); err != nil {
+		return err
+	}
+	return printCosts(w, backend.CostsOf(operators))
 }
 
 // printStatus prints a table or CSV.

@@ -19,6 +19,7 @@ type Span struct {
 	Stage        int // an index in Plan.Exchanges, followed by Plan.Persists
 	First, Tasks int
 	Took         time.Duration
+	Helped       time.Duration // that further goroutines have worked meanwhile, added up
 	// Reads counts the keys that it and the steps after it have looked up, and the scans of an index that they have
 	// begun. It does not matter whether a cache or the store has answered.
 	Reads int64

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -57,7 +58,8 @@ type shardOutput struct {
 	closed  []state.Write // rows of closing windows that are still to be emitted
 	next    Task          // of the next stage, with the rows that an operator rejected; zero if none has ended here
 	peeked  []plan.Peeked
-	reads   int64 // see Span.Reads
+	reads   int64         // see Span.Reads
+	helped  time.Duration // see Span.Helped; a goroutine puts all of its time on its last shard
 
 	account   spill.Account
 	spilled   *spilledOutput // nil if all is in memory

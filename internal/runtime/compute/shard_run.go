@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -82,6 +83,10 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 	defer s.shardSlots.Release()
 	w.begin(ctx, s, r.pools, r.in)
 	defer w.close()
+	var began time.Time
+	if !leads {
+		began = s.cfg.Now()
+	}
 	prefetched := 0 // the shards before it
 	// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
 	for k, end := r.take(); k < end; {
@@ -109,6 +114,9 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 		if err != nil {
 			r.failed.Note(i, err)
 			return
+		}
+		if !leads && k >= end {
+			r.shards[i].helped = s.cfg.Now().Sub(began)
 		}
 	}
 	w.finish(r.pools)

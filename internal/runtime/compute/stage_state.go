@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -24,7 +25,8 @@ type stateOutput struct {
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
 	spans           []Span
-	reads           int64 // of the current span
+	reads           int64         // of the current span
+	helped          time.Duration // see Span.Helped
 }
 
 // StateStage runs the exchanges and persists that have work in the plan's order, each over the output of all tasks
@@ -45,7 +47,9 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 		now := s.cfg.Now()
 		out.spans = append(out.spans, Span{
 			Stage: stage, First: len(out.tasks), Tasks: len(tasks), Took: now.Sub(began), Reads: out.takeReads(),
+			Helped: out.helped,
 		})
+		out.helped = 0
 		began = now
 		agenda.addFed(s.Program, tasks)
 		out.tasks = append(out.tasks, tasks...)
@@ -223,6 +227,7 @@ func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (
 	}
 	for i := range shards {
 		out.reads += shards[i].reads
+		out.helped += shards[i].helped
 		if shards[i].next.TaskOutput != nil {
 			tasks = slices.Grow(tasks, len(shards)-i)
 			tasks = append(tasks, shards[i].next)

@@ -18,6 +18,9 @@ type Profile struct {
 	Took                              txstate.Durations
 	// Stages are as Plan.Sources, then Plan.Exchanges, then Plan.Persists.
 	Stages []StageProfile
+	// Worked has the time that each stage has taken on all threads together. In a cluster, that of an exchange is the time
+	// that the master has waited for it.
+	Worked []time.Duration
 	Writes map[string]int64 // by state
 	Output map[string]int64 // by sink
 }
@@ -42,7 +45,10 @@ func NewProfile(p *plan.Plan) Profile {
 		Sent: make([]plan.SentRows, len(p.Exchanges)+len(p.Persists)),
 	}
 	stages := slices.Repeat([]StageProfile{none}, len(p.Sources)+len(p.Exchanges)+len(p.Persists))
-	return Profile{Plan: p, Stages: stages, Writes: map[string]int64{}, Output: map[string]int64{}}
+	return Profile{
+		Plan: p, Stages: stages, Worked: make([]time.Duration, len(stages)),
+		Writes: map[string]int64{}, Output: map[string]int64{},
+	}
 }
 
 // Clone returns a copy that shares no list with s.
@@ -74,6 +80,7 @@ func (pr *profiler) Totals() Profile {
 	defer pr.mu.Unlock()
 	p := pr.total
 	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
+	p.Worked = slices.Clone(p.Worked)
 	clear(pr.owned)
 	return p
 }
@@ -110,14 +117,18 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 		reading += task.Took
 	}
 	for i, task := range res.SourceTasks() {
-		s := pr.stage(p.SourceAt[res.Job.Ranges[i].Source])
+		at := p.SourceAt[res.Job.Ranges[i].Source]
+		t.Worked[at] += task.Took
+		s := pr.stage(at)
 		s.Took += time.Duration(float64(e.Took.Read) * float64(task.Took) / float64(max(reading, 1)))
 		s.Records += task.Input.Records
 		t.Bytes += task.Input.Bytes
 		s.addOutput(p, task)
 	}
 	for _, sp := range res.Spans {
-		s := pr.stage(len(p.Plan().Sources) + sp.Stage)
+		at := len(p.Plan().Sources) + sp.Stage
+		t.Worked[at] += sp.Took + sp.Helped
+		s := pr.stage(at)
 		s.Took += sp.Took
 		s.Reads += sp.Reads
 		for _, task := range res.Tasks[sp.First:][:sp.Tasks] {

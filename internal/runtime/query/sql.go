@@ -61,6 +61,20 @@ type SQLOptions struct {
 	Dir    string      // for temporary files; empty for the system's
 	// Busy reports whether a batch is being processed. It is nil if the process runs no pipeline.
 	Busy func() bool
+	// Costs returns those that the process knows. It may be nil.
+	Costs func(context.Context) []Cost
+}
+
+// Cost is what the operators of a table, a view or a sink take. An operator with several owners counts for each in
+// equal parts, so the costs add up to those of the pipeline.
+type Cost struct {
+	Name  string
+	Time  time.Duration // on all threads together
+	Bytes int64         // on disk
+	// SharedTime and SharedBytes are the parts of those that come from operators with other owners, SharedWith.
+	SharedTime  time.Duration
+	SharedBytes int64
+	SharedWith  []string
 }
 
 // NewSQL returns what runs ad hoc queries over what a reads.

@@ -37,6 +37,7 @@ type Operator struct {
 	Reads       int64 // keys looked up and scans begun, by it or by those steps
 	Writes      int64 // keys written to or deleted from States
 	Took        time.Duration
+	Worked      time.Duration // see exec.Profile
 }
 
 // OperatorsIn groups the stages of a profile by operator, in their order.
@@ -52,6 +53,7 @@ func OperatorsIn(p exec.Profile) []Operator {
 			op.Filtered += s.Filtered
 			op.Rejected += s.Rejected
 			op.Took += s.Took
+			op.Worked += p.Worked[n]
 			op.Reads += s.Reads
 			for from := 0; n >= sources && from < len(p.Stages); from++ {
 				sent := p.Stages[from].Sent[n-sources]

@@ -28,6 +28,10 @@ export interface Usage {
   /** Its part of the size and the time of its stages. */
   bytes: number;
   share: number;
+  /** Its part of their processor time since batches began to run, in seconds. */
+  seconds: number;
+  /** How much of its size and its processor time comes from stages that have other owners too. */
+  shared?: { bytes: number; seconds: number; others: string[] };
 }
 
 /** The nodes that can be reached from one node, which is not among them unless there is a cycle. */
@@ -63,6 +67,12 @@ export function stagesOf({ nodes, edges }: Graph, catalog: Catalog): Stage[] {
     });
 }
 
+/** One owner's part of some stages. */
+const partOf = (stages: Stage[]) => ({
+  bytes: sum(stages, (stage) => stage.bytes / stage.owners.length),
+  seconds: sum(stages, (stage) => (stage.node.stats?.processor_seconds ?? 0) / stage.owners.length),
+});
+
 /** The usage of each relation, in the order of the file. */
 export function usagesOf(graph: Graph, catalog: Catalog): Usage[] {
   const all = stagesOf(graph, catalog);
@@ -73,12 +83,15 @@ export function usagesOf(graph: Graph, catalog: Catalog): Usage[] {
     const state = relation.stored ? nodes.get(`state:${name}`) : undefined;
     const counted =
       kind === "table" ? nodes.get(`source:${name}`) : kind === "sink" ? nodes.get(`sink:${name}`) : state;
+    const shared = stages.filter((stage) => stage.owners.length > 1);
+    const others = [...new Set(shared.flatMap((stage) => stage.owners))].filter((owner) => owner !== name);
     return {
       relation,
       stages,
       rate: counted?.rows_per_second,
       rows: state?.keys,
-      bytes: sum(stages, (stage) => stage.bytes / stage.owners.length),
+      ...partOf(stages),
+      shared: shared.length > 0 ? { ...partOf(shared), others } : undefined,
       share: sum(stages, (stage) => stage.share / stage.owners.length),
     };
   });

@@ -1,5 +1,5 @@
 import type { Status } from "../api/schema";
-import { bytes, rate } from "../lib/format";
+import { bytes, duration, rate } from "../lib/format";
 import { href } from "../lib/route";
 import type { Usage } from "../lib/usage";
 import { Badge } from "../ui/feedback";
@@ -7,6 +7,18 @@ import { about, figure, shareOfTime } from "../ui/figure";
 import { Icon } from "../ui/Icon";
 import { Table } from "../ui/Table";
 import { hasFailed, isTimed, LOOKS } from "./relations";
+
+function sharedPart(usage: Usage) {
+  const { shared } = usage;
+  if (!shared) return "";
+  return (
+    <>
+      {bytes(shared.bytes)}
+      {isTimed(usage) && ` · ${duration(shared.seconds)}`}
+      <small>with {shared.others.join(", ")}</small>
+    </>
+  );
+}
 
 export function RelationTable({ usages, status }: { usages: Usage[]; status: Status }) {
   return (
@@ -30,6 +42,8 @@ export function RelationTable({ usages, status }: { usages: Usage[]; status: Sta
         figure("Rows", "estimated", about, (u) => u.rows),
         figure("Size", "with its operators", bytes, (u) => (u.relation.stored || u.bytes > 0 ? u.bytes : undefined)),
         shareOfTime((u) => (isTimed(u) ? u.share : undefined)),
+        figure("Processor time", "in total", duration, (u) => (isTimed(u) ? u.seconds : undefined)),
+        { name: "Shared", note: "of its size and time", kind: "text", cell: sharedPart },
       ]}
     />
   );
