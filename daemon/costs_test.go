@@ -12,7 +12,7 @@ func TestEachViewHasItsCost(t *testing.T) {
 		CREATE MATERIALIZED VIEW least AS SELECT min(n - units) AS n FROM grouped;
 		CREATE MATERIALIZED VIEW above AS SELECT count(*) AS n FROM most;`)
 	j.holding(anyPostgresPort)
-	j.awaitNext(4)
+	j.awaitNext(3)
 	conn := j.session()
 	j.awaitAnswer(conn, `SELECT string_agg(concat_ws(' ', name, processor_time > shared_processor_time,
 			shared_processor_time > '0', shared_with), ', ' ORDER BY name) FROM tridentd.views`,
