@@ -186,7 +186,7 @@ func (r *route) guardLimits(t receiver.Table, known *tracked, relation *announce
 			r.notNull = append(r.notNull, i)
 		}
 		sentType, _ := sqltype.OfOID(sent.Type, sent.Modifier) // it differs from the catalog's if the stream lags
-		if sentType.Exceeds(declared.Type) || known.types[name].as(declared.Type).Exceeds(declared.Type) {
+		if sentType.Exceeds(declared.Type) || known.latest.Types[name].as(declared.Type).Exceeds(declared.Type) {
 			r.limited = append(r.limited, i)
 		}
 	}

@@ -3,8 +3,6 @@ package pgsource
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,9 +20,11 @@ import (
 type copier struct {
 	*session
 	at       snapshot
+	whole    bool // no resync follows, so no partition may be left out
 	emit     func(table int, record []byte) error
 	reader   *conn // nil until it is needed
 	progress receiver.Copy
+	logged   time.Time // when progress was last logged
 }
 
 var (
@@ -39,7 +39,7 @@ const yieldEvery = 100 * time.Millisecond
 // inStoredOrder makes each scan of a table in one snapshot return its rows in the same order.
 const inStoredOrder = "SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0; " +
 	"SET LOCAL enable_seqscan = on; SET LOCAL enable_indexscan = off; SET LOCAL enable_indexonlyscan = off; " +
-	"SET LOCAL enable_bitmapscan = off; "
+	"SET LOCAL enable_bitmapscan = off; SET LOCAL enable_tidscan = on; "
 
 // begin begins a transaction in the snapshot.
 func (c *copier) begin(ctx context.Context) (err error) {
@@ -74,8 +74,9 @@ func (c *copier) definitions(ctx context.Context, tables []receiver.Table) (*cat
 	return cat, c.reader.exec(ctx, "read the catalog", "ROLLBACK")
 }
 
-// copyTable emits a load and all rows of a table, which the snapshot has as r. It returns tracked.Empty.
-func (c *copier) copyTable(ctx context.Context, t receiver.Table, r *relation) (empty []uint32, err error) {
+// copyTable emits a load and the rows of a table, which the snapshot has as r. The result has an open range if DDL has
+// changed some partitions meanwhile.
+func (c *copier) copyTable(ctx context.Context, t receiver.Table, r *relation) (*tracked, error) {
 	for _, leaf := range r.leaves() {
 		c.progress.Expected += leaf.Rows
 	}
@@ -83,9 +84,11 @@ func (c *copier) copyTable(ctx context.Context, t receiver.Table, r *relation) (
 	if err := c.emit(c.indexOf(t.Source), (&rowchange.Change{Op: rowchange.Load}).Append(nil)); err != nil {
 		return nil, err
 	}
+	c.logged = time.Now()
+	table := newTableCopy(t, r, c.at.point)
 	for {
-		if empty, err = c.copyRest(ctx, t, r); !errors.Is(err, errGivesWay) {
-			return empty, err
+		if err := c.copyRest(ctx, table); !errors.Is(err, errGivesWay) {
+			return table.known, err
 		}
 		c.env.Logger.Info("a copy gives way to a session that waits for its table", "table", t.Source)
 		c.disconnect()
@@ -97,12 +100,12 @@ func (c *copier) report() {
 }
 
 // copyRest emits the rows that have not been emitted yet, in one transaction.
-func (c *copier) copyRest(ctx context.Context, t receiver.Table, r *relation) (empty []uint32, err error) {
+func (c *copier) copyRest(ctx context.Context, t *tableCopy) (err error) {
 	if err := c.begin(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	var locked atomic.Bool
-	stop := c.watchLocks(ctx, t, &locked)
+	stop := c.watchLocks(ctx, t.Table, &locked)
 	defer func() {
 		cause := stop()
 		if failed, is := errors.AsType[emitFailure](err); is {
@@ -111,21 +114,23 @@ func (c *copier) copyRest(ctx context.Context, t receiver.Table, r *relation) (e
 			err = cause
 		}
 	}()
-	err = c.reader.exec(ctx, "lock table "+t.Source, "LOCK TABLE "+r.only()+" IN ACCESS SHARE MODE")
+	err = c.reader.exec(ctx, "lock table "+t.Source, "LOCK TABLE "+t.was.only()+" IN ACCESS SHARE MODE")
 	locked.Store(true)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if err := c.checkUnchanged(ctx, t, r); err != nil {
-		return nil, err
+	if err := c.adapt(ctx, t); err != nil {
+		return err
 	}
-	if err := c.emitRows(ctx, t, r); err != nil {
-		return nil, err
+	for len(t.pieces) > 0 {
+		if err := c.emitRows(ctx, t, t.pieces[0]); err != nil {
+			return err
+		}
+		if err := t.finishPiece(ctx, c.reader); err != nil {
+			return err
+		}
 	}
-	if empty, err = emptyLeaves(ctx, c.reader, r); err != nil {
-		return nil, err
-	}
-	return empty, c.reader.exec(ctx, "unlock table "+t.Source, "ROLLBACK")
+	return c.reader.exec(ctx, "unlock table "+t.Source, "ROLLBACK")
 }
 
 // watchLocks closes the reader's socket if another session waits for its locks, or if that cannot be found out. It also
@@ -172,69 +177,59 @@ func (c *copier) checkWaiters(ctx context.Context, pid uint32) error {
 	return err
 }
 
-// checkUnchanged fails if the snapshot can no longer read a table that has been locked. One that has been truncated or
-// rewritten would look empty, and a name may have come to mean another table or column.
-func (c *copier) checkUnchanged(ctx context.Context, t receiver.Table, was *relation) error {
+// adapt compares a table that has been locked with its definition in the snapshot.
+func (c *copier) adapt(ctx context.Context, t *tableCopy) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cat, err := readCatalog(ctx, c.control, c.publicationName(), []receiver.Table{t})
+	cat, err := readCatalog(ctx, c.control, c.publicationName(), []receiver.Table{t.Table})
 	if err != nil {
 		return err
 	}
-	if is := cat.Tables[0]; is == nil || !readsAlike(was, is) {
+	is := cat.Tables[0]
+	m, err := t.unreadable(ctx, c.control, is)
+	if err != nil || m.parts == nil {
+		return err
+	}
+	if c.whole || !c.missPartitions(t.Table, t.known, is, m.cause, m.parts...) {
 		return errChangedSinceSnapshot
 	}
+	t.leaveOut(m)
 	return nil
 }
 
-// readsAlike reports whether a snapshot in which a table was defined one way reads the same rows under a later
-// definition.
-func readsAlike(was, is *relation) bool {
-	moved := func(old part) bool {
-		now := is.part(old.OID)
-		return now == nil || now.File != old.File || now.Link != old.Link
-	}
-	attached := func(p part) bool { return was.part(p.OID) == nil && !p.NeverAttached }
-	if was.OID != is.OID || slices.ContainsFunc(was.Parts, moved) || slices.ContainsFunc(is.Parts, attached) {
-		return false
-	}
-	for name, old := range was.Columns { // order: a conjunction
-		if is.Columns[name].Type != old.Type || columnGap(name, was, is).cause != "" {
-			return false
-		}
-	}
-	return true
-}
-
-// emitRows reads a table with a query, which needs no unescaping, unlike COPY, and is streamed too.
-func (c *copier) emitRows(ctx context.Context, t receiver.Table, r *relation) error {
+// emitRows reads the rest of a piece with a query, which needs no unescaping, unlike COPY, and is streamed too.
+func (c *copier) emitRows(ctx context.Context, t *tableCopy, p *piece) error {
 	const reportRows, logEvery = 4096, 10 * time.Second
-	table, logged := c.indexOf(t.Source), time.Now()
+	table := c.indexOf(t.Source)
 	change := rowchange.Change{Op: rowchange.Set, New: make([]rowchange.Cell, len(t.Columns))}
 	var record []byte
-	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s OFFSET %d", r.selectList(t), r.only(), conditionOf(t.Range), c.progress.Rows)
 	// Leaving the results unread would make closing them wait for the rest of the table.
 	ctx, abandon := context.WithCancel(ctx)
-	results := c.reader.Exec(ctx, inStoredOrder+query)
+	results := c.reader.Exec(ctx, inStoredOrder+t.query(p))
 	defer results.Close() //nolint:errcheck // an error has been returned
 	defer abandon()
 	for results.NextResult() {
 		for rows := results.ResultReader(); rows.NextRow(); {
-			for i, text := range rows.Values() {
+			values := rows.Values()
+			for i, text := range values[:len(t.Columns)] {
 				change.New[i].Text = text
 			}
 			record = change.Append(record[:0])
 			if err := c.emit(table, record); err != nil {
 				return emitFailure{err}
 			}
+			if len(values) > len(t.Columns) {
+				p.last = append(p.last[:0], values[len(t.Columns)]...)
+			}
+			p.rows++
 			c.progress.Rows++
 			if c.progress.Rows%reportRows != 0 {
 				continue
 			}
 			c.report()
-			if time.Since(logged) >= logEvery {
+			if time.Since(c.logged) >= logEvery {
 				c.env.Logger.Info(c.progress.String())
-				logged = time.Now()
+				c.logged = time.Now()
 			}
 		}
 	}

@@ -132,3 +132,23 @@ func TestARestartedCopyFreesItsRowsAndSaysWhy(t *testing.T) {
 	f.follow()
 	f.has("0L 0S1 1L 1S1")
 }
+
+// From the second interruption on, the copy continues at the position of its last row.
+func TestACopyGivesWayRepeatedly(t *testing.T) {
+	t.Parallel()
+	const rows = 5000
+	f := newFixture(t, 0)
+	f.sql(fmt.Sprintf("INSERT INTO a SELECT generate_series(2, %d)", rows))
+	f.in.onAppend = func(table int) error {
+		if table == 0 && len(f.in.open)%1000 == 1 {
+			f.sql("BEGIN; LOCK a; COMMIT")
+		}
+		return nil
+	}
+	f.follow()
+	var want strings.Builder
+	for id := range rows {
+		fmt.Fprintf(&want, "0S%d ", id+1)
+	}
+	f.has("0L " + want.String() + "1L 1S2")
+}

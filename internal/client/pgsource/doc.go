@@ -10,7 +10,7 @@
 //     database's.
 //   - slot.go and publication.go create what is missing. The store records their name first.
 //   - load.go copies the tables that need it, from the snapshot of a temporary slot. copy.go reads the rows of one,
-//     and gives way to DDL.
+//     in the pieces of copy_pieces.go, and gives way to DDL.
 //   - stream.go decodes the slot's changes, which routes.go and labels.go compare with the definitions. Next to it,
 //     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync with stamp.go.
 //

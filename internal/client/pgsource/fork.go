@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -110,14 +111,8 @@ func (f *fork) Join(original, own []byte, position uint64) ([]byte, error) {
 		}
 		if t.Range != nil {
 			rest := joined.Tables[t.Source]
-			if rest == nil || !rest.Range.isOpen() || rest.Range.Encode() != t.Range.Encode() {
+			if rest == nil || !rest.closeRange(t, known, pgoutput.LSN(position)) {
 				return nil, errChangedSinceSnapshot
-			}
-			rest.Range.Point = pgoutput.LSN(position)
-			for column, cause := range known.Lost { // order: any cause will do
-				if rest.Lost[column] == "" {
-					rest.noteColumn(t, column, doubtful("%s", cause))
-				}
 			}
 			continue
 		}
@@ -126,4 +121,41 @@ func (f *fork) Join(original, own []byte, position uint64) ([]byte, error) {
 		delete(joined.Faults, t.Source)
 	}
 	return joined.encode(), nil
+}
+
+// closeRange notes that a fork has resynced the range of a table up to a position. It returns false if that range is no
+// longer the one to resync.
+func (t *tracked) closeRange(table receiver.Table, copied *tracked, position pgoutput.LSN) bool {
+	open := t.openRange()
+	if open == nil || open.Encode() != table.Range.Encode() {
+		return false
+	}
+	open.Point = position
+	if missed := copied.openRange(); missed != nil {
+		t.miss(*missed, false)
+	}
+	for _, leaf := range t.Seen.leaves() {
+		staysEmpty := hasBound(table.Range, leaf.Bound) && slices.Contains(copied.Empty, leaf.OID)
+		if staysEmpty && !t.leavesOut(leaf, position) && !slices.Contains(t.Empty, leaf.OID) {
+			t.Empty = append(t.Empty, leaf.OID)
+		}
+	}
+	for column, cause := range copied.Lost { // order: any cause will do
+		if t.Lost[column] == "" {
+			t.noteColumn(table, column, doubtful("%s", cause))
+		}
+	}
+	return true
+}
+
+// Incomplete implements receiver.Fork.
+func (f *fork) Incomplete(own []byte) (map[string]receiver.Suspension, error) {
+	copied, err := stateOf(receiver.Saved{State: own})
+	all := map[string]receiver.Suspension{}
+	for source, known := range copied.Tables { // order: a map is made
+		if missed := known.openRange(); missed != nil {
+			all[source] = missed.suspension()
+		}
+	}
+	return all, err
 }

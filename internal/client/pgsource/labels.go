@@ -102,7 +102,7 @@ func (d *decoder) checkLabel(ctx context.Context, r *route, column string, used 
 	if err != nil {
 		return err
 	}
-	exists := func() bool { return slices.Contains(known.types[column].Nested[used.enum].Labels, label) }
+	exists := func() bool { return slices.Contains(known.latest.Types[column].Nested[used.enum].Labels, label) }
 	if !exists() {
 		if err := d.reviewCurrent(ctx); err != nil {
 			return err

@@ -60,7 +60,7 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 				"table", t.Source)
 		}
 		c.progress = receiver.Copy{Table: t.Source, Done: i, Tables: len(tables)}
-		empty, err := c.copyTable(ctx, t, r)
+		known, err := c.copyTable(ctx, t, r)
 		if errors.Is(err, errChangedSinceSnapshot) {
 			return s.restartCopy(t, c.progress.Rows)
 		}
@@ -70,7 +70,11 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(s.position())}); err != nil {
 			return err
 		}
-		s.state.Tables[t.Source] = &tracked{Point: at.point, Seen: r.lasting(), Horizon: cat.Horizon, Empty: empty, Lost: r.Unusable}
+		known.Horizon = cat.Horizon
+		s.state.Tables[t.Source] = known
+		if known.openRange() != nil && !s.forked {
+			s.ending = true // the next session suspends the table
+		}
 		if i == len(tables)-1 {
 			c.finish() // the store notes the progress with the state
 		}
@@ -101,7 +105,7 @@ func (d Database) Snapshot(
 	if err != nil {
 		return err
 	}
-	c := &copier{session: s, at: snapshot{name: exported[0]}, emit: yield}
+	c := &copier{session: s, at: snapshot{name: exported[0]}, whole: true, emit: yield}
 	defer c.finish()
 	cat, err := c.definitions(ctx, tables)
 	if err != nil {

@@ -65,7 +65,7 @@ func lossWarnings(t receiver.Table, lost map[string]string) (all []warning) {
 
 // noteColumn notes a gap in the values of one column. The session must then end.
 func (t *tracked) noteColumn(table receiver.Table, column string, g gap) {
-	if !losesInPlace(table, column) || t.Range != nil && t.Range.Column == column {
+	if !losesInPlace(table, column) || len(t.Ranges) > 0 && t.Ranges[0].Column == column {
 		t.note(g)
 		return
 	}
@@ -107,7 +107,7 @@ func (t *tracked) noteLosses(ctx context.Context, c *conn, table receiver.Table,
 func (s *session) announceLosses(ctx context.Context) error {
 	for table, t := range s.tables {
 		known := s.state.Tables[t.Source]
-		if known == nil || len(known.Lost) == 0 || known.Range.isOpen() || t.Range != nil {
+		if known == nil || len(known.Lost) == 0 || known.openRange() != nil || t.Range != nil {
 			continue
 		}
 		s.warnOnce(lossWarnings(t, known.Lost))

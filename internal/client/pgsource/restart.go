@@ -10,8 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
-// restarts counts how often in a row DDL has made the copy of a table start again. The application comes first, so DDL
-// that recurs can keep a copy from ever finishing. The user must then learn of it, and the attempts must not pile up.
+// restarts counts how often in a row DDL has made the copy of a table start again. That happens only if the DDL
+// cannot be limited to a range, so it would also make a finished copy useless. If it recurs, the user must learn of it,
+// and the attempts must not pile up.
 type restarts struct {
 	count int
 	cause error

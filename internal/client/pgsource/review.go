@@ -107,8 +107,11 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 	if err != nil {
 		return false, err
 	}
-	s.ending = s.ending || lost || moved
-	changed = known.decideSuspicions(s.position())
+	s.ending = s.ending || lost
+	decided := known.decideSuspicions(s.position(), func(leaf part, cause string) bool {
+		return s.db.heals() && s.missPartitions(t, known, now, cause, leaf)
+	})
+	changed = moved || decided
 	g, suspicions, err := compare(ctx, s.control, known, now)
 	if err != nil {
 		return false, err
@@ -134,7 +137,7 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 		changed = true
 	}
 	known.Horizon = horizon // not worth a write, because an older one is right too
-	known.types = now.Types
+	known.latest = now
 	return changed, nil
 }
 

@@ -137,13 +137,13 @@ func (d *decoder) admit(ctx context.Context, r *route, relation *announced) erro
 			known.noteColumn(table, sent.Name, g)
 			return d.settle(ctx)
 		}
-		if t := known.types[sent.Name]; t.Nested.hasEnum() {
+		if t := known.latest.Types[sent.Name]; t.Nested.hasEnum() {
 			r.enums = append(r.enums, enumColumn{
 				name: sent.Name, cell: cell, oid: known.Seen.Columns[sent.Name].Type, types: t.Nested, valid: map[usedLabel]bool{},
 			})
 		}
 	}
-	if r.split, err = newSplit(table, known); err != nil {
+	if r.splits, err = newSplits(table, known); err != nil {
 		return err
 	}
 	r.guardLimits(table, known, relation)

@@ -48,8 +48,8 @@ type tracked struct {
 	Gap string `json:"gap,omitempty"`
 	// Doubt is like Gap, for a cause that calls for a copy without stopping the run.
 	Doubt string `json:"doubt,omitempty"`
-	// Range is the latest gap that concerns only some rows, or nil.
-	Range *rangeGap `json:"range,omitempty"`
+	// Ranges are the gaps that concern only some rows, oldest first. At most the last two are open.
+	Ranges []rangeGap `json:"ranges,omitempty"`
 	// Lost says why the values of some columns are not followed, by column.
 	Lost map[string]string `json:"lost,omitempty"`
 	// Horizon is the catalog.Horizon of a check that has found Seen, or 0.
@@ -65,8 +65,10 @@ type tracked struct {
 	Full bool `json:"full,omitempty"`
 	// Truncated is the last transaction that has truncated the whole table, if its parts can be made unlogged.
 	Truncated uint32 `json:"truncated,omitempty"`
+	// Emptied has the last transaction that has truncated each leaf without the others.
+	Emptied map[uint32]uint32 `json:"emptied,omitempty"`
 
-	types map[string]columnType // of Seen, from the first review of a session on
+	latest *relation // the whole of Seen, from the first review of a session on
 }
 
 // gap returns the stored gap.
@@ -110,8 +112,8 @@ func (s *state) encode() []byte {
 func (s *state) lastPoint() (last pgoutput.LSN) {
 	for _, t := range s.Tables { // order: a maximum
 		last = max(last, t.Point)
-		if t.Range != nil {
-			last = max(last, t.Range.Point)
+		for _, g := range t.Ranges {
+			last = max(last, g.Point)
 		}
 	}
 	return last

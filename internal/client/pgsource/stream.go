@@ -57,7 +57,7 @@ type route struct {
 	// admitted says that decoder.admit has checked the relation, and has set the fields below.
 	admitted bool
 	enums    []enumColumn
-	split    *split
+	splits   splits
 	// These are indexes of declared columns: see guardLimits.
 	notNull, limited []int
 }
@@ -216,7 +216,7 @@ func (d *decoder) takeRow(ctx context.Context) error {
 			return err
 		}
 		r.convert(&d.change, m, relation, len(d.tables[r.table].Key) == 0)
-		takes, ok := r.split.takes(&d.change, d.commit)
+		takes, ok := r.splits.takes(&d.change, d.commit)
 		if !ok {
 			return d.gap(ctx, r.table, doubtful("a row may have moved into or out of a partition that was being copied"))
 		}
@@ -292,11 +292,18 @@ func (d *decoder) truncate(ctx context.Context) error {
 		}
 		if len(spared) > 0 {
 			g := certain("some of its partitions were truncated, and others were not")
+			taken, err := d.truncateLeaves(ctx, table, truncated, g.cause)
+			if err != nil {
+				return err
+			}
+			if taken {
+				continue
+			}
 			// The others may not have existed yet.
 			g.doubtful = !slices.ContainsFunc(spared, func(p part) bool { return precedes(p.Link, d.xid) })
 			return d.gap(ctx, table, g)
 		}
-		if t.Range != nil || known.Range.covers(d.commit) {
+		if t.Range != nil || slices.ContainsFunc(known.Ranges, func(g rangeGap) bool { return g.covers(d.commit) }) {
 			return d.gap(ctx, table, doubtful("it was truncated while a partition was being copied"))
 		}
 		if err := d.noteTruncate(ctx, table); err != nil {

@@ -43,8 +43,8 @@ func (s *session) suspend(ctx context.Context, serving bool) error {
 	s.suspended = map[string]receiver.Suspension{}
 	all := map[string]receiver.Suspension{}
 	for _, t := range s.tables {
-		if known := s.state.Tables[t.Source]; known != nil && known.Range.isOpen() {
-			all[t.Source] = receiver.Suspension{Cause: known.Range.Cause, Range: known.Range.Encode()}
+		if known := s.state.Tables[t.Source]; known != nil && known.openRange() != nil {
+			all[t.Source] = known.openRange().suspension()
 		} else if f, has := s.state.Faults[t.Source]; has {
 			s.suspended[t.Source] = receiver.Suspension{Cause: f.Cause, Faulty: !f.Passing, Remedy: f.Remedy, Waits: f.Passing}
 		} else if serving && s.needsCopy(t) {

@@ -106,23 +106,6 @@ func examineFile(ctx context.Context, c *conn, leaf part, horizon uint32) (s sus
 	return s, false, err
 }
 
-// emptyLeaves returns tracked.Empty for a table that c has locked and copied.
-func emptyLeaves(ctx context.Context, c *conn, r *relation) (oids []uint32, _ error) {
-	if !r.canBeUnlogged() {
-		return nil, nil
-	}
-	for _, leaf := range r.leaves() {
-		empty, err := isEmpty(ctx, c, leaf)
-		if err != nil {
-			return nil, err
-		}
-		if empty {
-			oids = append(oids, leaf.OID)
-		}
-	}
-	return oids, nil
-}
-
 // suspect adds the suspicions of a check that has ended before a position.
 func (t *tracked) suspect(all []suspicion, until pgoutput.LSN) {
 	for _, s := range all {
@@ -134,7 +117,17 @@ func (t *tracked) suspect(all []suspicion, until pgoutput.LSN) {
 }
 
 func (t *tracked) explainsByTruncate(s suspicion) bool {
-	return s.Kind == newFile && s.XID != 0 && s.XID == t.Truncated
+	return s.Kind == newFile && s.XID != 0 && (s.XID == t.Truncated || s.XID == t.Emptied[s.Part])
+}
+
+// noteEmptied notes that a transaction has truncated one leaf, which explains its new file.
+func (t *tracked) noteEmptied(leaf, xid uint32) {
+	if t.Emptied == nil {
+		t.Emptied = map[uint32]uint32{}
+	}
+	maps.DeleteFunc(t.Emptied, func(oid, _ uint32) bool { return t.Seen.part(oid) == nil })
+	t.Emptied[leaf] = xid
+	t.Suspicions = slices.DeleteFunc(t.Suspicions, t.explainsByTruncate)
 }
 
 // noteRows notes that the stream has rows of a leaf, and reports whether the state has changed.
@@ -146,21 +139,24 @@ func (t *tracked) noteRows(leaf uint32, full bool) (changed bool) {
 }
 
 // decideSuspicions removes the suspicions that the stream has passed, and notes a gap for those that it has not
-// explained. It reports whether there were any.
-func (t *tracked) decideSuspicions(position pgoutput.LSN) bool {
-	var open []suspicion
-	for _, s := range t.Suspicions {
+// explained. It reports whether there were any. limit tries to note a gap of one leaf instead.
+func (t *tracked) decideSuspicions(position pgoutput.LSN, limit func(leaf part, cause string) bool) bool {
+	all := t.Suspicions
+	t.Suspicions = nil
+	for _, s := range all {
 		staysEmpty := s.Empty && slices.Contains(t.Empty, s.Part)
 		switch {
 		case position < s.Until:
-			open = append(open, s)
+			t.Suspicions = append(t.Suspicions, s)
 		case s.Kind == newFile && !staysEmpty:
-			t.note(doubtful("%s was rewritten, so it may have been unlogged or its values converted", t.Seen.part(s.Part).Name))
+			leaf := *t.Seen.part(s.Part)
+			g := doubtful("%s was rewritten, so it may have been unlogged or its values converted", leaf.Name)
+			if !limit(leaf, g.cause) {
+				t.note(g)
+			}
 		case s.Kind == newKey && t.Full:
 			t.note(doubtful("the unique constraint on its key was replaced, so it may have had duplicates"))
 		}
 	}
-	decided := len(open) < len(t.Suspicions)
-	t.Suspicions = open
-	return decided
+	return len(t.Suspicions) < len(all)
 }

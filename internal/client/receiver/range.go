@@ -1,6 +1,10 @@
 package receiver
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+)
 
 // Range selects the rows of a table by the values of one column. It includes no row in which that is null.
 type Range struct {
@@ -22,6 +26,24 @@ type RangeFilter interface {
 	IncludesText(text []byte) (bool, error)
 	// IncludesStored takes a row of the table's state.
 	IncludesStored(key, row []byte) (bool, error)
+}
+
+// Add adds those values and intervals of another range that r does not list yet, and reports whether there were any.
+// Copies of r stay as they are.
+func (r *Range) Add(other *Range) (added bool) {
+	for _, v := range other.Values {
+		if !slices.Contains(r.Values, v) {
+			r.Values = append(slices.Clip(r.Values), v)
+			added = true
+		}
+	}
+	for _, interval := range other.Intervals {
+		if !slices.ContainsFunc(r.Intervals, func(own Interval) bool { return reflect.DeepEqual(own, interval) }) {
+			r.Intervals = append(slices.Clip(r.Intervals), interval)
+			added = true
+		}
+	}
+	return added
 }
 
 // Encode returns the stored form of a range, which is empty for nil.

@@ -150,6 +150,9 @@ type Fork interface {
 	// Join returns the state with which the original receiver follows the fork's tables from a position on. original and
 	// own are what the two have last saved. The position must not precede that of the original.
 	Join(original, own []byte, position uint64) ([]byte, error)
+	// Incomplete returns the tables of which the fork has missed a range, by source. After Join, the original receiver
+	// suspends them for that range.
+	Incomplete(own []byte) (map[string]Suspension, error)
 	// Close is called once, after Run has returned. The server may then stop sending the tables that only the fork has.
 	Close()
 }

@@ -83,6 +83,11 @@ func (f *fork) awaitCopies(ctx context.Context) error {
 	}
 }
 
+// incomplete returns the tables of which the records lack a range, by source.
+func (f *fork) incomplete() (map[string]receiver.Suspension, error) {
+	return f.receiver.Incomplete(f.Saved().State)
+}
+
 // catchUp returns once the fork has all that the server has committed by now.
 func (f *fork) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)

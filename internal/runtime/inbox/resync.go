@@ -174,7 +174,8 @@ func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, w
 }
 
 // awaitSettled waits until batches have applied all changes of a suspended table's rows. It returns false if they are
-// held, or take so long that they may be paused or failing.
+// held, or take so long that they may be paused or failing. For a range it waits however long they take, because the
+// batch before it may be the load of the table.
 func (in *Inbox) awaitSettled(ctx context.Context, l *lane, inRange bool) (settled bool, err error) {
 	const patience = 10 * time.Second
 	began := time.Now() // clock: either way, the table gets the same rows
@@ -185,6 +186,7 @@ func (in *Inbox) awaitSettled(ctx context.Context, l *lane, inRange bool) (settl
 		settled = !resumes && l.whole-l.committed == int64(len(l.marks))
 		if inRange { // the changes after the last mark are outside the range
 			settled = len(l.marks) == 0
+			return settled || in.holder() != nil, nil
 		}
 		return settled || in.holder() != nil || time.Since(began) > patience, nil // clock: either way, the table gets the same rows
 	})

@@ -107,7 +107,28 @@ func (s *Staged) Read(ctx context.Context, yield func(source string, c *batch.Ch
 	}
 	s.read = changes.to
 	s.position = position
-	return true, nil
+	return true, s.suspendIncomplete(f, yield)
+}
+
+// suspendIncomplete passes a record that suspends each table of which the fork has missed a range. The next version
+// resyncs that range.
+func (s *Staged) suspendIncomplete(f *fork, yield func(string, *batch.Chunk) error) error {
+	incomplete, err := f.incomplete()
+	if err != nil {
+		return err
+	}
+	for _, source := range s.copied {
+		suspension, is := incomplete[source.Table.Source]
+		if !is {
+			continue
+		}
+		record := batch.Record{Offset: s.offset, Value: replica.SuspendRecord(suspension)}
+		s.offset++
+		if err := yield(source.Table.Source, &batch.Chunk{Fields: source.Table.Columns, Records: []batch.Record{record}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // committedPosition also asks the store, which may have a batch that the inbox has not been notified of.

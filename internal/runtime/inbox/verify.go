@@ -154,8 +154,16 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 		return nil, err
 	}
 	f.stop()
+	incomplete, err := f.incomplete()
+	if err != nil {
+		return nil, err
+	}
 	all := make([]Verified, len(lanes))
 	for table, l := range lanes {
+		if s, is := incomplete[l.source.Table.Source]; is {
+			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "compare",
+				errors.New("table "+l.source.Table.Source+" has changed during the comparison: "+s.Cause), "try again")
+		}
 		if err := checkCurrent(ctx, snap, l.source); err != nil {
 			return nil, err
 		}
