@@ -52,6 +52,9 @@ type Definition struct {
 	// Producers holds Copy.Producers for each optional copy, by its name.
 	Producers map[string][]string `json:"producers,omitempty"`
 
+	// Script is Plan.Script, and is set only in a stored definition. A change to it is not a change of the pipeline.
+	Script Script `json:"script,omitempty"`
+
 	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its
 	// name. It belongs to the store, so each stored definition takes it over from the previous one.
 	Migrations map[string]string `json:"migrations,omitempty"`

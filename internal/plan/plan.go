@@ -41,6 +41,8 @@ type Plan struct {
 	QueryHistory []QueryHistory
 	// Following is zero unless the pipeline is in SQL.
 	Following Following
+	// Versions lets a start run the stored version of the file.
+	Versions Versions
 	// Compiler implements Compile. It may be nil if no choice can affect the plan.
 	Compiler Compiler
 	// FillPlanner lets a migration fill states from other states. It is nil for a pipeline in Go.

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -21,7 +22,25 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 	if pl.IsSQL() && slices.ContainsFunc(pl.Sources, follows) {
 		pl.Following.Retype = p.retype
 	}
+	if c, ok := p.Computation.(Scripted); ok && pl.Cluster == nil {
+		pl.Versions = p.versions(c)
+	}
 	return pl, nil
+}
+
+func (p *Pipeline) versions(c Scripted) plan.Versions {
+	compile := func(script plan.Script) (*plan.Plan, error) {
+		text, err := c.TextOf(script)
+		if err != nil {
+			return nil, err
+		}
+		other, err := p.parseOther(text)
+		if err != nil {
+			return nil, err
+		}
+		return other.Compile()
+	}
+	return plan.Versions{Script: sync.OnceValue(c.Script), Compile: compile}
 }
 
 // retype implements plan.Following.Retype. It uses the text that the pipeline was read from.
@@ -42,7 +61,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	}
 	pl := vecop.Compile(stages.WithCopies(p.Binder.Optimized, copies), &p.Binder.Catalog)
 	computed := p.Computation.Describe(pl)
-	if err := p.planDerivation(pl); err != nil {
+	if err := p.planFills(pl); err != nil {
 		return nil, err
 	}
 	p.correctColumnNames(pl)
@@ -99,8 +118,8 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 	return old.compileWith(c.Copies)
 }
 
-// planDerivation lets a migration compute states and copies from the stored states.
-func (p *Pipeline) planDerivation(pl *plan.Plan) (err error) {
+// planFills lets a migration compute states and copies from the stored states.
+func (p *Pipeline) planFills(pl *plan.Plan) (err error) {
 	pl.FillPlanner = vecop.FillPlanner{Logical: p.Binder.Optimized, Catalog: &p.Binder.Catalog, Functions: p.functions}
 	if slices.ContainsFunc(pl.Copies, func(c plan.Copy) bool { return c.Needed == "" }) {
 		if pl.Logical, err = p.Binder.Optimized.Marshal(); err != nil {

@@ -57,6 +57,13 @@ type Computation interface {
 	Correct(pl *plan.Plan)
 }
 
+// Scripted is a Computation whose plans have plan.Versions.
+type Scripted interface {
+	Script() plan.Script
+	// TextOf returns a file with the statements of another script, and with the settings and options of this one's file.
+	TextOf(plan.Script) (string, error)
+}
+
 // Description is a computation's part of a plan's description and settings.
 type Description struct {
 	Text     string            // of plan.Plan.Text

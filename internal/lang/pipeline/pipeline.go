@@ -64,6 +64,7 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 	}
 	d.ReadFiles(f.ExprReader, src, spelling)
 	p := &Pipeline{Decl: d, Binder: newBinder(f.ExprReader, d, kept), Computation: c, functions: functions}
+	p.parseOther = func(text string) (*Pipeline, error) { return Parse(l, name, []byte(text), opts) }
 	c.Bind(p.Binder)
 	d.Connect(r)
 	p.checkCluster()
@@ -90,6 +91,8 @@ type Pipeline struct {
 
 	functions *scalar.Functions
 	reparse   func(Choices) (*Pipeline, error) // see parse
+	// parseOther reads another version of the file.
+	parseOther func(text string) (*Pipeline, error)
 }
 
 // Name is the pipeline's name.

@@ -74,6 +74,12 @@ func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	return d, s, nil
 }
 
+// Script implements pipeline.Scripted.
+func (s *script) Script() plan.Script { return s.content.Script() }
+
+// TextOf implements pipeline.Scripted.
+func (s *script) TextOf(other plan.Script) (string, error) { return s.content.TextOf(other) }
+
 // query is a materialized view or a sink.
 type query struct {
 	*sqlfile.Query

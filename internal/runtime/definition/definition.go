@@ -66,6 +66,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
 	d.Split = was.Split
+	d.Script = was.Script
 	d.Adopted = was.Adopted
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
@@ -174,6 +175,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	c.Is.Migrations, c.Is.RemovedViews = c.Was.Migrations, c.RemovedViews(func(string) bool { return true })
 	c.Is.SinkHistories = c.Was.SinkHistories
 	c.Is.Split = c.Was.Split
+	c.Is.Script = a.Plan.Script()
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()
 	}

@@ -281,6 +281,7 @@ func (m *migration) edits(r *resolution) Edits {
 	is.Migrations = r.change.Applied()
 	is.RemovedViews = r.change.RemovedViews(func(name string) bool { return r.OldName(name) == name })
 	is.SinkHistories = r.histories
+	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,

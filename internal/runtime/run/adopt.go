@@ -150,7 +150,7 @@ func (s *Supervisor) adopt(ctx context.Context, requests ...*adoptionRequest) er
 	if _, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, migrate.CheckReload(ctx, p, db) }); err != nil {
 		return err
 	}
-	if _, err := reloadInTurn(ctx, s, p, func(string) {}); err != nil {
+	if _, err := reloadInTurn(ctx, s, p, func(string) {}, s.Done()); err != nil {
 		return err
 	}
 	for _, r := range requests {

@@ -26,8 +26,9 @@ const (
 )
 
 // prepare compares the pipeline with the stored one, assumes the leader's role, and migrates the store if the pipeline
-// asks for that. It returns false and no error if it is interrupted.
-func (t *term) prepare(ctx context.Context) (ok bool, err error) {
+// asks for that. It returns false and no error if it is interrupted. If mayDefer is set, it may instead leave the
+// migration to a reload, and return the version that is to run until then.
+func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan, ok bool, err error) {
 	s := t.s
 	lead := sync.OnceFunc(func() {
 		if t.lease == nil {
@@ -38,7 +39,7 @@ func (t *term) prepare(ctx context.Context) (ok bool, err error) {
 			s.log.Info("this worker is the master")
 		}
 	})
-	return t.retrier.do(ctx, "preparing the store", coordinator.DefaultRetryMax, func(ctx context.Context) error {
+	ok, err = t.retrier.do(ctx, "preparing the store", coordinator.DefaultRetryMax, func(ctx context.Context) error {
 		db, err := s.store.writable(ctx)
 		if err != nil {
 			return err
@@ -62,11 +63,22 @@ func (t *term) prepare(ctx context.Context) (ok bool, err error) {
 				return err
 			}
 		}
-		if migrates {
+		if mayDefer {
+			previous = t.previousVersion(ctx, db)
+		}
+		if migrates && previous == nil {
 			return t.migrate(ctx, db)
 		}
 		return nil
 	})
+	return previous, ok, err
+}
+
+const automaticMigration = "the automatic migration"
+
+// showMigration shows the current step of a migration as the reason why the process is not ready.
+func (s *Supervisor) showMigration(name, step string) {
+	s.health.update(func(c *condition) { c.migrating = "applying " + name + ": " + step })
 }
 
 // migrate applies the declared migration and the automatic changes. Readers see the store as it was until they see the
@@ -84,14 +96,12 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
 	if err != nil {
 		return err
 	}
-	log, kind, name := s.log, "the automatic migration", "the automatic migration"
+	log, kind, name := s.log, automaticMigration, automaticMigration
 	if declared {
 		log, kind, name = log.With("migration", p.Migration.Name), "the declared migration", "the migration "+p.Migration.Name
 	}
 	log.Info("applying " + kind)
-	progress := func(text string) {
-		s.health.update(func(c *condition) { c.migrating = "applying " + name + ": " + text })
-	}
+	progress := func(text string) { s.showMigration(name, text) }
 	defer s.health.update(func(c *condition) { c.migrating = "" })
 	defer logMigration(s.health, log)()
 

@@ -102,17 +102,18 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 // which does not block, with a short description of each step. After an error, the run still has its previous plan, unless
 // it has ended. If ctx ends before the switch, the error is its cause. Concurrent calls take turns.
 func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
+	s.reloads.starting.Load().giveWayTo(p)
 	s.reloads.turn.Lock()
 	defer s.reloads.turn.Unlock()
 	p, err := withAdoptedTypes(ctx, s, p)
 	if err != nil {
 		return Reloaded{}, err
 	}
-	return reloadInTurn(ctx, s, p, progress)
+	return reloadInTurn(ctx, s, p, progress, s.Done())
 }
 
-// reloadInTurn is Reload for a caller that holds s.reloads.turn.
-func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
+// reloadInTurn is Reload for a caller that holds s.reloads.turn. over is closed when no term will take its request.
+func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string), over <-chan struct{}) (Reloaded, error) {
 	w := new(reloadWork)
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	w.reload.Run = migrate.Run{
@@ -125,7 +126,7 @@ func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress fun
 		if err := w.fill(s); err != nil {
 			return Reloaded{}, err
 		}
-		result, err := requestSwitch(s, w)
+		result, err := requestSwitch(s, w, over)
 		if !errors.Is(err, migrate.ErrFillAgain) {
 			return result, err
 		}
@@ -133,20 +134,21 @@ func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress fun
 }
 
 // requestSwitch has the term switch to the plan of a reload, and waits until its batches run again.
-func requestSwitch(s *Supervisor, w *reloadWork) (Reloaded, error) {
+func requestSwitch(s *Supervisor, w *reloadWork, over <-chan struct{}) (Reloaded, error) {
 	progress := w.reload.Progress
 	progress("waiting for the batches in flight")
 	r := &reloadRequest{plan: w.reload.Plan, work: w, decided: make(chan struct{}), resumed: newEvent()}
 	s.reloads.post(r)
 	select {
 	case <-r.decided:
-	case <-s.Done():
+	case <-over:
 	}
 	if !isClosed(r.decided) {
-		return Reloaded{}, cmp.Or(s.Wait(), errCannotReload("the pipeline has stopped", "start it again"))
+		s.reloads.take()
+		return Reloaded{}, cmp.Or(s.health.get().result.err, errCannotReload("the pipeline has stopped", "start it again"))
 	}
 	progress("opening the sources and sinks")
-	for r.result.Stalled == nil && expires(stalledPoll, r.resumed.c) && !isClosed(s.Done()) {
+	for r.result.Stalled == nil && expires(stalledPoll, r.resumed.c) && !isClosed(over) {
 		r.result.Stalled = s.health.get().retrying.err
 	}
 	if r.err != nil {
@@ -176,6 +178,8 @@ type reloadRequest struct {
 type reloads struct {
 	turn    sync.Mutex  // held by Reload
 	slowing atomic.Bool // no batch may begin, so that a fill catches up
+	// starting is nil unless the term has begun with the previous version.
+	starting atomic.Pointer[startingReload]
 
 	mu      sync.Mutex // guards the fields below; a leaf
 	waiting *reloadRequest
@@ -220,10 +224,9 @@ func (q *reloads) resumed() {
 // connectAndReload calls connect, and again after each reload, until the term ends.
 func (t *term) connectAndReload(ctx, leased context.Context) error {
 	s := t.s
-	ending := func() bool { return leased.Err() != nil || isClosed(s.shutdown.draining.c) || isClosed(t.abandoned) }
 	for {
 		t.retrier.reloading = s.reloads.signal()
-		if err := t.connect(ctx, leased); err != nil || ending() {
+		if err := t.connect(ctx, leased); err != nil || t.isEnding(leased) {
 			return err
 		}
 		r := s.reloads.take()
@@ -231,10 +234,14 @@ func (t *term) connectAndReload(ctx, leased context.Context) error {
 			return nil
 		}
 		t.retrier.reloading = nil
-		if ok, err := t.reload(leased, r); !ok || ending() {
+		if ok, err := t.reload(leased, r); !ok || t.isEnding(leased) {
 			return err
 		}
 	}
+}
+
+func (t *term) isEnding(leased context.Context) bool {
+	return leased.Err() != nil || isClosed(t.s.shutdown.draining.c) || isClosed(t.abandoned)
 }
 
 // suspend shows that batches wait for a reload.
@@ -271,11 +278,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 		close(r.decided)
 		return true, nil
 	}
-	s.notices.Follow(r.plan)
-	if s.metrics != nil {
-		s.metrics.reloaded(old, r.plan)
-	}
-	s.version.Store(&version{plan: r.plan})
+	s.usePlan(r.plan)
 	r.result.Changes = result.Changes
 	for _, text := range result.Warnings {
 		r.result.Changes = append(r.result.Changes, "warning: "+text)

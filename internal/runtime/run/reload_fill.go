@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
@@ -13,6 +14,9 @@ import (
 
 // errStoreClosing is why a fill ends when its store is closed or reopened.
 var errStoreClosing = errors.New("the store is being closed")
+
+// errInterrupted is what the caller of the reload learns of that.
+var errInterrupted = errors.New("the pipeline is stopping, or is reopening its store")
 
 // reloadWork is the migration of one reload. The caller of Reload fills, the term switches, and whoever closes the store
 // stops it first.
@@ -69,7 +73,7 @@ func (w *reloadWork) explain(err error) error {
 	case err == nil || cause == nil:
 		return err
 	case errors.Is(cause, errStoreClosing):
-		return errCannotReload("the pipeline is stopping, or is reopening its store", "reload it when it runs again")
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload", errInterrupted, "reload it when it runs again")
 	default:
 		return cause
 	}

@@ -48,6 +48,9 @@ func (s *Supervisor) Status() Status {
 			st.fail(fatal)
 		}
 		st.addDelays(t.gates, c.retrying.err)
+		if c.migrating != "" { // the previous version runs
+			st.Reasons = append(st.Reasons, c.migrating)
+		}
 		st.addPartitions(t.exec, t.plan)
 		st.addDatabases(t.exec, t.plan)
 		st.addSinks(t.exec, t.plan)
@@ -60,9 +63,9 @@ func (s *Supervisor) Status() Status {
 		st.fail(c.retrying)
 	case st.Draining || s.storeClosed():
 		st.Reasons = []string{"stopping"}
-	case t.reloading: // like a pause, it leaves the process ready, so that it keeps getting reads
 	case c.migrating != "":
 		st.Reasons = []string{c.migrating}
+	case t.reloading: // like a pause, it leaves the process ready, so that it keeps getting reads
 	case c.lock != nil && c.role == Sole:
 		st.Reasons = []string{"the lock is being taken"}
 	default:

@@ -104,11 +104,7 @@ func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err erro
 		go t.handOver(leased)
 	}
 	defer func() { err = t.closeStore(ctx, t.outcome(err)) }()
-	if ok, err := t.prepare(leased); !ok {
-		return err
-	}
-	defer t.serveAdoptions(leased)()
-	return t.connectAndReload(ctx, leased)
+	return t.prepareAndRun(ctx, leased)
 }
 
 // when calls f once c is closed, unless over is closed first.

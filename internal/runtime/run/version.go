@@ -15,6 +15,15 @@ type version struct {
 	nextFrom batch.Txid
 }
 
+// usePlan makes a plan the current one.
+func (s *Supervisor) usePlan(p *plan.Plan) {
+	s.notices.Follow(p)
+	if s.metrics != nil {
+		s.metrics.reloaded(PlanOf(s), p)
+	}
+	s.version.Store(&version{plan: p})
+}
+
 // Read returns a snapshot as of the last commit, and the plan that its states belong to. The caller closes the snapshot.
 func Read(s *Supervisor) (*plan.Plan, *pebblestate.Snapshot, error) {
 	for {

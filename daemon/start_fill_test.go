@@ -1,0 +1,90 @@
+//go:build realsql && unix
+
+package daemon_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/server"
+)
+
+// beginsToAddPayments changes the file of declareShop. A lock keeps the new table from being copied until release.
+func (r *replicated) beginsToAddPayments(settings string) (release func()) {
+	r.sql("CREATE TABLE " + paymentsTable + "; INSERT INTO payments VALUES (1), (99)")
+	locker := r.session()
+	r.valueOn(locker, "BEGIN; LOCK payments IN SHARE UPDATE EXCLUSIVE MODE; SELECT 1")
+	r.declare(settings, []string{ordersTable, paymentsTable}, "revenue", "SELECT max(amount) AS n FROM orders", "orphans", orphansView)
+	return func() { r.valueOn(locker, "COMMIT; SELECT 1") }
+}
+
+// advancesBeforeItIsReady checks that the view of declareShop follows the database while a process fills its own.
+func (r *replicated) advancesBeforeItIsReady(p *pod, customer string) {
+	r.t.Helper()
+	r.until("the fill waits", func() bool {
+		status, body := p.get("/readyz")
+		return status != http.StatusOK && strings.Contains(body, "automatic migration: waiting for the copy")
+	})
+	r.sql("UPDATE orders SET customer = '" + customer + "'")
+	r.until("the old view advances", func() bool {
+		_, body := p.get("/api/v1/states/revenue")
+		return strings.Contains(body, customer)
+	})
+}
+
+func TestPostgresViewsAdvanceWhileATakeoverFills(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	settings := r.withJournal("60s")
+	r.declareShop(settings)
+	old := r.startReplica()
+	r.followsOn(old)
+	release := r.beginsToAddPayments(settings)
+	first := r.startReplica()
+	first.awaitReady()
+	old.terminate(0)
+	r.advancesBeforeItIsReady(first, "during-first")
+	second := r.startReplica()
+	second.awaitReady()
+	first.terminate(0)
+	r.advancesBeforeItIsReady(second, "during-second")
+	release()
+	second.awaitReady()
+	r.followsOn(second)
+	second.j.does("replay", "--verify")
+}
+
+func TestPostgresViewsAdvanceWhileAStartFills(t *testing.T) {
+	t.Parallel()
+	const auto = "SET migration.auto = true;"
+	r := newReplicated(t, createShop)
+	r.declareShop(auto)
+	r.catchesUp()
+	release := r.beginsToAddPayments(auto)
+	p := r.holding()
+	r.advancesBeforeItIsReady(p, "during")
+
+	t.Log("reloading the previous file cancels the fill")
+	r.declareShop(auto)
+	r.does("reload")
+	p.awaitReady()
+	release()
+	r.follows()
+}
+
+func TestAStartDoesWithoutAPreviousVersionThatFails(t *testing.T) {
+	t.Parallel()
+	j := shopJob(t)
+	j.add("SET migration.auto = true; CREATE MATERIALIZED VIEW shares AS SELECT 12 / amount AS n FROM orders;")
+	j.run(0)
+	j.put("orders.jsonl", lines(`{"id":1,"shop":"a","amount":4}`, `{"id":2,"shop":"b","amount":6}`, `{"id":3,"amount":0}`))
+	j.replace("12 / amount", "12 / (amount - 4)")
+	p := j.holding()
+	p.awaitStop(batch.CodeBadRecord)
+	j.replace("(amount - 4)", "(amount + 2)")
+	j.does("reload")
+	j.await("the new version runs", func(st *server.Status) bool { return st.Ready })
+	j.awaitState("shares", "1", "2", "6")
+}

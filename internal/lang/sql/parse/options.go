@@ -1,0 +1,52 @@
+package parse
+
+import (
+	"strings"
+
+	"github.com/sqlc-dev/oliphant/ast"
+)
+
+// Piece is a part of a statement without its comments, up to the end of a list of options or of the statement.
+type Piece struct {
+	Text    string
+	Options string // with their parentheses; empty in the last piece
+	Subject string // the first words of what has the options, such as "create table orders"
+}
+
+// SplitAtOptions divides one of the file's statements at each WITH (...) and SET (...). It returns nil if the statement
+// has a command of psql within it.
+func (f *File) SplitAtOptions(raw *ast.RawStmt) (pieces []Piece) {
+	text := WithoutComments(f.Text[raw.StmtLocation : raw.StmtLocation+raw.StmtLen])
+	tokens, err := scan(text)
+	if err != nil {
+		return nil
+	}
+	done, subject := 0, 0 // an offset, and the index of a token
+	for i := 1; i < len(tokens); i++ {
+		switch tokens[i].word {
+		case "create": // CREATE SCHEMA can hold several statements
+			subject = i
+		case "(":
+			open := i
+			i = min(statement{tokens: tokens}.closing(open), len(tokens)-1)
+			if before := tokens[open-1].word; before == "with" || before == "set" {
+				start, end := tokens[open].start, tokens[i].end
+				pieces = append(pieces, Piece{Text: text[done:start], Options: text[start:end], Subject: firstWords(tokens[subject : open-1])})
+				done = end
+			}
+		}
+	}
+	return append(pieces, Piece{Text: text[done:] + ";\n"})
+}
+
+// firstWords returns those before the first parenthesis.
+func firstWords(tokens []token) string {
+	var words []string
+	for _, t := range tokens {
+		if t.word == "(" {
+			break
+		}
+		words = append(words, t.word)
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,82 @@
+package sqlfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// divided is a file whose script is kept apart from its settings and options.
+type divided struct {
+	script   plan.Script
+	settings string
+	options  map[string]string // by plan.ScriptPart.OptionsOf
+}
+
+// divide returns the zero value if it could not tell afterwards which options belong where.
+func (f *File) divide() divided {
+	r := &reader{File: f}
+	r.isDump = slices.ContainsFunc(f.Statements, func(s *ast.RawStmt) bool { return isForDatabase(s.Stmt) })
+	d := divided{options: map[string]string{}}
+	var settings strings.Builder
+	for _, s := range f.Statements {
+		if !r.isInScript(s.Stmt) {
+			if s.Stmt.GetVariableSetStmt() != nil {
+				settings.WriteString(f.Text[s.StmtLocation:s.StmtLocation+s.StmtLen] + ";\n")
+			}
+			continue
+		}
+		pieces := f.SplitAtOptions(s)
+		if pieces == nil {
+			return divided{}
+		}
+		for _, p := range pieces {
+			if other, repeated := d.options[p.Subject]; repeated && other != p.Options {
+				return divided{}
+			}
+			d.options[p.Subject] = p.Options
+			d.script = append(d.script, plan.ScriptPart{Text: p.Text, OptionsOf: p.Subject})
+		}
+	}
+	d.settings = settings.String()
+	return d
+}
+
+// isInScript reports whether a statement can affect the tables and queries of its file.
+func (r *reader) isInScript(n *ast.Node) bool {
+	switch s := n.Node.(type) {
+	case *ast.Node_VariableSetStmt:
+		name := strings.ToLower(s.VariableSetStmt.Name)
+		return name == searchPath || localeSetters[name] != nil
+	case *ast.Node_InsertStmt:
+		return !r.isData(s.InsertStmt)
+	case *ast.Node_CreateStmt, *ast.Node_CreateTableAsStmt, *ast.Node_ViewStmt, *ast.Node_IndexStmt,
+		*ast.Node_CreateSchemaStmt, *ast.Node_CreateEnumStmt, *ast.Node_CreateDomainStmt, *ast.Node_AlterEnumStmt,
+		*ast.Node_AlterDomainStmt, *ast.Node_AlterTableStmt, *ast.Node_AlterObjectSchemaStmt, *ast.Node_RenameStmt,
+		*ast.Node_CompositeTypeStmt, *ast.Node_CreateRangeStmt, *ast.Node_DropStmt:
+		return true
+	}
+	return false
+}
+
+// Script returns that of a valid file, or nil.
+func (f *File) Script() plan.Script { return f.divide().script }
+
+// TextOf returns a file that has the statements of a script, and the settings and options of f.
+func (f *File) TextOf(script plan.Script) (string, error) {
+	own := f.divide()
+	var text strings.Builder
+	text.WriteString(own.settings)
+	for _, part := range script {
+		options, ok := own.options[part.OptionsOf]
+		if !ok && part.OptionsOf != "" {
+			return "", fmt.Errorf("the file no longer has the options of %q", part.OptionsOf)
+		}
+		text.WriteString(part.Text + options)
+	}
+	return text.String(), nil
+}

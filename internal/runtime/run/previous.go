@@ -1,0 +1,147 @@
+package run
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// A term whose file needs a fill begins with the version that the store has, and reloads its own. So the stored views
+// advance during a start or a takeover too. The process is not ready until its own version runs.
+
+// startingReload is that reload.
+type startingReload struct {
+	own    *plan.Plan
+	cancel context.CancelCauseFunc
+}
+
+var errReplaced = errors.New("another version of the file has been reloaded")
+
+// giveWayTo cancels the reload, unless p is the same version. r may be nil.
+func (r *startingReload) giveWayTo(p *plan.Plan) {
+	if r != nil && p.Sum() != r.own.AsWritten().Sum() {
+		r.cancel(errReplaced)
+	}
+}
+
+// previousVersion returns the plan to begin with, or nil if that is the run's own.
+func (t *term) previousVersion(ctx context.Context, db *pebblestate.DB) *plan.Plan {
+	s := t.s
+	if s.cfg.UntilCaughtUp {
+		return nil
+	}
+	previous, err := migrate.Previous(ctx, s.cfg.Plan, db, s.cfg.Standby)
+	if err != nil {
+		s.log.Info("no batch runs until the store has been changed", "reason", err)
+	}
+	return previous
+}
+
+// prepareAndRun is the work of a term.
+func (t *term) prepareAndRun(ctx, leased context.Context) error {
+	s := t.s
+	previous, ok, err := t.prepare(leased, true)
+	if !ok {
+		return err
+	}
+	if previous != nil {
+		switched, err := t.runFromPrevious(ctx, leased, previous)
+		if switched || t.isEnding(leased) {
+			return err
+		}
+		// The edit may be the cure for that failure.
+		s.log.Warn("the previous version cannot continue, so no batch runs until the store has been changed", "error", err)
+		t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, false })
+		s.health.update(func(c *condition) { c.closing = failure{} })
+		t.retrier.reloading = nil
+		if _, ok, err := t.prepare(leased, false); !ok {
+			return err
+		}
+	}
+	defer t.serveAdoptions(leased)()
+	return t.connectAndReload(ctx, leased)
+}
+
+// runFromPrevious is connectAndReload, beginning with the previous version. Unless it has switched to another, the run
+// has its own plan again afterwards.
+func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan) (switched bool, _ error) {
+	s := t.s
+	filling, cancel := context.WithCancelCause(leased)
+	r := &startingReload{own: PlanOf(s), cancel: cancel}
+	s.reloads.starting.Store(r)
+	s.usePlan(previous)
+	s.log.Info("applying the automatic migration; the previous version runs meanwhile")
+	s.showMigration(automaticMigration, "opening the previous version")
+
+	over, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		t.reloadOwn(filling, r, over)
+	}()
+	stopAdopting := t.serveAdoptions(leased)
+	err := t.connectAndReload(ctx, leased)
+	stopAdopting()
+	cancel(errStoreClosing)
+	close(over)
+	<-done
+	s.reloads.starting.Store(nil)
+	if PlanOf(s).AsWritten() != previous.AsWritten() || errors.Is(context.Cause(filling), errReplaced) {
+		return true, err
+	}
+	s.usePlan(r.own)
+	return false, err
+}
+
+// reloadOwn carries out a startingReload. Like any migration at a start, it is retried, and a permanent failure ends the
+// term. over is closed when the term takes no more requests.
+func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan struct{}) {
+	s := t.s
+	defer s.health.update(func(c *condition) { c.migrating = "" })
+	defer logMigration(s.health, s.log)()
+	for t.get().exec == nil && s.health.get().retrying.err == nil {
+		if !expires(stalledPoll, ctx.Done()) {
+			return
+		}
+	}
+	var result Reloaded
+	ok, err := s.retrier(t.abandoned).do(ctx, automaticMigration, coordinator.DefaultRetryMax, func(ctx context.Context) (err error) {
+		result, err = r.attempt(ctx, s, over)
+		if err != nil && ctx.Err() != nil {
+			return ctx.Err() // whatever has interrupted it reports that
+		}
+		return err
+	})
+	if err != nil && ctx.Err() == nil {
+		t.abandon(err)
+	}
+	if !ok {
+		return
+	}
+	for _, change := range result.Changes {
+		s.log.Info(change)
+	}
+	s.log.Info(automaticMigration+" is applied", "txid", uint64(result.Txid))
+}
+
+func (r *startingReload) attempt(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
+	for !s.reloads.turn.TryLock() { // its holder may wait for a term that has stopped taking requests
+		if !expires(stalledPoll, ctx.Done()) {
+			return Reloaded{}, ctx.Err()
+		}
+	}
+	defer s.reloads.turn.Unlock()
+	own, err := withAdoptedTypes(ctx, s, s.cfg.Plan)
+	if err != nil {
+		return Reloaded{}, err
+	}
+	result, err := reloadInTurn(ctx, s, own, func(text string) { s.showMigration(automaticMigration, text) }, over)
+	if errors.Is(err, errInterrupted) { // the store has been reopened
+		err = batch.NewError(batch.Transient, batch.CodeUnavailable, "migrate", errInterrupted, "")
+	}
+	return result, err
+}
