@@ -63,10 +63,18 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	return v.txid, syncDir(o.FS, dir)
 }
 
+// pendingCopy is a checkpoint that has not been synced yet.
+type pendingCopy struct {
+	dir string
+	// linked names the files that are hard links. Those are durable already, and their number grows with the store.
+	linked map[string]bool
+}
+
 // checkpoint has commits wait only while files are linked and the little that is left in the logs is copied: what was copied is
 // synced behind that, before the copy is marked as a database.
 func (db *DB) checkpoint(ctx context.Context, dir string) (*version, error) {
-	v, held, err := db.copyLocked(dir)
+	c := &pendingCopy{dir: dir, linked: map[string]bool{}}
+	v, held, err := db.copyLocked(c)
 	if err != nil {
 		return nil, err
 	}
@@ -76,12 +84,12 @@ func (db *DB) checkpoint(ctx context.Context, dir string) (*version, error) {
 			return nil, err
 		}
 	}
-	return v, db.orFailed(func() error { return syncCopy(db.opts.FS, dir) })
+	return v, db.orFailed(func() error { return syncCopy(db.opts.FS, c) })
 }
 
 // copyLocked makes the copy while commits wait, and returns for how long. The version is released, so its rows cannot be
 // read.
-func (db *DB) copyLocked(dir string) (v *version, held time.Duration, err error) {
+func (db *DB) copyLocked(c *pendingCopy) (v *version, held time.Duration, err error) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	began := time.Now()
@@ -99,15 +107,16 @@ func (db *DB) copyLocked(dir string) (v *version, held time.Duration, err error)
 				return err
 			}
 		}
-		fence.copying.Store(&dir)
+		fence.copying.Store(c)
 		defer fence.copying.Store(nil)
-		return copyPebble(pebbleOf(db), dir)
+		return copyPebble(pebbleOf(db), c.dir)
 	})
 	return v, time.Since(began), err
 }
 
 // syncCopy makes a copy durable: its files, then the names of them and its own.
-func syncCopy(fsys vfs.FS, dir string) error {
+func syncCopy(fsys vfs.FS, c *pendingCopy) error {
+	dir := c.dir
 	names, err := fsys.List(dir)
 	if err != nil {
 		return err
@@ -119,6 +128,9 @@ func syncCopy(fsys vfs.FS, dir string) error {
 		}
 	}
 	for _, name := range names {
+		if c.linked[name] {
+			continue
+		}
 		f, err := open(fsys.PathJoin(dir, name))
 		if err != nil {
 			return err

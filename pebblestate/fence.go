@@ -41,8 +41,8 @@ type fence struct {
 	reserve int64
 	// changing is held for reading during each modification, and for writing by close.
 	changing sync.RWMutex
-	// copying is the directory that a checkpoint is being made in, which syncs it in the end rather than file by file.
-	copying atomic.Pointer[string]
+	// copying is the checkpoint that is being made, which is synced in the end rather than file by file.
+	copying atomic.Pointer[pendingCopy]
 	// hurried ends each compaction at its next table. Pebble has no call for that, but takes the error for a cancellation of its own.
 	hurried atomic.Bool
 }
@@ -121,8 +121,8 @@ func (f *fence) vital(path string) bool {
 
 // copied reports whether a file is part of a copy in progress.
 func (f *fence) copied(path string) bool {
-	dir := f.copying.Load()
-	return dir != nil && f.PathDir(path) == *dir
+	c := f.copying.Load()
+	return c != nil && f.PathDir(path) == c.dir
 }
 
 func isMarker(name string) bool { return strings.HasPrefix(name, "marker.") }
@@ -179,7 +179,7 @@ func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 // OpenDir opens a directory, which is opened to be synced.
 func (f *fence) OpenDir(name string) (vfs.File, error) {
 	d, err := f.FS.OpenDir(name)
-	if dir := f.copying.Load(); err == nil && dir != nil && (name == *dir || name == f.PathDir(*dir)) {
+	if c := f.copying.Load(); err == nil && c != nil && (name == c.dir || name == f.PathDir(c.dir)) {
 		return unsynced{d}, nil
 	}
 	return d, err
@@ -203,7 +203,11 @@ func (f *fence) Link(oldname, newname string) error {
 	if f.isStaged(oldname) {
 		return f.Rename(oldname, newname)
 	}
-	return f.do(newname, func() error { return f.FS.Link(oldname, newname) })
+	err := f.do(newname, func() error { return f.FS.Link(oldname, newname) })
+	if c := f.copying.Load(); err == nil && c != nil && f.PathDir(newname) == c.dir {
+		c.linked[f.PathBase(newname)] = true
+	}
+	return err
 }
 
 func (f *fence) Remove(name string) error {

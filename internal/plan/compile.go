@@ -137,6 +137,9 @@ func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
 // FillPlanner builds the one-off plans with which a migration fills states from other states, without reading the sources
 // again. Each source of such a plan is named after a stored state, and has Source.Results.
 type FillPlanner interface {
+	// Repeatable lists all states of the operator with the given one, if computing it again from its present input gives
+	// exactly the results that it has. Otherwise it returns nil.
+	Repeatable(state string) []string
 	// States returns a plan that computes the named states, or nil if they need the sources.
 	States(names []string) *Plan
 	// Tolerant is States for a pipeline that stops at a failing row. The plan instead keeps such rows in failure states

@@ -53,6 +53,21 @@ func (v FillPlanner) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.T
 	return c.computing(g, &d), tolerated
 }
 
+// Repeatable implements plan.FillPlanner. The floats of an aggregate or a window depend on the order of its input.
+func (v FillPlanner) Repeatable(state string) (states []string) {
+	for _, x := range stages.Cut(v.Logical).Operators {
+		_, joins := x.Node.(*rel.Join)
+		_, tracks := x.Node.(*rel.Track)
+		if !joins && !tracks || x.State == nil || x.State.Name != state {
+			continue
+		}
+		for _, s := range stored.Of(x).All() {
+			states = append(states, s.Name)
+		}
+	}
+	return states
+}
+
 // Tables implements plan.FillPlanner.
 func (v FillPlanner) Tables(sources []string) *plan.Plan {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)

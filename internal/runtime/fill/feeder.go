@@ -119,6 +119,7 @@ func (f *feeder) add(source int, key, head, body []byte) {
 	q.open = append(q.open, batch.Record{Offset: q.end, Key: slices.Clip(both[:len(key)]), Value: both[len(key):]})
 	q.end++
 	f.rows++
+	f.env.Yielder.row()
 }
 
 // cut ends the current piece, and returns the entry of its batch.

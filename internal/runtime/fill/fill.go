@@ -14,6 +14,7 @@ type Env struct {
 	Memory   exec.Budget
 	Procs    int               // limits the tasks that run at once; 0 means one for each core
 	Progress func(text string) // describes the current work
+	Yielder  *Yielder          // nil unless batches run
 }
 
 // Stage returns an empty staged store. The caller closes it.

@@ -99,6 +99,7 @@ func (m *Mapping) add(op state.Op, key, row []byte) []byte {
 	both, shard := slices.Concat(key, row), state.ShardOf(key, len(m.shards))
 	m.shards[shard] = append(m.shards[shard], state.Write{Op: op, Key: both[:len(key)], Value: both[len(key):]})
 	m.rows++
+	m.env.Yielder.row()
 	m.bytes += len(both)
 	return both[:len(key)]
 }

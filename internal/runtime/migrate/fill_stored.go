@@ -19,10 +19,18 @@ import (
 // addFromStored adds the step that fills states from stored rows.
 func (f *filling) addFromStored(ctx context.Context) error {
 	states := definition.FilledFromStored(f.Plan, f.r.Resolution)
+	repeated, err := f.repeatedStates(ctx, states)
+	if err != nil {
+		return err
+	}
+	states = slices.Concat(states, repeated)
 	var d *plan.Plan
 	var tolerated []plan.Tolerated
 	if f.Plan.IsSQL() && stopsAtFailures(f.Plan) {
 		d, tolerated = f.Plan.FillPlanner.Tolerant(states)
+		for _, name := range repeated { // the running operator has dealt with its failing rows
+			tolerated = slices.DeleteFunc(tolerated, func(t plan.Tolerated) bool { return t.State == plan.RoleFailures.Of(name) })
+		}
 	} else {
 		d = f.Plan.FillPlanner.States(states)
 	}

@@ -125,6 +125,9 @@ func (m *migration) applyInPlace(ctx context.Context, result Result, r *resoluti
 	if err := makeBase(context.WithoutCancel(ctx), m.db); err != nil {
 		m.notef("warning: %v", err)
 	}
+	if !m.running && !m.filled { // see Reload.Close
+		m.removeOldBases()
+	}
 	return result, nil
 }
 
@@ -160,19 +163,23 @@ func (m *migration) addCompatibleSteps(e *Edits, r *resolution) error {
 	return nil
 }
 
-// makeBase creates the base snapshot from which the batches after a migration are replayed, and removes the oldest ones.
+// makeBase creates the base snapshot from which the batches after a migration are replayed.
 func makeBase(ctx context.Context, db *pebblestate.DB) error {
 	if _, err := db.MakeBase(ctx, time.Now()); err != nil { // clock: only the base's description has it
 		return fmt.Errorf("the batches after the change cannot be replayed until the next base snapshot is created: %w", err)
 	}
-	bases, err := db.Bases()
+	return nil
+}
+
+// removeOldBases takes time in proportion to the files that only those have.
+func (m *migration) removeOldBases() {
+	bases, err := m.db.Bases()
 	if err == nil && len(bases) > keptBases {
-		err = db.RemoveBases(bases[len(bases)-keptBases].Txid)
+		err = m.db.RemoveBases(bases[len(bases)-keptBases].Txid)
 	}
 	if err != nil {
-		return fmt.Errorf("earlier base snapshots cannot be removed: %w", err)
+		m.notef("warning: earlier base snapshots cannot be removed: %v", err)
 	}
-	return nil
 }
 
 // Recover cleans up after a migration in place that was killed, and logs what it finds. One that had not decided has left

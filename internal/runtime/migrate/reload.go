@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -16,6 +17,8 @@ import (
 type Batches interface {
 	// Hold keeps new batches from beginning, or lets them again.
 	Hold(held bool)
+	// Age returns that of the oldest batch in flight, or 0.
+	Age() time.Duration
 	// Copy begins to copy those of a plan's tables that are new or have other columns.
 	Copy(ctx context.Context, p *plan.Plan) ([]Copy, error)
 }
@@ -27,9 +30,10 @@ type Batches interface {
 type Reload struct {
 	Run
 
-	filling *filling // nil unless Fill has prepared the switch
-	copies  []Copy
-	replays atomic.Bool
+	filling  *filling // nil unless Fill has prepared the switch
+	copies   []Copy
+	switched bool // the store has taken the rows of filling
+	replays  atomic.Bool
 	// decided is the result of the fill's decision, and layout is what pebblestate.LayoutOf has returned before that.
 	decided Result
 	layout  uint64
@@ -46,6 +50,7 @@ var ErrFillAgain = errors.New("the new rows must be computed in another way")
 func (c *Reload) ReadsLedger() bool { return c.replays.Load() }
 
 // Close frees what Fill has computed, unless the store has switched to it. It must be called before the store is closed.
+// Deleting files can take long, so a Switch that succeeds leaves this until batches run again.
 func (c *Reload) Close() {
 	for _, copied := range c.copies {
 		copied.Close()
@@ -53,7 +58,11 @@ func (c *Reload) Close() {
 	if c.filling != nil {
 		c.filling.close()
 	}
+	if c.switched {
+		c.filling.removeOldBases()
+	}
 	c.filling, c.copies = nil, nil
+	c.switched = false
 }
 
 // Fill computes the new rows, and returns when it has caught up with the batches.
@@ -95,6 +104,7 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if !f.followsBatches() {
 		return nil
 	}
+	f.env.Yielder = &fill.Yielder{BatchAge: batches.Age}
 	c.filling, c.decided = f, result
 	if _, err := definition.Decode(e.Plan.Definition); err != nil { // so that the new version finds it decoded
 		return err
@@ -135,7 +145,6 @@ func (c *Reload) addTables(ctx context.Context, batches Batches) (err error) {
 
 // Switch changes the store. No batch may run. Without a Fill before it, it does all the work.
 func (c *Reload) Switch(ctx context.Context) (Result, error) {
-	defer c.Close()
 	if _, last := c.DB.Ledger(); last == 0 {
 		stored, _, err := c.DB.Plan(ctx)
 		if err != nil || stored.Sum == c.Plan.Sum() {
@@ -144,6 +153,9 @@ func (c *Reload) Switch(ctx context.Context) (Result, error) {
 		return Result{}, checkSettledForReload(ctx, c.DB)
 	}
 	result, err := c.switchStore(ctx)
+	if err != nil {
+		c.Close()
+	}
 	if c.learn(err) {
 		return result, ErrFillAgain
 	}
@@ -204,12 +216,13 @@ func (c *Reload) update(now *filling) error {
 	return nil
 }
 
-// finish completes the fill, and closes it.
+// finish completes the fill, and closes it if that fails.
 func (c *Reload) finish(ctx context.Context) error {
-	defer c.Close()
 	if err := c.filling.finish(ctx); err != nil {
+		c.Close()
 		return err
 	}
+	c.switched = true
 	for _, copied := range c.copies {
 		if err := copied.Finish(context.WithoutCancel(ctx)); err != nil {
 			c.Logger.Warn("the tables are copied once more", "tables", copied.Sources(), "error", err)

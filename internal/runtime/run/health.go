@@ -25,6 +25,8 @@ type condition struct {
 
 	compared  bool   // while the process waits for the lock, its pipeline was found to fit the stored one
 	migrating string // what the migration at the start is doing; empty if none is being applied
+	// tentative says that the previous version runs until that migration is ready, and that the term outlasts its failure.
+	tentative bool
 
 	retrying  failure // of a step that is being retried, such as opening the sources
 	following failure // of a standby to follow the journal

@@ -57,7 +57,10 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 		// The edit may be the cure for that failure.
 		s.log.Warn("the previous version cannot continue, so no batch runs until the store has been changed", "error", err)
 		t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, false })
-		s.health.update(func(c *condition) { c.closing = failure{} })
+		s.health.update(func(c *condition) {
+			c.closing = failure{}
+			c.tentative = false
+		})
 		t.retrier.reloading = nil
 		if _, ok, err := t.prepare(leased, false); !ok {
 			return err
@@ -75,6 +78,7 @@ func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan)
 	r := &startingReload{own: PlanOf(s), cancel: cancel}
 	s.reloads.starting.Store(r)
 	s.usePlan(previous)
+	s.health.update(func(c *condition) { c.tentative = true })
 	s.log.Info("applying the automatic migration; the previous version runs meanwhile")
 	s.showMigration(automaticMigration, "opening the previous version")
 

@@ -115,9 +115,13 @@ func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text
 // reloadInTurn is Reload for a caller that holds s.reloads.turn. over is closed when no term will take its request.
 func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string), over <-chan struct{}) (Reloaded, error) {
 	w := new(reloadWork)
+	report := func(text string) {
+		s.log.Debug("reloading", "step", text)
+		progress(text)
+	}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	w.reload.Run = migrate.Run{
-		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: progress,
+		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
 		Reconnected: reconnectedSinks(PlanOf(s), p),
 	}
 	defer s.store.filling.Store(nil)
@@ -279,6 +283,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 		return true, nil
 	}
 	s.usePlan(r.plan)
+	s.health.update(func(c *condition) { c.tentative = false })
 	r.result.Changes = result.Changes
 	for _, text := range result.Warnings {
 		r.result.Changes = append(r.result.Changes, "warning: "+text)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -88,6 +89,17 @@ type runningBatches struct {
 func (b runningBatches) Hold(held bool) {
 	b.s.reloads.slowing.Store(held)
 	b.x.Wake()
+}
+
+func (b runningBatches) Age() time.Duration {
+	r := b.s.health.get().term.get().runner
+	if r == nil {
+		return 0
+	}
+	if flights := r.Stats().InFlight; len(flights) > 0 {
+		return time.Since(flights[0].Time)
+	}
+	return 0
 }
 
 func (b runningBatches) Copy(ctx context.Context, p *plan.Plan) (copies []migrate.Copy, _ error) {

@@ -71,6 +71,9 @@ func (s *Supervisor) Status() Status {
 	default:
 		st.Reasons = []string{"the sources are being opened"}
 	}
+	if c.tentative && !c.ended && t.fatal.err == nil {
+		st.Failing = false
+	}
 	if s.member != nil && !c.ended && !st.Draining {
 		if f := s.member.Fault(); f.Err != nil && st.Failing {
 			st.Reasons = append(st.Reasons, f.Err.Error())

@@ -88,3 +88,19 @@ func TestAStartDoesWithoutAPreviousVersionThatFails(t *testing.T) {
 	j.await("the new version runs", func(st *server.Status) bool { return st.Ready })
 	j.awaitState("shares", "1", "2", "6")
 }
+
+// The fill reads the 30 rows of the table, and not the 900 results of the join's only key.
+func TestAFillFollowsTheInputOfASharedJoinWithAWideKey(t *testing.T) {
+	t.Parallel()
+	const pairs = "(a.amount - b.amount) AS n FROM orders a JOIN orders b USING (customer)"
+	r := newReplicated(t, createShop+"; UPDATE orders SET customer = 'all'")
+	r.declare("", []string{ordersTable}, "most", "SELECT max"+pairs)
+	stop := r.start("--log-level", "debug")
+	r.follows()
+	r.addView("fewest", "SELECT min"+pairs)
+	r.does("reload")
+	r.sql("DELETE FROM orders WHERE id % 10 = 0")
+	r.follows()
+	_, log := stop()
+	r.tells(log, "filling fewest: 30 rows")
+}

@@ -1,0 +1,53 @@
+package migrate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/fill"
+)
+
+// A round compares all results of each changed key of an operator that the fill shares with a running view. A condition
+// on the clock has few keys, and so may a join. The last round would then grow with the tables. So the fill computes such
+// an operator again, follows the changes of its input instead, and discards that copy at the switch.
+
+// repeatedStates returns the states of those operators, for a fill of the given ones.
+func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated []string, _ error) {
+	if !f.running || !f.Plan.IsSQL() {
+		return nil, nil
+	}
+	seen := map[string]bool{}
+	for inputs := f.Plan.FillPlanner.States(filled).Sources; len(inputs) > 0; {
+		in := inputs[0]
+		inputs = inputs[1:]
+		if seen[in.ID] {
+			continue
+		}
+		seen[in.ID] = true
+		own := f.Plan.FillPlanner.Repeatable(in.ID)
+		if own == nil || f.hasCopyOfInput(in.ID) {
+			continue
+		}
+		wider := f.Plan.FillPlanner.States(slices.Concat(filled, repeated, own))
+		if wider == nil || slices.ContainsFunc(wider.Sources, func(s *plan.Source) bool { return !f.r.Keeps(s.ID) && !f.r.Unread(s.ID) }) {
+			continue
+		}
+		wide, err := fill.HasWideKey(ctx, f.env.Host, in.Results)
+		if err != nil {
+			return nil, err
+		}
+		if wide {
+			repeated = append(repeated, own...)
+			inputs = wider.Sources
+		}
+	}
+	return repeated, nil
+}
+
+// hasCopyOfInput reports whether an operator may have received other rows than its producers would give it now.
+func (f *filling) hasCopyOfInput(name string) bool {
+	isStored := definition.Holds(f.r.change.Stored)
+	return slices.ContainsFunc(f.Plan.Copies, func(c plan.Copy) bool { return c.Owner == name && isStored(c.Schema.Name) })
+}
