@@ -69,7 +69,7 @@ const (
 	Over Op = "over"
 	// Track adds the outcome of each of the conditions Exprs, which can change without a change to the row: see
 	// sqlfunc.Outcome. They read the clock, or else a second input of at most one row, whose columns the node lacks. Unless
-	// ByTimer is set, each compares a value of the first input with a bound.
+	// ByTimer is set, each compares a value of the first input with a bound. With ByTimer, they may have any type.
 	Track Op = "track"
 	// View is the result of the query Name, and the root of each tree. Columns[0] has its values, and Columns[1] the
 	// same as they are stored and written. No rule moves anything through it, so that a query that reads a materialized

@@ -9,16 +9,23 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// trackClock moves each condition that reads the clock into a Track below its node, which then reads the outcome. What
-// still reads the clock afterwards would change in every batch: see checkClock.
+// trackClock moves each condition that reads the clock into a Track below its node, which then reads the outcome. If
+// that is not enough, it also moves the values that change at most hourly. What still reads the clock afterwards cannot
+// be maintained: see checkClock.
 func trackClock(root *node, columns *algebra.Columns) *node {
 	if !root.Contains((*node).ReadsClock) {
 		return root
 	}
-	return root.Rewrite(clockTracker{columns}.rewrite)
+	if tracked := root.Rewrite(clockTracker{columns: columns}.rewrite); isTracked(tracked) {
+		return tracked
+	}
+	return trackByView(root, columns)
 }
 
-type clockTracker struct{ columns *algebra.Columns }
+type clockTracker struct {
+	columns *algebra.Columns
+	values  bool // it tracks values as well as conditions
+}
 
 // rewrite handles a node whose inputs have been handled.
 func (t clockTracker) rewrite(n *node) *node {
@@ -35,7 +42,9 @@ func (t clockTracker) rewrite(n *node) *node {
 		return t.filter(n.In[0], n.Exprs)
 	}
 	in := n.In[0]
-	return n.WithExpressions(func(e *expr) *expr { return t.tracked(&in, e) }).On(in)
+	n = n.WithExpressions(func(e *expr) *expr { return t.tracked(&in, e) })
+	n = n.WithExpressions(func(e *expr) *expr { return t.withValues(&in, e) })
+	return n.On(in)
 }
 
 // withDefinitions replaces the columns that are computed from the clock by their expressions. A subquery or a plain
@@ -142,6 +151,11 @@ func (t clockTracker) tracked(in **node, e *expr) *expr {
 		if !isClockCondition(x) || !(*in).Computes(x) {
 			return x
 		}
+		if t.values && sqlfunc.Unpredictable(x) != nil {
+			if replaced := t.withValues(in, x); replaced != x {
+				return replaced
+			}
+		}
 		extended, outcome := t.extend(*in, x)
 		if extended == nil {
 			extended, outcome = t.add(&node{Op: algebra.Track, In: []*node{*in}}, x)
@@ -202,7 +216,8 @@ func (t clockTracker) join(n *node) *node {
 	left, right := n.In[0], n.In[1]
 	var on []*expr
 	for _, c := range n.Exprs {
-		on = append(on, t.tracked(&right, t.tracked(&left, c)))
+		c = t.tracked(&right, t.tracked(&left, c))
+		on = append(on, t.withValuesOfSides(&left, &right, c))
 	}
 	ofClock, others := split(on, sqlfunc.ReadsClock)
 	switch {
@@ -238,7 +253,7 @@ func (e *ClockError) Error() string {
 	if e.Through != nil {
 		return "it cannot be foreseen when " + e.Through.Subject() + " changes with " + e.Clock.Text
 	}
-	return e.Clock.Text + " is used outside a comparison, so the stored rows would change all the time"
+	return e.Clock.Text + " makes its rows change more often than once an hour"
 }
 
 // checkClock returns the ClockError of a planned tree, or nil.

@@ -30,7 +30,10 @@ func unnestSubqueries(root *node, columns *algebra.Columns) *node {
 type unnester struct{ columns *algebra.Columns }
 
 // isConstant reports whether the rows of n come from no table and no operator.
-func isConstant(n *node) bool { return n.Op == algebra.Single || n.IsStep() && isConstant(n.In[0]) }
+func isConstant(n *node) bool {
+	isCalendar := n.Op == algebra.Unnest && n.ReadsClock() // it is tracked once, and not for each row that it is joined to
+	return n.Op == algebra.Single || n.IsStep() && !isCalendar && isConstant(n.In[0])
+}
 
 func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	if guards := guardsOf(kind, left, right, on); guards != nil {

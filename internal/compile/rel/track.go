@@ -11,7 +11,8 @@ import (
 type Track struct {
 	Shuffle
 	// Tests are the conditions. Each reads its Input.Args as sqlfunc.ForecastArgument. Unless ByTimer is set, it compares
-	// argument 0 with a bound, which is an expression over the clock or else the argument of side 1.
+	// argument 0 with a bound, which is an expression over the clock or else the argument of side 1. With ByTimer,
+	// a test may also be a value of another type.
 	Tests []*scalar.Expr
 	// ByTimer gives each row a timer for its next change, instead of ordering the rows by their compared values.
 	ByTimer bool `json:",omitempty"`

@@ -122,6 +122,10 @@ func trendOf(e *scalar.Expr) trend {
 		return monotonic.only(1)
 	case "local_trunc":
 		return monotonic.only(2)
+	case "generate_series", "local_series":
+		if e.Type.Elem == vec.Time { // the period keeps a search from computing series that reach far ahead
+			return shape{period: pgtext.Day}.only(len(e.Args) - 2)
+		}
 	case "timezone":
 		return inZoneRules.only(1)
 	case "age":
@@ -257,7 +261,7 @@ func fieldTrend(f *function, name string) trend {
 
 // templateTrend is that of to_char of a time, which is constant within the least unit of its template.
 func templateTrend(e *scalar.Expr) trend {
-	if e.Args[0].Type.Kind != vec.Time || !isConstant(e.Args[1]) {
+	if e.Args[0].Type.Kind != vec.Time || !isConstant(e.Args[1]) || isNull(e.Args[1]) {
 		return nil
 	}
 	has := func(patterns ...string) bool {
@@ -270,7 +274,7 @@ func templateTrend(e *scalar.Expr) trend {
 		return always(shape{period: pgtext.Second})
 	case has("MI"):
 		return always(shape{period: pgtext.Minute})
-	case has("HH", "AM", "PM"):
+	case has("HH", "AM", "PM", "A.M.", "P.M."):
 		return always(shape{period: pgtext.Hour})
 	}
 	return always(shape{period: pgtext.Day})
@@ -309,7 +313,7 @@ func changesAllTheTime(e *scalar.Expr) bool {
 	case f == clockLeaf:
 		return true
 	case f == nil:
-	case e.Type.Kind == vec.Int, strings.HasSuffix(e.Name, " "+Date.Encode()):
+	case e.Type.Kind == vec.Int, isCastToDate(e):
 		return false
 	case slices.Contains([]string{"date_trunc", "date_bin", "local_trunc", "to_char", "floor", "ceil", "round", "trunc"}, f.name):
 		return false

@@ -5,7 +5,8 @@
 //
 // Most conditions compare a value of the row with a bound. Their rows are ordered by that value, so a move of the bound
 // reads only the rows between its old and its new position. For the clock, one timer waits until the bound reaches
-// the nearest row. If a condition has no such form, as in now() - ttl < at, each row has a timer of its own.
+// the nearest row. If a condition has no such form, as in now() - ttl < at, each row has a timer of its own. Such
+// an operator also tracks values that are not conditions, such as current_date: see sqlfunc.EncodeOutcome.
 //
 // The clock never goes back. An append-only row is therefore forgotten once its outcomes can no longer change. Once a
 // required condition can no longer hold, its result is deleted too. A failure that the row has caused in another

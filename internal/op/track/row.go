@@ -64,13 +64,15 @@ func readCells(dst [][]byte, row []byte, n int) ([][]byte, error) {
 	return dst, r.Done()
 }
 
-// appendOutcome appends the outcome of a condition that has the given result.
+// appendOutcome appends the outcome of a test that has the given result.
 func appendOutcome(dst []byte, r sqlfunc.Result) []byte {
 	switch {
 	case r.Failure != "":
 		return value.AppendBinary(dst, value.StringOf(sqlfunc.OutcomeFailed+r.Failure))
 	case r.Value.IsNull():
 		return value.AppendBinary(dst, r.Value)
+	case r.Value.Kind() != value.Bool:
+		return value.AppendBinary(dst, value.StringOf(sqlfunc.EncodeOutcome(r.Value)))
 	case r.Value.Bool():
 		return value.AppendBinary(dst, value.StringOf(sqlfunc.OutcomeTrue))
 	}

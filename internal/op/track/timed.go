@@ -5,16 +5,18 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// timed is the operator for any conditions on the clock. Each key is one row, whose timer is the next change of an
-// outcome.
+// timed is the operator for any conditions and values that read the clock. Each key is one row, whose timer is the next
+// change of an outcome.
 type timed struct {
 	emitter
 	tests []*sqlfunc.Forecast
+	shared []sharedValue // for each test
 	width int // the number of cells in a row
 
 	cells              [][]byte
@@ -28,8 +30,8 @@ type timedRow struct {
 	outcomes []byte
 }
 
-func newTimed(s Settings) *timed {
-	o := &timed{emitter: emitter{Settings: s}}
+func newTimed(s Settings, shared []sharedValue) *timed {
+	o := &timed{emitter: emitter{Settings: s}, shared: shared}
 	for i, test := range s.Tests {
 		f := sqlfunc.NewForecast(test)
 		f.KeepsCodes = s.KeepsCodes
@@ -108,11 +110,16 @@ func (o *timed) evaluate(t *timedRow) (hopeless bool, err error) {
 			}
 		}
 		cells = cells[len(f.Args):]
-		present := f.At(o.c.Now)
+		isCondition := o.Tests[n].Type.Kind == vec.Bool
+		var l lasting
+		if isCondition || len(f.Args) > 0 {
+			l = foresee(f, o.c.Now)
+		} else {
+			l = o.shared[n].at(f, o.c.Now)
+		}
+		present, change := l.result, l.until
 		o.outcomes = appendOutcome(o.outcomes, present)
-		stays := func(r sqlfunc.Range) bool { return r.Constant() && r.Least.Equal(present) }
-		change := f.Until(o.c.Now, f.Guess(o.c.Now), stays)
-		if o.Forgets && change != sqlfunc.Never && present.Failure == "" && change > f.LastValid(o.c.Now) {
+		if o.Forgets && isCondition && change != sqlfunc.Never && present.Failure == "" && change > f.LastValid(o.c.Now) {
 			change = sqlfunc.Never // the row is not kept only for an overflow of the clock
 		}
 		t.wake = min(t.wake, change)

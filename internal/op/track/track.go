@@ -36,9 +36,10 @@ type Settings struct {
 // Install makes e the exchange of an operator. Its keys are those of Settings.AppendKey, and its rows those of
 // AppendRow.
 func Install(e *plan.Exchange, rows state.Schema, s Settings) {
+	shared := make([]sharedValue, len(s.Tests))
 	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
 		if s.ByTimer {
-			return newTimed(s)
+			return newTimed(s, shared)
 		}
 		return newOrdered(s)
 	})
