@@ -16,7 +16,7 @@ import (
 )
 
 // ReadView returns all rows of a view, and the txid that they are from. It also reads a table with a primary key, and
-// the states and updating streams of other pipelines. For a view that is not materialized, import package adhoc. While a
+// the states and updating streams of other pipelines. For a view that is computed on read, import package adhoc. While a
 // table that the view needs is being copied from its database, ReadView waits. A view that has been removed from the
 // pipeline is an error, even if its rows are still stored.
 //
@@ -103,10 +103,10 @@ func findView(ctx context.Context, answers *query.Answers, snap *pebblestate.Sna
 	return t, t.Check(ctx)
 }
 
-// plainView returns nil unless the name is that of a readable view that is not materialized.
+// plainView returns nil unless the name is that of a readable view that is not stored.
 func plainView(answers *query.Answers, name string) *plan.Relation {
 	r := answers.Outline().Relation(relname.Canonical(name))
-	if r == nil || r.Kind != plan.KindView || r.Unreadable != "" {
+	if r == nil || !r.IsComputed() {
 		return nil
 	}
 	return r

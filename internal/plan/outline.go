@@ -50,6 +50,12 @@ type Relation struct {
 	Details []string
 	// Stored says that a state holds its rows.
 	Stored bool
+	// OnRead is empty, except for a materialized view that cannot be maintained entirely. It then says so, with the
+	// reason, in words that follow "is". ComputedFrom names the relations and the Parts that its readers read.
+	OnRead       string
+	ComputedFrom []string
+	// Parts names the views that are stored only for the readers of a materialized view. They are not Relations.
+	Parts []string
 	// Unreadable, if it is not empty, says why no query can read it, in words that follow its name. Remedy then says
 	// what to do.
 	Unreadable, Remedy string
@@ -60,6 +66,9 @@ type RelationColumn struct {
 	Name, Type string
 	PrimaryKey bool
 }
+
+// IsComputed reports whether the relation is a view that only an ad hoc query can read.
+func (r *Relation) IsComputed() bool { return !r.Stored && r.Unreadable == "" }
 
 // Label names the relation in a message, as in "view revenue".
 func (r *Relation) Label() string { return r.noun() + " " + r.Name }
@@ -95,6 +104,19 @@ func (o *Outline) Relation(name string) *Relation {
 		return o.Relations[i]
 	}
 	return nil
+}
+
+// ComputedOnRead names the materialized views that are not stored.
+func (o *Outline) ComputedOnRead() (names []string) {
+	if o == nil {
+		return nil
+	}
+	for _, r := range o.Relations {
+		if r.OnRead != "" {
+			names = append(names, r.Name)
+		}
+	}
+	return names
 }
 
 // InternalOf returns the operator or the index that an exchange or a state belongs to. It returns nil for the engine's

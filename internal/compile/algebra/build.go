@@ -1,6 +1,7 @@
 package algebra
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -24,6 +25,15 @@ type Columns struct {
 	shared     []*Node
 	sharedSize int
 	references map[*Node]*Node // what Share has returned for each subtree
+}
+
+// Fork returns a copy with which a part of the tree can be planned on its own.
+func (cs *Columns) Fork() *Columns {
+	fork := *cs
+	fork.Frozen = maps.Clone(cs.Frozen)
+	fork.shared = slices.Clone(cs.shared)
+	fork.references = maps.Clone(cs.references)
+	return &fork
 }
 
 // Last returns the latest ID.

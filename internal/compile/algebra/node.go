@@ -132,6 +132,9 @@ type Node struct {
 	Alias string `json:",omitempty"` // of a Table, for people
 	// Duplicates says that the rows of a Table change although it has no Keys.
 	Duplicates bool `json:",omitempty"`
+	// KeepsOrder is set in the root of a stored plan. It says that the store has the states for the view's ORDER BY, if
+	// there is one. Release d8447103 and earlier ones had none.
+	KeepsOrder bool `json:",omitempty"`
 
 	Settings
 

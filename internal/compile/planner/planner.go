@@ -69,6 +69,9 @@ func Plan(root *algebra.Node, columns *algebra.Columns) (*algebra.Node, error) {
 }
 
 func applyRules(root *node, columns *algebra.Columns) (*node, error) {
+	if !columns.Once && root.Contains(isRecursive) {
+		return nil, ErrRecursive
+	}
 	for _, r := range Rules {
 		if columns.Limit.Reached() {
 			return nil, scalar.ErrLimit

@@ -14,6 +14,7 @@ import (
 func (s *script) Define(d *plan.Definition) {
 	d.TimeZone, d.UnicodeCase = s.content.Locale.Zone, s.content.Locale.Unicode
 	d.SinkTables = map[string]string{}
+	d.Parts = s.parts
 	s.defineStreams(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)

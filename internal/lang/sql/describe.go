@@ -64,8 +64,10 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 	for _, t := range s.content.Tables {
 		add(t.Name, t.Columns, t.Key)
 	}
-	for _, v := range s.content.Views {
-		add(v.Name, v.Bound.Columns, nil)
+	for _, q := range s.queries {
+		if !q.sink {
+			add(q.Name, q.Bound.Columns, nil)
+		}
 	}
 	return all
 }

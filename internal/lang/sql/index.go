@@ -17,10 +17,8 @@ import (
 
 // indexesOf returns the indexes of a query, by name.
 func (s *script) indexesOf(q *query) (all []view.Index) {
-	for _, declared := range s.content.Indexes {
-		if declared.View == q.Query {
-			all = append(all, newIndex(q, declared))
-		}
+	for _, declared := range s.indexesWithOrder(q) {
+		all = append(all, newIndex(q, declared))
 	}
 	sorting.Sort(all, func(a, b view.Index) int { return strings.Compare(a.Name, b.Name) })
 	return all

@@ -20,8 +20,10 @@ func (s *script) outline(pl *plan.Plan) *plan.Outline {
 	}
 	serves := map[rel.Operator][]string{}
 	for _, r := range o.Relations {
-		for _, op := range s.operatorsFor(r.Name) {
-			serves[op] = append(serves[op], r.Name)
+		for _, name := range append([]string{r.Name}, r.Parts...) {
+			for _, op := range s.operatorsFor(name) {
+				serves[op] = slices.Compact(append(serves[op], r.Name))
+			}
 		}
 	}
 	for _, op := range s.binder.Written.Operators {
@@ -33,7 +35,8 @@ func (s *script) outline(pl *plan.Plan) *plan.Outline {
 		for _, x := range pl.Indexes[q.Name] {
 			if o.InternalOf(x.State) == nil { // equal indexes share their state
 				o.Internals = append(o.Internals, &plan.Internal{
-					Name: "index " + x.Name, Role: "index " + x.Name, States: []string{x.State}, Serves: []string{q.Name},
+					Name: "index " + x.Name, Role: "index " + x.Name, States: []string{x.State},
+					Serves: []string{cmp.Or(q.partOf, q.Query).Name},
 				})
 			}
 		}
@@ -90,7 +93,7 @@ func (s *script) relations() (all []*plan.Relation) {
 		}
 	}
 	for _, q := range s.content.Views {
-		add(q.Name, plan.KindMaterializedView, q.At, q.Bound.Columns, nil)
+		s.describeParts(add(q.Name, plan.KindMaterializedView, q.At, q.Bound.Columns, nil))
 	}
 	for _, q := range s.content.Sinks {
 		add(q.Name, plan.KindSink, q.At, q.Bound.Columns, q.Key).Connector = connectorOf(q.Options)
@@ -108,7 +111,7 @@ func connectorOf(options []sqlfile.Option) string {
 // explainUnreadable sets Unreadable and Remedy if an ad hoc query cannot read a relation.
 func explainUnreadable(o *plan.Outline, r *plan.Relation) {
 	switch {
-	case r.Stored, r.Unreadable != "":
+	case r.Stored, r.OnRead != "", r.Unreadable != "":
 	case r.Kind == plan.KindTable:
 		r.Unreadable = "has no primary key, so its rows pass through the views and are not stored"
 		r.Remedy = "to keep them, declare a PRIMARY KEY, or add CREATE MATERIALIZED VIEW name AS SELECT * FROM " +
@@ -129,7 +132,7 @@ func unstoredInput(o *plan.Outline, view *plan.Relation) *plan.Relation {
 	pending, seen := slices.Clone(view.Reads), map[string]bool{}
 	for i := 0; i < len(pending); i++ {
 		switch r := o.Relation(pending[i]); {
-		case r == nil || r.Stored || seen[r.Name]:
+		case r == nil || r.Stored || r.OnRead != "" || seen[r.Name]:
 		case r.Kind == plan.KindTable:
 			return r
 		default:

@@ -57,7 +57,7 @@ func (s *script) checkStateNames() {
 		check(t.Name, t.At, t.Changes())
 	}
 	for _, v := range s.content.Views {
-		check(v.Name, v.At, true)
+		check(v.Name, v.At, s.onRead[v.Name] == "")
 	}
 }
 

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -39,7 +40,9 @@ type script struct {
 	*diag.Reporter
 	content   *sqlfile.File
 	functions *scalar.Functions
-	queries   []*query // by name
+	queries   []*query            // those that are maintained, by name
+	onRead    map[string]string   // the plan.Relation.OnRead of the other materialized views
+	parts     map[string][]string // the plan.Relation.Parts of each view
 
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
 	maxStaleness  time.Duration
@@ -88,6 +91,9 @@ type query struct {
 	chosen  plan.QueryPlan
 	history plan.QueryHistory
 
+	partOf *sqlfile.Query         // the view for whose readers it is stored; nil if the file declares it
+	order  []sqlquery.OrderColumn // in which readers want its rows
+
 	stored bool        // root is the plan that the store has
 	age    algebra.Age // of the stored plan
 
@@ -109,11 +115,12 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	for _, e := range s.content.Errors {
 		r.Add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
 	}
+	s.parts = map[string][]string{}
+	s.onRead = map[string]string{}
+	s.content.Declarations.OnRead = map[string]*sqlquery.OnRead{}
+	s.content.Declarations.Orders = map[string]sqlquery.ViewOrder{}
 	for i, q := range slices.Concat(s.content.Views, s.content.Sinks) {
-		s.queries = append(s.queries, &query{Query: q, sink: i >= len(s.content.Views)})
-		if q.Bound != nil {
-			s.plan(s.queries[i], kept.QueryPlans)
-		}
+		s.add(&query{Query: q, sink: i >= len(s.content.Views)}, kept.QueryPlans)
 	}
 	slices.SortFunc(s.queries, func(a, b *query) int { return strings.Compare(a.Name, b.Name) })
 	return s
@@ -124,26 +131,47 @@ func (s *script) pos(offset int) diag.Pos {
 	return diag.Pos{Line: line, Column: column}
 }
 
-func (s *script) plan(q *query, chosen []plan.QueryPlan) {
+// add plans a view or a sink of the file, and adds the queries that are maintained for it.
+func (s *script) add(q *query, chosen []plan.QueryPlan) {
+	var err error
+	if q.Bound != nil {
+		err = s.plan(q, chosen)
+	}
+	switch {
+	case planner.NeedsSplit(err) && !q.sink:
+		s.computeOnRead(q, err, chosen)
+		return
+	case err != nil:
+		s.reportUnplanned(q, err)
+	case !q.sink:
+		s.keepOrder(q, chosen)
+	}
+	s.queries = append(s.queries, q)
+}
+
+// plan gives a query its stored plan, or else a new one. It returns the error of the planner.
+func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	q.history = s.historyOf(q)
 	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
 	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
 		q.chosen = chosen[i]
 		s.loadPlan(q)
-		return
+		return nil
 	}
 	bound := s.bindingToPlan(q)
 	if bound != q.Bound {
 		q.chosen.Query = lower.Fingerprint(bound.Root)
 	}
-	var err error
-	if q.root, err = s.planAnew(q, bound, 0); err == nil {
-		q.chosen.Plan, err = algebra.Marshal(q.root)
-	}
+	root, err := s.planAnew(q, bound, 0)
 	if err != nil {
-		q.root = nil
-		s.reportUnplanned(q, err)
+		return err
 	}
+	root.KeepsOrder = !q.sink
+	if q.chosen.Plan, err = algebra.Marshal(root); err != nil {
+		return err
+	}
+	q.root = root
+	return nil
 }
 
 // loadPlan gives a query the stored plan that has been chosen for it.
@@ -176,14 +204,21 @@ func (s *script) planAnew(q *query, bound *sqlquery.Query, age algebra.Age) (*al
 // reportUnplanned reports an error of the planner.
 func (s *script) reportUnplanned(q *query, err error) {
 	at, hint := q.At, "use fewer subqueries, or split it into several pipelines"
+	computed := slices.IndexFunc(q.Bound.Views, func(view string) bool { return s.onRead[view] != "" })
 	switch clock, usesClock := errors.AsType[*planner.ClockError](err); {
+	case planner.NeedsSplit(err) && computed >= 0:
+		view := q.Bound.Views[computed]
+		hint = "write the rows that it is computed from, and compute the rest in the destination"
+		err = fmt.Errorf("a sink cannot read view %s, which is %s", view, s.onRead[view])
 	case usesClock && clock.Through != nil:
-		at, hint = clock.Clock.At, "compare a time or a number instead, or move the condition to a plain view (CREATE VIEW) "+
-			"that only ad hoc queries read"
+		at = clock.Clock.At
+		hint = "a sink cannot be computed on read, so compare a time or a number instead"
 	case usesClock:
-		at, hint = clock.Clock.At, "store the rows without it, and compute it in a plain view (CREATE VIEW) that only ad hoc "+
-			"queries read"
-	case errors.Is(err, planner.ErrImpureJoin):
+		at = clock.Clock.At
+		hint = "a sink cannot be computed on read, so leave it out, or round it, as in date_trunc('hour', now())"
+	case errors.Is(err, planner.ErrRecursive):
+		hint = "a sink cannot be computed on read; for a fixed depth, join the table to itself once for each level"
+	case errors.Is(err, planner.ErrImpureJoin), errors.Is(err, planner.ErrImpureRead):
 		hint = "call it in the SELECT list of a materialized view, and join that"
 	}
 	s.Add(s.pos(at), hint, "%s: %v", q.Name, err)

@@ -110,7 +110,7 @@ func (s *script) checkPurpose() {
 	case len(s.content.Tables) == 0:
 		s.Add(diag.Pos{}, "declare one: CREATE TABLE name (columns) WITH (connector = ...);",
 			"the pipeline has no table to read")
-	case len(s.queries) == 0 && !keyed:
+	case len(s.queries)+len(s.onRead) == 0 && !keyed:
 		s.Add(diag.Pos{}, "add CREATE MATERIALIZED VIEW name AS SELECT ...;",
 			"there is no materialized view and no sink: the pipeline would do nothing")
 	}

@@ -43,6 +43,14 @@ func (s *script) maintainedTrees() (roots []*algebra.Node) {
 	for _, q := range s.queries {
 		roots = append(roots, q.Bound.Root, q.root)
 	}
+	for _, v := range s.content.Views {
+		if s.onRead[v.Name] != "" {
+			roots = append(roots, v.Bound.Root)
+		}
+		if v.Sorted != nil {
+			roots = append(roots, v.Sorted.Bound.Root)
+		}
+	}
 	return roots
 }
 

@@ -15,9 +15,9 @@ import (
 // change of an outcome.
 type timed struct {
 	emitter
-	tests []*sqlfunc.Forecast
+	tests  []*sqlfunc.Forecast
 	shared []sharedValue // for each test
-	width int // the number of cells in a row
+	width  int           // the number of cells in a row
 
 	cells              [][]byte
 	row, outcomes, val []byte

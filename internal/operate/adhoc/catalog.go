@@ -48,10 +48,12 @@ type Catalog struct {
 // Table is a relation of the pipeline.
 type Table struct {
 	*sqlquery.Relation
-	// Stored has no snapshot: see query.Table.At. It is nil for a plain view.
+	// Stored has no snapshot: see query.Table.At. It is nil for a view that is computed on read.
 	Stored *query.Table
 	// Definition is the SELECT of a view in SQL, as its file has it. It is empty for any other relation.
 	Definition string
+	// IsPart says that it is one of plan.Relation.Parts, which listings leave out.
+	IsPart bool
 
 	rows     *execute.Table
 	sources  func() []string
@@ -99,12 +101,17 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	}
 	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
-		for _, view := range declared.PlainViews(c.relations) {
+		exists := func(name string) bool {
+			_, ok := snap.Schema(name)
+			return ok
+		}
+		for _, view := range declared.PlainViews(c.relations, exists) {
 			if c.byName[view.Name] == nil { // the kept rows of a view that was materialized have the name until they are dropped
 				c.add(&Table{Relation: view})
 			}
 		}
 		for _, t := range c.Tables {
+			t.IsPart = slices.Contains(declared.Parts, t.Name)
 			if r := c.outline.Relation(t.Name); r != nil && r.Kind != plan.KindSink {
 				t.Definition = declared.Definition(t.Name, r.Query)
 			}

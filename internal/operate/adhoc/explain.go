@@ -38,6 +38,9 @@ func (s *statement) readExplainOptions(options []*ast.Node) error {
 	return nil
 }
 
+// explain returns the plan, and says which materialized views it computes.
+func (q *compiled) explain() []string { return slices.Concat(q.plan.Explain(), q.notes) }
+
 // analyze runs a query, and emits its plan with what it has cost.
 func (e *Engine) analyze(
 	ctx context.Context, snap *pebblestate.Snapshot, q *compiled, args []value.Value, emit func([]value.Value) error,
@@ -51,7 +54,7 @@ func (e *Engine) analyze(
 		return err
 	}
 	took := time.Since(began).Round(time.Microsecond)
-	return emitLines(append(q.plan.Explain(), fmt.Sprintf("rows read: %d, rows returned: %d, time: %s", read, returned, took)), emit)
+	return emitLines(append(q.explain(), fmt.Sprintf("rows read: %d, rows returned: %d, time: %s", read, returned, took)), emit)
 }
 
 func emitLines(lines []string, emit func([]value.Value) error) error {

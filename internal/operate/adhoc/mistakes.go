@@ -83,7 +83,7 @@ func (c *Catalog) hintFor(m *parse.Error) string {
 	var names []string
 	for _, t := range c.Tables {
 		declared := t.Stored == nil || t.Stored.SQL != nil
-		if t.Unreadable != "" || !declared && strings.ContainsRune(t.Name, '.') {
+		if t.Unreadable != "" || t.IsPart || !declared && strings.ContainsRune(t.Name, '.') {
 			continue
 		}
 		if r := c.outline.Relation(t.Name); r != nil && r.Unreadable != "" {

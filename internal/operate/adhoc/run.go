@@ -49,7 +49,7 @@ func (e *Engine) run(
 		return err
 	}
 	if s.explains && !s.analyzes {
-		return emitLines(q.plan.Explain(), emit)
+		return emitLines(q.explain(), emit)
 	}
 	for _, t := range q.tables {
 		stored := t.Stored.At(snap)

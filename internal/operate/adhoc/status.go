@@ -112,14 +112,18 @@ func (c *Catalog) addInputs(s *subject, a *query.Answers) {
 	names := []string{s.name}
 	for i := 0; i < len(names); i++ {
 		switch t, r := c.byName[names[i]], c.outline.Relation(names[i]); {
-		case r == nil:
-		case r.Stored && t != nil && t.Stored != nil:
+		case t != nil && t.Stored != nil && (r == nil || r.Stored):
 			s.reads = append(s.reads, t)
 			s.sources = append(s.sources, t.sources()...)
+		case r == nil:
 		case slices.Contains(a.Sources(), r.Name):
 			s.sources = append(s.sources, r.Name)
 		default:
-			for _, read := range r.Reads {
+			reads := r.Reads
+			if r.OnRead != "" {
+				reads = r.ComputedFrom
+			}
+			for _, read := range reads {
 				if !slices.Contains(names, read) {
 					names = append(names, read)
 				}

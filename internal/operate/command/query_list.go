@@ -151,7 +151,7 @@ func selectFromPlainView(t *datadir.Target, args []string) string {
 		return ""
 	}
 	r := t.Plan.Outline.Relation(relname.Canonical(args[0]))
-	if r == nil || r.Kind != plan.KindView || r.Unreadable != "" {
+	if r == nil || !r.IsComputed() {
 		return ""
 	}
 	n, _ := relname.Parse(r.Name)

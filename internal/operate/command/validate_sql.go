@@ -76,12 +76,21 @@ func relationLines(pl *plan.Plan, r *plan.Relation) []string {
 	for _, x := range pl.Indexes[r.Name] {
 		lines = append(lines, fmt.Sprintf("index %s (%s)", x.Name, x.ColumnsText()))
 	}
+	for _, part := range r.Parts {
+		var columns []string
+		for _, c := range pl.SQLColumns[part] {
+			columns = append(columns, c.Name)
+		}
+		lines = append(lines, "maintains "+part+", with "+humanize.And(columns))
+	}
 	switch {
 	case r.Kind == plan.KindSink:
 		i := slices.IndexFunc(pl.Sinks, func(s *plan.Sink) bool { return s.Name == r.Name })
 		lines = append(lines, "writes to "+destinationOf(r.Name, pl.Sinks[i].Describe))
 	case r.Unreadable != "":
 		lines = append(lines, "cannot be queried: it "+r.Unreadable)
+	case r.OnRead != "":
+		lines = append(lines, r.OnRead)
 	case !r.Stored:
 		lines = append(lines, "computed when it is read")
 	}

@@ -106,7 +106,7 @@ func listedTables(all []*adhoc.Table) []*adhoc.Table {
 	inSQL := slices.ContainsFunc(all, isDeclared)
 	listed := slices.DeleteFunc(slices.Clone(all), func(t *adhoc.Table) bool {
 		if inSQL {
-			return !isDeclared(t) || t.Unreadable != ""
+			return !isDeclared(t) || t.IsPart || t.Unreadable != ""
 		}
 		return t.Unreadable != "" || strings.HasPrefix(t.Name, "_") || strings.Contains(t.Name, ".")
 	})

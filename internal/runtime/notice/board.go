@@ -62,6 +62,10 @@ func (b *Board) Follow(p *plan.Plan) {
 	for _, s := range p.Sources {
 		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, p.Outline != nil, b.Warn)
 	}
+	for _, name := range p.Outline.ComputedOnRead() {
+		view := p.Outline.Relation(name)
+		b.cfg.Logger.Info(view.Label() + " is " + view.OnRead)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.warnings = nil

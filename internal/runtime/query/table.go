@@ -59,6 +59,9 @@ func (a *Answers) Streams() []*plan.Stream {
 func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	stored, err := snap.Schemas()
 	seen := map[string]bool{}
+	for _, name := range a.plan.Outline.ComputedOnRead() { // rows under that name are those of an earlier version
+		seen[name] = true
+	}
 	add := func(t Table) {
 		if name := t.Schema.Name; !seen[name] {
 			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]

@@ -39,6 +39,8 @@ func unknownInSQL(o *plan.Outline, name string, hasRun bool) (msg, remedy string
 	case r == nil:
 	case r.Unreadable != "":
 		return name + " " + r.Unreadable, r.Remedy
+	case r.OnRead != "":
+		return name + " has no stored rows to list or follow: it is " + r.OnRead, "read it with a SELECT, as with tridentd query --sql"
 	case !r.Stored:
 		return name + " is a plain view, which is not stored", "read it with a SELECT, as with tridentd query --sql"
 	case !hasRun:

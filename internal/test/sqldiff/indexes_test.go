@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -322,7 +323,12 @@ func (c *indexedCase) answer(text string, args []string) (rows []string) {
 }
 
 // answer returns the rows of a query whose columns are texts.
-func answer(t *testing.T, e *adhoc.Engine, snap *pebblestate.Snapshot, text string, args []string) (rows []string) {
+func answer(t *testing.T, e *adhoc.Engine, snap *pebblestate.Snapshot, text string, args []string) []string {
+	return answerAt(t, e, snap, epoch, text, args)
+}
+
+// answerAt is answer with a value for now().
+func answerAt(t *testing.T, e *adhoc.Engine, snap *pebblestate.Snapshot, now time.Time, text string, args []string) (rows []string) {
 	check := func(err error) {
 		if err != nil {
 			t.Fatalf("%v\n%s with %q", err, text, args)
@@ -339,7 +345,7 @@ func answer(t *testing.T, e *adhoc.Engine, snap *pebblestate.Snapshot, text stri
 		params[i], err = sqlfunc.Cast(sqlfunc.Constant(sqlfunc.Unknown, value.StringOf(arg)), p.Params[i], sqlfunc.Implicit)
 		check(err)
 	}
-	check(e.Run(t.Context(), snap, p, params, epoch, func(row []value.Value) error {
+	check(e.Run(t.Context(), snap, p, params, now, func(row []value.Value) error {
 		var cells []string
 		for _, v := range row {
 			cells = append(cells, cellText(string(value.AppendText(nil, v)), v.IsNull()))

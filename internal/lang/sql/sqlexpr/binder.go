@@ -267,7 +267,7 @@ func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 		return sqlfunc.Value{}
 	}
 	if b.View != "" {
-		v.X, v.Text = inView(v.X, b.View), inView(v.Text, b.View)
+		v.X, v.Text = InView(v.X, b.View), InView(v.Text, b.View)
 	}
 	return s.Bound(n, v)
 }

@@ -58,15 +58,15 @@ func spellCall(call *ast.FuncCall) string {
 	return text
 }
 
-// inView returns e with the name of a view in the operations that have none yet.
-func inView(e *scalar.Expr, view string) *scalar.Expr {
+// InView returns e with the name of a view in the operations that have none yet.
+func InView(e *scalar.Expr, view string) *scalar.Expr {
 	if e == nil || len(e.Args) == 0 || e.View != "" {
 		return e
 	}
 	c := *e
 	c.View, c.Args = view, slices.Clone(e.Args)
 	for i, arg := range c.Args {
-		c.Args[i] = inView(arg, view)
+		c.Args[i] = InView(arg, view)
 	}
 	return &c
 }

@@ -61,6 +61,8 @@ type Query struct {
 	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it
 	// is nil.
 	ForKeys *sqlquery.Query
+	// Sorted has the result of sqlquery.BindWithSortKeys for a view that lacks keys of its ORDER BY. Otherwise it is nil.
+	Sorted *Query
 
 	relation *sqlquery.Relation // what has been bound
 }
@@ -232,6 +234,7 @@ func (r *reader) replace(old, rel *sqlquery.Relation) *sqlquery.Query {
 	for _, reader := range slices.Concat(r.Views, r.Sinks) {
 		if reads(reader.Bound) {
 			reader.Bound = r.bind(reader.relation)
+			r.bindSorted(reader)
 			if slices.Contains(r.Sinks, reader) {
 				r.bindForKeys(reader, reader.relation)
 			}
@@ -320,6 +323,7 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	}
 	var ok bool
 	if q.Bound, ok = r.declare(rel); ok && rel.Materialized {
+		r.bindSorted(q)
 		r.Views = append(r.Views, q)
 	} else if ok {
 		r.bindForKeys(q, rel)

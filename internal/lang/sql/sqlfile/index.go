@@ -18,13 +18,7 @@ type Index struct {
 	Name    relname.Name // in the schema of the view
 	At      int
 	View    *Query
-	Columns []IndexColumn
-}
-
-// IndexColumn is a column of an Index.
-type IndexColumn struct {
-	Position               int // among the view's columns
-	Descending, NullsFirst bool
+	Columns []sqlquery.OrderColumn
 }
 
 // createIndex reads a CREATE INDEX that is not on a table.
@@ -66,7 +60,7 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 	columns := &sqlquery.Relation{Name: view.Name, Columns: view.Bound.Columns}
 	for _, n := range s.IndexParams {
 		e := n.GetIndexElem()
-		c := IndexColumn{Position: r.column(columns, e.Name, at), Descending: e.Ordering == ast.SortByDir_SORTBY_DESC}
+		c := sqlquery.OrderColumn{Position: r.column(columns, e.Name, at), Descending: e.Ordering == ast.SortByDir_SORTBY_DESC}
 		if c.Position < 0 {
 			return
 		}

@@ -17,6 +17,8 @@ type AdHoc struct {
 	Order   []algebra.Sort
 	// The reader skips Offset rows, and then takes Limit rows. They read no column, and are nil if they are missing.
 	Offset, Limit *scalar.Expr
+	// Notes has the OnRead.Note of each view that it computes.
+	Notes []string
 }
 
 // Result is a column of an ad hoc query. Several may have the same name.

@@ -102,6 +102,8 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		k.broken = true
 	case found.Select != nil:
 		r = k.copyOf(k.view(found, at))
+	case (len(found.order.Keys) > 0 || found.inOrder != nil) && k.isPlainRead(v):
+		r = k.tableInOrder(found, v.Alias.GetAliasname(), at)
 	default:
 		r = k.table(found, v.Alias.GetAliasname())
 		key = r.node.Keys

@@ -19,19 +19,38 @@ type Declarations struct {
 	Relations []*Relation
 	// Results has the columns of each plain view, by its name.
 	Results map[string][]Column
+
+	// The planning of the materialized views fills these. Each is in OnRead or, if it is stored, in Orders. Parts names
+	// the views that are stored for them.
+	OnRead map[string]*OnRead
+	Orders map[string]ViewOrder
+	Parts  []string
 }
 
-// PlainViews returns the plain views for the catalog of ad hoc queries. They read the states in that catalog in place
-// of the file's tables and materialized views.
-func (d *Declarations) PlainViews(states []*Relation) (views []*Relation) {
+// PlainViews returns the views that are not stored, for the catalog of ad hoc queries. They read the states in that
+// catalog in place of the file's tables and stored views. It also gives those states their orders. exists reports
+// whether the store has a state.
+func (d *Declarations) PlainViews(states []*Relation, exists func(state string) bool) (views []*Relation) {
 	own := *d
 	own.Relations = nil
+	own.addOrders(states, exists)
+	for _, r := range states {
+		if slices.Contains(d.Parts, r.Name) {
+			own.Relations = append(own.Relations, r)
+		}
+	}
 	for _, declared := range d.Relations {
 		var r Relation
 		switch stored := withName(states, declared.Name); {
 		case d.Results[declared.Name] != nil:
 			r = *declared
 			r.Columns, r.declaredIn = d.Results[declared.Name], &own
+			views = append(views, &r)
+		case d.OnRead[declared.Name] != nil:
+			r = *declared
+			r.onRead = d.OnRead[declared.Name]
+			r.Columns = r.onRead.columns
+			r.declaredIn = &own
 			views = append(views, &r)
 		case stored != nil:
 			r = *stored
@@ -60,6 +79,9 @@ func (d *Declarations) Definition(name, query string) string {
 
 // plainView binds a view of PlainViews. Its mistakes are reported at the given offset, where it is read.
 func (b *binder) plainView(v *Relation, at int) relation {
+	if v.onRead != nil {
+		return b.computedOnRead(v, at)
+	}
 	d, own := v.declaredIn, *v
 	own.Columns = nil // they describe the results, which need no conversion
 	catalog, outer := b.catalog, b.View

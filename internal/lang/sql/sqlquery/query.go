@@ -58,7 +58,13 @@ type Relation struct {
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
 
-	declaredIn *Declarations // set for a plain view that an ad hoc query can read
+	storesSortKeys bool // see BindWithSortKeys
+
+	// These are set in the catalog of ad hoc queries.
+	declaredIn *Declarations // for a view that is not stored
+	onRead     *OnRead       // if that is a materialized view
+	order      ViewOrder     // for a stored view
+	inOrder    *Relation     // what a plain read takes in its place
 }
 
 // Changes reports whether the rows of a table can be replaced and deleted. Otherwise it is an append-only stream.
@@ -83,6 +89,12 @@ type Query struct {
 	Lacks []string
 	// Tolerated are mistakes that an earlier release accepted. The query may run only in a store that has it already.
 	Tolerated []*parse.Error
+
+	// Order has the leading keys of a materialized view's ORDER BY that it selects. LacksSortKeys says that there are more.
+	Order         []OrderColumn
+	LacksSortKeys bool
+
+	result relation
 }
 
 // Bind binds a named query, which may read the relations in catalog. It returns nil if exprs has reported a mistake, or
@@ -129,6 +141,7 @@ func bind(b *binder, r *Relation) *Query {
 	slices.Sort(q.Views)
 	q.Reads = slices.Compact(slices.Sorted(slices.Values(b.reads[r])))
 	q.OrdersText = b.OrdersText()
+	q.setResult(result)
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
 		q.Columns = append(q.Columns, Column{
@@ -174,9 +187,10 @@ func (b *binder) failed() bool { return b.broken || len(b.Errors()) > 0 }
 type relation struct {
 	node    *algebra.Node
 	columns []column
-	order   []sortKey // over the rows of node; see inputOrder
-	scaled  []int     // the columns whose scales a view stores
-	unknown bool      // a mistake has been reported, so it may have further columns
+	order   []sortKey     // over the rows of node; see inputOrder
+	written []OrderColumn // the ORDER BY of a materialized view; the Position of a key that it lacks is -1
+	scaled  []int         // the columns whose scales a view stores
+	unknown bool          // a mistake has been reported, so it may have further columns
 }
 
 // column is a named value over the rows of a relation.
@@ -220,7 +234,7 @@ func (b *binder) named(r *Relation) relation {
 	if len(result.columns) == 0 && !result.unknown {
 		b.Errorf(pgerror.FeatureNotSupported, r.At, "", "%s has no columns", r.Name)
 	}
-	return b.computed(result)
+	return b.computed(b.withWrittenOrder(r, result))
 }
 
 // stored puts an algebra.View on top of the result of a named query.
@@ -355,13 +369,19 @@ func (b *binder) copyOf(r relation) relation {
 		use, b.read = b.copyTree, append(b.read, r.node)
 	}
 	node, renamed := use(r.node)
-	r.node, r.columns = node, slices.Clone(r.columns)
+	r.node = node
+	return r.mapped(renamed.Expr)
+}
+
+// mapped returns a relation with each expression of its columns and its order replaced by what f returns for it.
+func (r relation) mapped(f func(*expr) *expr) relation {
+	r.columns = slices.Clone(r.columns)
 	for i, c := range r.columns {
-		r.columns[i].Value = mapped(c.Value, renamed.Expr)
+		r.columns[i].Value = mapped(c.Value, f)
 	}
 	r.order = slices.Clone(r.order)
 	for i, o := range r.order {
-		r.order[i].Value = mapped(o.Value, renamed.Expr)
+		r.order[i].Value = mapped(o.Value, f)
 	}
 	return r
 }

@@ -28,10 +28,6 @@ func (b *binder) with(clause *ast.WithClause, outer *scope, with *commonTable) *
 			b.Errorf(pgerror.FeatureNotSupported, at, "", "a WITH query must be a SELECT")
 		case !clause.Recursive || len(referencesIn(s)[c.Ctename]) == 0:
 			r = b.computed(b.renamed(b.query(s, outer, with), parse.Names(c.Aliascolnames), c.Ctename, at))
-		case b.outermost.AdHoc == nil:
-			b.Errorf(pgerror.FeatureNotSupported, at,
-				"run it as an ad hoc query, or for a fixed depth, join the table to itself once for each level",
-				"recursive queries are not supported in views")
 		case b.checkRecursion(c):
 			r = b.recursive(c, outer, with)
 		}
@@ -41,14 +37,15 @@ func (b *binder) with(clause *ast.WithClause, outer *scope, with *commonTable) *
 	return with
 }
 
-// inBindingOrder lists the queries of a clause. In the WITH RECURSIVE of an ad hoc query, one may read a later one,
-// which then comes first.
+// inBindingOrder lists the queries of a clause. In WITH RECURSIVE, one may read a later one, which then comes first. In
+// a view without a recursion such a name means a table, as it does in the stored plans.
 func (b *binder) inBindingOrder(clause *ast.WithClause) []*ast.CommonTableExpr {
 	var written, ordered []*ast.CommonTableExpr
 	for _, n := range clause.GetCtes() {
 		written = append(written, n.GetCommonTableExpr())
 	}
-	if !clause.GetRecursive() || b.outermost.AdHoc == nil || b.defining != nil {
+	readsItself := func(c *ast.CommonTableExpr) bool { return len(referencesIn(c.Ctequery.GetSelectStmt())[c.Ctename]) > 0 }
+	if !clause.GetRecursive() || b.defining != nil && !slices.ContainsFunc(written, readsItself) {
 		return written
 	}
 	begun, done := map[*ast.CommonTableExpr]bool{}, map[*ast.CommonTableExpr]bool{}

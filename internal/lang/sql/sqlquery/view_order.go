@@ -1,0 +1,122 @@
+package sqlquery
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+)
+
+// The stored rows of a view have no order. This file lets a plain read sort them by the view's ORDER BY.
+
+// OrderColumn is a key of an order of a view's rows.
+type OrderColumn struct {
+	Position               int // among the view's columns
+	Descending, NullsFirst bool
+}
+
+// ViewOrder says how readers apply the ORDER BY of a stored view.
+type ViewOrder struct {
+	// Columns are all of the view's, and Keys is its Query.Order.
+	Columns []Column
+	Keys    []OrderColumn
+	// If those keys are not all, readers prefer one of these. Copy names a view from BindWithSortKeys, and OnRead is for
+	// keys that cannot be maintained.
+	Copy   string
+	OnRead *OnRead
+}
+
+// BindWithSortKeys binds a copy of a materialized view under another name. After the view's own columns, it has the keys
+// of its ORDER BY that are not among those.
+func BindWithSortKeys(exprs *sqlexpr.Binder, catalog []*Relation, view *Relation, name string) *Query {
+	wider := *view
+	wider.Name = name
+	wider.storesSortKeys = true
+	return Bind(exprs, catalog, &wider)
+}
+
+// withWrittenOrder sets relation.written for the result of a materialized view. It leaves out the keys that cannot
+// matter, because no rows tie in those before them.
+func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
+	r.written = nil
+	if !view.Materialized || b.failed() {
+		return r
+	}
+	var decided []algebra.ID
+	for n, key := range r.order[:min(len(r.order), len(view.Select.SortClause))] {
+		if r.node.Unique(decided...) {
+			break
+		}
+		i := slices.IndexFunc(r.columns, func(c column) bool { return same(c.Value, key.Value) })
+		if i < 0 && view.storesSortKeys {
+			i = len(r.columns)
+			r.columns = append(r.columns, column{key.Value, fmt.Sprintf("(sort key %d)", n+1), key.at})
+		}
+		r.written = append(r.written, OrderColumn{Position: i, Descending: key.descending, NullsFirst: key.nullsFirst})
+		if key.X.Op == scalar.Column {
+			decided = append(decided, key.X.Column)
+		}
+	}
+	return r
+}
+
+// setResult notes the result of a query, with only the order that its ORDER BY asks for.
+func (q *Query) setResult(r relation) {
+	r.order = r.order[:len(r.written)]
+	q.result = r
+	q.Order = r.written
+	if i := slices.IndexFunc(r.written, func(c OrderColumn) bool { return c.Position < 0 }); i >= 0 {
+		q.Order = r.written[:i]
+		q.LacksSortKeys = true
+	}
+}
+
+// addOrders tells the stored views how they are read in order. A store of an earlier release has no copies or parts for
+// that, so exists reports whether it has a state.
+func (d *Declarations) addOrders(states []*Relation, exists func(state string) bool) {
+	isMissing := func(name string) bool { return !exists(name) }
+	for _, r := range states {
+		r.order = d.Orders[r.Name]
+		switch o := r.order; {
+		case o.Copy != "" && exists(o.Copy):
+			r.inOrder = withName(states, o.Copy)
+		case o.OnRead != nil && !slices.ContainsFunc(o.OnRead.Reads, isMissing):
+			r.inOrder = &Relation{Name: r.Name, onRead: o.OnRead, declaredIn: d}
+		}
+	}
+}
+
+// isPlainRead reports whether the query reads nothing but v, and has no order of its own.
+func (k *block) isPlainRead(v *ast.RangeVar) bool {
+	s := k.stmt
+	if len(s.FromClause) != 1 || s.FromClause[0].GetRangeVar() != v || len(s.SortClause) > 0 {
+		return false
+	}
+	return !k.aggregates() || slices.ContainsFunc(k.functionCalls(), sqlexpr.ListsRows)
+}
+
+// tableInOrder is table with the ORDER BY of a stored view.
+func (b *binder) tableInOrder(view *Relation, alias string, at int) relation {
+	switch {
+	case view.inOrder == nil:
+	case view.inOrder.onRead != nil:
+		return b.copyOf(b.view(view.inOrder, at))
+	default:
+		r := b.tableInOrder(view.inOrder, alias, at)
+		r.columns = r.columns[:min(len(r.columns), len(view.Columns))]
+		return r
+	}
+	r := b.table(view, alias)
+	for _, key := range view.order.Keys {
+		i := slices.IndexFunc(r.columns, func(c column) bool { return c.name == view.order.Columns[key.Position].Name })
+		if i < 0 { // the file has been edited, and the store has not been migrated
+			break
+		}
+		r.order = append(r.order, sortKey{Value: r.columns[i].Value, descending: key.Descending, nullsFirst: key.NullsFirst, at: at})
+	}
+	return r
+}
