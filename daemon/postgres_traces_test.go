@@ -214,4 +214,13 @@ func TestPostgresCopiesAfterARowFilterBetweenChecks(t *testing.T) {
 	r.untilTrue(deleted + "3")
 	r.tells(r.catchesUp(), "may have had a row filter")
 	r.copiesNothing()
+
+	database := "ALTER DATABASE " + r.sql("SELECT quote_ident(current_database())")
+	r.sql(database + " SET track_counts = off")
+	r.sql(alter+" ADD TABLE p1 WHERE (id > 5)", "INSERT INTO p VALUES (4, 4)", alter+" DROP TABLE p1")
+	r.tells(r.run(0), "track_counts is off")
+	r.examined(0, "track_counts is off")
+	r.sql(database + " RESET track_counts")
+	r.tells(r.catchesUp(), "track_counts has been off")
+	r.copiesNothing()
 }

@@ -4,6 +4,7 @@ SELECT json_build_object(
   'synchronous', current_setting('synchronous_standby_names'),
   'census', json_build_object(
     'entries', (SELECT json_agg(oid::int8 ORDER BY oid) FROM pg_publication_rel),
+    'uncounted', NOT current_setting('track_counts')::boolean,
     'inserted', pg_stat_get_tuples_inserted('pg_publication_rel'::regclass),
     'deleted', pg_stat_get_tuples_deleted('pg_publication_rel'::regclass)),
   'horizon', pg_snapshot_xmin(pg_current_snapshot())::xid::text::int8,

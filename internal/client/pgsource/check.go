@@ -134,6 +134,9 @@ func (x *examination) run(ctx context.Context) (err error) {
 		x.fail(x.checkTable(ctx, t, cat.Tables[i], cat.Publication))
 	}
 	x.suggestStoringLess()
+	for _, w := range filterWarnings(cat, x.control.version, nil) {
+		x.warn(batch.CodeConfiguration, w.remedy, "%s", w.text)
+	}
 	warnings, err := collationWarnings(ctx, x.control, x.tables, cat)
 	for _, w := range warnings {
 		x.warn(doctor.CodeCollation, w.remedy, "%s", w.text)

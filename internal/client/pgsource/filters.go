@@ -13,6 +13,13 @@ type entryCensus struct {
 	// Inserted and Deleted are the server's counters. They lag by some seconds, and include aborted transactions.
 	Inserted int64 `json:"inserted"`
 	Deleted  int64 `json:"deleted"`
+	// Uncounted says that track_counts is off, so that they stand still.
+	Uncounted bool `json:"uncounted,omitempty"`
+}
+
+// isResetSince reports whether the server has cleared its statistics after an earlier census.
+func (c entryCensus) isResetSince(last entryCensus) bool {
+	return c.Inserted < last.Inserted || c.Deleted < last.Deleted
 }
 
 // entryAccount is what the state keeps of the censuses.
@@ -26,7 +33,7 @@ type entryAccount struct {
 // add takes the next census, and reports whether an entry has come and gone unseen.
 func (a *entryAccount) add(now entryCensus) (unseen bool) {
 	last := a.Last
-	if now.Inserted < last.Inserted || now.Deleted < last.Deleted { // the statistics were reset
+	if now.isResetSince(last) || now.Uncounted || last.Uncounted {
 		*a = entryAccount{Last: now}
 		return false
 	}
@@ -55,9 +62,8 @@ func countMissing(oids, sorted []uint32) (n int64) {
 // noteUnseenFilters notes a gap for the tables whose partitions may have had a row filter since the last check. It reports
 // whether the state has changed.
 func (s *state) noteUnseenFilters(cat *catalog, version int) (changed bool) {
-	const firstWithFilters = 15
 	now := cat.Census
-	if version < firstWithFilters || !slices.ContainsFunc(cat.Tables, (*relation).isPartitioned) {
+	if !mayHaveFilters(cat, version) {
 		s.Entries = nil
 		return false
 	}
@@ -67,12 +73,42 @@ func (s *state) noteUnseenFilters(cat *catalog, version int) (changed bool) {
 	}
 	last := s.Entries.Last
 	if s.Entries.add(now) {
-		for _, known := range s.Tables { // order: each is changed by itself
-			if known.Seen.isPartitioned() && known.Seen.Listed {
-				known.note(doubtful("a table was added to a publication and removed again between two checks, " +
-					"so a partition may have had a row filter"))
-			}
+		s.doubtPartitions("a table was added to a publication and removed again between two checks")
+	}
+	if last.Uncounted && !now.Uncounted {
+		s.doubtPartitions("track_counts has been off")
+	}
+	sameCounts := now.Inserted == last.Inserted && now.Deleted == last.Deleted && now.Uncounted == last.Uncounted
+	return !sameCounts || !slices.Equal(now.Entries, last.Entries)
+}
+
+func mayHaveFilters(cat *catalog, version int) bool {
+	const firstWithFilters = 15
+	return version >= firstWithFilters && slices.ContainsFunc(cat.Tables, (*relation).isPartitioned)
+}
+
+func (s *state) doubtPartitions(reason string) {
+	for _, known := range s.Tables { // order: each is changed by itself
+		if known.Seen.isPartitioned() && known.Seen.Listed {
+			known.note(doubtful("%s, so a partition may have had a row filter", reason))
 		}
 	}
-	return now.Inserted != last.Inserted || now.Deleted != last.Deleted || !slices.Equal(now.Entries, last.Entries)
+}
+
+// filterWarnings says when the statistics cannot show a row filter. before is nil if there has been no census.
+func filterWarnings(cat *catalog, version int, before *entryAccount) []warning {
+	switch {
+	case !mayHaveFilters(cat, version):
+	case cat.Census.Uncounted:
+		return []warning{{
+			text:   "track_counts is off, so rows are missed if a partition has a row filter only between two checks",
+			remedy: "set track_counts = on; the partitioned tables are then resynced once",
+		}}
+	case before != nil && cat.Census.isResetSince(before.Last):
+		return []warning{{
+			text:   "the server's statistics were cleared, so they cannot show whether a partition has had a row filter just before",
+			remedy: "if one was added to the publication and removed again since the previous check, resync its table",
+		}}
+	}
+	return nil
 }

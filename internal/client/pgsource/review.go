@@ -27,6 +27,7 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	}
 	var faults []error
 	hasGaps := false
+	s.warnOnce(filterWarnings(cat, s.control.version, s.state.Entries))
 	changed := s.state.noteUnseenFilters(cat, s.control.version)
 	for i, t := range s.tables {
 		result, err := s.reviewTable(ctx, t, cat.Tables[i], cat)
