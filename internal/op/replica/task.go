@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
@@ -47,10 +48,13 @@ type field struct {
 	parse Parser
 	cell  int // its index in a record; -1 if the records lack it
 	// unlimited may be nil: see Column.NewUnlimited.
-	unlimited Parser
-	// mayBeUnfitKey is set for dates and timestamps. Only for those does a read of a range of keys look for unfit ones.
+	unlimited     Parser
 	mayBeUnfitKey bool
 }
+
+// MayBeUnfitKey reports whether a key can have unfit values of a type, which a read of a range of keys must then look for.
+// Integers and texts are always stored: see Column.NewUnlimited.
+func MayBeUnfitKey(t sqltype.Type) bool { return !t.IsInt() && !t.Is(sqltype.Text) }
 
 // onUnfit says what becomes of a value that its column's Parser refuses. An old row always takes keepUnfit, because it
 // may have been stored under another policy.
@@ -68,7 +72,7 @@ func newTask(table *Table) *task {
 	t := &task{table: table, unchanged: make([]bool, len(table.Values))}
 	fields := func(columns []Column) (all []field) {
 		for _, c := range columns {
-			f := field{name: c.Name, parse: c.NewParser(&t.mem), mayBeUnfitKey: c.Type.IsTime()}
+			f := field{name: c.Name, parse: c.NewParser(&t.mem), mayBeUnfitKey: MayBeUnfitKey(c.Type.Type)}
 			if c.NewUnlimited != nil {
 				f.unlimited = c.NewUnlimited(&t.mem)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -64,7 +65,7 @@ type part struct {
 	typ     sqlfunc.Type
 	form    form
 	notNull bool
-	// mayBeUnfit is set for a date or a timestamp in the primary key of a table: see value.UnfitError.
+	// mayBeUnfit is set for some types in the primary key of a table: see replica.MayBeUnfitKey.
 	mayBeUnfit bool
 }
 
@@ -106,7 +107,7 @@ func (t *Table) keyPath() *path {
 			break
 		}
 		order := plan.IndexColumn{Name: c.Name, NullsFirst: true}
-		mayBeUnfit := c.Stored.Kind == vec.Time && slices.ContainsFunc(t.stored.SQL, isPrimaryKey)
+		mayBeUnfit := replica.MayBeUnfitKey(c.Type) && slices.ContainsFunc(t.stored.SQL, isPrimaryKey)
 		p.parts = append(p.parts, part{IndexColumn: order, typ: c.Type, form: f, notNull: notNull, mayBeUnfit: mayBeUnfit})
 	}
 	hasOneRowPerKey := t.stored.Stream == nil && schema.Kind != "opaque" && len(schema.Values) > 0
