@@ -12,6 +12,10 @@ import (
 // once, and the attempt does not count against Config.Retry.
 var ErrInterrupted = errors.New("the batch was interrupted")
 
+// ErrWithdrawn is an ErrInterrupted of Commit, after which the batch is planned again. The executor has discarded the
+// batch's record. No external system has its output, and no later batch has been processed.
+var ErrWithdrawn = fmt.Errorf("%w, and its record is discarded", ErrInterrupted)
+
 func (m *Machine) failed(now time.Time, ev Failed) {
 	for _, p := range [...]Phase{PhasePlanning, PhaseProcessing, PhaseRecording, PhaseCommitting} {
 		s, i := m.at(ev.ID, p)
@@ -23,9 +27,20 @@ func (m *Machine) failed(now time.Time, ev Failed) {
 				return
 			}
 			i = 0 // nothing of the commit was written
+			if errors.Is(ev.Err, ErrWithdrawn) {
+				m.unfix()
+			}
 		}
 		m.fail(now, i, ev.Err)
 		return
+	}
+}
+
+// unfix lets all uncommitted batches get new ranges.
+func (m *Machine) unfix() {
+	for _, s := range m.slots {
+		s.fixed = false
+		s.recorded = false
 	}
 }
 

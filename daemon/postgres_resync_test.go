@@ -115,16 +115,29 @@ func TestPostgresResyncInTheBackground(t *testing.T) {
 		r.tells(r.does("replay", "--verify"), "final state equal")
 	})
 
+	const failsOnOrphan = "SELECT (7 / (1 - count(*)))::int FROM (" + orphansView + ") o"
 	t.Run("a sink fails on the mixed rows", func(t *testing.T) {
-		r, p, release := begin(t, "SELECT (7 / (1 - count(*)))::int FROM ("+orphansView+") o")
-		r.until("the batches wait", func() bool {
-			status, body := p.get("/readyz")
-			return status != http.StatusOK && strings.Contains(body, "division by zero")
-		})
+		r, _, release := begin(t, failsOnOrphan)
+		r.awaitState("paid", "1")
 		release()
 		r.follows()
-		p.becomes("it is ready", func(st *server.Status) bool { return st.Ready })
+		r.sql("INSERT INTO payments VALUES (200), (201)")
+		r.untilTrue("SELECT array_agg(id) = '{-7}' FROM sunk")
 	})
+
+	for _, policy := range []string{"stop", "skip"} {
+		t.Run("a mixed row fails under "+policy, func(t *testing.T) {
+			r, p, release := begin(t, failsOnOrphan+"; SET on_bad_record = '"+policy+"'")
+			r.until("the batches wait", func() bool {
+				status, body := p.get("/readyz")
+				return status != http.StatusOK && strings.Contains(body, "division by zero")
+			})
+			release()
+			r.follows()
+			p.becomes("it is ready", func(st *server.Status) bool { return st.Ready })
+			r.holds("_rejected")
+		})
+	}
 
 	t.Run("a stream of changes", func(t *testing.T) {
 		r, p, release := begin(t, orphansView)

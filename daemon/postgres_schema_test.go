@@ -193,6 +193,18 @@ func TestPostgresHoldsASinkThatIsTooNarrow(t *testing.T) {
 	f.heals("ALTER TABLE tridentd_out ALTER who TYPE text")
 }
 
+func TestPostgresHoldsASinkWhoseCastOverflows(t *testing.T) {
+	t.Parallel()
+	f := newFollowing(t, checkSoon)
+	f.replace("n + n AS n", "(n + n)::int AS n") // in the sink
+	f.launch()
+	f.heals()
+	f.sql("ALTER TABLE orders ALTER n TYPE bigint; UPDATE orders SET n = 5000000000 WHERE id = 2")
+	f.awaitNo(f.difference)
+	f.awaitWarning("out of range")
+	f.heals("UPDATE orders SET n = 5 WHERE id = 2")
+}
+
 func TestPostgresStandbyTakesAdoptedTypes(t *testing.T) {
 	t.Parallel()
 	if !testenv.Full() {

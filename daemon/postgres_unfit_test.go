@@ -65,8 +65,18 @@ func TestPostgresUnfitValuesFailOnlyTheirReaders(t *testing.T) {
 	}
 }
 
-// A sink cannot take a row back, so a value that it reads stops the run.
-func TestPostgresUnfitValueInASinkStopsTheRun(t *testing.T) {
+func TestPostgresUnfitNumberInAKey(t *testing.T) {
+	t.Parallel()
+	const table = "t (id numeric PRIMARY KEY, n int)"
+	r := newReplicated(t, "CREATE TABLE "+table+"; INSERT INTO t VALUES (1, 1), ('Infinity', 2)")
+	r.declare("", []string{table}, "ids", "SELECT id::text FROM t", "total", "SELECT sum(n) AS n FROM t")
+	r.failsOnly("ids", "Infinity")
+	r.failsWith(batch.CodeViewFailed, "query", "--sql", "SELECT n FROM t WHERE id > 5").says("Infinity")
+	r.sql("UPDATE t SET id = 2 WHERE n = 2")
+	r.copiesNothing()
+}
+
+func TestPostgresUnfitValueHoldsItsSink(t *testing.T) {
 	t.Parallel()
 	const table, out = "t (id int PRIMARY KEY, due date, other date)", "CREATE TABLE out (id int PRIMARY KEY, due date)"
 	r := newReplicated(t, out+"; CREATE TABLE "+table+"; INSERT INTO t VALUES (1, '2026-01-01', '20266-01-01')")
@@ -74,10 +84,9 @@ func TestPostgresUnfitValueInASinkStopsTheRun(t *testing.T) {
 	r.run(0)
 	r.sql("UPDATE t SET due = other")
 	r.tells(r.run(4), "the server keeps its log", r.slot())
-	advice := r.haltsWith(batch.CodeBadRecord).says("column due", "20266-01-01")
+	r.haltsWith(batch.CodeBadRecord).says("sink out is held", "column due", "20266-01-01")
 	r.sql("UPDATE t SET due = '2027-01-01'")
-	advice.follow("resync")
-	r.run(0)
+	r.copiesNothing()
 	if got := r.sql("SELECT string_agg(due::text, ' ') FROM out"); got != "2027-01-01" {
 		t.Errorf("the sink has %s", got)
 	}

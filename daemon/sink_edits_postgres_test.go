@@ -5,6 +5,8 @@ package daemon_test
 import (
 	"regexp"
 	"testing"
+
+	"github.com/tridentd/tridentd/server"
 )
 
 func (d refusingDB) setting() string { return "SET connections.postgres.url = '" + d.url + "';" }
@@ -102,4 +104,30 @@ func TestAStandbyRefusesAnAddressThatLacksTheOutput(t *testing.T) {
 	j.replace(db.setting(), other.setting())
 	standby := j.replica()
 	standby.tells(standby.exitsWith(4, standby.runArgs("--standby")...), "sink ids would fail", "check its address")
+}
+
+func TestAClusterOutlivesRefusedRowsOfAnAddedTopic(t *testing.T) {
+	t.Parallel()
+	for _, by := range []string{"master", "slots"} {
+		t.Run(by, func(t *testing.T) {
+			t.Parallel()
+			db := newRefusingDB(t, "CREATE TABLE t (id int PRIMARY KEY CONSTRAINT lucky CHECK (id <> 13))")
+			j, b := kafkaShop(t)
+			j.add("SET cluster.slots = 2; SET batch.max_records = 2;" + db.setting())
+			j.run(0)
+			b.topic("extra", 1)
+			b.produce("extra", `{"id":13}`, `{"id":1}`, `{"id":2}`)
+			j.add(`CREATE TABLE extra (id int PRIMARY KEY) WITH (connector = 'kafka', topics = 'extra', format = 'json');
+				CREATE TABLE s WITH (connector = 'postgres', table = 't', delivered_by = '` + by + `') AS TABLE extra;`)
+			stop := j.start()
+			j.awaitWarning("lucky")
+			b.produce("t", `{"id":3}`)
+			j.awaitNext(6)
+			db.expect("SELECT id::text FROM t")
+			db.exec("ALTER TABLE t DROP CONSTRAINT lucky")
+			j.await("the correction", func(st *server.Status) bool { return st.Sinks[0].Records == 3 })
+			stop()
+			db.expect("SELECT sum(id)::text FROM t", "16")
+		})
+	}
 }

@@ -5,6 +5,8 @@ package daemon_test
 import (
 	"fmt"
 	"testing"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 func sinkInto(name, table, query string) string {
@@ -17,7 +19,7 @@ func TestSinksFillDifferentColumnsOfARow(t *testing.T) {
 	j := salesJob(t, db.setting(),
 		sinkInto("counts", "shops", "SELECT shop, count(*) AS orders FROM sales GROUP BY shop"),
 		sinkInto("peaks", "shops", "SELECT shop, max(units) AS most FROM sales GROUP BY shop"))
-	j.lacks(j.run(0), "a deletion by one removes the whole row")
+	j.lacks(j.run(0), "two sinks write one table")
 	db.expect("SELECT shops::text FROM shops ORDER BY 1", "(north,2,5)", "(south,1,4)")
 }
 
@@ -81,6 +83,41 @@ func TestOverlappingSinksOfAClusterKeepARow(t *testing.T) {
 	b.produce("t", `{"id":1,"shop":"a","amount":500}`, `{"id":2,"shop":"a","amount":5000}`)
 	j.run(0)
 	db.expect("SELECT t::text FROM t", "(1,any)")
+
+	j.replace("table = 'public.t'", "table = 'public.t', delivered_by = 'slots'")
+	for _, amount := range []int{5, 500} {
+		b.produce("t", fmt.Sprintf(`{"id":1,"shop":"a","amount":%d}`, amount))
+		j.tells(j.run(0), "the master delivers all output")
+	}
+	db.expect("SELECT t::text FROM t", "(1,any)")
+}
+
+// Each sink deletes a row that the other keeps, and then one that moves to the other.
+func TestSinksWithOtherKeysOrURLsShareRows(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ column, key, parameter string }{
+		"numeric":         {"numeric", "numeric(9,2)", ""},
+		"text":            {"text", "text", ""},
+		"another URL":     {"int", "int", "&connect_timeout=50"},
+		"another session": {"int", "int", "&work_mem=5MB"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := newRefusingDB(t, "CREATE TABLE t (id "+c.column+" PRIMARY KEY, note text)")
+			j := salesJob(t, db.setting(), sinkInto("a", "t", "SELECT id FROM sales WHERE shop = 'north'"),
+				sinkInto("b", "public.t", "SELECT DISTINCT id::"+c.key+" FROM sales WHERE units > 1"))
+			j.lacks(j.run(0), "two sinks write one table")
+			db.exec("UPDATE t SET note = 'kept'")
+			j.replace("'public.t'", "'public.t', url = '"+db.url+c.parameter+"'")
+			j.sells("2", "1,west,tea,2,2026-03-02T09:00:00Z", "2,north,jam,1,2026-03-02T15:00:00Z", "3,north,tea,1,2026-03-03T11:00:00Z")
+			if name == "another session" {
+				j.haltsWith(batch.CodeConfiguration).says("a row that sink b still has", "the same url")
+				j.replace(c.parameter, "")
+			}
+			j.run(0)
+			db.expect("SELECT id::int || note FROM t ORDER BY 1", "1kept", "2kept", "3kept")
+		})
+	}
 }
 
 func TestASharedRowThatTheTableRefuses(t *testing.T) {

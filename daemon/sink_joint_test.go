@@ -2,7 +2,14 @@ package daemon_test
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/sink/sqlsink"
 )
 
 // Each record is a deletion for one sink and a row for the other.
@@ -34,12 +41,13 @@ func TestRowsMoveBetweenSinksOfOneFile(t *testing.T) {
 	fails()
 	j.outDBHas(all, "1:0", "2:1")
 
-	// With another spelling of the path, each sink has its own transaction, and the batch is left half delivered.
-	j.replace("open: {from: in, sqlite: {path: out.db", "open: {from: in, sqlite: {path: "+j.dir+"/./out.db")
-	fails()
+	// Earlier releases gave each sink its own transaction, and could leave the batch half delivered.
+	recorded := j.copyOfData()
+	j.outDBHas("DROP TRIGGER fails; CREATE TABLE saved AS SELECT * FROM tridentd_sinks WHERE sink = 'open'")
+	j.run(0)
+	j.outDBHas("REPLACE INTO tridentd_sinks SELECT * FROM saved; DELETE FROM tickets WHERE id = 3")
 	j.outDBHas(all, "1:0", "2:0")
-	j.outDBHas("DROP TRIGGER fails")
-	j.replace(j.dir+"/./", "")
+	j.data = recorded
 	j.run(0)
 	j.outDBHas(all, "1:0", "2:0", "3:1")
 }
@@ -51,6 +59,7 @@ func TestARowStaysUntilItsLastSinkDeletesIt(t *testing.T) {
 		sqliteSink("northern", "t", "SELECT id, item, shop FROM sales WHERE shop = 'north'"),
 		sqliteSink("large", "T", "SELECT item, id, units FROM sales WHERE units > 1"))
 	j.replace("table = 't'", "table = 't', key = 'id, item'")
+	j.replace("path = 'out.db'", "path = '"+j.dir+"/./out.db'")
 	j.replace("table = 'T'", "table = 'T', key = 'item, id'")
 	j.outDBHas("CREATE TABLE t (id integer NOT NULL, item text NOT NULL, shop text, units integer, note text DEFAULT '', PRIMARY KEY (id, item))")
 	j.lacks(j.run(0), "two sinks write one table")
@@ -80,6 +89,33 @@ sinks:
 	for i, want := range [][]string{{"1"}, {"0"}, nil} {
 		j.put(fmt.Sprintf("in%d.jsonl", i), lines(`{"id":7}`))
 		j.lacks(j.run(0), "two sinks write one table")
+		j.outDBHas("SELECT n FROM t", want...)
+	}
+}
+
+func TestSinksInGoShareARow(t *testing.T) {
+	t.Parallel()
+	type counted struct{ ID, N int64 }
+	type seen struct{ ID string }
+	type result = engine.Result[string, int64]
+	j := sqlJob(t, "")
+	j.outDBHas("CREATE TABLE t (id text NOT NULL PRIMARY KEY, n integer DEFAULT 0)")
+	out := filepath.Join(j.dir, "out.db")
+	for i, want := range [][]string{{"1"}, {"0"}, {"3"}, {"4"}, nil} {
+		j.put(fmt.Sprint("in", i), "7\n")
+		p := engine.New("words")
+		words := engine.From(p, "in", file.Paths(filepath.Join(j.dir, "in*")), codec.String())
+		counts := engine.FromState[int64](
+			engine.Aggregate(engine.GroupBy(words, func(w string) string { return w }), "counts", agg.Count[string]("n")))
+		a := counts.Filter(func(r result) bool { return r.Value != 2 && r.Value < 5 })
+		b := counts.Filter(func(r result) bool { return r.Value < 4 })
+		engine.UpsertTo(engine.MapRows(a, func(r result) counted { return counted{7, r.Value} }), "a",
+			sqlsink.SQLite[counted](out, "t", "id", "n").Key("id"))
+		engine.UpsertTo(engine.MapRows(b, func(r result) seen { return seen{r.Key} }), "b",
+			sqlsink.SQLite[seen](out, "T", "id").Key("id"))
+		if err := engine.Run(t.Context(), p, engine.Options{DataDir: j.data, UntilCaughtUp: true}); err != nil {
+			t.Fatal(err)
+		}
 		j.outDBHas("SELECT n FROM t", want...)
 	}
 }

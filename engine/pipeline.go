@@ -329,6 +329,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		s.index = i
 		pl.Sinks = append(pl.Sinks, s.plan)
 	}
+	pl.SinkTraits = p.sinkTraits()
 	errs = slices.Concat(p.planOutside(pl), p.planDelivery(), p.checkNotWritten())
 	if p.journal != nil {
 		if err := pl.SetJournal(p.journal, ""); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -113,8 +114,22 @@ type sinkDef struct {
 	plan   *plan.Sink
 	index  int  // in Plan.Sinks; known once the pipeline is compiled
 	upsert bool // it was added by UpsertTo
+	// For UpsertTo, these name the state of its rows, and its SQL table without schema and case, if it has one.
+	rows, table string
 	// indivisible says why slots cannot deliver its output; nil if they can.
 	indivisible error
+}
+
+// sinkTraits describes the sinks that may share the rows of a table.
+func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
+	all := map[string]plan.SinkTraits{}
+	for _, s := range p.sinks {
+		shares := func(o *sinkDef) bool { return o != s && o.table == s.table }
+		if s.table != "" && slices.ContainsFunc(p.sinks, shares) {
+			all[s.plan.Name] = plan.SinkTraits{SharedRows: s.rows, KeyedByRecord: true}
+		}
+	}
+	return all
 }
 
 // addSink adds a sink to the pipeline; what is sent to it is up to the caller.

@@ -3,7 +3,9 @@ package engine
 import (
 	"errors"
 	"slices"
+	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -107,6 +109,8 @@ type UpsertTarget[T any] interface {
 // UpsertTo keeps a target equal to the current rows of u. Each batch sends one record for each of the target's keys
 // whose row has changed: the new row, or a delete (a tombstone in Kafka). Among rows with the same key it chooses as
 // [Upserts] does. Delivery is as in [To]. The current rows are stored in the state name.sink.
+//
+// If several sinks upsert into one table of PostgreSQL or SQLite, a row stays until the last of them deletes it.
 func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	encodeDelete, err := target.DeleteEncoder()
 	if err != nil {
@@ -131,4 +135,10 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 		return target.Encode(c.Row, r)
 	})
 	def.upsert = true
+	def.rows = o.name
+	if w, ok := target.(postgresWriter); ok {
+		_, table := w.PostgresTable() // it names that of any SQL database
+		parts := relname.Split(table)
+		def.table = strings.ToLower(parts[len(parts)-1])
+	}
 }

@@ -30,7 +30,7 @@ var Base = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 //	due at=D | due none
 //	planned T (FROM-TO) | planned T none         ranges of partition 0 of topic t
 //	processed T | recorded T | committed T
-//	failed T [kind=permanent|interrupted] [code=C] [why=text]
+//	failed T [kind=permanent|interrupted|withdrawn] [code=C] [why=text]
 //	unknown T
 //	aborted [N] | reopened [N] txid=N | reopen-failed [N]
 //	wait D                                       the clock moves, nothing is told
@@ -340,8 +340,11 @@ func (a args) err() error {
 		why = "refused"
 	}
 	cause := errors.New(why)
-	if v, _ := a.text("kind"); v == "interrupted" {
+	switch v, _ := a.text("kind"); v {
+	case "interrupted":
 		cause = coordinator.ErrInterrupted
+	case "withdrawn":
+		cause = coordinator.ErrWithdrawn
 	}
 	return batch.NewError(kind, code, "", cause, "")
 }

@@ -61,7 +61,7 @@ type Computation struct {
 	Persists []*Persist
 	// Sinks are sorted by name.
 	Sinks []*Sink
-	// SinkTraits describes them further, by name. It is nil for a pipeline in Go.
+	// SinkTraits describes them further, by name.
 	SinkTraits map[string]SinkTraits
 
 	// StepPolicies override the policies of the sources for the bad records of single steps. See SetStepPolicies.

@@ -31,11 +31,13 @@ type Sink struct {
 	BySlots bool
 }
 
-// SinkTraits is what a pipeline file shows about the destination of a sink.
+// SinkTraits is what a pipeline shows about the destination of a sink.
 type SinkTraits struct {
 	// SharedRows names the state of package upsert that holds the sink's rows by key, if another sink upserts to a SQL
 	// table of the same name.
 	SharedRows string
+	// KeyedByRecord says that the key of that state is the topic and the key of a sink.Record, and not the table's columns.
+	KeyedByRecord bool
 	// OnServer says that the destination is known not to be local, so that a standby can reach it too.
 	OnServer bool
 }

@@ -14,19 +14,19 @@ import (
 
 // address is equal for the sinks that connect to a database in the same way. It is empty if the sink cannot share a
 // transaction.
-func (c *Config) address() string {
-	if c.Divided || c.Dialect != nil {
+func (s *Sink) address() string {
+	if s.cfg.Divided || s.cfg.Dialect != nil {
 		return ""
 	}
-	return c.URL + "\x00" + c.PasswordFile + "\x00" + c.Path
+	return s.connection
 }
 
 // Connection implements sinkport.Joiner.
 func (s abilities) Connection() string {
-	address := s.cfg.address()
+	address := s.address()
 	var same, others []*Sink
 	for _, peer := range slices.Concat(s.earlier, s.later) {
-		if peer.cfg.address() == address {
+		if peer.address() == address {
 			same = append(same, peer)
 		} else if peer.cfg.URL != "" && !peer.cfg.Divided {
 			others = append(others, peer)
@@ -47,8 +47,8 @@ func (s abilities) Connection() string {
 // Relation implements sinkport.Joiner.
 func (s abilities) Relation(other sink.Sink) sinkport.Relation {
 	switch o, ok := other.(*Sink); {
-	case !ok, o.cfg.Path != s.cfg.Path:
-	case s.hasRowsOf(o):
+	case !ok, !s.hasDatabaseOf(o):
+	case s.sharesRowsWith(o):
 		return sinkport.SameRows
 	case o.shape.identity == s.shape.identity, s.refersTo(o), o.refersTo(s.Sink):
 		return sinkport.Tied

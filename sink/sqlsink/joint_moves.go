@@ -2,10 +2,14 @@ package sqlsink
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -203,33 +207,44 @@ func (s *Sink) keyText(r *sink.Record) string {
 	if _, err := s.object(r); err != nil {
 		return ""
 	}
-	return spellingOf(string(s.foundKey()))
+	fields := make(map[string]string, len(s.shape.key))
+	for _, i := range s.shape.key {
+		fields[s.cfg.Columns[i]] = s.storedText(s.shape.columns[i], s.found[i])
+	}
+	return jsonText(fields)
+}
+
+// storedText returns a field as JSON. A number and a string that the column stores alike have the same text.
+func (s *Sink) storedText(c Column, f jsonscan.Field) string {
+	if f.Kind == jsonscan.Number && s.storesText(c) {
+		f.Kind = jsonscan.String
+	}
+	if s.storesNumbers(c) {
+		if number, err := decimal.ParseBytes(f.Raw); err == nil {
+			return number.String()
+		}
+	}
+	return spellingOf(string(appendField(nil, f)))
+}
+
+func (s *Sink) storesText(c Column) bool {
+	if s.cfg.Path != "" {
+		return affinityOf(c.Type) == text
+	}
+	return c.BaseType() == "text" || strings.HasPrefix(c.BaseType(), "character varying")
+}
+
+var numberTypes = regexp.MustCompile(`^(smallint|integer|bigint|numeric|real|double precision)\b[^\[]*$`)
+
+func (s *Sink) storesNumbers(c Column) bool {
+	if s.cfg.Path != "" {
+		return affinityOf(c.Type) != text && affinityOf(c.Type) != none
+	}
+	return numberTypes.MatchString(c.BaseType())
 }
 
 // hasOtherWriters reports whether another sink of the connection writes to the same table.
 func (s *Sink) hasOtherWriters() bool {
-	writes := func(o *Sink) bool { return o.shape.identity == s.shape.identity && o.cfg.address() == s.cfg.address() }
+	writes := func(o *Sink) bool { return o.shape.identity == s.shape.identity && o.address() == s.address() }
 	return slices.ContainsFunc(s.earlier, writes) || slices.ContainsFunc(s.later, writes)
-}
-
-// warnOfSharedRows names each earlier sink of the table for which a deletion by one can remove a row of the other.
-func (s *Sink) warnOfSharedRows() {
-	for _, other := range s.earlier {
-		id := other.identity.Load()
-		sameTable := id != nil && *id == s.shape.identity && other.cfg.URL == s.cfg.URL && other.cfg.Path == s.cfg.Path
-		deletesColumns := (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns)
-		if sameTable && (deletesColumns || s.cfg.Upsert || other.cfg.Upsert) && !s.keepsRowsOf(other) {
-			s.cfg.Logger.Warn("two sinks write one table; a deletion by one removes the whole row, "+
-				"even if the other still has it", "table", s.cfg.Table, "sinks", other.cfg.Sink+" and "+s.cfg.Sink,
-				"remedy", "unless they always have the same keys, or never share one, join them in one sink")
-		}
-	}
-}
-
-// keepsRowsOf reports whether the runtime can find the rows of either sink by the keys that the other deletes.
-func (s *Sink) keepsRowsOf(other *Sink) bool {
-	stored := s.cfg.Upsert && other.cfg.Upsert && len(s.form.Key) > 0 && sameNames(s.form.Key, other.form.Key)
-	joint := s.cfg.address() != "" && s.cfg.address() == other.cfg.address()
-	differs := func(column string) bool { return s.form.Types[column].Kind != other.form.Types[column].Kind }
-	return stored && joint && !slices.ContainsFunc(s.form.Key, differs)
 }

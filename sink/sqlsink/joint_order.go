@@ -30,7 +30,8 @@ func (st step) selects(r *sink.Record) bool {
 	if len(st.moved)+len(st.taken) > 0 {
 		key := st.keyText(r)
 		resets, taken := st.taken[key]
-		if st.moved[key] || st.held && !taken || !slices.Equal(resets, st.resets) {
+		given := st.moved[key] && (r.Value == nil || !st.hasEachKeyOnce())
+		if given || st.held && !taken || !slices.Equal(resets, st.resets) {
 			return false
 		}
 	}

@@ -1,11 +1,8 @@
 package sqlsink
 
 import (
-	"errors"
-	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -55,35 +52,36 @@ CREATE TABLE ch (id integer PRIMARY KEY, p integer REFERENCES p ON DELETE CASCAD
 CREATE TABLE g (ch integer REFERENCES ch ON DELETE CASCADE);
 INSERT INTO p VALUES (1, 'open', 'soon'), (2, 'open', 'soon'), (3, 'done', 'own');
 INSERT INTO ch VALUES (10, 1), (20, 2); INSERT INTO g VALUES (10), (20)`)
+	if p.path != "" { // only triggers cascade in a sink's connection to SQLite
+		p.exec(t, `CREATE TRIGGER of_p AFTER DELETE ON p BEGIN DELETE FROM ch WHERE p = OLD.id; END;
+CREATE TRIGGER of_ch AFTER DELETE ON ch BEGIN DELETE FROM g WHERE ch = OLD.id; END`)
+	}
+	p.exec(t, "INSERT INTO ch VALUES (21, 2); INSERT INTO g VALUES (21)") // these must go with their parent
 	must(t, writeJointly(t,
 		p.upserter(t, "ch", []string{"p"}, `{"id":20,"p":4}`),
 		p.upserter(t, "p", []string{"st", "due"}, `delete {"id":1}`, `delete {"id":2}`),
 		p.upserter(t, "p", []string{"st"}, `{"id":1,"st":"done"}`, `{"id":3,"st":"paid"}`, `{"id":4,"st":"done"}`)))
 	p.expectRows(t, "SELECT id || ':' || st || ':' || due FROM p ORDER BY 1", "1:done:none 3:paid:own 4:done:none")
 	p.expectRows(t, "SELECT id || ':' || p FROM ch JOIN g ON g.ch = id ORDER BY 1", "10:1 20:4")
+	p.expectRows(t, "SELECT ch FROM g ORDER BY 1", "10 20")
 }
 
 func TestMovesKeepDescendantsSQLite(t *testing.T) { movesKeepDescendants(t, sqliteFile(t)) }
 
-// The new parent has the value that an unchanged child refers to.
-func reusedValueStops(t *testing.T, p place) {
+// reuseValue writes a new parent with the value that an unchanged child refers to.
+func reuseValue(t *testing.T, p place) error {
 	p.exec(t, `CREATE TABLE p (id integer PRIMARY KEY, n text UNIQUE);
 CREATE TABLE ch (id integer PRIMARY KEY, n text REFERENCES p (n) ON DELETE CASCADE);
 INSERT INTO p VALUES (1, 'x'); INSERT INTO ch VALUES (10, 'x')`)
-	expectStop(t, "would cascade to the rows of table ch", writeJointly(t,
+	return writeJointly(t,
 		p.upserter(t, "p", []string{"n"}, `delete {"id":1}`, `{"id":2,"n":"x"}`),
-		p.upserter(t, "ch", []string{"n"}, `{"id":11,"n":"x"}`)))
-	p.expectRows(t, "SELECT id FROM ch", "10")
+		p.upserter(t, "ch", []string{"n"}, `{"id":11,"n":"x"}`))
 }
 
-func TestReusedValueStopsSQLite(t *testing.T) { reusedValueStops(t, sqliteFile(t)) }
-
-func expectStop(t *testing.T, text string, err error) {
-	t.Helper()
-	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Kind != batch.Permanent || !strings.Contains(e.Error()+e.Remedy, text) {
-		t.Fatalf("error %v, want a permanent one with %q", err, text)
-	}
+func TestForeignKeysDoNotCascadeInSQLite(t *testing.T) {
+	p := sqliteFile(t)
+	must(t, reuseValue(t, p))
+	p.expectRows(t, "SELECT p.id || ':' || ch.id FROM p JOIN ch USING (n) ORDER BY 1", "2:10 2:11")
 }
 
 func halfDeliveredMoveResets(t *testing.T, p place) {

@@ -3,13 +3,21 @@
 package sqlsink
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/sink"
 )
 
 func TestMovesKeepDescendantsPostgres(t *testing.T) { movesKeepDescendants(t, server(t)) }
-func TestReusedValueStopsPostgres(t *testing.T)     { reusedValueStops(t, server(t)) }
+
+func TestReusedValueStopsPostgres(t *testing.T) {
+	p := server(t)
+	expectStop(t, "would cascade to the rows of table ch", reuseValue(t, p))
+	p.expectRows(t, "SELECT id FROM ch", "10")
+}
 
 func TestHalfDeliveredMoveResetsPostgres(t *testing.T) { halfDeliveredMoveResets(t, server(t)) }
 
@@ -45,7 +53,7 @@ func TestAnUnrecognizedMoveStops(t *testing.T) {
 	p := server(t)
 	p.exec(t, threeGenerations)
 	giver := p.upserter(t, "p", nil, `delete {"id":7}`, `delete {"id":1}`)
-	expectStop(t, "that sink b writes in the same batch", writeJointly(t, giver, p.upserter(t, "p", nil, `{"id":"1"}`)))
+	expectStop(t, "that sink b writes in the same batch", writeJointly(t, giver, p.upserter(t, "p", nil, `{"id":" 1"}`)))
 
 	part := giver.Out.Parts[0]
 	giver.Out.Parts = nil
@@ -77,4 +85,12 @@ INSERT INTO tree VALUES (1, NULL, 'root'), (2, 1, 'a'), (3, 2, 'b')`)
 	expectStop(t, "would remove a row of table tree", replaceRoot("root"))
 	must(t, replaceRoot("new"))
 	p.expectRows(t, "SELECT id FROM tree ORDER BY 1", "2 3 4")
+}
+
+func expectStop(t *testing.T, text string, err error) {
+	t.Helper()
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Kind != batch.Permanent || !strings.Contains(e.Error()+e.Remedy, text) {
+		t.Fatalf("error %v, want a permanent one with %q", err, text)
+	}
 }

@@ -72,7 +72,7 @@ WHERE contype = 'f' AND n.nspname = $1 AND t.relname = $2 AND conname = $3`, e.S
 	}
 	for i, other := range slices.Concat(s.earlier, s.later) {
 		id, first := other.identity.Load(), i < len(s.earlier)
-		joined := s.tx.joint != nil && other.cfg.address() == s.cfg.address()
+		joined := s.tx.joint != nil && other.address() == s.address()
 		switch {
 		case id == nil || *id != far, !joined && deferred && first, joined && !s.tx.joint.awaits(other, far == parent):
 			continue

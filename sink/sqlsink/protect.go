@@ -38,14 +38,8 @@ AND attname::text = ANY ($2::text[]) AND attname::text <> ALL ($3::text[]) ORDER
 		sqldb.Quote(cfg.Table), cfg.Columns, cfg.Key))
 }
 
-func (sqlite) valueDependents(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
-	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT name FROM (
-	SELECT t.name, coalesce(k."to", (SELECT name FROM pragma_table_info(?1) WHERE pk = k.seq + 1)) COLLATE NOCASE AS target
-	FROM sqlite_master t, pragma_foreign_key_list(t.name) k
-	WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT'))
-WHERE target IN (`+list(cfg.Columns, sqldb.Literal)+`) AND target NOT IN (`+list(cfg.Key, sqldb.Literal)+`) ORDER BY 1`,
-		cfg.bareTable()))
-}
+// valueDependents finds none, because the sink's connections do not enforce foreign keys.
+func (sqlite) valueDependents(context.Context, Queryer, *Config) ([]string, error) { return nil, nil }
 
 // protectRows fails if a state's table refuses the update of a row that carries data which is not the state's. Such a
 // refusal deletes the row, and the state could not restore that data.

@@ -11,7 +11,7 @@ import (
 )
 
 // Address implements sinkport.Rehearser.
-func (s abilities) Address() string { return s.cfg.address() }
+func (s abilities) Address() string { return s.address() }
 
 // Rehearse implements sinkport.Rehearser.
 func (abilities) Rehearse(ctx context.Context, members []sinkport.Member) (failed int, _ error) {

@@ -33,6 +33,11 @@ type Sink struct {
 	former     sinkport.Form // see sinkport.Rekeyer
 	rekeyedAt  batch.Txid
 
+	// These change only during the first claims of the pipeline's sinks: see shared_table.go.
+	connection string // equal for the sinks that can use each other's connection
+	reached    reached
+	met        bool
+
 	identity atomic.Pointer[string] // the last shape.identity, for other sinks to read
 
 	mu       sync.Mutex
@@ -63,6 +68,7 @@ func New(cfg Config) (*Sink, error) {
 	}
 	fields := append(slices.Clone(cfg.Columns), Deleted)
 	s := &Sink{cfg: cfg, db: db, dialect: cfg.dialect(), scan: jsonscan.New(fields), found: make([]jsonscan.Field, len(fields))}
+	s.connection = cfg.URL + "\x00" + cfg.PasswordFile + "\x00" + cfg.Path
 	s.port = sinkport.New(s, abilities{s})
 	for _, name := range fields {
 		s.names = append(s.names, value.AppendJSON(nil, value.StringOf(name)))
@@ -164,6 +170,9 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err != nil {
 		return sink.Progress{}, s.failure("opening "+keysTable, err)
 	}
+	if err := s.identifyDatabase(ctx); err != nil {
+		return sink.Progress{}, s.failure("identifying the database", err)
+	}
 	if err := s.endEarlierRuns(ctx, epoch); err != nil {
 		return sink.Progress{}, err
 	}
@@ -188,7 +197,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	}
 	s.claimed, s.progress, s.shape = true, p, shape
 	s.warnOfUnconvertedTimes()
-	s.warnOfSharedRows()
+	s.meetEarlier()
 	return p, nil
 }
 

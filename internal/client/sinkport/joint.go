@@ -25,7 +25,7 @@ type Relation uint8
 const (
 	Unrelated Relation = iota
 	Tied               // by a foreign key, or by the constraints of a table that both write
-	SameRows           // they write one table by the same key
+	SameRows           // they write one table by the same key, and one of them deletes rows
 )
 
 // Member is one sink's part of a joint transaction.

@@ -10,16 +10,16 @@ import (
 // which the condition of a join fails. See package failing.
 type Failures struct {
 	Slot int // after those of all operators
-	// Stops is set for a view that has the exchange only because of Upstream. Its own failing rows stop the run.
+	// Stops is set for a view or sink that has the exchange only because of Upstream. Its own failing rows stop the run.
 	Stops bool
-	// Upstream lists, for a view, the earlier operators whose failing rows also fail it.
+	// Upstream lists, for a view or sink, the earlier operators whose failing rows also fail it.
 	Upstream []*Operator
 }
 
 // trackFailures decides which operators have Failures.
 func (g *Graph) trackFailures(d *rel.Deriver) {
 	for _, x := range slices.Backward(g.Operators) {
-		x.FeedsOnlyViews = x.isView() || x.Next != nil && x.Next.feedsOnlyViews()
+		x.Revocable = x.isResult() || x.Next != nil && x.Next.isRevocable()
 	}
 	g.FailsViews = slices.ContainsFunc(g.Sources, func(s *Stage) bool { return s.Scan.FailsViews })
 	if !g.FailsViews {
@@ -27,7 +27,7 @@ func (g *Graph) trackFailures(d *rel.Deriver) {
 	}
 	for _, x := range g.Operators {
 		f := &Failures{Stops: !x.MayFailViews() || g.stopsFor(d.Of(x.Node).Sources)}
-		if x.isView() {
+		if x.isResult() {
 			f.Upstream = g.failingBefore(x)
 		}
 		if !f.Stops || len(f.Upstream) > 0 {
@@ -60,21 +60,24 @@ func (g *Graph) TolerateFailures(d *Fill) (changed []*Operator) {
 }
 
 // MayFailViews reports whether the policy fail_view can apply to the operator's rows.
-func (x *Operator) MayFailViews() bool { return x.Retracted && x.FeedsOnlyViews && x.State != nil }
+func (x *Operator) MayFailViews() bool {
+	return x.Retracted && x.Revocable && (x.State != nil || x.FillsSink())
+}
 
 // KeepsFailures reports whether a row that fails on its way to the operator goes to its Failures.
 func (x *Operator) KeepsFailures() bool { return x.Failures != nil && !x.Failures.Stops }
 
-func (x *Operator) isView() bool {
+// isResult reports whether the operator has the rows of a view, or of a sink that can be held.
+func (x *Operator) isResult() bool {
 	_, view := x.Node.(*rel.View)
-	return view
+	return view || x.FillsSink()
 }
 
-// feedsOnlyViews reports whether all that follows from the stage's rows is taken back with them, and ends in views.
-func (s *Stage) feedsOnlyViews() bool {
+// isRevocable reports whether all that follows from the stage's rows is taken back with them.
+func (s *Stage) isRevocable() bool {
 	for step := range s.All() {
 		isOutput := step.To == nil && len(step.Next) == 0
-		if isOutput || step.To != nil && !step.To.FeedsOnlyViews {
+		if isOutput || step.To != nil && !step.To.Revocable {
 			return false
 		}
 	}

@@ -93,9 +93,10 @@ type Operator struct {
 	Retractor *Retractor
 	Followers []*Retractor // those that track its results
 
-	// FeedsOnlyViews is true for a view, and for an operator whose results reach only views, as updating rows.
-	FeedsOnlyViews bool
-	Failures       *Failures // nil if a failing row is a bad record
+	// Revocable is true for a view, for a sink that can be held, and for an operator whose results reach only those, as
+	// updating rows.
+	Revocable bool
+	Failures  *Failures // nil if a failing row is a bad record
 
 	Late *Operator // of rel.Aggregate.Late
 	In   *Operator // of rel.StateLookup.In

@@ -3,7 +3,7 @@
 //
 // A failing row does not reach its operator. The task sends a [Row] to the operator's failure state instead. When the
 // row is replaced or deleted, the task of retractions fails on it in the same way, and retracts the Row. A view can be
-// read while its own failure state and those of the operators before it are empty.
+// read while its own failure state and those of the operators before it are empty. A sink is held unless they are.
 //
 // # Stored layout
 //

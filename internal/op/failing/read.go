@@ -2,7 +2,6 @@ package failing
 
 import (
 	"context"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -46,30 +45,32 @@ func Read(ctx context.Context, snap Snapshot, name string) (_ *Error, ok bool, _
 	if !ok || err != nil {
 		return nil, false, err
 	}
+	failed, err := Decode(name, val)
+	return failed, err == nil, err
+}
+
+// Decode returns the failing rows that the value of the named failure state describes.
+func Decode(name string, val []byte) (*Error, error) {
 	r := enc.NewReader(val)
 	failed := &Error{Rows: int64(r.Uvarint()), Where: string(r.Bytes()), Cause: string(r.Bytes())}
 	if err := r.Err(); err != nil {
 		err = phrase.Errorf("%s: %w", phrase.State(name), err)
-		return nil, false, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
+		return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
 	}
 	failed.Code = pgerror.Code(r.Rest())
 	if failed.Code == "" {
 		failed.Code = pgerror.OfStored(failed.Cause)
 	}
-	return failed, true, nil
+	return failed, nil
 }
 
 // ReadView is Read for the failure state of a view and for those upstream of it. It returns the rows of the first that
 // has any, because the absence of these can make later expressions fail too.
 func ReadView(ctx context.Context, snap Snapshot, s state.Schema) (_ *Error, ok bool, _ error) {
-	for _, c := range s.Values {
-		name, upstream := strings.CutPrefix(c.Name, upstreamPrefix)
-		if !upstream {
-			continue
-		}
+	for _, name := range WithUpstream(s) {
 		if failed, ok, err := Read(ctx, snap, name); ok || err != nil {
 			return failed, ok, err
 		}
 	}
-	return Read(ctx, snap, s.Name)
+	return nil, false, nil
 }

@@ -2,6 +2,7 @@ package failing
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -9,10 +10,11 @@ import (
 
 // Settings describe a failure state. They are stored in its schema, so that a reader needs no plan.
 type Settings struct {
-	// Stops says that the state of a view stays empty, because its own failing rows stop the run.
+	// Stops says that the state of a view or sink stays empty, because its own failing rows stop the run.
 	Stops bool
-	// View says that the state belongs to a view. Upstream then names the other failure states that make it unreadable.
-	View     bool
+	// View says that the state belongs to a view.
+	View bool
+	// Upstream names the other failure states that make a view unreadable, or hold a sink.
 	Upstream []string
 }
 
@@ -46,4 +48,23 @@ func Stops(s state.Schema) bool { return slices.Contains(s.Values, state.Column{
 func ViewOf(s state.Schema) (view string, ok bool) {
 	id := plan.StoredIdentity(s)
 	return id.Owner, id.Role == plan.RoleFailures && slices.Contains(s.Values, state.Column{Name: viewColumn})
+}
+
+// WithUpstream returns Settings.Upstream of a failure state, followed by its own name.
+func WithUpstream(s state.Schema) (names []string) {
+	for _, c := range s.Values {
+		if name, upstream := strings.CutPrefix(c.Name, upstreamPrefix); upstream {
+			names = append(names, name)
+		}
+	}
+	return append(names, s.Name)
+}
+
+// OfSink names the failure states whose rows hold a sink.
+func OfSink(d *plan.Definition, s plan.QuerySink) []string {
+	own := d.Companion(s.State, plan.RoleFailures)
+	if own == nil {
+		return nil
+	}
+	return WithUpstream(own.Schema)
 }

@@ -18,7 +18,7 @@ func failuresSchema(x *stages.Operator) state.Schema {
 	for _, before := range x.Failures.Upstream {
 		s.Upstream = append(s.Upstream, plan.RoleFailures.Of(before.State.Name))
 	}
-	if x.State == nil { // see stages.Graph.TolerateFailures
+	if x.State == nil { // a sink of changes
 		return s.Schema(x.Retractor.Name)
 	}
 	return s.Schema(x.State.Name)

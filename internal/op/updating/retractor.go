@@ -124,11 +124,24 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	if len(deltas) > 0 {
 		forgetAt = final
 	}
-	if changed && c.Now == plan.HeldClock && !bytes.Equal(rows, o.rows) {
+	// Failures are never postponed, because they decide when a hold ends. The failure state has those of the latest rows.
+	postpones := changed && c.Now == plan.HeldClock && !bytes.Equal(rows, o.rows)
+	var sent func(keyedRow) bool
+	if postpones || resends {
+		latest := rows
+		if resends {
+			latest = next
+		}
+		if err := o.replace(c, latest, o.rows, keyedRow.passes); err != nil {
+			return nil, false, err
+		}
+		sent = keyedRow.fails
+	}
+	if postpones {
 		return o.postpone(forgetAt, rows), true, nil
 	}
 	if changed {
-		err = o.replace(c, rows, o.rows)
+		err = o.replace(c, rows, o.rows, sent)
 		rows = o.rows
 	}
 	switch {
@@ -159,7 +172,8 @@ func (*Retractor) Wake(val []byte) int64 {
 }
 
 // replace emits the changes from one list of rows to another. Rows that stay at the start and at the end cause none.
-func (o *Retractor) replace(c *plan.KeyContext, from, to []byte) (err error) {
+// Nor do those that ignored selects, which may be nil.
+func (o *Retractor) replace(c *plan.KeyContext, from, to []byte, ignored func(keyedRow) bool) (err error) {
 	if o.before, err = readKeyed(o.before[:0], from); err != nil {
 		return err
 	}
@@ -167,6 +181,10 @@ func (o *Retractor) replace(c *plan.KeyContext, from, to []byte) (err error) {
 		return err
 	}
 	before, after := o.before, o.after
+	if ignored != nil {
+		before = slices.DeleteFunc(before, ignored)
+		after = slices.DeleteFunc(after, ignored)
+	}
 	for len(before) > 0 && len(after) > 0 && before[0].equal(after[0]) {
 		before, after = before[1:], after[1:]
 	}
@@ -178,6 +196,9 @@ func (o *Retractor) replace(c *plan.KeyContext, from, to []byte) (err error) {
 	}
 	return o.emit(c, after, 1)
 }
+
+func (r keyedRow) fails() bool  { return bytes.Equal(r.key, failureKey) }
+func (r keyedRow) passes() bool { return !r.fails() }
 
 func (r keyedRow) equal(o keyedRow) bool {
 	return bytes.Equal(r.key, o.key) && bytes.Equal(r.row, o.row)
@@ -193,7 +214,7 @@ func SameValue(a, b []byte) bool {
 }
 
 func (r keyedRow) same(o keyedRow) bool {
-	if bytes.Equal(r.key, failureKey) && bytes.Equal(o.key, failureKey) {
+	if r.fails() && o.fails() {
 		return bytes.Equal(failing.IDOf(r.row), failing.IDOf(o.row))
 	}
 	return r.equal(o)

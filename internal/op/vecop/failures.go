@@ -23,7 +23,7 @@ const (
 	remedyFailView phrase.Plain = "SET on_bad_record = 'fail_view', so that only the views that read the row fail until it is " +
 		"corrected; 'skip' and 'dead_letter' leave it out"
 	remedyNotCovered phrase.Plain = "fix the record or the query, or SET on_bad_record = 'skip' or 'dead_letter'; 'fail_view' does not " +
-		"cover a record that cannot be decoded, a row that can never change or a query that feeds a sink"
+		"cover a record that cannot be decoded, a row that can never change or a query that feeds a sink with such rows"
 )
 
 // noteFailurePolicy prepares the compiler for the tasks of a pipeline, or of its fill.

@@ -17,7 +17,7 @@ import (
 // A replicated table can have unfit values: see value.UnfitError. The stage after the table decodes them as nulls, and
 // rejects a row just before the first step that would read one. The row still takes the paths that do not read it.
 
-// remedyUnfit is for an unfit value that stops the run, as it does on its way to a sink.
+// remedyUnfit is for an unfit value that stops the run, as it does on its way to a sink that cannot be held.
 const remedyUnfit = "correct the value in the database and run `tridentd resync FILE`, " +
 	"or declare the column with a type that takes it, such as text"
 

@@ -34,11 +34,12 @@ type Config struct {
 	Speller  phrase.Speller
 }
 
-// Group chooses the ranges of the sources of one plan.Transactions. Choose, Stale and Reset must not be called
-// concurrently. The other methods may be called at any time.
+// Group chooses the ranges of the sources of one plan.Transactions. Choose, LeaveOut, Stale and Reset must not be
+// called concurrently. The other methods may be called at any time.
 type Group struct {
 	cfg     Config
-	sources []*source // the last one has the commits
+	members []*source // the last one has the commits
+	sources []*source // those that are read: see LeaveOut
 	timeout time.Duration
 
 	valid      bool
@@ -70,7 +71,22 @@ func NewGroup(cfg Config) *Group {
 		commits.reader = cmp.Or(commits.reader, s.reader)
 	}
 	commits.commits, g.sources = true, append(g.sources, commits)
+	g.members = g.sources
 	return g
+}
+
+// LeaveOut makes the group continue as if the pipeline lacked some of its sources. It reads nothing if that leaves it
+// without the commits, or with nothing else. A change makes it stale.
+func (g *Group) LeaveOut(paused func(source string) bool) {
+	read := slices.DeleteFunc(slices.Clone(g.members), func(s *source) bool { return paused(s.ID()) })
+	if len(read) < 2 || !read[len(read)-1].commits {
+		read = nil
+	}
+	if !slices.Equal(read, g.sources) {
+		g.sources = read
+		g.valid = false
+		g.publish(nil)
+	}
 }
 
 // Has reports whether the group chooses the ranges of a source.
@@ -133,6 +149,9 @@ func (g *Group) commits() []*partition { return g.sources[len(g.sources)-1].part
 // Choose returns the group's ranges for a batch with the given timestamp. Whole transactions may exceed the limit.
 func (g *Group) Choose(ctx context.Context, limit emitter.Limit, now time.Time) (ranges []batch.Range, err error) {
 	defer func() { g.valid = err == nil }()
+	if len(g.sources) == 0 {
+		return nil, nil
+	}
 	g.now = now
 	g.list()
 	for more := true; more; {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -22,6 +23,8 @@ type Carry struct {
 	Given   []Given   // as Plan.Sinks
 	tally   deadTally // of dead letters
 	Wakes   Wakes
+	// Failing has the rows of those failure states that hold a sink, by name. It is nil until the executor has read them.
+	Failing map[string]*failing.Error
 	// hasTotals says that an earlier batch of the run has visited every plan.Total, so that their rows exist. It is not
 	// stored.
 	hasTotals bool

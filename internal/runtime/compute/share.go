@@ -137,9 +137,11 @@ func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
 	return all
 }
 
-// shipsRows reports whether the master needs the rows that slots write to a state, to deliver them or to keep them.
+// shipsRows reports whether the master needs the rows that slots write to a state, to deliver or keep them, or to hold
+// a sink.
 func (p *Program) shipsRows(name string) bool {
 	return p.plan.Ledger.Changes ||
+		len(p.SinkOf) > 0 && p.plan.Roles().Is(name, plan.RoleFailures) ||
 		slices.ContainsFunc(p.plan.Sinks, func(s *plan.Sink) bool { return p.plan.SinkTraits[s.Name].SharedRows == name }) ||
 		slices.ContainsFunc(p.plan.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name })
 }

@@ -55,7 +55,7 @@ func cellsOf(p *plan.Plan, s *state.Schema) []byte {
 }
 
 // Defines reports whether a stored definition is that of p. Older builds did not store the kinds of cells, or the
-// optional settings.
+// optional settings, and gave sinks no failure states.
 func Defines(encoded []byte, p *plan.Plan) bool {
 	was, err := Decode(encoded)
 	if err != nil {
@@ -73,6 +73,9 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
 		d.Sources[i].Settings = slices.DeleteFunc(slices.Clone(source.Settings), isNew)
 	}
+	was.RecoverRoles(nil)
+	was.States = withoutFailures(&was)
+	d.States = withoutFailures(&d)
 	encoded = PlanFor(0, was).Definition
 	if bytes.Equal(encoded, PlanFor(0, d).Definition) {
 		return true

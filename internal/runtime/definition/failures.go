@@ -13,7 +13,7 @@ import (
 )
 
 // An operator lacks the rows that its failure state has. So a pipeline may stop failing views for these rows, by
-// another policy or by a new sink, only if there are none, or if the operator is rebuilt.
+// another policy or by a new sink that cannot be held, only if there are none, or if the operator is rebuilt.
 
 // MigrateFailures refuses a migration that would forget failing rows. It adds steps to r that drop the failure states
 // which the pipeline no longer keeps.
@@ -105,4 +105,16 @@ func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []stri
 		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
 		"undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such rows out, "+
 			"SET on_bad_record = 'skip' and run `tridentd migrate FILE"+flagsOf(&rebuild)+"`")
+}
+
+// withoutFailures returns the states of a definition without any mention of failure states.
+func withoutFailures(d *plan.Definition) (states []plan.StateDefinition) {
+	isFailures := func(name string) bool { return d.Roles.Is(name, plan.RoleFailures) }
+	for _, s := range d.States {
+		if !isFailures(s.Schema.Name) {
+			s.Joins = slices.DeleteFunc(slices.Clone(s.Joins), isFailures)
+			states = append(states, s)
+		}
+	}
+	return states
 }

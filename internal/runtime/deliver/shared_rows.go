@@ -2,9 +2,11 @@ package deliver
 
 import (
 	"context"
+	"fmt"
 	"iter"
+	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -18,14 +20,10 @@ import (
 // looked up in the states of the others. The transaction gets the rows that they still have, and treats each like a row
 // that moves between sinks. Those rows are not output of the batch, so no digest depends on them.
 
-// addSharedRows adds those rows to a transaction.
+// addSharedRows adds those rows to a transaction. It fails if they belong to a sink that cannot take part in it.
 func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compute.Result) error {
-	if tx.joiner == nil {
-		return nil
-	}
 	for i, t := range c.sinks {
-		s, keeper := c.cfg.Plan.Sinks[i], c.cfg.Plan.SinkTraits[t.name].SharedRows
-		if keeper == "" || t.connection() != tx.joiner.Connection() {
+		if c.cfg.Plan.SinkTraits[t.name].SharedRows == "" {
 			continue
 		}
 		deleters, err := c.deletersOf(t, tx, res)
@@ -33,19 +31,16 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 			return err
 		}
 		for _, deleter := range deleters {
-			read := func(yield func(sink.Part) bool) error {
-				snap, err := c.cfg.Store().Snapshot()
-				if err != nil {
-					return err
-				}
-				defer snap.Close() //nolint:errcheck // it only reads
-				return Encode(c.cfg.Plan, s, keeper, c.keptRows(ctx, snap, res, deleter, keeper), yield)
-			}
-			out, err := withRecords(sink.Output{}, read, derivedBytes(res.Job.Space), res.Job.Space)
-			if err != nil {
+			out, err := c.keptOutput(ctx, res, deleter, c.cfg.Plan.Sinks[i])
+			switch {
+			case err != nil:
 				return t.blame(err)
-			}
-			if out.Count > 0 {
+			case out.Count == 0:
+			case tx.joiner == nil || t.connection() != tx.joiner.Connection():
+				return sinkError(deleter, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+					fmt.Errorf("it would delete a row that sink %s still has, and the two do not share a transaction", t.name),
+					"give all sinks of that database the same url, and start again"))
+			default:
 				tx.held = append(tx.held, sinkport.Member{Sink: t.Sink, Out: out, Held: true})
 			}
 		}
@@ -53,23 +48,55 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 	return nil
 }
 
-// deletersOf names the states of the other sinks of a transaction that delete rows in the table of t.
-func (c *Targets) deletersOf(t *target, tx *transaction, res *compute.Result) (states []string, _ error) {
-	own, _ := sinkport.As[sinkport.Joiner](t.Sink)
+// keptOutput returns the records of keptRows.
+func (c *Targets) keptOutput(ctx context.Context, res *compute.Result, deleter string, keeper *plan.Sink) (*sink.Output, error) {
+	p := c.cfg.Plan
+	read := func(yield func(sink.Part) bool) error {
+		snap, err := c.cfg.Store().Snapshot()
+		if err != nil {
+			return err
+		}
+		defer snap.Close() //nolint:errcheck // it only reads
+		from, to := p.SinkTraits[deleter], p.SinkTraits[keeper.Name]
+		rows := keptRows(ctx, snap, res, from.SharedRows, to.SharedRows, keyTranslator(p, from, to))
+		return Encode(p, keeper, to.SharedRows, rows, yield)
+	}
+	return withRecords(sink.Output{}, read, derivedBytes(res.Job.Space), res.Job.Space)
+}
+
+// sharesRowsWith reports whether two claimed sinks have the relation sinkport.SameRows.
+func (t *target) sharesRowsWith(other *target) bool {
+	own, ok := sinkport.As[sinkport.Joiner](t.Sink)
+	return ok && other != t && own.Relation(other.Sink) == sinkport.SameRows
+}
+
+// SlotsShareRows names a sink that slots should deliver but cannot, because it shares its rows with another. It returns
+// "" if there is none.
+func (c *Targets) SlotsShareRows() string {
+	for _, i := range c.cfg.Plan.SlotSinks() {
+		if c.cfg.Deliver && slices.ContainsFunc(c.sinks, c.sinks[i].sharesRowsWith) {
+			return c.sinks[i].name
+		}
+	}
+	return ""
+}
+
+// deletersOf names the other sinks of a transaction that delete rows in the table of t.
+func (c *Targets) deletersOf(t *target, tx *transaction, res *compute.Result) (sinks []string, _ error) {
 	for _, d := range tx.deliveries {
 		name := c.cfg.Plan.SinkTraits[d.name].SharedRows
-		if name == "" || d.target == t || own.Relation(d.Sink) != sinkport.SameRows {
+		if name == "" || !t.sharesRowsWith(d.target) {
 			continue
 		}
 		for _, err := range deletedKeys(res.SetOf(name)) {
 			if err != nil {
 				return nil, err
 			}
-			states = append(states, name)
+			sinks = append(sinks, d.name)
 			break
 		}
 	}
-	return states, nil
+	return sinks, nil
 }
 
 // deletedKeys yields the keys that a write set deletes. The set may be nil.
@@ -95,16 +122,10 @@ func deletedKeys(set *state.WriteSet) iter.Seq2[[]byte, error] {
 }
 
 // keptRows yields the rows that a batch deletes from the state deleter, and leaves unchanged in the state keeper.
-func (c *Targets) keptRows(
-	ctx context.Context, snap *pebblestate.Snapshot, res *compute.Result, deleter, keeper string,
+func keptRows(
+	ctx context.Context, snap *pebblestate.Snapshot, res *compute.Result, deleter, keeper string, translate translator,
 ) iter.Seq2[StoredRow, error] {
-	from := exchangeWith(c.cfg.Plan, deleter).OwnState().Schema.Key
-	to := exchangeWith(c.cfg.Plan, keeper).OwnState().Schema.Key
-	lookUp := func(deleted []byte) (StoredRow, error) {
-		key, err := reorderKey(deleted, from, to)
-		if err != nil {
-			return StoredRow{}, err
-		}
+	lookUp := func(key []byte) (StoredRow, error) {
 		before, exists, err := snap.Get(ctx, keeper, key)
 		if err != nil || !exists {
 			return StoredRow{}, err
@@ -117,31 +138,20 @@ func (c *Targets) keptRows(
 		return StoredRow{Key: key, Change: plan.Change{Row: row, Weight: 1}}, err
 	}
 	return func(yield func(StoredRow, error) bool) {
-		for key, err := range deletedKeys(res.SetOf(deleter)) {
-			var row StoredRow
+		for deleted, err := range deletedKeys(res.SetOf(deleter)) {
+			var keys [][]byte
 			if err == nil {
-				row, err = lookUp(key)
+				keys, err = translate(deleted)
 			}
-			if !yield(row, err) {
+			if err != nil {
+				yield(StoredRow{}, err)
 				return
 			}
+			for _, key := range keys {
+				if !yield(lookUp(key)) {
+					return
+				}
+			}
 		}
 	}
-}
-
-// reorderKey encodes a key for a state that has the same columns in another order.
-func reorderKey(key []byte, from, to []state.Column) (reordered []byte, _ error) {
-	parts := make(map[string][]byte, len(from))
-	for _, c := range from {
-		_, rest, err := value.DecodeKey(key)
-		if err != nil {
-			return nil, err
-		}
-		parts[c.Name] = key[:len(key)-len(rest)]
-		key = rest
-	}
-	for _, c := range to {
-		reordered = append(reordered, parts[c.Name]...)
-	}
-	return reordered, nil
 }

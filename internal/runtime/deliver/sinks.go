@@ -195,8 +195,10 @@ type delivery struct {
 // At-least-once targets come first, because they find out only by sending whether the output is accepted. A batch that
 // one of them rejects is then in no other target and can be abandoned. Dead letters come last, because any other target
 // can add to them until it has committed. Only the markers of sinks that slots deliver follow them.
-func (d delivery) rank() int {
+func (c *Targets) rank(d delivery) int {
 	switch {
+	case d.repeats() && slices.Contains(c.first, d.name):
+		return -1
 	case d.repeats():
 		return 0
 	case d.name == plan.DeadLettersSink:
@@ -213,6 +215,7 @@ func (d delivery) rank() int {
 func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.Result, chain uint64) error {
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
+	c.failed = ""
 	all, err := c.outputs(ctx, head, res)
 	if err != nil {
 		return err
@@ -222,7 +225,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 		return err
 	}
 	all = append(all, tables...)
-	sorting.Stable(all, func(a, b delivery) int { return a.rank() - b.rank() })
+	sorting.Stable(all, func(a, b delivery) int { return c.rank(a) - c.rank(b) })
 	transactions := c.transactionsOf(all, res)
 	for i, tx := range transactions {
 		if err := c.prepare(ctx, tx, res); err != nil {
@@ -232,6 +235,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	}
 	for i, tx := range transactions {
 		if err := tx.commit(ctx); err != nil {
+			c.failed = tx.deliveries[0].name
 			c.abort(ctx, transactions[i+1:])
 			return err
 		}
@@ -350,4 +354,30 @@ func (c *Targets) Holding(txid batch.Txid) (names []string) {
 		}
 	}
 	return names
+}
+
+// PutFirst names the sinks that are the most likely to refuse the next batch. If they are at least once, they get it first.
+func (c *Targets) PutFirst(sinks []string) { c.first = sinks }
+
+// Failed names the target that has made the last call of Deliver fail, or returns "".
+func (c *Targets) Failed() string { return c.failed }
+
+// Untouched reports whether a batch of a pipeline in SQL can be replaced by another after its delivery has failed. No sink
+// may hold it. One that is at least once may have a part of it, unless a later change would have to take those rows back.
+func (c *Targets) Untouched(ctx context.Context, txid batch.Txid) (bool, error) {
+	c.delivering.Lock()
+	defer c.delivering.Unlock()
+	for _, t := range c.sinks {
+		if !t.claimed {
+			if err := t.claim(ctx, c.epoch); err != nil {
+				return false, err
+			}
+		}
+		def := c.cfg.Plan.Definition.Sink(t.name)
+		mayHaveChanges := t.name == c.failed && t.repeats() && def != nil && def.State != ""
+		if t.progress.Txid >= txid || mayHaveChanges {
+			return false, nil
+		}
+	}
+	return true, nil
 }

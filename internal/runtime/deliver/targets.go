@@ -55,6 +55,8 @@ type Targets struct {
 	sinks   []*target // as Plan.Sinks
 	outside []*table  // as Plan.ExternalStates
 	rekeys  bool
+	first   []string // see PutFirst
+	failed  string   // see Failed
 	// delivering is held during Deliver, which may still hang when a run that has stopped calls Settle.
 	delivering sync.Mutex
 }

@@ -3,10 +3,7 @@ package deliver
 import (
 	"cmp"
 	"context"
-	"errors"
-	"slices"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -80,6 +77,7 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 	}
 	d := tx.deliveries[screened.Member]
 	if err != nil {
+		c.failed = d.name
 		return d.blame(err)
 	}
 	tx.setClaimed(true)
@@ -148,32 +146,4 @@ func (c *Targets) Ties() map[string][]string {
 		}
 	}
 	return ties
-}
-
-// Try writes the batch after head to the SQL tables of some sinks, and rolls that back. It fails if one of them refuses a
-// row. Any other failure is left for Deliver to report.
-func (c *Targets) Try(ctx context.Context, head compute.Head, res *compute.Result, sinks []string) error {
-	c.delivering.Lock()
-	defer c.delivering.Unlock()
-	all, _ := c.outputs(ctx, head, res)
-	tried := func(d delivery) bool {
-		_, isTable := sinkport.As[sinkport.Joiner](d.Sink)
-		return isTable && slices.Contains(sinks, d.name) && !isDivided(sink.Progress{Chain: d.out.Chain})
-	}
-	ties := c.Ties()
-	for _, tx := range c.transactionsOf(all, res) {
-		needsOthers := tx.joiner == nil && len(ties[tx.deliveries[0].name]) > 0 // it cannot see their rows
-		if needsOthers || !slices.ContainsFunc(tx.deliveries, tried) {
-			continue
-		}
-		err := c.prepare(ctx, tx, res)
-		if err == nil {
-			c.abort(ctx, []*transaction{tx})
-		}
-		if refused, ok := errors.AsType[*RefusedError](err); ok {
-			return sinkError(refused.Target, batch.NewError(batch.Permanent, batch.CodeBadRecord, "",
-				errors.New(refused.Rows[0].Cause), "change the table so that it accepts the row"))
-		}
-	}
-	return nil
 }

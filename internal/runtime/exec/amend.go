@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -25,22 +24,26 @@ import (
 // commitDelivered commits one batch that has targets. It amends the batch until they accept it.
 func (x *Executor) commitDelivered(ctx context.Context, f *flight) error {
 	head, _ := x.line.state()
-	err := x.rebase(ctx, f, head.Carry)
-	if err == nil {
-		err = amendForSlots(ctx, x, f, head)
+	if err := x.rebase(ctx, f, head.Carry); err != nil {
+		return x.deliveryFailed(ctx, f, "", err)
 	}
-	for err == nil {
-		err = x.commit(ctx, []*flight{f})
-		refused, ok := errors.AsType[*deliver.RefusedError](err)
-		if !ok {
-			break
+	targets := x.committer.targets
+	targets.PutFirst(x.sinksOnTrial(f))
+	refused := x.refusedBySlots(f)
+	for {
+		if refused != nil {
+			if err := x.amend(ctx, f, head, refused); err != nil {
+				return x.deliveryFailed(ctx, f, refused.Target, err)
+			}
 		}
-		err = x.amend(ctx, f, head, refused)
-		if batch.CodeOf(err) == batch.CodeBadRecord && x.mayKeepHolding(f, refused.Target) {
-			err = x.keepHolding(ctx, f, head, refused)
+		err := x.commit(ctx, []*flight{f})
+		if err == nil {
+			return nil
+		}
+		if !errors.As(err, &refused) {
+			return x.deliveryFailed(ctx, f, targets.Failed(), err)
 		}
 	}
-	return x.committer.targets.AdviseAbandon(err, f.job.Txid)
 }
 
 // amend replaces the result and the record of the batch that is committing with ones that reject the refused rows.
@@ -101,50 +104,6 @@ func (f *flight) closeRecomputed() {
 	}
 }
 
-// mayKeepHolding reports whether a sink that has refused a row can stay held, instead of stopping the pipeline. The edit
-// or the resync that has led to its correction cannot be refused any more. A bounded run must fail, and the slots of a
-// cluster cannot take back what they have prepared.
-func (x *Executor) mayKeepHolding(f *flight, sink string) bool {
-	if x.cfg.Bounded || x.remote != nil || !slices.Contains(f.corrects, sink) {
-		return false
-	}
-	j := f.result.Job
-	isOwn := j.Semantics == x.program.Semantics() && !j.Adopts()
-	return isOwn && x.line.record(j.Txid+1) == nil && len(x.committer.targets.Holding(j.Txid)) == 0
-}
-
-// keepHolding replaces the result and the record of the batch that is committing with ones that hold the refusing sink.
-func (x *Executor) keepHolding(ctx context.Context, f *flight, head compute.Head, refused *deliver.RefusedError) error {
-	holds, was := &x.planner.holds, f.result
-	j := *was.Job
-	held := slices.Concat(j.HeldSinks, holds.groups[refused.Target])
-	slices.Sort(held)
-	j.HeldSinks = slices.Compact(held)
-	j.Record = &compute.Record{Entry: x.ledgerEntry(was).Clone()}
-	j.Record.Refusals = slices.DeleteFunc(j.Record.Refusals, func(r txstate.Refusal) bool {
-		return slices.Contains(j.HeldSinks, r.Sink)
-	})
-	j.Peeks = nil
-	j.Space = x.memory.NewSpace()
-	res, err := x.recompute(ctx, &j, head.Carry)
-	if err == nil {
-		err = x.committer.record(ctx, res, f.took)
-	}
-	if err != nil {
-		j.Space.Close()
-		return err
-	}
-	x.stages.Recycle(j.Txid, was.Tasks)
-	f.closeRecomputed()
-	f.result = res
-	pause := holds.refuse(refused.Target, "its destination refuses a row: "+refused.Rows[0].Cause, x.cfg.Now())
-	x.log.Error("the sink is held, because its destination refuses a row; views and unrelated sinks continue",
-		"sink", refused.Target, "held", strings.Join(holds.groups[refused.Target], ", "),
-		"error", refused.Rows[0].Cause, "retry_in", pause,
-		"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
-	return nil
-}
-
 // forgetRefusals removes a sink's refusals from the record of a corrected batch, and reports whether there were any.
 // They name rows of the old result by position, so the sink must screen the new result from its start. It does nothing
 // when it is called again for the same sink.
@@ -168,6 +127,9 @@ func (x *Executor) recompute(ctx context.Context, j *compute.Job, before compute
 	}
 	defer x.remote.Again(j)()
 	compute.RefuseGoexit(func() { res, err = x.stages.Separate().Compute(ctx, j, compute.Past{Carry: before}) })
+	if err == nil {
+		err = x.carryFailures(res)
+	}
 	if err == nil {
 		res.Changes, err = deliver.Changes(x.plan, res)
 	}

@@ -91,8 +91,8 @@ type Limits struct {
 
 // Hooks observe an executor. Each may be nil, and none may block.
 type Hooks struct {
-	// OnHeld is called when sources have no batch, perhaps because they wait for the rest of a source transaction. Reached
-	// may then have changed.
+	// OnHeld is called when sources have no batch, perhaps because they wait for the rest of a source transaction, and
+	// once the sinks that failing rows hold are known. Reached may then have changed.
 	OnHeld func()
 	// OnPutOff is called when backpressure delays a batch.
 	OnPutOff func()

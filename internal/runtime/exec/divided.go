@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -52,13 +53,22 @@ func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 	}
 }
 
-// amendForSlots rejects the rows that the targets of the slots have refused.
-func amendForSlots(ctx context.Context, x *Executor, f *flight, head compute.Head) error {
+// leaveSharedRowsToMaster has the master deliver all batches if the slots could delete a row that another sink still has.
+func leaveSharedRowsToMaster(x *Executor) {
+	if name := x.committer.targets.SlotsShareRows(); name != "" {
+		x.remote.LeaveToMaster(math.MaxInt64)
+		x.log.Warn("the master delivers all output, because a sink that the slots should deliver shares its table with another",
+			"sink", name, "remedy", "let the master deliver that sink, or join the two in one sink")
+	}
+}
+
+// refusedBySlots returns the rows that the targets of the slots have refused, or nil.
+func (x *Executor) refusedBySlots(f *flight) *deliver.RefusedError {
 	rows := x.remote.Refused(f.job)
 	if len(rows) == 0 {
 		return nil
 	}
-	return x.amend(ctx, f, head, &deliver.RefusedError{Target: rows[0].Sink, Rows: rows})
+	return &deliver.RefusedError{Target: rows[0].Sink, Rows: rows}
 }
 
 // checkSlotOutput fails unless an amended result has as many rows for the slots to deliver as they have prepared.

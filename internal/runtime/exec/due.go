@@ -145,6 +145,9 @@ func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	last, _ := p.line.state()
 	wakesAtOnce := func(st *plan.State) bool {
+		if p.holds.isHeldByFailure(p.program.SinkOf[st.Schema.Name], &last.Carry) { // see Executor.FailingSink
+			return false
+		}
 		if wake, known := last.Wakes.Of(st.Schema.Name); st.Clock != plan.ClockBatch || known && wake > plan.WakeAtOnce {
 			return false
 		}

@@ -137,8 +137,10 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
 	f := x.line.flight(b)
 	compute.RefuseGoexit(func() { err = x.process(ctx, f) })
-	err = x.located(x.sources.locate(ctx, b, err), b.Txid)
-	return x.sources.inboxes.postponed(b, x.pauseOnTrial(f, err))
+	if err != nil {
+		return x.processFailed(ctx, f, err)
+	}
+	return nil
 }
 
 func (x *Executor) process(ctx context.Context, f *flight) error {
@@ -178,8 +180,19 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.check.compare(res); err != nil {
 		return err
 	}
-	if err := x.tryOutput(ctx, f, previous, res); err != nil {
+	if err := x.carryFailures(res); err != nil {
 		return err
+	}
+	if err := x.checkFailingSinks(res); err != nil {
+		return err
+	}
+	if err := x.checkRejected(f, res); err != nil {
+		return err
+	}
+	if previous != nil && x.isTrial(previous) && x.committer.targets.Any() { // only the last record can be discarded
+		if err := wait(ctx, previous.committed); err != nil {
+			return err
+		}
 	}
 	if res.Reworded && !x.cfg.replaying() {
 		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+

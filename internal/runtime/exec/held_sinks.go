@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
 // A sink is held while a table that it reads is incomplete, because its query then has rows that were never true. Its
 // state keeps the changes (plan.HeldClock), and the first batch that does not hold it writes the net result. The planner
-// decides this for each batch, and the ledger records it.
+// decides this for each batch, and the ledger records it. failing_sinks.go and trial.go have the other causes.
 
 // The pause before a refused correction is retried doubles between these limits.
 const (
@@ -31,14 +32,18 @@ type sinkHolds struct {
 	groups map[string][]string // the sinks that are held with it, including itself
 	// widened has the sinks that read an adopted type, which their destination may not hold. Each batch counts as a
 	// correction of those, so that a refused row holds the sink.
-	widened map[string]bool
+	widened  map[string]bool
+	failures map[string][]string // see failing.OfSink; only for the sinks that have any
 
-	// rerun is the last txid that has paused a source. It runs even without data, because only a commit ends a failure.
+	// rerun is the last txid that has been planned again. It runs even without data, because only a commit ends a failure.
 	rerun atomic.Uint64
+	// reported names the sinks whose failing rows have been logged. Only decideHolds uses it.
+	reported []string
 
-	mu          sync.Mutex         // guards the fields below; a leaf
-	causes      map[string]string  // why the next batch holds it
-	uncorrected map[string]bool    // it has been held or migrated, and no batch has written to it since
+	mu          sync.Mutex            // guards the fields below; a leaf
+	causes      map[string]string     // why the next batch holds it
+	uncorrected map[string]batch.Txid // the last that has held or migrated it, unless a later one has corrected it
+	foreseen    map[string]foreseen
 	refusals    map[string]refusal // also of sources, which in SQL cannot have the name of a sink
 }
 
@@ -65,13 +70,18 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	h := &p.holds
 	h.sinks = p.plan.StoredSinks()
 	h.groups = map[string][]string{}
-	h.uncorrected = map[string]bool{}
+	h.uncorrected = map[string]batch.Txid{}
+	h.failures = map[string][]string{}
+	h.foreseen = map[string]foreseen{}
 	h.widened = map[string]bool{}
 	hasAdopted := func(source string) bool { return p.plan.Following.Edits[source] != nil }
 	h.refusals = map[string]refusal{}
 	for _, s := range h.sinks {
 		h.groups[s.Name] = h.groupOf(s.Name, ties)
 		h.widened[s.Name] = slices.ContainsFunc(s.Sources, hasAdopted)
+		if states := failing.OfSink(p.plan.Definition, s); states != nil {
+			h.failures[s.Name] = states
+		}
 	}
 	head, _ := p.line.state()
 	if head.Txid == 0 || len(h.sinks) == 0 {
@@ -83,7 +93,7 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 		}
 		for _, s := range h.sinks {
 			if len(last.Migrated) > 0 || slices.Contains(last.HeldSinks, s.Name) {
-				h.uncorrected[s.Name] = true
+				h.uncorrected[s.Name] = head.Txid
 			}
 		}
 	}
@@ -109,11 +119,17 @@ func (p *planner) decideHolds(ranges []batch.Range, now time.Time) {
 	if len(h.sinks) == 0 {
 		return
 	}
+	head, _ := p.line.state()
 	causes := map[string]string{}
+	var failed []string
 	for _, s := range h.sinks {
 		cause := h.whyPaused(s.Name, now)
 		for i := 0; i < len(s.Sources) && cause == ""; i++ {
 			cause = p.whyIncomplete(s.Sources[i], ranges)
+		}
+		if why := h.whyFailing(s.Name, &head); cause == "" && why != "" {
+			cause = why
+			failed = append(failed, s.Name)
 		}
 		if cause == "" {
 			continue
@@ -129,11 +145,17 @@ func (p *planner) decideHolds(ranges []batch.Range, now time.Time) {
 	before := h.causes
 	h.causes = causes
 	h.mu.Unlock()
+	defer func() { h.reported = failed }()
 	for _, s := range h.sinks {
 		switch was, is := before[s.Name], causes[s.Name]; {
 		case was == is:
 		case is == "":
 			p.log.Info("the next batch corrects a sink that was held", "sink", s.Name)
+		case slices.Contains(failed, s.Name):
+			if !slices.Contains(h.reported, s.Name) {
+				p.log.Error("a sink is held until a row is corrected; views and unrelated sinks continue",
+					"sink", s.Name, "cause", is, "remedy", remedyFailingSink)
+			}
 		default:
 			p.log.Info("a sink is held, and will be corrected afterwards", "sink", s.Name, "cause", is)
 		}
@@ -151,6 +173,13 @@ func (h *sinkHolds) whyPaused(name string, now time.Time) string {
 	r.retry = time.Time{}
 	h.refusals[name] = r
 	return ""
+}
+
+// isPaused reports whether a refusal still waits for its retry.
+func (h *sinkHolds) isPaused(name string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !h.refusals[name].retry.IsZero()
 }
 
 // isHeld reports whether a state is that of a held sink, whose timers do not fire.
@@ -171,25 +200,25 @@ func (h *sinkHolds) names() []string {
 }
 
 // begin notes the sinks that a planned batch holds, and returns those that it corrects.
-func (h *sinkHolds) begin(held []string) (corrects []string) {
+func (h *sinkHolds) begin(txid batch.Txid, held []string) (corrects []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range h.sinks {
 		if slices.Contains(held, s.Name) {
-			h.uncorrected[s.Name] = true
-		} else if h.uncorrected[s.Name] || h.widened[s.Name] {
+			h.uncorrected[s.Name] = txid
+		} else if h.uncorrected[s.Name] != 0 || h.widened[s.Name] {
 			corrects = append(corrects, s.Name)
 		}
 	}
 	return corrects
 }
 
-// finish is called when a batch that was to correct some sinks has committed. held names those that it held in the end.
-func (h *sinkHolds) finish(corrects, held []string) {
+// finish is called when a batch that corrects some sinks has committed. A later one may hold them already.
+func (h *sinkHolds) finish(txid batch.Txid, corrects []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, name := range corrects {
-		if !slices.Contains(held, name) {
+		if h.uncorrected[name] <= txid && h.refusals[name].retry.IsZero() {
 			delete(h.uncorrected, name)
 			delete(h.refusals, name)
 		}
@@ -239,10 +268,23 @@ func (x *Executor) WhyHeld(name string) string {
 	}
 	if x.plan.IsSQL() && len(h.refusals) > 0 {
 		for _, source := range cmp.Or(x.plan.Definition.Sink(name), new(plan.QuerySink)).Sources {
-			if r, paused := h.refusals[source]; paused {
-				return r.cause
+			if _, paused := h.refusals[source]; paused {
+				return "the added table " + source + " is paused"
 			}
 		}
 	}
 	return h.causes[name]
+}
+
+// Pauses describes the sources that are paused.
+func (x *Executor) Pauses() (causes []string) {
+	h := &x.planner.holds
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range x.plan.Sources {
+		if r, paused := h.refusals[s.ID]; paused {
+			causes = append(causes, r.cause)
+		}
+	}
+	return causes
 }

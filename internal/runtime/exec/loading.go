@@ -33,7 +33,8 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 		}
 		live := !p.cfg.Bounded && !s.LoadFirst // a file that is loaded first is complete, even without a final line end
 		ends, err := endsOf(ctx, p.sources.emitters[i], live)
-		if !s.LoadFirst && batch.CodeOf(err) == batch.CodeConfiguration { // it has no end
+		endless := batch.CodeOf(err) == batch.CodeConfiguration
+		if err != nil && !s.LoadFirst && (endless || !p.feedsSink(s.ID)) {
 			continue
 		}
 		if err == nil {
@@ -53,13 +54,12 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 	return nil
 }
 
-// isAdded reports whether a sink in SQL reads a source that is new to a pipeline that has run, or whose
-// loading has begun. The copy of a database's table is applied at once, so that does not count.
+// isAdded reports whether a source in SQL is new to a pipeline that has run, or its loading has begun, and whether that
+// matters to a sink or to a trial. The copy of a database's table is applied at once, so that does not count.
 func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
 	head, _ := p.line.state()
-	reads := func(q plan.QuerySink) bool { return slices.Contains(q.Sources, s.ID) }
-	feedsSink := p.plan.IsSQL() && slices.ContainsFunc(p.plan.Definition.Sinks, reads)
-	if head.Txid == 0 || !feedsSink || p.sources.inboxes.emitter(s.ID) != nil {
+	matters := p.feedsSink(s.ID) || p.plan.IsSQL() && !p.cfg.Bounded && p.cfg.Delivery.Deliver
+	if head.Txid == 0 || !matters || p.sources.inboxes.emitter(s.ID) != nil {
 		return false
 	}
 	read := false
@@ -70,6 +70,11 @@ func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
 		read = read || at.Source == s.ID && at.Txid > 0
 	}
 	return !read
+}
+
+func (p *planner) feedsSink(source string) bool {
+	reads := func(q plan.QuerySink) bool { return slices.Contains(q.Sources, source) }
+	return p.plan.IsSQL() && slices.ContainsFunc(p.plan.Definition.Sinks, reads)
 }
 
 func isEndMark(p batch.Partition) bool { return isMarker(p) && p.Number >= firstEndMark }
@@ -142,7 +147,10 @@ func (p *planner) waitsForLoading(source string) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, ends := range p.loading { // order: whether there is one
+	for first, ends := range p.loading { // order: whether there is one
+		if p.holds.isPaused(first) && !p.mustFollow(source, first) {
+			continue
+		}
 		for part, end := range ends { // order: whether there is one
 			if c := p.cursors[part]; c == nil || c.next < end {
 				return true
@@ -150,6 +158,21 @@ func (p *planner) waitsForLoading(source string) bool {
 		}
 	}
 	return false
+}
+
+// mustFollow reports whether a query in SQL could keep a wrong result if a source were read before one that is loaded
+// first. Appended rows and lookups are not corrected afterwards.
+func (p *planner) mustFollow(source, first string) bool {
+	d := p.plan.Definition
+	hasBoth := func(sources []string) bool {
+		return slices.Contains(sources, source) && slices.Contains(sources, first)
+	}
+	if slices.ContainsFunc(d.Sinks, func(s plan.QuerySink) bool { return s.State == "" && hasBoth(s.Sources) }) {
+		return true
+	}
+	timed := p.plan.Sources[p.program.SourceAt[first]].Time != nil
+	mayLookUp := timed || slices.ContainsFunc(p.plan.Exchanges, (*plan.Exchange).IsLookup)
+	return mayLookUp && slices.ContainsFunc(d.Flows, func(f plan.Flow) bool { return hasBoth(f.Sources) })
 }
 
 // awaitsEnds reports whether an added source has yet to reach its ends after the planned batches and the given ranges.

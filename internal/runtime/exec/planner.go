@@ -91,6 +91,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	if err := p.finishLoading(ctx); err != nil {
 		return false, err
 	}
+	if err := p.loadFailures(ctx); err != nil {
+		return false, err
+	}
 	p.mu.Lock()
 	p.asked = b.Time
 	tables := p.tables.clone()
@@ -107,6 +110,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		j.HeldSinks = rec.HeldSinks
 	} else if !recorded {
 		j.HeldSinks = p.holds.names()
+	} else if p.cfg.Delivery.Deliver { // the write of its record has failed
+		p.decideHolds(b.Ranges, b.Time)
+		j.HeldSinks = p.holds.names()
 	}
 	if err := p.remote.CheckDistributable(j); err != nil {
 		return false, err
@@ -118,10 +124,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		return false, err
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{}), committed: make(chan struct{})}
-	f.corrects = p.holds.begin(j.HeldSinks)
-	if !recorded {
-		f.onTrial = p.onTrial(b)
-	}
+	f.corrects = p.holds.begin(b.Txid, j.HeldSinks)
+	f.onTrial = p.onTrial(b)
+	f.fixed = recorded
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
 	if err := p.launch(f, tables, recorded); err != nil {
@@ -187,11 +192,9 @@ func (p *planner) retire(f *flight) bool {
 	p.line.remove(f.job.Txid)
 	waiting := p.waiting
 	p.waiting = false
-	if len(f.corrects) > 0 {
-		p.holds.finish(f.corrects, f.result.Job.HeldSinks)
-	}
+	p.holds.finish(f.job.Txid, f.corrects)
 	p.holds.passed(f.onTrial)
-	return waiting || len(f.corrects) > 0 || p.program.Loads || len(p.groups) > 0
+	return waiting || len(f.job.HeldSinks) > 0 || p.program.Loads || len(p.groups) > 0
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -247,9 +250,6 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 
 // choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
-	if p.line.corrects() {
-		return false, nil
-	}
 	if p.draining.Load() {
 		p.decideHolds(nil, b.Time)
 		ok, err := p.chooseDrain(ctx, b)
@@ -269,7 +269,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if !ok || p.waitsForFirstInput(ctx, b) || p.filling(limit) {
 		return false, nil
 	}
-	if ok, err := p.aligner().resetGroups(ctx); err != nil || !ok {
+	if ok, err := p.aligner().resetGroups(ctx, b.Time); err != nil || !ok {
 		return false, err
 	}
 	p.chooseRanges(b, limit, records)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 )
 
@@ -59,6 +60,47 @@ func (all inboxes) postponed(b *batch.Batch, failure error) error {
 		}
 	}
 	return failure
+}
+
+// checkRejected postpones a batch in the same way if it rejects a row that combines a suspended table with another. A
+// rejection cannot be taken back, and may be of a row that never existed.
+func (x *Executor) checkRejected(f *flight, res *compute.Result) error {
+	if res.Counts.Rejected == 0 || len(x.sources.inboxes) == 0 || f.fixed || !x.plan.IsSQL() {
+		return nil
+	}
+	for _, span := range res.Spans {
+		tasks := res.Tasks[span.First:][:span.Tasks]
+		i := slices.IndexFunc(tasks, func(t compute.Task) bool { return len(t.Rejected) > 0 })
+		if i < 0 {
+			continue
+		}
+		sources := x.sourcesOf(x.plan.Exchanges[span.Stage])
+		if len(sources) < 2 || !slices.ContainsFunc(sources, x.sources.inboxes.suspends) {
+			continue
+		}
+		failure := batch.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New(tasks[i].Rejected[0].Cause), "")
+		if err := x.sources.inboxes.postponed(f.job.Batch, failure); batch.KindOf(err) == batch.Transient {
+			return err
+		}
+	}
+	return nil
+}
+
+// sourcesOf names the sources whose rows an exchange stores.
+func (e *env) sourcesOf(exchange *plan.Exchange) []string {
+	d, own := e.plan.Definition, exchange.OwnState()
+	if own == nil || d.State(own.Schema.Name) == nil {
+		return nil
+	}
+	return d.SourcesOf(d.State(own.Schema.Name).Paths)
+}
+
+// suspends reports whether the table of a source is suspended, or about to be.
+func (all inboxes) suspends(source string) bool {
+	return slices.ContainsFunc(all, func(in *inbox.Inbox) bool {
+		_, suspended := in.Suspended()[source]
+		return suspended
+	})
 }
 
 // retainForReaders makes the store keep the last snapshot before each suspension. It is called before batches commit.

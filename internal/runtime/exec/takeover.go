@@ -55,6 +55,9 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 		r.HeldBy = c.targets.Holding(r.Txid)
 	}
 	leaveRecordedToMaster(x, &snap)
+	if err == nil {
+		leaveSharedRowsToMaster(x)
+	}
 	return snap, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -53,6 +54,7 @@ type flight struct {
 	// corrects names the sinks to which the batch is the first to write since a hold or a migration. It is fixed by Plan.
 	corrects []string
 	onTrial  []string // see planner.onTrial
+	fixed    bool     // it had its ranges before it was planned, and must keep them
 }
 
 // finish publishes the batch's result to its successors.
@@ -94,19 +96,6 @@ func (l *timeline) state() (_ compute.Head, flying int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.head, len(l.flights)
-}
-
-// corrects reports whether a batch in flight corrects a sink. No batch may follow it yet, because it may still decide to
-// hold that sink, which changes its writes.
-func (l *timeline) corrects() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, f := range l.flights { // order: whether there is one
-		if len(f.corrects) > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 func (l *timeline) point(epoch batch.Epoch) txstate.Point {
@@ -163,6 +152,13 @@ func (l *timeline) refineWakes(wakes compute.Wakes) {
 	l.head.Wakes = wakes
 }
 
+// setFailing completes the head's carry. No batch is in flight.
+func (l *timeline) setFailing(rows map[string]*failing.Error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.head.Failing = rows
+}
+
 // reset sets the timeline to what the store holds. Batches that did commit stay in flight until Success. It returns
 // the first batch that did not, or nil, and the spaces of all those.
 func (l *timeline) reset(snap *txstate.Snapshot, c compute.Carry, records map[batch.Txid]*compute.Record) (lost *flight, spaces []*spill.Space) {
@@ -189,6 +185,12 @@ func (l *timeline) setRecord(r *compute.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.records[r.Txid] = r
+}
+
+func (l *timeline) forgetRecord(txid batch.Txid) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.records, txid)
 }
 
 // record returns the write-ahead entry of a txid, or nil.

@@ -3,13 +3,16 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -30,6 +33,10 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 	defer f.close()
 	members, names := map[string][]sinkport.Member{}, map[string][]string{} // by address
 	for _, edit := range r.editedSinks(nil) {
+		pending, err := m.isPending(f, r, edit.Sink.Name)
+		if err != nil {
+			return err
+		}
 		opened, err := edit.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
 		if err != nil {
 			return sinkRefusal(edit.Sink.Name, err)
@@ -41,9 +48,11 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 		}
 		edit.History.Rekey(opened, edit.Given.Txid)
 		at := table.Address()
-		members[at] = append(members[at], sinkport.Member{
-			Sink: opened, Out: m.firstOutput(f, r, edit.Sink), Pending: r.awaitsInput(edit.Sink.Name),
-		})
+		member := sinkport.Member{Sink: opened, Out: new(sink.Output), Pending: pending}
+		if !pending {
+			member.Out = m.firstOutput(f, r, edit.Sink)
+		}
+		members[at] = append(members[at], member)
 		names[at] = append(names[at], edit.Sink.Name)
 	}
 	for _, at := range slices.Sorted(maps.Keys(members)) {
@@ -57,12 +66,50 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 	return nil
 }
 
+// isPending reports whether a sink's rows are not known yet, because it awaits input or its query fails on a row. In the
+// second case it refuses a query that the user has added or changed. An adopted type is not the user's change.
+func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, error) {
+	was, is := r.change.Was.Sink(name), r.change.Is.Sink(name)
+	if is == nil || r.awaitsInput(name) {
+		return is != nil, nil
+	}
+	for _, failures := range failing.OfSink(&r.change.Is, *is) {
+		rows, fails, err := f.failingRows(failures)
+		if err != nil {
+			return false, err
+		}
+		if !fails {
+			continue
+		}
+		adopts := slices.ContainsFunc(is.Sources, func(source string) bool { return m.Plan.Following.Edits[source] != nil })
+		if was != nil && (was.Query == is.Query || adopts) {
+			return true, nil
+		}
+		return false, batch.NewError(batch.Permanent, batch.CodeBadRecord, "migrate",
+			fmt.Errorf("the change is refused, because the query of sink %s fails: %w", name, rows),
+			"change the query, or undo the change until the row is corrected or deleted")
+	}
+	return false, nil
+}
+
+// failingRows is failing.Read for a state as the switch leaves it.
+func (f *switchRows) failingRows(name string) (_ *failing.Error, fails bool, _ error) {
+	snap := f.from(name)
+	if snap == nil {
+		snap, name = f.was, f.oldName(name)
+	}
+	if _, stored := snap.Schema(name); !stored {
+		return nil, false, nil
+	}
+	return failing.Read(f.ctx, snap, name)
+}
+
 // firstOutput returns what the batch after the migration writes to a sink that upserts. It is empty if a refused row
-// would not stop the pipeline, or if the sink awaits input.
+// would not stop the pipeline.
 func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sink.Output {
 	out, def := new(sink.Output), r.change.Is.Sink(s.Name)
 	stops := slices.ContainsFunc(m.Plan.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
-	if def == nil || !def.Upserts || !f.fills(def.State) || !stops || r.awaitsInput(s.Name) {
+	if def == nil || !def.Upserts || !f.fills(def.State) || !stops {
 		return out
 	}
 	out.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {

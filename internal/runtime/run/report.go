@@ -217,4 +217,5 @@ func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 			st.Warnings = append(slices.Clip(st.Warnings), "sink "+s.Name+" is held, because "+s.Held)
 		}
 	}
+	st.Warnings = slices.Concat(st.Warnings, x.Pauses())
 }

@@ -41,6 +41,8 @@ type term struct {
 	compacts  bool          // the store is to be compacted before it closes: see compact.go. Only the term's goroutine uses it.
 	abandoned chan struct{} // closed by abandon
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
+	// undelivered is the error with which a bounded run ends, because it has caught up while a sink is held.
+	undelivered error
 
 	mu  sync.Mutex // guards now; a leaf
 	now termState
@@ -177,6 +179,9 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	caughtUp := err == nil && s.open.Load() != nil
 	if err = cmp.Or(err, t.settle(leased, x, caughtUp)); t.master != nil && caughtUp && err == nil {
 		t.master.Finish()
+	}
+	if err == nil {
+		return t.undelivered
 	}
 	return err
 }
@@ -353,6 +358,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	if caughtUp() && !isClosed(s.shutdown.requested.c) {
 		t.compacts = s.store.committed() > before && (before > 0 || hasChangingTable(PlanOf(s)))
 		x.Aligner.WarnOfHeld()
+		t.undelivered = x.FailingSink(ctx)
 		var open []exec.OpenWindows
 		open, err = x.StillOpen(ctx)
 		s.open.Store(&open)

@@ -102,9 +102,10 @@ func (s *scenario) compareViews(r *replica, readAfter string) (txid string, _ er
 	return readAfter, nil
 }
 
+const divisionByZero = "division by zero"
+
 // answerOf is rowsOf, with a division by zero as an answer.
 func answerOf(ctx context.Context, conn *pgx.Conn, query string) ([]string, error) {
-	const divisionByZero = "division by zero"
 	rows, err := rowsOf(ctx, conn, query)
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && strings.Contains(e.Message, divisionByZero) {
 		return []string{divisionByZero}, nil
@@ -118,7 +119,13 @@ func (s *scenario) checkSinks() {
 	s.noteTruths()
 	for _, st := range s.file.all(sinkStatement) {
 		to := s.data.destinations[st.name]
-		want := s.data.rows(s.file.forPostgres(st.selectText()))
+		want, err := answerOf(s.t.Context(), s.data.db, s.file.forPostgres(st.selectText()))
+		s.must(err)
+		if slices.Contains(want, divisionByZero) {
+			s.awaitHold(st.name)
+			to.checked = true
+			continue
+		}
 		var current, ever []string
 		s.await("sink "+st.name, func() error {
 			s.checkRunning()
@@ -139,6 +146,17 @@ func (s *scenario) checkSinks() {
 		}
 		to.checked = true
 	}
+}
+
+func (s *scenario) awaitHold(sink string) {
+	s.t.Logf("sink %s must be held", sink)
+	s.await("the hold of sink "+sink, func() error {
+		st, err := s.status(s.leader())
+		if err == nil && !strings.Contains(strings.Join(st.Warnings, " "), "sink "+sink+" is held") {
+			return fmt.Errorf("the warnings are %q", st.Warnings)
+		}
+		return err
+	})
 }
 
 // checkSavepoint removes the savepoints again, so that no replay can begin there.

@@ -137,7 +137,9 @@ func (s *scenario) noteTruths() {
 			to := s.data.destinations[st.name]
 			to.unordered = to.unordered || !s.isReplicated(f, st)
 			if !to.unordered {
-				to.truths = append(to.truths, s.data.rows(f.forPostgres(st.selectText()))...)
+				rows, err := answerOf(s.t.Context(), s.data.db, f.forPostgres(st.selectText()))
+				s.must(err)
+				to.truths = append(to.truths, rows...)
 			}
 		}
 	}

@@ -231,6 +231,9 @@ func (s *scenario) changeSink(f *sqlFile) {
 func (s *scenario) setSinkQuery(f *sqlFile, st *statement, input string) {
 	s.setQuery(f, st, input)
 	st.query = shape{columns: "id, min(k) AS k, max(v) AS v", from: "(" + st.selectText() + ") q GROUP BY id"}
+	if f.failViews && s.oneIn(2) {
+		st.query.columns = "id, min(k) AS k, 12 / (max(v) - 2) AS v"
+	}
 }
 
 // removeOne removes one of the candidates that nothing reads.

@@ -1,0 +1,144 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Some rows cannot be checked before an edit takes effect: those of a file or a topic that it adds, and those that correct
+// a sink. If a batch fails on them, it is too late to refuse the edit. So the source is paused or the sink is held, and
+// the batch is planned again. The rest of the pipeline continues, and another edit can undo the change. A failure that has
+// another cause recurs in that batch, and stops the pipeline as usual. So does any failure in a bounded run.
+
+// onTrial names the added sources that a batch reads and could do without. The batch is not in flight yet.
+func (p *planner) onTrial(b *batch.Batch) (sources []string) {
+	if len(p.added) == 0 {
+		return nil
+	}
+	for _, s := range p.plan.Sources {
+		reads := slices.ContainsFunc(b.Ranges, func(r batch.Range) bool { return r.Source == s.ID })
+		if reads && p.awaitsEnds(s.ID, nil) {
+			sources = append(sources, s.ID)
+		}
+	}
+	return sources
+}
+
+// isTrial reports whether a batch can be planned again if it fails on its rows.
+func (x *Executor) isTrial(f *flight) bool {
+	return len(f.onTrial)+len(f.corrects) > 0 && !x.cfg.Bounded && x.cfg.Delivery.Deliver
+}
+
+// sinksOnTrial names the sinks that read a batch's sources on trial.
+func (x *Executor) sinksOnTrial(f *flight) (names []string) {
+	if len(f.onTrial) == 0 {
+		return nil
+	}
+	for _, s := range x.plan.Definition.Sinks {
+		if slices.ContainsFunc(s.Sources, func(name string) bool { return slices.Contains(f.onTrial, name) }) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// canAvoid reports whether avoid can help a failed batch. sink is the one that has failed, or "".
+func (x *Executor) canAvoid(f *flight, sink string, failure error) bool {
+	ofRows := failsOnRows(failure) ||
+		sink != "" && batch.KindOf(failure) == batch.Permanent && batch.CodeOf(failure) == batch.CodeBatchTooLarge
+	return ofRows && x.isTrial(f) && (len(f.onTrial) > 0 || slices.Contains(f.corrects, sink))
+}
+
+// avoid holds the sink that has failed if the batch corrects it, and otherwise pauses the sources on trial.
+func (x *Executor) avoid(f *flight, sink string, failure error) {
+	holds := &x.planner.holds
+	if slices.Contains(f.corrects, sink) {
+		if e, ok := errors.AsType[*batch.Error](failure); ok {
+			failure = e.Err
+		}
+		pause := holds.refuse(sink, "its destination refuses a row: "+failure.Error(), x.cfg.Now())
+		x.log.Error("the sink is held, because its destination refuses a row; views and unrelated sinks continue",
+			"sink", sink, "held", strings.Join(holds.groups[sink], ", "), "error", failure, "retry_in", pause,
+			"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
+		return
+	}
+	for _, source := range f.onTrial {
+		pause := holds.refuse(source, fmt.Sprintf("the added table %s is paused: %v", source, failure), x.cfg.Now())
+		x.log.Error("an added table is paused, because a batch fails with its rows; the other tables continue",
+			"table", source, "error", failure, "retry_in", pause,
+			"remedy", "change the query or the destination so that it accepts the rows, or undo the change, and reload")
+	}
+}
+
+// processFailed returns the error for a batch whose computation has failed.
+func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) error {
+	b, sink := f.job.Batch, x.encodingSink(failure)
+	failure = x.located(x.sources.locate(ctx, b, failure), b.Txid)
+	if f.fixed || !x.canAvoid(f, sink, failure) {
+		return x.sources.inboxes.postponed(b, failure)
+	}
+	x.avoid(f, sink, failure)
+	return x.runAgain(b.Txid, coordinator.ErrInterrupted)
+}
+
+// encodingSink names the sink that has failed to turn one of its stored rows into a record, or returns "".
+func (x *Executor) encodingSink(failure error) string {
+	e, ok := errors.AsType[*batch.Error](failure)
+	if !ok {
+		return ""
+	}
+	for _, s := range x.planner.holds.sinks {
+		owns := func(e *plan.Exchange) bool { return e.OwnState() != nil && e.OwnState().Schema.Name == s.State }
+		last := slices.IndexFunc(x.plan.Exchanges, owns)
+		if !s.Upserts {
+			last++ // it puts the deletes before the inserts
+		}
+		if x.plan.Exchanges[last].Name == e.Partition.Source {
+			return s.Name
+		}
+	}
+	return ""
+}
+
+// deliveryFailed returns the error for a batch that a sink has not taken. If the batch can do without those rows, and no
+// destination has any of its output, it discards the batch's record.
+func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, failure error) error {
+	txid, targets := f.job.Txid, x.committer.targets
+	if !x.canAvoid(f, sink, failure) || x.line.record(txid+1) != nil {
+		return targets.AdviseAbandon(failure, txid)
+	}
+	untouched, err := targets.Untouched(ctx, txid)
+	if err != nil {
+		return err
+	}
+	if !untouched {
+		return targets.AdviseAbandon(failure, txid)
+	}
+	if err := x.committer.write(func() error { return x.db().ForgetRecorded(ctx) }); err != nil {
+		// Only the next start can know whether the batch is still recorded, so no retry may deliver it.
+		x.log.Warn("cannot discard the batch that has failed", "txid", uint64(txid), "error", err)
+		return failure
+	}
+	x.line.forgetRecord(txid)
+	x.avoid(f, sink, x.located(failure, txid))
+	return x.runAgain(txid, coordinator.ErrWithdrawn)
+}
+
+// runAgain returns the error that has a batch planned again at once. how is one of the coordinator's errors for that.
+func (x *Executor) runAgain(txid batch.Txid, how error) error {
+	x.planner.holds.rerun.Store(uint64(txid))
+	return batch.NewError(batch.Transient, batch.CodeBadRecord, "", how, "")
+}
+
+// failsOnRows reports whether an error is permanent, and depends on which rows a batch has.
+func failsOnRows(err error) bool {
+	ofRows := []batch.Code{batch.CodeBadRecord, batch.CodeOverflow, batch.CodeUserError, batch.CodeDeadLetters}
+	return err != nil && batch.KindOf(err) == batch.Permanent && slices.Contains(ofRows, batch.CodeOf(err))
+}

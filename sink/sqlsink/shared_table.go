@@ -1,0 +1,118 @@
+package sqlsink
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+)
+
+// Sinks that delete rows in one table must write in one transaction. Their settings do not show which sinks those are,
+// because many URLs and paths lead to one database. So each sink looks for them at its first claim.
+
+// reached says where a sink's connection leads. It is empty if that is not known.
+type reached struct {
+	database string
+	session  string // the user and the settings
+}
+
+// reachedQuery knows a server by the time of its start, because its clones have the same system identifier.
+const reachedQuery = `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()), current_database()),
+	concat_ws('/', session_user, current_user, (SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()),
+		(SELECT json_object_agg(name, setting ORDER BY name) FROM pg_settings
+		WHERE source IN ('client', 'session') AND name <> 'application_name'))`
+
+// identifyDatabase sets s.reached, if another sink has another address.
+func (s *Sink) identifyDatabase(ctx context.Context) error {
+	elsewhere := func(o *Sink) bool { return o.connection != s.connection }
+	if s.met || s.cfg.Dialect != nil || !slices.ContainsFunc(slices.Concat(s.earlier, s.later), elsewhere) {
+		return nil
+	}
+	if s.cfg.URL != "" {
+		return s.db.QueryRowContext(ctx, reachedQuery).Scan(&s.reached.database, &s.reached.session)
+	}
+	path, err := filepath.Abs(s.cfg.Path)
+	if err == nil {
+		s.reached.database, err = filepath.EvalSymlinks(path)
+	}
+	return err
+}
+
+// hasDatabaseOf reports whether two claimed sinks write to one database. For other dialects, it assumes so.
+func (s *Sink) hasDatabaseOf(o *Sink) bool {
+	return s.connection == o.connection || s.reached.database != "" && s.reached.database == o.reached.database
+}
+
+// sharesRowsWith reports whether one of two sinks of a database is known to delete rows that the other can have.
+func (s *Sink) sharesRowsWith(o *Sink) bool {
+	return s.hasRowsOf(o) && (s.cfg.deletes() || o.cfg.deletes()) && s.cfg.Dialect == nil
+}
+
+// meetEarlier joins the sink with the earlier ones whose rows it shares, and warns if that does not protect those rows.
+func (s *Sink) meetEarlier() {
+	if s.met {
+		return
+	}
+	s.met = true
+	for _, other := range s.earlier {
+		id := other.identity.Load()
+		if id == nil || *id != s.shape.identity || !s.hasDatabaseOf(other) {
+			continue
+		}
+		if s.sharesRowsWith(other) {
+			s.join(other)
+		}
+		deletesColumns := (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns)
+		if remedy := s.remedyForSharing(other); remedy != "" && (deletesColumns || s.cfg.Upsert || other.cfg.Upsert) {
+			s.cfg.Logger.Warn("two sinks write one table, and cannot keep a row that one deletes and the other still has",
+				"table", s.cfg.Table, "sinks", other.cfg.Sink+" and "+s.cfg.Sink,
+				"remedy", "unless they always have the same keys, or never share one, "+remedy)
+		}
+	}
+}
+
+// join lets two sinks share a transaction, together with the others of their connections, if their sessions are alike.
+func (s *Sink) join(other *Sink) {
+	// The master of a cluster delivers to both: see deliver.Targets.SlotsShareRows.
+	s.cfg.Divided = false
+	other.cfg.Divided = false
+	if s.reached != other.reached {
+		return
+	}
+	for _, peer := range slices.Concat(s.earlier, s.later) {
+		if peer.connection == s.connection {
+			peer.connection = other.connection
+		}
+	}
+	s.connection = other.connection
+}
+
+// remedyForSharing returns "" if a row of the table stays until the last of two sinks deletes it.
+func (s *Sink) remedyForSharing(other *Sink) string {
+	mirrors := func(c *Config) bool { return c.Upsert && !c.Deletes && c.Dialect == nil }
+	if !mirrors(&s.cfg) || !mirrors(&other.cfg) || !s.hasRowsOf(other) {
+		return "join them in one sink"
+	}
+	if s.address() != other.address() {
+		return "give them the same url"
+	}
+	for _, i := range s.shape.key {
+		name := s.cfg.Columns[i]
+		if s.shape.columns[i].Folds {
+			return "make sure that both spell each " + name + " alike"
+		}
+		if !s.matchesValues(s.shape.columns[i], s.cfg.Types[name], other.cfg.Types[name]) {
+			return "give " + name + " the same type in both"
+		}
+	}
+	return ""
+}
+
+// matchesValues reports whether the runtime can find, for a value of one type, the value of another that a column
+// stores alike.
+func (s *Sink) matchesValues(c Column, a, b FieldType) bool {
+	among := func(kinds ...string) bool { return slices.Contains(kinds, a.Kind) && slices.Contains(kinds, b.Kind) }
+	if s.storesText(c) {
+		return a.Kind == b.Kind || among("int", "string")
+	}
+	return a == b || among("int", "decimal", "float") && s.storesNumbers(c)
+}
