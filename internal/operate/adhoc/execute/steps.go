@@ -208,8 +208,9 @@ type step struct {
 	evaluators []*evaluator
 	filters    bool
 	kept       []int32
-	piece      int // how many rows it evaluates at once
-	nodes      int // of its expressions
+	piece      int  // how many rows it evaluates at once
+	rowByRow   bool // an expression has an effect, or sees one
+	nodes      int  // of its expressions
 	memory     builder
 	compiledAt int // run.built when the evaluators were compiled
 }
@@ -219,8 +220,9 @@ func (c *compiler) newStep(f *frame, exprs []*expr, filters bool) *step {
 	for _, e := range exprs {
 		e = c.hoisted(e)
 		s.evaluators = append(s.evaluators, newEvaluator(f, e))
-		for range e.Nodes() {
+		for n := range e.Nodes() {
 			s.nodes++
+			s.rowByRow = s.rowByRow || n.IsVolatileCall() && len(n.Args) > 0
 		}
 	}
 	c.run.nodes += s.nodes
@@ -235,6 +237,9 @@ func (s *step) apply(sel []int32, emit consumer) error {
 	r := s.run
 	for len(sel) > 0 {
 		piece := sel[:min(len(sel), s.piece)]
+		if s.rowByRow {
+			piece = sel[:1]
+		}
 		kept, err := s.evaluate(piece)
 		if err != nil {
 			return err

@@ -206,6 +206,10 @@ SELECT count(coalesce(customer, set_config('a.b', 'coalesce', false))) FROM orde
 SELECT count(*) FROM orders WHERE id > 0 OR set_config('a.b', 'or', false) = ''; SHOW a.b
 SELECT set_config('a.b', 'no rows', false) FROM orders WHERE amount < 0; SHOW a.b
 SELECT set_config('a.b', id::text, false) FROM orders ORDER BY amount LIMIT 2; SHOW a.b
+SELECT set_config('a.b', id::text, false), current_setting('a.b') FROM generate_series(1, 3) id
+SELECT * FROM (SELECT set_config('a.b', id::text, false), current_setting('a.b') FROM orders WHERE id < 4) s ORDER BY 1
+SELECT count(*) FROM orders WHERE set_config('a.b', id::text, false) = current_setting('a.b')
+BEGIN; DECLARE c CURSOR FOR SELECT set_config('a.b', id::text, false) FROM orders ORDER BY id; FETCH 2 c; SHOW a.b; END
 SELECT set_config('a.b', 'at once', false), current_setting('a.b')
 WITH s AS (SELECT set_config('a.b', 'c1', true)) SELECT count(*) FROM s, orders WHERE customer = current_setting('a.b')
 SELECT set_config('a.b', 'undone', false), 1 / (id - 1) FROM orders WHERE id = 1
