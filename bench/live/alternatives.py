@@ -142,7 +142,7 @@ def readable(process: subprocess.Popen[bytes], log: Path, query: LiteralString, 
     """Waits until a run of tridentd has loaded the tables that a query reads, and returns the URL of its views."""
     deadline, cause = time.monotonic() + patience, "it does not listen"
     while process.poll() is None and time.monotonic() < deadline:
-        time.sleep(0.05)
+        time.sleep(0.05 * patience / PATIENCE)  # the polls must not add to the cost of a long load
         entries = [json.loads(line) for line in log.read_text().split("\n")[:-1] if line.startswith("{")]
         addresses = [entry["address"] for entry in entries if entry["@message"] == "serving PostgreSQL's clients"]
         if not addresses:
