@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -40,6 +41,13 @@ type evictableWriter struct {
 
 func (w *evictableWriter) Write(b []byte) (int, error) { return w.reader.Write(w.ResponseWriter, b) }
 
+// FlushError is for http.ResponseController.
+func (w *evictableWriter) FlushError() error {
+	w.reader.Stall()
+	defer w.reader.Resume()
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
 // Unwrap is for http.ResponseController.
 func (w *evictableWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
@@ -64,6 +72,21 @@ func (s *stream) reserveRow(values []value.Value) error {
 	return s.memory.Reserve(s.ctx, quota.RowCopies*size, "a row of its result")
 }
 
+// readBody reads the body of a request within the readers' budget. It fails with an *http.MaxBytesError beyond a limit.
+func readBody(w http.ResponseWriter, r *http.Request, limit int64, timeout time.Duration) ([]byte, error) {
+	if err := reserveBody(w, r, limit, timeout); err != nil {
+		return nil, err
+	}
+	reader := quota.ReaderOf(r.Context())
+	reader.Stall()
+	defer reader.Resume()
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if err != nil {
+		return nil, wrongCall("the body can't be read: %w", err)
+	}
+	return body, nil
+}
+
 // reserveBody waits for the memory that it takes to read the body of a request, up to a limit.
 func reserveBody(w http.ResponseWriter, r *http.Request, limit int64, timeout time.Duration) error {
 	const copies = 2
@@ -79,5 +102,5 @@ func reserveBody(w http.ResponseWriter, r *http.Request, limit int64, timeout ti
 	ctx, cancel := context.WithTimeoutCause(r.Context(), timeout, batch.NewError(batch.Transient, batch.CodeTimeout, "",
 		fmt.Errorf("other queries have held the memory for %s", timeout), "retry, or raise the timeout"))
 	defer cancel()
-	return memory.Reserve(ctx, copies*int(limit), "its text")
+	return memory.Expect(ctx, copies*int(limit))
 }

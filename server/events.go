@@ -53,7 +53,7 @@ func event(name string, data any) string {
 	if err != nil {
 		panic(fmt.Sprintf("server: %T as JSON: %v", data, err))
 	}
-	return fmt.Sprintf("event: %s\ndata: %s\n\n", name, text)
+	return "event: " + name + "\ndata: " + string(text) + "\n\n"
 }
 
 // send writes text if the client is still authorized, so that removing a token ends its streams.

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -128,12 +127,12 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 	if r.ContentLength > maxArgs {
 		return c, 0, errTooLarge
 	}
-	c.Args, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxArgs))
+	c.Args, err = readBody(w, r, maxArgs, timeout)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return c, 0, errTooLarge
 	}
 	if err != nil {
-		return c, 0, wrongCall("the body can't be read: %v", err)
+		return c, 0, err
 	}
 	c.Args = bytes.TrimSpace(c.Args)
 	if len(c.Args) == 0 {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -51,17 +50,11 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 	}
 	q.Text = p.Get("q")
 	if r.Method == http.MethodPost {
-		if err := reserveBody(w, r, maxSQL, cmp.Or(q.Timeout, DefaultCallTimeout)); err != nil {
-			return q, err
-		}
-		reader := quota.ReaderOf(r.Context())
-		reader.Stall()
-		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSQL))
-		reader.Resume()
+		text, err := readBody(w, r, maxSQL, cmp.Or(q.Timeout, DefaultCallTimeout))
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 			return q, &statusError{http.StatusRequestEntityTooLarge, invalid(fmt.Errorf("the query is longer than %d KiB", maxSQL>>10), "shorten it")}
 		} else if err != nil {
-			return q, wrongCall("the body can't be read: %v", err)
+			return q, err
 		}
 		q.Text = string(text)
 	}

@@ -42,6 +42,12 @@ func (a *Account) Reserve(ctx context.Context, size int, what string) error {
 	return nil
 }
 
+// Expect is Reserve for a size that is only an estimate, so that no reader fails for it. It takes at most half of what the
+// reader could get, which is enough to make large readers take turns.
+func (a *Account) Expect(ctx context.Context, size int) error {
+	return a.Reserve(ctx, min(size, a.size/2+a.reader.Room()/2), "what it computes")
+}
+
 // TryReserve is Reserve, but returns false in place of waiting or failing.
 func (a *Account) TryReserve(size int) bool {
 	return a.growIf(size, func(p *Pool, more int) bool { return a.reader.held+more <= p.exclusive })

@@ -12,6 +12,8 @@ const (
 	RowCopies = 3
 	// PageCopies is for the rows of a page, which are encoded one by one, and then together.
 	PageCopies = 4
+	// DecodedCopies is for the input of a named query, whose steps may make a row of each element of a list.
+	DecodedCopies = 16
 )
 
 // SizeOf returns the bytes that a copy of a row takes, and those of its largest value.

@@ -193,6 +193,10 @@ func (b *Backend) Queries() []server.QueryInfo { return b.current().queries.List
 
 // Call implements server.Answering.
 func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWriter) error {
+	memory := quota.Open(ctx) // until the request ends
+	if err := memory.Expect(ctx, quota.DecodedCopies*len(c.Args)); err != nil {
+		return err
+	}
 	prepared := b.current()
 	call, err := prepared.queries.Prepare(c)
 	if err != nil {

@@ -93,6 +93,7 @@ func (f *changeFeed) checkColumns(snap *pebblestate.Snapshot) error {
 func (f *changeFeed) Close() { f.watcher.Close() }
 
 func (f *changeFeed) Next(ctx context.Context) (c server.Changes, err error) {
+	f.view.memory.Release() // the previous event has been sent
 	c = noChanges()
 	if f.update == nil {
 		if err := f.take(ctx, &c); err != nil {
@@ -180,6 +181,9 @@ func (f *changeFeed) addChanges(c *server.Changes) error {
 		if !exists {
 			c.Deleted = append(c.Deleted, key)
 			continue
+		}
+		if err := f.view.reserve(f.ctx, bytes+len(key)+len(stored)); err != nil {
+			return err
 		}
 		row, err := query.DecodeFor(f.view.texts, nil, f.view.schema, key, stored)
 		if err != nil {

@@ -27,6 +27,7 @@ type view struct {
 	warnings []string
 	texts    query.Texts // nil unless the reader wants text and the table has SQL types
 	*query.Selection
+	memory *quota.Account // of the response, until the request ends
 }
 
 // cells converts a row, which it may modify.
@@ -94,6 +95,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 		return err
 	}
 	v.schema = v.table.Schema
+	v.memory = new(quota.Open(ctx))
 	if sel.Text {
 		v.texts = v.table.Texts()
 	}
@@ -135,11 +137,15 @@ func (b *Backend) withRows(ctx context.Context, sel server.Selection, f func(vie
 	})
 }
 
+// reserve waits for the memory that it takes to send rows of some size together.
+func (v view) reserve(ctx context.Context, bytes int) error {
+	return v.memory.Reserve(ctx, quota.PageCopies*bytes, "a page of rows")
+}
+
 // page passes selected rows to take, which returns how many bytes it keeps, or 0 if it skips the row. The result is the
 // key at which the next page starts, or nil.
 func (v view) page(ctx context.Context, limit int, take func(key []byte, row []value.Value) int) (next []byte, _ error) {
 	var examined, rows, bytes int
-	memory := quota.Open(ctx) // the response needs it until the request ends
 	for r, err := range v.Candidates(ctx, v.table, v.start) {
 		if err != nil {
 			return nil, err
@@ -152,7 +158,7 @@ func (v view) page(ctx context.Context, limit int, take func(key []byte, row []v
 		if !selected {
 			continue
 		}
-		if err := memory.Reserve(ctx, quota.PageCopies*(bytes+len(r.Key)+len(r.Value)), "a page of rows"); err != nil {
+		if err := v.reserve(ctx, bytes+len(r.Key)+len(r.Value)); err != nil {
 			return nil, err
 		}
 		row, err := query.DecodeFor(v.texts, nil, v.schema, r.Key, r.Value)

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -103,7 +104,7 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 	r := &answering{
 		ctx: ctx, q: q, answer: &Answer{Txid: snap.Txid(), Query: q, Notices: rewound.Notices},
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
-		readers: map[string]state.Reader{}, snap: snap,
+		readers: map[string]state.Reader{}, snap: snap, memory: quota.Open(ctx),
 	}
 	if err := a.checkLoaded(snap); err != nil {
 		return nil, err
@@ -171,23 +172,31 @@ type answering struct {
 	out     []*plan.Deltas // by exchange
 	readers map[string]state.Reader
 	answer  *Answer
+	memory  quota.Account // until the request ends
+	read    int           // the bytes of stored rows
 
 	legacy plan.Legacy // decides how the keys of the states are encoded
 }
 
-// snapshotReader reads one state of a snapshot.
+// snapshotReader reads one state for a call, and waits for the memory that the rows are likely to take.
 type snapshotReader struct {
-	snap *pebblestate.Snapshot
+	call *answering
 	name string
 }
 
 func (r *snapshotReader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
-	return r.snap.Get(ctx, r.name, key)
+	c := r.call
+	row, found, err := c.snap.Get(ctx, r.name, key)
+	if err != nil {
+		return nil, false, err
+	}
+	c.read += len(key) + len(row)
+	return row, found, c.memory.Expect(c.ctx, quota.DecodedCopies*c.read)
 }
 
 func (r *answering) state(name string) state.Reader {
 	if r.readers[name] == nil {
-		r.readers[name] = &snapshotReader{r.snap, name}
+		r.readers[name] = &snapshotReader{r, name}
 	}
 	return r.readers[name]
 }
