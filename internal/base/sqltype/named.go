@@ -15,6 +15,7 @@ const (
 // definition describes an enum or an opaque type. It is immutable.
 type definition struct {
 	name      string
+	base      string // the name without its schema
 	labels    []string
 	positions map[string]int // of the labels
 	encoded   string         // see encodeDefinition
@@ -29,6 +30,7 @@ func define(kind Kind, name string, labels []string) Type {
 	shared, ok := definitions.Load(encoded)
 	if !ok {
 		d := &definition{name: strings.Clone(name), positions: map[string]int{}, encoded: encoded}
+		d.base = withoutSchema(d.name)
 		for i, label := range labels {
 			label = strings.Clone(label) // so as not to keep the text of its file
 			d.labels = append(d.labels, label)

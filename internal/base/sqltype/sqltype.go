@@ -101,7 +101,12 @@ func Named(name string) (Type, bool) {
 }
 
 func (t Type) info() kindInfo {
-	if t.isNamed() {
+	switch {
+	case t.BaseName() == citextName:
+		return kindInfo{column: vec.String, category: "text", rank: -2}
+	case t.BaseName() == hstoreName:
+		return kindInfo{column: vec.String, category: hstoreName}
+	case t.isNamed():
 		return kindInfo{column: vec.String, category: t.definition.encoded}
 	}
 	return kinds[t.Kind]

@@ -99,7 +99,8 @@ func init() {
 	aggregate("count", (*aggregation).buildCount)
 	aggregate("sum", (*aggregation).buildSum, append(numbers, "interval")...)
 	aggregate("avg", (*aggregation).buildAverage, append(numbers, "interval")...)
-	ordered := append(numbers, "text", "date", "timestamp", "timestamptz", "interval", "any[]", "bpchar", "time", "anyenum")
+	ordered := append(numbers, "text", "date", "timestamp", "timestamptz", "interval", "any[]", "bpchar", "time", "anyenum",
+		extended("$citext"))
 	aggregate("min", func(a *aggregation) (Value, error) { return a.extreme(aggfunc.Min, a.Args[0]), nil }, ordered...)
 	aggregate("max", func(a *aggregation) (Value, error) { return a.extreme(aggfunc.Max, a.Args[0]), nil }, ordered...)
 	aggregate("any_value", func(a *aggregation) (Value, error) { return a.extreme(aggfunc.Min, a.Args[0]), nil }, "any", "any[]")
@@ -130,9 +131,12 @@ func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
 			return nil, err
 		}
 	}
-	for _, arg := range call.Args {
-		if err := CheckComparable(arg.Type); err != nil && call.Distinct {
-			return nil, err
+	if call.Distinct || call.Name == "min" || call.Name == "max" {
+		call.Args = slices.Clone(call.Args)
+		for i, arg := range call.Args {
+			if call.Args[i], err = l.Ordered(arg); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if call.Filter == nil {
@@ -232,7 +236,7 @@ func (a *aggregation) extreme(fn *aggfunc.Func, v Value) Value {
 		return unpackOne.typed("", t, a.part(fn, Bytea, entry).X)
 	}
 	switch {
-	case !t.IsKey() && t != Interval || t == Bool:
+	case !t.IsKey() && t != Interval || t == Bool || v.normal != nil:
 		return Value{X: packed(v.X, t), Type: t}
 	case v.Text != nil:
 		return varying(a.part(fn, t, v.X).X, packed(v.Text, Text))

@@ -153,6 +153,9 @@ func init() {
 			return Value{}, mistake(pgerror.UndefinedFunction, "write mode() WITHIN GROUP (ORDER BY x)",
 				"mode takes no argument")
 		}
+		if err := CheckComparable(a.Order[0].Type); err != nil {
+			return Value{}, err
+		}
 		return a.pick(mostFrequent), nil
 	})
 	aggregate("percentile_disc", func(a *aggregation) (Value, error) { return a.pick(discretePercentile), nil }, "float8")

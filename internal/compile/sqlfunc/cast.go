@@ -30,16 +30,23 @@ func needs(from, to Type) Coercion {
 	switch {
 	case coerces(from, to):
 		return Implicit
+	case from.Array && to.Array && isHstore(from.Elem()) && to.Elem().IsDocument():
+		return never
 	case from.Array && to.Array:
 		return needs(from.Elem(), to.Elem())
-	case from.Category() == to.Category(), to.IsString(), to.Is(Time) && hasTimeOfDay(from):
+	case from.Category() == to.Category(), to.IsString(), isCitext(to), to.Is(Time) && hasTimeOfDay(from):
 		return Assignment
 	case from.IsString(), from == Int4 && to == Bool, from == Bool && to == Int4,
 		from == JSONB && (to == Bool || to.IsNumber()):
 		return Explicit
+	case isCitext(from), isHstore(from) && to.IsDocument(), from.Is(Text.ArrayOf()) && isHstore(to):
+		return Explicit
 	}
 	return never
 }
+
+// IsAssignable reports whether a value of one type converts to a declared type without a cast.
+func IsAssignable(from, to Type) bool { return needs(from, to) <= Assignment }
 
 // Cast is Locale.Cast in the zero Locale.
 func Cast(v Value, to Type, how Coercion) (Value, error) {
@@ -82,6 +89,9 @@ func Cast(v Value, to Type, how Coercion) (Value, error) {
 
 // convert converts to a type without modifiers.
 func convert(v Value, to Type) Value {
+	if converted := convertExtension(v, to); !converted.Bad() {
+		return converted
+	}
 	from := v.Type
 	if to.Kind == Numeric.Kind && from.Elem().IsInt() {
 		to.Scale = 0
@@ -211,9 +221,9 @@ func castValue(v value.Value, from, to Type) (value.Value, error) {
 		return eachElement(v, func(e value.Value) (value.Value, error) { return castValue(e, from.Elem(), to.Elem()) })
 	case from.Is(Char) && to.Is(Text):
 		return value.StringOf(unpad(v.Str())), nil
-	case from.IsString():
+	case from.IsString(), isCitext(from):
 		return parseText(v.Str(), to)
-	case to.Is(Char):
+	case to.Is(Char), isCitext(to):
 		return castValue(v, from, Text)
 	case from == inet:
 		return value.StringOf(inetText(v.Str())), nil

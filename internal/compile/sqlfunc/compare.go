@@ -65,6 +65,9 @@ func compareValues(op string, l, r Value) *scalar.Expr {
 
 // Comparable converts the operands of a comparison as PostgreSQL does. Their Keys then have the same column type.
 func (l Locale) Comparable(op string, a, b Value) (_, _ Value, err error) {
+	if a.Type.IsExtension() || b.Type.IsExtension() {
+		return l.comparableExtensions(op, a, b)
+	}
 	t, conflict := CommonType(a.Type, b.Type)
 	mixesArrays := a.Type.Array && b.Type.Array
 	if l.Zone != "" && conflict < 0 && t.Kind == Timestamptz.Kind && !mixesArrays {
@@ -125,7 +128,7 @@ func In(x Value, constants []Value) *scalar.Expr {
 			list = append(list, k.Value.Value)
 		}
 	}
-	if len(list) < 2 || x.Type.IsFloat() || x.Type.Array { // scalar's In would miss NaN
+	if len(list) < 2 || isHstore(x.Type) || x.Type.IsFloat() || x.Type.Array { // scalar's In would miss NaN and invalid keys
 		var tests []*scalar.Expr
 		for _, c := range constants {
 			tests = append(tests, Compare("=", key, keyFor(c)))
@@ -206,6 +209,9 @@ func (l Locale) Quantified(op string, all bool, x, array Value) (Value, error) {
 // Key returns an expression whose values are equal and ordered, by value.Compare and by their key encoding, as those of v
 // are in SQL. It is null where v is.
 func Key(v Value) *scalar.Expr {
+	if v.normal != nil && !v.Bad() {
+		return Key(v.normalized())
+	}
 	if v.Bad() || v.Type.IsKey() {
 		return v.X
 	}
@@ -217,7 +223,7 @@ func Key(v Value) *scalar.Expr {
 
 // EqualityKey is Key for where the order does not matter. Only the keys of values of one Type can be compared.
 func EqualityKey(v Value) *scalar.Expr {
-	if v.Type.IsEqualityKey() {
+	if v.IsEqualityKey() {
 		return v.X
 	}
 	return Key(v)

@@ -31,11 +31,11 @@ var (
 	// localCast converts between timestamptz and text, or between arrays. Its parameter is the new type.
 	localCast = helper("local_cast(text,any) any!", generically(func(to Type) kernel {
 		return zoneKernel(func(zone *time.Location, args list) (value.Value, error) {
-			return eachTime(args[0], func(v value.Value) (value.Value, error) { return castIn(zone, v, to.Elem()) })
+			return valueOrElements(args[0], func(v value.Value) (value.Value, error) { return castIn(zone, v, to.Elem()) })
 		})
 	}))
 	localJSON = helper("local_json(text,any) any!", zoneKernel(func(zone *time.Location, args list) (value.Value, error) {
-		return eachTime(args[0], func(v value.Value) (value.Value, error) {
+		return valueOrElements(args[0], func(v value.Value) (value.Value, error) {
 			return value.StringOf(string(pgtext.AppendJSONTimestamptz(nil, stampOf(v.Instant()), zone))), nil
 		})
 	}))
@@ -161,8 +161,8 @@ func convertIn(zone, v Value, to Type) (Value, error) {
 	return Value{X: localCast.typed(via.Encode(), via, zone.X, v.X), Type: via}, nil
 }
 
-// eachTime applies f to a value, or to each element of an array.
-func eachTime(v value.Value, f func(value.Value) (value.Value, error)) (value.Value, error) {
+// valueOrElements applies f to a value, or to each element of an array.
+func valueOrElements(v value.Value, f func(value.Value) (value.Value, error)) (value.Value, error) {
 	if v.Kind() == value.List {
 		return eachElement(v, f)
 	}

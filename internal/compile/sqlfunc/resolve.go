@@ -41,7 +41,9 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 
 // concatenands converts a scalar of any type to text if the other operand of || is text.
 func (l Locale) concatenands(x, y Value) []Value {
-	joinsText := func(a, b Type) bool { return !b.Array && (a.IsString() || a == Unknown && b != JSONB && b != Bytea) }
+	joinsText := func(a, b Type) bool {
+		return !b.Array && (a.IsString() || isCitext(a) || a == Unknown && b != JSONB && b != Bytea)
+	}
 	if joinsText(x.Type, y.Type) || joinsText(y.Type, x.Type) {
 		return []Value{must(l.Cast(x, Text, Explicit)), must(l.Cast(y, Text, Explicit))}
 	}
@@ -49,11 +51,12 @@ func (l Locale) concatenands(x, y Value) []Value {
 }
 
 // comparingElements are the functions that compare the elements of arrays.
-var comparingElements = []string{"@>", "<@", "&&", "array_position", "array_remove", "min", "max"}
+var comparingElements = []string{"@>", "<@", "&&", "array_position", "array_remove", "min", "max", "width_bucket"}
 
 // resolve returns the overload for the arguments, the converted arguments, and the type that "any" stands for.
 func (l Locale) resolve(name string, overloads []*function, args []Value) (_ *function, _ []Value, element Type, err error) {
 	have := Types(args)
+	overloads = offered(name, overloads, have)
 	candidates := narrow(name, accepting(overloads, have), have)
 	if len(candidates) != 1 {
 		return nil, nil, element, unresolved(name, overloads, have, len(candidates) > 1)
@@ -137,14 +140,16 @@ func narrow(name string, all []*function, args []Type) []*function {
 	}
 	known := slices.DeleteFunc(slices.Clone(args), func(t Type) bool { return t == Unknown })
 	if isOperator(name) && len(args) == 2 && len(known) == 1 {
-		same := func(p Type) bool { return p.Is(known[0]) || p == generic.ArrayOf() && known[0].Array }
+		same := func(p Type) bool {
+			return p.Extension().Is(known[0].Extension()) || p == generic.ArrayOf() && known[0].Array
+		}
 		if i := slices.IndexFunc(all, func(f *function) bool { return same(f.param(0)) && same(f.param(1)) }); i >= 0 {
 			return all[i : i+1]
 		}
 	}
-	best(func(i int, p Type) bool { return p.Is(args[i]) })
+	best(func(i int, p Type) bool { return p.Extension().Is(args[i].Extension()) })
 	best(func(i int, p Type) bool {
-		return p.Is(args[i]) || p.IsPreferred() && p.Category() == args[i].Category()
+		return p.Extension().Is(args[i].Extension()) || p.IsPreferred() && p.Category() == args[i].Category()
 	})
 	for at, a := range args {
 		if a != Unknown || len(all) < 2 {

@@ -60,6 +60,15 @@ func init() {
 		matches.columns = func(text Value) []Value { return []Value{convert(text, Text.ArrayOf())} }
 	}
 
+	addSet(helper("generate_subscripts(any[],int4,bool) int4[]!", fn3(func(a list, dimension int64, reverse bool) (list, error) {
+		switch {
+		case dimension != 1:
+			return nil, nil
+		case reverse:
+			return intSeries(int64(len(a)), 1, -1)
+		}
+		return intSeries(1, int64(len(a)), 1)
+	})))
 	series := func(signature string, k kernel) {
 		f := helper("generate_series"+signature+"[]!", k)
 		f.size = unbounded

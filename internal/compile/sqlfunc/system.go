@@ -21,7 +21,7 @@ func init() {
 				return nil, nil
 			}
 			return intSeries(first, first+int64(len(a))-1, 1)
-		}))).system = true
+		})))
 	}
 	subscripts("any[]", 1)
 	subscripts(sqltype.Int2Vector.Encode(), 0)

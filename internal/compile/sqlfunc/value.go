@@ -24,6 +24,9 @@ type Value struct {
 	Inferred *Type
 	// Collated says that the query names a collation for the value, so that a database would order it by code point too.
 	Collated bool
+
+	// normal, if set, converts the value to what it is compared by: see Locale.Keyed.
+	normal *function
 }
 
 // Bad reports whether the value stands for a mistake. The zero Value does.
@@ -179,6 +182,9 @@ func FirstNotNull(all ...Value) Value {
 
 // Extreme is GREATEST or LEAST, for values of the same type but for modifiers.
 func Extreme(greatest bool, all ...Value) Value {
+	if all[0].normal != nil {
+		return keyedExtreme(greatest, all)
+	}
 	f := leastOf
 	if greatest {
 		f = greatestOf

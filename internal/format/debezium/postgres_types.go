@@ -109,21 +109,19 @@ func bitText(v value.Value, length int) (value.Value, error) {
 	return value.StringOf(string(text)), err
 }
 
-var hstoreEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-
 // hstoreText converts a JSON object. An hstore orders its keys as a jsonb does.
 func hstoreText(object string) (value.Value, error) {
 	j, err := pgtext.ParseJSON(object)
 	if err != nil {
 		return value.Value{}, err
 	}
-	var pairs []string
+	var pairs pgtext.Hstore
 	for key, v := range j.Members() {
-		text := "NULL"
-		if v != pgtext.JSONNull {
-			text = `"` + hstoreEscapes.Replace(v.Text()) + `"`
+		p := pgtext.Pair{Key: key, Null: v == pgtext.JSONNull}
+		if !p.Null {
+			p.Value = v.Text()
 		}
-		pairs = append(pairs, `"`+hstoreEscapes.Replace(key)+`"=>`+text)
+		pairs = append(pairs, p)
 	}
-	return value.StringOf(strings.Join(pairs, ", ")), nil
+	return value.StringOf(pairs.String()), nil
 }

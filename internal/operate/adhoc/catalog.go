@@ -37,6 +37,7 @@ type Catalog struct {
 	byName    map[string]*Table
 	outline   *plan.Outline     // nil unless the pipeline is in SQL
 	functions *scalar.Functions // the program's own; may be nil
+	routines  sqlexpr.Routines  // those of the file
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -101,6 +102,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	}
 	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
+		c.routines = declared.Routines
 		exists := func(name string) bool {
 			_, ok := snap.Schema(name)
 			return ok

@@ -61,7 +61,8 @@ func connect(t *testing.T) *server {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Conn().Close() }) // the database is removed next
-	if err := conn.Exec(t.Context(), "SET timezone = 'UTC'; SET jit = off; "+string(tables)).Close(); err != nil {
+	const setup = "SET timezone = 'UTC'; SET jit = off; CREATE EXTENSION citext; CREATE EXTENSION hstore; "
+	if err := conn.Exec(t.Context(), setup+string(tables)).Close(); err != nil {
 		t.Fatal(err)
 	}
 	s := &server{t: t, conn: conn, typeNames: map[string]string{}}

@@ -12,3 +12,7 @@ CREATE DOMAIN positive AS numeric(4,1) CHECK (VALUE > 0);
 CREATE DOMAIN share AS positive NOT NULL CHECK (VALUE <= 1);
 CREATE DOMAIN dropped AS integer CHECK (VALUE > 0) CHECK (VALUE > 5);
 ALTER DOMAIN dropped DROP CONSTRAINT dropped_check1;
+CREATE TABLE users (id int PRIMARY KEY, mail citext, props hstore);
+INSERT INTO users VALUES
+  (1, 'Ann@x', '"a"=>"1", "bb"=>NULL'), (2, 'ann@X', '"a"=>"1", "bb"=>NULL'), (3, 'Zoe@y', '"c"=>"x\"y"'), (4, 'bo@y', ''::hstore),
+  (5, NULL, NULL);

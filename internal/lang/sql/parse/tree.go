@@ -2,6 +2,7 @@ package parse
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
 )
@@ -44,6 +45,8 @@ func Names(list []*ast.Node) []string {
 // Equal reports whether two trees are the same but for their locations.
 func Equal(a, b *ast.Node) bool { return equal(reflect.ValueOf(a), reflect.ValueOf(b)) }
 
+var locationFields = []string{"Location", "ListStart", "ListEnd", "RexprListStart", "RexprListEnd"}
+
 func equal(a, b reflect.Value) bool {
 	switch a.Kind() {
 	case reflect.Interface, reflect.Pointer:
@@ -59,7 +62,7 @@ func equal(a, b reflect.Value) bool {
 		return same
 	case reflect.Struct:
 		for field, v := range a.Fields() {
-			if field.IsExported() && field.Name != "Location" && !equal(v, b.FieldByIndex(field.Index)) {
+			if field.IsExported() && !slices.Contains(locationFields, field.Name) && !equal(v, b.FieldByIndex(field.Index)) {
 				return false
 			}
 		}

@@ -33,6 +33,11 @@ type Scope interface {
 	Bound(n *ast.Node, v sqlfunc.Value) sqlfunc.Value
 }
 
+// GroupScope is a Scope that can recognize a key of GROUP BY without binding it.
+type GroupScope interface {
+	Grouped(n *ast.Node) (_ sqlfunc.Value, ok bool)
+}
+
 // Binder binds the expressions of a file. After a mistake it continues with a bad Value, which causes no further ones.
 type Binder struct {
 	File      *parse.File
@@ -54,13 +59,19 @@ type Binder struct {
 
 	// Types are those that the file declares. ColumnType adds to them, so it needs a map.
 	Types Types
+	// Routines are the functions that the file declares.
+	Routines Routines
 
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
 	nodes  map[*scalar.Expr]nodeInfo
 	guards []guard
 
-	checking     []*DeclaredType                // the domains whose constraints are being bound
+	invocations []*invocation // whose bodies are being bound, the outermost first
+	invoked     int           // see maxInvocations
+	called      []*Routine
+
+	checking     []*DeclaredType                // the types whose constraints or fields are being bound
 	arraysOfRows map[*ast.FuncCall]sqlfunc.Type // the calls of array_agg whose results become JSON, with its type
 
 	lacks       []string // see WithoutCorrections
@@ -261,6 +272,11 @@ func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 	if b.exhausted() { // which has been reported
 		return sqlfunc.Value{}
 	}
+	if groups, ok := s.(GroupScope); ok {
+		if key, ok := groups.Grouped(n); ok {
+			return key
+		}
+	}
 	b.checkCaseRules(n)
 	v := b.node(n, s)
 	if v.Bad() || b.exhausted() || !b.affordable(v, position(n)) {
@@ -360,12 +376,14 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 			"GROUPING is allowed only in the results, HAVING and ORDER BY of a query with GROUP BY")
 	case *ast.Node_RowExpr:
 		return b.Errorf(pgerror.FeatureNotSupported, position(n), "use separate columns, or to_jsonb",
-			"a row is supported only in a comparison, or to be converted to JSON")
+			"a row is supported only in a comparison, or to be converted to JSON or to a composite type")
 	case *ast.Node_ParamRef:
 		return b.parameter(x.ParamRef)
 	case *ast.Node_NamedArgExpr:
 		return b.Errorf(pgerror.FeatureNotSupported, position(n), "give the arguments in order",
-			"named arguments are supported only in make_interval")
+			"named arguments are supported only in make_interval and in declared functions")
+	case *ast.Node_XmlExpr, *ast.Node_XmlSerialize:
+		return b.refuse(xmlFeature, "this expression", position(n))
 	}
 	return b.Errorf(pgerror.FeatureNotSupported, position(n), "for JSON, use the operators and functions of jsonb",
 		"this kind of expression is not supported")

@@ -18,6 +18,9 @@ import (
 
 // FuncName returns the name of the function that is called.
 func FuncName(call *ast.FuncCall) string {
+	if name, _ := lastName(call.Funcname); isInOwnSchema(call) && sqlfunc.InExtension(name) {
+		return name
+	}
 	return strings.TrimPrefix(unqualified(call.Funcname), "information_schema.")
 }
 
@@ -45,7 +48,8 @@ func (b *Binder) hasGoFunction(name string) bool {
 	}
 	_, isType := sqltype.Named(name)
 	isBuiltin := isType || sqlfunc.Exists(name) || sqlfunc.IsAggregate(name) || sqlfunc.IsSetReturning(name)
-	return !isBuiltin || !b.prefersBuiltins()
+	isRecent := sqlfunc.OnlyInExtension(name) || name == "width_bucket" // a program may have supplied it
+	return !isBuiltin || isRecent || !b.prefersBuiltins()
 }
 
 // IsAggregate reports whether a name refers to an aggregate.
@@ -56,11 +60,51 @@ func (b *Binder) IsSetReturning(name string) bool {
 	return sqlfunc.IsSetReturning(name) && !b.MeansGo(name)
 }
 
+// CallsAggregate reports whether a call is of a built-in aggregate.
+func (b *Binder) CallsAggregate(call *ast.FuncCall) bool {
+	return b.IsAggregate(FuncName(call)) && !b.CallsRoutine(call)
+}
+
+// CallsSet reports whether a call is of a built-in set-returning function.
+func (b *Binder) CallsSet(call *ast.FuncCall) bool {
+	return b.IsSetReturning(FuncName(call)) && !b.CallsRoutine(call)
+}
+
+// Calls lists the calls in an expression, without those in its subqueries. A call precedes its arguments.
+func Calls(expression *ast.Node) (all []*ast.FuncCall) {
+	parse.Walk(expression, func(n *ast.Node) bool {
+		if link := n.GetSubLink(); link != nil {
+			all = append(all, Calls(link.Testexpr)...)
+			return false
+		}
+		if call := n.GetFuncCall(); call != nil {
+			all = append(all, call)
+		}
+		return true
+	})
+	return all
+}
+
+// HasCall reports whether f is true for one of the Calls of an expression.
+func HasCall(expression *ast.Node, f func(*ast.FuncCall) bool) bool {
+	return slices.ContainsFunc(Calls(expression), f)
+}
+
+// isSpecial reports whether the binder itself provides the function of a name.
+func isSpecial(name string) bool {
+	_, makesRecords := RecordFunctionNamed(name)
+	_, isVolatile := volatileFunctions[name]
+	others := []string{"make_interval", "current_setting", "tumble", "hop"}
+	return makesRecords || isVolatile || slices.Contains(slices.Concat(others, clocks, strings.Fields(windowFunctions)), name)
+}
+
 func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := n.GetFuncCall()
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.hasGoFunction(name); {
-	case b.lacksSchema(call.Funcname):
+	case b.CallsRoutine(call):
+		return b.routineCall(call, s)
+	case b.lacksSchema(call.Funcname) && !sqlfunc.InExtension(name):
 		return b.Errorf(pgerror.InvalidSchemaName, at, "", "there is no schema %s", parse.Names(call.Funcname)[0])
 	case call.Over != nil:
 		return spelledAs(s.Window(call), spellCall(call)+" OVER (…)")
@@ -108,6 +152,9 @@ var clocks = []string{"now", "transaction_timestamp", "statement_timestamp"}
 
 // Call applies a built-in function or an operator.
 func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value {
+	if name == "current_setting" && (b.Extension == nil || b.View != "") {
+		return b.currentSetting(at, args)
+	}
 	if v, ok := b.extendedCall(name, at, args); ok {
 		return v
 	}
@@ -123,12 +170,16 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	case isType && len(args) == 1:
 		return b.Cast(args[0], t, sqlfunc.Explicit, at)
 	case !sqlfunc.Exists(name):
-		return b.unknownFunction(name, at)
+		return b.unknownFunction(name, at, args...)
 	case anyBad(args...):
 		return sqlfunc.Value{}
 	}
 	b.noteOperator(name, args...)
-	return b.at(at)(b.Locale.Call(name, args...))
+	v, err := b.Locale.Call(name, args...)
+	if err != nil && !sqlfunc.IsComparison(name) && b.refusesFeature(name, at, args...) {
+		return sqlfunc.Value{}
+	}
+	return b.at(at)(v, err)
 }
 
 // goFunction calls one of the program's functions. It gets intervals and jsonb as text.
@@ -276,7 +327,10 @@ var alternatives = [][2]string{
 	{"|/", "write sqrt(x)"},
 }
 
-func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
+func (b *Binder) unknownFunction(name string, at int, args ...sqlfunc.Value) sqlfunc.Value {
+	if b.refusesFeature(name, at, args...) {
+		return sqlfunc.Value{}
+	}
 	if _, ok := RecordFunctionNamed(name); ok {
 		return b.Errorf(pgerror.FeatureNotSupported, at, "call it in FROM",
 			"%s returns several columns, which is not allowed here", name)
@@ -287,7 +341,7 @@ func (b *Binder) unknownFunction(name string, at int) sqlfunc.Value {
 			all = append(all, own)
 		}
 	}
-	hint := SuggestSpelled(name, all, AsIs)
+	hint := SuggestSpelled(name, slices.Concat(all, b.Routines.names()), AsIs)
 	for _, a := range alternatives {
 		if slices.Contains(strings.Fields(a[0]), name) {
 			hint = a[1]

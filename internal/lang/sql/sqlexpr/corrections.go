@@ -7,6 +7,8 @@ import "slices"
 
 // The corrections, by their names in docs/internals/format.md.
 const (
+	// CompositeFields makes JSON and IS NULL see the fields of a composite value, and not only its text.
+	CompositeFields = "composite-fields"
 	// FloatOverflow makes a sum, mean or variance of finite floats fail if it overflows.
 	FloatOverflow = "float-overflow"
 	// GroupingAliases makes equal results of a SELECT separate keys of its grouping sets.
@@ -17,11 +19,13 @@ const (
 	JSONBZero = "jsonb-zero"
 	// NumericScale makes a view store the scale of a number that has one of several declared scales.
 	NumericScale = "numeric-scale"
+	// Overloads lets a declared function, or || of hstore, take a call that fits it better than a built-in one.
+	Overloads = "overloads"
 )
 
 // CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
 var CorrectionsByRelease = [][]string{
-	{NumericScale},
+	{CompositeFields, NumericScale, Overloads},
 	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},
 }
 
@@ -41,5 +45,5 @@ func (b *Binder) Corrections() []string { return slices.Sorted(slices.Values(b.c
 
 // WithoutCorrections returns a new Binder for the same file that does not apply the named corrections.
 func (b *Binder) WithoutCorrections(names []string) *Binder {
-	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, lacks: names}
+	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, Routines: b.Routines, lacks: names}
 }

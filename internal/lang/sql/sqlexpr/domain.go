@@ -25,12 +25,19 @@ func (b *Binder) asDeclared(v sqlfunc.Value, n *ast.TypeName, s Scope) sqlfunc.V
 		return b.Errorf(pgerror.FeatureNotSupported, int(n.Location), "cast to "+v.Type.String(),
 			"a cast to an array of a domain that has constraints is not supported")
 	}
-	if declared == nil || declared.origin == nil {
+	if declared == nil {
+		return v
+	}
+	return b.inDomainFrom(declared.origin, v, declared, int(n.Location), s)
+}
+
+// inDomainFrom is inDomain for a domain of any file. Mistakes in another file are reported at the given offset.
+func (b *Binder) inDomainFrom(from *origin, v sqlfunc.Value, declared *DeclaredType, at int, s Scope) sqlfunc.Value {
+	if from == nil {
 		return b.inDomain(v, declared, s)
 	}
-	from := declared.origin
 	b.Within(from.file, from.locale, from.types, func() { v = b.inDomain(v, declared, s) }, func(m *parse.Error) {
-		m.Offset, m.Msg, m.Cause = int(n.Location), "in a constraint of the domain: "+m.Msg, nil
+		m.Offset, m.Msg, m.Cause = at, "in a constraint of the domain: "+m.Msg, nil
 	})
 	return v
 }

@@ -73,6 +73,9 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 	if array := c.Arg.GetAArrayExpr(); array != nil && ok && t.Array {
 		return b.asDeclared(b.typedArray(array, t, s), c.TypeName, s)
 	}
+	if ok && b.composite(t) != nil {
+		return b.asDeclared(b.rowAs(c.Arg, t, s), c.TypeName, s)
+	}
 	v := b.bind(c.Arg, s)
 	if !ok {
 		return sqlfunc.Value{}
@@ -113,22 +116,14 @@ func (b *Binder) typedArray(a *ast.A_ArrayExpr, t sqlfunc.Type, s Scope) sqlfunc
 
 func (b *Binder) subscripts(n *ast.A_Indirection, at int, s Scope) sqlfunc.Value {
 	v := b.bind(n.Arg, s)
-	if v.Type.Array && len(n.Indirection) > 1 {
+	if v.Type.Array && len(n.Indirection) > 1 && n.Indirection[1].GetAIndices() != nil {
 		return b.at(at)(v, pgtext.ErrDimensions)
 	}
 	for _, step := range n.Indirection {
 		index := step.GetAIndices()
-		if field := sqlfunc.Field(v, step.GetString_().GetSval()); !field.Bad() {
-			v = field
-			continue
-		}
 		if index == nil {
-			code := pgerror.FeatureNotSupported
-			if !v.Bad() && !v.Type.IsOpaque() {
-				code = pgerror.WrongObjectType
-			}
-			return b.Errorf(code, at, "read a member of jsonb with -> or ->>",
-				"composite types are not supported")
+			v = b.field(v, step.GetString_().GetSval(), at)
+			continue
 		}
 		var bounds [2]sqlfunc.Value
 		for i, bound := range []*ast.Node{index.Lidx, index.Uidx} {

@@ -53,6 +53,8 @@ func columnName(n *ast.Node) (name string, strong bool) {
 		return "least", true
 	case *ast.Node_CoalesceExpr:
 		return "coalesce", true
+	case *ast.Node_RowExpr:
+		return "row", true
 	case *ast.Node_AArrayExpr:
 		return "array", true
 	case *ast.Node_GroupingFunc:

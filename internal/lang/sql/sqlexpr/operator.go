@@ -61,11 +61,12 @@ func (b *Binder) operation(e *ast.A_Expr, s Scope) sqlfunc.Value {
 	}
 	switch {
 	case e.Lexpr == nil:
-		return b.Call(op, at, b.bind(e.Rexpr, s))
+		v := b.bind(e.Rexpr, s)
+		return b.Call(extensionOperator(op, v), at, v)
 	case sqlfunc.IsComparison(op):
 		return b.compare(op, b.operand(e.Lexpr, s), b.operand(e.Rexpr, s), at)
 	}
-	return b.Call(op, at, b.bind(e.Lexpr, s), b.bind(e.Rexpr, s))
+	return b.binary(op, b.bind(e.Lexpr, s), b.bind(e.Rexpr, s), at)
 }
 
 func (b *Binder) sameLength(l, r operand, at int) bool {
@@ -185,6 +186,8 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 
 // inList tests x against constants and parameters that have its type.
 func (b *Binder) inList(x sqlfunc.Value, list []sqlfunc.Value, at int) sqlfunc.Value {
+	x = b.Locale.Keyed(x)
+	list = b.keyed(list)
 	if slices.ContainsFunc(list, isOfParameters) {
 		return b.at(at)(sqlfunc.InParameters(x, list))
 	}
@@ -213,6 +216,10 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 		return b.Errorf(pgerror.WrongObjectType, at, "write x IN (a, b), or ANY (ARRAY[a, b])",
 			"ANY and ALL need an array or a subquery, not %s", array.Type)
 	}
+	op = extensionOperator(op, x, array)
+	if !sqlfunc.Exists(op) {
+		return b.unknownFunction(op, at, x, array)
+	}
 	b.noteOperator(op, x, array)
 	return b.at(at)(b.Locale.Quantified(op, all, x, array))
 }
@@ -233,6 +240,9 @@ func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {
 func (b *Binder) nullTest(e *ast.NullTest, s Scope) sqlfunc.Value {
 	all := b.operand(e.Arg, s)
 	for i, v := range all {
+		if len(all) == 1 && !v.Type.Array && b.hasFields(v) {
+			return sqlfunc.AllFields(v, e.Nulltesttype == ast.NullTestType_IS_NULL)
+		}
 		if !v.Bad() {
 			all[i] = negateIf(e.Nulltesttype == ast.NullTestType_IS_NOT_NULL, sqlfunc.Value{X: sqlfunc.IsNull(v.X), Type: sqlfunc.Bool})
 		}
@@ -300,7 +310,7 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 	}
 	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value {
 		b.NoteOrder(all...)
-		return b.Ordered(sqlfunc.Extreme(word == "GREATEST", all...), int(e.Location))
+		return b.Ordered(sqlfunc.Extreme(word == "GREATEST", b.keyed(all)...), int(e.Location))
 	})
 }
 

@@ -95,7 +95,11 @@ const maxParameters = math.MaxUint16
 
 func (b *Binder) parameter(ref *ast.ParamRef) sqlfunc.Value {
 	p, n, at := b.Parameters, int(ref.Number), int(ref.Location)
-	switch {
+	switch in := b.current(); {
+	case in != nil && n >= 1 && n <= len(in.args):
+		return in.args[n-1]
+	case in != nil:
+		return b.Errorf(pgerror.UndefinedParameter, at, "", "%s has no parameter $%d", in.name, n)
 	case p == nil:
 		return b.Errorf(pgerror.UndefinedParameter, at, "write the value", "parameters are not supported")
 	case n < 1, n > maxParameters, !p.generic && n > len(p.constants):

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// There is no type of rows. A whole row can be an argument of the functions that build JSON, and becomes JSON at once.
+// A whole row has no type. It can be an argument of the functions that build JSON, and becomes JSON at once.
 
 // Row is the row of a table or a subquery in FROM.
 type Row struct {
@@ -57,9 +57,11 @@ func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, ha
 		}
 		if row, ok := b.row(n, t, s); ok {
 			all, hasRow = append(all, b.rowJSON(row, t, false, position(n))), true
-		} else {
-			all = append(all, b.bind(n, s))
+			continue
 		}
+		v := b.bind(n, s)
+		hasRow = hasRow || b.hasFields(v)
+		all = append(all, b.withObjects(v, t, position(n)))
 	}
 	return all, hasRow
 }
@@ -68,6 +70,11 @@ func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, ha
 func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 	if rows, hasRows := s.(RowScope); hasRows && n.GetColumnRef() != nil {
 		return rows.Row(n.GetColumnRef())
+	}
+	if cast := n.GetTypeCast(); cast.GetArg().GetRowExpr() != nil && cast.TypeName.ArrayBounds == nil {
+		if _, d := b.FindType(cast.TypeName.Names); d != nil && !d.isConstrained() { // this spares the way through its text
+			return b.typedRow(cast.Arg, d.Type, s)
+		}
 	}
 	for _, arg := range n.GetRowExpr().GetArgs() {
 		fields := arg.GetColumnRef().GetFields()
@@ -89,7 +96,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 func (b *Binder) rowJSON(row Row, t sqlfunc.Type, breaks bool, at int) sqlfunc.Value {
 	members := make([]sqlfunc.Value, len(row.Values))
 	for i, v := range row.Values {
-		members[i] = b.Call("to_"+t.Name(), at, v)
+		members[i] = b.Call("to_"+t.Name(), at, b.withObjects(v, t, at))
 	}
 	if anyBad(members...) {
 		return sqlfunc.Value{}
@@ -109,7 +116,12 @@ func (b *Binder) rowToJSON(call *ast.FuncCall, s Scope) sqlfunc.Value {
 		row, ok = b.row(call.Args[0], sqlfunc.JSON, s)
 	}
 	if !ok {
-		return b.Call("row_to_json", at, b.bindAll(call.Args, s)...) // which says what is wrong
+		args := b.bindAll(call.Args, s)
+		if len(args) == 0 || len(args) > 2 || args[0].Bad() || b.composite(args[0].Type) == nil {
+			return b.Call("row_to_json", at, args...) // which says what is wrong
+		}
+		row = b.fields(args[0], at)
+		row.Present = sqlfunc.HasFields(args[0])
 	}
 	plain := b.rowJSON(row, sqlfunc.JSON, false, at)
 	if len(call.Args) == 1 {

@@ -28,6 +28,8 @@ type DeclaredType struct {
 	Checks  []*ast.Constraint
 	Base    *DeclaredType
 
+	Fields []Field // of a composite type
+
 	origin *origin // nil if it is declared in the file that is being bound
 }
 
@@ -121,11 +123,15 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name, at := unqualified(n.Names), int(n.Location)
 	t, ok := sqltype.BuiltIn(name)
 	system, isSystem := b.extendedType(name)
-	switch _, declared := b.FindType(n.Names); {
+	switch full, declared := b.FindType(n.Names); {
 	case isSystem:
 		t = system
 	case declared != nil:
 		t = declared.Type
+	case full.Name == sqltype.Citext.Name(), full.Name == sqltype.Hstore.Name():
+		t = sqltype.Opaque(full.String())
+	case !ok && b.refusesFeature(name, at):
+		return t, false
 	case replacements[name] != "":
 		b.Errorf(pgerror.FeatureNotSupported, at, "use "+replacements[name], "the type %s is not supported", name)
 		return t, false
@@ -191,7 +197,7 @@ func modifiers(n *ast.TypeName) (all []int) {
 
 // Ordered returns a value that is compared, sorted or grouped by. It reports one whose type does not allow that.
 func (b *Binder) Ordered(v sqlfunc.Value, at int) sqlfunc.Value {
-	return b.at(at)(v, sqlfunc.CheckComparable(v.Type))
+	return b.at(at)(b.Locale.Ordered(v))
 }
 
 // codeOfModifier returns the SQLSTATE for the modifiers of a type that have been refused.

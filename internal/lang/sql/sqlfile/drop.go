@@ -49,6 +49,7 @@ func (r *reader) noteQuery(name *ast.RangeVar, query *ast.Node) *sqlquery.Relati
 		rel = &sqlquery.Relation{Name: r.stateName(name)}
 		r.catalog = append(r.catalog, rel)
 	}
+	r.noteCalls(rel, query)
 	l := lifetime{statements: r.lifetimes[rel].statements}
 	parse.Walk(query, func(n *ast.Node) bool {
 		if v := n.GetRangeVar(); v != nil {

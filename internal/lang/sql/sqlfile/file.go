@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -41,6 +42,8 @@ type File struct {
 	// Skipped counts the statements that have no meaning for a pipeline, by kind.
 	Skipped  map[string]int
 	Warnings []string
+
+	called []*ast.CreateFunctionStmt // the functions that queries call
 }
 
 // Definition locates the query of a view or a sink.
@@ -77,6 +80,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
 		plainViews: map[string][]sqlquery.Column{}, types: sqlexpr.Types{},
 		lifetimes: map[*sqlquery.Relation]lifetime{}, done: map[*ast.Node]bool{},
+		routines: sqlexpr.Routines{}, callers: map[relname.Name][]caller{},
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.readLocale()
@@ -96,6 +100,8 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	}
 	r.Errors = append(r.Errors, r.binder.Errors()...)
 	r.Declarations = sqlquery.Declarations{File: parsed, Locale: r.Locale, Types: r.types, Relations: r.catalog, Results: r.plainViews}
+	r.Declarations.Routines = r.routines
+	r.countCalled()
 	return r.File
 }
 
@@ -114,10 +120,13 @@ type reader struct {
 	at         int  // the offset of the current statement of the first pass
 	incomplete bool // a statement did not parse
 	isDump     bool // the file is a dump or a migration: see isForDatabase
+
+	routines sqlexpr.Routines
+	callers  map[relname.Name][]caller // as the first pass sees them
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
-	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale, Types: r.types}
+	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale, Types: r.types, Routines: r.routines}
 }
 
 func (r *reader) warnf(format string, args ...any) {
@@ -129,6 +138,7 @@ func (r *reader) errorf(at int, hint, format string, args ...any) {
 }
 
 func (r *reader) firstPass(n *ast.Node) {
+	r.functionStatement(n)
 	r.done[n] = r.definition(n)
 	r.noteStatement(n)
 }
@@ -283,6 +293,11 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	if q != nil {
 		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads}
 	}
+	for _, f := range b.Called() {
+		if !slices.Contains(r.called, f.Statement) {
+			r.called = append(r.called, f.Statement)
+		}
+	}
 	for _, e := range b.Errors() {
 		// The statement that did not parse may be the one that declares the table.
 		if !r.incomplete || !errors.Is(e.Cause, sqlquery.ErrNoRelation) {
@@ -294,7 +309,8 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 
 // bindForKeys sets the ForKeys of a sink whose query has been bound.
 func (r *reader) bindForKeys(q *Query, rel *sqlquery.Relation) {
-	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, func(c sqlquery.Column) bool { return !c.Type.IsEqualityKey() }) {
+	hasOtherKey := func(c sqlquery.Column) bool { return !c.Type.IsEqualityKey() || c.Type.IsExtension() }
+	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, hasOtherKey) {
 		q.ForKeys = sqlquery.BindForKeys(r.newBinder(), r.catalog, rel)
 	}
 }

@@ -64,7 +64,14 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 		if c.Position < 0 {
 			return
 		}
-		if column := columns.Columns[c.Position]; sqlfunc.CheckComparable(column.Type) != nil {
+		column := columns.Columns[c.Position]
+		if column.Type.IsExtension() {
+			line, _ := r.Position(at)
+			r.warnf("the index in line %d is left out, because it has a column of type %s; queries read %s without it",
+				line, column.Type, view.Name)
+			return
+		}
+		if sqlfunc.CheckComparable(column.Type) != nil {
 			r.errorf(at, "cast it to text in the view", "column %s cannot be indexed, because values of type %s have no order",
 				column.Name, column.Type)
 		}

@@ -12,9 +12,11 @@ import (
 
 const searchPath = "search_path"
 
-// setSearchPath applies SET search_path. The schema public always stays in the path.
-func (r *reader) setSearchPath(s *ast.VariableSetStmt) {
-	var path []string
+// setSearchPath applies SET search_path.
+func (r *reader) setSearchPath(s *ast.VariableSetStmt) { r.binder.SearchPath = searchPathOf(s) }
+
+// searchPathOf returns the path that a SET gives. The schema public always stays in it.
+func searchPathOf(s *ast.VariableSetStmt) (path []string) {
 	for _, n := range s.Args {
 		schema := n.GetAConst().GetSval().GetSval()
 		if !slices.Contains([]string{"", "$user", "pg_catalog", "pg_temp"}, schema) {
@@ -24,7 +26,7 @@ func (r *reader) setSearchPath(s *ast.VariableSetStmt) {
 	if path != nil && !slices.Contains(path, relname.Public) {
 		path = append(path, relname.Public)
 	}
-	r.binder.SearchPath = path
+	return path
 }
 
 // inSchema calls each for the statements inside a CREATE SCHEMA, with that schema first in the search path.

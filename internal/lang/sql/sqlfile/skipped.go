@@ -15,6 +15,7 @@ import (
 const (
 	skippedConstraints  = "constraints and defaults"
 	skippedData         = "data"
+	skippedFunctions    = "functions, triggers and rules"
 	skippedIndexes      = "indexes on tables"
 	skippedOther        = "other definitions"
 	skippedOwners       = "owners"
@@ -78,7 +79,7 @@ func skippedKind(n *ast.Node) string {
 		return "comments"
 	case *ast.Node_CreateFunctionStmt, *ast.Node_AlterFunctionStmt, *ast.Node_DoStmt, *ast.Node_RuleStmt,
 		*ast.Node_CreateTrigStmt, *ast.Node_CreateEventTrigStmt, *ast.Node_AlterEventTrigStmt:
-		return "functions, triggers and rules"
+		return skippedFunctions
 	case *ast.Node_AlterDomainStmt: // which the first pass has applied, if it matters
 		return skippedConstraints
 	case *ast.Node_ConstraintsSetStmt:

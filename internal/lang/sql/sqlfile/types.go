@@ -26,12 +26,15 @@ func (r *reader) typeStatement(n *ast.Node) (done bool) {
 	case *ast.Node_CreateDomainStmt:
 		r.createDomain(s.CreateDomainStmt)
 	case *ast.Node_CompositeTypeStmt:
-		name := r.newName(s.CompositeTypeStmt.Typevar.Schemaname, s.CompositeTypeStmt.Typevar.Relname)
-		r.declareType(name, &sqlexpr.DeclaredType{Type: sqltype.Opaque(name.String())})
+		r.createComposite(s.CompositeTypeStmt)
+	case *ast.Node_AlterTableStmt:
+		r.alterComposite(s.AlterTableStmt)
+		return false
 	case *ast.Node_CreateRangeStmt:
 		name := r.newTypeName(s.CreateRangeStmt.TypeName)
 		r.declareType(name, &sqlexpr.DeclaredType{Type: sqltype.Opaque(name.String())})
 	case *ast.Node_RenameStmt:
+		r.renameField(s.RenameStmt)
 		return isType(s.RenameStmt.RenameType) && r.moveType(s.RenameStmt.Object, "", s.RenameStmt.Newname)
 	case *ast.Node_AlterObjectSchemaStmt:
 		move := s.AlterObjectSchemaStmt
@@ -106,6 +109,9 @@ func (r *reader) alterEnum(s *ast.AlterEnumStmt) {
 func (r *reader) redefine(old, changed sqltype.Type) {
 	for _, d := range r.types { // order: each is changed by itself
 		d.Type = d.Type.Redefined(old, changed)
+		for i, f := range d.Fields {
+			d.Fields[i].Type = f.Type.Redefined(old, changed)
+		}
 	}
 	for _, rel := range r.catalog {
 		for i := range rel.Columns {

@@ -58,7 +58,7 @@ func TypesOf(catalog []*Relation, declared sqlexpr.Types) sqlexpr.Types {
 		}
 	}
 	for name, t := range declared { // order: each has its own entry
-		if all[name] == nil {
+		if all[name] == nil || all[name].Type == t.Type {
 			all[name] = t
 		}
 	}

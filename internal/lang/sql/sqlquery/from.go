@@ -288,13 +288,15 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	r := relation{}
 	record, makesRecords := sqlexpr.RecordFunctionNamed(name)
 	switch {
+	case k.CallsRoutine(call) && len(f.Functions) == 1 && f.Coldeflist == nil:
+		r = s.routineRows(call, f.Ordinality)
 	case makesRecords && !k.MeansGo(name) && call != nil && len(f.Functions) == 1 && !f.Ordinality:
 		r = s.records(record, call, f.Coldeflist)
-	case len(f.Functions) == 1 && name == "unnest" && len(call.GetArgs()) > 1 && k.outermost.AdHoc != nil:
+	case len(f.Functions) == 1 && name == "unnest" && len(call.GetArgs()) > 1:
 		r = s.unnestSeveral(call, f.Ordinality)
-	case len(f.Functions) > 1 || len(f.Coldeflist) > 0 || name == "unnest" && len(call.GetArgs()) > 1:
+	case len(f.Functions) > 1 || len(f.Coldeflist) > 0:
 		k.Errorf(pgerror.FeatureNotSupported, at, "call each WITH ORDINALITY, and join them on it",
-			"ROWS FROM, unnest of several arrays and column definitions are not supported")
+			"ROWS FROM and column definitions are not supported")
 	case call != nil && (name == "tumble" || name == "hop") && !f.Ordinality:
 		r.columns = s.timeWindows(call, name)
 	case call != nil && k.IsSetReturning(name):
@@ -321,25 +323,22 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 // unnest adds the step that makes the rows of a set-returning function. It returns their columns, which are nil after a
 // mistake, and the one that numbers them.
 func (s *scope) unnest(call *ast.FuncCall) (all []column, position algebra.Column) {
-	set, element, position := s.elements(call)
+	set := s.SetReturning(call, s)
+	position = s.ids.New("ordinality", types.Int.Type)
 	if set == nil {
 		return nil, position
 	}
-	for i, v := range set.Columns(element) {
+	for i, v := range set.Columns(s.elementOf(set, position)) {
 		all = append(all, column{v, set.Names[i], int(call.Location)})
 	}
 	return all, position
 }
 
-// elements is unnest for a caller that takes the elements apart itself. The set is nil after a mistake.
-func (s *scope) elements(call *ast.FuncCall) (set *sqlfunc.Set, element *expr, position algebra.Column) {
-	set, position = s.SetReturning(call, s), s.ids.New("ordinality", types.Int.Type)
-	if set == nil || s.groups != nil && !s.groups.check(set.List.Columns()) {
-		return nil, nil, position
-	}
+// elementOf adds the step that makes a row for each element of a set, and returns the element.
+func (s *scope) elementOf(set *sqlfunc.Set, position algebra.Column) *expr {
 	into := s.ids.New("element", types.Of(set.List.Type.Elem).Type)
 	s.steps.add(&algebra.Node{Op: algebra.Unnest, Exprs: []*expr{set.List}, Into: []algebra.Column{into, position}})
-	return set, into.Ref(), position
+	return into.Ref()
 }
 
 // timeWindows binds tumble(time, size) or hop(time, slide, size). It returns nil after a mistake.

@@ -19,10 +19,11 @@ import (
 // grouping collects the keys and the aggregate functions of a query, and then builds its aggregate.
 type grouping struct {
 	*binder
-	input *algebra.Node
-	rows  *scope // binds expressions over the input
-	keys  []*groupKey
-	calls calls
+	input   *algebra.Node
+	rows    *scope // binds expressions over the input
+	keys    []*groupKey
+	written []writtenKey
+	calls   calls
 	// listOrder is for the aggregates that list their rows.
 	listOrder []sqlfunc.SortKey
 
@@ -42,6 +43,7 @@ type groupKey struct {
 	input  algebra.ID     // the column of the input that is equal where the value is
 	column algebra.Column // of the aggregate
 	result sqlfunc.Value  // over the groups
+	reads  []algebra.ID   // what value and its subqueries read
 	at     int            // the offset of its first mention
 	// hidden is set if an earlier result of the SELECT is a key with the same value. Expressions then read that one.
 	hidden bool
@@ -94,15 +96,17 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 		g.set = k.ids.New("grouping_set", types.Int.Type)
 		g.twins = g.findTwins(targets)
 	}
-	if k.AdHoc {
-		g.rows.sets = new([]sortKey)
-	}
+	g.rows.sets = new(setCalls)
+	g.bindSets(slices.Concat(sets...), targets)
 	mentions := map[*ast.Node]mention{}
 	for _, set := range sets {
 		var keys []*groupKey
 		for _, n := range set {
 			if _, isBound := mentions[n]; !isBound {
 				key, expression := g.bindKey(n, targets)
+				if !k.isOverOneRow(expression) {
+					g.written = append(g.written, writtenKey{key, expression})
+				}
 				at := k.offset(n)
 				k.Ordered(key.value, at)
 				key.at = min(cmp.Or(key.at, at), at)
@@ -179,17 +183,25 @@ func crossSets(a, b [][]*ast.Node) (all [][]*ast.Node) {
 	return all
 }
 
-// bindKey binds an expression of GROUP BY. A name means a column of the input before it means a result. It also
-// returns the expression that n stands for, which is that of a result if n is its name or number.
-func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, expression *ast.Node) {
+// resultOfKey is block.position for GROUP BY, where a name means a column of the input before it means a result.
+func (g *grouping) resultOfKey(n *ast.Node, targets []*target) (index int, ok bool) {
+	if path := parse.Names(n.GetColumnRef().GetFields()); len(path) == 1 && len(called(g.rows.names.columns, path[0])) > 0 {
+		return -1, true
+	}
 	var results []column
 	for _, t := range targets {
 		results = append(results, t.column)
 	}
-	i, ok := -1, true
-	if path := parse.Names(n.GetColumnRef().GetFields()); len(path) != 1 || len(called(g.rows.names.columns, path[0])) == 0 {
-		i, ok = g.rows.position(n, results, g.rows.names.unknown, "GROUP BY")
+	return g.rows.position(n, results, g.rows.names.unknown, "GROUP BY")
+}
+
+// bindKey binds an expression of GROUP BY. It also returns the expression that n stands for, which is that of a result
+// if n is its name or number.
+func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, expression *ast.Node) {
+	if k := g.writtenAs(n); k != nil && g.set.ID != 0 {
+		return k, n
 	}
+	i, ok := g.resultOfKey(n, targets)
 	if !ok {
 		return g.key(sqlfunc.Value{}, ""), n
 	}
@@ -197,7 +209,7 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, express
 		expression = targets[i].node
 	} else {
 		expression = n
-		v := g.rows.value(n)
+		v := g.Locale.Keyed(g.rows.value(n))
 		i = slices.IndexFunc(targets, func(t *target) bool { return same(g.twins[t], v) })
 		if i < 0 || !g.Corrects(sqlexpr.GroupingAliases) {
 			return g.key(v, sqlexpr.ColumnName(n)), n
@@ -207,9 +219,9 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, express
 	switch twin := g.twins[t]; {
 	case t.key != nil:
 	case !twin.Bad() && g.Corrects(sqlexpr.GroupingAliases):
-		t.key = g.newKey(twin, t.name)
+		t.key = g.newKey(g.Locale.Keyed(twin), t.name)
 	default:
-		t.key = g.key(g.typed(t.bind(g.rows), t.at), t.name)
+		t.key = g.key(g.Locale.Keyed(g.typed(t.bind(g.rows), t.at)), t.name)
 	}
 	return t.key, expression
 }
@@ -246,7 +258,7 @@ func hideLaterTwins(targets []*target) {
 }
 
 // isOwnKey reports whether a value can be restored from its key.
-func isOwnKey(v sqlfunc.Value) bool { return v.Type.IsEqualityKey() && v.Text == nil }
+func isOwnKey(v sqlfunc.Value) bool { return v.IsEqualityKey() && v.Text == nil }
 
 // key returns the key for a value, and adds it if it is new.
 func (g *grouping) key(v sqlfunc.Value, name string) *groupKey {
@@ -274,6 +286,10 @@ func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 		return k
 	}
 	if g.rows != nil {
+		k.reads = v.X.Columns()
+		for _, step := range *g.rows.steps {
+			k.reads = append(k.reads, readBy(step)...)
+		}
 		g.input = g.rows.steps.over(g.input)
 	}
 	equal := sqlfunc.EqualityKey(v)
@@ -289,7 +305,7 @@ func (g *grouping) newKey(v sqlfunc.Value, name string) *groupKey {
 	if !isOwnKey(v) {
 		k.result = finish(sqlfunc.Any(v), g.call)
 	}
-	if v.Type.IsEqualityKey() || g.groupsByValue {
+	if v.IsEqualityKey() || g.groupsByValue {
 		k.result.X = sqlfunc.Column(k.column.ID, name, v.Type, v.X.Type.Nullable || g.set.ID != 0).X
 	}
 	return k
@@ -309,16 +325,10 @@ func (g *grouping) inSet(k *groupKey) *expr {
 // read returns a column of the input as an expression over the groups sees it. Grouping by the primary key of a table
 // allows all its columns. Any other column is returned as it is, because it may be part of a key's expression.
 func (g *grouping) read(e *entry, at int) sqlfunc.Value {
-	i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.hidden && k.isColumn(e.X.Column) })
-	if i >= 0 && g.keys[i].value.Type == e.Type {
-		return g.keys[i].result
+	if k := g.keyOfColumn(e); k != nil {
+		return k.result
 	}
-	missing := func(id algebra.ID) bool { // in some grouping set
-		return slices.ContainsFunc(g.sets, func(set []*groupKey) bool {
-			return !slices.ContainsFunc(set, func(k *groupKey) bool { return k.isColumn(id) })
-		})
-	}
-	if e.of != nil && len(e.of.key) > 0 && !slices.ContainsFunc(e.of.key, missing) {
+	if g.hasPrimaryKeyOf(e) {
 		key := g.key(e.Value, e.name)
 		for i, set := range g.sets {
 			g.sets[i] = append(slices.Clip(set), key)
@@ -327,6 +337,25 @@ func (g *grouping) read(e *entry, at int) sqlfunc.Value {
 	}
 	g.ungrouped[e.X.Column] = column{name: e.name, at: at}
 	return e.Value
+}
+
+// keyOfColumn returns the key that is a column of the input, or nil.
+func (g *grouping) keyOfColumn(e *entry) *groupKey {
+	i := slices.IndexFunc(g.keys, func(k *groupKey) bool { return !k.hidden && k.isColumn(e.X.Column) })
+	if i >= 0 && g.keys[i].value.Type == e.Type {
+		return g.keys[i]
+	}
+	return nil
+}
+
+// hasPrimaryKeyOf reports whether every grouping set has the primary key of a column's table.
+func (g *grouping) hasPrimaryKeyOf(e *entry) bool {
+	missing := func(id algebra.ID) bool { // in some grouping set
+		return slices.ContainsFunc(g.sets, func(set []*groupKey) bool {
+			return !slices.ContainsFunc(set, func(k *groupKey) bool { return k.isColumn(id) })
+		})
+	}
+	return e.of != nil && len(e.of.key) > 0 && !slices.ContainsFunc(e.of.key, missing)
 }
 
 // replace returns the result of the key that a value is the expression of, or else the value.
@@ -392,7 +421,7 @@ func (g *grouping) aggregate(call *ast.FuncCall) sqlfunc.Value {
 func (g *grouping) mask(f *ast.GroupingFunc) sqlfunc.Value {
 	masks := make([]int64, len(g.sets))
 	for _, n := range f.Args {
-		v := g.rows.value(n)
+		v := g.valueOfKey(n)
 		equal := slices.DeleteFunc(slices.Clone(g.keys), func(k *groupKey) bool { return !same(k.value, v) })
 		switch {
 		case v.Bad():

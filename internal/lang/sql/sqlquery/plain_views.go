@@ -16,6 +16,7 @@ type Declarations struct {
 	File      *parse.File
 	Locale    sqlfunc.Locale
 	Types     sqlexpr.Types
+	Routines  sqlexpr.Routines
 	Relations []*Relation
 	// Results has the columns of each plain view, by its name.
 	Results map[string][]Column

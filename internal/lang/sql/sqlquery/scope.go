@@ -111,9 +111,9 @@ type scope struct {
 	inAggregate bool   // the scope is that of the arguments of aggregate functions
 	steps       *steps // takes the joins and other nodes that the expressions need
 
-	groups  *grouping  // nil unless the expressions are over groups
-	windows *windows   // nil if window functions are not allowed
-	sets    *[]sortKey // has the position in the results of each set-returning function; nil if they are not allowed
+	groups  *grouping // nil unless the expressions are over groups
+	windows *windows  // nil if window functions are not allowed
+	sets    *setCalls // nil if set-returning functions are not allowed
 
 	evaluatedOnce bool // its expression is not evaluated for rows, so it can have no steps
 
@@ -152,6 +152,9 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 		case final != nil, len(path) == 1 && owner.names.unknown:
 			return sqlfunc.Value{}
 		}
+	}
+	if v, ok := s.NamedArgument(ref); ok {
+		return v
 	}
 	return s.noColumn(path, at)
 }

@@ -61,7 +61,7 @@ func (k *block) selection() relation {
 	having.clause, having.steps = "HAVING", new(steps)
 	arguments.clause, arguments.steps = "the arguments of a window function", new(steps)
 	having.condition(k.stmt.HavingClause)
-	s.windows, s.sets = &windows{scope: &arguments}, new([]sortKey)
+	s.windows, s.sets = &windows{scope: &arguments}, new(setCalls)
 	r := relation{node: single(), unknown: unknown}
 	for _, t := range targets {
 		if t.key != nil {
@@ -71,9 +71,9 @@ func (k *block) selection() relation {
 		}
 		r.columns = append(r.columns, t.column)
 	}
-	positions := *s.sets
+	positions := s.sets.order()
 	if len(positions) > 0 && k.volatile && !k.failed() { // a call is made for each row of the sets
-		s.advanceSets()
+		s.advanceSets(positions[0].X.Column)
 	}
 	s.sets = nil
 	order := s.orderBy(k.stmt.SortClause, r)
@@ -159,26 +159,15 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 // aggregates reports whether the query has groups.
 func (k *block) aggregates() bool {
 	return len(k.stmt.GroupClause) > 0 || k.stmt.HavingClause != nil || slices.ContainsFunc(k.functionCalls(), func(call *ast.FuncCall) bool {
-		return call.Over == nil && k.IsAggregate(sqlexpr.FuncName(call))
+		return call.Over == nil && k.CallsAggregate(call)
 	})
 }
 
 // functionCalls lists the calls in the clauses that may have aggregates, without those in subqueries.
 func (k *block) functionCalls() (all []*ast.FuncCall) {
-	var visit func(n *ast.Node) bool
-	visit = func(n *ast.Node) bool {
-		if link := n.GetSubLink(); link != nil {
-			parse.Walk(link.Testexpr, visit)
-			return false
-		}
-		if call := n.GetFuncCall(); call != nil {
-			all = append(all, call)
-		}
-		return true
-	}
 	s := k.stmt
 	for _, n := range slices.Concat(s.TargetList, []*ast.Node{s.HavingClause}, s.SortClause, s.DistinctClause, s.WindowClause) {
-		parse.Walk(n, visit)
+		all = append(all, sqlexpr.Calls(n)...)
 	}
 	return all
 }
@@ -242,14 +231,13 @@ func (s *scope) isGroupedWhole(and *ast.Node) bool {
 	return !ungrouped(and) && slices.ContainsFunc(and.GetBoolExpr().Args, ungrouped)
 }
 
-// isOverOneRow reports whether an expression has no subquery, and calls only scalar functions. Binding it then adds
+// isOverOneRow reports whether an expression has no subquery, and calls only built-in scalar functions. Binding it then adds
 // nothing to the query, so it may be bound more than once.
 func (b *binder) isOverOneRow(n *ast.Node) bool {
-	ok := true
+	ok := !b.callsSetOrRoutine(n)
 	parse.Walk(n, func(n *ast.Node) bool {
 		if call := n.GetFuncCall(); call != nil {
-			name := sqlexpr.FuncName(call)
-			ok = ok && call.Over == nil && !b.IsAggregate(name) && !b.IsSetReturning(name)
+			ok = ok && call.Over == nil && !b.CallsAggregate(call)
 		}
 		ok = ok && n.GetSubLink() == nil && n.GetGroupingFunc() == nil
 		return ok
@@ -329,7 +317,7 @@ func (k *block) distinct(r relation, order []sortKey) relation {
 		r.columns[i].Value = g.key(c.Value, c.name).result
 	}
 	for i, at := range positions {
-		order[i].Value = r.columns[at].Value
+		order[i].Value = k.Locale.Keyed(r.columns[at].Value)
 	}
 	r.node = g.groups()
 	return r

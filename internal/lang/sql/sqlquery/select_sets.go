@@ -7,60 +7,87 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
-// setResult binds a set-returning function in a SELECT list.
+// setCalls are the set-returning functions of a SELECT list or of GROUP BY. As in PostgreSQL, those that are nested
+// equally deep make their rows together: the nth row has the nth result of each, and nulls for those that have ended.
+type setCalls struct {
+	bound     []boundSet
+	positions []algebra.Column // number the rows of each depth
+	depth     int              // how deep the calls are nested in the arguments that are being bound
+}
+
+type boundSet struct {
+	call   *ast.Node
+	result sqlfunc.Value
+	depth  int // 0 if its arguments have no such call
+}
+
+// order returns the order of the rows that the outermost calls make.
+func (c *setCalls) order() []sortKey {
+	if len(c.positions) == 0 {
+		return nil
+	}
+	return byPosition(c.positions[len(c.positions)-1])
+}
+
+// setResult binds one of the scope's setCalls. Equal calls share their result.
 func (s *scope) setResult(call *ast.FuncCall) sqlfunc.Value {
-	at := int(call.Location)
-	var set *sqlfunc.Set
+	sets, outerDepth := s.sets, s.sets.depth
+	own := boundSet{call: &ast.Node{Node: &ast.Node_FuncCall{FuncCall: call}}}
+	if i := slices.IndexFunc(sets.bound, func(b boundSet) bool { return parse.Equal(b.call, own.call) }); i >= 0 {
+		own = sets.bound[i]
+	} else {
+		sets.depth = 0
+		set := s.SetReturning(call, s)
+		own.depth = sets.depth
+		own.result = s.addSet(call, set, own.depth)
+		sets.bound = append(sets.bound, own)
+	}
+	sets.depth = max(outerDepth, own.depth+1)
+	return own.result
+}
+
+// addSet adds a set to the rows of its depth, and returns its result. set is nil after a mistake.
+func (s *scope) addSet(call *ast.FuncCall, set *sqlfunc.Set, depth int) sqlfunc.Value {
 	var element *expr
 	switch {
-	case len(*s.sets) == 0:
-		var position algebra.Column
-		set, element, position = s.elements(call)
-		*s.sets = byPosition(position)
-	case s.outermost.AdHoc == nil:
-		return s.Errorf(pgerror.FeatureNotSupported, at, "move them to FROM",
-			"a SELECT list can have only one set-returning function")
+	case set == nil || s.groups != nil && !s.groups.check(set.List.Columns()):
+		return sqlfunc.Value{}
+	case depth >= len(s.sets.positions):
+		position := s.ids.New("ordinality", types.Int.Type)
+		s.sets.positions = append(s.sets.positions, position)
+		element = s.elementOf(set, position)
+	case s.failed():
+		return sqlfunc.Value{}
 	default:
-		set, element = s.besideFirstSet(call)
+		position := s.sets.positions[depth]
+		first := s.advanceSets(position.ID, set.List.Columns()...)
+		if first == nil {
+			return s.Errorf(pgerror.FeatureNotSupported, int(call.Location), "move it to FROM",
+				"a set-returning function cannot depend on another one through a condition")
+		}
+		first.Exprs[0] = set.Beside(first.Exprs[0])
+		element = set.At(position.Ref())
 	}
 	switch {
-	case set == nil:
-		return sqlfunc.Value{}
 	case set.Element == sqltype.Numbered:
 		return sqlfunc.Value{X: element, Type: set.Element}
 	case len(set.Names) > 1:
-		return s.Errorf(pgerror.FeatureNotSupported, at, "move it to FROM",
+		return s.Errorf(pgerror.FeatureNotSupported, int(call.Location), "move it to FROM",
 			"%s() has several columns", sqlexpr.FuncName(call))
 	}
 	return set.Columns(element)[0]
 }
 
-// besideFirstSet binds a further set-returning function of a SELECT list. As in PostgreSQL, the nth row has the nth
-// result of each, and nulls for those that have ended.
-func (s *scope) besideFirstSet(call *ast.FuncCall) (_ *sqlfunc.Set, element *expr) {
-	set := s.SetReturning(call, s)
-	if set == nil || s.failed() || s.groups != nil && !s.groups.check(set.List.Columns()) {
-		return nil, nil
-	}
-	first := s.advanceSets(set.List.Columns()...)
-	if first == nil {
-		s.Errorf(pgerror.FeatureNotSupported, int(call.Location), "move them to FROM",
-			"set-returning functions that are nested, or are in several keys of GROUP BY, are not supported")
-		return nil, nil
-	}
-	first.Exprs[0] = set.Beside(first.Exprs[0])
-	return set, set.At((*s.sets)[0].X)
-}
-
-// advanceSets reorders the steps, so that the one that makes the rows of the scope's set-returning functions follows
+// advanceSets reorders the steps, so that the one that makes the rows that position numbers follows
 // only those that compute its lists and the given columns. It returns that step, or nil if there is no such order.
-func (s *scope) advanceSets(needed ...algebra.ID) *algebra.Node {
-	position := (*s.sets)[0].X.Column
+func (s *scope) advanceSets(position algebra.ID, needed ...algebra.ID) *algebra.Node {
 	i := slices.IndexFunc(*s.steps, func(step *algebra.Node) bool { return defines(step, position) })
 	if i < 0 {
 		return nil
@@ -103,10 +130,14 @@ func readBy(step *algebra.Node) []algebra.ID {
 // unnestSeveral binds unnest(a, b) in FROM, which is the SELECT list unnest(a), unnest(b). It leaves out the node.
 func (s *scope) unnestSeveral(call *ast.FuncCall, ordinality bool) (r relation) {
 	at := int(call.Location)
-	s.sets = &r.order
+	s.sets = new(setCalls)
 	for _, array := range call.Args {
 		one := &ast.FuncCall{Funcname: call.Funcname, Args: []*ast.Node{array}, Location: call.Location}
 		r.columns = append(r.columns, column{s.setResult(one), "unnest", at})
+	}
+	r.order = s.sets.order()
+	if r.order == nil {
+		return relation{}
 	}
 	if ordinality {
 		r.columns = append(r.columns, column{r.order[0].Value, "ordinality", at})

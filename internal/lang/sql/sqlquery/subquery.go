@@ -19,7 +19,7 @@ import (
 func (s *scope) Subquery(link *ast.SubLink) sqlfunc.Value {
 	switch {
 	case link.SubLinkType == ast.SubLinkType_EXPR_SUBLINK:
-		return s.scalarSubquery(link)
+		return s.soleValue(s.subquery(link), link)
 	case !isQuantified(link):
 		return s.arraySubquery(link)
 	}
@@ -50,8 +50,8 @@ func (s *scope) subquery(link *ast.SubLink) relation {
 	return r
 }
 
-func (s *scope) scalarSubquery(link *ast.SubLink) sqlfunc.Value {
-	r := s.subquery(link)
+// soleValue returns the value of a subquery that may have at most one row.
+func (s *scope) soleValue(r relation, link *ast.SubLink) sqlfunc.Value {
 	switch {
 	case r.unknown:
 		return sqlfunc.Value{}

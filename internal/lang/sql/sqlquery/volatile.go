@@ -162,10 +162,11 @@ func nextNumber() *expr {
 	}).X
 }
 
-// sameResult returns the index of the first result of an ad hoc query that is written like an item of ORDER BY, GROUP BY
+// sameResult returns the index of the first result of a query that is written like an item of ORDER BY, GROUP BY
 // or DISTINCT ON, or -1. Binding the item again would make its volatile and set-returning calls a second time.
 func (k *block) sameResult(n *ast.Node) int {
-	if !k.AdHoc || k.View != "" || n.GetColumnRef() != nil {
+	isStored := !k.AdHoc || k.View != "" // its plan binds other items again
+	if n.GetColumnRef() != nil || isStored && !k.callsSetOrRoutine(n) {
 		return -1
 	}
 	return slices.IndexFunc(k.results, func(t *target) bool { return parse.Equal(t.node, n) })

@@ -1,0 +1,39 @@
+package sqlfunc
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+)
+
+// This file resolves calls of the functions that a file declares.
+
+// ChooseOverload returns the index of the list of parameters that a call means, and the type that sqltype.Any stands
+// for in that list.
+func ChooseOverload(name string, overloads [][]Type, args []Type) (index int, element Type, _ error) {
+	var all []*function
+	for _, params := range overloads {
+		all = append(all, &function{name: name, params: params})
+	}
+	const anyFunction = "f" // a declared name need not begin with a letter, and is still no operator
+	best := narrow(anyFunction, accepting(all, args), args)
+	if len(best) != 1 {
+		return 0, element, unresolved(name, all, args, len(best) > 1)
+	}
+	element, _ = best[0].element(args)
+	return slices.Index(all, best[0]), element, nil
+}
+
+// PrefersDeclared reports whether a declared function with the given parameters fits the arguments of a call better
+// than every built-in function of its name.
+func PrefersDeclared(name string, params, args []Type) bool {
+	declared := &function{name: name, params: params}
+	all := slices.Concat(offered(name, byName[name], args), []*function{declared})
+	if variadics[name] != nil {
+		all = append(all, &function{name: name, params: slices.Repeat([]Type{sqltype.Any}, len(args))})
+	}
+	return slices.Equal(narrow(name, accepting(all, args), args), []*function{declared})
+}
+
+// Instantiate replaces sqltype.Any in the type of a parameter or a result.
+func Instantiate(t, element Type) Type { return instantiate(t, element) }

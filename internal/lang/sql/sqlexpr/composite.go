@@ -1,0 +1,161 @@
+package sqlexpr
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// A composite type is opaque in plans and states. The Binder knows its fields, and converts them to and from its text.
+
+// Field is a field of a composite type.
+type Field struct {
+	Name string
+	Type sqlfunc.Type
+	// Domain has the constraints of the field's type. It may be nil.
+	Domain *DeclaredType
+}
+
+// NewField returns a field of a composite type. It reports no mistake, because a dump has types that no query uses. A
+// field whose type is not supported is carried as text.
+func (b *Binder) NewField(name string, n *ast.TypeName) Field {
+	quiet := &Binder{File: b.File, Types: b.Types, SearchPath: b.SearchPath}
+	full, declared := b.FindType(n.Names)
+	t, ok := quiet.Type(n)
+	if !ok {
+		t = sqltype.Opaque(full.String())
+	}
+	if n.ArrayBounds != nil {
+		declared = nil
+	}
+	return Field{Name: name, Type: t, Domain: declared}
+}
+
+// composite returns the declaration of a composite type that has fields, and nil for any other type.
+func (b *Binder) composite(t sqlfunc.Type) *DeclaredType {
+	if !t.IsOpaque() {
+		return nil
+	}
+	name, _ := relname.Parse(t.Name())
+	if d := b.Types[name]; d != nil && len(d.Fields) > 0 {
+		return d
+	}
+	return nil
+}
+
+// rowAs binds a cast of ROW(…), t or t.* to a composite type. It casts any other value in the usual way.
+func (b *Binder) rowAs(n *ast.Node, t sqlfunc.Type, s Scope) sqlfunc.Value {
+	row, ok := b.typedRow(n, t, s)
+	switch {
+	case !ok:
+		return b.Cast(b.bind(n, s), t, sqlfunc.Explicit, position(n))
+	case anyBad(row.Values...):
+		return sqlfunc.Value{}
+	}
+	return b.Locale.Composite(t, row.Values)
+}
+
+// typedRow converts the values of a row to the fields of t. ok is false if n is no row, or t no composite type.
+func (b *Binder) typedRow(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
+	d, at := b.composite(t), position(n)
+	if d == nil {
+		return row, false
+	}
+	row, ok = wholeRow(n, s)
+	if !ok && n.GetRowExpr() == nil {
+		return row, false
+	}
+	for _, arg := range n.GetRowExpr().GetArgs() {
+		path := arg.GetColumnRef().GetFields()
+		switch inner, isRow := wholeRow(arg, s); {
+		case isRow && path[len(path)-1].GetAStar() != nil:
+			row.Values = append(row.Values, inner.Values...)
+		case len(row.Values) < len(d.Fields):
+			row.Values = append(row.Values, b.rowAs(arg, d.Fields[len(row.Values)].Type, s))
+		default:
+			row.Values = append(row.Values, b.bind(arg, s))
+		}
+	}
+	if len(row.Values) != len(d.Fields) {
+		bad := b.Errorf(pgerror.CannotCoerce, at, "", "the row has %d values, and %s has %d fields", len(row.Values), t, len(d.Fields))
+		return Row{Values: []sqlfunc.Value{bad}}, true
+	}
+	row.Names = nil
+	for i, f := range d.Fields {
+		if row.Values[i].Type != f.Type {
+			row.Values[i] = b.Cast(row.Values[i], f.Type, sqlfunc.Explicit, at)
+		}
+		row.Values[i] = b.inDomainFrom(d.origin, row.Values[i], f.Domain, at, s)
+		row.Names = append(row.Names, f.Name)
+	}
+	return row, true
+}
+
+// wholeRow returns the row that t or t.* refers to.
+func wholeRow(n *ast.Node, s Scope) (_ Row, ok bool) {
+	if rows, hasRows := s.(RowScope); hasRows && n.GetColumnRef() != nil {
+		return rows.Row(n.GetColumnRef())
+	}
+	return Row{}, false
+}
+
+// fields takes a value of a composite type apart.
+func (b *Binder) fields(v sqlfunc.Value, at int) (row Row) {
+	all := b.composite(v.Type).Fields
+	for i, f := range all {
+		row.Names = append(row.Names, f.Name)
+		row.Values = append(row.Values, b.Cast(sqlfunc.FieldText(v, i, len(all)), f.Type, sqlfunc.Explicit, at))
+	}
+	return row
+}
+
+// field binds (v).name.
+func (b *Binder) field(v sqlfunc.Value, name string, at int) sqlfunc.Value {
+	switch system := sqlfunc.Field(v, name); {
+	case v.Bad() || !system.Bad():
+		return system
+	case !v.Type.IsOpaque():
+		return b.Errorf(pgerror.WrongObjectType, at, "read a member of jsonb with -> or ->>", "%s has no fields", v.Type)
+	case b.composite(v.Type) == nil:
+		return b.Errorf(pgerror.FeatureNotSupported, at, "declare them with CREATE TYPE … AS (…)",
+			"the fields of %s are not known", v.Type)
+	case name == "":
+		return b.Errorf(pgerror.FeatureNotSupported, at, "list the fields", "(…).* is not supported")
+	}
+	row := b.fields(v, at)
+	i := slices.Index(row.Names, name)
+	if i < 0 {
+		return b.Errorf(pgerror.UndefinedColumn, at, Suggest(name, row.Names), "%s has no field %s", v.Type, name)
+	}
+	return row.Values[i]
+}
+
+// hasFields reports whether JSON and tests for null see the fields of a value, or those of its elements.
+func (b *Binder) hasFields(v sqlfunc.Value) bool {
+	return !v.Bad() && b.composite(v.Type.Elem()) != nil && b.Corrects(CompositeFields)
+}
+
+// withObjects converts a composite value, or each element of an array of them, to t, which is json or jsonb. Other
+// values stay as they are.
+func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Value {
+	switch {
+	case !b.hasFields(v):
+		return v
+	case v.Type.Array:
+		return sqlfunc.MapElements(v, func(e sqlfunc.Value) sqlfunc.Value { return b.withObjects(e, t, at) })
+	}
+	d := b.composite(v.Type)
+	if slices.Contains(b.checking, d) {
+		return b.Errorf(pgerror.StatementTooComplex, at, "", "the type %s contains itself", v.Type)
+	}
+	b.checking = append(b.checking, d)
+	defer func() { b.checking = b.checking[:len(b.checking)-1] }()
+	text := b.Call("||", at, v, sqlfunc.Constant(sqlfunc.Text, value.StringOf("")))
+	return IfValue(sqlfunc.HasFields(v), b.rowJSON(b.fields(v, at), t, false, at), b.Call("to_"+t.Name(), at, text))
+}

@@ -1,0 +1,141 @@
+package sqlexpr_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/compile/planner"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/test/answers"
+	"github.com/tridentd/tridentd/internal/test/interpret"
+)
+
+func TestDeclaredFunctionsAndTypesAgainstRecordedAnswers(t *testing.T) {
+	script, err := os.ReadFile(answers.TablesFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db, err := interpret.Open(string(script))
+	if err != nil {
+		t.Fatal(err)
+	}
+	answers.Check(t, "testdata/*.answers", func(question string) (answers.Result, error) {
+		q, err := db.Bind(question)
+		if err != nil {
+			return answers.Result{}, err
+		}
+		if q.Root, err = planner.Plan(q.Root, q.IDs); err != nil {
+			t.Fatalf("%s: %v", question, err)
+		}
+		return db.Run(q)
+	})
+}
+
+// readView reads a file with some declarations and a view of one expression.
+func readView(declarations, expression string) *sqlfile.File {
+	text := declarations + ";\nCREATE TABLE t (n int, path ltree, doc xml, h hstore, c citext, p pair);\n" +
+		"CREATE MATERIALIZED VIEW v AS SELECT " + expression + " FROM t"
+	return sqlfile.Read("p.sql", text, nil, func(string) bool { return false })
+}
+
+func TestRefusalsNameTheConstructAndAWayAround(t *testing.T) {
+	const f = "CREATE FUNCTION f(x int) RETURNS int "
+	for _, c := range []struct{ declarations, expression, message, hint string }{
+		{f + "LANGUAGE plpgsql AS 'BEGIN x := 1; RETURN x; END'", "f(n)", "in function f (line 1): PL/pgSQL", "CASE"},
+		{f + "LANGUAGE plpgsql AS 'BEGIN RETURN 1 / x; EXCEPTION WHEN others THEN RETURN 0; END'", "f(n)", "PL/pgSQL", "Go function"},
+		{f + "LANGUAGE plpgsql AS ''", "f(n)", "PL/pgSQL", "CASE"},
+		{f + "LANGUAGE c AS 'library', 'f'", "f(n)", "the language c", "in SQL"},
+		{f + "LANGUAGE sql AS 'DELETE FROM t; SELECT 1'", "f(n)", "one SELECT", "keep only"},
+		{f + "BEGIN ATOMIC END", "f(n)", "one SELECT", "keep only"},
+		{f + "LANGUAGE sql AS $a$\n\nSELECT f(x) $a$", "f(n)", "(line 3): f calls itself", "WITH RECURSIVE"},
+		{f + "SET timezone = 'Asia/Tokyo' RETURN x", "f(n)", "SET timezone", "AT TIME ZONE"},
+		{"CREATE FUNCTION f() RETURNS SETOF int RETURN 1", "f()", "returns rows", "in FROM"},
+		{"CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int)", "public.a(n ORDER BY n)", "CREATE AGGREGATE", "array_agg"},
+		{"", "array_agg(ARRAY[n])", "one dimension here, and starts at index 1; use jsonb", ""},
+		{"", "path <@ 'a.b'", "ltree", "starts_with"},
+		{"", "path OPERATOR(public.=) public.subpath(path, 0, 1)", "subpath needs ltree", "string_to_array"},
+		{"", "path ~ 'a.*'::lquery", "ltree", "text"},
+		{"", "xpath('/a', doc)", "xpath needs XML", "jsonb"},
+		{"", "xmlelement(name a, n)", "XML", "jsonb"},
+		{"", "current_setting('app.tenant')", "only 'TimeZone'", "filter"},
+	} {
+		if errs := readView(c.declarations, "n").Errors; len(errs) > 0 {
+			t.Errorf("%s is not ignored without a call: %v", c.declarations, errs)
+		}
+		errs := readView(c.declarations, c.expression).Errors
+		if len(errs) != 1 {
+			t.Errorf("%s; %s: the mistakes are %v", c.declarations, c.expression, errs)
+			continue
+		}
+		m := errs[0]
+		if m.Code != pgerror.FeatureNotSupported || !strings.Contains(m.Msg, c.message) || !strings.Contains(m.Hint, c.hint) {
+			t.Errorf("%s; %s: %s: %s; %s", c.declarations, c.expression, m.Code, m.Msg, m.Hint)
+		}
+	}
+}
+
+func TestMistakesInABody(t *testing.T) {
+	for body, want := range map[string]pgerror.Code{
+		"SELECT n":        pgerror.UndefinedColumn, // which only the caller has
+		"SELECT $2":       pgerror.UndefinedParameter,
+		"SELECT 1 +":      pgerror.SyntaxError,
+		"SELECT ARRAY[x]": pgerror.InvalidFunctionDefinition,
+		"SELECT 1 FROM u": pgerror.UndefinedTable,
+	} {
+		file := readView("CREATE FUNCTION f(x int) RETURNS int LANGUAGE sql AS '"+body+"'", "f(n)")
+		if errs := file.Errors; len(errs) != 1 || errs[0].Code != want || !strings.HasPrefix(file.Text[errs[0].Offset:], "f(n)") {
+			t.Errorf("%s: the mistakes are %v, want %s at the call", body, errs, want)
+		}
+	}
+}
+
+func TestInliningIsBounded(t *testing.T) {
+	var chain strings.Builder
+	chain.WriteString("CREATE FUNCTION f0() RETURNS int RETURN 0;")
+	for i := range 40 {
+		fmt.Fprintf(&chain, "CREATE FUNCTION f%d() RETURNS int RETURN f%d() + f%[2]d();", i+1, i)
+	}
+	if errs := readView(chain.String(), "f40()").Errors; len(errs) == 0 || errs[0].Code != pgerror.StatementTooComplex {
+		t.Errorf("the mistakes are %v", errs)
+	}
+}
+
+func TestAlteredCompositeType(t *testing.T) {
+	db, err := interpret.Open(`CREATE TYPE r AS (a int, b int, c int);
+		ALTER TYPE r DROP ATTRIBUTE a, ADD ATTRIBUTE d date, ALTER ATTRIBUTE b TYPE text;
+		ALTER TYPE r RENAME ATTRIBUTE c TO e;`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := db.Query("SELECT to_json(ROW(1, 2, '2024-01-01')::r)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := *result.Rows[0][0], `{"b":"1","e":2,"d":"2024-01-01"}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// A store of an earlier release knows these queries by their former meaning.
+func TestCorrectionsOfDeclaredTypesAndFunctions(t *testing.T) {
+	const declarations = "CREATE TYPE pair AS (a int, b int); CREATE FUNCTION sign(int) RETURNS int RETURN 0"
+	for expression, want := range map[string]string{
+		"to_json(p)": "composite-fields", "p IS NULL": "composite-fields", "sign(n)": "overloads", "h || 'a=>1'": "overloads",
+		"p::text": "", "sign(1.5)": "", "h || '!'": "", "to_json(h)": "",
+	} {
+		file := readView(declarations, expression)
+		if len(file.Errors) > 0 {
+			t.Fatalf("%s: %v", expression, file.Errors)
+		}
+		var lacks []string
+		for _, old := range file.Views[0].Bound.Uncorrected {
+			lacks = append(lacks, old.Lacks...)
+		}
+		if got := strings.Join(lacks, " "); got != want {
+			t.Errorf("%s has the corrections %q, want %q", expression, got, want)
+		}
+	}
+}
