@@ -53,6 +53,10 @@ func newTableCopy(t receiver.Table, r *relation, point pgoutput.LSN) *tableCopy 
 		}
 		others.condition = fmt.Sprintf("%s IS NULL OR NOT (%s)", sqldb.QuoteColumn(r.PartitionedBy), strings.Join(ranges, " OR "))
 	}
+	if r.isPartitioned() { // it must not get the rows of a partition that is attached later
+		oids := join(others.leaves, func(leaf part) string { return oidText(leaf.OID) })
+		others.condition = fmt.Sprintf("tableoid = ANY ('{%s}') AND (%s)", oids, others.condition)
+	}
 	c.pieces = slices.Insert(c.pieces, 0, others) // first, because it cannot be left out
 	return c
 }
@@ -105,9 +109,6 @@ func (t *tableCopy) unreadable(ctx context.Context, c *conn, is *relation) (move
 	m, err := movementBetween(ctx, c, was, is)
 	if err != nil {
 		return m, err
-	}
-	if m.attached && len(t.pieces) > 0 && t.pieces[0].bound == "" { // its query would return those rows too
-		return m, errChangedSinceSnapshot
 	}
 	for i, old := range m.seen.Parts {
 		if now := is.part(old.OID); now.File != old.File && !slices.Contains(t.known.Empty, old.OID) {

@@ -99,10 +99,9 @@ func (s *session) missPartitions(t receiver.Table, known *tracked, now *relation
 
 // movement describes the partitions that have taken rows out of a table or into it.
 type movement struct {
-	parts    []part
-	attached bool // some have joined it
-	cause    string
-	seen     *relation // the earlier definition, brought up to date for them
+	parts []part
+	cause string
+	seen  *relation // the earlier definition, brought up to date for them
 }
 
 func movementBetween(ctx context.Context, c *conn, was, is *relation) (m movement, _ error) {
@@ -128,7 +127,6 @@ func movementBetween(ctx context.Context, c *conn, was, is *relation) (m movemen
 		}
 		if more.cause != "" {
 			m.parts = append(m.parts, p)
-			m.attached = true
 			seen.Parts = append(seen.Parts, p)
 			g = g.or(more)
 		}

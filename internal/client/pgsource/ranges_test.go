@@ -103,3 +103,13 @@ func TestPartitionsThatChangeDoNotCancelAResync(t *testing.T) {
 	}
 	f.misses(joined, "1 3")
 }
+
+func TestACopyOfTheDefaultPartitionOutlastsAnAttachment(t *testing.T) {
+	t.Parallel()
+	f := partitioned(t)
+	f.sql("CREATE TABLE b6 (LIKE b); INSERT INTO b6 VALUES (6)")
+	f.onRecord(1, 2, "ALTER TABLE b ATTACH PARTITION b6 FOR VALUES IN (6)")
+	f.follow()
+	f.has("0L 0S1 1L 1S9 1S1 1S2 1S3 1S4")
+	f.misses(f.in.Saved().State, "6")
+}

@@ -43,7 +43,7 @@ func (y *Yielder) row() {
 	}
 	y.resumed = began
 	for y.resumed.Sub(began) < y.credit && y.BatchAge() >= lateBatch {
-		time.Sleep(yieldPoll)
+		time.Sleep(yieldPoll)  // clock: no result depends on the wait
 		y.resumed = time.Now() // clock: likewise
 	}
 	y.credit -= y.resumed.Sub(began)
