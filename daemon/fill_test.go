@@ -104,3 +104,51 @@ func TestAFillFollowsTheInputOfASharedJoinWithAWideKey(t *testing.T) {
 	_, log := stop()
 	r.tells(log, "filling fewest: 30 rows")
 }
+
+const sunkSink = "CREATE TABLE sunk (id int PRIMARY KEY) WITH (connector = 'postgres', table = 'sunk'); INSERT INTO sunk "
+
+func TestViewsAdvanceWhileTheRowsOfAChangedSinkAreTried(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+"; CREATE TABLE sunk (id int PRIMARY KEY)")
+	r.declareShop(sunkSink + "SELECT id FROM orders WHERE id < 3;")
+	r.start()
+	r.follows()
+	locker := r.session()
+	r.valueOn(locker, "BEGIN; LOCK sunk IN SHARE MODE; SELECT 1")
+	r.replace("id < 3", "id < 4")
+	failure := make(chan string, 1)
+	go func() {
+		defer close(failure)
+		if code, _, errs := r.command("reload"); code != 0 {
+			failure <- errs
+		}
+	}()
+	r.await("the trial waits", func(st *server.Status) bool { return strings.Contains(st.File.Reloading, "trying the rows") })
+	r.sql("DELETE FROM orders WHERE id = 1")
+	r.follows()
+	r.valueOn(locker, "COMMIT; SELECT 1")
+	if text, failed := <-failure; failed {
+		t.Fatal(text)
+	}
+	r.untilTrue("SELECT array_agg(id ORDER BY id) = '{2,3}' FROM sunk")
+}
+
+// Each query divides by zero until its new table has been read.
+func TestAnEditMayNeedTheRowsOfItsNewTable(t *testing.T) {
+	t.Parallel()
+	const files = `CREATE TABLE keyed (id int PRIMARY KEY) WITH (connector = 'file', paths = 'in.jsonl', format = 'json');
+		CREATE TABLE stream (id int) WITH (connector = 'file', paths = 'in.jsonl', format = 'json');`
+	r := newReplicated(t, createShop+"; CREATE TABLE sunk (id int PRIMARY KEY); CREATE TABLE "+paymentsTable+
+		"; INSERT INTO payments VALUES (1), (2), (3)")
+	r.put("in.jsonl", lines(`{"id":4}`, `{"id":8}`))
+	r.declareShop("")
+	r.start()
+	r.follows()
+	r.declareShop(files + sunkSink + "SELECT (max(id) / (SELECT count(*) FROM keyed))::int FROM orders;")
+	r.does("reload")
+	r.untilTrue("SELECT array_agg(id) = '{15}' FROM sunk")
+	r.declare(files+sunkSink+"SELECT (sum(id) / (SELECT count(*) FROM payments))::int FROM stream;",
+		[]string{ordersTable, paymentsTable}, "revenue", revenueByCustomer)
+	r.does("reload")
+	r.untilTrue("SELECT array_agg(id) = '{4}' FROM sunk")
+}

@@ -116,6 +116,15 @@ func TestPostgresResyncInTheBackground(t *testing.T) {
 	})
 
 	const failsOnOrphan = "SELECT (7 / (1 - count(*)))::int FROM (" + orphansView + ") o"
+	t.Run("an edited sink fails on the mixed rows", func(t *testing.T) {
+		r, _, release := begin(t, "SELECT max(id) FROM payments HAVING count(*) > 0")
+		r.awaitState("paid", "1")
+		r.replace("max(id) FROM payments HAVING count(*) > 0", "(7 / (1 - count(*)))::int FROM ("+orphansView+") o")
+		r.does("reload")
+		release()
+		r.untilTrue("SELECT array_agg(id) = '{7}' FROM sunk")
+	})
+
 	t.Run("a sink fails on the mixed rows", func(t *testing.T) {
 		r, _, release := begin(t, failsOnOrphan)
 		r.awaitState("paid", "1")

@@ -37,6 +37,8 @@ type sinkHolds struct {
 
 	// rerun is the last txid that has been planned again. It runs even without data, because only a commit ends a failure.
 	rerun atomic.Uint64
+	// rehearsed names the sinks that HoldForRehearsal holds. It may be nil.
+	rehearsed atomic.Pointer[[]string]
 	// reported names the sinks whose failing rows have been logged. Only decideHolds uses it.
 	reported []string
 
@@ -130,6 +132,9 @@ func (p *planner) decideHolds(ranges []batch.Range, now time.Time) {
 		if why := h.whyFailing(s.Name, &head); cause == "" && why != "" {
 			cause = why
 			failed = append(failed, s.Name)
+		}
+		if tried := h.rehearsed.Load(); cause == "" && tried != nil && slices.Contains(*tried, s.Name) {
+			cause = "a reload is trying the rows that replace its own"
 		}
 		if cause == "" {
 			continue
@@ -256,6 +261,15 @@ func (h *sinkHolds) nextRetry() int64 {
 		}
 	}
 	return first
+}
+
+// HoldForRehearsal holds some sinks until release is called, so that batches do not wait for the locks on their rows.
+func (x *Executor) HoldForRehearsal(sinks []string) (release func()) {
+	x.planner.holds.rehearsed.Store(&sinks)
+	return func() {
+		x.planner.holds.rehearsed.Store(nil)
+		x.Wake()
+	}
 }
 
 // WhyHeld says why a sink gets no rows at present or why a source is paused, or returns "".

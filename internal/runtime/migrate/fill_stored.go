@@ -108,7 +108,8 @@ func (f *filling) checkFailures(ctx context.Context, db *pebblestate.DB, d *plan
 	return nil
 }
 
-// adviseTwoSteps adds a remedy to the failure of a query, if the fill has taken a new table for empty.
+// adviseTwoSteps adds a remedy to the failure of a query, if the fill has taken a new table for empty, or has read a
+// suspended one.
 func (f *filling) adviseTwoSteps(err error) {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || !f.Plan.IsSQL() {
@@ -117,6 +118,10 @@ func (f *filling) adviseTwoSteps(err error) {
 	is := &f.r.change.Is
 	for _, name := range f.r.Filled {
 		for _, source := range is.SourcesOf(is.State(name).Paths) {
+			if slices.Contains(f.r.suspended, source) {
+				e.Remedy += "; table " + source + " is suspended: if the query needs its present rows, try again after its resync"
+				return
+			}
 			known := slices.ContainsFunc(f.r.change.Was.Sources, func(was plan.Part) bool { return was.Name == source })
 			if !known && !f.r.isCopied(source) {
 				e.Remedy += "; table " + source + " is new and has not been read yet: if the query needs its rows, add only the table first"

@@ -182,6 +182,8 @@ type migration struct {
 	running bool
 	// filled is set if the change has been decided once before, for its fill.
 	filled bool
+	// rehearsed is set if the tables of the sinks have accepted their rows while batches ran.
+	rehearsed bool
 	// repeats is set if a failure is retried automatically, so that a new savepoint each time would fill the disk.
 	repeats bool
 	// reconnected is Run.Reconnected.

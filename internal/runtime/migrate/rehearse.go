@@ -37,6 +37,9 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 		if err != nil {
 			return err
 		}
+		if m.rehearsed {
+			continue
+		}
 		opened, err := edit.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
 		if err != nil {
 			return sinkRefusal(edit.Sink.Name, err)
@@ -64,6 +67,17 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 		}
 	}
 	return nil
+}
+
+// replacedSinks names the running sinks that the change fills again or removes.
+func (r *resolution) replacedSinks() (names []string) {
+	for _, s := range r.change.Was.Sinks {
+		resent := slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name })
+		if resent || r.change.Is.Sink(s.Name) == nil {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // isPending reports whether a sink's rows are not known yet, because it awaits input or its query fails on a row. In the

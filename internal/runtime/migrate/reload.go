@@ -17,6 +17,8 @@ import (
 type Batches interface {
 	// Hold keeps new batches from beginning, or lets them again.
 	Hold(held bool)
+	// HoldSinks keeps the batches from writing to some sinks, as far as those can be held.
+	HoldSinks(names []string) (release func())
 	// Age returns that of the oldest batch in flight, or 0.
 	Age() time.Duration
 	// Copy begins to copy those of a plan's tables that are new or have other columns.
@@ -119,13 +121,21 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if err := f.addSteps(ctx); err != nil {
 		return err
 	}
-	return fill.CatchUp(&f.env, func() error {
+	round := func() error {
 		err := f.round(ctx, false)
 		if f.rounds == 1 { // the base snapshot at the switch flushes the memtables, and batches need not wait for most of that
 			_ = c.DB.Flush(ctx) // the store logs its failure
 		}
 		return err
-	}, batches.Hold)
+	}
+	if err := fill.CatchUp(&f.env, round, batches.Hold); err != nil || len(f.r.Resends) == 0 {
+		return err
+	}
+	// A refusal may be due to rows that other sinks have changed since the round, so the switch tries again.
+	release := batches.HoldSinks(f.r.replacedSinks())
+	f.rehearsed = f.rehearse(ctx, c.DB, &f.edits, f.r) == nil
+	release()
+	return fill.CatchUp(&f.env, round, batches.Hold)
 }
 
 // addTables adds the steps that copy tables from a database.

@@ -91,6 +91,8 @@ func (b runningBatches) Hold(held bool) {
 	b.x.Wake()
 }
 
+func (b runningBatches) HoldSinks(names []string) func() { return b.x.HoldForRehearsal(names) }
+
 func (b runningBatches) Age() time.Duration {
 	r := b.s.health.get().term.get().runner
 	if r == nil {
