@@ -56,6 +56,22 @@ func TestPostgresViewsAdvanceWhileATakeoverFills(t *testing.T) {
 	second.j.does("replay", "--verify")
 }
 
+func TestATakeoverWhoseFillFailsRunsThePreviousVersion(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	r.declareShop(r.withJournal("60s") + "SET on_bad_record = 'stop';")
+	r.catchesUp()
+	r.add("CREATE MATERIALIZED VIEW shares AS SELECT 1 / (id - 1) AS n FROM orders;")
+	p := r.startReplica()
+	r.until("the fill fails", func() bool {
+		status, body := p.get("/readyz")
+		return status != http.StatusOK && strings.Contains(body, "division by zero")
+	})
+	r.sql("UPDATE orders SET amount = 7")
+	r.followsOn(p)
+	p.terminate(0)
+}
+
 func TestPostgresViewsAdvanceWhileAStartFills(t *testing.T) {
 	t.Parallel()
 	const auto = "SET migration.auto = true;"

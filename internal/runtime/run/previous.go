@@ -101,8 +101,8 @@ func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan)
 	return false, err
 }
 
-// reloadOwn carries out a startingReload. Like any migration at a start, it is retried, and a permanent failure ends the
-// term. over is closed when the term takes no more requests.
+// reloadOwn carries out a startingReload. Like any migration at a start, it is retried.
+// over is closed when the term takes no more requests.
 func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan struct{}) {
 	s := t.s
 	defer s.health.update(func(c *condition) { c.migrating = "" })
@@ -121,7 +121,7 @@ func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan str
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		t.abandon(err)
+		t.failMigration(ctx, err)
 	}
 	if !ok {
 		return
@@ -130,6 +130,21 @@ func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan str
 		s.log.Info(change)
 	}
 	s.log.Info(automaticMigration+" is applied", "txid", uint64(result.Txid))
+}
+
+// failMigration ends the term, unless the process has taken over. Each standby would then fail in turn, and leave no
+// version running. So the previous one continues, and the process stays unready until ctx ends.
+func (t *term) failMigration(ctx context.Context, err error) {
+	s := t.s
+	if !s.cfg.Standby {
+		t.abandon(err)
+		return
+	}
+	const failed = automaticMigration + " has failed, and the previous version continues"
+	err = s.cfg.Plan.Speller().Error(err)
+	s.log.Error(failed, "error", err, "remedy", "roll out a corrected file, or roll back")
+	s.health.update(func(c *condition) { c.migrating = failed + ": " + err.Error() })
+	<-ctx.Done()
 }
 
 func (r *startingReload) attempt(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
