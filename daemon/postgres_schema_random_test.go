@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
 )
@@ -21,12 +23,15 @@ import (
 var (
 	schemaSeed   = flag.Uint64("schema.seed", 1, "the seed of TestPostgresRandomSchemaChanges")
 	schemaRounds = flag.Int("schema.rounds", 0, "its number of rounds, in place of the default")
+	schemaFor    = flag.Duration("schema.for", 0, "runs it for this long in one process, whose use of resources must level off")
+	schemaPause  = flag.Duration("schema.pause", 0, "the pause between the rounds of -schema.for")
 )
 
 // migrating is an application that changes its schema while it writes. Each of its transactions keeps the sum of
 // events.n at zero within each partition, and each order's note equal to the number of beats.
 type migrating struct {
 	*following
+	pair   *serverPair // nil on the shared server
 	rnd    *rand.Rand
 	serial int      // counts the events
 	undo   []string // end the faults
@@ -47,16 +52,11 @@ const booksSink = `CREATE TABLE tridentd_books (id int PRIMARY KEY, wrong bigint
 	INSERT INTO tridentd_books SELECT 1, (SELECT sum(n) FROM events) + (SELECT max(note) FROM orders) - (SELECT max(n) FROM beats);`
 
 func (m *migrating) transact(ctx context.Context) {
-	c := m.session()
-	defer c.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the transactions have reported
-	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+	m.repeat(ctx, 50*time.Millisecond, func(c *pgx.Conn) error {
 		_, err := c.PgConn().Exec(context.WithoutCancel(ctx),
 			"UPDATE events SET n = n + id; UPDATE orders SET note = note + 1; UPDATE beats SET n = n + 1").ReadAll()
-		if err != nil {
-			m.t.Errorf("the application has failed: %v", err)
-			return
-		}
-	}
+		return err
+	})
 }
 
 // change runs transactions, in which # stands for the number of the event.
@@ -87,8 +87,14 @@ func (m *migrating) events() []func() {
 		change("CREATE TABLE e# (LIKE events); INSERT INTO e# VALUES (#, 1, #), (#, -1, -#)",
 			"ALTER TABLE events ATTACH PARTITION e# FOR VALUES FROM (#) TO (# + 1)"),
 		change("CREATE TABLE e# PARTITION OF events FOR VALUES FROM (#) TO (# + 1); INSERT INTO events VALUES (#, 1, 0), (#, -1, 0)"),
-		m.dropPartition, m.dropPartition, m.rescale, m.swap, m.loseSlot, m.restart,
+		m.dropPartition, m.dropPartition, m.rescale, m.swap,
 		change("SELECT pg_terminate_backend(active_pid) FROM " + ourSlots),
+	}
+	if *schemaFor == 0 { // a new process would hide a leak
+		all = append(all, m.loseSlot, m.restart)
+	}
+	if m.pair != nil {
+		all = append(all, m.disturbServer, m.disturbServer)
 	}
 	if m.undo != nil {
 		return all
@@ -98,6 +104,25 @@ func (m *migrating) events() []func() {
 		change("ALTER TABLE orders ALTER who DROP NOT NULL; UPDATE orders SET who = NULL WHERE id = 3"),
 		fault("ALTER TABLE orders RENAME who TO whom", "ALTER TABLE orders RENAME whom TO who"),
 		fault("ALTER TABLE ticks RENAME TO tocks", "ALTER TABLE tocks RENAME TO ticks"))
+}
+
+func (m *migrating) disturbServer() {
+	switch m.rnd.IntN(4) {
+	case 0:
+		m.t.Log("the server restarts")
+		m.server.Stop(m.t)
+		m.server.Start(m.t)
+	case 1:
+		m.t.Log("the server crashes")
+		m.server.Kill(m.t)
+		m.server.Start(m.t)
+	case 2:
+		m.t.Log("the server invalidates the slot")
+		m.invalidateSlot()
+	default:
+		m.t.Log("the server fails over")
+		m.pair.switchOver()
+	}
 }
 
 func (m *migrating) dropPartition() {
@@ -157,16 +182,26 @@ func TestPostgresRandomSchemaChanges(t *testing.T) {
 	} else if testenv.Full() {
 		rounds = 30
 	}
-	m := &migrating{
-		following: &following{replicated: newReplicated(t, createApp+createEvents)},
-		rnd:       rand.New(rand.NewPCG(*schemaSeed, 0)), serial: 10,
+	m := &migrating{rnd: rand.New(rand.NewPCG(*schemaSeed, 0)), serial: 10}
+	if rounds > 1 || *schemaFor > 0 {
+		m.pair = newServerPair(t, createApp+createEvents)
+		m.following = &following{replicated: m.pair.replicated}
+	} else {
+		m.following = &following{replicated: newReplicated(t, createApp+createEvents)}
 	}
-	m.write(checkSoon + booksSink + []string{storeUsed, ""}[*schemaSeed%2])
+	settings := checkSoon
+	if *schemaFor > 0 {
+		settings = "SET connections.postgres.check_every = '1s'; SET ledger.retention.age = '2m';"
+	}
+	m.write(settings + booksSink + []string{storeUsed, ""}[*schemaSeed%2])
 	m.addView("days", "SELECT day, count(*) AS n, max(n) AS top FROM events GROUP BY day")
-	m.launch(anyPostgresPort)
+	m.launch(anyPostgresPort, "--listen", "127.0.0.1:0")
 	m.heals()
 	for range rounds {
 		m.round()
+	}
+	if *schemaFor > 0 {
+		m.levelsOff(*schemaFor, *schemaPause)
 	}
 	m.process.inOrder()
 	m.does("replay", "--verify")

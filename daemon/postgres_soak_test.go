@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -183,26 +182,8 @@ func (s *soak) leader() (i int) {
 	return i
 }
 
-// withBank calls f again and again with a connection to the bank, until ctx ends. It connects again after an error.
-func (s *soak) withBank(ctx context.Context, pause time.Duration, f func(*pgx.Conn) error) {
-	for ; ctx.Err() == nil; time.Sleep(pause) {
-		c, err := pgx.Connect(ctx, s.url)
-		if err != nil {
-			continue // the server is down
-		}
-		for ; err == nil && ctx.Err() == nil; time.Sleep(pause) {
-			err = f(c)
-		}
-		_ = c.Close(context.Background()) // it has failed, or is no longer needed
-		// These classes are those of a deadlock and of a shutdown.
-		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code[:2] != "40" && e.Code[:2] != "57" {
-			s.t.Errorf("the application has failed: %v", err)
-		}
-	}
-}
-
 func (s *soak) write(ctx context.Context, rnd *rand.Rand) {
-	s.withBank(ctx, 10*time.Millisecond, func(c *pgx.Conn) error {
+	s.repeat(ctx, 10*time.Millisecond, func(c *pgx.Conn) error {
 		// A transaction that is interrupted could commit after the test has taken the writers to be finished.
 		_, err := c.PgConn().Exec(context.WithoutCancel(ctx), "BEGIN; "+bankTransaction(rnd)+"COMMIT").ReadAll()
 		if err == nil {
@@ -214,7 +195,7 @@ func (s *soak) write(ctx context.Context, rnd *rand.Rand) {
 
 // readSink checks the invariant in the sink's table.
 func (s *soak) readSink(ctx context.Context) {
-	s.withBank(ctx, 20*time.Millisecond, func(c *pgx.Conn) error {
+	s.repeat(ctx, 20*time.Millisecond, func(c *pgx.Conn) error {
 		var b books
 		err := c.QueryRow(ctx, "SELECT money, unexplained, accounts, round FROM books_copy").Scan(&b.Money, &b.Unexplained, &b.Accounts, &b.Round)
 		_, hasNull := errors.AsType[pgx.ScanArgError](err)

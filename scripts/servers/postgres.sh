@@ -22,7 +22,8 @@ usage: postgres.sh start|stop|status|address|psql|kill|pause|resume|clean [optio
 options:
   --port N      port (15432), or "auto" for a free one
   --dir D       data, logs, pid file (${TMPDIR:-/tmp}/tridentd-postgres-PORT)
-  --set K=V     a setting of the server (at start; may be repeated)
+  --set K=V     a setting of the server (at start; may be repeated). With primary_conninfo, a new server is a physical
+                standby, which begins as a copy of that primary
 environment: PG_BIN where postgres and initdb lie (PATH, /usr/lib/postgresql/*/bin, else fetched with apt-get),
   PG_VERSION a major version to use instead, which micromamba fetches from conda-forge once,
   PG_USER whom it runs as if root calls (postgres, else nobody), PG_WAIT seconds to wait for readiness (60)
@@ -84,6 +85,16 @@ as_user() {
 
 ready() { "$BIN/pg_isready" -q -h 127.0.0.1 -p "$PORT"; }
 
+# copy_primary creates the data of a standby, if the settings name a primary.
+copy_primary() {
+  local k
+  for k in "${SETS[@]}"; do
+    [[ $k == primary_conninfo=* ]] || continue
+    (cd / && "${AS[@]}" "$BIN/pg_basebackup" -D "$DIR/data" -d "${k#*=}" --checkpoint=fast --write-recovery-conf --no-sync) ||
+      die "pg_basebackup failed"
+  done
+}
+
 start() {
   own_port
   find_bin
@@ -94,6 +105,7 @@ start() {
   touch "$DIR/stdout.log"
   echo tridentd >"$DIR/password"
   as_user
+  [[ -s $DIR/data/PG_VERSION ]] || copy_primary
   if [[ ! -s $DIR/data/PG_VERSION ]]; then
     (cd / && "${AS[@]}" "$BIN/initdb" -D "$DIR/data" -U tridentd --pwfile="$DIR/password" -A scram-sha-256 -E UTF8 --locale=C -N) >"$DIR/initdb.log" 2>&1 ||
       { tail -n 5 "$DIR/initdb.log" >&2; die "initdb failed (log: $DIR/initdb.log)"; }

@@ -41,6 +41,22 @@ func OwnPostgres(tb testing.TB, opts ...Option) *PostgresServer {
 	return &PostgresServer{URL: addr, process: p}
 }
 
+// Follow deletes the server's data, and starts it as a physical standby of another. It keeps its address.
+func (p *PostgresServer) Follow(tb testing.TB, primary *PostgresServer, opts ...Option) {
+	tb.Helper()
+	p.Stop(tb)
+	if err := os.RemoveAll(filepath.Join(p.dir, "data")); err != nil {
+		tb.Fatalf("testenv: %v", err)
+	}
+	args := []string{"start", "--dir", p.dir, "--set", "primary_conninfo=" + primary.URL}
+	for _, o := range opts {
+		o(&args)
+	}
+	if out, err := run(tb.Context(), startTimeout, p.script, args...); err != nil {
+		tb.Fatalf("testenv: the standby didn't start: %v\n%s", err, out)
+	}
+}
+
 // Addr is host:port of the server, for a Proxy.
 func (p *PostgresServer) Addr(tb testing.TB) string {
 	tb.Helper()
