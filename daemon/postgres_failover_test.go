@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -39,12 +40,11 @@ func (p *serverPair) promote() {
 	p.server, p.spare = p.spare, p.server
 }
 
-// switchOver promotes a new standby that has the whole log, but not the slot.
-func (p *serverPair) switchOver() {
+// startStandby makes the spare server a standby of the primary.
+func (p *serverPair) startStandby(opts ...testenv.Option) {
 	p.t.Helper()
-	p.spare.Follow(p.t, p.server)
+	p.spare.Follow(p.t, p.server, opts...)
 	p.untilTrue("SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = 'walreceiver' AND state = 'streaming'")
-	p.promote()
 }
 
 // invalidateSlot makes the server discard log that the slot of a running pipeline needs.
@@ -76,4 +76,65 @@ func (r *replicated) repeat(ctx context.Context, pause time.Duration, f func(*pg
 			r.t.Errorf("the application has failed: %v", err)
 		}
 	}
+}
+
+func TestPostgresFailsOver(t *testing.T) {
+	t.Parallel()
+	if !testenv.Full() {
+		t.Skip("it runs two servers, and is part of scripts/test --full")
+	}
+	p := newServerPair(t, createApp)
+	f := &following{replicated: p.replicated}
+	p.startStandby() // the URL lists it first
+	f.write(checkSoon)
+	f.launch()
+	f.heals()
+	p.promote()
+	f.heals("DELETE FROM orders WHERE id = 2")
+	p.invalidateSlot()
+	f.heals("DELETE FROM orders WHERE id = 3")
+	f.tells(f.process.errs.String(), "no longer exists", "max_slot_wal_keep_size")
+
+	t.Log("a failover loses a batch of the sink")
+	p.startStandby()
+	p.spare.Stop(t)
+	f.heals("INSERT INTO orders (id, who) VALUES (9, 'new')")
+	p.server.Stop(t)
+	p.spare.Start(t)
+	p.promote()
+	f.process.exit(patience)
+	f.tells(f.process.errs.String(), "tridentd abandon")
+	f.haltsWith(batch.CodeSinkBehind).follow("abandon")
+	f.sql("DELETE FROM tridentd_out")
+	f.replace("TABLE tridentd_out WITH", "TABLE renamed WITH")
+	f.launch()
+	f.heals()
+}
+
+func TestPostgresFailsOverWithItsSlot(t *testing.T) {
+	t.Parallel()
+	if !testenv.Full() {
+		t.Skip("it runs two servers, and is part of scripts/test --full")
+	}
+	if newReplicated(t, "").sql("SELECT current_setting('server_version_num')::int < 170000") == "t" {
+		t.Skip("only PostgreSQL 17 and later synchronize slots; set PG_VERSION")
+	}
+	p := newServerPair(t, createApp)
+	f := &following{replicated: p.replicated}
+	p.sql("SELECT pg_create_physical_replication_slot('spare')")
+	p.startStandby(testenv.Set("primary_slot_name", "spare"), testenv.Set("hot_standby_feedback", "on"))
+	p.configure("synchronized_standby_slots = 'spare'")
+	f.write(checkSoon)
+	f.launch()
+	standby := (&replicated{job: p.job, url: p.spare.URL}).session() // its copy of the slot is temporary at first
+	p.until("the standby has the slot", func() bool {
+		f.heals("SELECT pg_log_standby_snapshot()")
+		results, err := standby.PgConn().Exec(t.Context(),
+			"SELECT pg_sync_replication_slots(); SELECT 1 FROM pg_replication_slots WHERE NOT temporary").ReadAll()
+		return err == nil && len(results[1].Rows) == 1 // it fails while the standby is behind the slot
+	})
+	f.heals()
+	p.promote()
+	f.heals("DELETE FROM orders WHERE id = 2")
+	f.lacks(f.process.errs.String(), "copied again")
 }

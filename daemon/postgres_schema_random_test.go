@@ -35,6 +35,7 @@ type migrating struct {
 	rnd    *rand.Rand
 	serial int      // counts the events
 	undo   []string // end the faults
+	broken []string // the views that those concern
 }
 
 const createEvents = `; UPDATE orders SET note = 0;
@@ -71,10 +72,11 @@ func (m *migrating) change(transactions ...string) {
 // events returns what can happen next.
 func (m *migrating) events() []func() {
 	change := func(transactions ...string) func() { return func() { m.change(transactions...) } }
-	fault := func(statement, undo string) func() {
+	fault := func(statement, undo string, views ...string) func() {
 		return func() {
 			m.change(statement)
 			m.undo = append(m.undo, undo)
+			m.broken = views
 		}
 	}
 	all := []func(){
@@ -102,8 +104,8 @@ func (m *migrating) events() []func() {
 	return append(all,
 		change("ALTER TABLE orders ALTER who TYPE varchar(#); UPDATE orders SET who = repeat('x', #) WHERE id = 2"),
 		change("ALTER TABLE orders ALTER who DROP NOT NULL; UPDATE orders SET who = NULL WHERE id = 3"),
-		fault("ALTER TABLE orders RENAME who TO whom", "ALTER TABLE orders RENAME whom TO who"),
-		fault("ALTER TABLE ticks RENAME TO tocks", "ALTER TABLE tocks RENAME TO ticks"))
+		fault("ALTER TABLE orders RENAME who TO whom", "ALTER TABLE orders RENAME whom TO who", "listed", "moods"),
+		fault("ALTER TABLE ticks RENAME TO tocks", "ALTER TABLE tocks RENAME TO ticks", "ticked"))
 }
 
 func (m *migrating) disturbServer() {
@@ -121,7 +123,8 @@ func (m *migrating) disturbServer() {
 		m.invalidateSlot()
 	default:
 		m.t.Log("the server fails over")
-		m.pair.switchOver()
+		m.pair.startStandby()
+		m.pair.promote()
 	}
 }
 
@@ -156,20 +159,42 @@ func (m *migrating) restart() {
 	m.launch(anyPostgresPort)
 }
 
-// checkViews checks that each view is right or an error, for a reader that asks for the present.
+// awaitChecks waits until the pipeline has checked the catalog twice from beginning to end, which some causes need.
+func (m *migrating) awaitChecks() {
+	for range 3 {
+		since := time.Now()
+		m.await("a check", func(st *server.Status) bool { return len(st.Databases) == 1 && st.Databases[0].Measured.After(since) })
+	}
+}
+
+// checkViews checks that the first answer of each view is right, and that only the broken ones keep failing. The reader
+// either asks for the present, or merely refuses rows that are announced as older than the last check.
 func (m *migrating) checkViews() {
 	m.await("it serves", func(st *server.Status) bool { return st.Postgres != nil })
 	c := m.job.session()
 	defer c.Close(m.t.Context()) //nolint:errcheck // the statements have reported
+	read := func(query string) string { return readAfter(m.t, c, "now", query) }
+	if m.rnd.IntN(2) == 0 {
+		m.awaitChecks()
+		checked := time.Now()
+		read = func(query string) string {
+			m.acceptsStaleness(c, fmt.Sprintf("%dms", max(time.Since(checked).Milliseconds(), 1)))
+			return readAfter(m.t, c, "off", query)
+		}
+	}
 	for _, view := range slices.Sorted(maps.Keys(m.views)) {
-		out := readAfter(m.t, c, "now", "SELECT coalesce(json_agg(whole), '[]') FROM "+view+" whole")
-		if !strings.HasPrefix(out, "[") {
-			m.t.Log(view, out)
-			continue
-		}
-		if got, want := sortedRows(m.t, out), m.answer(m.views[view]); !slices.Equal(got, want) {
-			m.t.Fatalf("view %s:\n got %v\nwant %v\n%s", view, got, want, m.process.errs.String())
-		}
+		broken := slices.Contains(m.broken, view)
+		m.awaitNo(func() string {
+			out := read("SELECT coalesce(json_agg(whole), '[]') FROM " + view + " whole")
+			switch {
+			case broken && strings.Contains(out, "is suspended"):
+			case !strings.HasPrefix(out, "["):
+				return "view " + view + ": " + out
+			case broken || !slices.Equal(sortedRows(m.t, out), m.answer(m.views[view])):
+				m.t.Fatalf("view %s is wrong: %s\n%s", view, out, m.process.errs.String())
+			}
+			return ""
+		})
 	}
 }
 
@@ -213,7 +238,7 @@ func (m *migrating) round() {
 	defer writer.Wait()
 	defer cancel()
 	writer.Go(func() { m.transact(ctx) })
-	for range 4 {
+	for range 1 + m.rnd.IntN(5) {
 		time.Sleep(time.Duration(m.rnd.IntN(500)) * time.Millisecond) // only varies where the event falls
 		m.serial++
 		events := m.events()
@@ -223,7 +248,7 @@ func (m *migrating) round() {
 	writer.Wait()
 	m.checkViews()
 	m.heals(m.undo...)
-	m.undo = nil
+	m.undo, m.broken = nil, nil
 	if wrong := m.answer("TABLE tridentd_wrong"); wrong != nil {
 		m.t.Fatalf("the sink has got states that the database was never in: %v\n%s", wrong, m.process.errs.String())
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 )
 
@@ -46,8 +46,7 @@ func connectFailure(cfg *pgconn.Config, err error) error {
 	if !errors.Is(err, errStandby) || sqlState(err) != "" {
 		return failure("connect", err)
 	}
-	isOther := func(f *pgconn.FallbackConfig) bool { return f.Host != cfg.Host || f.Port != cfg.Port }
-	if !slices.ContainsFunc(cfg.Fallbacks, isOther) {
+	if !sqldb.HasSeveralHosts(cfg) {
 		err = errStandby
 	}
 	return batch.NewError(batch.Transient, batch.CodeUnavailable, "connect", err, remedyStandby)

@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"context"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
@@ -25,7 +26,8 @@ const connectTimeout = 10 * time.Second
 
 // OpenPostgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection
 // string (host=… user=…). It does not connect. The password comes from passwordFile, which is reread for each
-// connection. If passwordFile is empty, it comes from the URL, PGPASSWORD or ~/.pgpass.
+// connection. If passwordFile is empty, it comes from the URL, PGPASSWORD or ~/.pgpass. Of several hosts it picks the
+// primary, unless the URL has target_session_attrs.
 func OpenPostgres(url, passwordFile string) (*DB, error) {
 	cfg, err := ParsePostgres(url, passwordFile)
 	if err != nil {
@@ -39,8 +41,12 @@ func OpenPostgres(url, passwordFile string) (*DB, error) {
 	if cfg.RuntimeParams["application_name"] == "" {
 		cfg.RuntimeParams["application_name"] = "tridentd"
 	}
+	if cfg.ValidateConnect == nil && HasSeveralHosts(&cfg.Config) {
+		cfg.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	}
+	onReuse := stdlib.OptionResetSession(leaveStandby)
 	if passwordFile == "" {
-		return &DB{DB: stdlib.OpenDB(*cfg), Dialect: Postgres{}, Place: PostgresPlace(cfg)}, nil
+		return &DB{DB: stdlib.OpenDB(*cfg, onReuse), Dialect: Postgres{}, Place: PostgresPlace(cfg)}, nil
 	}
 	if _, err := readPassword(passwordFile); err != nil {
 		return nil, err
@@ -49,7 +55,22 @@ func OpenPostgres(url, passwordFile string) (*DB, error) {
 		c.Password, err = readPassword(passwordFile)
 		return err
 	})
-	return &DB{DB: stdlib.OpenDB(*cfg, withPassword), Dialect: Postgres{}, Place: PostgresPlace(cfg)}, nil
+	return &DB{DB: stdlib.OpenDB(*cfg, onReuse, withPassword), Dialect: Postgres{}, Place: PostgresPlace(cfg)}, nil
+}
+
+// HasSeveralHosts reports whether a URL lists more than one server.
+func HasSeveralHosts(cfg *pgconn.Config) bool {
+	isOther := func(f *pgconn.FallbackConfig) bool { return f.Host != cfg.Host || f.Port != cfg.Port }
+	return slices.ContainsFunc(cfg.Fallbacks, isOther)
+}
+
+// leaveStandby keeps a pool from reusing a connection to a standby. After a failover, a name can lead to the former
+// primary for a while.
+func leaveStandby(_ context.Context, c *pgx.Conn) error {
+	if c.PgConn().ParameterStatus("in_hot_standby") == "on" {
+		return driver.ErrBadConn
+	}
+	return nil
 }
 
 // ParsePostgres reads a URL or a string of settings, without the password's file. No error quotes anything of it.

@@ -118,11 +118,19 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 			}
 			t.claimed, t.progress = true, sink.Progress{Epoch: c.epoch}
 		}
+		if c.cfg.Abandons && t.hasLostBatches(head.Given[i]) {
+			continue
+		}
 		if err := t.agrees(head.Given[i], snap, generationOf(c.cfg.Store())); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// hasLostBatches reports whether the destination has gone back to an earlier batch, as after a failover of its server.
+func (t *target) hasLostBatches(g compute.Given) bool {
+	return !isDivided(t.progress) && 0 < t.progress.Txid && t.progress.Txid < g.Txid
 }
 
 // recall gives an at-least-once sink, which stores no progress, the progress that the store has for it.
@@ -154,6 +162,7 @@ const (
 		"`tridentd run FILE --fresh`; to write only what follows, give the sink another name (in SQL, a migration then fills it)"
 	behindRemedy = "if the target was emptied or its progress has expired, write all output again: " + remedy.StartOver +
 		"; to write only what follows, give the sink another name (in SQL, a migration then fills it)"
+	lostRemedy = "if a failover or a restore has lost its last batches, first discard the pending one with `tridentd abandon FILE`; "
 )
 
 // agrees validates a sink's progress against the output that the store has committed for it, and against the batches
@@ -174,7 +183,11 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot, generation uint
 	case p.Txid < g.Txid && p.Txid == 0:
 		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target has no record of that", g.Txid)
 	case p.Txid < g.Txid:
-		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.Txid, p.Txid)
+		advice := behindRemedy
+		if len(snap.Recorded) > 0 {
+			advice = lostRemedy + behindRemedy
+		}
+		return fail(batch.CodeSinkBehind, advice, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.Txid, p.Txid)
 	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
 		return nil // settled when the batch comes again
 	case p.Txid > snap.Txid:
@@ -270,9 +283,13 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 				fmt.Errorf("the target holds txid %d with different output: digest %016x, this attempt has %016x", p.Txid, p.Chain, out.Chain),
 				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
 		case p.Txid != before.Txid || p.Chain != before.Chain:
+			advice := "make sure that only one process runs the pipeline and that nothing else changes its progress, then start again"
+			if t.hasLostBatches(before) {
+				advice = lostRemedy + behindRemedy
+			}
 			return nil, t.blame(batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
 				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.Txid, before.Chain),
-				"make sure that only one process runs the pipeline and that nothing else changes its progress, then start again"))
+				advice))
 		}
 		all = append(all, delivery{target: t, out: out})
 	}

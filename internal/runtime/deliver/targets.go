@@ -23,6 +23,8 @@ type Options struct {
 	Deliver bool
 	// Fresh lets a pipeline start over although a sink holds its output. It empties the tables of external states.
 	Fresh bool
+	// Abandons says that nothing will be delivered, so that a sink may have lost its last batches.
+	Abandons bool
 	// Refill names the external states whose tables are overwritten with the local state at the start.
 	Refill []string
 	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.

@@ -20,7 +20,8 @@ func Abandon(ctx context.Context, p *plan.Plan, db *pebblestate.DB, now func() t
 		return err
 	}
 	x := New(Config{
-		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: now, Delivery: Delivery{Deliver: true},
+		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: now,
+		Delivery: Delivery{Deliver: true, Abandons: true},
 	})
 	return errors.Join(x.Abandon(ctx), x.Close(ctx))
 }
