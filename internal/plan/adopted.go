@@ -58,12 +58,12 @@ func (p *Plan) WithTypes(adopted []receiver.Adoption) (*Plan, error) {
 	return q, nil
 }
 
-// CheckAdopted fails if a column does not have the type that it has adopted. That happens if columns share a declared
-// enum, and have different ones in the database.
-func (p *Plan) CheckAdopted() error {
-	for _, a := range p.Definition.Adopted {
-		lacks := func(c SQLColumn) bool { return c.Name == a.Column && !c.Type.Holds(sqltype.MustDecode(a.Type)) }
-		if a.Type != a.Declared && slices.ContainsFunc(p.SQLColumns[a.Source], lacks) {
+// CheckAdopted fails if a column does not have the type that has been requested for it. That happens if columns share a
+// declared enum, and have different ones in the database.
+func (p *Plan) CheckAdopted(requested []receiver.Adoption) error {
+	for _, a := range requested {
+		lacks := func(c SQLColumn) bool { return c.Name == a.Column && sqltype.MustDecode(a.Type).Supersedes(c.Type) }
+		if slices.ContainsFunc(p.SQLColumns[a.Source], lacks) {
 			return fmt.Errorf("column %s of %s shares its declared enum with one that has other labels", a.Column, a.Source)
 		}
 	}

@@ -41,6 +41,22 @@ func (t Type) Holds(u Type) bool {
 // Exceeds reports whether t is of the family of u, and has values that u does not hold.
 func (t Type) Exceeds(u Type) bool { return SameFamily(t, u) && !u.Holds(t) }
 
+// Supersedes reports whether t is of the family of u, and queries can give other results if they read its values as u.
+// That is so if it exceeds u, and also if it computes or writes values in another way.
+func (t Type) Supersedes(u Type) bool {
+	if !u.Holds(t) {
+		return SameFamily(t, u)
+	}
+	t, u = t.Elem(), u.Elem()
+	switch {
+	case t.IsInt() && u.IsInt():
+		return false
+	case t.IsNumber():
+		return t.Kind != u.Kind || u.Scale != Varying && t.Scale != u.Scale
+	}
+	return t.Kind == "bpchar" && u.Precision > t.Precision // it would get more spaces
+}
+
 // wholeDigits returns the most digits that an exact number has before the point.
 func (t Type) wholeDigits() int {
 	switch {

@@ -33,3 +33,26 @@ func TestExceeds(t *testing.T) {
 		}
 	}
 }
+
+func TestSupersedes(t *testing.T) {
+	for _, c := range []struct {
+		actual, declared string
+		want             bool
+	}{
+		{"int8", "int4", true},
+		{"int4", "int8", false},
+		{"numeric(12,0)", "int8", true},
+		{"int4", "numeric", true},
+		{"numeric(10,2)[]", "numeric(12,4)[]", true},
+		{"numeric(10,2)", "numeric(12,2)", false},
+		{"numeric(10,2)", "numeric", false},
+		{"float4", "float8", true},
+		{"bpchar(3,0)", "bpchar(5,0)", true},
+		{"text(3,0)", "text(5,0)", false},
+		{"uuid", "int4", false},
+	} {
+		if got := MustDecode(c.actual).Supersedes(MustDecode(c.declared)); got != c.want {
+			t.Errorf("%s supersedes %s: %t", c.actual, c.declared, got)
+		}
+	}
+}

@@ -42,7 +42,7 @@ func adoptionsOf(t receiver.Table, r *relation) (all []receiver.Adoption) {
 		wanted, actual := declared.Type, is.as(declared.Type)
 		// The scale shows in results, so an adopted one also follows the database back.
 		rescaled := declared.Adopted && sqltype.SameFamily(actual, wanted) && actual.Scale != wanted.Scale
-		if actual.Exceeds(wanted) || rescaled {
+		if actual.Supersedes(wanted) || rescaled {
 			wanted = actual
 		}
 		if wanted != declared.Type || declared.NotNull && !is.NotNull {

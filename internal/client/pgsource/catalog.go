@@ -31,13 +31,17 @@ type catalog struct {
 }
 
 type publication struct {
+	OID uint32 `json:"oid"`
 	// Version changes when the publication is recreated or its options change.
 	Version   string   `json:"version"`
 	Owner     uint32   `json:"owner"`
+	Owned     bool     `json:"owned"` // our user may change it
 	AllTables bool     `json:"all_tables"`
 	ViaRoot   bool     `json:"via_root"`
 	Complete  bool     `json:"complete"` // it publishes all kinds of changes
 	Members   []member `json:"members"`
+	// Rows locates the versions of its row in pg_publication that have not been vacuumed. It may be empty.
+	Rows []string `json:"rows"`
 	// BySchema has those of our tables that it covers FOR TABLES IN SCHEMA. The text changes when the schema is added
 	// again, and when the table is moved.
 	BySchema map[uint32]string `json:"by_schema"`
@@ -85,6 +89,10 @@ type relation struct {
 	Published string `json:"published,omitempty"`
 	// Publisher is the owner of that publication, or 0 if it is not known.
 	Publisher uint32 `json:"publisher,omitempty"`
+	// Entry is the part of Published that does not depend on the publication's options and owner.
+	Entry string `json:"entry,omitempty"`
+	// PublicationRows is publication.Rows.
+	PublicationRows []string `json:"publication_rows,omitempty"`
 	// Listed says that the publication names the table itself. The server then refuses to make it unlogged.
 	Listed bool `json:"listed,omitempty"`
 	// Columns has those of the declared columns that exist.
@@ -156,6 +164,8 @@ type index struct {
 func (r *relation) lasting() *relation {
 	kept := &relation{OID: r.OID, Kind: r.Kind, Published: r.Published, Listed: r.Listed, Columns: r.Columns, Guards: r.Guards}
 	kept.Publisher = r.Publisher
+	kept.Entry = r.Entry
+	kept.PublicationRows = r.PublicationRows
 	for _, p := range r.Parts {
 		kept.Parts = append(kept.Parts, part{
 			OID: p.OID, Name: p.Name, Kind: p.Kind, Link: p.Link, File: p.File, Toast: p.Toast, Version: p.Version, Bound: p.Bound,
@@ -221,19 +231,27 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 		return nil, failure(op, err)
 	}
 	for i, r := range cat.Tables {
+		if r != nil {
+			r.Adoptions = adoptionsOf(tables[i], r)
+		}
+	}
+	cat.separateEnums(tables)
+	for i, r := range cat.Tables {
 		if r == nil {
 			continue
 		}
 		r.Guards = r.guardsOf(tables[i].Key)
-		r.Adoptions = adoptionsOf(tables[i], r)
 		r.setAside(tables[i])
 		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
-			r.Published = fmt.Sprintf("%s/%d", cat.Publication.Version, m.Entry)
 			r.Publisher = cat.Publication.Owner
 			r.Listed = m.Entry != 0
+			r.PublicationRows = cat.Publication.Rows
+			r.Entry = oidText(m.Entry)
 			if !r.Listed {
-				r.Published += cat.Publication.BySchema[r.OID]
+				r.Entry += cat.Publication.BySchema[r.OID]
 			}
+			r.Published = cat.Publication.Version + "/" + r.Entry
+			r.Entry = oidText(cat.Publication.OID) + "/" + r.Entry
 		}
 	}
 	return cat, nil

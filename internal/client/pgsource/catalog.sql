@@ -12,7 +12,14 @@ SELECT json_build_object(
     SELECT json_build_object(
       'version', p.oid || '/' || p.xmin, 'all_tables', p.puballtables, 'via_root', p.pubviaroot,
       'complete', p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate,
-      'owner', p.pubowner::int8,
+      'oid', p.oid::int8, 'owner', p.pubowner::int8, 'owned', pg_has_role(p.pubowner, 'USAGE'),
+      -- currtid2 leads from any version of a row to the latest. A page of 8 KiB has at most 291 rows.
+      'rows', (
+        SELECT json_agg(place ORDER BY place)
+        FROM (SELECT pg_relation_size(p.tableoid) / 8192 AS pages) size, generate_series(0, 3) page,
+          generate_series(1, 291) item, format('(%s,%s)', page, item) place
+        WHERE pages <= 4 AND page < pages AND current_setting('block_size') = '8192'
+          AND CASE WHEN page < pages THEN currtid2('pg_catalog.pg_publication', place::tid) = p.ctid END),
       -- Version 14 has no pg_publication_namespace, so its rows are found by what they depend on.
       'by_schema', (
         SELECT json_object_agg(c.oid::text, '/' || entry.objid || '/' || placed.xmin)

@@ -164,6 +164,7 @@ func (c *conn) holds(ctx context.Context, op, format string, args ...any) (bool,
 const (
 	insufficientPrivilege = "42501"
 	objectInUse           = "55006"
+	lockTimeout           = "55P03"
 	limitExceeded         = "53400"
 	loginRefusedClass     = "28"
 )

@@ -69,8 +69,9 @@ func gapBetween(was, is *relation) (g gap, attached []part) {
 		return doubtful(causeWithdrawn), nil
 	case is.Published == "":
 		return certain("it is no longer published"), nil
+	case onlyOwnerChanged(was, is):
 	case was.Publisher != 0 && was.Publisher != is.Publisher:
-		return doubtful("the publication has a new owner, which hides whether its options were changed too"), nil
+		return doubtful("the publication has a new owner, and its options may have been changed too"), nil
 	case was.Published != is.Published:
 		return certain("the publication was changed or recreated, or the table was removed from it and added again"), nil
 	}
@@ -83,6 +84,14 @@ func gapBetween(was, is *relation) (g gap, attached []part) {
 		}
 	}
 	return g, attachedSince(was, is)
+}
+
+// onlyOwnerChanged reports whether a table's publication has a new owner, and has been altered only once. Otherwise its
+// options may have been changed and changed back.
+func onlyOwnerChanged(was, is *relation) bool {
+	before, after := was.PublicationRows, is.PublicationRows
+	alteredOnce := len(before) > 0 && len(after) == len(before)+1 && containsAll(after, before)
+	return was.Publisher != is.Publisher && was.Entry == is.Entry && alteredOnce
 }
 
 // attachedSince returns the leaves that have been attached between two definitions.

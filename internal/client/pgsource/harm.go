@@ -58,7 +58,10 @@ func (s *session) withdrawBlocked(ctx context.Context, cat *catalog) error {
 			}
 		}
 		err := s.withdraw(ctx, cat.Publication, r)
-		if err != nil && sqlState(err) != insufficientPrivilege { // the table's fault reports what an administrator must do
+		switch state := sqlState(err); {
+		case state == insufficientPrivilege: // the table's fault reports what an administrator must do
+		case state == lockTimeout && s.tables[i].Follows: // the table is suspended, and each check tries again
+		case err != nil:
 			return err
 		}
 	}
@@ -69,7 +72,7 @@ func (s *session) withdrawBlocked(ctx context.Context, cat *catalog) error {
 func (s *session) withdraw(ctx context.Context, p *publication, r *relation) error {
 	if p.member(r.OID) != nil { // two sources can read one table
 		statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE " + r.only()
-		if err := s.control.exec(ctx, "unpublish a table that has no replica identity", limitLocks+statement); err != nil {
+		if err := s.alterPublication(ctx, "unpublish "+r.Parts[0].Name+", which has no replica identity", statement); err != nil {
 			return err
 		}
 		s.env.Logger.Warn("a table is taken out of the publication, which made the application's UPDATE and DELETE on it fail; "+

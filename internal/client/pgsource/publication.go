@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -64,7 +65,10 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	case s.db.Publication != "":
 		return refusal(cat.unpublished(name), remedy)
 	default:
-		err := s.control.exec(ctx, "publish the tables", limitLocks+statements)
+		err := s.alterPublication(ctx, "publish the tables", statements)
+		if sqlState(err) == lockTimeout {
+			return s.publishLater(ctx, cat)
+		}
 		if sqlState(err) == insufficientPrivilege {
 			return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "publish the tables",
 				fmt.Errorf("user %s must own the tables, and have CREATE on the database", s.control.user), remedy)
@@ -84,6 +88,37 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	return nil
 }
 
+// alterPublication runs statements that lock tables against DDL. Autovacuum gives way only to a statement that waits, but
+// the stream may be waiting too. So after a wait in vain, the attempts are brief for a while.
+func (s *session) alterPublication(ctx context.Context, op, statements string) error {
+	const briefFor = 30 * time.Second
+	if time.Since(s.lockedOut) < briefFor {
+		return s.control.exec(ctx, op, "SET LOCAL lock_timeout = '20ms'; "+statements)
+	}
+	err := s.control.exec(ctx, op, limitLocks+statements)
+	if sqlState(err) == lockTimeout {
+		s.lockedOut = time.Now()
+	}
+	return err
+}
+
+// publishLater is called if a table cannot be published because it is locked. If the inbox is serving, the unpublished
+// tables are suspended, and their resync publishes them. The stream of the others needs only the publication itself.
+func (s *session) publishLater(ctx context.Context, cat *catalog) error {
+	const op = "publish the tables"
+	if s.forked || !s.saved.Serving {
+		missing := slices.DeleteFunc(slices.Clone(cat.Tables), func(r *relation) bool { return r.Published != "" })
+		names := join(missing, func(r *relation) string { return r.Parts[0].Name })
+		return batch.NewError(batch.Transient, batch.CodeTimeout, op, fmt.Errorf("%s cannot be published while another session holds a lock", names),
+			"wait for its migration, index build or vacuum to end; pg_locks shows the session")
+	}
+	statements := (&catalog{Publication: cat.Publication}).toPublish(s.publicationName())
+	if statements == nil {
+		return nil
+	}
+	return s.alterPublication(ctx, op, strings.Join(statements, "; "))
+}
+
 // unpublishOthers removes the tables that the pipeline no longer has from our publication. A failure is only logged.
 func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
 	others := slices.DeleteFunc(slices.Clone(cat.Publication.Members), func(m member) bool {
@@ -94,7 +129,7 @@ func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
 	}
 	statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE " +
 		join(others, func(m member) string { return "ONLY " + m.Name })
-	if err := s.control.exec(ctx, "change the publication", limitLocks+statement); err != nil && ctx.Err() == nil {
+	if err := s.alterPublication(ctx, "change the publication", statement); err != nil && ctx.Err() == nil {
 		s.env.Logger.Warn("tables that the pipeline no longer reads are still published", "error", err, "remedy", statement)
 	}
 }

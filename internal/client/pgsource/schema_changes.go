@@ -46,7 +46,7 @@ func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refus
 		first := doctor.Of("table "+t.Source, faults[0])
 		return &receiver.Fault{Cause: first.Text, Remedy: first.Remedy}
 	}
-	mayPublish := s.db.Publication == "" && now.Owned
+	mayPublish := s.db.Publication == "" && now.Owned && (p == nil || p.Owned)
 	statements := (&catalog{Publication: p, Tables: []*relation{now}}).toPublish(s.publicationName())
 	if s.saved.Serving && !mayPublish && statements != nil {
 		return &receiver.Fault{
@@ -71,7 +71,12 @@ func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refus
 // checkCopyFits fails if a copy would have values that the running pipeline has to adopt a type for first.
 func (s *session) checkCopyFits(t receiver.Table, now *relation) error {
 	for _, column := range outgrown(t, now) {
-		has := func(o receiver.Table) bool { return o.Source == t.Source && slices.Contains(o.Columns, column) }
+		declared, is := t.Types[column], now.Types[column]
+		holdsAll := declared.Holds(is.as(declared.Type)) && (is.NotNull || !declared.NotNull)
+		has := func(o receiver.Table) bool {
+			widenedInFile := holdsAll && o.Types[column].Type != declared.Type // the adoption follows the reload
+			return o.Source == t.Source && slices.Contains(o.Columns, column) && !widenedInFile
+		}
 		if slices.ContainsFunc(s.originals, has) {
 			return batch.NewError(batch.Transient, batch.CodeUnavailable, "copy", errors.New(describeOutgrown(t, now, column)),
 				"if this persists, declare it as in the database")

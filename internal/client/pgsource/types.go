@@ -110,6 +110,12 @@ func lossOf(declared receiver.Declared, is columnType, isKey bool) string {
 	return ""
 }
 
+// neverText are the types that SQL must not declare as text under follow_schema. A column that had text before would
+// silently keep its old meaning: 't' does not equal 'true', and '7' does not equal '07'.
+var neverText = []string{
+	"bool", "int2", "int4", "int8", "float4", "float8", "numeric", "uuid", "bytea", "date", "time", "timestamp", "timestamptz",
+}
+
 // misfitOf says why a column cannot be read by its declared type, or returns "". Under follow_schema nobody may be there
 // to read a warning, so that includes any type of another meaning.
 func misfitOf(t receiver.Table, column string, is columnType) string {
@@ -123,6 +129,10 @@ func misfitOf(t receiver.Table, column string, is columnType) string {
 	actual, element := is.as(declared.Type), declared.Elem()
 	isText := element == sqltype.Text || element.IsOpaque()
 	switch {
+	case declared.InSQL && element == sqltype.Text && declared.Array == actual.Array && slices.Contains(neverText, is.Kind):
+		return "has another meaning"
+	case !declared.InSQL && declared.IsInt() && actual.IsNumber() && (actual.IsFloat() || actual.Scale != 0):
+		return "cannot hold its fractions"
 	case isText && (!declared.Array || actual.Array), sqltype.SameFamily(declared.Type, actual):
 	case !declared.InSQL && (declared.Kind == "" || declared.IsDocument() || declared.Category() == actual.Category()):
 	default:

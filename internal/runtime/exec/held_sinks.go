@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 // A sink is held while a table that it reads is incomplete, because its query then has rows that were never true. Its
@@ -71,6 +72,10 @@ func (p *planner) whyIncomplete(source string, ranges []batch.Range) string {
 func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error {
 	h := &p.holds
 	h.sinks = p.plan.StoredSinks()
+	histories, err := definition.SinkHistories(ctx, p.db())
+	if err != nil {
+		return err
+	}
 	h.groups = map[string][]string{}
 	h.uncorrected = map[string]batch.Txid{}
 	h.failures = map[string][]string{}
@@ -80,7 +85,7 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	h.refusals = map[string]refusal{}
 	for _, s := range h.sinks {
 		h.groups[s.Name] = h.groupOf(s.Name, ties)
-		h.widened[s.Name] = slices.ContainsFunc(s.Sources, hasAdopted)
+		h.widened[s.Name] = histories[s.Name].Widened || slices.ContainsFunc(s.Sources, hasAdopted)
 		if states := failing.OfSink(p.plan.Definition, s); states != nil {
 			h.failures[s.Name] = states
 		}

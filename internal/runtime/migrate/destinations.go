@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -162,6 +163,9 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 	}
 	flows := plandiff.CompareFlows(c.Was, c.Is)
 	for i, s := range c.Plan.Sinks {
+		if r.followsAdoption(s.Name) {
+			continue
+		}
 		e := deliver.Edit{Plan: c.Plan, Sink: s, Given: r.given[i], History: r.histories[s.Name]}
 		e.Columns = changedColumns(&c.Was, &c.Is, s.Name)
 		retyped := slices.ContainsFunc(e.Columns, func(c sinkport.Column) bool { return c.Retyped })
@@ -179,6 +183,21 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 		}
 	}
 	return all
+}
+
+// followsAdoption reports whether a sink changes only because the pipeline adopts a database's type, and can be held if
+// its destination refuses a row. To refuse such a change would fail the table's views too.
+func (r *resolution) followsAdoption(sink string) bool {
+	was, is := &r.change.Was, &r.change.Is
+	isNew := func(a receiver.Adoption) bool {
+		return !slices.ContainsFunc(was.Adopted, func(old receiver.Adoption) bool {
+			sameColumn := old.Source == a.Source && old.Column == a.Column
+			// An edit of the file can make a part of an adoption unnecessary, but never adds to one.
+			return sameColumn && (old.Type == a.Type || a.Type == a.Declared) && (old.Nullable || !a.Nullable)
+		})
+	}
+	def := is.Sink(sink)
+	return def != nil && def.State != "" && slices.ContainsFunc(is.Adopted, isNew)
 }
 
 // changedColumns lists the columns of a sink that are new to its destination, or have another type.
@@ -211,6 +230,11 @@ func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err e
 	for i, s := range c.Plan.Sinks {
 		if is := c.Is.Sink(s.Name); is != nil && r.given[i].Txid > 0 {
 			r.followSink(is, r.given[i].Txid, last+1)
+		}
+		if r.followsAdoption(s.Name) && changedColumns(&c.Was, &c.Is, s.Name) != nil {
+			h := r.histories[s.Name]
+			h.Widened = true
+			r.histories[s.Name] = h
 		}
 	}
 	return nil

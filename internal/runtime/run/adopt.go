@@ -136,13 +136,13 @@ func (t *term) adoptDue(ctx context.Context) {
 // adopt reloads the pipeline with some more adopted types. The caller holds s.reloads.turn.
 func (s *Supervisor) adopt(ctx context.Context, requests ...*adoptionRequest) error {
 	was := PlanOf(s)
-	all := slices.Clone(was.Definition.Adopted)
+	var wanted []receiver.Adoption
 	for _, r := range requests {
-		all = append(all, r.wanted...)
+		wanted = append(wanted, r.wanted...)
 	}
-	p, err := was.WithTypes(all)
+	p, err := was.WithTypes(slices.Concat(was.Definition.Adopted, wanted))
 	if err == nil {
-		err = p.CheckAdopted()
+		err = p.CheckAdopted(wanted)
 	}
 	if err != nil {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, "")
@@ -166,17 +166,4 @@ func withAdoptedTypes(ctx context.Context, s *Supervisor, p *plan.Plan) (*plan.P
 		return p, nil
 	}
 	return read(s.store, func(db *pebblestate.DB) (*plan.Plan, error) { return definition.TypesOn(ctx, db, p) })
-}
-
-// takeStoredTypes gives a run the types that its store has adopted. It is for one that has not reloaded its file. The
-// comparison of the pipeline with the stored one reports any error.
-func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
-	if s.cfg.Plan.Following.Retype == nil {
-		return
-	}
-	p, err := definition.TypesOn(ctx, db, s.cfg.Plan)
-	if err == nil && !slices.Equal(p.Definition.Adopted, PlanOf(s).Definition.Adopted) {
-		s.notices.Follow(p)
-		s.version.Store(&version{plan: p})
-	}
 }

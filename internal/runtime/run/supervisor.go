@@ -40,7 +40,8 @@ type Supervisor struct {
 	saver    *saver      // nil if no savepoints are scheduled
 	member   *membership // nil without a cluster
 
-	failedViews failedViews
+	failedViews   failedViews
+	followedTypes followedTypes
 
 	version   atomic.Pointer[version] // nil until the first reload
 	reloads   *reloads
@@ -207,7 +208,7 @@ func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, 
 		}
 	}
 	if open, err := s.store.current(); err == nil {
-		s.takeStoredTypes(ctx, open)
+		s.takeStoredTypes(ctx, open, false)
 	}
 	if db != nil { // it has been promoted, and its watchers continue
 		before, _ := s.progress.get()

@@ -29,8 +29,12 @@ func Read(s *Supervisor) (*plan.Plan, *pebblestate.Snapshot, error) {
 	for {
 		v := s.version.Load()
 		snap, err := s.store.Snapshot()
-		switch {
+		if err != nil {
+			return nil, nil, err
+		}
+		switch err := s.followTypes(snap.Txid()); {
 		case err != nil:
+			snap.Close() //nolint:errcheck // it only reads
 			return nil, nil, err
 		case s.version.Load() != v: // the snapshot may be of either version
 			snap.Close() //nolint:errcheck // it only reads

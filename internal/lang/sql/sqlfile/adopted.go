@@ -24,7 +24,10 @@ func (r *reader) adopt(all []receiver.Adoption) {
 		}
 		t, declared := sqltype.MustDecode(a.Type), written.Type.Encode()
 		edited := a.Declared != "" && a.Declared != declared
-		if !t.Exceeds(written.Type) || edited && !t.Holds(written.Type) {
+		separate := t.Elem().IsEnum() && sqltype.SameFamily(t, written.Type) && t.Name() != written.Type.Name()
+		needed := separate || t.Supersedes(written.Type)
+		outdated := edited && (separate || !t.Holds(written.Type))
+		if !needed || outdated {
 			a.Type = declared
 		}
 		a.Declared = declared
@@ -38,7 +41,7 @@ func (r *reader) adopt(all []receiver.Adoption) {
 		c.NotNull = c.NotNull && !a.Nullable
 		switch t := sqltype.MustDecode(a.Type); {
 		case a.Type == a.Declared:
-		case t.Elem().IsEnum():
+		case t.Elem().IsEnum() && t.Name() == c.Type.Name():
 			r.redefine(c.Type, sqltype.Enum(c.Type.Name(), t.Labels()))
 		default:
 			c.Type = t
