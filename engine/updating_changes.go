@@ -70,7 +70,10 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 		step, insert = "upserts by "+columnNames(columns), OpUpsert
 		o.upserts = true
 		windows := slices.ContainsFunc(u.producers, func(p *producer) bool { return p.windowed })
-		upsert.Install(o.e, o.rowsSchema(columns, rows), upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0})
+		own := upsert.Install(o.e, o.rowsSchema(columns, rows), upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0})
+		if len(u.producers) > 0 {
+			own.Clock = plan.ClockBatch // for the timers of upsert.Resend
+		}
 	}
 	o.add(step)
 	o.defineStates()

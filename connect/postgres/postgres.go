@@ -64,6 +64,12 @@ func (table) TypeOf(column state.Column) receiver.Declared {
 	return decode.PostgresType(nil, column.Name, vec.Type{Kind: types.Named(column.Type)})
 }
 
+// FollowsSchema returns Database.FollowSchema.
+func (t table) FollowsSchema() bool {
+	db, _ := t.Received()
+	return db.(pgsource.Database).Follow
+}
+
 // IsWrittenAt reports whether the table is the one that a sink names with a URL.
 func (t table) IsWrittenAt(url, name string) bool {
 	db, own := t.Received()

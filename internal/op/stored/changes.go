@@ -19,9 +19,7 @@ func InstallEvents(e *plan.Exchange, x *stages.Operator, rows state.Schema) {
 		}),
 		AppendOnly: slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return !s.Rows.Updating() }),
 	})
-	if x.FillsSink() {
-		own.Clock = plan.ClockBatch // for the timers of upsert.Resend
-	}
+	own.Clock = plan.ClockBatch // for the timers of upsert.Resend
 }
 
 // Copies returns plan.Plan.Copies.

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -216,7 +217,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		r.refusal = c.Refusal(r.Open, r.decisions)
 		return r, nil
 	}
-	r.refusal = r.checkLookups()
+	r.refusal = cmp.Or(r.checkLookups(), r.resendRecopied())
 	if r.refusal != nil {
 		return r, nil
 	}

@@ -53,6 +53,9 @@ func keyMaker(columns, key []state.Column) func(val []byte) ([]byte, error) {
 
 // rowConverter returns a function that gives an encoded row other columns. Those that it lacks are null.
 func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
+	if slices.Equal(from, to) {
+		return func(row []byte) ([]byte, error) { return row, nil }
+	}
 	values := make([]value.Value, len(from))
 	return func(row []byte) (converted []byte, err error) {
 		for i := range values {

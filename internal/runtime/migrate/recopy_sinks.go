@@ -1,0 +1,94 @@
+package migrate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/state"
+)
+
+// The copy of an emptied table brings no deletes for the rows that the database has lost meanwhile. So in YAML and Go too,
+// a sink that upserts remembers what it has written, and the batch that loads the table deletes the keys that are gone.
+
+// resendRecopied adds those sinks to Resends. It refuses a sink that would keep such rows, unless the user accepts that.
+func (r *resolution) resendRecopied() error {
+	c := r.change
+	if c.Plan.IsSQL() {
+		return nil
+	}
+	for i, s := range c.Plan.Sinks {
+		own := r.stateOfSink(s.Name)
+		table := r.emptiedInput(s.Name, own)
+		if table == "" || r.given[i].Txid == 0 {
+			continue
+		}
+		remedy := "add --accept if it may keep them and get all present rows again, or give the sink a new name and a new destination"
+		if own != nil && c.Is.Companion(own.Schema.Name, plan.RoleIndex) != nil {
+			resend := plandiff.Resend{
+				QuerySink: plan.QuerySink{Name: s.Name, State: own.Schema.Name, Upserts: true, Columns: rowColumns(own)},
+				Written:   r.deletableColumns(own),
+			}
+			r.Resends = append(r.Resends, resend)
+			if resend.Written != nil {
+				continue
+			}
+			remedy = "delete the sink's rows from its destination, and add --accept; the next run writes all rows again"
+		}
+		if !r.decisions.Accept {
+			return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
+				fmt.Errorf("table %s is copied again, and sink %s cannot delete the rows that it has written, "+
+					"so its destination would keep those that the database no longer has", table, s.Name), remedy)
+		}
+	}
+	return nil
+}
+
+// stateOfSink returns the state with the rows that a sink has received, or nil if no such state is filled.
+func (r *resolution) stateOfSink(sink string) *plan.StateDefinition {
+	is := &r.change.Is
+	for _, name := range r.Filled {
+		if is.Roles[name] == (plan.Identity{Role: plan.RoleSink, Owner: sink}) {
+			return is.State(name)
+		}
+	}
+	return nil
+}
+
+// emptiedInput names an emptied table whose rows flow into a sink, or returns "". own is the result of stateOfSink.
+func (r *resolution) emptiedInput(sink string, own *plan.StateDefinition) string {
+	is := &r.change.Is
+	for _, t := range is.Replicas {
+		feeds := !t.LookedUp && slices.Contains(r.change.Plan.Report.SinkStates[sink], t.State)
+		if own != nil {
+			feeds = slices.Contains(is.SourcesOf(own.Paths), t.Source)
+		}
+		if feeds && r.Empties(t.State) {
+			return t.State
+		}
+	}
+	return ""
+}
+
+// deletableColumns returns plandiff.Resend.Written for the state of a sink that upserts.
+func (r *resolution) deletableColumns(is *plan.StateDefinition) []state.Column {
+	c := r.change
+	was := c.Was.State(r.OldName(is.Schema.Name))
+	switch {
+	case was == nil, !slices.Equal(was.Schema.Key, is.Schema.Key):
+		return nil
+	case c.Plan.InGo && !slices.Equal(was.Schema.Values, is.Schema.Values): // only its own type can read a stored row
+		return nil
+	case r.decisions.FromInput && plandiff.HasStream(&c.Is, is): // the destination may have the only copy of some rows
+		return nil
+	}
+	return rowColumns(was)
+}
+
+// rowColumns returns the columns of the rows in the state of a sink.
+func rowColumns(s *plan.StateDefinition) []state.Column {
+	return slices.DeleteFunc(slices.Clone(s.Schema.Values), func(c state.Column) bool { return c == updating.Column })
+}
