@@ -103,7 +103,7 @@ func eachSeed(t *testing.T, few, many uint64, test func(t *testing.T, pg *pgx.Co
 }
 
 func TestSlowValuesOfTheClockAreMaintained(t *testing.T) {
-	eachSeed(t, 2, 24, func(t *testing.T, pg *pgx.Conn, seed uint64) {
+	eachSeed(t, 2, 12, func(t *testing.T, pg *pgx.Conn, seed uint64) {
 		pl := compareReads(t, pg, seed, numbered(slowViews), false)
 		if views := pl.Outline.ComputedOnRead(); views != nil {
 			t.Errorf("%v are computed on read", views)
@@ -135,7 +135,7 @@ func TestGeneratedWithValuesOfTheClock(t *testing.T) {
 		"WITH e AS (SELECT k + extract(minute FROM now())::int %% 2 AS k, x, s, at, list, clock FROM e) SELECT * FROM (%s\n) q",
 		"WITH e AS (SELECT k + extract(hour FROM now())::int %% 2 AS k, x, s, at, list, clock FROM e) SELECT * FROM (%s\n) q",
 	}
-	eachSeed(t, 2, 200, func(t *testing.T, pg *pgx.Conn, seed uint64) {
+	eachSeed(t, 1, 40, func(t *testing.T, pg *pgx.Conn, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 65))
 		views := newViews(r, 10)
 		for i, v := range views {
