@@ -107,6 +107,20 @@ func (c *Catalog) viewSubjects(a *query.Answers) (all []subject) {
 	return all
 }
 
+// Inputs returns the stored tables that a read of t needs. That is t itself, unless it is computed on read.
+func (e *Engine) Inputs(snap *pebblestate.Snapshot, t *Table) ([]*Table, error) {
+	if t.Stored != nil {
+		return []*Table{t}, nil
+	}
+	c, err := e.Catalog(snap)
+	if err != nil {
+		return nil, err
+	}
+	s := subject{name: t.Name}
+	c.addInputs(&s, e.answers)
+	return s.reads, nil
+}
+
 // addInputs sets what a view depends on. It follows plain views down to stored relations and sources.
 func (c *Catalog) addInputs(s *subject, a *query.Answers) {
 	names := []string{s.name}

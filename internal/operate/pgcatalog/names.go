@@ -66,7 +66,7 @@ func (s *scope) findClass(parts []string) *class {
 	return nil
 }
 
-// MaterializedView returns the stored view that a name refers to in a session with the given user and search_path.
+// MaterializedView returns the view that a name refers to in a session with the given user and search_path.
 func (c *Catalog) MaterializedView(user string, path []string, name *ast.RangeVar) (*adhoc.Table, error) {
 	parts := slices.DeleteFunc([]string{name.Catalogname, name.Schemaname, name.Relname}, func(p string) bool { return p == "" })
 	switch k := (&scope{c, user, path}).findClass(parts); {
@@ -76,7 +76,7 @@ func (c *Catalog) MaterializedView(user string, path []string, name *ast.RangeVa
 		return nil, pgerror.Errorf(pgerror.UndefinedTable, "there is no materialized view %s", strings.Join(parts, "."))
 	case k.kind == tableKind:
 		return nil, pgerror.Errorf(pgerror.FeatureNotSupported, "%s is a table, not a materialized view", name.Relname)
-	case k.source == nil || k.source.Stored == nil:
+	case k.source == nil || k.source.Stored == nil && !k.source.Materialized:
 		return nil, pgerror.Errorf(pgerror.WrongObjectType, "%s is not a materialized view", name.Relname)
 	default:
 		return k.source, nil

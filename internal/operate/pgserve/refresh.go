@@ -1,6 +1,7 @@
 package pgserve
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -53,9 +54,16 @@ func (s *session) checkView(ctx context.Context, name *ast.RangeVar) (unreadable
 	if err != nil {
 		return nil, err
 	}
-	stored := t.Stored.At(v.snap)
-	if err := stored.CheckLive(); err != nil {
+	inputs, err := v.engine.Inputs(v.snap, t)
+	if err != nil {
 		return nil, err
 	}
-	return stored.Check(ctx), nil
+	for _, input := range inputs {
+		stored := input.Stored.At(v.snap)
+		if err := stored.CheckLive(); err != nil {
+			return nil, err
+		}
+		unreadable = cmp.Or(unreadable, stored.Check(ctx))
+	}
+	return unreadable, nil
 }

@@ -309,6 +309,15 @@ func TestAFailedViewHasTheStateOfItsFailure(t *testing.T) {
 	c.expect(countOrders, counted(firstOrders, "I"))
 }
 
+func TestRefreshOfAViewComputedOnReadChecksItsParts(t *testing.T) {
+	w := worldOf(t, "shop.sql", "SET on_bad_record = 'fail_view';"+shopFile+`
+		CREATE MATERIALIZED VIEW sound AS SELECT sum(id), now() FROM orders;
+		CREATE MATERIALIZED VIEW failed AS SELECT sum(1 / (id - 7)), now() FROM orders;`)
+	c := connect(t, w.serve(nil).url())
+	c.expect("REFRESH MATERIALIZED VIEW sound", "REFRESH MATERIALIZED VIEW; ready I")
+	c.expect("REFRESH MATERIALIZED VIEW failed", "ERROR 22012; ready I")
+}
+
 func TestAnErrorAfterTheFirstRows(t *testing.T) {
 	c := connect(t, newWorld(t).serve(nil).url())
 	const query = "SELECT 1 / (90 - a.id - b.id - c.id) FROM orders a, orders b, orders c"

@@ -40,22 +40,10 @@ func ShortNames(d *plan.Definition, states []string) []string {
 	return names
 }
 
-// WithParts adds to some names the parts of the views among them. It leaves out a view that has only parts.
-func WithParts(d *plan.Definition, names []string) (all []string) {
-	for _, name := range names {
-		view := relname.Canonical(name)
-		if d.Parts[view] == nil || d.State(view) != nil {
-			all = append(all, name)
-		}
-		all = append(all, d.Parts[view]...)
-	}
-	return all
-}
-
 // followSinks undoes ShortNames in the decisions. It also takes a name with the schema public.
 func (r *resolver) followSinks() {
 	for _, names := range []*[]string{&r.d.Rebuild, &r.d.Backfill} {
-		*names = slices.DeleteFunc(WithParts(&r.is, *names), func(name string) bool { // its name only asks for the correction
+		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { // its name only asks for the correction
 			return r.was.HasOutdatedSink(name) && r.is.Sink(name) != nil && r.is.Sink(name).State == "" && r.rezoned(name)
 		})
 		for i, name := range *names {

@@ -41,7 +41,7 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 
 // keepingQueries returns the plan with the stored plans of its queries, except those that are rebuilt.
 func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
-	rebuilt = plandiff.ShortNames(&c.Is, plandiff.WithParts(&c.Is, rebuilt))
+	rebuilt = slices.Concat(plandiff.ShortNames(&c.Is, rebuilt), plandiff.PartsOf(&c.Is, rebuilt))
 	choices := c.Plan.Choices
 	choices.QueryPlans = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
 		return slices.Contains(rebuilt, q.Name)

@@ -15,6 +15,18 @@ func (w *workspace) expectCSV(query, want string) {
 	}
 }
 
+// That release stored the same for a view with and without ORDER BY.
+func TestSortKeysAreStoredAfterARebuild(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "d8447103/fault-scales")
+	w.edit("p.sql", "FROM fees GROUP BY k;", "FROM fees GROUP BY k ORDER BY upper(k) DESC;")
+	w.resume()
+	w.expectCSV("SELECT k FROM totals", "k a b c")
+
+	w.do("migrate PIPELINE --rebuild totals")
+	w.expectCSV("SELECT k FROM totals", "k c b a")
+}
+
 func TestScalesAreStoredAfterARebuild(t *testing.T) {
 	t.Parallel()
 	const totals = "SELECT total::text FROM totals ORDER BY k"
