@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -122,23 +123,20 @@ func emitShard(s *state.WriteSet, shard int, prefix []byte, drops []state.Span, 
 		return emit(pebble.InternalKeyKindRangeDelete, from, to)
 	}
 	key := slices.Clone(prefix)
-	for writes, err := range s.Pieces(shard) {
-		for i := 0; i < len(writes) && err == nil; i++ {
-			w := writes[i]
-			for err == nil && len(drops) > 0 && bytes.Compare(drops[0].From, w.Key) <= 0 {
-				err = drop()
-			}
-			key = append(key[:len(prefix)], w.Key...)
-			if w.Op == state.Delete {
-				w.Value = nil
-			}
-			if err == nil {
-				err = emit(kinds[w.Op], key, w.Value)
+	err := spill.EachWrite(s, shard, func(w state.Write) error {
+		for len(drops) > 0 && bytes.Compare(drops[0].From, w.Key) <= 0 {
+			if err := drop(); err != nil {
+				return err
 			}
 		}
-		if err != nil {
-			return err
+		key = append(key[:len(prefix)], w.Key...)
+		if w.Op == state.Delete {
+			w.Value = nil
 		}
+		return emit(kinds[w.Op], key, w.Value)
+	})
+	if err != nil {
+		return err
 	}
 	for len(drops) > 0 {
 		if err := drop(); err != nil {

@@ -20,12 +20,7 @@ import (
 // Deltas that are bound to a spill.Space move to disk when memory is short. After Finish they are then all in Runs, and
 // InOrder, Shard and Keys are empty.
 type Deltas struct {
-	arena   []byte
-	entries []Delta
-	sorted  []Delta
-	// starts holds where each shard's entries begin in sorted. It is empty for up to fewDeltas entries, as most tasks
-	// of a small batch have: searching them costs less than an index of all shards.
-	starts []int32
+	deltaBuffers
 	shards int
 	// underused counts the consecutive uses that have needed little of the arena.
 	underused int
@@ -37,6 +32,24 @@ type Deltas struct {
 	// outbox is set while the deltas are an empty element of its TaskContext.Out. exchange is their index there.
 	outbox   *Outbox
 	exchange int
+}
+
+// deltaBuffers is the memory of Deltas.
+type deltaBuffers struct {
+	arena   []byte
+	entries []Delta
+	sorted  []Delta
+	// starts holds where each shard's entries begin in sorted. It is empty for up to fewDeltas entries, as most tasks
+	// of a small batch have: searching them costs less than an index of all shards.
+	starts []int32
+}
+
+func (b *deltaBuffers) truncate() {
+	*b = deltaBuffers{b.arena[:0], b.entries[:0], b.sorted[:0], b.starts[:0]}
+}
+
+func (b *deltaBuffers) shrink() {
+	*b = deltaBuffers{slices.Clone(b.arena), slices.Clone(b.entries), slices.Clone(b.sorted), b.starts}
 }
 
 // deltaBytes is what an entry takes beyond its key and delta: a Delta in entries and one in sorted, and its place in
@@ -77,7 +90,8 @@ func (d *Deltas) Reset(shards int) {
 	if d.underused == maxUnderused {
 		*d = Deltas{}
 	}
-	d.arena, d.entries, d.sorted, d.starts, d.shards = d.arena[:0], d.entries[:0], d.sorted[:0], d.starts[:0], shards
+	d.truncate()
+	d.shards = shards
 	d.account, d.runs = spill.Account{}, nil
 }
 
@@ -85,43 +99,6 @@ func (d *Deltas) Reset(shards int) {
 // they were added, not by shard and key.
 func (d *Deltas) Bind(space *spill.Space, inOrder bool) {
 	d.account, d.inOrder = space.Account(), inOrder
-}
-
-// Runs returns the deltas that have spilled, oldest first. Each run has a part for each shard, sorted by key. If the
-// deltas are in order, it has one part instead, which is not sorted.
-func (d *Deltas) Runs() []*spill.Run { return d.runs }
-
-// Spill moves the deltas that are in memory to a new run. It does not overwrite their memory.
-func (d *Deltas) Spill(space *spill.Space, inOrder bool) {
-	d.writeRun(space, inOrder)
-	d.arena, d.entries, d.sorted, d.starts = nil, nil, nil, nil
-}
-
-func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
-	entry := func(i int) spill.Entry { return spill.Entry{Key: d.Key(&d.entries[i]), Value: d.Value(&d.entries[i])} }
-	switch {
-	case len(d.entries) == 0:
-	case inOrder:
-		w := space.NewWriter()
-		for i := range d.entries {
-			w.Add(0, entry(i))
-		}
-		d.runs = append(d.runs, w.Flush())
-	default:
-		d.runs = append(d.runs, space.WriteSorted(len(d.entries), func(i int) int { return d.entries[i].Shard() }, entry))
-	}
-	d.account.Release()
-}
-
-// relieve spills while deltas are being added. It keeps a buffer of the usual size for the next ones.
-func (d *Deltas) relieve() error {
-	space := d.account.Space()
-	d.writeRun(space, d.inOrder)
-	d.arena, d.entries = d.arena[:0], d.entries[:0]
-	if cap(d.arena)+deltaBytes*cap(d.entries) > 4*space.Piece() {
-		d.arena, d.entries = nil, nil
-	}
-	return space.Err()
 }
 
 // size is the memory that d takes, or will take while its exchange runs.
@@ -148,23 +125,40 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	if size := len(key) + len(value); size > cap(d.arena)-off {
 		d.arena = slices.Grow(d.arena, max(size, off)) // append would copy a large arena for each quarter that it grows
 	}
-	d.arena = append(append(d.arena, key...), value...)
+	d.arena = append(d.arena, key...)
+	d.arena = append(d.arena, value...)
 	d.entries = append(d.entries, Delta{
 		key: uint32(off), keyLen: uint32(len(key)),
 		valLen: uint32(len(value)), shard: uint32(shard),
 	})
 	if d.account.Over(d.size()) {
-		return d.relieve()
+		d.relieve()
+		return d.account.Space().Err()
 	}
 	return nil
 }
 
 // Finish groups the entries by shard. Nothing may be added afterwards.
-func (d *Deltas) Finish() {
+func (d *Deltas) Finish() { d.finish() }
+
+// finish is Finish. If the deltas spill, it returns the buffers that they no longer need.
+func (d *Deltas) finish() (free deltaBuffers) {
 	if d.runs != nil || !d.account.Keep(d.size()) {
-		d.Spill(d.account.Space(), d.inOrder)
-		return
+		d.relieve()
+		free, d.deltaBuffers = d.deltaBuffers, free
+		return free
 	}
+	if len(d.arena) > cachedBytes && len(d.arena) < scatteredBytes*len(d.entries) {
+		d.cluster()
+	}
+	d.groupByShard()
+	return free
+}
+
+// groupByShard fills sorted and starts.
+func (d *Deltas) groupByShard() {
+	d.sorted = d.sorted[:0]
+	d.starts = d.starts[:0]
 	if len(d.entries) <= fewDeltas {
 		d.sorted = append(d.sorted, d.entries...)
 		slices.SortStableFunc(d.sorted, func(a, b Delta) int { return int(a.shard) - int(b.shard) })
@@ -173,9 +167,6 @@ func (d *Deltas) Finish() {
 	d.starts = append(d.starts, make([]int32, d.shards+1)...)
 	for _, e := range d.entries {
 		d.starts[e.shard]++
-	}
-	if len(d.arena) > cachedBytes && len(d.arena) < scatteredBytes*len(d.entries) {
-		d.cluster()
 	}
 	for i := 1; i < len(d.starts); i++ {
 		d.starts[i] += d.starts[i-1]
@@ -204,7 +195,7 @@ func (d *Deltas) cluster() {
 	was := copies.Get().(*[]byte)
 	defer copies.Put(was)
 	*was = append((*was)[:0], d.arena...)
-	next := make([]uint32, len(d.starts))
+	next := make([]uint32, d.shards+1)
 	for _, e := range d.entries {
 		next[e.shard+1] += e.keyLen + e.valLen
 	}

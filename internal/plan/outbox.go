@@ -13,6 +13,8 @@ type Outbox struct {
 	exchanges []*Exchange
 	shards    int
 	out       []*Deltas
+	// freed has the buffers of the previous task whose deltas have spilled, by exchange.
+	freed map[int]deltaBuffers
 
 	// These belong to the current task.
 	space  *spill.Space
@@ -49,6 +51,9 @@ func (o *Outbox) Begin(space *spill.Space, spares *Spares) []*Deltas {
 func (o *Outbox) open(exchange int) {
 	d := o.spares.take(exchange)
 	d.Reset(o.shards)
+	if free, ok := o.freed[exchange]; ok {
+		d.deltaBuffers = free
+	}
 	d.Bind(o.space, o.exchanges[exchange].IsLookup())
 	*o.out[exchange] = *d
 	if o.opened == nil {
@@ -60,15 +65,30 @@ func (o *Outbox) open(exchange int) {
 // Finish moves the task's deltas out of the outbox, and returns them finished.
 func (o *Outbox) Finish() Outgoing {
 	sent := o.opened
+	reused := o.freed
+	o.freed = nil
 	for _, d := range sent {
 		*d.Deltas = *o.out[d.To]
 		o.empty(d.To)
-		d.Finish()
+		free := d.finish()
+		if _, ok := reused[d.To]; ok && d.runs == nil {
+			d.shrink() // they stay in memory, and their account does not cover the spare room
+		}
+		if free.arena == nil {
+			continue
+		}
+		if o.freed == nil {
+			o.freed = map[int]deltaBuffers{}
+		}
+		o.freed[d.To] = free
 	}
 	slices.SortFunc(sent, func(a, b DeltasFor) int { return a.To - b.To })
 	o.space, o.spares, o.opened = nil, nil, nil
 	return sent
 }
+
+// Release frees the buffers that the outbox keeps for its next task.
+func (o *Outbox) Release() { o.freed = nil }
 
 // Outgoing holds the deltas of a finished task, in the order of the exchanges. It lists only those that have any.
 type Outgoing []DeltasFor

@@ -16,10 +16,11 @@ type pending struct {
 	chunk, at int             // the last position
 	spare     []state.Write   // the memory of the previous shard's first chunk
 
-	layers  []layer       // earlier writes on disk, oldest first
-	top     *spill.Writer // of the last layer
-	nearest state.Write   // the result of withLayers
-	weight  []byte        // and its value
+	layers   []layer       // earlier writes on disk, oldest first
+	top      *spill.Writer // of the last layer
+	hasNoOps bool          // a layer may have a write that changes nothing
+	nearest  state.Write   // the result of withLayers
+	weight   []byte        // and its value
 }
 
 // maxMoved is how many writes an insert may move.
@@ -91,6 +92,10 @@ func (p *pending) put(key []byte) *state.Write {
 		p.chunks = append(p.chunks, append(p.spare[:0], state.Write{Op: state.Merge, Key: key}))
 		return &p.chunks[0][0]
 	}
+	if last := &p.chunks[len(p.chunks)-1]; bytes.Compare((*last)[len(*last)-1].Key, key) < 0 {
+		*last = append(*last, state.Write{Op: state.Merge, Key: key})
+		return &(*last)[len(*last)-1]
+	}
 	if w := p.seekHeld(key); w != nil && bytes.Equal(w.Key, key) {
 		return w
 	}
@@ -118,7 +123,7 @@ func (p *pending) take(dst []state.Write) []state.Write {
 	dst = slices.Grow(dst, p.held())
 	for _, c := range p.chunks {
 		for i := range c {
-			if w := &c[i]; w.Op != state.Merge || Weight(w.Value) != 0 {
+			if w := &c[i]; !isNoOp(w) {
 				dst = append(dst, *w)
 			}
 		}
@@ -128,3 +133,6 @@ func (p *pending) take(dst []state.Write) []state.Write {
 	p.chunks = p.chunks[:0]
 	return dst
 }
+
+// isNoOp reports whether a write only marks its row as touched.
+func isNoOp(w *state.Write) bool { return w.Op == state.Merge && Weight(w.Value) == 0 }

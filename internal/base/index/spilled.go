@@ -56,12 +56,22 @@ func (x *Index) Spilled() (runs []*spill.Run) {
 	}
 	for _, r := range x.parts {
 		if p := &r.pending; len(p.layers) > 0 {
-			runs = append(runs, mergeLayers(space, p.layers, x.shard, true).Flush())
-			p.layers, p.top = nil, nil
+			runs = append(runs, p.takeLayers(space, x.shard))
 		}
 	}
 	x.account, x.size = space.Account(), 0
 	return runs
+}
+
+// takeLayers returns the writes on disk that change something as one run, and forgets the layers.
+func (p *pending) takeLayers(space *spill.Space, shard int) *spill.Run {
+	run := p.layers[0].run
+	if len(p.layers) > 1 || p.hasNoOps {
+		run = mergeLayers(space, p.layers, shard, true).Flush()
+	}
+	p.layers, p.top = nil, nil
+	p.hasNoOps = false
+	return run
 }
 
 // loadNewest gives a part the layers that Index.Newest has for the selected shard.
@@ -84,9 +94,15 @@ func (p *pending) freeze(space *spill.Space, shard int) {
 	for _, c := range p.chunks {
 		for _, w := range c {
 			p.top.Add(shard, spill.WriteEntry(w))
+			p.hasNoOps = p.hasNoOps || isNoOp(&w)
 		}
 	}
-	p.chunks, p.spare = nil, nil
+	p.spare = nil
+	if c := p.chunks[0]; len(p.chunks) == 1 && cap(c)*spill.WriteBytes <= space.Piece() {
+		clear(c)
+		p.spare = c
+	}
+	p.chunks = nil
 	run := p.top.Flush()
 	for len(p.layers) > 0 && space.Err() == nil {
 		below := p.layers[len(p.layers)-1]
@@ -120,7 +136,7 @@ func mergeLayers(space *spill.Space, layers []layer, shard int, final bool) *spi
 		for ok = c.Next(); ok && bytes.Equal(c.Key, w.Key); ok = c.Next() {
 			w = followedBy(w, c.Write(), &weight)
 		}
-		if !final || w.Op != state.Merge || Weight(w.Value) != 0 {
+		if !final || !isNoOp(&w) {
 			out.Add(shard, spill.WriteEntry(w))
 		}
 	}

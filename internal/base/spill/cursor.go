@@ -22,6 +22,8 @@ type reader struct {
 	blocks []block
 	rest   []byte // of the current block
 	rank   int
+	reuses bool   // each block overwrites the previous one
+	buf    []byte // that memory
 }
 
 func (r *reader) next() (ok bool, err error) {
@@ -29,12 +31,15 @@ func (r *reader) next() (ok bool, err error) {
 		if len(r.blocks) == 0 {
 			return false, nil
 		}
-		if r.rest, err = r.run.read(r.blocks[0]); err != nil {
+		if r.rest, err = r.run.appendBlock(r.buf, r.blocks[0]); err != nil {
 			return false, err
+		}
+		if r.reuses {
+			r.buf = r.rest[:0]
 		}
 		r.blocks = r.blocks[1:]
 	}
-	r.rest = r.decode(r.rest)
+	r.rest = r.Decode(r.rest)
 	return true, nil
 }
 
@@ -58,6 +63,15 @@ func Merge(runs []*Run, part int) *Cursor {
 	}
 	for i := len(c.heap)/2 - 1; i >= 0; i-- {
 		c.sink(i)
+	}
+	return c
+}
+
+// Scan is Merge for a caller that needs each entry only until the next one. It reuses the memory of the blocks.
+func Scan(runs []*Run, part int) *Cursor {
+	c := Merge(runs, part)
+	for _, r := range c.heap {
+		r.reuses = true
 	}
 	return c
 }
@@ -145,7 +159,7 @@ func combine(runs []*Run, part int) *Run {
 		return runs[0]
 	}
 	w := runs[0].space.NewWriter()
-	for c := Merge(runs, part); c.Next(); {
+	for c := Scan(runs, part); c.Next(); {
 		w.Add(part, c.Entry)
 	}
 	return w.Flush()

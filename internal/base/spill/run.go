@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"slices"
 	"sort"
+	"sync"
 )
 
 // A run is stored as blocks, which may lie anywhere in the file. A block is entries of one part and a checksum. An entry
@@ -47,6 +49,9 @@ func (r *Run) Size() (entries, bytes int64) { return r.entries, r.bytes }
 // span returns the indices of a part's blocks.
 func (r *Run) span(part int) (from, to int) {
 	from = sort.Search(len(r.blocks), func(i int) bool { return int(r.blocks[i].part) >= part })
+	if from+1 < len(r.blocks) && int(r.blocks[from].part) == part && int(r.blocks[from+1].part) > part {
+		return from, from + 1
+	}
 	return from, from + sort.Search(len(r.blocks)-from, func(i int) bool { return int(r.blocks[from+i].part) > part })
 }
 
@@ -67,8 +72,12 @@ func (r *Run) Parts() (parts []int) {
 }
 
 // read returns the entries of a block in new memory.
-func (r *Run) read(b block) ([]byte, error) {
-	buf := make([]byte, b.size)
+func (r *Run) read(b block) ([]byte, error) { return r.appendBlock(make([]byte, 0, b.size), b) }
+
+// appendBlock appends the entries of a block to dst.
+func (r *Run) appendBlock(dst []byte, b block) ([]byte, error) {
+	dst = slices.Grow(dst, int(b.size))
+	buf := dst[len(dst):][:b.size]
 	if err := r.space.readAt(buf, b.offset); err != nil {
 		return nil, err
 	}
@@ -76,11 +85,33 @@ func (r *Run) read(b block) ([]byte, error) {
 	if crc32.Checksum(entries, castagnoli) != binary.LittleEndian.Uint32(buf[len(entries):]) {
 		return nil, r.space.fail(errors.New("a block has a wrong checksum"))
 	}
-	return entries, nil
+	return dst[:len(dst)+len(entries)], nil
 }
 
-// decode returns the first entry of a block whose checksum is right, and the rest.
-func (e *Entry) decode(b []byte) (rest []byte) {
+// PartBytes returns the size that a part of some runs has in the file.
+func PartBytes(runs []*Run, part int) (size int64) {
+	for _, r := range runs {
+		from, to := r.span(part)
+		for _, b := range r.blocks[from:to] {
+			size += int64(b.size)
+		}
+	}
+	return size
+}
+
+// AppendPart appends the encoded entries of a part to dst. Entry.Decode reads them.
+func (r *Run) AppendPart(dst []byte, part int) (_ []byte, err error) {
+	from, to := r.span(part)
+	for _, b := range r.blocks[from:to] {
+		if dst, err = r.appendBlock(dst, b); err != nil {
+			return nil, err
+		}
+	}
+	return dst, nil
+}
+
+// Decode reads the first of some encoded entries, and returns the rest. The key, the value and the rest are adjacent.
+func (e *Entry) Decode(b []byte) (rest []byte) {
 	keyLen, n := binary.Uvarint(b[1:])
 	valueLen, m := binary.Uvarint(b[1+n:])
 	e.Tag, b = b[0], b[1+n+m:]
@@ -108,7 +139,7 @@ func (r *Run) Get(part int, key []byte) (e Entry, found bool, _ error) {
 	}
 	entries, err := r.read(r.blocks[at])
 	for len(entries) > 0 {
-		entries = e.decode(entries)
+		entries = e.Decode(entries)
 		if order := bytes.Compare(e.Key, key); order >= 0 {
 			return e, order == 0, nil
 		}
@@ -140,8 +171,14 @@ func (s *Space) NewIndexedWriter() *Writer {
 	return w
 }
 
+// writeBuffers holds the buffers of flushed writers. A large batch writes thousands of runs.
+var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // Add appends an entry, which it copies. Parts must not descend.
 func (w *Writer) Add(part int, e Entry) {
+	if w.buf == nil {
+		w.buf = *writeBuffers.Get().(*[]byte)
+	}
 	follows := part == w.part && len(w.buf)-w.start >= w.blockSize
 	if part != w.part || follows {
 		w.endBlock()
@@ -159,9 +196,10 @@ func (w *Writer) Add(part int, e Entry) {
 		}
 		w.run.firsts = append(w.run.firsts, first)
 	}
-	w.buf = binary.AppendUvarint(binary.AppendUvarint(append(w.buf, e.Tag), uint64(len(e.Key))), uint64(len(e.Value)))
-	w.last = [2]int{len(w.buf), len(w.buf) + len(e.Key)}
-	w.buf = append(append(w.buf, e.Key...), e.Value...)
+	buf := binary.AppendUvarint(append(w.buf, e.Tag), uint64(len(e.Key)))
+	buf = binary.AppendUvarint(buf, uint64(len(e.Value)))
+	w.last = [2]int{len(buf), len(buf) + len(e.Key)}
+	w.buf = append(append(buf, e.Key...), e.Value...)
 	w.run.entries, w.run.bytes = w.run.entries+1, w.run.bytes+int64(len(e.Key)+len(e.Value))
 }
 
@@ -201,6 +239,9 @@ func (w *Writer) writeBlocks() {
 func (w *Writer) Flush() *Run {
 	w.endBlock()
 	w.writeBlocks()
+	if w.buf != nil && cap(w.buf) <= 2*maxBuffered {
+		writeBuffers.Put(new(w.buf))
+	}
 	w.buf = nil
 	return new(w.run)
 }

@@ -93,6 +93,29 @@ func Pieces(runs []*Run, part int) iter.Seq2[[]state.Write, error] {
 	}
 }
 
+// EachWrite calls take with the writes of a shard in key order, until it fails. A write is valid only during the call,
+// which saves the memory that WriteSet.Pieces allocates for a set on disk.
+func EachWrite(set *state.WriteSet, shard int, take func(state.Write) error) error {
+	if disk, ok := set.Spilled.(*Writes); ok {
+		c := Scan(disk.Runs(shard), shard)
+		for c.Next() {
+			if err := take(c.Write()); err != nil {
+				return err
+			}
+		}
+		return c.Err()
+	}
+	for writes, err := range set.Pieces(shard) {
+		for i := 0; i < len(writes) && err == nil; i++ {
+			err = take(writes[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Seeker finds writes in one part of an indexed run. It keeps the last few blocks that it has read, so keys near those of
 // a few positions cost little. Its results are never modified. After a read error it finds nothing, and the space has failed.
 type Seeker struct {
@@ -154,7 +177,7 @@ func (s *Seeker) search(block int, key []byte) (writes []state.Write, _ int) {
 		entries, _ := s.run.read(s.run.blocks[block]) // the space has the error
 		for writes = s.recent[i].writes[:0]; len(entries) > 0; {
 			var e Entry
-			entries = e.decode(entries)
+			entries = e.Decode(entries)
 			writes = append(writes, e.Write())
 		}
 	} else {

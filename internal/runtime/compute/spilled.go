@@ -16,6 +16,7 @@ import (
 type spilledOutput struct {
 	writes, closed      *spill.Writer // in key order; the part of closed is 0
 	rows, nodes, timers []*spill.Run  // sorted by shard and key, oldest first
+	ordered             orderedRows   // they precede rows
 	firstWake           int64
 	expired             [][]byte
 	pinned              spill.Account // for expired
@@ -56,6 +57,7 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 	if out.spilled == nil {
 		out.spilled = &spilledOutput{
 			writes: space.NewIndexedWriter(), closed: space.NewWriter(), firstWake: Never, pinned: space.Account(),
+			ordered: orderedRows{writer: space.NewIndexedWriter()},
 		}
 	}
 	s := out.spilled
@@ -71,6 +73,10 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 		return runs
 	}
 	add := func(key, value []byte) { entries = append(entries, spill.WriteEntry(writeOf(key, value))) }
+	if s.rows == nil && len(out.stored) == 0 && s.ordered.continuesWith(out.rows, out.shard, shards) {
+		s.ordered.add(out.rows, out.shard)
+		out.rows = nil
+	}
 	for _, row := range out.rows {
 		add(row.Key, row.Value)
 	}
@@ -114,18 +120,19 @@ func spillAll(e *plan.Exchange, shards []shardOutput, n int) bool {
 
 // collectSpilled is collectOperator, without the index, for shards that have all spilled.
 func (out *stateOutput) collectSpilled(p *plan.Process, shards []shardOutput, n int) {
-	var rows, nodes []*spill.Run
+	var nodes []*spill.Run
 	name := p.State.Schema.Name
 	for i := range shards {
 		s := shards[i].spilled
-		rows, nodes, out.timerRuns = append(rows, s.rows...), append(nodes, s.nodes...), append(out.timerRuns, s.timers...)
+		nodes = append(nodes, s.nodes...)
+		out.timerRuns = append(out.timerRuns, s.timers...)
 		out.wakes.lower(name, s.firstWake)
 		for _, key := range s.expired {
 			out.expire(p.Output.Schema.Name, key)
 		}
 	}
-	if rows != nil {
-		out.addReadable(out.settle(p.Output.Schema.Name, rows, n))
+	if set := out.spilledRows(p.Output, shards, n); set != nil {
+		out.addReadable(set)
 	}
 	if set := out.settle(name, nodes, n); set != nil {
 		out.include(set)

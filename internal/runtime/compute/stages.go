@@ -194,6 +194,7 @@ func (t *Task) takeSink(tc *plan.TaskContext, i int) {
 // release returns the outbox to its pool, and forgets the batch.
 func (f *taskFrame) release(to *pools) {
 	if f.outbox != nil {
+		f.outbox.Release()
 		to.outboxes.Put(f.outbox)
 	}
 	*f = taskFrame{context: plan.TaskContext{Sinks: f.context.Sinks, Persist: f.context.Persist}}

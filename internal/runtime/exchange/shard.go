@@ -17,7 +17,10 @@ type Shard struct {
 	order    []uint64
 	index    uint64
 	distinct int      // keys
-	spilled  *spilled // nil if there are no pieces
+	spilled  *spilled // nil unless there are several pieces
+
+	gathered   plan.Deltas // spilled deltas that are one piece
+	pieceBytes int
 }
 
 // ref is one delta and the task it comes from.
@@ -29,6 +32,7 @@ type ref struct {
 // Load makes g the deltas that tasks have in memory for a shard.
 func (g *Shard) Load(from []*plan.Deltas, shard int) {
 	g.spilled = nil
+	g.pieceBytes = 0
 	g.sort(from, shard)
 }
 

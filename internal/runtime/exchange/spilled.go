@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Runs returns nil if the tasks' deltas are all in memory. Otherwise it spills the others too, so that one merge gives
+// Runs returns nil if the tasks' deltas are all in memory. Otherwise it spills the others too, so that one sort gives
 // the order of keys and tasks, and returns the runs of all in task order.
 func Runs(space *spill.Space, tasks []*plan.Deltas) (runs []*spill.Run) {
 	if !slices.ContainsFunc(tasks, func(d *plan.Deltas) bool { return d.Runs() != nil }) {
@@ -31,9 +31,24 @@ type spilled struct {
 	ahead  bool // the cursor is at a delta that has not been taken
 }
 
-// LoadSpilled makes g the first piece of a shard's deltas in the result of Runs.
+// LoadSpilled makes g the first piece of a shard's deltas in the result of Runs. If they are more than one piece, it
+// sorts them on disk.
 func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) error {
-	s := &spilled{space: space, runs: spill.Reduce(runs, shard), shard: shard}
+	if size := spill.PartBytes(runs, shard); size <= int64(space.Piece()) {
+		if err := g.gathered.Gather(runs, shard, int(size)); err != nil {
+			return err
+		}
+		g.Load([]*plan.Deltas{&g.gathered}, 0)
+		g.pieceBytes = int(size)
+		return nil
+	}
+	sorter := space.NewSorter()
+	for i := range runs {
+		for c := spill.Scan(runs[i:i+1], shard); c.Next(); { // the space has any error
+			sorter.Add(shard, c.Entry)
+		}
+	}
+	s := &spilled{space: space, runs: spill.Reduce(sorter.Runs(), shard), shard: shard}
 	s.cursor = spill.Merge(s.runs, shard)
 	g.spilled, s.ahead = s, s.cursor.Next()
 	return g.Next()
@@ -53,16 +68,12 @@ func (g *Shard) Next() error {
 	}
 	piece.Finish()
 	g.sort([]*plan.Deltas{piece}, 0)
+	g.pieceBytes = int(piece.Bytes())
 	return s.space.Err()
 }
 
 // PieceBytes is the memory of the current piece, or 0 if the deltas are those of the tasks.
-func (g *Shard) PieceBytes() int {
-	if g.spilled == nil {
-		return 0
-	}
-	return int(g.from[0].Bytes())
-}
+func (g *Shard) PieceBytes() int { return g.pieceBytes }
 
 // Continues reports whether the key of the group that ends at end has further deltas beyond the piece.
 func (g *Shard) Continues(end int) bool {

@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/spill"
+)
+
+// Runs returns the deltas that have spilled, oldest first. Each run has a part for each shard, or only one part if the
+// deltas are read in order. A part has its deltas as they were added: the reader sorts those of all runs at once.
+func (d *Deltas) Runs() []*spill.Run { return d.runs }
+
+// Spill moves the deltas that are in memory to a new run. It does not overwrite their keys and values.
+func (d *Deltas) Spill(space *spill.Space, inOrder bool) {
+	d.writeRun(space, inOrder)
+	d.deltaBuffers = deltaBuffers{}
+}
+
+func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
+	defer d.account.Release()
+	if len(d.entries) == 0 {
+		return
+	}
+	w := space.NewWriter()
+	if inOrder {
+		for _, e := range d.entries {
+			w.Add(0, spill.Entry{Key: d.Key(&e), Value: d.Value(&e)})
+		}
+	} else {
+		d.groupByShard()
+		for _, e := range d.sorted {
+			w.Add(e.Shard(), spill.Entry{Key: d.Key(&e), Value: d.Value(&e)})
+		}
+	}
+	d.runs = append(d.runs, w.Flush())
+}
+
+// relieve spills the deltas that have been added. It keeps buffers of the usual size for the next ones.
+func (d *Deltas) relieve() {
+	space := d.account.Space()
+	d.writeRun(space, d.inOrder)
+	d.truncate()
+	if cap(d.arena)+deltaBytes*cap(d.entries) > 4*space.Piece() {
+		d.deltaBuffers = deltaBuffers{}
+	}
+}
+
+// Gather replaces d with the deltas that some runs have for a shard, in the order of the runs. They are finished, and are
+// all in shard 0. size is their spill.PartBytes. Earlier keys and values of d stay valid.
+func (d *Deltas) Gather(runs []*spill.Run, shard, size int) (err error) {
+	arena := make([]byte, 0, size)
+	for _, r := range runs {
+		if arena, err = r.AppendPart(arena, shard); err != nil {
+			return err
+		}
+	}
+	all := d.sorted[:0]
+	for rest := arena; len(rest) > 0; {
+		var e spill.Entry
+		rest = e.Decode(rest)
+		at := len(arena) - len(rest) - len(e.Value) - len(e.Key)
+		all = append(all, Delta{key: uint32(at), keyLen: uint32(len(e.Key)), valLen: uint32(len(e.Value))})
+	}
+	*d = Deltas{shards: 1}
+	d.deltaBuffers = deltaBuffers{arena: arena, entries: slices.Clip(all), sorted: all, starts: []int32{0, int32(len(all))}}
+	return nil
+}
