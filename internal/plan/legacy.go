@@ -66,6 +66,9 @@ type Legacy struct {
 
 	// IgnoresTombstoneKeys rejects a tombstone of a table in SQL whose primary key has fields of the record's value.
 	IgnoresTombstoneKeys bool
+	// RunsUnreadUpdates passes an update of a database's row through all steps, whichever columns it has changed. That
+	// shows only in the count of filtered rows.
+	RunsUnreadUpdates bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -97,6 +100,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	}
 	if Predates(version, txstate.Semantics5) {
 		l.IgnoresTombstoneKeys = true
+		l.RunsUnreadUpdates = true
 	}
 	return l
 }

@@ -71,6 +71,9 @@ type KeyContext struct {
 	Emit func(row []byte) error
 	// Retract passes a row with the current key to Exchange.Retract. It is nil if the exchange has no such task.
 	Retract func(row []byte) error
+	// Replace has the effect of Retract for an old row and Emit for a new one. It is nil unless their tasks are
+	// UpdateTasks.
+	Replace func(old, row []byte) error
 	// Pairs has faster forms of Emit and Retract for rows that consist of two parts.
 	Pairs PairEmitter
 	// Send adds a delta for the later exchange with the given index. It requires Exchange.Next.

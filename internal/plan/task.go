@@ -42,6 +42,19 @@ type PairTask interface {
 	Pair(key, left, right []byte, time int64) error
 }
 
+// UpdateTask is a StageTask after a table that can keep an update from the operators whose input it does not change.
+// The tasks of both Exchange.Next and Exchange.Retract must implement it: see KeyContext.Replace.
+type UpdateTask interface {
+	StageTask
+	// Compare returns how two versions of a row differ, or 0 if no step needs either of them.
+	Compare(old, row []byte) RowChanges
+	// Version is Row for one of those versions, with the result of Compare.
+	Version(key, row []byte, changes RowChanges) error
+}
+
+// RowChanges is a set of ways in which a row has changed. The UpdateTask defines its bits.
+type RowChanges uint64
+
 // RowTask is the task of the stage after a Persist.
 type RowTask interface {
 	Begin(tc *TaskContext) error

@@ -91,6 +91,10 @@ func (o *table) apply(x *entry, key []byte, deltas [][]byte) error {
 
 // publish retracts the old row of a key that has changed, and writes and emits the new one. old is nil if there was none.
 func (o *table) publish(key, old []byte, x *entry) error {
+	if old != nil && x.row != nil && o.c.Replace != nil {
+		o.c.Output.Put(key, x.row)
+		return o.c.Replace(old, x.row)
+	}
 	if old != nil && o.c.Retract != nil {
 		if err := o.c.Retract(old); err != nil {
 			return err

@@ -117,6 +117,10 @@ func (o *operator) finishPatches(c *plan.KeyContext, key []byte) error {
 
 // publish retracts the old row of a key that has changed, and writes and emits the new one.
 func (o *operator) publish(c *plan.KeyContext, key, old []byte, existed bool) error {
+	if existed && o.exists && c.Replace != nil {
+		c.Output.Put(key, o.row)
+		return c.Replace(old, o.row)
+	}
 	if existed && c.Retract != nil {
 		if err := c.Retract(nonNil(old)); err != nil {
 			return err

@@ -30,8 +30,9 @@ type stage struct {
 	times      []int64        // event times, if the rows have them
 	records    []batch.Record // the key of each row, and its number as the offset
 	refs       []recordRef
-	identities [][]byte // see changes.go
-	keys       []byte   // the memory of keys and identities
+	identities [][]byte          // see changes.go
+	keys       []byte            // the memory of keys and identities
+	unchanged  []plan.RowChanges // by row, up to the last that is a version of an updated one
 
 	bad   []bool                            // by row: it has been rejected
 	read  map[*stages.Operator]namedColumns // see readFor
@@ -76,6 +77,7 @@ func (s *stage) clear() {
 	s.memory = 0
 	clear(s.values)
 	clear(s.unfit)
+	s.unchanged = s.unchanged[:0]
 	s.identities = s.identities[:0]
 	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/join"
@@ -14,7 +15,10 @@ import (
 // These stages follow the operators whose results are updating, or that take retractions.
 
 // latestStage decodes the rows of a table of latest values, as pairs of a key and the other values.
-type latestStage struct{ pairs *pairStage }
+type latestStage struct {
+	pairs *pairStage
+	needs plan.RowChanges // by any step
+}
 
 func (c compiler) newLatestStage(x *stages.Operator) latestStage {
 	s := c.newStage(x)
@@ -24,7 +28,7 @@ func (c compiler) newLatestStage(x *stages.Operator) latestStage {
 	}
 	pairs := newPairStage(s, columns[:len(x.Key)], columns[len(x.Key):])
 	pairs.sides[0].keys = true
-	return latestStage{pairs}
+	return latestStage{pairs, s.t.changesFor(x.Next.Steps...)}
 }
 
 // Begin implements plan.StageTask.
@@ -34,13 +38,29 @@ func (s latestStage) Begin(tc *plan.TaskContext) error { return s.pairs.Begin(tc
 func (s latestStage) End() error { return s.pairs.End() }
 
 // Row implements plan.StageTask.
-func (s latestStage) Row(key, row []byte) error {
+func (s latestStage) Row(key, row []byte) error { return s.Version(key, row, allChanges) }
+
+// Compare implements plan.UpdateTask.
+func (s latestStage) Compare(old, row []byte) plan.RowChanges {
+	tc := s.pairs.t.tc
+	rejectsEachVersion := tc.OnBad != plan.Stop || len(tc.StepPolicies) > 0
+	if rejectsEachVersion || tc.Legacy.RunsUnreadUpdates {
+		return allChanges
+	}
+	return changesBetween(old, row) & s.needs
+}
+
+// Version implements plan.UpdateTask.
+func (s latestStage) Version(key, row []byte, changes plan.RowChanges) error {
 	p := s.pairs
 	identity, err := p.changed(key)
 	if err != nil || row == nil {
 		return err
 	}
 	p.identities = append(p.identities, p.keep(identity))
+	if changes != allChanges {
+		p.unchanged = append(vec.Extend(p.unchanged, len(p.records)), ^changes)
+	}
 	key = p.keep(key)
 	return p.Pair(key, key, p.keep(row), 0)
 }

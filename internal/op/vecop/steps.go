@@ -31,7 +31,7 @@ func (t *task) newBranches(steps []*stages.Step, f *frame) (all []branch) {
 		case t.stage.AfterTotal() && !s.Retracts():
 			all = append(all, append(branch{skipVacant{t}}, t.newBranch(s, f)...))
 		default:
-			all = append(all, append(t.guardUnfit(s, f), t.newBranch(s, f)...))
+			all = append(all, slices.Concat(t.guardUpdates(s, f, len(steps)), t.guardUnfit(s, f), t.newBranch(s, f)))
 		}
 	}
 	return all

@@ -29,7 +29,8 @@ type task struct {
 	fork       forkStep // of the branches
 	collectors []collector
 	byTarget   map[any]collector
-	tombstones []*upsertStep // the steps that take records without a value
+	changes    map[*stages.Operator]plan.RowChanges // see neededChanges
+	tombstones []*upsertStep                        // the steps that take records without a value
 
 	tc       *plan.TaskContext
 	ctx      scalar.Context
@@ -71,6 +72,7 @@ func (c compiler) newTask(s *stages.Stage) *task {
 	} else if s.Timed {
 		t.times = new(vec.Column)
 	}
+	t.changes = neededChanges(s)
 	t.branches = t.newBranches(s.Steps, t.root)
 	t.fork = (forkStep{t: t, branches: t.branches})
 	if s.Scan != nil {

@@ -41,6 +41,23 @@ func (k *keyWorker) addRetractions(c *plan.KeyContext) {
 		return
 	}
 	c.Retract = func(row []byte) error { return w.retract(k.key, row) }
+	inserts, _ := w.stage.(plan.UpdateTask)
+	if retracts, ok := r.stage.(plan.UpdateTask); ok && inserts != nil {
+		c.Replace = func(old, row []byte) error {
+			changes := inserts.Compare(old, row)
+			if changes == 0 {
+				return nil
+			}
+			if err := r.begin(&w.frame.context); err != nil {
+				return err
+			}
+			w.load += 2*(rowLoad+len(k.key)) + len(old) + len(row)
+			if err := retracts.Version(k.key, old, changes); err != nil {
+				return err
+			}
+			return inserts.Version(k.key, row, changes)
+		}
+	}
 	if pairs, ok := r.stage.(plan.PairTask); ok {
 		c.Pairs.Retract = func(left, right []byte) error {
 			if err := r.begin(&w.frame.context); err != nil {
