@@ -45,15 +45,9 @@ func (d *Deltas) relieve() {
 	}
 }
 
-// Gather replaces d with the deltas that some runs have for a shard, in the order of the runs. They are finished, and are
-// all in shard 0. size is their spill.PartBytes. Earlier keys and values of d stay valid.
-func (d *Deltas) Gather(runs []*spill.Run, shard, size int) (err error) {
-	arena := make([]byte, 0, size)
-	for _, r := range runs {
-		if arena, err = r.AppendPart(arena, shard); err != nil {
-			return err
-		}
-	}
+// LoadEntries replaces d with the deltas that a spill.PartReader has read, without a copy. They are finished, and are all
+// in shard 0. Earlier keys and values of d stay valid.
+func (d *Deltas) LoadEntries(arena []byte) {
 	all := d.sorted[:0]
 	for rest := arena; len(rest) > 0; {
 		var e spill.Entry
@@ -63,5 +57,4 @@ func (d *Deltas) Gather(runs []*spill.Run, shard, size int) (err error) {
 	}
 	*d = Deltas{shards: 1}
 	d.deltaBuffers = deltaBuffers{arena: arena, entries: slices.Clip(all), sorted: all, starts: []int32{0, int32(len(all))}}
-	return nil
 }

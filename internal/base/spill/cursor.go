@@ -31,7 +31,7 @@ func (r *reader) next() (ok bool, err error) {
 		if len(r.blocks) == 0 {
 			return false, nil
 		}
-		if r.rest, err = r.run.appendBlock(r.buf, r.blocks[0]); err != nil {
+		if r.rest, err = r.run.readInto(r.buf, r.blocks[0]); err != nil {
 			return false, err
 		}
 		if r.reuses {

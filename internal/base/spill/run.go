@@ -49,9 +49,6 @@ func (r *Run) Size() (entries, bytes int64) { return r.entries, r.bytes }
 // span returns the indices of a part's blocks.
 func (r *Run) span(part int) (from, to int) {
 	from = sort.Search(len(r.blocks), func(i int) bool { return int(r.blocks[i].part) >= part })
-	if from+1 < len(r.blocks) && int(r.blocks[from].part) == part && int(r.blocks[from+1].part) > part {
-		return from, from + 1
-	}
 	return from, from + sort.Search(len(r.blocks)-from, func(i int) bool { return int(r.blocks[from+i].part) > part })
 }
 
@@ -72,42 +69,24 @@ func (r *Run) Parts() (parts []int) {
 }
 
 // read returns the entries of a block in new memory.
-func (r *Run) read(b block) ([]byte, error) { return r.appendBlock(make([]byte, 0, b.size), b) }
+func (r *Run) read(b block) ([]byte, error) { return r.readInto(nil, b) }
 
-// appendBlock appends the entries of a block to dst.
-func (r *Run) appendBlock(dst []byte, b block) ([]byte, error) {
-	dst = slices.Grow(dst, int(b.size))
-	buf := dst[len(dst):][:b.size]
+// readInto is read into the memory of buf, if that is large enough.
+func (r *Run) readInto(buf []byte, b block) ([]byte, error) {
+	buf = slices.Grow(buf[:0], int(b.size))[:b.size]
 	if err := r.space.readAt(buf, b.offset); err != nil {
 		return nil, err
 	}
-	entries := buf[:len(buf)-sumBytes]
-	if crc32.Checksum(entries, castagnoli) != binary.LittleEndian.Uint32(buf[len(entries):]) {
+	return r.entriesOf(buf)
+}
+
+// entriesOf checks a block, and returns it without its checksum.
+func (r *Run) entriesOf(stored []byte) ([]byte, error) {
+	entries := stored[:len(stored)-sumBytes]
+	if crc32.Checksum(entries, castagnoli) != binary.LittleEndian.Uint32(stored[len(entries):]) {
 		return nil, r.space.fail(errors.New("a block has a wrong checksum"))
 	}
-	return dst[:len(dst)+len(entries)], nil
-}
-
-// PartBytes returns the size that a part of some runs has in the file.
-func PartBytes(runs []*Run, part int) (size int64) {
-	for _, r := range runs {
-		from, to := r.span(part)
-		for _, b := range r.blocks[from:to] {
-			size += int64(b.size)
-		}
-	}
-	return size
-}
-
-// AppendPart appends the encoded entries of a part to dst. Entry.Decode reads them.
-func (r *Run) AppendPart(dst []byte, part int) (_ []byte, err error) {
-	from, to := r.span(part)
-	for _, b := range r.blocks[from:to] {
-		if dst, err = r.appendBlock(dst, b); err != nil {
-			return nil, err
-		}
-	}
-	return dst, nil
+	return entries, nil
 }
 
 // Decode reads the first of some encoded entries, and returns the rest. The key, the value and the rest are adjacent.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/keysort"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -19,7 +20,8 @@ type Shard struct {
 	distinct int      // keys
 	spilled  *spilled // nil unless there are several pieces
 
-	gathered   plan.Deltas // spilled deltas that are one piece
+	parts      *spill.PartReader // nil until LoadSpilled
+	gathered   plan.Deltas       // spilled deltas that are one piece
 	pieceBytes int
 }
 

@@ -32,14 +32,19 @@ type spilled struct {
 }
 
 // LoadSpilled makes g the first piece of a shard's deltas in the result of Runs. If they are more than one piece, it
-// sorts them on disk.
+// sorts them on disk. The runs must be the same in all calls until Release.
 func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) error {
-	if size := spill.PartBytes(runs, shard); size <= int64(space.Piece()) {
-		if err := g.gathered.Gather(runs, shard, int(size)); err != nil {
+	if g.parts == nil {
+		g.parts = space.NewPartReader(runs)
+	}
+	if g.parts.Select(shard) <= int64(space.Piece()) {
+		entries, err := g.parts.Read()
+		if err != nil {
 			return err
 		}
+		g.gathered.LoadEntries(entries)
 		g.Load([]*plan.Deltas{&g.gathered}, 0)
-		g.pieceBytes = int(size)
+		g.pieceBytes = len(entries)
 		return nil
 	}
 	sorter := space.NewSorter()
