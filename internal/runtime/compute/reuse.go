@@ -29,6 +29,7 @@ type pools struct {
 	outputs   pool.List[[]shardOutput] // empty and zeroed
 	reading   pace                     // of the source stage
 	tasks     atomic.Int64             // how many the next batch is expected to have
+	borrowed  atomic.Int64             // of the reserveLoad, by idle workers
 }
 
 type sourcePool struct {
@@ -100,8 +101,11 @@ const (
 	bytesPerLoad = 8
 )
 
-// keptLoad returns the greatest load after which the tasks of a stage are kept for the next batch. The buffers of an
+// keptLoad returns the load up to which the tasks of any stage are kept for the next batch. The buffers of an
 // idle worker are in no account, so those of all exchanges together get only a part of the memory budget.
 func (s *Stages) keptLoad(space *spill.Space) int {
 	return min(maxKeptLoad, space.Quarter()/bytesPerLoad/(len(s.plan.Exchanges)+len(s.plan.Persists)))
 }
+
+// reserveLoad returns by how much all idle workers together may exceed their keptLoad.
+func reserveLoad(space *spill.Space) int { return space.Quarter() / bytesPerLoad / 2 }

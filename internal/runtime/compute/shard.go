@@ -132,8 +132,9 @@ type shardWorker struct {
 	retractions retractions
 	readIndex   func(name string, key []byte) *index.Index
 
-	keys *keyWorker // nil unless the exchange is a plan.Process
-	load int        // about the bytes that have passed through the buffers in the last batch, besides the deltas
+	keys     *keyWorker // nil unless the exchange is a plan.Process
+	load     int        // about the bytes that have passed through the buffers in the last batch, besides the deltas
+	borrowed int        // its part of pools.borrowed while it is idle
 }
 
 // shardBatch is the part of a shardWorker that belongs to one batch.
@@ -303,7 +304,7 @@ func (w *shardWorker) endTask(out *shardOutput) error {
 		}
 	}
 	out.next = w.frame.finish(stagePartition(w.exchange.Name, out.shard))
-	w.load += w.frame.context.Built + out.next.outputBytes(w.stages.keptLoad(w.job.Space)-w.load)
+	w.load += w.frame.context.Built + out.next.outputBytes(maxKeptLoad-w.load)
 	return nil
 }
 

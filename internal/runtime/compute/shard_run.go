@@ -43,13 +43,29 @@ func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 	if !ok {
 		w = new(shardWorker)
 	}
+	r.pools.borrowed.Add(-int64(w.borrowed))
 	r.work(ctx, w, true)
 	r.helpers.Wait()
 	err := r.failed.Err()
-	if err == nil && in.job.Space.Written() == 0 && bytes+w.load <= s.keptLoad(in.job.Space) {
+	if err == nil && in.job.Space.Written() == 0 && r.reserveIdle(w, bytes+w.load) {
 		own.workers.Put(w)
 	}
 	return err
+}
+
+// reserveIdle reports whether a worker may be kept after a load. A few stages of a large plan do most of its work, and
+// take longest to build. They borrow what exceeds their equal share from a common reserve.
+func (r *shardRun) reserveIdle(w *shardWorker, load int) bool {
+	if load > maxKeptLoad {
+		return false
+	}
+	space := r.in.job.Space
+	w.borrowed = max(w.borrowed, load-r.stages.keptLoad(space)) // buffers do not shrink
+	if w.borrowed == 0 || r.pools.borrowed.Add(int64(w.borrowed)) <= int64(reserveLoad(space)) {
+		return true
+	}
+	r.pools.borrowed.Add(-int64(w.borrowed))
+	return false
 }
 
 // deltaBytes returns the size of deltas, of which any may be nil.
