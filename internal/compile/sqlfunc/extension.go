@@ -83,6 +83,18 @@ func (v Value) normalized() Value {
 	return Value{X: v.normal.typed("", t, v.X), Type: t}
 }
 
+// Comparand returns a value that needs no Keyed, and is equal and ordered as v is.
+func (v Value) Comparand() Value {
+	if v.normal == nil {
+		return v
+	}
+	plain := v.normalized()
+	v.X = plain.X
+	v.Type = plain.Type
+	v.normal = nil
+	return v
+}
+
 // normalizing is the kernel of a Value.normal. It also takes arrays.
 func normalizing(f func(string) (value.Value, error)) kernel {
 	return fn1(func(v value.Value) (value.Value, error) {

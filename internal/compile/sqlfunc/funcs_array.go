@@ -86,8 +86,15 @@ func Array(all ...Value) (Value, error) {
 	return Value{X: arrayOf.typed("", t.ArrayOf(), exprs(all)...), Type: t.ArrayOf()}, nil
 }
 
-// Subscript is v[index], for an array or jsonb.
+// Subscript is v[index], for an array, a jsonb or an hstore.
 func Subscript(v, index Value) (Value, error) {
+	if isHstore(v.Type) {
+		key, err := Cast(index, Text, Assignment)
+		if err != nil {
+			return Value{}, err
+		}
+		return Call("->", v, key)
+	}
 	if v.Type == JSONB {
 		if !index.Type.Is(Text) && index.Type != Unknown && index.Type != Int2 && index.Type != Int4 {
 			return Value{}, mistake(pgerror.DatatypeMismatch, "cast it to text or integer",

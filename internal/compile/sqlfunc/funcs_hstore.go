@@ -60,10 +60,12 @@ func init() {
 	}))
 	add("hstore(text[]) $hstore", fn1(hstoreOfPairs))
 	add("hstore(text[],text[]) $hstore?", withNulls(hstoreOfArrays))
-	add("hstore($hstore) $hstore", fn1(func(s string) (string, error) {
+	canonical := fn1(func(s string) (string, error) {
 		h, err := pgtext.ParseHstore(s)
 		return h.String(), err
-	}))
+	})
+	add("hstore(text) $hstore", canonical)
+	add("hstore($hstore) $hstore", canonical)
 }
 
 func init() {

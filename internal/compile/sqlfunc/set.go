@@ -126,6 +126,9 @@ func (l Locale) NewSet(name string, args ...Value) (*Set, error) {
 		return nil, mistake(pgerror.AmbiguousFunction, "add a cast, as in '{1,2}'::int[]",
 			"the type of the array is unknown")
 	}
+	if name == "generate_subscripts" && len(args) > 1 && args[0].Type == Unknown {
+		return nil, mistake(pgerror.DatatypeMismatch, "add a cast, as in '{1,2}'::int[]", "the type of the array is unknown")
+	}
 	f, args, element, err := l.resolve(name, s.overloads, args)
 	if err != nil {
 		return nil, err

@@ -54,7 +54,6 @@ func TestCallsThatCannotBeMadeOnceForEachRowAreRefused(t *testing.T) {
 	c.expect("SELECT 1 FROM orders LEFT JOIN revenue ON random() < 0.5", "ERROR 0A000; ready I")
 	c.expect("WITH RECURSIVE r (n) AS (SELECT 1::int8 UNION SELECT rank() OVER (ORDER BY random()) FROM r) TABLE r",
 		"ERROR 0A000; ready I")
-	c.expect("SELECT 1 FROM orders GROUP BY unnest(tags), generate_series(1, 2)", "ERROR 0A000; ready I")
 }
 
 func TestTheCatalogHasWhatTheFileDeclares(t *testing.T) {

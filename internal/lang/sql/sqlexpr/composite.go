@@ -115,6 +115,14 @@ func (b *Binder) fields(v sqlfunc.Value, at int) (row Row) {
 	return row
 }
 
+// FieldsOf returns the fields of a value. ok is false unless it has a composite type.
+func (b *Binder) FieldsOf(v sqlfunc.Value, at int) (_ Row, ok bool) {
+	if v.Type.Array || !b.hasFields(v) {
+		return Row{}, false
+	}
+	return b.fields(v, at), true
+}
+
 // field binds (v).name.
 func (b *Binder) field(v sqlfunc.Value, name string, at int) sqlfunc.Value {
 	switch system := sqlfunc.Field(v, name); {
@@ -136,7 +144,7 @@ func (b *Binder) field(v sqlfunc.Value, name string, at int) sqlfunc.Value {
 	return row.Values[i]
 }
 
-// hasFields reports whether JSON and tests for null see the fields of a value, or those of its elements.
+// hasFields reports whether JSON, unnest and tests for null see the fields of a value, or those of its elements.
 func (b *Binder) hasFields(v sqlfunc.Value) bool {
 	return !v.Bad() && b.composite(v.Type.Elem()) != nil && b.Corrects(CompositeFields)
 }

@@ -7,7 +7,7 @@ import "slices"
 
 // The corrections, by their names in docs/internals/format.md.
 const (
-	// CompositeFields makes JSON and IS NULL see the fields of a composite value, and not only its text.
+	// CompositeFields makes JSON, IS NULL and unnest see the fields of a composite value, and not only its text.
 	CompositeFields = "composite-fields"
 	// FloatOverflow makes a sum, mean or variance of finite floats fail if it overflows.
 	FloatOverflow = "float-overflow"

@@ -93,3 +93,11 @@ func (s *domainScope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 }
 
 func (*domainScope) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value { return v }
+
+// outsideDomains returns the scope of the query in which a CHECK is bound, or any other scope itself.
+func outsideDomains(s Scope) Scope {
+	if check, ok := s.(*domainScope); ok {
+		return outsideDomains(check.Scope)
+	}
+	return s
+}

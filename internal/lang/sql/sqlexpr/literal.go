@@ -101,12 +101,17 @@ func (b *Binder) typedArray(a *ast.A_ArrayExpr, t sqlfunc.Type, s Scope) sqlfunc
 	if len(a.Elements) == 0 {
 		return sqlfunc.Constant(t, value.ListOf(nil))
 	}
-	all := b.bindAll(a.Elements, s)
-	for i, v := range all {
+	all := make([]sqlfunc.Value, len(a.Elements))
+	for i, n := range a.Elements {
+		if n.GetRowExpr() != nil {
+			all[i] = b.rowAs(n, t.Elem(), s)
+			continue
+		}
+		v := b.bind(n, s)
 		if v.Type.Array {
 			return b.at(int(a.Location))(v, pgtext.ErrDimensions)
 		}
-		all[i] = b.Cast(v, t.Elem(), sqlfunc.Explicit, position(a.Elements[i]))
+		all[i] = b.Cast(v, t.Elem(), sqlfunc.Explicit, position(n))
 	}
 	if anyBad(all...) {
 		return sqlfunc.Value{}

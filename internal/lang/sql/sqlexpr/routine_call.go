@@ -49,7 +49,7 @@ func (b *Binder) routineCall(call *ast.FuncCall, s Scope) sqlfunc.Value {
 	if in == nil {
 		return other
 	}
-	return spelledAs(b.inlineValue(in, s), spellCall(call))
+	return spelledAs(b.inlineValue(in, outsideDomains(s)), spellCall(call))
 }
 
 // invoke resolves a call for which CallsRoutine is true. If it has a mistake, or turns out to be of a Go function or a
@@ -82,11 +82,16 @@ func (b *Binder) invoke(call *ast.FuncCall, s Scope) (*invocation, sqlfunc.Value
 	if anyBad(args...) {
 		return nil, sqlfunc.Value{}
 	}
+	if b.prefersBuiltins() && b.Extension != nil && !isInOwnSchema(call) { // clients rely on those of the catalog
+		if v, err := b.Extension.Call(name, args); err == nil && !v.Bad() {
+			return nil, v
+		}
+	}
 	in, err := b.choose(routines, call, sqlfunc.Types(args))
 	if b.meansBuiltin(call, in, args) {
 		return nil, b.Call(name, at, args...)
 	}
-	if b.report(at, err) || !b.supply(in, args, s) {
+	if b.report(at, err) || !b.supply(in, args, outsideDomains(s)) {
 		return nil, sqlfunc.Value{}
 	}
 	return in, sqlfunc.Value{}

@@ -315,6 +315,11 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	if len(r.columns) > 0 && r.columns[0].name == name && f.Alias != nil {
 		r.columns[0].name = f.Alias.Aliasname
 	}
+	if name == "unnest" && len(call.GetArgs()) == 1 && r.columns != nil {
+		if fields, ok := k.FieldsOf(r.columns[0].Value, at); ok {
+			return k.itemOfFields(r, fields, f.Alias)
+		}
+	}
 	result := k.item(k.computed(r), name, f.Alias, at)
 	result.items[0].scalar = len(r.columns) == 1 && !makesRecords
 	return result

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
 // sortKey is an item of ORDER BY.
@@ -60,7 +61,12 @@ func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlfunc.Value) 
 // distinctOn binds the expressions of DISTINCT ON; nil if there are none.
 func (s *scope) distinctOn(results relation, order []sortKey) (all []sqlfunc.Value) {
 	for _, n := range s.stmt.DistinctClause {
-		if n.GetNode() != nil { // a plain DISTINCT has one empty item
+		isSame := func(by *ast.Node) bool { return parse.Equal(by.GetSortBy().Node, n) }
+		switch i := slices.IndexFunc(s.stmt.SortClause, isSame); {
+		case n.GetNode() == nil: // a plain DISTINCT has one empty item
+		case i >= 0 && s.callsSetOrRoutine(n): // binding it again may give other columns
+			all = append(all, order[i].Value)
+		default:
 			all = append(all, s.Ordered(s.resultOrValue(n, results, "DISTINCT ON"), s.offset(n)))
 		}
 	}

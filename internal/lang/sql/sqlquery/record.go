@@ -1,6 +1,8 @@
 package sqlquery
 
 import (
+	"slices"
+
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
@@ -68,4 +70,23 @@ func (s *scope) objects(f sqlexpr.RecordFunction, call *ast.FuncCall) (sqlfunc.V
 		return sqlfunc.Value{}, nil
 	}
 	return elements[0].Value, byPosition(position)
+}
+
+// itemOfFields is item for the unnest of composite values, which are the first column of r. Their fields take the place
+// of that column, and the name of the item stands for the whole value.
+func (k *block) itemOfFields(r relation, fields sqlexpr.Row, alias *ast.Alias) source {
+	whole := r.columns[0]
+	nulls := slices.Repeat([]sqlfunc.Value{sqlfunc.Null(sqlfunc.Text)}, len(fields.Values))
+	r.columns[0].Value = sqlfunc.FirstNotNull(whole.Value, k.Locale.Composite(whole.Type, nulls))
+	for i, v := range fields.Values {
+		r.columns = slices.Insert(r.columns, i+1, column{v, fields.Names[i], whole.at})
+	}
+	r = k.computed(r)
+	whole = r.columns[0]
+	r.columns = r.columns[1:]
+	s := k.item(r, whole.name, alias, whole.at)
+	if len(called(s.columns, whole.name)) == 0 {
+		s.items[0].system = []*entry{{whole, s.items[0]}}
+	}
+	return s
 }

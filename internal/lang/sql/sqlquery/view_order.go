@@ -51,6 +51,7 @@ func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
 		if r.node.Unique(decided...) {
 			break
 		}
+		key.Value = key.Comparand()
 		i := slices.IndexFunc(r.columns, func(c column) bool { return same(c.Value, key.Value) })
 		if i < 0 && view.storesSortKeys {
 			i = len(r.columns)

@@ -58,3 +58,4 @@ CREATE FUNCTION via_path() RETURNS int SET search_path = other LANGUAGE sql AS '
 CREATE FUNCTION dropped() RETURNS int RETURN 1;
 CREATE VIEW dropped_too AS SELECT dropped();
 DROP FUNCTION dropped() CASCADE;
+CREATE DOMAIN small AS int CHECK (twice(VALUE) < 9);
