@@ -60,7 +60,7 @@ func TestAFailingRowHoldsItsSinksThroughAKill(t *testing.T) {
 	stop := j.start()
 	j.awaitNext(9)
 	j.replace("20 / units", "40 / units")
-	j.failsWith(batch.CodeBadRecord, "reload").says("the change is refused", "key 5")
+	j.tells(j.exitsWith(2, "reload"), "the change is refused", "key 5")
 	j.replace("40 / units", "20 / units")
 	for range 3 {
 		j.replace("20 / units", "20 / nullif(units, 0)")
@@ -82,6 +82,8 @@ func TestAFailingRowHoldsTheSinkOfACluster(t *testing.T) {
 		b.produce("t", record)
 		j.haltsWith(batch.CodeBadRecord).says("sink out is held", "key 3")
 	}
+	j.replace("id > 1", "id >= 2") // no old version could continue after a refusal
+	j.haltsWith(batch.CodeBadRecord).says("sink out is held", "key 3")
 	b.produce("t", `{"id":2,"amount":2}`, `{"id":3,"amount":3}`)
 	j.run(0)
 	want := []string{`{"id":2,"n":2}`, `{"id":2,"n":6}`, `{"id":3,"n":4}`}

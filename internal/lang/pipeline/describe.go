@@ -91,7 +91,7 @@ func readingLines(s *decl.Source) (lines []string) {
 		lines = append(lines, "read to its present end before other sources begin")
 	}
 	if s.FailsViews {
-		return append(lines, "a changing row on which a query fails only fails its views; other bad records stop the pipeline")
+		return append(lines, "a changing row on which a query fails only fails its views and holds its sinks; other bad records stop the pipeline")
 	}
 	return append(lines, [...]string{
 		plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected",

@@ -42,6 +42,7 @@ func (x *Executor) reviveUnlessPlanning(ctx context.Context) error {
 // one slot could delete what another writes.
 func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 	if x.committer.targets.Rekeys() {
+		x.planner.rekeyAt = snap.Txid + 1
 		x.remote.LeaveToMaster(snap.Txid + 1)
 	}
 	for _, e := range snap.Recorded {
@@ -50,6 +51,14 @@ func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 		if held || plan.Predates(e.Semantics, txstate.CurrentSemantics) || len(e.Corrected) > 0 || convert.Predates(&e, x.plan) {
 			x.remote.LeaveToMaster(snap.Txid + batch.Txid(len(snap.Recorded)))
 		}
+	}
+}
+
+// postponeRekey leaves the next batch to the master too, if the one that was to change the keys of a sink may hold it.
+func (p *planner) postponeRekey(j *compute.Job) {
+	if j.Txid == p.rekeyAt && len(j.HeldSinks) > 0 {
+		p.rekeyAt++
+		p.remote.LeaveToMaster(p.rekeyAt)
 	}
 }
 

@@ -45,6 +45,7 @@ type planner struct {
 	active   []int                                // by source: how many partitions had data in the last batch
 	fills    emitter.Filling                      // the source that the next batch waits for, if any
 	sizing   remote.Sizing                        // of the batch that is being planned
+	rekeyAt  batch.Txid                           // the batch that changes the keys of a sink, or 0
 
 	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
 	// flight. It is taken before timeline.mu and is never held during I/O.
@@ -127,6 +128,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	f.corrects = p.holds.begin(b.Txid, j.HeldSinks)
 	f.onTrial = p.onTrial(b)
 	f.fixed = recorded
+	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
 	if err := p.launch(f, tables, recorded); err != nil {

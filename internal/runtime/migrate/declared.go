@@ -152,6 +152,8 @@ type Run struct {
 	Progress func(text string)
 	// Reconnected names the sinks whose settings a reload changes. The stored definition lacks their addresses.
 	Reconnected []string
+	// TakesOver says that the process has replaced the old version, which therefore cannot continue after a refusal.
+	TakesOver bool
 }
 
 // migration returns the migration of a run. Its target has no swap.
@@ -165,7 +167,7 @@ func (d Run) migration(o Options) *migration {
 		}
 	}
 	o.Progress = replayProgress(d.Progress)
-	return &migration{Target: t, o: o, db: d.DB, step: d.Progress, repeats: true, reconnected: d.Reconnected}
+	return &migration{Target: t, o: o, db: d.DB, step: d.Progress, repeats: true, reconnected: d.Reconnected, takesOver: d.TakesOver}
 }
 
 // Staged is a migrated store next to the data directory.

@@ -188,6 +188,8 @@ type migration struct {
 	repeats bool
 	// reconnected is Run.Reconnected.
 	reconnected []string
+	// takesOver is Run.TakesOver.
+	takesOver bool
 }
 
 // prepare creates the savepoint and stages the migrated store, unless no step needs a migration.

@@ -3,7 +3,6 @@ package migrate
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -84,7 +83,8 @@ func (r *resolution) replacedSinks() (names []string) {
 // second case it refuses a query that the user has added or changed. An adopted type is not the user's change.
 func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, error) {
 	was, is := r.change.Was.Sink(name), r.change.Is.Sink(name)
-	if is == nil || r.awaitsInput(name) {
+	// At a takeover, a refusal would end one replica after the other. If the rows fail, the run holds the sink instead.
+	if is == nil || m.takesOver || r.awaitsInput(name) {
 		return is != nil, nil
 	}
 	for _, failures := range failing.OfSink(&r.change.Is, *is) {
@@ -99,9 +99,8 @@ func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, 
 		if was != nil && (was.Query == is.Query || adopts) {
 			return true, nil
 		}
-		return false, batch.NewError(batch.Permanent, batch.CodeBadRecord, "migrate",
-			fmt.Errorf("the change is refused, because the query of sink %s fails: %w", name, rows),
-			"change the query, or undo the change until the row is corrected or deleted")
+		const advice = "correct the row or the query"
+		return false, sinkRefusal(name, batch.NewError(batch.Permanent, batch.CodeBadRecord, "", rows, advice))
 	}
 	return false, nil
 }

@@ -17,7 +17,7 @@ import (
 // LeaveToMaster has the master deliver all output of the batches up to a txid.
 func (r *Dispatcher) LeaveToMaster(txid batch.Txid) {
 	if r != nil {
-		r.byMaster.Store(uint64(txid))
+		r.byMaster.Store(max(r.byMaster.Load(), uint64(txid)))
 	}
 }
 

@@ -106,6 +106,7 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
 	defer logMigration(s.health, log)()
 
 	run := migrate.Run{Plan: p, DB: db, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: log, Progress: progress}
+	run.TakesOver = s.cfg.Standby || s.member != nil
 	inPlace, err := migrate.FitsInPlace(ctx, p, db, migrate.Options{})
 	switch {
 	case err != nil:

@@ -122,7 +122,7 @@ func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress fun
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	w.reload.Run = migrate.Run{
 		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
-		Reconnected: reconnectedSinks(PlanOf(s), p),
+		Reconnected: reconnectedSinks(PlanOf(s), p), TakesOver: s.cfg.Standby,
 	}
 	defer s.store.filling.Store(nil)
 	defer w.stop()
