@@ -43,10 +43,11 @@ type Definition struct {
 	// results depend on that has it in its plan, so a change to this field is not a change of the pipeline.
 	Adopted []receiver.Adoption `json:"adopted,omitempty"`
 
-	// TimeZone and UnicodeCase are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
+	// These three are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
 	// depend on them has them in its plan, so a change to these two fields is not a change of the pipeline.
 	TimeZone    string `json:"timezone,omitempty"`
 	UnicodeCase bool   `json:"unicode_case,omitempty"`
+	Collation   string `json:"collation,omitempty"`
 
 	// Logical is Plan.Logical. With Producers, it lets a migration write a Copy that an operator has not kept. A change
 	// to these two fields is not a change of the pipeline.

@@ -49,6 +49,9 @@ func (x *Index) ColumnsText() string {
 	var all []string
 	for _, c := range x.Columns {
 		text := c.Name
+		if c.Collation != "" {
+			text += ` COLLATE "` + c.Collation + `"`
+		}
 		if c.Descending {
 			text += " DESC"
 		}
@@ -70,6 +73,9 @@ type IndexEncoder func(rowKey, rowValue []byte) (key, value []byte, err error)
 type IndexColumn struct {
 	Name                   string
 	Descending, NullsFirst bool
+	// Collation is the one that the index names, if any. Order is the linguistic collation whose sort keys it stores,
+	// which can also be that of the column or the pipeline. It is empty for any other order.
+	Collation, Order string
 }
 
 // PlainViews are the named queries that ad hoc queries compute when they read them.
@@ -83,6 +89,7 @@ type SQLColumn struct {
 	Name       string
 	Type       sqltype.Type
 	PrimaryKey bool
-	NotNull    bool // of a view: its query cannot give null
-	KeepsScale bool // of a view: its rows hold the scale of each value, unless it is outdated
+	NotNull    bool   // of a view: its query cannot give null
+	KeepsScale bool   // of a view: its rows hold the scale of each value, unless it is outdated
+	Collation  string // empty for that of the pipeline
 }

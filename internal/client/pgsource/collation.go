@@ -1,46 +1,130 @@
 package pgsource
 
 import (
+	"cmp"
 	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
+	"github.com/tridentd/tridentd/internal/base/collation"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// A pipeline orders texts by code point. This file finds the queries whose rows can differ from the database's for that.
+// This file compares the order that the database gives to texts with the pipeline's.
 
-// collation is one that a table's texts can be compared under.
-type collation struct {
+//go:embed collation.sql
+var collationsQuery string
+
+// usedCollation is the collation of the database or of a column.
+type usedCollation struct {
 	Table         int    `json:"table"`  // an index in the tables; -1 for the database's default
 	Column        string `json:"column"` // empty for the database's default
 	Name          string `json:"name"`   // as SQL
 	Label         string `json:"label"`  // for people
+	Locale        string `json:"locale"`
+	ICU           bool   `json:"icu"`
 	Deterministic bool   `json:"deterministic"`
+	// Sample has some of the column's values in order, from the server's statistics. It may be empty.
+	Sample []string `json:"sample"`
+
+	probe []string // collation.Probe in order
 }
 
 // defaultCollation is the name of the database's collation in SQL.
 const defaultCollation = `"default"`
 
-// collationsQuery lists the database's collation, and then those of the declared columns that have another.
-const collationsQuery = `SELECT json_agg(c ORDER BY c.table, c.column) FROM (
-  SELECT -1 AS table, '' AS column, '"default"' AS name, true AS deterministic,
-    coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate::text) AS label
-  FROM pg_database d WHERE datname = current_database()
-  UNION ALL
-  SELECT t.n, a.attname::text, l.oid::regcollation::text, l.collisdeterministic, l.collname::text
-  FROM (VALUES %s) t (n, oid, columns)
-  JOIN pg_attribute a ON a.attrelid = t.oid AND a.attname = ANY (t.columns)
-  JOIN pg_collation l ON l.oid = a.attcollation AND l.collname <> 'default') c`
+// readCollations returns the database's collation, and then those of the declared columns.
+func readCollations(ctx context.Context, c *conn, tables []receiver.Table, cat *catalog) (all []usedCollation, _ error) {
+	const op = "read the collations"
+	wanted := []string{"(0, 0::oid, NULL::name[], false)"} // which matches nothing
+	for i, r := range cat.Tables {
+		if r != nil {
+			t := tables[i]
+			sampled := t.Collations != nil && t.Collations.Default != ""
+			wanted = append(wanted, fmt.Sprintf("(%d, %d::oid, ARRAY[%s]::name[], %t)", i, r.OID, join(t.Columns, sqldb.Literal), sampled))
+		}
+	}
+	row, err := c.values(ctx, op, fmt.Sprintf(collationsQuery, strings.Join(wanted, ", ")), 1)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(row[0]), &all); err != nil {
+		return nil, failure(op, err)
+	}
+	probes := map[string][]string{}
+	for i := range all {
+		l := &all[i]
+		if probes[l.Name] == nil {
+			if probes[l.Name], err = sortProbe(ctx, c, l.Name); err != nil {
+				return nil, err
+			}
+		}
+		l.probe = probes[l.Name]
+		if l.Name == defaultCollation {
+			l.Label, l.Locale, l.ICU = all[0].Label, all[0].Locale, all[0].ICU
+		}
+	}
+	return all, nil
+}
 
-// isByCodePoint tries a collation, because its name says little: with musl, every one is by code point.
-func isByCodePoint(ctx context.Context, c *conn, name string) (bool, error) {
-	const sorted = "ARRAY(SELECT s FROM unnest(ARRAY[' z', '10', '9', 'B', 'Z', '_c', 'a', 'a b', 'aa', '~']) s ORDER BY s COLLATE %s)"
-	row, err := c.values(ctx, "check a collation", fmt.Sprintf("SELECT "+sorted+" = "+sorted, name, `"C"`), 1)
-	return err == nil && row[0] == "t", err
+// sortProbe has the server sort collation.Probe.
+func sortProbe(ctx context.Context, c *conn, name string) (sorted []string, _ error) {
+	const op = "check a collation"
+	texts := collation.Probe()
+	if c.ParameterStatus("server_encoding") != "UTF8" {
+		texts = slices.DeleteFunc(texts, func(s string) bool { return utf8.RuneCountInString(s) < len(s) })
+	}
+	const query = `SELECT json_agg(s ORDER BY s COLLATE %s, s COLLATE "C") FROM unnest(ARRAY[%s]) s`
+	row, err := c.values(ctx, op, fmt.Sprintf(query, name, join(texts, sqldb.Literal)), 1)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(row[0]), &sorted); err != nil {
+		return nil, failure(op, err)
+	}
+	return sorted, nil
+}
+
+// nearest returns the most similar collation that a pipeline can have.
+func (l usedCollation) nearest() string {
+	if l.ICU {
+		tag, _, _ := strings.Cut(strings.ReplaceAll(l.Locale, "_", "-"), ".")
+		return collation.Nearest(tag+collation.ICUSuffix, l.probe)
+	}
+	return collation.Nearest(l.Locale, l.probe)
+}
+
+// agrees reports whether a collation of the pipeline has the same order, as far as that is known.
+func (l usedCollation) agrees(name string) bool {
+	c := collation.New(name)
+	return c.Misordered(l.probe) == 0 && c.Misordered(l.Sample) == 0
+}
+
+// describeCollations sets the collations of a schema and of its columns. cat has the schema's tables.
+func (s *Schema) describeCollations(ctx context.Context, c *conn, cat *catalog) error {
+	tables := make([]receiver.Table, len(s.Tables))
+	for i, t := range s.Tables {
+		for _, column := range t.Columns {
+			tables[i].Columns = append(tables[i].Columns, column.Name)
+		}
+	}
+	all, err := readCollations(ctx, c, tables, cat)
+	if err != nil {
+		return err
+	}
+	s.Collation = all[0].nearest()
+	s.OrderDiffers = !all[0].agrees(s.Collation)
+	for _, l := range all {
+		if l.Name != defaultCollation {
+			s.Tables[l.Table].Columns[slices.Index(tables[l.Table].Columns, l.Column)].Collation = l.nearest()
+		}
+	}
+	return nil
 }
 
 // warning is something that the user should know, and that stops nothing.
@@ -48,24 +132,14 @@ type warning struct{ text, remedy string }
 
 // collationWarnings returns a warning for each collation that can make results differ from the database's.
 func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, cat *catalog) (all []warning, _ error) {
-	const op = "read the collations"
-	var wanted []string
-	for i, r := range cat.Tables {
-		if r != nil {
-			wanted = append(wanted, fmt.Sprintf("(%d, %d::oid, ARRAY[%s]::name[])", i, r.OID, join(tables[i].Columns, sqldb.Literal)))
-		}
-	}
-	if wanted == nil {
+	if len(tables) == 0 {
 		return nil, nil
 	}
-	row, err := c.values(ctx, op, fmt.Sprintf(collationsQuery, strings.Join(wanted, ", ")), 1)
+	collations, err := readCollations(ctx, c, tables, cat)
 	if err != nil {
 		return nil, err
 	}
-	var collations []collation
-	if err := json.Unmarshal([]byte(row[0]), &collations); err != nil {
-		return nil, failure(op, err)
-	}
+	defaultDiffers := false
 	for _, l := range collations {
 		owner, queries := l.affects(tables)
 		if !l.Deterministic {
@@ -74,26 +148,50 @@ func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, ca
 				remedy: "compare and group by a normalized form, such as lower(" + l.Column + ")",
 			})
 		}
-		if len(queries) == 0 {
+		declared := tables[max(l.Table, 0)].Collations
+		if declared == nil {
 			continue
 		}
-		same, err := isByCodePoint(ctx, c, l.Name)
-		if err != nil {
-			return all, err
+		own, isText := declared.Columns[l.Column]
+		isReported := defaultDiffers && l.Name == defaultCollation && own == ""
+		name := cmp.Or(own, declared.Default)
+		if l.Table >= 0 && !isText || isReported || l.agrees(name) {
+			continue
 		}
-		if !same {
-			all = append(all, warning{
-				text: fmt.Sprintf("%s has the collation %s, and the pipeline orders texts by code point, so the rows of %s can differ "+
-					"from the database's", owner, l.Label, strings.Join(queries, ", ")),
-				remedy: `write COLLATE "C" where these queries order texts, which makes both agree`,
-			})
+		defaultDiffers = defaultDiffers || l.Table < 0
+		if name != collation.C { // which the file has chosen for its readers
+			queries = append(slices.Clip(queries), "ad hoc queries")
+		}
+		if len(queries) > 0 {
+			all = append(all, l.orderWarning(owner, name, queries))
 		}
 	}
 	return all, nil
 }
 
+// orderWarning says that the pipeline has another order. name is its collation, and is empty without SET lc_collate.
+func (l usedCollation) orderWarning(owner, name string, queries []string) (w warning) {
+	order := "orders texts by code point"
+	if collation.IsLinguistic(name) {
+		order = "orders some texts differently under " + name
+	}
+	w.text = fmt.Sprintf("%s has the collation %s, and the pipeline %s, so the rows of %s can differ from the database's",
+		owner, l.Label, order, strings.Join(queries, ", "))
+	switch nearest := l.nearest(); {
+	case nearest == name, !l.agrees(nearest) && name != "":
+		w.remedy = `write COLLATE "C" where these queries order texts, which makes both agree`
+	case l.Table < 0:
+		w.remedy = "write SET lc_collate = " + sqldb.Literal(nearest)
+	case name == "":
+		w.remedy = fmt.Sprintf("SET lc_collate to the database's collation, and declare the column with COLLATE %q", nearest)
+	default:
+		w.remedy = fmt.Sprintf("declare the column with COLLATE %q", nearest)
+	}
+	return w
+}
+
 // affects describes what has the collation, and lists the queries that may order texts under it.
-func (l collation) affects(tables []receiver.Table) (owner string, queries []string) {
+func (l usedCollation) affects(tables []receiver.Table) (owner string, queries []string) {
 	if l.Table >= 0 {
 		return fmt.Sprintf("column %s of %s", l.Column, tables[l.Table].Name), tables[l.Table].OrderedBy
 	}

@@ -29,8 +29,9 @@ type Schema struct {
 
 	// TimeZone is that of a new session.
 	TimeZone string `json:"-"`
-	// ByCodePoint says that the database's collation orders texts as a pipeline does.
-	ByCodePoint bool `json:"-"`
+	// Collation is the supported one that is nearest to the database's. OrderDiffers says that it is not the same.
+	Collation    string `json:"-"`
+	OrderDiffers bool   `json:"-"`
 	// MayPublish says that the user may create a publication of tables that it owns.
 	MayPublish bool `json:"-"`
 	// Faults lists what must be changed on the server before any table can be read.
@@ -80,6 +81,8 @@ type SchemaColumn struct {
 	NotNull     bool     `json:"not_null"`
 	IsEnum      bool     `json:"is_enum"`
 	IsGenerated bool     `json:"is_generated"`
+	// Collation is the supported one that is nearest to the column's. It is empty for the database's.
+	Collation string `json:"-"`
 }
 
 // ReadSchema describes the database with those of its tables that wanted selects. It changes nothing.
@@ -102,9 +105,6 @@ func (d Database) ReadSchema(ctx context.Context, wanted func(relname.Name) bool
 	if s.TimeZone, err = d.timeZone(ctx); err != nil {
 		return nil, err
 	}
-	if s.ByCodePoint, err = isByCodePoint(ctx, c, defaultCollation); err != nil {
-		return nil, err
-	}
 	if s.MayPublish, err = mayCreatePublication(ctx, c); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (d Database) ReadSchema(ctx context.Context, wanted func(relname.Name) bool
 		s.addFault(err)
 	}
 	if len(s.Tables) == 0 {
-		return s, nil
+		return s, s.describeCollations(ctx, c, new(catalog))
 	}
 	return s, s.examineTables(ctx, c)
 }
@@ -157,6 +157,9 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 	}
 	cat, err := readCatalog(ctx, c, "", declared)
 	if err != nil {
+		return err
+	}
+	if err := s.describeCollations(ctx, c, cat); err != nil {
 		return err
 	}
 	s.addFault(checkSynchronous(cat.Synchronous, c.application))

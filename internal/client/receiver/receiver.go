@@ -59,6 +59,12 @@ type Env struct {
 	Adopter Adopter
 }
 
+// Collations has the names of the collations that a file declares for a table.
+type Collations struct {
+	Default string            // empty if the file sets none
+	Columns map[string]string // has each column of texts; the name is empty for the default
+}
+
 // Table is what one source reads.
 type Table struct {
 	Source  string   // its name in the pipeline
@@ -73,6 +79,8 @@ type Table struct {
 	Types map[string]Declared
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
 	OrderedBy []string
+	// Collations says how the pipeline orders its texts. Only SQL sets it.
+	Collations *Collations
 	// TextUses says what the queries do with the columns that they take for text. Only SQL sets it.
 	TextUses []TextUse
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.

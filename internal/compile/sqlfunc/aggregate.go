@@ -40,7 +40,7 @@ func (a *Aggregate) Finish(results []*scalar.Expr) Value {
 		})
 		return Substitute(e, func(column *scalar.Expr) *scalar.Expr { return results[column.Column-1] })
 	}
-	v := Value{X: fill(a.result.X), Type: a.Type}
+	v := Value{X: fill(a.result.X), Type: a.Type, Collation: a.result.Collation}
 	if a.result.Text != nil {
 		v.Text = fill(a.result.Text)
 	}
@@ -124,6 +124,7 @@ func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
 			call.Order = append(slices.Clip(call.Order), SortKey{Value: arg})
 		}
 	}
+	written := call.Args
 	call.Args = l.spelled(call.Name, call.Args)
 	f := aggregates[call.Name]
 	if f.overloads != nil {
@@ -139,6 +140,9 @@ func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
 			}
 		}
 	}
+	if err := l.collateAggregate(&call, written); err != nil {
+		return nil, err
+	}
 	if call.Filter == nil {
 		call.Filter = Truth(true)
 	}
@@ -147,13 +151,13 @@ func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Aggregate{Type: v.Type, Parts: a.parts, result: v}, nil
+	return &Aggregate{Type: v.Type, Parts: a.parts, result: v.WithCollation(CollationOf(written...))}, nil
 }
 
 // Any returns an aggregate that picks one of a group's values, whatever the order of its rows.
 func Any(v Value) *Aggregate {
 	a := &aggregation{AggregateCall: AggregateCall{Filter: Truth(true)}}
-	v = a.extreme(aggfunc.Min, v)
+	v = a.extreme(aggfunc.Min, v).WithCollation(v.Collation)
 	return &Aggregate{Type: v.Type, Parts: a.parts, result: v}
 }
 
@@ -232,16 +236,20 @@ func (a *aggregation) extreme(fn *aggfunc.Func, v Value) Value {
 	}
 	t.Precision = 0
 	packed := func(x *scalar.Expr, t Type) *scalar.Expr {
-		entry := If(NotNull(v.X), packEntry([]SortKey{{Value: v}}, x), Null(Bytea).X)
-		return unpackOne.typed("", t, a.part(fn, Bytea, entry).X)
+		return unpackOne.typed("", t, a.part(fn, Bytea, extremeEntry(v, x)).X)
 	}
 	switch {
-	case !t.IsKey() && t != Interval || t == Bool || v.normal != nil:
+	case !t.IsKey() && t != Interval || t == Bool || v.normal != nil || v.order != "":
 		return Value{X: packed(v.X, t), Type: t}
 	case v.Text != nil:
 		return varying(a.part(fn, t, v.X).X, packed(v.Text, Text))
 	}
 	return a.part(fn, t, v.X)
+}
+
+// extremeEntry returns an entry that holds x and is ordered as v is. It is null where v is.
+func extremeEntry(v Value, x *scalar.Expr) *scalar.Expr {
+	return If(NotNull(v.X), packEntry([]SortKey{{Value: v}}, x), Null(Bytea).X)
 }
 
 // sum adds up numbers or intervals, in a type that does not overflow.

@@ -175,7 +175,7 @@ func inNode(x Value, key, list *scalar.Expr) *scalar.Expr {
 
 // Quantified is x op ANY (array), or x op ALL (array).
 func (l Locale) Quantified(op string, all bool, x, array Value) (Value, error) {
-	element := Value{X: &scalar.Expr{Op: scalar.Element}, Type: array.Type.Elem()}
+	element := Value{X: &scalar.Expr{Op: scalar.Element}, Type: array.Type.Elem(), Collation: array.Collation}
 	element.X.Type, element.X.Text = types.Type{Type: element.Type.Column(), Nullable: true}, "element"
 	test, err := l.Call(op, x, element)
 	if err != nil {
@@ -207,8 +207,11 @@ func (l Locale) Quantified(op string, all bool, x, array Value) (Value, error) {
 }
 
 // Key returns an expression whose values are equal and ordered, by value.Compare and by their key encoding, as those of v
-// are in SQL. It is null where v is.
+// are in SQL under the collation C. It is null where v is. A sort needs Locale.OrderKey.
 func Key(v Value) *scalar.Expr {
+	if v.order != "" && !v.Bad() {
+		return v.keyInOrder()
+	}
 	if v.normal != nil && !v.Bad() {
 		return Key(v.normalized())
 	}
@@ -282,18 +285,24 @@ func appendKey(dst []byte, v value.Value, t Type) []byte {
 		return value.AppendKeyInt(dst, int64(t.Position(v.Str())))
 	case t == scaled:
 		return value.AppendKeyDecimal(dst, parseScaled(v.Str()).Decimal)
-	case t == JSONB && v.Str() == "[]": // at the top level, PostgreSQL sorts it before all scalars
-		return append(dst, 0)
 	case t == JSONB:
-		return appendJSONKey(dst, document(v.Str()))
+		return appendDocumentKey(dst, v.Str(), value.AppendKeyString)
 	}
 	return value.AppendKey(dst, v)
+}
+
+// appendDocumentKey is appendKey for a jsonb. appendText appends the key of a text in it.
+func appendDocumentKey(dst []byte, stored string, appendText func([]byte, string) []byte) []byte {
+	if stored == "[]" { // at the top level, PostgreSQL sorts it before all scalars
+		return append(dst, 0)
+	}
+	return appendJSONKey(dst, document(stored), appendText)
 }
 
 var jsonOrder = []string{"null", "string", "number", "boolean", "array", "object"}
 
 // appendJSONKey orders by kind, then arrays and objects by their size, then by their parts in turn.
-func appendJSONKey(dst []byte, j pgtext.JSON) []byte {
+func appendJSONKey(dst []byte, j pgtext.JSON, appendText func([]byte, string) []byte) []byte {
 	dst = append(dst, byte(1+slices.Index(jsonOrder, j.Kind())))
 	switch j.Kind() {
 	case "number":
@@ -302,16 +311,16 @@ func appendJSONKey(dst []byte, j pgtext.JSON) []byte {
 		elements := j.Elements()
 		dst = value.AppendKeyInt(dst, int64(len(elements)))
 		for _, e := range elements {
-			dst = appendJSONKey(dst, e)
+			dst = appendJSONKey(dst, e, appendText)
 		}
 		return dst
 	case "object":
 		all := members(j)
 		dst = value.AppendKeyInt(dst, int64(len(all)))
 		for _, m := range all {
-			dst = appendJSONKey(value.AppendKeyString(dst, m.Name), m.Value)
+			dst = appendJSONKey(appendText(dst, m.Name), m.Value, appendText)
 		}
 		return dst
 	}
-	return value.AppendKeyString(dst, j.Text())
+	return appendText(dst, j.Text())
 }

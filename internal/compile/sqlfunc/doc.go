@@ -1,5 +1,5 @@
 // Package sqlfunc holds SQL's casts, operators, functions and aggregates, with the results that PostgreSQL gives
-// with the collation C in a [Locale]. It builds scalar expressions and knows nothing of syntax. Package sqltype
+// in a [Locale]. It builds scalar expressions and knows nothing of syntax. Package sqltype
 // declares the types.
 //
 // A function is one entry in a file funcs_*.go: its signature and its kernel. [Call] chooses among the entries of a name

@@ -19,6 +19,8 @@ type Locale struct {
 	Zone string
 	// Unicode gives all letters a case and a class, as the lc_ctype C.UTF-8 does. Otherwise only A to Z have them.
 	Unicode bool
+	// Collation orders the texts that have no other. If it is empty, all are ordered by code point, and none can have one.
+	Collation string
 	// AdHoc is set for the query of a reader, which must not build large values while it is bound. It changes no result.
 	AdHoc bool
 }

@@ -16,11 +16,7 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 	args = l.spelled(name, args)
 	switch {
 	case IsComparison(name) && len(args) == 2:
-		a, b, err := l.Comparable(name, args[0], args[1])
-		if err != nil {
-			return Value{}, err
-		}
-		return Value{X: compareValues(name, a, b), Type: Bool}, nil
+		return l.compare(name, args[0], args[1])
 	case variadics[name] != nil:
 		return variadics[name](args)
 	case name == "||" && len(args) == 2:
@@ -32,6 +28,7 @@ func (l Locale) Call(name string, args ...Value) (Value, error) {
 		}
 		args = []Value{at, args[1]}
 	}
+	l = l.forArguments(args)
 	f, args, element, err := l.resolve(name, byName[name], args)
 	if err != nil {
 		return Value{}, err

@@ -121,6 +121,7 @@ func SetNames() []string {
 
 // NewSet returns a call of a function for which IsSetReturning is true.
 func (l Locale) NewSet(name string, args ...Value) (*Set, error) {
+	l = l.forArguments(args)
 	s := setFunctions[name]
 	if name == "unnest" && len(args) == 1 && args[0].Type == Unknown {
 		return nil, mistake(pgerror.AmbiguousFunction, "add a cast, as in '{1,2}'::int[]",

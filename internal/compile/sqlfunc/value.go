@@ -24,9 +24,13 @@ type Value struct {
 	Inferred *Type
 	// Collated says that the query names a collation for the value, so that a database would order it by code point too.
 	Collated bool
+	// Collation decides its order, in a Locale that has one.
+	Collation Collation
 
 	// normal, if set, converts the value to what it is compared by: see Locale.Keyed.
 	normal *function
+	// order, if set, is the linguistic collation that its Key follows: see Locale.collated.
+	order string
 }
 
 // Bad reports whether the value stands for a mistake. The zero Value does.
@@ -146,7 +150,7 @@ func Align(all ...Value) []Value {
 // choose applies an operation whose result is one of its operands. It is given their type and their expressions.
 func choose(operands []Value, pick func(Type, []*scalar.Expr) *scalar.Expr) Value {
 	operands = Align(operands...)
-	v := Value{X: pick(operands[0].Type, exprs(operands)), Type: operands[0].Type}
+	v := Value{X: pick(operands[0].Type, exprs(operands)), Type: operands[0].Type, Collation: CollationOf(operands...)}
 	if operands[0].Text == nil {
 		return v
 	}

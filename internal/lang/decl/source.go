@@ -80,6 +80,8 @@ type Source struct {
 	SQLColumns []catalog.SQLColumn
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts. Only SQL sets it.
 	OrderedBy []string
+	// Collations is for receiver.Table. Only SQL sets it.
+	Collations *receiver.Collations
 	// TextUses is for receiver.Table. Only SQL sets it.
 	TextUses []receiver.TextUse
 	// Input is set by Declaration.Connect.

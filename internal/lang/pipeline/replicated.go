@@ -22,6 +22,7 @@ func receivedOf(s *decl.Source) *plan.Received {
 		return nil
 	}
 	r := &plan.Received{Table: receiver.Table{Source: s.Name, OrderedBy: s.OrderedBy, TextUses: s.TextUses}, Layout: s.Decode.Text()}
+	r.Table.Collations = s.Collations
 	r.Server, r.Table.Name = src.Received()
 	db, _ := r.Server.(pgsource.Database)
 	r.Table.Follows = db.Follow

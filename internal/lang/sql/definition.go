@@ -13,6 +13,7 @@ import (
 // Define implements pipeline.Computation.
 func (s *script) Define(d *plan.Definition) {
 	d.TimeZone, d.UnicodeCase = s.content.Locale.Zone, s.content.Locale.Unicode
+	d.Collation = s.content.Locale.Collation
 	d.SinkTables = map[string]string{}
 	d.Parts = s.parts
 	s.defineStreams(d)

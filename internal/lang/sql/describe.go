@@ -57,7 +57,7 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 		for _, c := range columns {
 			all[name] = append(all[name], plan.SQLColumn{
 				Name: c.Name, Type: c.Type, PrimaryKey: slices.Contains(key, c.Name), NotNull: c.NotNull,
-				KeepsScale: c.KeepsScale,
+				KeepsScale: c.KeepsScale, Collation: c.Collation,
 			})
 		}
 	}

@@ -1,11 +1,13 @@
 package sql
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/internal/base/collation"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -18,7 +20,7 @@ import (
 // indexesOf returns the indexes of a query, by name.
 func (s *script) indexesOf(q *query) (all []view.Index) {
 	for _, declared := range s.indexesWithOrder(q) {
-		all = append(all, newIndex(q, declared))
+		all = append(all, s.newIndex(q, declared))
 	}
 	sorting.Sort(all, func(a, b view.Index) int { return strings.Compare(a.Name, b.Name) })
 	return all
@@ -26,7 +28,7 @@ func (s *script) indexesOf(q *query) (all []view.Index) {
 
 // newIndex describes an index of a view. The name of its state is a digest of what it stores, so that it keeps its rows
 // under another name, and never holds rows in another order.
-func newIndex(q *query, declared *sqlfile.Index) view.Index {
+func (s *script) newIndex(q *query, declared *sqlfile.Index) view.Index {
 	x := view.Index{Name: declared.Name.Name}
 	stores := fmt.Appendf(nil, "%q", q.Name)
 	for _, c := range declared.Columns {
@@ -37,12 +39,20 @@ func newIndex(q *query, declared *sqlfile.Index) view.Index {
 			IndexColumn: plan.IndexColumn{Name: column.Name, Descending: c.Descending, NullsFirst: c.NullsFirst},
 			Position:    c.Position, Stored: output.Type.Type,
 		}
-		if output.Op != scalar.Column || !column.Type.IsKey() {
+		if column.Type.IsString() { // an array or a jsonb keeps the keys by which equalities find it
+			indexed.Collation = c.Collation
+			indexed.Order = s.content.Locale.OrderOf(column.Type, cmp.Or(c.Collation, column.Collation))
+		}
+		if output.Op != scalar.Column || !column.Type.IsKey() || indexed.Order != "" {
 			column.Stored = indexed.Stored
 			indexed.Key = sqlfunc.Key(sqlfunc.Value{X: sqlquery.Converted(column, 1), Type: column.Type})
+			indexed.Key = sqlfunc.CollatedKey(indexed.Key, indexed.Order)
 		}
 		x.Columns = append(x.Columns, indexed)
 		stores = fmt.Appendf(stores, ", %d %s %t %t", c.Position, column.Type, c.Descending, c.NullsFirst)
+		if indexed.Order != "" {
+			stores = fmt.Appendf(stores, " %s %s", indexed.Order, collation.Version)
+		}
 	}
 	x.State = fmt.Sprintf("index.%016x", xxhash.Sum64(stores))
 	return x

@@ -67,7 +67,7 @@ func (s *script) split(view *query, chosen []plan.QueryPlan) (*sqlquery.OnRead, 
 		return nil, err
 	}
 	for _, part := range p.all {
-		part.order = rest.OrderIn(part.Bound)
+		part.order = rest.OrderIn(part.Bound, s.content.Locale)
 		if err := s.plan(part, chosen); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -84,6 +85,7 @@ func (s *script) reportStreams() {
 // reportQueries adds the queries to what validate reports. Operators that go by event time or by the clock are the only
 // ones whose results can differ from PostgreSQL's.
 func (s *script) reportQueries() {
+	s.noteCollations()
 	for _, q := range s.queries {
 		kind, operators := "append-only", s.operatorsOf(q)
 		if !q.root.AppendOnly() {
@@ -109,6 +111,23 @@ func (s *script) reportQueries() {
 				})
 			}
 		}
+	}
+}
+
+// noteCollations notes the collations of each table with its source, for a comparison with those of its database.
+func (s *script) noteCollations() {
+	byTable := map[string]*receiver.Collations{}
+	for _, t := range s.content.Tables {
+		declared := &receiver.Collations{Default: s.content.Locale.Collation, Columns: map[string]string{}}
+		for _, c := range t.Columns {
+			if sqlfunc.IsCollatable(c.Type) {
+				declared.Columns[c.Name] = c.Collation
+			}
+		}
+		byTable[t.Name] = declared
+	}
+	for _, d := range s.binder.Decl.Sources {
+		d.Collations = byTable[d.Name]
 	}
 }
 

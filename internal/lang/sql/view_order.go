@@ -66,7 +66,7 @@ func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []
 // indexesWithOrder returns the indexes that the file declares for a view, and one for its order if it needs that. A sorted
 // copy has those of its view too, because reads with conditions go to it.
 func (s *script) indexesWithOrder(q *query) (all []*sqlfile.Index) {
-	served := isInKeyOrder(q) || hasFewRows(q.root)
+	served := s.isInKeyOrder(q) || hasFewRows(q.root)
 	for _, x := range s.content.Indexes {
 		if x.View == q.Query || x.View.Sorted == q.Query {
 			all = append(all, x)
@@ -83,8 +83,8 @@ func (s *script) indexesWithOrder(q *query) (all []*sqlfile.Index) {
 
 // isInKeyOrder reports whether a scan by the key of a view gives the order that its readers want. That key has the leading
 // columns, ascending and with nulls first. A scan can move the nulls of only the first one.
-func isInKeyOrder(q *query) bool {
-	for i, c := range newIndex(q, &sqlfile.Index{Columns: q.order}).Columns {
+func (s *script) isInKeyOrder(q *query) bool {
+	for i, c := range s.newIndex(q, &sqlfile.Index{Columns: q.order}).Columns {
 		nullsFit := i == 0 || c.NullsFirst || q.Bound.Columns[c.Position].NotNull
 		if c.Position != i || c.Descending || c.Key != nil || !nullsFit {
 			return false

@@ -172,7 +172,7 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 // locale writes the settings that make expressions mean what they mean in the database.
 func (f *databaseFile) locale(t *text) {
 	s := f.Schema
-	t.line("\n-- The database's time zone and case rules.")
+	t.line("\n-- The database's time zone, case rules and collation.")
 	if _, err := (sqlfunc.Locale{}).WithZone(s.TimeZone); err == nil {
 		t.line("SET timezone = %s;", sqldb.Literal(s.TimeZone))
 	} else {
@@ -186,8 +186,9 @@ func (f *databaseFile) locale(t *text) {
 	if s.TurkishCase {
 		t.line("-- Unlike in the database, the capital of i is I.")
 	}
-	if !s.ByCodePoint {
-		t.line("-- Unlike in the database, texts are ordered by code point. doctor names the views whose rows can differ for that.")
+	t.line("SET lc_collate = %s;", sqldb.Literal(s.Collation))
+	if s.OrderDiffers {
+		t.line("-- The database orders some texts differently. doctor names the views whose rows can differ for that.")
 	}
 }
 

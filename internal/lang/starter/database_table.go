@@ -140,6 +140,9 @@ func (d *declaredTable) statement() string {
 	t.line("CREATE TABLE %s (", qualified(d.Name))
 	for i, c := range d.columns {
 		line := parse.Identifier(c.Name) + " " + c.as
+		if c.Collation != "" {
+			line += " COLLATE " + parse.Identifier(c.Collation)
+		}
 		if c.NotNull && !c.isKey {
 			line += " NOT NULL"
 		}

@@ -90,6 +90,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	}
 	d := e.answers.Definition()
 	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
+	c.Locale.Collation = d.Collation
 	c.outline = e.answers.Outline()
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
 	c.plans.limit = int64(e.limits.Memory().Size()) / cacheShare
@@ -168,7 +169,7 @@ func relationOf(t *query.Table) *sqlquery.Relation {
 	for _, c := range t.SQL {
 		if i := slices.IndexFunc(columns, func(s state.Column) bool { return s.Name == c.Name }); i >= 0 {
 			r.Columns = append(r.Columns, sqlquery.Column{
-				Name: c.Name, Type: c.Type, Stored: storedType(columns[i]), KeepsScale: c.KeepsScale,
+				Name: c.Name, Type: c.Type, Stored: storedType(columns[i]), KeepsScale: c.KeepsScale, Collation: c.Collation,
 			})
 			if c.PrimaryKey {
 				r.Key = append(r.Key, c.Name)

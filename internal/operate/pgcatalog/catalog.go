@@ -76,6 +76,7 @@ type class struct {
 type indexPart struct {
 	number                 int // in the table, from 1
 	descending, nullsFirst bool
+	collation              string // if the index names one
 }
 
 // New returns the catalog of a pipeline with the given name.
@@ -177,7 +178,7 @@ func (c *Catalog) addIndexes(k *class, t *adhoc.Table) {
 	for _, index := range t.Stored.Indexes {
 		var parts []indexPart
 		for _, column := range index.Columns {
-			parts = append(parts, indexPart{number(column.Name), column.Descending, column.NullsFirst})
+			parts = append(parts, indexPart{number(column.Name), column.Descending, column.NullsFirst, column.Collation})
 		}
 		c.addIndex(k, nameOf(index.Name).Name, parts)
 	}
@@ -190,7 +191,9 @@ func (c *Catalog) addIndex(table *class, name string, parts []indexPart) *class 
 	}
 	for _, p := range parts {
 		column := table.columns[p.number-1]
-		k.columns = append(k.columns, sqlquery.Column{Name: column.Name, Type: column.Type})
+		k.columns = append(k.columns, sqlquery.Column{
+			Name: column.Name, Type: column.Type, Collation: cmp.Or(p.collation, column.Collation),
+		})
 	}
 	table.indexes = append(table.indexes, k)
 	return c.add(k)

@@ -254,6 +254,9 @@ func (k *class) columnList() string {
 	var all []string
 	for i, p := range k.parts {
 		text := QuoteIdent(k.columns[i].Name)
+		if p.collation != "" {
+			text += " COLLATE " + QuoteIdent(p.collation)
+		}
 		if p.descending {
 			text += " DESC"
 		}

@@ -53,6 +53,9 @@ func columnsRows(c *Catalog, k *class) (all []row) {
 		} else if t.Schema == systemSchema {
 			r["data_type"] = (&scope{Catalog: c}).formatType(t.oid, nil)
 		}
+		if column.Collation != "" {
+			maps.Copy(r, row{"collation_catalog": c.database, "collation_schema": systemSchema, "collation_name": column.Collation})
+		}
 		maps.Copy(r, dimensions(column.Type))
 		all = append(all, r)
 	}

@@ -57,15 +57,7 @@ var sharedRows = map[string]func(*Catalog) []row{
 		}
 		return all
 	},
-	"pg_catalog.pg_collation": func(*Catalog) (all []row) {
-		for i, name := range []string{"default", "C", "POSIX"} {
-			all = append(all, row{
-				"oid": []int{defaultCollation, cCollation, cCollation + 1}[i], "collname": name, "collprovider": "dcc"[i : i+1],
-				"collnamespace": schemaOID(systemSchema), "collowner": ownerOID, "collisdeterministic": true, "collencoding": -1,
-			})
-		}
-		return all
-	},
+	"pg_catalog.pg_collation": collationRows,
 	"pg_catalog.pg_tablespace": func(*Catalog) []row {
 		return []row{{"oid": tablespaceOID, "spcname": "pg_default", "spcowner": ownerOID}}
 	},
@@ -74,10 +66,10 @@ var sharedRows = map[string]func(*Catalog) []row{
 		if c.Source.Locale.Unicode {
 			ctype = "C.UTF-8"
 		}
-		return []row{{
-			"oid": c.databaseOID(), "datname": c.database, "datdba": ownerOID, "encoding": utf8Encoding, "datlocprovider": "c",
-			"datallowconn": true, "datconnlimit": -1, "dattablespace": tablespaceOID, "datcollate": "C", "datctype": ctype,
-		}}
+		return []row{c.withDatabaseCollation(row{
+			"oid": c.databaseOID(), "datname": c.database, "datdba": ownerOID, "encoding": utf8Encoding,
+			"datallowconn": true, "datconnlimit": -1, "dattablespace": tablespaceOID, "datctype": ctype,
+		})}
 	},
 	"pg_catalog.pg_stat_user_tables":  eachClass(statisticsRow),
 	"pg_catalog.pg_stat_all_tables":   eachClass(statisticsRow),
@@ -214,7 +206,8 @@ func attributeRows(c *Catalog, k *class) (all []row) {
 		all = append(all, row{
 			"attrelid": k.oid, "attname": column.Name, "atttypid": t.oid, "attstattarget": -1, "attlen": t.size, "attnum": i + 1,
 			"attndims": dimensions, "attcacheoff": -1, "atttypmod": int(column.Type.Modifier()), "attbyval": byValue,
-			"attalign": align, "attstorage": kind, "attnotnull": column.NotNull, "attislocal": true, "attcollation": t.collation,
+			"attalign": align, "attstorage": kind, "attnotnull": column.NotNull, "attislocal": true,
+			"attcollation": columnCollation(column),
 		})
 	}
 	return all
@@ -238,8 +231,8 @@ func indexRow(_ *Catalog, k *class) []row {
 	var collations, classes []uint32
 	options := make([]int, len(k.parts))
 	for i, p := range k.parts {
-		t := k.columns[i].Type
-		collations, classes = append(collations, collationOf(t)), append(classes, operatorClassOID(pgvalue.OID(t)))
+		collations = append(collations, columnCollation(k.columns[i]))
+		classes = append(classes, operatorClassOID(pgvalue.OID(k.columns[i].Type)))
 		if p.descending {
 			options[i] |= 1
 		}

@@ -1,6 +1,7 @@
 package pgserve
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -148,10 +149,21 @@ type binding struct {
 // environment returns what the session adds to the binding of a query.
 func (s *session) environment(v *view) *adhoc.Env {
 	o := pgcatalog.Options{Path: s.settings.path, Locale: s.settings.locale, ISOIntervals: s.settings.isoIntervals}
+	o.Locale.Collation = v.catalog.Source.Locale.Collation // a reload can change it
 	if s.binding.catalog != v.catalog || !s.binding.options.Equal(o) {
 		s.binding = binding{v.catalog.Env(s.activity.Client, o, catalogSession{s}), v.catalog, o}
 	}
 	return s.binding.env
+}
+
+// collation returns the value of lc_collate.
+func (s *session) collation() (string, error) {
+	v, err := s.peek()
+	if err != nil {
+		return "", err
+	}
+	defer v.release()
+	return cmp.Or(v.catalog.Source.Locale.Collation, "C"), nil
 }
 
 // catalogSession implements pgcatalog.Session. Its methods are called while a query of the session runs.
@@ -213,6 +225,8 @@ func (s *session) show(name string) (string, error) {
 		return onOff(s.server.pipeline.IsStandby()), nil
 	case "ssl":
 		return onOff(s.certificate != nil), nil
+	case "lc_collate":
+		return s.collation()
 	case "max_connections":
 		return strconv.Itoa(s.server.limits.sessions), nil
 	case "tridentd.txid":

@@ -65,6 +65,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Logical, d.Producers, d.Migrations = was.Logical, was.Producers, was.Migrations
 	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
+	d.Collation = was.Collation
 	d.Split = was.Split
 	d.Script = was.Script
 	d.Adopted = was.Adopted

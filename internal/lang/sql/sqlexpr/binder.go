@@ -43,7 +43,7 @@ type Binder struct {
 	File      *parse.File
 	Functions *scalar.Functions // the program's own
 	Now       *time.Time        // for now(); if it is nil, that is sqlfunc.Clock
-	Locale    sqlfunc.Locale    // the time zone and the case rules
+	Locale    sqlfunc.Locale    // the time zone, the case rules and the collation
 	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
 
 	// AdHoc is set for a query that a reader has sent. It may call only those of Functions that are pure.
@@ -73,6 +73,8 @@ type Binder struct {
 
 	checking     []*DeclaredType                // the types whose constraints or fields are being bound
 	arraysOfRows map[*ast.FuncCall]sqlfunc.Type // the calls of array_agg whose results become JSON, with its type
+
+	collations map[*ast.Node]sqlfunc.Collation // see CollationOf
 
 	lacks       []string // see WithoutCorrections
 	corrections []string
@@ -274,18 +276,18 @@ func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 	}
 	if groups, ok := s.(GroupScope); ok {
 		if key, ok := groups.Grouped(n); ok {
-			return key
+			return b.noteCollation(n, key)
 		}
 	}
 	b.checkCaseRules(n)
-	v := b.node(n, s)
+	v := b.deriveCollation(n, b.node(n, s))
 	if v.Bad() || b.exhausted() || !b.affordable(v, position(n)) {
 		return sqlfunc.Value{}
 	}
 	if b.View != "" {
 		v.X, v.Text = InView(v.X, b.View), InView(v.Text, b.View)
 	}
-	return s.Bound(n, v)
+	return s.Bound(n, v).WithCollation(v.Collation)
 }
 
 func (b *Binder) bindAll(nodes []*ast.Node, s Scope) []sqlfunc.Value {
@@ -400,7 +402,7 @@ func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at
 	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) && b.Corrects(JSONBZero) {
 		v = sqlfunc.WithoutZero(v, to)
 	}
-	return b.at(at)(b.Locale.Cast(v, to, how))
+	return b.at(at)(b.Locale.Cast(v, to, how)).WithCollation(v.Collation)
 }
 
 // Argument converts a value to the type of a function's parameter. If the types do not fit, there is no such function.
@@ -427,7 +429,9 @@ func (b *Binder) Unify(what string, at int, all ...sqlfunc.Value) []sqlfunc.Valu
 			"%s cannot combine %s and %s", what, t, all[conflict].Type)
 		return converted
 	}
+	common := sqlfunc.CollationOf(all...)
 	for i, v := range all {
+		v.Collation = common
 		converted[i] = v
 		if !v.Type.Is(t) {
 			converted[i] = b.Cast(v, t, sqlfunc.Implicit, at)

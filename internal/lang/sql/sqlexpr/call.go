@@ -455,6 +455,7 @@ func (b *Binder) wellFormed(call *ast.FuncCall, c sqlfunc.AggregateCall) bool {
 
 func (b *Binder) sortKey(by *ast.SortBy, s Scope) sqlfunc.SortKey {
 	k := sqlfunc.SortKey{Value: b.Ordered(b.Value(by.Node, s), position(by.Node)), Descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC}
+	k.Value = b.Determinate(k.Value, position(by.Node))
 	k.NullsFirst = by.SortbyNulls == ast.SortByNulls_SORTBY_NULLS_FIRST || k.Descending && by.SortbyNulls != ast.SortByNulls_SORTBY_NULLS_LAST
 	if by.SortbyDir == ast.SortByDir_SORTBY_USING {
 		k.Value = b.Errorf(pgerror.FeatureNotSupported, parse.Location(by.Node), "write ASC or DESC",

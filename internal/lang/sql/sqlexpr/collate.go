@@ -7,12 +7,11 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
-	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
-// Text always has the order of the collation C, so COLLATE changes nothing. In PostgreSQL, C also has its own case rules.
+// Without SET lc_collate, text always has the order of the collation C, and the case rules of lc_ctype.
 
 // IsCollationC reports whether a clause names the collation in which only A to Z have a case.
 func IsCollationC(c *ast.CollateClause) bool {
@@ -20,15 +19,29 @@ func IsCollationC(c *ast.CollateClause) bool {
 	return name == "C" || name == "POSIX"
 }
 
-func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
-	v := b.bind(c.Arg, s)
-	if name := unqualified(c.Collname); !IsCollationC(c) && name != "default" {
-		return b.Errorf(pgerror.UndefinedObject, int(c.Location), "leave it out: text is compared byte by byte",
-			"the collation %s is not supported", name)
+// CollationNamed returns the sqlfunc.Collation.Name for the name after COLLATE.
+func CollationNamed(written []*ast.Node) (string, error) {
+	name, _ := lastName(written)
+	if name == sqlfunc.DefaultCollation {
+		return "", nil
 	}
-	collatable := []sqltype.Kind{sqlfunc.Unknown.Kind, sqlfunc.Text.Kind, sqlfunc.Char.Kind, sqltype.Identifier.Kind}
-	if !v.Bad() && !slices.Contains(collatable, v.Type.Kind) {
-		return b.Errorf(pgerror.DatatypeMismatch, int(c.Location), "", "%s has no collation", v.Type)
+	return sqlfunc.FindCollation(name)
+}
+
+func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
+	v, at := b.bind(c.Arg, s), int(c.Location)
+	name, err := CollationNamed(c.Collname)
+	switch {
+	case b.report(at, err):
+		return sqlfunc.Value{}
+	case !v.Bad() && !sqlfunc.IsCollatable(v.Type):
+		return b.Errorf(pgerror.DatatypeMismatch, at, "", "%s has no collation", v.Type)
+	case b.Locale.Collation != "":
+		v.Collation = sqlfunc.Collation{Name: name, Explicit: true}
+	case name != "" && !IsCollationC(c):
+		return b.Errorf(pgerror.UndefinedObject, at,
+			"add SET lc_collate = 'C' to the pipeline's SQL file, or name another default there",
+			"the collation %s needs the setting lc_collate; without it, text is compared byte by byte", name)
 	}
 	v.Collated = IsCollationC(c)
 	return v
@@ -39,7 +52,7 @@ var usingCaseRules = strings.Fields("lower upper initcap ~~* !~~* ~ ~* !~ !~*")
 
 // checkCaseRules reports a COLLATE "C" that would switch off the case rules of lc_ctype for a call or an operator.
 func (b *Binder) checkCaseRules(n *ast.Node) {
-	if !b.Locale.Unicode {
+	if !b.Locale.Unicode || b.Locale.Collation != "" {
 		return
 	}
 	name := unqualified(n.GetAExpr().GetName())

@@ -310,7 +310,8 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 	}
 	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value {
 		b.NoteOrder(all...)
-		return b.Ordered(sqlfunc.Extreme(word == "GREATEST", b.keyed(all)...), int(e.Location))
+		at := int(e.Location)
+		return b.Ordered(b.at(at)(b.Locale.Extreme(word == "GREATEST", b.keyed(all)...)), at)
 	})
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// A database can order texts by a collation, and we always order them by code point. The Binder notes whether a query
-// could tell the difference.
+// A database can order texts by another collation than the pipeline. The Binder notes whether a query could tell the
+// difference.
 
 // OrdersText reports whether a result depends on the order of texts for which the query names no collation.
 func (b *Binder) OrdersText() bool { return b.ordersText }

@@ -22,6 +22,8 @@ type Types map[relname.Name]*DeclaredType
 type DeclaredType struct {
 	// Type is that of the values. For a domain it is the base type.
 	Type sqlfunc.Type
+	// Collation is the name of the one that a domain declares, or empty.
+	Collation string
 
 	// The constraints of a domain, which a cast to it checks. Base is the declared type that it is based on, or nil.
 	NotNull bool

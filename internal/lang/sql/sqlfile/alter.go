@@ -122,7 +122,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 		typ, ok := r.binder.ColumnType(def.TypeName)
 		if i := r.column(t.Relation, cmd.Name, at); i >= 0 && ok {
 			t.Columns[i].Type = typ
-			r.checkCollation(t, cmd.Name, def.CollClause)
+			t.Columns[i].Collation = r.columnCollation(t, cmd.Name, def)
 		}
 	case ast.AlterTableType_AT_SetNotNull, ast.AlterTableType_AT_DropNotNull:
 		r.setNotNull(t, cmd.Name, at, cmd.Subtype == ast.AlterTableType_AT_SetNotNull)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
@@ -52,7 +51,7 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 	if x.Name.Name == "" {
 		x.Name = r.unusedIndexName(x.Name.Schema, strings.Join(words, "_")+"_idx")
 	}
-	if what := unsupportedIndex(s); what != "" {
+	if what := r.unsupportedIndex(s); what != "" {
 		line, _ := r.Position(at)
 		r.warnf("the index in line %d is left out, because it %s; queries read %s without it", line, what, view.Name)
 		return
@@ -75,6 +74,7 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 			r.errorf(at, "cast it to text in the view", "column %s cannot be indexed, because values of type %s have no order",
 				column.Name, column.Type)
 		}
+		c.Collation, _ = r.indexCollation(e)
 		c.NullsFirst = e.NullsOrdering == ast.SortByNulls_SORTBY_NULLS_FIRST ||
 			c.Descending && e.NullsOrdering != ast.SortByNulls_SORTBY_NULLS_LAST
 		x.Columns = append(x.Columns, c)
@@ -89,7 +89,7 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 }
 
 // unsupportedIndex says what keeps an index from being built. It returns "" if nothing does.
-func unsupportedIndex(s *ast.IndexStmt) string {
+func (r *reader) unsupportedIndex(s *ast.IndexStmt) string {
 	switch {
 	case s.WhereClause != nil:
 		return "has a WHERE clause"
@@ -98,11 +98,10 @@ func unsupportedIndex(s *ast.IndexStmt) string {
 	}
 	for _, n := range s.IndexParams {
 		e := n.GetIndexElem()
-		collation := parse.Names(e.Collation)
-		switch {
+		switch _, isSupported := r.indexCollation(e); {
 		case e.Name == "":
 			return "has an expression instead of a column"
-		case len(collation) > 0 && !slices.Contains([]string{"C", "POSIX", "default"}, collation[len(collation)-1]):
+		case !isSupported:
 			return "has a collation"
 		}
 	}

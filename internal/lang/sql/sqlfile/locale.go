@@ -9,11 +9,12 @@ import (
 
 // localeSetters has the settings of PostgreSQL that a file can change.
 var localeSetters = map[string]func(sqlfunc.Locale, string) (sqlfunc.Locale, error){
-	"timezone": sqlfunc.Locale.WithZone,
-	"lc_ctype": sqlfunc.Locale.WithCtype,
+	"timezone":   sqlfunc.Locale.WithZone,
+	"lc_ctype":   sqlfunc.Locale.WithCtype,
+	"lc_collate": sqlfunc.Locale.WithCollate,
 }
 
-// readLocale reads SET timezone and SET lc_ctype. They hold for the whole file, wherever they stand.
+// readLocale reads the SET statements of localeSetters. They hold for the whole file, wherever they stand.
 func (r *reader) readLocale() {
 	first := map[string]int{}
 	for _, statement := range r.Statements {

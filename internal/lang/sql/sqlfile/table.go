@@ -117,26 +117,9 @@ func (r *reader) addColumn(t *Table, def *ast.ColumnDef) {
 		r.errorf(c.At, "", "%s has two columns named %s", t.Name, c.Name)
 		return
 	}
+	c.Collation = r.columnCollation(t, c.Name, def)
 	t.Columns = append(t.Columns, c)
-	r.checkCollation(t, c.Name, def.CollClause)
 	r.columnConstraints(t, def)
-}
-
-// byCodePoint are the collations that order texts as the engine does. The default of a database may or may not.
-var byCodePoint = []string{"C", "POSIX", "default", "ucs_basic", "C.UTF-8", "C.utf8", "pg_c_utf8"}
-
-func (r *reader) checkCollation(t *Table, column string, clause *ast.CollateClause) {
-	if clause == nil {
-		return
-	}
-	if r.Locale.Unicode && sqlexpr.IsCollationC(clause) {
-		r.warnf("column %s of %s has the case rules of lc_ctype, and not those of its collation", column, t.Name)
-	}
-	names := parse.Names(clause.Collname)
-	if name := names[len(names)-1]; !slices.Contains(byCodePoint, name) {
-		r.warnf(`column %s of %s is compared by its bytes, as with COLLATE "C", and not by the collation %s`,
-			column, t.Name, name)
-	}
 }
 
 func (r *reader) columnConstraints(t *Table, def *ast.ColumnDef) {

@@ -160,6 +160,7 @@ func (r *reader) createDomain(s *ast.CreateDomainStmt) {
 		_, d.Base = r.binder.FindType(s.TypeName.Names)
 	}
 	name := r.newTypeName(s.Domainname)
+	d.Collation = r.declaredCollation("domain "+name.String(), s.TypeName, s.CollClause)
 	for _, n := range s.Constraints {
 		constrain(d, name, n.GetConstraint())
 	}

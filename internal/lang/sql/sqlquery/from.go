@@ -73,6 +73,7 @@ func (k *block) fromItem(n *ast.Node, before names) source {
 func (k *block) item(r relation, name string, alias *ast.Alias, at int) source {
 	it := &item{name: cmp.Or(alias.GetAliasname(), name), at: at, order: r.order, unknown: r.unknown}
 	for _, c := range k.renamed(r, parse.Names(alias.GetColnames()), it.name, at).columns {
+		c.Collation.Explicit = false
 		it.columns = append(it.columns, &entry{c, it})
 	}
 	return source{r.node, names{[]*item{it}, it.columns, r.unknown}}
@@ -334,7 +335,7 @@ func (s *scope) unnest(call *ast.FuncCall) (all []column, position algebra.Colum
 		return nil, position
 	}
 	for i, v := range set.Columns(s.elementOf(set, position)) {
-		all = append(all, column{v, set.Names[i], int(call.Location)})
+		all = append(all, column{v.WithCollation(s.CollationOf(call.Args...)), set.Names[i], int(call.Location)})
 	}
 	return all, position
 }

@@ -1,8 +1,10 @@
 package sqlquery
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/collation"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/planner"
@@ -50,13 +52,17 @@ func (q *Query) Split(storage planner.Storage) (*OnRead, error) {
 }
 
 // OrderIn returns the leading keys of the view's ORDER BY that are plain columns of a part.
-func (o *OnRead) OrderIn(part *Query) (all []OrderColumn) {
+func (o *OnRead) OrderIn(part *Query, locale sqlfunc.Locale) (all []OrderColumn) {
 	for _, key := range o.rest.order {
 		i := slices.Index(part.Root.Columns[0], sqlfunc.Key(key.Value).Column)
 		if i < 0 || key.Type.Array || key.Type.Is(sqlfunc.Bytea) {
 			break
 		}
-		all = append(all, OrderColumn{Position: i, Descending: key.descending, NullsFirst: key.nullsFirst})
+		c := OrderColumn{Position: i, Descending: key.descending, NullsFirst: key.nullsFirst}
+		if locale.Collation != "" { // the part knows no collations, and takes a uuid for a text
+			c.Collation = cmp.Or(locale.OrderOf(key.Type, key.Collation.Name), collation.C)
+		}
+		all = append(all, c)
 	}
 	return all
 }

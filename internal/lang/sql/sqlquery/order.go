@@ -47,7 +47,7 @@ func (s *scope) sortKeys(items []*ast.Node, bind func(*ast.Node) sqlfunc.Value) 
 	for _, n := range items {
 		by := n.GetSortBy()
 		o := sortKey{Value: bind(by.Node), descending: by.SortbyDir == ast.SortByDir_SORTBY_DESC, at: s.offset(by.Node)}
-		o.Value = s.Ordered(o.Value, o.at)
+		o.Value = s.Determinate(s.Ordered(o.Value, o.at), o.at)
 		if by.SortbyDir == ast.SortByDir_SORTBY_USING {
 			s.Errorf(pgerror.FeatureNotSupported, o.at, "write ASC or DESC", "ORDER BY ... USING is not supported")
 		}
@@ -212,7 +212,7 @@ func (b *binder) sorted(n *algebra.Node, order []sortKey) (_ *algebra.Node, all 
 			add("is_null", sqlfunc.IsNull(o.X), o.nullsFirst)
 		}
 		b.NoteOrder(o.Value)
-		add("key", sqlfunc.Key(o.Value), o.descending)
+		add("key", b.Locale.OrderKey(o.Value), o.descending)
 	}
 	return n, all
 }

@@ -33,6 +33,8 @@ type Column struct {
 	Stored vec.Type
 	// KeepsScale says that a view stores the scale of each value: see sqlfunc.HasDeclaredScales.
 	KeepsScale bool
+	// Collation is empty for the default: see sqlfunc.Collation.
+	Collation string
 }
 
 // Relation is a table or a named query.
@@ -146,7 +148,7 @@ func bind(b *binder, r *Relation) *Query {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
 		q.Columns = append(q.Columns, Column{
 			Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at,
-			KeepsScale: slices.Contains(result.scaled, i),
+			KeepsScale: slices.Contains(result.scaled, i), Collation: c.Collation.Name,
 		})
 	}
 	return q
@@ -226,6 +228,8 @@ func (b *binder) named(r *Relation) relation {
 		if i < len(r.Columns) {
 			c.Value, c.name = b.Cast(c.Value, r.Columns[i].Type, sqlfunc.Assignment, c.at), r.Columns[i].Name
 			result.columns[i] = c
+		} else {
+			b.Determinate(c.Value, c.at)
 		}
 		if slices.ContainsFunc(result.columns[:i], func(o column) bool { return o.name == c.name }) {
 			b.Errorf(pgerror.DuplicateColumn, c.at, "rename one with AS", "%s has two columns named %s", r.Name, c.name)
@@ -405,7 +409,8 @@ func (b *binder) table(t *Relation, alias string) relation {
 			r.node.Time = into.ID
 		}
 		r.node.Into, r.node.Exprs = append(r.node.Into, into), append(r.node.Exprs, x)
-		r.columns = append(r.columns, column{Value: sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked), name: c.Name})
+		v := sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked)
+		r.columns = append(r.columns, column{Value: b.Locale.Declared(v, c.Collation), name: c.Name})
 	}
 	b.addScaledTexts(t, &r)
 	return r

@@ -101,7 +101,7 @@ func (b *binder) withColumnsOf(first relation, n *algebra.Node) relation {
 		if t.Modifier() < 0 {
 			t = t.Plain() // later rows may have other scales
 		}
-		c.Value = add(c.name, t)
+		c.Value = add(c.name, t).WithCollation(c.Collation)
 		if t == sqlfunc.Numeric {
 			c.Text = add(c.name+"_text", sqlfunc.Text).X
 		}

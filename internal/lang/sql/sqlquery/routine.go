@@ -79,7 +79,7 @@ func (s *scope) routineRows(call *ast.FuncCall, ordinality bool) (r relation) {
 		return rows.values()
 	})
 	for i, v := range row.Values {
-		r.columns = append(r.columns, column{v, row.Names[i], at})
+		r.columns = append(r.columns, column{v.WithCollation(s.CollationOf(call.Args...)), row.Names[i], at})
 	}
 	if ordinality && r.columns != nil {
 		r.columns = append(r.columns, column{position, "ordinality", at})

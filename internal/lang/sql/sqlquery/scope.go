@@ -193,7 +193,7 @@ func (s *scope) readFrom(owner *scope, e *entry, at int) sqlfunc.Value {
 // read returns the value of one of the scope's columns.
 func (s *scope) read(e *entry, at int) sqlfunc.Value {
 	if s.groups != nil && !e.Bad() {
-		return s.groups.read(e, at)
+		return s.groups.read(e, at).WithCollation(e.Collation)
 	}
 	return e.Value
 }

@@ -247,7 +247,7 @@ func (b *binder) isOverOneRow(n *ast.Node) bool {
 
 // same reports whether two values are computed in the same way.
 func same(a, b sqlfunc.Value) bool {
-	return !a.Bad() && !b.Bad() && a.Type == b.Type && sameExpr(a.X, b.X)
+	return !a.Bad() && !b.Bad() && a.Type == b.Type && a.Collation.Name == b.Collation.Name && sameExpr(a.X, b.X)
 }
 
 // sameExpr is scalar.Expr.Equal without regard to what is known about nulls.

@@ -133,7 +133,7 @@ func (s *scope) unnestSeveral(call *ast.FuncCall, ordinality bool) (r relation) 
 	s.sets = new(setCalls)
 	for _, array := range call.Args {
 		one := &ast.FuncCall{Funcname: call.Funcname, Args: []*ast.Node{array}, Location: call.Location}
-		r.columns = append(r.columns, column{s.setResult(one), "unnest", at})
+		r.columns = append(r.columns, column{s.setResult(one).WithCollation(s.CollationOf(array)), "unnest", at})
 	}
 	r.order = s.sets.order()
 	if r.order == nil {

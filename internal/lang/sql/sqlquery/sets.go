@@ -97,7 +97,7 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	for i, c := range sides[0].columns {
 		other := sides[1].columns[i]
 		both := k.Unify(op, other.at, c.Value, other.Value)
-		c.Value = (sqlfunc.Value{Type: both[0].Type})
+		c.Value = sqlfunc.Value{Type: both[0].Type, Collation: both[0].Collation}
 		if !both[0].Bad() && !both[1].Bad() {
 			c.X = add(c.name, both[0].X, both[1].X)
 			if both[0].Text != nil && both[1].Text != nil {

@@ -17,6 +17,7 @@ import (
 type OrderColumn struct {
 	Position               int // among the view's columns
 	Descending, NullsFirst bool
+	Collation              string // that an index names in place of the column's; usually empty
 }
 
 // ViewOrder says how readers apply the ORDER BY of a stored view.

@@ -153,7 +153,10 @@ func (m *matcher) column(i int) sqlfunc.Value {
 }
 
 // stored returns the expression by whose values a part is stored.
-func (m *matcher) stored(i int) *expr {
+func (m *matcher) stored(i int) *expr { return sqlfunc.CollatedKey(m.uncollated(i), m.parts[i].Order) }
+
+// uncollated is stored without a collation. Equalities compare that.
+func (m *matcher) uncollated(i int) *expr {
 	if m.parts[i].form == indexed {
 		return sqlfunc.Key(m.column(i))
 	}
@@ -183,7 +186,7 @@ func (m *matcher) equalityOf(i int) (equality, bool) {
 	if p.form == unrounded {
 		return equality{}, false
 	}
-	e, ok := m.equalityWith(i, m.stored(i))
+	e, ok := m.equalityWith(i, m.uncollated(i))
 	switch {
 	case ok || p.typ.IsKey() || !p.typ.IsEqualityKey():
 	case p.form == indexed:
@@ -269,8 +272,8 @@ func (m *matcher) boundsOf(i int) (all []bound) {
 // if(a = x, b > y, a > x), so a is at least x.
 func (m *matcher) rowBound(i int, term *expr) []bound {
 	op, operand := m.comparison(m.stored(i), term.Args[2])
-	tie, tied := m.comparison(m.stored(i), term.Args[0])
-	if sqlfunc.Mirrored(op) == "" || tie != "=" || !tied.Equal(operand) {
+	tie, tied := m.comparison(m.uncollated(i), term.Args[0])
+	if sqlfunc.Mirrored(op) == "" || tie != "=" || !sqlfunc.CollatedKey(tied, m.parts[i].Order).Equal(operand) {
 		return nil
 	}
 	return []bound{{op[:1] + "=", operand}}
@@ -286,12 +289,12 @@ type orderItem struct {
 // nextItem returns the first item of an order. Null is the least value of an algebra.Sort, so an item that puts the
 // nulls at the other end has a test for null in front.
 func (m *matcher) nextItem(order []algebra.Sort) orderItem {
-	first := m.resolve(order[0].Column)
+	first := sqlfunc.CollatedKey(m.resolve(order[0].Column), m.want.collation)
 	if first.Op == scalar.IsNull && len(order) > 1 {
 		second := m.resolve(order[1].Column)
 		tested := second
-		if len(second.Args) == 1 {
-			tested = second.Args[0]
+		for len(tested.Args) == 1 { // the functions that make its key
+			tested = tested.Args[0]
 		}
 		if m.same(first.Args[0], tested) {
 			return orderItem{second, order[1].Descending, order[0].Descending, 2}

@@ -116,11 +116,15 @@ func (c *compiler) aggregate(n *node, w want) *rows {
 // wantedForExtreme returns the order in which the first value is the result, if an aggregate is only the min or the max
 // of a column.
 func wantedForExtreme(n *node) (_ want, ok bool) {
-	if !n.Total || len(n.Calls) != 1 || len(n.Calls[0].Args) != 1 || n.Calls[0].Args[0].Op != scalar.Column {
+	if !n.Total || len(n.Calls) != 1 || len(n.Calls[0].Args) != 1 {
 		return want{}, false
 	}
-	fn, column := aggfunc.Named(n.Calls[0].Fn), n.Calls[0].Args[0]
-	w := want{order: []algebra.Sort{{Column: column.Column, Descending: fn == aggfunc.Max}}, limited: true}
+	column, collation := sqlfunc.AsOrderedText(n.Calls[0].Args[0])
+	if column.Op != scalar.Column {
+		return want{}, false
+	}
+	fn := aggfunc.Named(n.Calls[0].Fn)
+	w := want{order: []algebra.Sort{{Column: column.Column, Descending: fn == aggfunc.Max}}, collation: collation, limited: true}
 	if fn == aggfunc.Min { // the order begins with the nulls, but they may be anywhere
 		w.terms = []*expr{sqlfunc.NotNull(column)}
 	}

@@ -102,6 +102,9 @@ func (s *spanner) expandWith(i int, v value.Value, row int32) error {
 			return nil
 		}
 	}
+	if p := &s.parts[i]; p.Order != "" && !v.IsNull() {
+		v = p.collate(v)
+	}
 	s.key = s.parts[i].appendValue(s.key, v)
 	return s.expand(i+1, row)
 }

@@ -67,6 +67,8 @@ type part struct {
 	notNull bool
 	// mayBeUnfit is set for some types in the primary key of a table: see replica.MayBeUnfitKey.
 	mayBeUnfit bool
+	// collate turns a sqlfunc.Key into the stored one, for a part that has an Order.
+	collate func(value.Value) value.Value
 }
 
 // form says how the stored values of a part relate to the values that queries see.
@@ -79,7 +81,7 @@ const (
 	asText
 	// unrounded is for times that are rounded to microseconds when they are read.
 	unrounded
-	// indexed is for the sqlfunc.Key of the values.
+	// indexed is for the sqlfunc.Key of the values, under the part's Order.
 	indexed
 )
 
@@ -136,7 +138,9 @@ func (t *Table) indexPath(x plan.Index) *path {
 	p := &path{index: &x, forward: true, backward: !t.inSlots} // slots read only forward
 	for _, order := range x.Columns {
 		c, notNull, _ := t.column(order.Name)
-		p.parts = append(p.parts, part{IndexColumn: order, typ: c.Type, form: indexed, notNull: notNull})
+		p.parts = append(p.parts, part{
+			IndexColumn: order, typ: c.Type, form: indexed, notNull: notNull, collate: sqlfunc.CollatedKeyValue(order.Order),
+		})
 	}
 	return p
 }

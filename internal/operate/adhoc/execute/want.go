@@ -20,6 +20,8 @@ type want struct {
 	seek *seek
 
 	order []algebra.Sort
+	// collation is set if the only column of order holds texts, and not their sort keys under that collation.
+	collation string
 	// limited says that the first rows may be enough.
 	limited bool
 	// keyOrder asks for the order of the table's key, where no order is needed but a reader sees it.
@@ -47,6 +49,7 @@ func (p *Plan) below(n *node, w want) want {
 		}
 		if w.limited && len(w.order) > 0 && p.keepsOrder(n) {
 			passed.order, passed.limited = w.order, true
+			passed.collation = w.collation
 		}
 	case algebra.Rank, algebra.Over: // they need whole partitions
 		passed.keys = slices.Clone(w.keys)
