@@ -25,6 +25,7 @@ type initFlags struct {
 	topic, registry  string
 	brokers          []string
 	tables, excluded []string
+	views            []string
 	timeout          time.Duration
 	sql              bool
 }
@@ -34,14 +35,16 @@ const topicExample = "tridentd init --sql --topic orders --brokers 127.0.0.1:909
 func initCommand() *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
-		Use:   "init DATA... | init --topic TOPIC | init --sql URL",
+		Use:   "init DATA... | init --topic TOPIC | init --sql URL [--views [PATTERN]]",
 		Short: "Write a first pipeline for a file, a topic or a PostgreSQL database",
 		Long: "init samples files or a Kafka topic, and writes a commented pipeline with the format and the types that it finds.\n" +
 			"For Debezium's change events, it declares their table with its key.\n" +
 			"DATA is a file, a directory or a quoted pattern. Given the URL of a PostgreSQL database, it declares its tables.\n" +
+			"With --views it brings the database's views, and the tables, types, functions and indexes that they need.\n" +
 			"init never overwrites a file, never writes a password, and changes nothing on a server.",
 		Example: "  tridentd init --sql orders.csv\n  tridentd init 'logs/*.jsonl.gz' -o logs.yaml\n" +
 			"  " + topicExample + "\n" +
+			`  tridentd init --sql "$DATABASE_URL" --views` + "\n" +
 			`  tridentd init --sql "$DATABASE_URL" --table 'sales.*' -o shop.sql`,
 		RunE: func(cmd *cobra.Command, args []string) error { return usage.IfConfiguration(f.run(cmd, args)) },
 	}
@@ -55,11 +58,17 @@ func initCommand() *cobra.Command {
 	flags.StringVar(&f.registry, "registry", "", "the URL of the schema registry, for a topic in Avro or Protobuf")
 	command.NamesFlag(cmd, &f.tables, "table", "declare only these tables of the database, such as orders or 'sales.*' (default: all)")
 	command.NamesFlag(cmd, &f.excluded, "exclude-table", "leave out these tables of the database")
+	command.NamesFlag(cmd, &f.views, "views", "bring all views of the database, or those that match a pattern such as 'report_*'")
+	flags.Lookup("views").NoOptDefVal = allViews
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the servers")
 	return cmd
 }
 
 func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
+	paths, err := f.takeViewPatterns(cmd, paths)
+	if err != nil {
+		return err
+	}
 	named, inSQL := f.writesNamedFile(), strings.EqualFold(filepath.Ext(f.output), ".sql")
 	ofDatabase := slices.ContainsFunc(paths, isDatabaseURL)
 	switch {
@@ -73,6 +82,8 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 		return usage.Errorf("pass only the URL of the database, and select its tables with --table")
 	case !ofDatabase && len(f.tables)+len(f.excluded) > 0:
 		return usage.Errorf("--table and --exclude-table need a URL that begins with postgres://")
+	case !ofDatabase && f.views != nil:
+		return usage.Errorf("--views needs a URL that begins with postgres://")
 	case f.topic == "" && (len(f.brokers) > 0 || f.registry != ""):
 		return usage.Errorf("--brokers and --registry need --topic, as in %s", topicExample)
 	case slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, "kafka://") }):
@@ -103,7 +114,6 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	if !named {
 		p.File = p.Name + extension
 	}
-	var err error
 	if f.topic != "" {
 		err = f.sampleTopic(cmd.Context(), p)
 	} else {

@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -17,6 +16,8 @@ import (
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -25,6 +26,26 @@ var resemblesDatabase = regexp.MustCompile(`(?i)postgres.*://|\b(host|dbname)=.*
 
 func isDatabaseURL(arg string) bool {
 	return strings.HasPrefix(arg, "postgres://") || strings.HasPrefix(arg, "postgresql://")
+}
+
+// allViews is the pattern of a --views that has none.
+const allViews = "*.*"
+
+// takeViewPatterns returns the arguments without the patterns of --views. The flag's value is optional, so the parser
+// takes a pattern for an argument unless = precedes it.
+func (f *initFlags) takeViewPatterns(cmd *cobra.Command, args []string) (rest []string, err error) {
+	if !slices.Contains(f.views, allViews) || !slices.ContainsFunc(args, isDatabaseURL) || len(args) == 1 {
+		return args, nil
+	}
+	f.views = slices.DeleteFunc(f.views, func(pattern string) bool { return pattern == allViews })
+	for _, arg := range args {
+		if arg == "" || resemblesDatabase.MatchString(arg) {
+			rest = append(rest, arg)
+		} else if err := cmd.Flags().Set("views", arg); err != nil {
+			return nil, err
+		}
+	}
+	return rest, nil
 }
 
 // forDatabase writes the file for a PostgreSQL database. No message may repeat the URL, which can have a password.
@@ -47,29 +68,48 @@ func (f *initFlags) forDatabase(cmd *cobra.Command, url string) error {
 	for _, note := range written.Notes {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", note)
 	}
+	if written.Summary != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), written.Summary)
+	}
 	return f.write(cmd, d.File, written.Text, written.Commands)
 }
 
-// readSchema describes the tables that the flags select.
+// readSchema describes the tables and views that the flags select.
 func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schema, error) {
-	for _, pattern := range slices.Concat(f.tables, f.excluded) {
+	for _, pattern := range slices.Concat(f.tables, f.excluded, f.views) {
 		if _, err := path.Match(pattern, ""); err != nil {
-			return nil, usage.Errorf("%q is not a valid pattern of tables; write it as orders, sales.orders or 'sales.*'", pattern)
+			return nil, usage.Errorf("%q is not a valid pattern of names; write it as orders, sales.orders or 'sales.*'", pattern)
 		}
 	}
 	unused := slices.Concat(f.tables, f.excluded)
-	schema, err := pgsource.Database{URL: url}.ReadSchema(ctx, func(table relname.Name) bool {
+	var wanted pgsource.Selection
+	wanted.Table = func(table relname.Name, needed bool) bool {
 		matches := func(pattern string) bool { return matchesTable(pattern, table) }
 		unused = slices.DeleteFunc(unused, matches)
 		// Reading a pipeline's journal or the progress of its sinks would make each batch cause another.
 		if strings.HasPrefix(table.Name, "tridentd_") && !slices.Contains(f.tables, table.String()) {
 			return false
 		}
-		return (len(f.tables) == 0 || slices.ContainsFunc(f.tables, matches)) && !slices.ContainsFunc(f.excluded, matches)
-	})
+		selected := needed || len(f.tables)+len(f.views) == 0 || slices.ContainsFunc(f.tables, matches)
+		return selected && !slices.ContainsFunc(f.excluded, matches)
+	}
+	unusedViews := slices.Clone(f.views)
+	if f.views != nil {
+		wanted.View = func(view relname.Name) bool {
+			matches := func(pattern string) bool { return matchesTable(pattern, view) }
+			unusedViews = slices.DeleteFunc(unusedViews, matches)
+			return slices.ContainsFunc(f.views, matches)
+		}
+	}
+	schema, err := pgsource.Database{URL: url}.ReadSchema(ctx, wanted)
 	switch {
 	case err != nil:
 		return nil, err
+	case slices.Contains(unusedViews, allViews):
+		return nil, usage.Errorf("the database %s has no views; without --views, init declares its tables", schema.Database)
+	case len(unusedViews) > 0:
+		return nil, usage.Errorf("--views %s matches no view of the database %s; names are case-sensitive, and the default "+
+			"schema is public", unusedViews[0], schema.Database)
 	case len(unused) > 0:
 		flag := "--exclude-table"
 		if slices.Contains(f.tables, unused[0]) {
@@ -77,6 +117,8 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 		}
 		return nil, usage.Errorf("%s %s matches no table of the database %s; names are case-sensitive, the default schema "+
 			"is public, and partitions are read through their parent", flag, unused[0], schema.Database)
+	case len(schema.Tables) == 0 && f.views != nil:
+		return nil, usage.Errorf("these views read no table that can be declared; select other views, or add one with --table")
 	case len(schema.Tables) == 0:
 		return nil, usage.Errorf("the database %s has no table to read; check the URL and --exclude-table", schema.Database)
 	}
@@ -94,11 +136,15 @@ func matchesTable(pattern string, table relname.Name) bool {
 }
 
 // validateForDatabase implements starter.Database.Validate.
-func validateForDatabase(text []byte) error {
+func validateForDatabase(text []byte) (*plan.Outline, error) {
 	env := func(name string) (string, bool) { return "postgres://localhost/any", name == starter.URLVariable }
-	_, err := spec.Parse("init.sql", text, spec.Options{Env: env})
-	if problems, ok := errors.AsType[spec.Problems](err); ok {
-		return errors.New(strings.TrimSuffix(problems[0].Msg+"; "+problems[0].Hint, "; "))
+	p, err := spec.Parse("init.sql", text, spec.Options{Env: env})
+	if err != nil {
+		return nil, err
 	}
-	return err
+	compiled, err := released.Unwrap(p.Plan())
+	if err != nil {
+		return nil, err
+	}
+	return compiled.Outline, nil
 }

@@ -53,7 +53,7 @@ func TestPostgresRefusesTables(t *testing.T) {
 		},
 		{"CREATE TABLE e (n int PRIMARY KEY)", "e (n int)", "public.e is (n), and the table is declared without a key", 0},
 		{"CREATE TABLE f (n int PRIMARY KEY); ALTER TABLE f REPLICA IDENTITY NOTHING", "f (n int PRIMARY KEY)", "public.f has no replica identity", 0},
-		{"CREATE TABLE g (n int PRIMARY KEY, k int GENERATED ALWAYS AS (n * 2) STORED)", "g (n int PRIMARY KEY, k int)", "compute it in a view: (n * 2)", 0},
+		{"CREATE TABLE g (n int PRIMARY KEY, k int GENERATED ALWAYS AS (n * 2) STORED)", "g (n int PRIMARY KEY, k int)", "GENERATED ALWAYS AS ((n * 2)) STORED", 0},
 		{"CREATE UNLOGGED TABLE h (n int PRIMARY KEY)", "h (n int PRIMARY KEY)", "public.h is unlogged", 0},
 		{"CREATE VIEW i AS SELECT 1 AS n", "i (n int PRIMARY KEY)", "public.i is not a table", 0},
 		{"", "j (n int PRIMARY KEY)", "the database has no table public.j", 0},

@@ -52,6 +52,8 @@ CREATE DOMAIN amounts AS cents[];
 CREATE DOMAIN a_mood AS app.mood;
 CREATE DOMAIN cash AS money;
 CREATE TYPE pair AS (a int, b text);
+CREATE TYPE medal AS ENUM ('gold', 'silver');
+CREATE TYPE award AS (m medal, p pair);
 CREATE TABLE app."Order" (
   id serial PRIMARY KEY, "user" app.mood NOT NULL, due cents, "left" a_mood, parts amounts, moods app.mood[], paid cash,
   twice bigint GENERATED ALWAYS AS (due * 2) STORED, _offset int, "a""b ${c}
@@ -83,17 +85,19 @@ func TestPostgresInitWritesAFileThatRuns(t *testing.T) {
 	r.asUser("SUPERUSER")
 	text, messages := r.initialize()
 	r.tells(text, "'${DATABASE_URL}'", "CREATE TYPE app.mood AS ENUM ('sad', 'it''s ok', 'glad');", "PRIMARY KEY (code)",
-		"CREATE DOMAIN cents AS bigint NOT NULL CHECK", "twice is generated", "-- CREATE TABLE scratch", "\nCREATE TABLE kinds",
-		"-- CREATE TABLE computed", "-- CREATE TABLE hollow", "\nCREATE TABLE visits", "\nCREATE TABLE totals")
+		"CREATE DOMAIN cents AS bigint NOT NULL CHECK", "twice bigint GENERATED", "-- CREATE TABLE scratch", "\nCREATE TABLE kinds",
+		"-- CREATE TABLE computed", "-- CREATE TABLE hollow", "\nCREATE TABLE visits", "\nCREATE TABLE totals",
+		"CREATE TYPE medal AS ENUM", "CREATE TYPE award AS (m public.medal, p public.pair);")
 	r.lacks(text+messages, "secret", r.server.Addr(t), "visits_north", "tridentd_progress", "plain")
 	r.tells(messages, "REPLICA IDENTITY FULL", "SET LOGGED", "tridentd query "+r.file+" totals_2")
 
 	r.views["totals_2"] = "SELECT count(*) AS records, sum(rounded) AS total FROM kinds"
-	r.addView("moody", `SELECT id, "left"::text, parts::text, moods::text, due + 1 AS more FROM app."Order" WHERE "user" > 'sad'`)
+	r.addView("moody", `SELECT id, "left"::text, parts::text, moods::text, due + twice AS more FROM app."Order" WHERE "user" > 'sad'`)
 	r.addView("texts", "SELECT id::text, rounded::text, huge::text, span::text, at::text, grid::text, p::text, bits::text, c::text, "+
 		"n::text, doc::text, r::text, code::text, j::text, v::text, o::text FROM kinds")
 	r.addView("copies", "SELECT count(*) AS n FROM whole")
 	r.catchesUp()
+	r.holds(`--sql=SELECT twice FROM (TABLE app."Order") o ORDER BY id`, "10", "14", "18")
 	r.sql(`UPDATE app."Order" SET "user" = 'glad'; UPDATE kinds SET id = '{2}'; UPDATE by_index SET id = 1`)
 	r.sql("UPDATE \"no\nkey\" SET n = 1") // it would fail if the table were published
 	r.catchesUp()
@@ -135,6 +139,8 @@ func TestPostgresInitSelectsTables(t *testing.T) {
 		{r.url, "", "already exists"},
 		{r.url, "--table Orders", "--table Orders matches no table"},
 		{r.url, "--exclude-table b", "--exclude-table b matches no table"},
+		{r.url, "--views", "has no views"},
+		{r.url, "--views orders", "--views orders matches no view"},
 		{r.url, "--table [", "not a valid pattern"},
 		{r.url, "--exclude-table *.*", "has no table to read"},
 		{r.url, "--table log", "REPLICA IDENTITY FULL"},
@@ -163,4 +169,70 @@ func TestPostgresInitForAUserWhoOnlyReads(t *testing.T) {
 	r.sql(statement)
 	r.views["totals"] = "SELECT customer, count(*) AS records, sum(amount) AS total FROM orders GROUP BY 1"
 	r.catchesUp()
+}
+
+const schemaWithViews = `
+CREATE SCHEMA report;
+CREATE TYPE size AS ENUM ('small', 'large');
+CREATE TYPE unneeded AS ENUM ('x');
+CREATE FUNCTION times(a numeric, b int) RETURNS numeric IMMUTABLE RETURN a * b;
+CREATE TABLE items (
+  id int PRIMARY KEY, total numeric(8,1) GENERATED ALWAYS AS (times(price, n)) STORED, price numeric(8,2), n int, note text,
+  loud text GENERATED ALWAYS AS (upper(note)) STORED, words tsvector GENERATED ALWAYS AS (to_tsvector('simple', note)) STORED);
+INSERT INTO items (id, price, n) VALUES (1, 1.25, 3), (2, 20, 1), (3, NULL, 2);
+CREATE TABLE unread (id int PRIMARY KEY);
+CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
+CREATE TABLE parent (id int PRIMARY KEY);
+CREATE TABLE child () INHERITS (parent);
+INSERT INTO parent VALUES (1); INSERT INTO child VALUES (2);
+CREATE AGGREGATE product (int) (sfunc = int4mul, stype = int);
+CREATE FUNCTION looping(n int) RETURNS int LANGUAGE plpgsql AS 'BEGIN LOOP RETURN n; END LOOP; END';
+CREATE TABLE limits (n int PRIMARY KEY); INSERT INTO limits VALUES (10);
+CREATE FUNCTION threshold() RETURNS int LANGUAGE sql AS 'SELECT max(n) FROM public.limits';
+CREATE FUNCTION size_of(n numeric) RETURNS size LANGUAGE plpgsql
+  AS $$ BEGIN RETURN CASE WHEN n > public.threshold() THEN 'large'::public.size ELSE 'small' END; END $$;
+
+CREATE VIEW sized AS SELECT id, total, size_of(total) AS size FROM items;
+CREATE MATERIALIZED VIEW by_size AS SELECT size, sum(total)::text AS total FROM sized GROUP BY size;
+CREATE UNIQUE INDEX whole ON by_size (size);
+CREATE INDEX partial ON by_size (total) WHERE size = 'small';
+CREATE MATERIALIZED VIEW stamped AS SELECT id, now() AS at FROM items;
+CREATE INDEX by_time ON stamped (at);
+CREATE VIEW report."Own rows" AS SELECT id FROM ONLY parent;
+
+CREATE VIEW family AS SELECT id FROM parent;
+CREATE VIEW scratched AS SELECT id FROM scratch;
+CREATE VIEW multiplied AS SELECT product(n) FROM items;
+CREATE VIEW searched AS SELECT words FROM items;
+CREATE VIEW looped AS SELECT looping(n) FROM items;
+CREATE VIEW sampled AS SELECT id FROM items TABLESAMPLE system (50);
+CREATE VIEW above AS SELECT count(*) FROM sampled`
+
+func TestPostgresInitBringsViews(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, schemaWithViews)
+	text, messages := r.initialize("--views", "by_*")
+	r.tells(messages, "moved 1 of 1 views", "-c 'SELECT * FROM by_size LIMIT 10'")
+	r.tells(text, "\nCREATE VIEW sized", "\nCREATE UNIQUE INDEX whole", "\n-- CREATE INDEX partial")
+	r.lacks(text, "parent", "looping")
+
+	text, messages = r.initialize("--views=sampled")
+	r.tells(text+messages, "moved 0 of 1 views", "\nCREATE MATERIALIZED VIEW totals")
+
+	text, messages = r.initialize("--views")
+	r.tells(messages, "moved 4 of 11 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
+		"view scratched: it reads the table scratch", "view multiplied: it calls product", "view looped:", "TABLESAMPLE",
+		"view searched: the generated column words", "view above: it reads the view sampled",
+		"view stamped is computed on read")
+	r.tells(text, "\nSET connections.postgres.store = 'used';", "\nCREATE MATERIALIZED VIEW sized",
+		"\n-- CREATE MATERIALIZED VIEW above", "\n-- CREATE INDEX by_time")
+	r.lacks(text, "unread", "unneeded", "totals", "END LOOP")
+	r.views["by_size"] = "SELECT size, sum(total)::text AS total FROM sized GROUP BY size"
+	r.views[`report."Own rows"`] = "SELECT id FROM ONLY parent"
+	r.catchesUp()
+	r.sql("UPDATE items SET n = 9 WHERE id = 1; DELETE FROM items WHERE id = 2")
+	r.catchesUp()
+	r.holds("--sql=SELECT total::text FROM items WHERE id = 1", "11.3")
+	_, _, refusal := r.command("query", "--sql", "SELECT loud FROM items")
+	r.tells(refusal, "column note of items is not stored")
 }

@@ -103,7 +103,7 @@ func (c *tableCheck) checkColumns() {
 			c.add(batch.CodeColumnMissing, c.missingColumnRemedy(name),
 				"the database's table %s has no column %s", c.table.Name, name)
 		case column.Generated != "":
-			c.refuse("leave it out, and compute it in a view: "+column.Generated,
+			c.refuse("leave it out, or in SQL declare it with GENERATED ALWAYS AS ("+column.Generated+") STORED",
 				"column %s of %s is generated, and its values are not replicated", name, c.table.Name)
 		}
 	}

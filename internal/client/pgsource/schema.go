@@ -23,9 +23,10 @@ type Schema struct {
 	// UnicodeCase says that letters beyond ASCII have a case. TurkishCase says that the capital of i is not I.
 	UnicodeCase bool `json:"unicode_case"`
 	TurkishCase bool `json:"turkish_case"`
-	// Types has the enums and domains that columns use. Each follows those that it uses.
+	// Types has the enums, domains and composite types. Each follows those that it uses.
 	Types  []SchemaType   `json:"types"`
 	Tables []*SchemaTable `json:"tables"`
+	Definitions
 
 	// TimeZone is that of a new session.
 	TimeZone string `json:"-"`
@@ -38,12 +39,17 @@ type Schema struct {
 	Faults []error `json:"-"`
 }
 
-// SchemaType is an enum or a domain.
+// SchemaType is an enum, a domain or a composite type.
 type SchemaType struct {
 	relname.Name
 	OID    uint32   `json:"oid"`
 	Labels []string `json:"labels"`
-	// Base is nil for an enum. The fields after it are the constraints of a domain.
+	// Needs has the OIDs of the types in it. InColumn says that a column of some table needs it.
+	Needs       []uint32 `json:"needs"`
+	InColumn    bool     `json:"in_column"`
+	IsComposite bool     `json:"is_composite"`
+	Fields      []string `json:"fields"` // of a composite type, as SQL
+	// Base is set only for a domain. The fields after it are the constraints of a domain.
 	Base    *TypeName `json:"base"`
 	NotNull bool      `json:"not_null"`
 	Checks  []string  `json:"checks"` // as SQL
@@ -75,18 +81,28 @@ type SchemaTable struct {
 
 // SchemaColumn is a column of a table.
 type SchemaColumn struct {
-	Name        string   `json:"name"`
-	Type        TypeName `json:"type"`
-	Needs       []uint32 `json:"needs"` // the OIDs of the enums and domains in its type
-	NotNull     bool     `json:"not_null"`
-	IsEnum      bool     `json:"is_enum"`
-	IsGenerated bool     `json:"is_generated"`
+	Name    string   `json:"name"`
+	Type    TypeName `json:"type"`
+	Needs   []uint32 `json:"needs"` // the OIDs of the Schema.Types in its type
+	NotNull bool     `json:"not_null"`
+	IsEnum  bool     `json:"is_enum"`
+	// Generated is the expression of a generated column, and GeneratedNeeds what that refers to.
+	Generated      string `json:"generated"`
+	GeneratedNeeds Needs  `json:"-"`
 	// Collation is the supported one that is nearest to the column's. It is empty for the database's.
 	Collation string `json:"-"`
 }
 
-// ReadSchema describes the database with those of its tables that wanted selects. It changes nothing.
-func (d Database) ReadSchema(ctx context.Context, wanted func(relname.Name) bool) (*Schema, error) {
+// Selection says which parts of a database ReadSchema describes.
+type Selection struct {
+	// View is called for each view. If it is nil, none is selected.
+	View func(relname.Name) bool
+	// Table is called for each table. needed says that a selected view needs it.
+	Table func(name relname.Name, needed bool) bool
+}
+
+// ReadSchema describes the database with some of its tables and views. It changes nothing.
+func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, error) {
 	const op = "read the schema"
 	c, err := d.connect(ctx, forQueries)
 	if err != nil {
@@ -101,7 +117,11 @@ func (d Database) ReadSchema(ctx context.Context, wanted func(relname.Name) bool
 	if err := json.Unmarshal([]byte(row[0]), s); err != nil {
 		return nil, failure(op, err)
 	}
-	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted(t.Name) })
+	needed, err := s.readDefinitions(ctx, c, wanted.View)
+	if err != nil {
+		return nil, err
+	}
+	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted.Table(t.Name, needed[t.Name]) })
 	if s.TimeZone, err = d.timeZone(ctx); err != nil {
 		return nil, err
 	}
@@ -150,7 +170,7 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 		}
 		declared[i] = receiver.Table{Source: t.String(), Name: name}
 		for _, column := range t.Columns {
-			if !column.IsGenerated {
+			if column.Generated == "" {
 				declared[i].Columns = append(declared[i].Columns, column.Name)
 			}
 		}

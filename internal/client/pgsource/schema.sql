@@ -3,14 +3,24 @@ WITH RECURSIVE tables AS (
   SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+), declarable AS (
+  -- The enums, domains and composite types, but not the row types of tables.
+  SELECT y.oid FROM pg_type y LEFT JOIN pg_class c ON c.oid = y.typrelid WHERE y.typtype IN ('e', 'd') OR c.relkind = 'c'
+), of_columns (oid) AS (
+  SELECT DISTINCT atttypid FROM pg_attribute JOIN tables ON oid = attrelid WHERE attnum > 0 AND NOT attisdropped
 ), uses (type, used, depth) AS (
-  -- Each type of a column uses itself, and the types of its elements and of its domain's values.
-  SELECT DISTINCT atttypid, atttypid, 0 FROM pg_attribute JOIN tables ON oid = attrelid WHERE attnum > 0 AND NOT attisdropped
+  -- Each type uses itself, and the types of its elements, of its domain's values and of its fields.
+  SELECT oid, oid, 0 FROM of_columns
+  UNION
+  SELECT oid, oid, 0 FROM declarable
+  WHERE oid >= 16384 AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_type'::regclass AND objid = oid AND deptype = 'e')
   UNION
   SELECT type, inner_type, depth + 1
-  FROM uses JOIN pg_type y ON y.oid = used, unnest(ARRAY[y.typbasetype, y.typelem]) inner_type WHERE inner_type <> 0
+  FROM uses JOIN pg_type y ON y.oid = used,
+    unnest(ARRAY[y.typbasetype, y.typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) inner_type
+  WHERE inner_type <> 0
 ), needs AS (
-  SELECT type, json_agg(used::int8) AS types FROM uses JOIN pg_type y ON y.oid = used WHERE y.typtype IN ('e', 'd') GROUP BY type
+  SELECT type, json_agg(used::int8) AS types FROM uses JOIN declarable ON oid = used GROUP BY type
 )
 SELECT json_build_object(
   'database', current_database(),
@@ -26,13 +36,18 @@ SELECT json_build_object(
       'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid),
       'base', CASE WHEN y.typtype = 'd' THEN json_build_object(
         'full', format_type(y.typbasetype, y.typtypmod), 'plain', format_type(y.typbasetype, -1), 'dimensions', y.typndims) END,
+      'needs', (SELECT types FROM needs WHERE type = y.oid), 'in_column', u.in_column,
+      'is_composite', y.typtype = 'c',
+      'fields', (
+        SELECT json_agg(format('%I %s', attname, format_type(atttypid, atttypmod)) ORDER BY attnum)
+        FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0 AND NOT attisdropped),
       'not_null', y.typnotnull,
       'checks', (
         SELECT json_agg('CHECK (' || pg_get_expr(conbin, 0) || ')' ORDER BY conname)
         FROM pg_constraint WHERE contypid = y.oid AND contype = 'c')
       ) ORDER BY u.depth DESC, n.nspname, y.typname)
-    FROM (SELECT used, max(depth) AS depth FROM uses GROUP BY used) u
-    JOIN pg_type y ON y.oid = u.used JOIN pg_namespace n ON n.oid = y.typnamespace WHERE y.typtype IN ('e', 'd')),
+    FROM (SELECT used, max(depth) AS depth, bool_or(type IN (TABLE of_columns)) AS in_column FROM uses GROUP BY used) u
+    JOIN pg_type y ON y.oid = u.used JOIN pg_namespace n ON n.oid = y.typnamespace WHERE y.oid IN (TABLE declarable)),
   'tables', (
     SELECT json_agg(json_build_object(
       'schema', t.nspname, 'name', t.relname,
@@ -41,7 +56,9 @@ SELECT json_build_object(
           'name', a.attname, 'not_null', a.attnotnull, 'needs', needs.types, 'is_enum', y.typtype = 'e',
           'type', json_build_object(
             'full', format_type(a.atttypid, a.atttypmod), 'plain', format_type(a.atttypid, -1), 'dimensions', a.attndims),
-          'is_generated', a.attgenerated <> '') ORDER BY a.attnum)
+          'generated', CASE WHEN a.attgenerated <> '' THEN (
+            SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = t.oid AND adnum = a.attnum) END
+          ) ORDER BY a.attnum)
         FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid LEFT JOIN needs ON needs.type = a.atttypid
         WHERE a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped)
       ) ORDER BY t.nspname <> 'public', t.nspname, t.relname)

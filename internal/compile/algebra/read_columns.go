@@ -3,13 +3,18 @@ package algebra
 import "slices"
 
 // ReadColumns returns the names of the columns that some trees read, by table. It has an entry for each of their tables,
-// even if only the number of its rows matters.
+// even if only the number of its rows matters. A Project with a Name computes the generated columns of that table, and
+// reads only what those need that are read themselves.
 func ReadColumns(roots ...*Node) map[string][]string {
 	read := map[string][]string{}
 	for _, root := range roots {
 		used := map[ID]bool{}
-		var tables, references []*Node
+		var tables, references, generated []*Node
 		root.Contains(func(n *Node) bool {
+			if n.Op == Project && n.Name != "" {
+				generated = append(generated, n)
+				return false
+			}
 			for _, id := range n.Uses() {
 				used[id] = true
 			}
@@ -22,6 +27,7 @@ func ReadColumns(roots ...*Node) map[string][]string {
 			return false
 		})
 		useThrough(references, used)
+		useInputs(generated, used)
 		for _, t := range tables {
 			names := read[t.Name]
 			for _, c := range t.Into {
@@ -45,6 +51,17 @@ func useThrough(references []*Node, used map[ID]bool) {
 					used[id] = true
 					changed = true
 				}
+			}
+		}
+	}
+}
+
+// useInputs marks the columns from which some projections compute the used ones.
+func useInputs(projections []*Node, used map[ID]bool) {
+	for _, n := range projections {
+		for i, e := range n.Exprs {
+			for _, id := range e.Columns() {
+				used[id] = used[id] || used[n.Into[i].ID]
 			}
 		}
 	}

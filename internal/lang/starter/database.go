@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // URLVariable is the environment variable from which a file that was written for a database takes its URL.
@@ -22,8 +23,8 @@ type Database struct {
 	Name   string
 	File   string // the pipeline file, for the commands in its comments
 	Schema *pgsource.Schema
-	// Validate checks a whole file. Its error is one line without a position.
-	Validate func(text []byte) error
+	// Validate checks a whole file.
+	Validate func(text []byte) (*plan.Outline, error)
 }
 
 // Written is a file for a database.
@@ -33,15 +34,17 @@ type Written struct {
 	Commands []string
 	// Notes repeat those of its comments that ask the user to do something.
 	Notes []string
+	// Summary says how many views have moved. It is empty if none was selected.
+	Summary string
 }
 
-// SQL writes the file. A table that cannot be read yet is in comments, after the reason and the remedy. It fails if no
-// table can be read.
+// SQL writes the file. A table or a view that it cannot have yet is in comments, after the reason and the remedy. It
+// fails if no table can be read.
 func (d *Database) SQL() (Written, error) {
 	f := &databaseFile{Database: d, types: newTypes(d.Schema.Types)}
 	var candidates []*declaredTable
 	for _, t := range d.Schema.Tables {
-		table := f.types.declare(t)
+		table := f.declareTable(t)
 		f.tables = append(f.tables, table)
 		if table.obstacles == nil {
 			candidates = append(candidates, table)
@@ -51,7 +54,13 @@ func (d *Database) SQL() (Written, error) {
 	if len(f.admitted) == 0 {
 		return Written{}, errors.New("no table can be read yet:\n  " + strings.Join(f.obstacles(), "\n  "))
 	}
-	return Written{Text: f.text(f.tables, f.admitted), Commands: f.commands(f.admitted), Notes: f.notes()}, nil
+	for _, v := range d.Schema.Views {
+		f.views = append(f.views, f.declareView(v))
+	}
+	f.admitViews(f.views)
+	return Written{
+		Text: f.text(f.tables, f.admitted, f.views), Commands: f.commands(f.admitted), Notes: f.notes(), Summary: f.summary(),
+	}, nil
 }
 
 // databaseFile is one call of Database.SQL.
@@ -60,6 +69,9 @@ type databaseFile struct {
 	types    *types
 	tables   []*declaredTable
 	admitted []*declaredTable // those that are valid together
+	views    []*declaredView  // nil while the tables are being admitted
+	moved    []*declaredView  // those that are valid together
+	outline  *plan.Outline    // of the file with those
 }
 
 // admit adds those of some tables with which the file stays valid. It searches for the others by halves.
@@ -68,11 +80,11 @@ func (f *databaseFile) admit(tables []*declaredTable) {
 		return
 	}
 	all := slices.Concat(f.admitted, tables)
-	switch err := f.Validate(f.text(all, all)); {
+	switch _, err := f.Validate(f.text(all, all, nil)); {
 	case err == nil:
 		f.admitted = all
 	case len(tables) == 1:
-		tables[0].obstacles = []string{fmt.Sprintf("%s cannot be declared like this: %v", tables[0].Name, err)}
+		tables[0].obstacles = []string{fmt.Sprintf("%s cannot be declared like this: %s", tables[0].Name, firstProblem(err))}
 	default:
 		f.admit(tables[:len(tables)/2])
 		f.admit(tables[len(tables)/2:])
@@ -99,7 +111,7 @@ func (f *databaseFile) notes() (all []string) {
 	for _, obstacle := range f.obstacles() {
 		all = append(all, "left out: "+obstacle)
 	}
-	return all
+	return append(all, f.viewNotes()...)
 }
 
 func withRemedy(err error) string {
@@ -109,11 +121,17 @@ func withRemedy(err error) string {
 
 func (f *databaseFile) commands(tables []*declaredTable) []string {
 	file := argument(f.File)
+	export := "export " + URLVariable + "=postgres://…"
+	if i := slices.IndexFunc(f.moved, func(v *declaredView) bool { return v.Selected }); i >= 0 {
+		query := "SELECT * FROM " + qualified(f.moved[i].Name) + " LIMIT 10"
+		quoted := "'" + strings.ReplaceAll(query, "'", `'\''`) + "'"
+		return []string{export, "tridentd run " + file + " &", "psql -h 127.0.0.1 -p 8543 -c " + quoted}
+	}
 	return []string{
-		"export " + URLVariable + "=postgres://…",
+		export,
 		"tridentd doctor " + file,
 		"tridentd run " + file + " --until caught-up",
-		"tridentd query " + file + " " + viewName(tables),
+		"tridentd query " + file + " " + f.viewName(tables),
 	}
 }
 
@@ -131,8 +149,8 @@ func (f *databaseFile) publication(tables []*declaredTable) string {
 
 func (f *databaseFile) publicationName() string { return f.Name[:min(len(f.Name), maxIdentifier)] }
 
-// text returns a file with some tables. Those that are not among the active ones are in comments.
-func (f *databaseFile) text(tables, active []*declaredTable) []byte {
+// text returns a file with some tables and views. The tables that are not among the active ones are in comments.
+func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredView) []byte {
 	t := new(text)
 	t.comment("Written by tridentd init. To try it:\n  " + strings.Join(f.commands(active), "\n  "))
 	t.comment("\nThe first run creates a publication and a replication slot. Both outlive a stopped pipeline, and the server\n" +
@@ -147,15 +165,20 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 	t.comment("When the database's schema changes, wider types are adopted, and only the views that need something that is\n" +
 		"gone give an error. Tables whose changes were missed are copied again.")
 	t.line("SET connections.postgres.follow_schema = true;")
-	t.comment("To publish, copy and store only the tables and columns that views and sinks read:\n" +
-		"SET connections.postgres.store = 'used';")
+	if f.views != nil {
+		t.comment("Only the tables and columns that views and sinks read are published, copied and stored.")
+		t.line("SET connections.postgres.store = 'used';")
+	} else {
+		t.comment("To publish, copy and store only the tables and columns that views and sinks read:\n" +
+			"SET connections.postgres.store = 'used';")
+	}
 	if statement := f.publication(active); statement != "" {
 		t.line("")
 		t.comment("This user cannot publish the tables. Before the first run, have an administrator run:\n  " + statement)
 		t.line("SET connections.postgres.publication = %s;", sqldb.Literal(f.publicationName()))
 	}
 	f.locale(t)
-	f.types.write(t, tables)
+	t.WriteString(f.prerequisites(f.needsOf(tables, views)))
 	for _, table := range tables {
 		t.line("")
 		if slices.Contains(active, table) {
@@ -165,7 +188,10 @@ func (f *databaseFile) text(tables, active []*declaredTable) []byte {
 		t.comment(wrapped("Left out: " + strings.Join(table.obstacles, ". Also, ")))
 		t.comment(strings.TrimSuffix(table.statement(), "\n"))
 	}
-	exampleView(t, active)
+	writeViews(t, views)
+	if !f.readsTable(views) {
+		f.exampleView(t, active)
+	}
 	return []byte(t.String())
 }
 

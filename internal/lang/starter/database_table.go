@@ -7,87 +7,10 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/client/pgsource"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
-
-// types declares the types of a database, and finds those that columns can have.
-type types struct {
-	all        []pgsource.SchemaType
-	statements map[uint32]string // by OID
-	accepted   map[string]bool   // the results of accepts, by its statements
-}
-
-func newTypes(all []pgsource.SchemaType) *types {
-	y := &types{all: all, statements: map[uint32]string{}, accepted: map[string]bool{}}
-	var earlier []uint32
-	for _, t := range all {
-		y.statements[t.OID] = y.statement(t, earlier)
-		earlier = append(earlier, t.OID)
-	}
-	return y
-}
-
-func (y *types) statement(t pgsource.SchemaType, earlier []uint32) string {
-	if t.Base == nil {
-		labels := make([]string, len(t.Labels))
-		for i, label := range t.Labels {
-			labels[i] = sqldb.Literal(label)
-		}
-		return "CREATE TYPE " + qualified(t.Name) + " AS ENUM (" + strings.Join(labels, ", ") + ");\n"
-	}
-	parts := []string{"CREATE DOMAIN", qualified(t.Name), "AS", y.nearest(*t.Base, earlier, "")}
-	if t.NotNull {
-		parts = append(parts, "NOT NULL")
-	}
-	return strings.Join(append(parts, t.Checks...), " ") + ";\n"
-}
-
-// declarations returns the statements of some types.
-func (y *types) declarations(oids []uint32) string {
-	var b strings.Builder
-	for _, t := range y.all {
-		if slices.Contains(oids, t.OID) {
-			b.WriteString(y.statements[t.OID])
-		}
-	}
-	return b.String()
-}
-
-// nearest returns a type, or the most similar one, that a column with a constraint can have. Any value can be read as text.
-func (y *types) nearest(t pgsource.TypeName, needs []uint32, constraint string) string {
-	for _, name := range []string{t.Full, t.Plain} {
-		if t.Dimensions <= 1 && y.accepts(y.declarations(needs)+"CREATE TABLE t (c "+name+" "+constraint+");") {
-			return name
-		}
-	}
-	return "text"
-}
-
-func (y *types) accepts(statements string) bool {
-	ok, known := y.accepted[statements]
-	if !known {
-		ok = len(sqlfile.Read("", statements, nil, nil).Errors) == 0
-		y.accepted[statements] = ok
-	}
-	return ok
-}
-
-// write writes the types that some tables use.
-func (y *types) write(t *text, tables []*declaredTable) {
-	var needs []uint32
-	for _, table := range tables {
-		for _, c := range table.columns {
-			needs = append(needs, c.Needs...)
-		}
-	}
-	if needs != nil {
-		t.line("")
-		t.WriteString(y.declarations(needs))
-	}
-}
 
 // declaredTable is a table as the file has it.
 type declaredTable struct {
@@ -95,6 +18,8 @@ type declaredTable struct {
 	columns   []declaredColumn
 	remarks   []string
 	obstacles []string // why it cannot be read, each with its remedy
+	// unusable says for some columns why a view of the database that reads one cannot move.
+	unusable map[string]string
 }
 
 type declaredColumn struct {
@@ -103,8 +28,8 @@ type declaredColumn struct {
 	isKey bool
 }
 
-func (y *types) declare(t *pgsource.SchemaTable) *declaredTable {
-	table := &declaredTable{SchemaTable: t}
+func (f *databaseFile) declareTable(t *pgsource.SchemaTable) *declaredTable {
+	table := &declaredTable{SchemaTable: t, unusable: map[string]string{}}
 	for _, err := range t.Faults {
 		table.obstacles = append(table.obstacles, withRemedy(err))
 	}
@@ -120,16 +45,42 @@ func (y *types) declare(t *pgsource.SchemaTable) *declaredTable {
 			constraint = "PRIMARY KEY"
 		}
 		switch {
-		case c.IsGenerated:
-			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is generated, so it is not replicated. Compute it in a view.")
+		case c.Generated != "" && column.isKey:
+			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is generated, so it is not replicated.")
 		case catalog.IsProperty(c.Name) || c.Name == catalog.OpField:
 			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is left out, because its name is reserved.")
 		default:
-			column.as = y.nearest(c.Type, c.Needs, constraint)
+			column.as = f.types.nearest(c.Type, c.Needs, constraint)
 			table.columns = append(table.columns, column)
 		}
+		if column.as == "text" && c.Type.Plain != "text" {
+			table.unusable[c.Name] = fmt.Sprintf("column %s of %s is a text here, which may change its results", c.Name, t.Name)
+		}
 	}
+	f.checkGenerated(table)
 	return table
+}
+
+// checkGenerated leaves out the generated columns whose expressions are not supported.
+func (f *databaseFile) checkGenerated(t *declaredTable) {
+	isGenerated := func(c declaredColumn) bool { return c.Generated != "" }
+	inputs := slices.DeleteFunc(slices.Clone(t.columns), isGenerated)
+	t.columns = slices.DeleteFunc(t.columns, func(c declaredColumn) bool {
+		if !isGenerated(c) {
+			return false
+		}
+		probe := &declaredTable{SchemaTable: t.SchemaTable, columns: append(slices.Clip(inputs), c)}
+		head := new(text)
+		f.locale(head)
+		head.WriteString(f.prerequisites(f.needsOf([]*declaredTable{probe}, nil)))
+		file := sqlfile.Read("", head.String()+probe.statement(), nil, nil)
+		if len(file.Tables) == 0 || file.Tables[0].Uncomputed == nil {
+			return false
+		}
+		t.unusable[c.Name] = file.Tables[0].Uncomputed[0]
+		t.remarks = append(t.remarks, wrapped("Left out: "+t.unusable[c.Name]))
+		return true
+	})
 }
 
 func (d *declaredTable) statement() string {
@@ -145,6 +96,9 @@ func (d *declaredTable) statement() string {
 		}
 		if c.NotNull && !c.isKey {
 			line += " NOT NULL"
+		}
+		if c.Generated != "" {
+			line += " GENERATED ALWAYS AS (" + c.Generated + ") STORED"
 		}
 		if i < len(d.columns)-1 || len(d.Key) > 0 {
 			line += ","
@@ -177,7 +131,7 @@ var (
 func (d *declaredTable) example() (group, quantity string) {
 	for _, c := range slices.Backward(d.columns) {
 		switch {
-		case c.isKey || c.Name == "records" || c.Name == "total":
+		case c.isKey || c.Generated != "" || c.Name == "records" || c.Name == "total":
 		case c.IsEnum || c.as == "boolean" || textType.MatchString(c.as) && aCategory.MatchString(c.Name):
 			group = parse.Identifier(c.Name)
 		case numberType.MatchString(c.as) && !notAQuantity.MatchString(c.Name):
@@ -188,7 +142,7 @@ func (d *declaredTable) example() (group, quantity string) {
 }
 
 // exampleView writes a view of the first table that has the most to show.
-func exampleView(t *text, tables []*declaredTable) {
+func (f *databaseFile) exampleView(t *text, tables []*declaredTable) {
 	interest := func(d *declaredTable) int {
 		group, quantity := d.example()
 		return min(len(group), 1) + min(len(quantity), 1)
@@ -203,14 +157,15 @@ func exampleView(t *text, tables []*declaredTable) {
 		results, groups = group+", "+results, " GROUP BY "+group
 	}
 	t.line("\n-- A materialized view always holds the rows of its query.")
-	t.line("CREATE MATERIALIZED VIEW %s AS\n  SELECT %s FROM %s%s;", viewName(tables), results, qualified(table.Name), groups)
+	t.line("CREATE MATERIALIZED VIEW %s AS\n  SELECT %s FROM %s%s;", f.viewName(tables), results, qualified(table.Name), groups)
 }
 
-// viewName returns a name for the example view that no table or schema has.
-func viewName(tables []*declaredTable) string {
+// viewName returns a name for the example view that no table, view or schema has.
+func (f *databaseFile) viewName(tables []*declaredTable) string {
 	name := State
 	isTaken := func(d *declaredTable) bool { return d.Name.Name == name || d.Schema == name }
-	for n := 2; slices.ContainsFunc(tables, isTaken); n++ {
+	isView := func(v *pgsource.SchemaView) bool { return v.Name.Name == name || v.Schema == name }
+	for n := 2; slices.ContainsFunc(tables, isTaken) || slices.ContainsFunc(f.Schema.Views, isView); n++ {
 		name = fmt.Sprintf("%s_%d", State, n)
 	}
 	return name

@@ -102,6 +102,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.add(t)
 	}
 	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
+		declared.AddGenerated(c.relations)
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		c.routines = declared.Routines
 		exists := func(name string) bool {

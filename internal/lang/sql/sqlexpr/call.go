@@ -99,7 +99,7 @@ func isSpecial(name string) bool {
 }
 
 func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
-	call := n.GetFuncCall()
+	call := b.asWritten(n.GetFuncCall())
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.hasGoFunction(name); {
 	case b.CallsRoutine(call):

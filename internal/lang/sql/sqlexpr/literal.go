@@ -1,10 +1,8 @@
 package sqlexpr
 
 import (
-	"maps"
 	"math"
 	"math/big"
-	"slices"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -54,20 +52,13 @@ func (b *Binder) number(text string, at int) sqlfunc.Value {
 	return sqlfunc.Number(n)
 }
 
-// intervalFields has the unit for each mask that the parser makes of a single field, as in interval '3' month.
-var intervalFields = map[int]string{1 << 1: "month", 1 << 2: "year", 1 << 3: "day", 1 << 10: "hour", 1 << 11: "minute", 1 << 12: "second"}
-
 func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 	at := position(c.Arg)
-	if m := modifiers(c.TypeName); unqualified(c.TypeName.Names) == "interval" && len(m) == 1 && c.TypeName.ArrayBounds == nil {
-		unit, amount := intervalFields[m[0]], c.Arg.GetAConst().GetSval().GetSval()
-		if _, err := pgtext.ParseInt(amount, 64); unit == "" || err != nil {
-			return b.Errorf(pgerror.FeatureNotSupported, at,
-				"write the units inside the quotes, as in interval '1.5 hours'",
-				"only a whole number and one of %s may be written this way", strings.Join(slices.Sorted(maps.Values(intervalFields)), ", "))
-		}
-		v, err := pgtext.ParseInterval(amount, unit)
-		return b.at(at)(sqlfunc.IntervalOf(v), err)
+	if unqualified(c.TypeName.Names) == "interval" && len(c.TypeName.Typmods) > 0 && c.TypeName.ArrayBounds == nil {
+		return b.restrictedInterval(c, s)
+	}
+	if unqualified(c.TypeName.Names) == "unknown" && c.Arg.GetAConst().GetIsnull() { // as PostgreSQL prints an untyped null
+		return b.bind(c.Arg, s)
 	}
 	t, ok := b.Type(c.TypeName)
 	if array := c.Arg.GetAArrayExpr(); array != nil && ok && t.Array {

@@ -115,6 +115,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 			r.column(t.Relation, cmd.Name, at)
 		}
 		t.Columns = slices.DeleteFunc(t.Columns, isColumn(cmd.Name))
+		delete(t.generated, cmd.Name)
 		if slices.Contains(t.Key, cmd.Name) {
 			t.Key = nil
 		}
@@ -124,6 +125,8 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 			t.Columns[i].Type = typ
 			t.Columns[i].Collation = r.columnCollation(t, cmd.Name, def)
 		}
+	case ast.AlterTableType_AT_SetExpression, ast.AlterTableType_AT_DropExpression:
+		t.generated[cmd.Name] = cmd.Def
 	case ast.AlterTableType_AT_SetNotNull, ast.AlterTableType_AT_DropNotNull:
 		r.setNotNull(t, cmd.Name, at, cmd.Subtype == ast.AlterTableType_AT_SetNotNull)
 	default:
@@ -198,6 +201,7 @@ func (r *reader) renameColumn(t *Table, old, name string, at int) {
 	}
 	if i := r.column(t.Relation, old, at); i >= 0 {
 		t.Columns[i].Name = name
+		t.renameInGenerated(old, name)
 	}
 	if i := slices.Index(t.Key, old); i >= 0 {
 		t.Key[i] = name

@@ -293,11 +293,7 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	if q != nil {
 		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads}
 	}
-	for _, f := range b.Called() {
-		if !slices.Contains(r.called, f.Statement) {
-			r.called = append(r.called, f.Statement)
-		}
-	}
+	r.noteCalled(b)
 	for _, e := range b.Errors() {
 		// The statement that did not parse may be the one that declares the table.
 		if !r.incomplete || !errors.Is(e.Cause, sqlquery.ErrNoRelation) {

@@ -182,3 +182,12 @@ func (r *reader) countCalled() {
 		delete(r.Skipped, skippedFunctions)
 	}
 }
+
+// noteCalled records the functions that a binder has inlined.
+func (r *reader) noteCalled(b *sqlexpr.Binder) {
+	for _, f := range b.Called() {
+		if !slices.Contains(r.called, f.Statement) {
+			r.called = append(r.called, f.Statement)
+		}
+	}
+}

@@ -90,20 +90,26 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 
 // unsupportedIndex says what keeps an index from being built. It returns "" if nothing does.
 func (r *reader) unsupportedIndex(s *ast.IndexStmt) string {
+	if what := UnsupportedIndexForm(s); what != "" {
+		return what
+	}
+	for _, n := range s.IndexParams {
+		if _, isSupported := r.indexCollation(n.GetIndexElem()); !isSupported {
+			return "has a collation"
+		}
+	}
+	return ""
+}
+
+// UnsupportedIndexForm says what keeps an index from being built in any file. It returns "" if nothing does.
+func UnsupportedIndexForm(s *ast.IndexStmt) string {
 	switch {
 	case s.WhereClause != nil:
 		return "has a WHERE clause"
 	case s.AccessMethod != "btree" && s.AccessMethod != "hash":
 		return "uses " + s.AccessMethod
-	}
-	for _, n := range s.IndexParams {
-		e := n.GetIndexElem()
-		switch _, isSupported := r.indexCollation(e); {
-		case e.Name == "":
-			return "has an expression instead of a column"
-		case !isSupported:
-			return "has a collation"
-		}
+	case slices.ContainsFunc(s.IndexParams, func(n *ast.Node) bool { return n.GetIndexElem().Name == "" }):
+		return "has an expression instead of a column"
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package sqlfile
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,12 +24,15 @@ const EventTime = "event_time"
 type Table struct {
 	*sqlquery.Relation
 	Options []Option
+	// Uncomputed has a warning for each generated column whose expression is not supported.
+	Uncomputed []string
 
 	with      []*ast.Node // the items of WITH (...)
 	keyName   string      // of the constraint
 	keyAt     int
-	indexes   map[string][]string // the columns of its unique indexes, by name
-	children  []*Table            // its partitions, and the tables that inherit from it
+	indexes   map[string][]string  // the columns of its unique indexes, by name
+	generated map[string]*ast.Node // the expressions of its generated columns, by name
+	children  []*Table             // its partitions, and the tables that inherit from it
 	partition bool
 	sink      bool // an INSERT writes it
 	written   bool // the second pass has reached that INSERT
@@ -37,6 +41,7 @@ type Table struct {
 // createTable reads CREATE TABLE in the first pass.
 func (r *reader) createTable(s *ast.CreateStmt) {
 	t := &Table{Relation: r.newRelation(s.Relation), with: s.Options, indexes: map[string][]string{}}
+	t.generated = map[string]*ast.Node{}
 	if s.IfNotExists && r.declared(t.Name) != nil {
 		return
 	}
@@ -48,6 +53,7 @@ func (r *reader) createTable(s *ast.CreateStmt) {
 	for _, n := range s.InhRelations {
 		if parent := r.copyColumns(t, n.GetRangeVar(), t.partition); parent != nil {
 			parent.children = append(parent.children, t)
+			maps.Copy(t.generated, parent.generated)
 		}
 	}
 	inherited := len(t.Columns)
@@ -133,6 +139,8 @@ func (r *reader) constraint(t *Table, c *ast.Constraint, columns []string) (reli
 	switch at := int(c.Location); {
 	case c.Contype == ast.ConstrType_CONSTR_PRIMARY:
 		r.primaryKey(t, c, columns)
+	case c.Contype == ast.ConstrType_CONSTR_GENERATED:
+		t.generated[columns[0]] = c.RawExpr
 	case c.Contype == ast.ConstrType_CONSTR_NOTNULL && !c.SkipValidation, c.Contype == ast.ConstrType_CONSTR_IDENTITY:
 		for _, name := range columns {
 			r.setNotNull(t, name, at, true)
@@ -211,7 +219,7 @@ func (r *reader) declareTable(t *Table) {
 		t.Duplicates = t.Key == nil && hasChanges(t.Options) && !slices.ContainsFunc(t.Columns, isColumn(catalog.OpField))
 	}
 	if _, ok := r.declare(t.Relation); ok && !t.sink {
-		r.Tables = append(r.Tables, t)
+		r.Tables = append(r.Tables, r.bindGenerated(t))
 	}
 }
 

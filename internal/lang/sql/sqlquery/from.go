@@ -66,7 +66,9 @@ func (k *block) fromItem(n *ast.Node, before names) source {
 	}
 	k.Errorf(pgerror.FeatureNotSupported, k.offset(n), "",
 		"FROM takes only tables, subqueries, functions and joins; TABLESAMPLE, XMLTABLE and JSON_TABLE are not supported")
-	return source{single(), names{unknown: true}}
+	sampled := n.GetRangeTableSample().GetRelation().GetRangeVar()
+	alias := cmp.Or(sampled.GetAlias(), n.GetRangeTableFunc().GetAlias(), n.GetJsonTable().GetAlias())
+	return k.item(unknownRelation(), sampled.GetRelname(), alias, k.offset(n))
 }
 
 // item makes a relation visible under its name or its alias.
@@ -106,8 +108,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	case (len(found.order.Keys) > 0 || found.inOrder != nil) && k.isPlainRead(v):
 		r = k.tableInOrder(found, v.Alias.GetAliasname(), at)
 	default:
-		r = k.table(found, v.Alias.GetAliasname())
+		r = k.table(found.WithoutGenerated(), v.Alias.GetAliasname())
 		key = r.node.Keys
+		r = k.withGenerated(found, r)
 	}
 	s := k.item(r, v.Relname, v.Alias, at)
 	s.items[0].key, s.items[0].schema = key, schemaOf(found, v)

@@ -35,6 +35,8 @@ type Column struct {
 	KeepsScale bool
 	// Collation is empty for the default: see sqlfunc.Collation.
 	Collation string
+	// Generated is set for a column of a table that queries compute.
+	Generated *Generation
 }
 
 // Relation is a table or a named query.

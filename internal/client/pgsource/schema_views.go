@@ -1,0 +1,179 @@
+package pgsource
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+)
+
+//go:embed schema_views.sql
+var definitionsQuery string
+
+// Definitions are the views and functions of a database, apart from those of extensions. Their SQL is spelled as in a
+// dump, where each name that is not built in has its schema.
+type Definitions struct {
+	// Views has the selected views and those that they need. Each follows those that it reads.
+	Views     []*SchemaView     `json:"views"`
+	Functions []*SchemaFunction `json:"functions"`
+}
+
+// SchemaView is a plain or a materialized view.
+type SchemaView struct {
+	relname.Name
+	Materialized bool     `json:"materialized"`
+	Query        string   `json:"query"`
+	Indexes      []string `json:"indexes"` // as statements
+	// Needs includes what its functions need.
+	Needs Needs `json:"needs"`
+	// Selected is false if it is listed only because another view needs it.
+	Selected bool `json:"-"`
+}
+
+// SchemaFunction is a function or an aggregate.
+type SchemaFunction struct {
+	relname.Name
+	OID       uint32 `json:"oid"`
+	Statement string `json:"statement"` // empty for an aggregate
+	Body      string `json:"body"`      // empty unless it is written as a string
+	Needs     Needs  `json:"needs"`
+}
+
+// Needs is what a view or a function refers to.
+type Needs struct {
+	Reads     []ColumnName `json:"reads"`
+	Functions []uint32     `json:"functions"`
+	Types     []uint32     `json:"types"`
+	// Mentions has the tables and views whose names occur in the body of a function, which may or may not read them.
+	Mentions []relname.Name `json:"-"`
+}
+
+// ColumnName names a column of a table or a view. Column is empty for the relation as a whole.
+type ColumnName struct {
+	relname.Name
+	Column string `json:"column"`
+}
+
+// readDefinitions sets s.Definitions, and returns the relations that the selected views need. selects may be nil.
+func (s *Schema) readDefinitions(ctx context.Context, c *conn, selects func(relname.Name) bool) (map[relname.Name]bool, error) {
+	const op = "read the views"
+	row, err := c.values(ctx, op, strings.Replace(definitionsQuery, "$views", strconv.FormatBool(selects != nil), 1), 1)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(row[0]), &s.Definitions); err != nil {
+		return nil, failure(op, err)
+	}
+	for _, v := range s.Views {
+		v.Selected = selects(v.Name)
+	}
+	for _, t := range s.Tables {
+		for i, column := range t.Columns {
+			if column.Generated != "" {
+				t.Columns[i].GeneratedNeeds = s.withCalled(s.namedIn(column.Generated))
+			}
+		}
+	}
+	return s.keepNeededViews(), nil
+}
+
+// keepNeededViews reduces and sorts s.Views, and returns the relations that the remaining ones need.
+func (s *Schema) keepNeededViews() map[relname.Name]bool {
+	views := map[relname.Name]*SchemaView{}
+	for _, v := range s.Views {
+		views[v.Name] = v
+	}
+	needed := map[relname.Name]bool{}
+	var sorted []*SchemaView
+	var visit func(relname.Name)
+	visit = func(name relname.Name) {
+		v, seen := views[name], needed[name]
+		needed[name] = true
+		if v == nil || seen {
+			return
+		}
+		v.Needs = s.withCalled(v.Needs)
+		for _, read := range v.Needs.Reads {
+			visit(read.Name)
+		}
+		for _, mentioned := range v.Needs.Mentions {
+			visit(mentioned)
+		}
+		sorted = append(sorted, v)
+	}
+	for _, v := range s.Views {
+		if v.Selected {
+			visit(v.Name)
+		}
+	}
+	s.Views = sorted
+	return needed
+}
+
+// withCalled adds what the functions of n need, and those that they call.
+func (s *Schema) withCalled(n Needs) Needs {
+	for done := 0; done < len(n.Functions); done++ {
+		if f := s.Function(n.Functions[done]); f != nil {
+			n.Add(f.Needs)
+			n.Add(s.namedIn(f.Body))
+		}
+	}
+	return n
+}
+
+// Function returns one of Functions, or nil.
+func (d *Definitions) Function(oid uint32) *SchemaFunction {
+	if i := slices.IndexFunc(d.Functions, func(f *SchemaFunction) bool { return f.OID == oid }); i >= 0 {
+		return d.Functions[i]
+	}
+	return nil
+}
+
+// Add adds other needs.
+func (n *Needs) Add(other Needs) {
+	n.Reads = append(n.Reads, other.Reads...)
+	n.Mentions = append(n.Mentions, other.Mentions...)
+	n.Types = append(n.Types, other.Types...)
+	for _, oid := range other.Functions {
+		if !slices.Contains(n.Functions, oid) {
+			n.Functions = append(n.Functions, oid)
+		}
+	}
+}
+
+var identifier = regexp.MustCompile(`[\pL_][\pL\pN_$]*`)
+
+// namedIn returns all that has the name of a word in some code. PostgreSQL records no dependencies for the body of a
+// function that is a string, and declaring too much does no harm.
+func (s *Schema) namedIn(code string) (n Needs) {
+	words := identifier.FindAllString(strings.ToLower(code), -1)
+	occurs := func(name relname.Name) bool {
+		return slices.Contains(words, name.Name) || strings.Contains(code, relname.Quote(name.Name))
+	}
+	for _, f := range s.Functions {
+		if f.Statement != "" && occurs(f.Name) {
+			n.Functions = append(n.Functions, f.OID)
+		}
+	}
+	for _, t := range s.Types {
+		if occurs(t.Name) {
+			n.Types = append(n.Types, t.OID)
+		}
+	}
+	for _, t := range s.Tables {
+		if occurs(t.Name) {
+			n.Mentions = append(n.Mentions, t.Name)
+		}
+	}
+	for _, v := range s.Views {
+		if occurs(v.Name) {
+			n.Mentions = append(n.Mentions, v.Name)
+		}
+	}
+	return n
+}

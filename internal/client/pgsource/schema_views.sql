@@ -1,0 +1,43 @@
+-- Describes the views and functions of a database as one document: see the type Definitions.
+WITH schemas AS (
+  SELECT oid, nspname FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'
+), of_extensions AS (
+  SELECT classid, objid FROM pg_depend WHERE deptype = 'e'
+), dependencies AS (
+  -- Those of a view are recorded for its rule.
+  SELECT DISTINCT d.classid, coalesce(r.ev_class, d.objid) AS owner, d.refclassid, d.refobjid, d.refobjsubid
+  FROM pg_depend d LEFT JOIN pg_rewrite r ON d.classid = r.tableoid AND d.objid = r.oid AND r.ev_type = '1'
+  WHERE d.objid >= 16384 AND (d.classid = 'pg_proc'::regclass OR d.refobjid <> r.ev_class)
+), needs AS MATERIALIZED (
+  SELECT classid, owner, json_build_object(
+    'reads', json_agg(json_build_object('schema', n.nspname, 'name', c.relname, 'column', a.attname)
+      ORDER BY n.nspname, c.relname, a.attnum) FILTER (WHERE c.relkind <> 'c'),
+    'functions', json_agg(refobjid::int8 ORDER BY refobjid) FILTER (WHERE refclassid = 'pg_proc'::regclass),
+    'types', json_agg(coalesce(nullif(y.typelem, 0), y.oid)::int8) FILTER (WHERE y.oid IS NOT NULL)) AS needs
+  FROM dependencies
+  LEFT JOIN pg_class c ON refclassid = c.tableoid AND refobjid = c.oid
+  LEFT JOIN pg_namespace n ON n.oid = c.relnamespace
+  LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = refobjsubid
+  LEFT JOIN pg_type y ON refclassid = y.tableoid AND refobjid = y.oid
+  GROUP BY classid, owner
+)
+SELECT json_build_object(
+  'views', (
+    SELECT json_agg(json_build_object(
+      'schema', n.nspname, 'name', c.relname, 'materialized', c.relkind = 'm', 'needs', needs.needs,
+      'query', rtrim(pg_get_viewdef(c.oid), ';'),
+      'indexes', (
+        SELECT json_agg(pg_get_indexdef(indexrelid) ORDER BY indexrelid::regclass::text)
+        FROM pg_index WHERE indrelid = c.oid AND indisvalid)
+      ) ORDER BY n.nspname <> 'public', n.nspname, c.relname)
+    FROM pg_class c JOIN schemas n ON n.oid = c.relnamespace
+    LEFT JOIN needs ON needs.classid = 'pg_rewrite'::regclass AND needs.owner = c.oid
+    WHERE $views AND c.relkind IN ('v', 'm') AND (c.tableoid, c.oid) NOT IN (TABLE of_extensions)),
+  'functions', (
+    SELECT json_agg(json_build_object(
+      'oid', p.oid::int8, 'schema', n.nspname, 'name', p.proname, 'needs', needs.needs, 'body', p.prosrc,
+      'statement', CASE WHEN p.prokind = 'f' THEN rtrim(pg_get_functiondef(p.oid), E'\n') END
+      ) ORDER BY n.nspname, p.proname, p.oid)
+    FROM pg_proc p JOIN schemas n ON n.oid = p.pronamespace
+    LEFT JOIN needs ON needs.classid = p.tableoid AND needs.owner = p.oid
+    WHERE p.prokind IN ('f', 'a') AND p.prorettype <> 'trigger'::regtype AND (p.tableoid, p.oid) NOT IN (TABLE of_extensions)))

@@ -1,0 +1,53 @@
+package sqlfile
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+)
+
+// bindGenerated lets queries compute the generated columns of a replicated table, because PostgreSQL's log lacks them. Any
+// other source sends their values. It returns the table as its source has it.
+func (r *reader) bindGenerated(t *Table) *Table {
+	isPostgres := func(o Option) bool { return o.Name() == "connector" && o.Values[0].Text == "postgres" }
+	if len(t.generated) == 0 || t.Broken || !slices.ContainsFunc(t.Options, isPostgres) {
+		return t
+	}
+	isGenerated := func(c sqlquery.Column) bool { return t.generated[c.Name] != nil }
+	inputs := &sqlquery.Relation{Name: t.Name, Columns: slices.DeleteFunc(slices.Clone(t.Columns), isGenerated), Key: t.Key}
+	for i, c := range t.Columns {
+		if !isGenerated(c) || slices.Contains(t.Key, c.Name) || c.Name == t.Time {
+			continue
+		}
+		b := r.newBinder()
+		b.SearchPath = r.binder.SearchPath
+		t.Columns[i].Generated = sqlquery.BindGenerated(b, inputs, c, t.generated[c.Name])
+		r.noteCalled(b)
+		if mistakes := b.Errors(); len(mistakes) > 0 {
+			t.Uncomputed = append(t.Uncomputed,
+				fmt.Sprintf("the generated column %s of %s cannot be computed: %s", c.Name, t.Name, mistakes[0].Msg))
+		}
+	}
+	r.Warnings = append(r.Warnings, t.Uncomputed...)
+	source := *t
+	source.Relation = t.WithoutGenerated()
+	return &source
+}
+
+// renameInGenerated applies the renaming of a column to the generated ones.
+func (t *Table) renameInGenerated(old, name string) {
+	t.generated[name] = t.generated[old]
+	delete(t.generated, old)
+	for _, c := range t.Columns {
+		parse.Walk(t.generated[c.Name], func(n *ast.Node) bool {
+			if path := n.GetColumnRef().GetFields(); len(path) > 0 && path[len(path)-1].GetString_().GetSval() == old {
+				path[len(path)-1].GetString_().Sval = name
+			}
+			return true
+		})
+	}
+}

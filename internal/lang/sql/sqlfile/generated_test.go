@@ -1,0 +1,33 @@
+package sqlfile
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+)
+
+func TestWhatAGeneratedColumnReads(t *testing.T) {
+	for _, c := range []struct{ connector, change, reads, warning string }{
+		{"postgres", "", "a", ""},
+		{"kafka", "", "g", ""},
+		{"postgres", "ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME b TO a", "c", ""},
+		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS (b)", "b", ""},
+		{"postgres", "ALTER TABLE t ALTER g DROP EXPRESSION", "g", ""},
+		{"postgres", "ALTER TABLE t DROP g, ADD g int", "g", ""},
+		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS ((SELECT a))", "g", "more than its row"},
+		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS (sum(a))", "g", "cannot be computed"},
+	} {
+		f := Read("", `CREATE TABLE t (id int PRIMARY KEY, a int, b int, g int GENERATED ALWAYS AS (a * 2) STORED,
+			unread int GENERATED ALWAYS AS (b * 2) STORED) WITH (connector = '`+c.connector+"');"+c.change+
+			"; CREATE MATERIALIZED VIEW v AS SELECT g FROM t", nil, nil)
+		if len(f.Errors) > 0 {
+			t.Fatalf("%v: %v", c, f.Errors[0])
+		}
+		reads := strings.Join(algebra.ReadColumns(f.Views[0].Bound.Root)["t"], ",")
+		warnings := strings.Join(f.Warnings, "\n")
+		if reads != c.reads || !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
+			t.Errorf("%v: the view reads %s, with the warnings %q", c, reads, warnings)
+		}
+	}
+}

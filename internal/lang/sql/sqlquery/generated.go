@@ -1,0 +1,94 @@
+package sqlquery
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+)
+
+// A generated column is not in the rows of its table. Each query that reads it computes it from the other columns.
+
+// Generation is the bound expression of a generated column.
+type Generation struct {
+	value  sqlfunc.Value
+	inputs map[string]algebra.ID // the IDs that the table's columns have in value
+}
+
+// IsGenerated reports whether queries compute the column.
+func (c Column) IsGenerated() bool { return c.Generated != nil }
+
+// BindGenerated binds the expression of a column over the columns of a table. It returns nil if exprs has reported a
+// mistake.
+func BindGenerated(exprs *sqlexpr.Binder, table *Relation, c Column, n *ast.Node) *Generation {
+	b := &binder{Binder: exprs, ids: new(algebra.Columns), at: c.At}
+	k := &block{binder: b, stmt: new(ast.SelectStmt)}
+	rows := b.table(table, "")
+	s := k.scope(k.item(rows, table.Name, nil, c.At).names, "GENERATED ALWAYS AS")
+	g := &Generation{value: b.Cast(b.Bind(n, s), c.Type, sqlfunc.Assignment, c.At), inputs: map[string]algebra.ID{}}
+	if b.failed() {
+		return nil
+	}
+	if len(*s.steps) > 0 || sqlfunc.ReadsClock(g.value.X) || !g.value.X.Deterministic() {
+		b.Errorf(pgerror.FeatureNotSupported, c.At, "compute it in a view", "its value depends on more than its row")
+		return nil
+	}
+	for _, input := range rows.columns {
+		g.inputs[input.name] = input.X.Column
+	}
+	return g
+}
+
+// WithoutGenerated returns a table with only the columns that its rows have.
+func (r *Relation) WithoutGenerated() *Relation {
+	if !slices.ContainsFunc(r.Columns, Column.IsGenerated) {
+		return r
+	}
+	stored := *r
+	stored.Columns = slices.DeleteFunc(slices.Clone(r.Columns), Column.IsGenerated)
+	return &stored
+}
+
+// withGenerated adds the generated columns of a table to its other ones.
+func (b *binder) withGenerated(t *Relation, rows relation) relation {
+	if !slices.ContainsFunc(t.Columns, Column.IsGenerated) {
+		return rows
+	}
+	table := rows.node
+	for i, c := range t.Columns {
+		if !c.IsGenerated() {
+			continue
+		}
+		renamed := algebra.Renaming{}
+		for _, input := range table.Into {
+			renamed[c.Generated.inputs[input.Name]] = input.ID
+		}
+		v := b.Locale.Declared(mapped(c.Generated.value, renamed.Expr), c.Collation)
+		rows.columns = slices.Insert(rows.columns, i, column{Value: v, name: c.Name})
+	}
+	rows = b.computed(rows)
+	rows.node.Name = t.Name // see algebra.ReadColumns
+	return rows
+}
+
+// AddGenerated gives the states in the catalog of ad hoc queries the generated columns of their tables.
+func (d *Declarations) AddGenerated(states []*Relation) {
+	for _, table := range d.Relations {
+		if !slices.ContainsFunc(table.Columns, Column.IsGenerated) {
+			continue
+		}
+		stored := withName(states, table.Name)
+		if stored == nil || len(stored.Columns) != len(table.WithoutGenerated().Columns) { // it awaits a migration
+			continue
+		}
+		for i, c := range table.Columns {
+			if c.IsGenerated() {
+				stored.Columns = slices.Insert(slices.Clip(stored.Columns), i, c)
+			}
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package starter
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+)
+
+// types declares the types of a database, and finds those that columns can have.
+type types struct {
+	all        []pgsource.SchemaType
+	statements map[uint32]string // by OID
+	accepted   map[string]bool   // the results of accepts, by its statements
+}
+
+func newTypes(all []pgsource.SchemaType) *types {
+	y := &types{all: all, statements: map[uint32]string{}, accepted: map[string]bool{}}
+	var earlier []uint32
+	for _, t := range all {
+		y.statements[t.OID] = y.statement(t, earlier)
+		earlier = append(earlier, t.OID)
+	}
+	return y
+}
+
+func (y *types) statement(t pgsource.SchemaType, earlier []uint32) string {
+	if t.IsComposite {
+		return "CREATE TYPE " + qualified(t.Name) + " AS (" + strings.Join(t.Fields, ", ") + ");\n"
+	}
+	if t.Base == nil {
+		labels := make([]string, len(t.Labels))
+		for i, label := range t.Labels {
+			labels[i] = sqldb.Literal(label)
+		}
+		return "CREATE TYPE " + qualified(t.Name) + " AS ENUM (" + strings.Join(labels, ", ") + ");\n"
+	}
+	parts := []string{"CREATE DOMAIN", qualified(t.Name), "AS", y.nearest(*t.Base, earlier, "")}
+	if t.NotNull {
+		parts = append(parts, "NOT NULL")
+	}
+	return strings.Join(append(parts, t.Checks...), " ") + ";\n"
+}
+
+// declarations returns the statements of some types, and of the types in them.
+func (y *types) declarations(oids []uint32) string {
+	needed := map[uint32]bool{}
+	for _, t := range y.all {
+		if slices.Contains(oids, t.OID) {
+			needed[t.OID] = true
+			for _, oid := range t.Needs {
+				needed[oid] = true
+			}
+		}
+	}
+	var b strings.Builder
+	for _, t := range y.all {
+		if needed[t.OID] {
+			b.WriteString(y.statements[t.OID])
+		}
+	}
+	return b.String()
+}
+
+// nearest returns a type, or the most similar one, that a column with a constraint can have. Any value can be read as text.
+func (y *types) nearest(t pgsource.TypeName, needs []uint32, constraint string) string {
+	for _, name := range []string{t.Full, t.Plain} {
+		if t.Dimensions <= 1 && y.accepts(y.declarations(needs)+"CREATE TABLE t (c "+name+" "+constraint+");") {
+			return name
+		}
+	}
+	return "text"
+}
+
+func (y *types) accepts(statements string) bool {
+	ok, known := y.accepted[statements]
+	if !known {
+		ok = len(sqlfile.Read("", statements, nil, nil).Errors) == 0
+		y.accepted[statements] = ok
+	}
+	return ok
+}
+
+// prerequisites returns the statements of the needed types and functions.
+func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
+	t := new(text)
+	if declared := f.types.declarations(needs.Types); declared != "" {
+		t.WriteString("\n" + declared)
+	}
+	for _, function := range f.Schema.Functions {
+		if function.Statement != "" && slices.Contains(needs.Functions, function.OID) && f.types.accepts(function.Statement) {
+			t.line("\n%s;", function.Statement)
+		}
+	}
+	return t.String()
+}
+
+// needsOf returns what some tables and views need. A file without the database's views also gets the types that no column
+// has, for the views that its user will write.
+func (f *databaseFile) needsOf(tables []*declaredTable, views []*declaredView) (needs pgsource.Needs) {
+	for _, t := range f.Schema.Types {
+		if !t.InColumn && f.Schema.Views == nil {
+			needs.Types = append(needs.Types, t.OID)
+		}
+	}
+	for _, table := range tables {
+		for _, c := range table.columns {
+			needs.Types = append(needs.Types, c.Needs...)
+			needs.Add(c.GeneratedNeeds)
+		}
+	}
+	for _, v := range views {
+		if !v.isLeftOut() { // a function that cannot be inlined may hold a password, as for dblink
+			needs.Add(v.Needs)
+		}
+	}
+	return needs
+}

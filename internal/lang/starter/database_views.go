@@ -1,0 +1,248 @@
+package starter
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+)
+
+// declaredView is a view of the database as the file has it.
+type declaredView struct {
+	*pgsource.SchemaView
+	statement
+	indexes []*statement
+}
+
+// statement is a CREATE VIEW or a CREATE INDEX that the file may be unable to have.
+type statement struct {
+	sql         string
+	obstacle    string // why it is left out; empty if it is not
+	first, last int    // its lines in the text that was written last
+}
+
+func (f *databaseFile) declareView(v *pgsource.SchemaView) *declaredView {
+	d := &declaredView{SchemaView: v}
+	kind := "VIEW"
+	if d.isStored() {
+		kind = "MATERIALIZED VIEW"
+	}
+	d.sql = "CREATE " + kind + " " + qualified(v.Name) + " AS\n" + v.Query + ";"
+	d.obstacle = f.obstacleOf(v)
+	for _, sql := range v.Indexes {
+		index := &statement{sql: sql + ";"}
+		walk(sql, func(n *ast.Node) {
+			if s := n.GetIndexStmt(); s != nil && sqlfile.UnsupportedIndexForm(s) != "" {
+				index.obstacle = "it " + sqlfile.UnsupportedIndexForm(s)
+			}
+		})
+		d.indexes = append(d.indexes, index)
+	}
+	return d
+}
+
+// isStored reports whether the file materializes the view. One that is only a part of others keeps its kind.
+func (v *declaredView) isStored() bool { return v.Selected || v.Materialized }
+
+func (v *declaredView) isLeftOut() bool { return v.obstacle != "" }
+
+// walk visits the nodes of a statement. It visits none if that does not parse, which validating the file then reports.
+func walk(sql string, visit func(*ast.Node)) {
+	file, _ := parse.Verbatim("", sql)
+	for _, s := range file.Statements {
+		parse.Walk(s.Stmt, func(n *ast.Node) bool {
+			visit(n)
+			return true
+		})
+	}
+}
+
+// obstacleOf says why a view could not have the rows that it has in the database, as far as the catalog shows that.
+func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
+	for _, read := range v.Needs.Reads {
+		if obstacle := f.obstacleToReading(read); obstacle != "" {
+			return obstacle
+		}
+	}
+	statements := []string{v.Query}
+	for _, oid := range v.Needs.Functions {
+		switch called := f.Schema.Function(oid); {
+		case called == nil: // it belongs to an extension
+		case called.Statement == "":
+			return fmt.Sprintf("it calls %s, and user-defined aggregates are not supported; use built-in ones, "+
+				"such as array_agg or string_agg", called.Name)
+		default:
+			statements = append(statements, called.Statement)
+		}
+	}
+	withChildren := slices.Clone(v.Needs.Mentions)
+	walk(strings.Join(statements, ";\n"), func(n *ast.Node) {
+		if table := n.GetRangeVar(); table.GetInh() {
+			withChildren = append(withChildren, relname.Name{Schema: table.Schemaname, Name: table.Relname})
+		}
+	})
+	for _, name := range withChildren {
+		if t := f.table(name); t != nil && t.Inherited {
+			return fmt.Sprintf("it reads %s with the tables that inherit from it; declare those, and use UNION ALL", name)
+		}
+	}
+	return ""
+}
+
+func (f *databaseFile) obstacleToReading(read pgsource.ColumnName) string {
+	t := f.table(read.Name)
+	switch {
+	case slices.ContainsFunc(f.Schema.Views, func(v *pgsource.SchemaView) bool { return v.Name == read.Name }):
+		return ""
+	case t == nil:
+		return fmt.Sprintf("it reads %s, which is excluded, or is not an ordinary table of the application; "+
+			"read a partition through its parent", read.Name)
+	case t.obstacles != nil:
+		return fmt.Sprintf("it reads the table %s, which is left out", read.Name)
+	}
+	return t.unusable[read.Column]
+}
+
+// table returns the table with a name, or nil.
+func (f *databaseFile) table(name relname.Name) *declaredTable {
+	if i := slices.IndexFunc(f.tables, func(t *declaredTable) bool { return t.Name == name }); i >= 0 {
+		return f.tables[i]
+	}
+	return nil
+}
+
+// admitViews adds those of some views with which the file stays valid. The lines of the problems usually identify the
+// others. If they do not, as for a problem in the body of a function, it searches by halves.
+func (f *databaseFile) admitViews(views []*declaredView) {
+	f.leaveOutReaders()
+	views = slices.DeleteFunc(slices.Clone(views), (*declaredView).isLeftOut)
+	if len(views) == 0 {
+		return
+	}
+	all := slices.Concat(f.moved, views)
+	switch outline, err := f.Validate(f.text(f.admitted, f.admitted, all)); {
+	case err == nil:
+		f.moved = all
+		f.outline = outline
+	case blame(views, err):
+		f.admitViews(views)
+	case len(views) == 1:
+		views[0].obstacle = firstProblem(err)
+	default:
+		f.admitViews(views[:len(views)/2])
+		f.admitViews(views[len(views)/2:])
+	}
+}
+
+// leaveOutReaders leaves out the views that read one that is left out.
+func (f *databaseFile) leaveOutReaders() {
+	leftOut := map[relname.Name]bool{}
+	for _, v := range f.views {
+		i := slices.IndexFunc(v.Needs.Reads, func(read pgsource.ColumnName) bool { return leftOut[read.Name] })
+		if i >= 0 && !v.isLeftOut() {
+			v.obstacle = fmt.Sprintf("it reads the view %s, which is left out", v.Needs.Reads[i].Name)
+		}
+		leftOut[v.Name] = v.isLeftOut()
+	}
+}
+
+// blame leaves out the materialized views and the indexes in whose lines there are problems, and reports whether it has
+// found any. A problem in a plain view may be that of just one of its readers.
+func blame(views []*declaredView, err error) (found bool) {
+	problems, _ := errors.AsType[diag.Problems](err)
+	for _, v := range views {
+		for _, s := range append([]*statement{&v.statement}, v.indexes...) {
+			i := slices.IndexFunc(problems, func(p diag.Problem) bool { return s.first <= p.Line && p.Line <= s.last })
+			if i >= 0 && v.isStored() && s.obstacle == "" {
+				s.obstacle = firstProblem(problems[i:])
+				found = true
+			}
+		}
+	}
+	return found
+}
+
+// firstProblem returns an error of Database.Validate in one line without a position.
+func firstProblem(err error) string {
+	if problems, ok := errors.AsType[diag.Problems](err); ok {
+		return strings.TrimSuffix(problems[0].Msg+"; "+problems[0].Hint, "; ")
+	}
+	return err.Error()
+}
+
+func writeViews(t *text, views []*declaredView) {
+	if len(views) > 0 {
+		t.line("\n-- The database's views. Remove MATERIALIZED from one to compute it on each read, and store nothing for it.")
+	}
+	for _, v := range views {
+		t.line("")
+		v.write(t)
+		for _, index := range v.indexes {
+			if v.isLeftOut() {
+				t.comment(index.sql)
+			} else {
+				index.write(t)
+			}
+		}
+	}
+}
+
+func (s *statement) write(t *text) {
+	if s.obstacle != "" {
+		t.comment(wrapped("Left out: " + s.obstacle))
+		t.comment(s.sql)
+		return
+	}
+	s.first = strings.Count(t.String(), "\n") + 1
+	s.last = s.first + strings.Count(s.sql, "\n")
+	t.line("%s", s.sql)
+}
+
+// readsTable reports whether one of some views is in the file and reads a table.
+func (f *databaseFile) readsTable(views []*declaredView) bool {
+	isTable := func(read pgsource.ColumnName) bool { return f.table(read.Name) != nil }
+	return slices.ContainsFunc(views, func(v *declaredView) bool {
+		return !v.isLeftOut() && slices.ContainsFunc(v.Needs.Reads, isTable)
+	})
+}
+
+// summary counts the selected views that have moved.
+func (f *databaseFile) summary() string {
+	var selected, moved int
+	for _, v := range f.views {
+		if !v.Selected {
+			continue
+		}
+		selected++
+		if !v.isLeftOut() {
+			moved++
+		}
+	}
+	switch {
+	case selected == 0:
+		return ""
+	case moved < selected:
+		return fmt.Sprintf("moved %d of %d views; the file has the others in comments, with the causes", moved, selected)
+	}
+	return fmt.Sprintf("moved %d of %d views", moved, selected)
+}
+
+// viewNotes lists the views that are left out, or that are not maintained entirely.
+func (f *databaseFile) viewNotes() (all []string) {
+	for _, v := range f.views {
+		if v.isLeftOut() {
+			all = append(all, fmt.Sprintf("left out: view %s: %s", v.Name, v.obstacle))
+		} else if r := f.outline.Relation(v.String()); r != nil && r.OnRead != "" {
+			all = append(all, fmt.Sprintf("view %s is computed on read; tridentd validate says why, and from what", v.Name))
+		}
+	}
+	return all
+}
