@@ -253,6 +253,7 @@ type writer struct {
 	held   shardSet
 	db     *DB
 	key    []byte
+	lastID uint64 // what newStateID has returned last, or 0
 }
 
 // newWriter has room for size bytes from the start.

@@ -313,12 +313,18 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 // loadBytes bounds one write of Load.
 const loadBytes = 8 << 20
 
-// newStateID returns the id for a new state.
-func (w *writer) newStateID(states map[string]*table) (uint64, error) {
+// newStateID returns the id for a new state. It reads the store only for the first one of a write: the key shares its
+// block with the stored plan, which can be too large for the cache.
+func (w *writer) newStateID(states map[string]*table) (_ uint64, err error) {
 	if h := w.db.hosting; h != nil {
 		return h.reserveID()
 	}
-	return w.nextStateID(states)
+	if w.lastID == 0 {
+		w.lastID, err = w.nextStateID(states)
+	} else {
+		w.lastID++
+	}
+	return w.lastID, err
 }
 
 // nextStateID is an id that no state has had. Those of dropped states are above all others only in keyStates.

@@ -242,12 +242,15 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 		return declared
 	})
 	d.Roles = StoredRoles(undeclared).With(d.Roles)
-	described := d.States
+	described := map[string]*StateDefinition{}
+	for i := range slices.Backward(d.States) {
+		described[d.States[i].Schema.Name] = &d.States[i]
+	}
 	d.States = nil
 	for _, s := range schemas {
 		def := StateDefinition{Schema: s}
-		if i := slices.IndexFunc(described, func(x StateDefinition) bool { return x.Schema.Name == s.Name }); i >= 0 {
-			def = described[i]
+		if known := described[s.Name]; known != nil {
+			def = *known
 			def.Schema = s
 			def.Paths = slices.Clone(def.Paths)
 			sorting.Stable(def.Paths, func(a, b Path) int { return strings.Compare(a.Source, b.Source) })

@@ -11,7 +11,7 @@ import (
 // goroutines.
 type properties struct {
 	columns []Column
-	index   map[ID]int // in columns
+	index   map[ID]int // in columns; nil for at most maxScanned
 	free    []ID
 	working []string
 	size    int
@@ -20,13 +20,38 @@ type properties struct {
 	unfiltered *facts
 }
 
+// maxScanned is the number of columns up to which searching them costs less than indexing them. Most nodes are replaced
+// by the next rule after a few searches.
+const maxScanned = 512
+
+// find returns the index of a column, or -1.
+func (p *properties) find(id ID) int {
+	if p.index != nil {
+		if i, ok := p.index[id]; ok {
+			return i
+		}
+		return -1
+	}
+	i := len(p.columns) - 1
+	for i >= 0 && p.columns[i].ID != id {
+		i--
+	}
+	return i
+}
+
 func (n *Node) properties() *properties {
 	if n.derived != nil {
 		return n.derived
 	}
-	p := &properties{columns: slices.Concat(n.passed(), n.Into), index: map[ID]int{}, size: 1}
-	for i, c := range p.columns {
-		p.index[c.ID] = i
+	p := &properties{columns: slices.Clip(n.passed()), size: 1}
+	if len(n.Into) > 0 {
+		p.columns = slices.Concat(p.columns, n.Into)
+	}
+	if len(p.columns) > maxScanned {
+		p.index = make(map[ID]int, len(p.columns))
+		for i, c := range p.columns {
+			p.index[c.ID] = i
+		}
 	}
 	read := n.Uses()
 	for _, in := range n.In {
@@ -41,9 +66,9 @@ func (n *Node) properties() *properties {
 		p.working = slices.DeleteFunc(p.working, func(name string) bool { return name == n.Name })
 	default:
 	}
-	p.free = slices.DeleteFunc(Distinct(read...), func(id ID) bool {
+	p.free = Distinct(slices.DeleteFunc(slices.Clone(read), func(id ID) bool {
 		return slices.ContainsFunc(n.In, func(in *Node) bool { return in.Has(id) })
-	})
+	})...)
 	n.derived = p
 	return p
 }
@@ -65,10 +90,7 @@ func (n *Node) passed() []Column {
 func (n *Node) Output() []Column { return n.properties().columns }
 
 // Has reports whether the node's rows have a column.
-func (n *Node) Has(id ID) bool {
-	_, ok := n.properties().index[id]
-	return ok
-}
+func (n *Node) Has(id ID) bool { return n.properties().find(id) >= 0 }
 
 // HasAll reports whether the node's rows have all of the columns.
 func (n *Node) HasAll(ids []ID) bool {
@@ -80,8 +102,8 @@ func (n *Node) Computes(e *scalar.Expr) bool { return n.HasAll(e.Columns()) }
 
 // Column returns one of the node's columns.
 func (n *Node) Column(id ID) Column {
-	i, ok := n.properties().index[id]
-	if !ok {
+	i := n.properties().find(id)
+	if i < 0 {
 		panic("algebra: a " + string(n.Op) + " lacks a column that is read")
 	}
 	return n.derived.columns[i]
@@ -184,14 +206,19 @@ func (f *facts) determinedBy(columns []ID) func(others []ID) bool {
 		}
 	}
 	all := func(ids []ID) bool { return !slices.ContainsFunc(ids, func(id ID) bool { return !known[id] }) }
+	apply := func(d dependency) bool {
+		applies := all(d.from)
+		if applies {
+			add(d.to)
+		}
+		return applies
+	}
 	add(columns)
+	pending := slices.Clone(f.dependencies)
 	for before := -1; before < len(known); {
 		before = len(known)
-		for _, d := range f.dependencies {
-			if all(d.from) {
-				add(d.to)
-			}
-		}
+		pending = slices.DeleteFunc(pending, apply)
+		slices.Reverse(pending) // a chain of dependencies can lead up or down the tree
 	}
 	return all
 }

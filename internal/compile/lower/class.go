@@ -35,6 +35,23 @@ type label = algebra.ID
 type labels struct {
 	all      []labelled
 	byDigest map[digest]label
+	calls    map[callee]digest // the results of digestOfCall
+}
+
+// callee is what an expression applies.
+type callee struct {
+	function *scalar.Function
+	name     string
+}
+
+func (ls *labels) digestOfCall(c callee) digest {
+	if ls.calls == nil {
+		ls.calls = map[callee]digest{}
+	}
+	if ls.calls[c] == "" {
+		ls.calls[c] = digestOf(c.function, c.name)
+	}
+	return ls.calls[c]
 }
 
 type labelled struct {
@@ -75,7 +92,7 @@ func (ls *labels) text(exprs ...*scalar.Expr) string {
 			case scalar.Constant:
 				fmt.Fprintf(&b, " %x", value.AppendBinary(nil, n.Value.Value))
 			case scalar.Apply:
-				b.WriteString(string(digestOf(n.Func, n.Name)))
+				b.WriteString(string(ls.digestOfCall(callee{n.Func, n.Name})))
 			case scalar.Convert: // its name is a message
 			default:
 				b.WriteString(n.Name)

@@ -55,6 +55,10 @@ func (s *script) Bind(b *pipeline.Binder) {
 		b.AddWrite(target, b.AfterEvents(stream.operator.(*rel.Events), target.Changes.Op))
 	}
 	s.operators, b.Written.Operators = l.Operators, slices.Concat(ofTables, l.Operators, ofSinks)
+	s.ofQuery = map[rel.Operator]bool{}
+	for _, op := range s.operators {
+		s.ofQuery[op] = true
+	}
 }
 
 // addQuery adds a view or a sink to the plan.

@@ -98,15 +98,17 @@ func waysFrom(sources []string, step string) (all []plan.Path) {
 
 // upstream lists the operators of queries that the rows of some nodes come from, each once and after its inputs.
 func (s *script) upstream(nodes ...rel.Node) (all []rel.Operator) {
+	seen := map[rel.Operator]bool{}
 	var visit func(n rel.Node)
 	visit = func(n rel.Node) {
 		for step, ok := n.(rel.RowStep); ok; step, ok = n.(rel.RowStep) {
 			n = step.Own().From
 		}
 		op, _ := n.(rel.Operator)
-		if !slices.Contains(s.operators, op) || slices.Contains(all, op) {
+		if !s.ofQuery[op] || seen[op] {
 			return
 		}
+		seen[op] = true
 		if l, ok := op.(*rel.StateLookup); ok {
 			visit(l.In)
 		}
@@ -133,9 +135,17 @@ func (s *script) operatorsOf(q *query) []rel.Operator {
 // statesOf lists the names of all states of some operators. It is valid after Finish.
 func (s *script) statesOf(operators []rel.Operator) (names []string) {
 	for _, op := range operators {
-		for _, schema := range stored.Of(s.binder.Stage(op)).All() {
-			names = append(names, schema.Name)
-		}
+		names = append(names, s.states[op]...)
 	}
 	return names
+}
+
+// listStates prepares statesOf.
+func (s *script) listStates() {
+	s.states = map[rel.Operator][]string{}
+	for _, op := range s.binder.Written.Operators {
+		for _, schema := range stored.Of(s.binder.Stage(op)).All() {
+			s.states[op] = append(s.states[op], schema.Name)
+		}
+	}
 }

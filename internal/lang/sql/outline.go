@@ -167,7 +167,7 @@ func (s *script) operatorsFor(name string) (all []rel.Operator) {
 
 // roleOf returns plan.Internal.Role.
 func (s *script) roleOf(op rel.Operator) string {
-	if !slices.Contains(s.operators, op) {
+	if !s.ofQuery[op] {
 		return ""
 	}
 	switch op := op.(type) {

@@ -20,6 +20,7 @@ import (
 // Finish implements pipeline.Computation.
 func (s *script) Finish() {
 	s.binder.Optimize()
+	s.listStates()
 	s.reportStreams()
 	s.reportQueries()
 	s.reportStatements()

@@ -53,8 +53,11 @@ type script struct {
 
 	// Bind sets these.
 	binder    *pipeline.Binder
-	streams   []*stream      // by name
-	operators []rel.Operator // of the queries
+	streams   []*stream             // by name
+	operators []rel.Operator        // of the queries
+	ofQuery   map[rel.Operator]bool // the same, as a set
+
+	states map[rel.Operator][]string // the names of those of each operator; Finish sets it
 }
 
 func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {

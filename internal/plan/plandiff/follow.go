@@ -193,13 +193,15 @@ func (r *resolver) hideFollowers() {
 func (r *resolver) retimed() (sources []string) {
 	for _, p := range r.is.Sources {
 		was := part(r.was.Sources, p.Name)
-		if was == nil || !slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool {
-			return len(pathsFrom(s.Paths, p.Name)) > 0 && r.remade(s.Schema.Name)
-		}) {
+		if was == nil {
 			continue
 		}
 		from, to := setting(was, "input"), setting(&p, "input")
-		if settingText(was, "time") != settingText(&p, "time") || from.Value != to.Value && !sameList(from, to) {
+		changed := settingText(was, "time") != settingText(&p, "time") || from.Value != to.Value && !sameList(from, to)
+		rereads := func(s plan.StateDefinition) bool {
+			return len(pathsFrom(s.Paths, p.Name)) > 0 && r.remade(s.Schema.Name)
+		}
+		if changed && slices.ContainsFunc(r.is.States, rereads) {
 			sources = append(sources, p.Name)
 		}
 	}

@@ -183,7 +183,10 @@ func (c *comparison) fed(kind, name string) []string {
 	var all []string
 	for i := range c.is.States {
 		s := &c.is.States[i]
-		if w := c.was.State(s.Schema.Name); w != nil && uses(w) && uses(s) && !c.is.Roles.Is(s.Schema.Name, plan.RoleFailures) {
+		if !uses(s) || c.is.Roles.Is(s.Schema.Name, plan.RoleFailures) {
+			continue
+		}
+		if w := c.was.State(s.Schema.Name); w != nil && uses(w) {
 			all = append(all, s.Schema.Name)
 		}
 	}

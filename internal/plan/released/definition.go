@@ -53,16 +53,14 @@ func (d *Definition) applyTo(described *plan.Definition) *plan.Definition {
 	if described != nil {
 		*changed = *described // it may have fields that no release exposes
 	}
+	byName := map[string]plan.StateDefinition{}
+	for _, def := range slices.Backward(changed.States) {
+		byName[def.Schema.Name] = def
+	}
 	copyFields(changed, d)
 	changed.States = nil
 	for _, s := range d.States {
-		var def plan.StateDefinition
-		if described != nil {
-			named := func(old plan.StateDefinition) bool { return old.Schema.Name == s.Schema.Name }
-			if i := slices.IndexFunc(described.States, named); i >= 0 {
-				def = described.States[i]
-			}
-		}
+		def := byName[s.Schema.Name]
 		def.Schema, def.Tables, def.Joins, def.Cells = s.Schema, s.Tables, s.Joins, s.Cells
 		def.Paths, def.NeedsAllInput = s.Ways, s.Whole
 		changed.States = append(changed.States, def)

@@ -17,12 +17,14 @@ import (
 
 // capturedTables returns the schemas of the tables of change events that have the old states.
 func capturedTables(all []state.Schema) (tables []state.Schema) {
+	histories := map[string]state.Schema{}
+	for _, s := range all {
+		if slices.Equal(s.Key, []state.Column{{Name: "table", Type: "int"}}) && plan.StoredIdentity(s).Role == plan.RoleHistory {
+			histories[s.Name] = s
+		}
+	}
 	for _, t := range all {
-		if slices.ContainsFunc(all, func(s state.Schema) bool {
-			return s.Name == plan.RoleHistory.Of(t.Name) && plan.StoredIdentity(s).Role == plan.RoleHistory &&
-				len(s.Values) == len(t.Key)+len(t.Values) &&
-				slices.Equal(s.Key, []state.Column{{Name: "table", Type: "int"}})
-		}) {
+		if s, ok := histories[plan.RoleHistory.Of(t.Name)]; ok && len(s.Values) == len(t.Key)+len(t.Values) {
 			tables = append(tables, t)
 		}
 	}

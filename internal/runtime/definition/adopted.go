@@ -2,11 +2,9 @@ package definition
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -20,8 +18,8 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if err != nil || !known {
 		return p, err
 	}
-	var was struct{ Adopted []receiver.Adoption }
-	if err := json.Unmarshal(have.Definition, &was); err != nil {
+	was, err := Decode(have.Definition)
+	if err != nil {
 		return nil, undecodable(have.Sum, err)
 	}
 	if len(was.Adopted) == 0 {

@@ -38,20 +38,22 @@ func Of(p *plan.Plan) plan.Definition {
 	d := p.Define(schemas)
 	d.Logical, d.Producers = p.Logical, producers
 	d.Replicas = plan.ReplicasOf(p)
+	cells := cellsOf(p)
 	for i := range d.States {
-		d.States[i].Cells = cellsOf(p, &d.States[i].Schema)
+		d.States[i].Cells = cells[d.States[i].Schema.Name]
 	}
 	return d
 }
 
-// cellsOf returns the kinds of a state's cells, or nil if they are unknown.
-func cellsOf(p *plan.Plan, s *state.Schema) []byte {
-	for _, e := range p.Exchanges {
-		if rows := e.Rows(); rows != nil && rows.Schema.Name == s.Name && rows.Zero != nil && !agg.HasCombine(s.Values) {
-			return agg.Kinds(rows.Zero())
+// cellsOf returns the kinds of the cells of each state for which they are known.
+func cellsOf(p *plan.Plan) map[string][]byte {
+	cells := map[string][]byte{}
+	for _, e := range slices.Backward(p.Exchanges) {
+		if rows := e.Rows(); rows != nil && rows.Zero != nil && !agg.HasCombine(rows.Schema.Values) {
+			cells[rows.Schema.Name] = agg.Kinds(rows.Zero())
 		}
 	}
-	return nil
+	return cells
 }
 
 // Defines reports whether a stored definition is that of p. Older builds did not store the kinds of cells, or the

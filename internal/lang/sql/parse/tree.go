@@ -3,6 +3,7 @@ package parse
 import (
 	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/sqlc-dev/oliphant/ast"
 )
@@ -102,10 +103,27 @@ func eachStruct(v reflect.Value, depth int, visit func(pointer reflect.Value, de
 		if v.IsNil() || !visit(v, depth) {
 			return
 		}
-		for _, field := range v.Elem().Fields() {
-			if field.CanInterface() {
-				eachStruct(field, depth+1, visit)
-			}
+		node := v.Elem()
+		for _, i := range childFields(node.Type()) {
+			eachStruct(node.Field(i), depth+1, visit)
 		}
 	}
+}
+
+// childFieldsByType caches childFields, because reflection is slow to describe a field.
+var childFieldsByType sync.Map
+
+// childFields returns the indexes of the fields of a struct that can hold other nodes.
+func childFields(t reflect.Type) (all []int) {
+	if known, ok := childFieldsByType.Load(t); ok {
+		return known.([]int)
+	}
+	for field := range t.Fields() {
+		kind := field.Type.Kind()
+		if field.IsExported() && (kind == reflect.Interface || kind == reflect.Slice || kind == reflect.Pointer) {
+			all = append(all, field.Index[0])
+		}
+	}
+	childFieldsByType.Store(t, all)
+	return all
 }

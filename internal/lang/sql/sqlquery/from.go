@@ -104,7 +104,7 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	case found.Broken:
 		k.broken = true
 	case found.Select != nil:
-		r = k.copyOf(k.view(found, at))
+		r = k.useView(found, at)
 	case (len(found.order.Keys) > 0 || found.inOrder != nil) && k.isPlainRead(v):
 		r = k.tableInOrder(found, v.Alias.GetAliasname(), at)
 	default:
@@ -130,6 +130,20 @@ func (k *block) withTableOID(rows *algebra.Node, it *item, table *Relation) *alg
 	r := k.computed(relation{node: rows, columns: []column{{oid, name, it.at}}})
 	it.system = []*entry{{r.columns[0], it}}
 	return r.node
+}
+
+// useView returns the rows of a view for one reference to it. A materialized view below another view needs no copy for its
+// first reference, because the outermost view is copied as a whole. Otherwise each layer would copy all below it.
+func (b *binder) useView(v *Relation, at int) relation {
+	b.layers++
+	r := b.view(v, at)
+	b.layers--
+	isNested := b.layers > 0 && v.Materialized && b.outermost.AdHoc == nil
+	if !isNested || b.failed() || slices.Contains(b.read, r.node) {
+		return b.copyOf(r)
+	}
+	b.read = append(b.read, r.node)
+	return r
 }
 
 // view binds a view that is read at the given offset.

@@ -165,6 +165,7 @@ type binder struct {
 	at      int                    // of the query's name
 	broken  bool                   // a broken relation has been read
 	copied  int                    // nodes, so far
+	layers  int                    // of the views that are being bound for the query
 	read    []*algebra.Node        // of the views and WITH queries that have been referred to
 
 	defining      *Relation // whose query is being bound; nil for an ad hoc query
