@@ -69,7 +69,8 @@ func (r *replicated) isMirrored() bool {
 func (r *replicated) keepsMirror(retypeAmount, retypeKey func()) {
 	catchesUp := func() {
 		r.t.Helper()
-		if log := r.run(0); !r.isMirrored() {
+		log := r.run(0)
+		if !r.isMirrored() {
 			r.t.Fatalf("the sink has %v\n%s", r.answer("TABLE mirror"), log)
 		}
 	}
