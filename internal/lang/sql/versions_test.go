@@ -44,3 +44,41 @@ func TestAScriptHasNoSecretsAndCompilesWithALaterFile(t *testing.T) {
 		t.Errorf("without the sink's options: %v", err)
 	}
 }
+
+func TestAScriptHasOnlyTheStringsThatResultsDependOn(t *testing.T) {
+	const dump = `SET connections.postgres.url = 'postgres://db/shop';
+		CREATE FUNCTION unused() RETURNS int LANGUAGE sql AS 'SELECT 1';
+		ALTER FUNCTION unused() SET app.jwt_secret = 'hunter2';
+		CREATE FUNCTION lib.g(a text) RETURNS text RETURN a || 'kept';
+		CREATE FUNCTION f(a text, b text DEFAULT 'kept') RETURNS text LANGUAGE 'sql'
+			SET app.key TO 'hunter2' SET search_path TO 'lib' AS $$ SELECT g(a) || /* hunter2 */ b || 'it''s kept' $$;
+		CREATE DOMAIN word AS text DEFAULT 'hunter2' CHECK (VALUE <> 'kept');
+		CREATE TABLE t (id int PRIMARY KEY, s text DEFAULT crypt(E'hunter2', $x$hunter2$x$) CHECK (s <> 'hunter2'),
+			longer text GENERATED ALWAYS AS (s || 'kept') STORED) WITH (connector = 'postgres');
+		ALTER TABLE t ALTER s SET DEFAULT 'hunter2', SET (fillfactor = 50);
+		ALTER TABLE t ALTER s TYPE text USING pgp_sym_encrypt(s, 'hunter2');
+		CREATE INDEX ON t (hmac(s, 'hunter2', 'sha1'));
+		ALTER FOREIGN TABLE remote OPTIONS (ADD password 'hunter2');
+		CREATE SCHEMA app CREATE VIEW w AS SELECT id, s FROM public.t WHERE s <> 'kept'
+			CREATE TRIGGER h AFTER INSERT ON public.t EXECUTE FUNCTION hook('hunter2');
+		CREATE MATERIALIZED VIEW v AS SELECT id, f(s)::word FROM app.w WHERE s > 'kept'`
+	p, err := Parse("shop.sql", []byte(dump), pipeline.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	was, err := p.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Sprint(was.Script())
+	if strings.Contains(text, "hunter2") || strings.Count(text, "kept") != strings.Count(dump, "kept") {
+		t.Errorf("the script has a secret, or lacks a string: %s", text)
+	}
+	again, err := was.Versions.Compile(was.Script())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again.Text != was.Text {
+		t.Errorf("it computes\n%s\nand not\n%s", again.Text, was.Text)
+	}
+}

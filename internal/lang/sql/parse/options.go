@@ -15,11 +15,17 @@ type Piece struct {
 
 // SplitAtOptions divides one of the file's statements at each WITH (...) and SET (...). It returns nil if the statement
 // has a command of psql within it.
-func (f *File) SplitAtOptions(raw *ast.RawStmt) (pieces []Piece) {
-	text := WithoutComments(f.Text[raw.StmtLocation : raw.StmtLocation+raw.StmtLen])
+//
+// The strings in each Text are emptied, except those within the nodes used, and the language and body of a function.
+func (f *File) SplitAtOptions(raw *ast.RawStmt, used []*ast.Node) (pieces []Piece) {
+	text := f.Text[raw.StmtLocation : raw.StmtLocation+raw.StmtLen]
 	tokens, err := scan(text)
 	if err != nil {
 		return nil
+	}
+	r := redactor{statement: statement{text, tokens}, raw: raw}
+	for _, n := range used {
+		r.used = append(r.used, extentOf(n, raw))
 	}
 	done, subject := 0, 0 // an offset, and the index of a token
 	for i := 1; i < len(tokens); i++ {
@@ -28,22 +34,24 @@ func (f *File) SplitAtOptions(raw *ast.RawStmt) (pieces []Piece) {
 			subject = i
 		case "(":
 			open := i
-			i = min(statement{tokens: tokens}.closing(open), len(tokens)-1)
+			i = min(r.closing(open), len(tokens)-1)
 			if before := tokens[open-1].word; before == "with" || before == "set" {
 				start, end := tokens[open].start, tokens[i].end
-				pieces = append(pieces, Piece{Text: text[done:start], Options: text[start:end], Subject: firstWords(tokens[subject : open-1])})
+				pieces = append(pieces, Piece{
+					Text: r.between(done, start), Options: text[start:end], Subject: firstWords(tokens[subject : open-1]),
+				})
 				done = end
 			}
 		}
 	}
-	return append(pieces, Piece{Text: text[done:] + ";\n"})
+	return append(pieces, Piece{Text: r.between(done, len(text)) + ";\n"})
 }
 
-// firstWords returns those before the first parenthesis.
+// firstWords returns those before the first parenthesis or string.
 func firstWords(tokens []token) string {
 	var words []string
 	for _, t := range tokens {
-		if t.word == "(" {
+		if t.word == "(" || t.isString() {
 			break
 		}
 		words = append(words, t.word)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -30,7 +31,7 @@ func (f *File) divide() divided {
 			}
 			continue
 		}
-		pieces := f.SplitAtOptions(s)
+		pieces := f.SplitAtOptions(s, withUsedStrings(s.Stmt))
 		if pieces == nil {
 			return divided{}
 		}
@@ -63,6 +64,32 @@ func (r *reader) isInScript(n *ast.Node) bool {
 		return true
 	}
 	return false
+}
+
+// withUsedStrings returns the parts of a statement whose strings can affect a result. The script has no others, because a
+// dump can have keys and passwords in defaults, indexes and the settings of functions.
+func withUsedStrings(statement *ast.Node) (used []*ast.Node) {
+	isDomain := statement.GetCreateDomainStmt() != nil || statement.GetAlterDomainStmt() != nil
+	parse.Walk(statement, func(n *ast.Node) bool {
+		var isUsed bool
+		switch s := n.Node.(type) {
+		case *ast.Node_ViewStmt, *ast.Node_CreateTableAsStmt, *ast.Node_InsertStmt, *ast.Node_SelectStmt,
+			*ast.Node_ReturnStmt, *ast.Node_FunctionParameter, *ast.Node_CreateEnumStmt, *ast.Node_AlterEnumStmt:
+			isUsed = true
+		case *ast.Node_VariableSetStmt:
+			isUsed = n == statement || strings.EqualFold(s.VariableSetStmt.Name, searchPath)
+		case *ast.Node_Constraint:
+			kind := s.Constraint.Contype
+			isUsed = kind == ast.ConstrType_CONSTR_GENERATED || isDomain && kind == ast.ConstrType_CONSTR_CHECK
+		case *ast.Node_AlterTableCmd:
+			isUsed = s.AlterTableCmd.Subtype == ast.AlterTableType_AT_SetExpression
+		}
+		if isUsed {
+			used = append(used, n)
+		}
+		return !isUsed
+	})
+	return used
 }
 
 // Script returns that of a valid file, or nil.
