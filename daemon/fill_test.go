@@ -90,6 +90,54 @@ func TestPostgresViewsAdvanceWhileAStartFills(t *testing.T) {
 	r.follows()
 }
 
+func TestAStartFillsAgainAfterARefusedReload(t *testing.T) {
+	t.Parallel()
+	const auto = "SET migration.auto = true;"
+	r := newReplicated(t, createShop+"; CREATE TABLE sunk (id int PRIMARY KEY CHECK (id < 0))")
+	r.declareShop(auto)
+	r.catchesUp()
+	release := r.beginsToAddPayments(auto)
+	p := r.holding()
+	r.advancesBeforeItIsReady(p, "before")
+	r.declareShop(auto + sunkSink + "SELECT id FROM orders;")
+	_, _, refusal := r.command("reload")
+	r.tells(refusal, "refuses a row")
+	r.advancesBeforeItIsReady(p, "after")
+	release()
+	p.awaitReady()
+	if status, body := p.get("/api/v1/states/orphans"); status != http.StatusOK {
+		t.Errorf("the view that the start has added: %d %s", status, body)
+	}
+}
+
+func TestAStartKeepsItsInputFromAVersionThatWouldLoseSome(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ query, was, is, value, reason string }{
+		"a wider integer":   {"count(*)", "n int", "n bigint", "5000000000", "the declaration of table f has changed"},
+		"a corrected query": {"12 / (n - 7)", "n - 7", "n", "7", "could reject rows"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := sqlJob(t, `SET migration.auto = true; SET on_bad_record = 'skip';
+				CREATE TABLE f (id int PRIMARY KEY, n int) WITH (connector = 'file', paths = 'f.jsonl', format = 'json');
+				CREATE MATERIALIZED VIEW shares AS SELECT `+c.query+" AS share FROM f;")
+			j.put("f.jsonl", lines(`{"id":1,"n":1}`))
+			j.run(0)
+			j.put("f.jsonl", lines(`{"id":1,"n":1}`, `{"id":2,"n":`+c.value+`}`))
+			j.replace(c.was, c.is)
+			j.add("CREATE MATERIALIZED VIEW most AS SELECT max(n) FROM f;")
+			stop := j.start()
+			j.await("the new version runs", func(st *server.Status) bool { return st.Ready })
+			j.awaitState("most", c.value)
+			_, log := stop()
+			j.tells(log, c.reason)
+			if strings.Contains(log, "rejected 1 row") {
+				t.Errorf("the row was rejected:\n%s", log)
+			}
+		})
+	}
+}
+
 func TestAStartDoesWithoutAPreviousVersionThatFails(t *testing.T) {
 	t.Parallel()
 	j := shopJob(t)
@@ -125,13 +173,15 @@ const sunkSink = "CREATE TABLE sunk (id int PRIMARY KEY) WITH (connector = 'post
 
 func TestViewsAdvanceWhileTheRowsOfAChangedSinkAreTried(t *testing.T) {
 	t.Parallel()
-	r := newReplicated(t, createShop+"; CREATE TABLE sunk (id int PRIMARY KEY)")
-	r.declareShop(sunkSink + "SELECT id FROM orders WHERE id < 3;")
+	r := newReplicated(t, createShop+"; CREATE TABLE sunk (id int PRIMARY KEY); CREATE TABLE removed (id int PRIMARY KEY)")
+	removed := strings.ReplaceAll(sunkSink, "sunk", "removed") + "SELECT id FROM orders;"
+	r.declareShop(removed + sunkSink + "SELECT id FROM orders WHERE id < 3;")
 	r.start()
 	r.follows()
 	locker := r.session()
 	r.valueOn(locker, "BEGIN; LOCK sunk IN SHARE MODE; SELECT 1")
 	r.replace("id < 3", "id < 4")
+	r.replace(removed, "")
 	failure := make(chan string, 1)
 	go func() {
 		defer close(failure)
@@ -142,6 +192,7 @@ func TestViewsAdvanceWhileTheRowsOfAChangedSinkAreTried(t *testing.T) {
 	r.await("the trial waits", func(st *server.Status) bool { return strings.Contains(st.File.Reloading, "trying the rows") })
 	r.sql("DELETE FROM orders WHERE id = 1")
 	r.follows()
+	r.untilTrue("SELECT min(id) = 2 FROM removed") // nothing could correct it after the switch
 	r.valueOn(locker, "COMMIT; SELECT 1")
 	if text, failed := <-failure; failed {
 		t.Fatal(text)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
@@ -36,6 +37,9 @@ func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver b
 			return nil, fmt.Errorf("sink %s has been changed while the pipeline was stopped", s.Name)
 		}
 	}
+	if !takesOver && slices.ContainsFunc(p.Sources, rejectsRows) && !keepsQueries(was, is) {
+		return nil, errors.New("a query that has been changed or removed could reject rows of the input since the stop")
+	}
 	if was.Script == nil {
 		return nil, errors.New("the store does not have the statements of the previous version")
 	}
@@ -45,10 +49,38 @@ func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver b
 	return compileStored(ctx, p, db, was.Script)
 }
 
+// checkReadsAlike fails if the previous version could reject or round a value that p reads whole. No fill would restore it.
+func checkReadsAlike(previous, p *plan.Plan) error {
+	for _, s := range previous.Sources {
+		if s.Received != nil && !rejectsRows(s) { // a receiver checks the types against its database
+			continue
+		}
+		if !reflect.DeepEqual(previous.SQLColumns[s.ID], p.SQLColumns[s.ID]) {
+			return fmt.Errorf("the declaration of table %s has changed", s.ID)
+		}
+	}
+	return nil
+}
+
+func rejectsRows(s *plan.Source) bool { return s.OnBad != plan.Stop }
+
+// keepsQueries reports whether no view or sink is changed or removed.
+func keepsQueries(was, is *plan.Definition) bool {
+	for _, old := range was.Queries {
+		if !slices.ContainsFunc(is.Queries, func(q plan.QueryPlan) bool { return q.Query == old.Query }) {
+			return false
+		}
+	}
+	return true
+}
+
 // compileStored compiles the script of db with the settings of p. It fails unless that gives the stored pipeline.
 func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script plan.Script) (*plan.Plan, error) {
 	previous, err := p.Versions.Compile(script)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkReadsAlike(previous, p); err != nil {
 		return nil, err
 	}
 	previous.Name = p.Name

@@ -68,11 +68,11 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 	return nil
 }
 
-// replacedSinks names the running sinks that the change fills again or removes.
+// replacedSinks names the running sinks that the change fills again. One that it removes must not be held, because
+// the switch could come before its correction.
 func (r *resolution) replacedSinks() (names []string) {
 	for _, s := range r.change.Was.Sinks {
-		resent := slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name })
-		if resent || r.change.Is.Sink(s.Name) == nil {
+		if slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }) {
 			names = append(names, s.Name)
 		}
 	}

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
@@ -16,17 +17,31 @@ import (
 
 // startingReload is that reload.
 type startingReload struct {
-	own    *plan.Plan
-	cancel context.CancelCauseFunc
+	own, previous *plan.Plan
+	cancel        context.CancelCauseFunc
+
+	rivals    atomic.Int32                       // the reloads of other versions that are under way
+	interrupt atomic.Pointer[context.CancelFunc] // ends the current attempt; nil before the first
 }
 
 var errReplaced = errors.New("another version of the file has been reloaded")
 
-// giveWayTo cancels the reload, unless p is the same version. r may be nil.
-func (r *startingReload) giveWayTo(p *plan.Plan) {
-	if r != nil && p.Sum() != r.own.AsWritten().Sum() {
-		r.cancel(errReplaced)
+// giveWayTo interrupts the reload until resume is called, unless p is the same version. It then begins again if p has
+// been refused. r may be nil.
+func (r *startingReload) giveWayTo(p *plan.Plan) (resume func()) {
+	if r == nil || p.Sum() == r.own.AsWritten().Sum() {
+		return func() {}
 	}
+	r.rivals.Add(1)
+	if interrupt := r.interrupt.Load(); interrupt != nil {
+		(*interrupt)()
+	}
+	return func() { r.rivals.Add(-1) }
+}
+
+// hasSwitched reports whether any reload has replaced the previous version.
+func (r *startingReload) hasSwitched(s *Supervisor) bool {
+	return PlanOf(s).AsWritten() != r.previous.AsWritten()
 }
 
 // previousVersion returns the plan to begin with, or nil if that is the run's own.
@@ -75,7 +90,7 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan) (switched bool, _ error) {
 	s := t.s
 	filling, cancel := context.WithCancelCause(leased)
-	r := &startingReload{own: PlanOf(s), cancel: cancel}
+	r := &startingReload{own: PlanOf(s), previous: previous, cancel: cancel}
 	s.reloads.starting.Store(r)
 	s.usePlan(previous)
 	s.health.update(func(c *condition) { c.tentative = true })
@@ -94,7 +109,7 @@ func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan)
 	close(over)
 	<-done
 	s.reloads.starting.Store(nil)
-	if PlanOf(s).AsWritten() != previous.AsWritten() || errors.Is(context.Cause(filling), errReplaced) {
+	if r.hasSwitched(s) {
 		return true, err
 	}
 	s.usePlan(r.own)
@@ -114,7 +129,7 @@ func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan str
 	}
 	var result Reloaded
 	ok, err := s.retrier(t.abandoned).do(ctx, automaticMigration, coordinator.DefaultRetryMax, func(ctx context.Context) (err error) {
-		result, err = r.attempt(ctx, s, over)
+		result, err = r.outlastRivals(ctx, s, over)
 		if err != nil && ctx.Err() != nil {
 			return ctx.Err() // whatever has interrupted it reports that
 		}
@@ -147,13 +162,32 @@ func (t *term) failMigration(ctx context.Context, err error) {
 	<-ctx.Done()
 }
 
+// outlastRivals makes an attempt, and another whenever giveWayTo has interrupted one.
+func (r *startingReload) outlastRivals(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
+	for {
+		current, interrupt := context.WithCancel(ctx)
+		r.interrupt.Store(&interrupt)
+		result, err := r.attempt(current, s, over)
+		gaveWay := current.Err() != nil && ctx.Err() == nil
+		interrupt()
+		if err == nil || !gaveWay {
+			return result, err
+		}
+	}
+}
+
 func (r *startingReload) attempt(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
-	for !s.reloads.turn.TryLock() { // its holder may wait for a term that has stopped taking requests
+	// The holder of the turn may wait for a term that has stopped taking requests.
+	for r.rivals.Load() > 0 || !s.reloads.turn.TryLock() {
 		if !expires(stalledPoll, ctx.Done()) {
 			return Reloaded{}, ctx.Err()
 		}
 	}
 	defer s.reloads.turn.Unlock()
+	if r.hasSwitched(s) {
+		r.cancel(errReplaced)
+		return Reloaded{}, ctx.Err()
+	}
 	own, err := withAdoptedTypes(ctx, s, s.cfg.Plan)
 	if err != nil {
 		return Reloaded{}, err

@@ -102,7 +102,8 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 // which does not block, with a short description of each step. After an error, the run still has its previous plan, unless
 // it has ended. If ctx ends before the switch, the error is its cause. Concurrent calls take turns.
 func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
-	s.reloads.starting.Load().giveWayTo(p)
+	resume := s.reloads.starting.Load().giveWayTo(p)
+	defer resume()
 	s.reloads.turn.Lock()
 	defer s.reloads.turn.Unlock()
 	p, err := withAdoptedTypes(ctx, s, p)
