@@ -236,3 +236,17 @@ func TestPostgresInitBringsViews(t *testing.T) {
 	_, _, refusal := r.command("query", "--sql", "SELECT loud FROM items")
 	r.tells(refusal, "column note of items is not stored")
 }
+
+// Under follow_schema, a table is suspended if a query gives one of its columns another meaning than the database does.
+func TestPostgresInitBringsViewsOfCompositesAndHstores(t *testing.T) {
+	t.Parallel()
+	const query = "SELECT id, to_jsonb(h)::text AS doc, first_of(p), count(p) FROM things GROUP BY id"
+	r := newReplicated(t, `CREATE EXTENSION hstore; CREATE TYPE pair AS (a int, b int);
+		CREATE TABLE things (id int PRIMARY KEY, h hstore, p pair);
+		INSERT INTO things VALUES (1, 'a=>1', '(1,2)'), (2, '', '(,)'), (3, NULL, NULL);
+		CREATE FUNCTION first_of(p pair) RETURNS int STRICT RETURN coalesce((p).a, 0);
+		CREATE VIEW shown AS `+query)
+	r.initialize("--views")
+	r.views["shown"] = query
+	r.catchesUp()
+}

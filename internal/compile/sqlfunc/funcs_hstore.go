@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
@@ -14,6 +15,14 @@ import (
 type hstore = pgtext.Hstore
 
 var hstoreOrder = helper("hstore_order(any) bytea!", normalizing(hstoreKey))
+
+var parsesAsHstore = helper("is_hstore(text) bool", pure1(func(text string) bool {
+	_, err := pgtext.ParseHstore(text)
+	return err == nil
+}))
+
+// HasPairs returns the condition that the text of an hstore is valid.
+func HasPairs(h Value) *scalar.Expr { return parsesAsHstore.node(h.X) }
 
 func init() {
 	// add defines a function, and other names for it.

@@ -26,9 +26,10 @@ func (s *script) noteTextUses(q *query) {
 		uses := findUses(q.Bound.Root, d.Name)
 		for _, c := range d.SQLColumns {
 			element := c.Type.Elem()
+			knowsFields := s.content.Declarations.Types.Composite(element) != nil
 			for _, op := range uses[c.Name] {
 				// The other operations need a cast for a type that is not text, which says that its text is meant.
-				needsNoCast := op == receiver.NullTest || op == receiver.ToJSON
+				needsNoCast := op == receiver.NullTest && !knowsFields || op == receiver.ToJSON
 				if element.Is(sqlfunc.Text) || element.IsOpaque() && needsNoCast {
 					d.TextUses = append(d.TextUses, receiver.TextUse{Query: q.label(), Column: c.Name, Operation: op})
 				}

@@ -37,13 +37,15 @@ func (b *Binder) NewField(name string, n *ast.TypeName) Field {
 	return Field{Name: name, Type: t, Domain: declared}
 }
 
-// composite returns the declaration of a composite type that has fields, and nil for any other type.
-func (b *Binder) composite(t sqlfunc.Type) *DeclaredType {
+func (b *Binder) composite(t sqlfunc.Type) *DeclaredType { return b.Types.Composite(t) }
+
+// Composite returns the declaration of a composite type that has fields, and nil for any other type.
+func (all Types) Composite(t sqlfunc.Type) *DeclaredType {
 	if !t.IsOpaque() {
 		return nil
 	}
 	name, _ := relname.Parse(t.Name())
-	if d := b.Types[name]; d != nil && len(d.Fields) > 0 {
+	if d := all[name]; d != nil && len(d.Fields) > 0 {
 		return d
 	}
 	return nil
@@ -149,14 +151,19 @@ func (b *Binder) hasFields(v sqlfunc.Value) bool {
 	return !v.Bad() && b.composite(v.Type.Elem()) != nil && b.Corrects(CompositeFields)
 }
 
-// withObjects converts a composite value, or each element of an array of them, to t, which is json or jsonb. Other
-// values stay as they are.
+// withObjects converts a composite value or an hstore, or each element of an array of them, to t, which is json or
+// jsonb. Other values stay as they are. A source can give any text for these types, and an invalid one becomes a string.
 func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Value {
+	isHstore := !v.Bad() && v.Type.Elem().Extension() == sqltype.Hstore && b.Corrects(HstoreJSON)
 	switch {
-	case !b.hasFields(v):
+	case !isHstore && !b.hasFields(v):
 		return v
 	case v.Type.Array:
 		return sqlfunc.MapElements(v, func(e sqlfunc.Value) sqlfunc.Value { return b.withObjects(e, t, at) })
+	}
+	text := b.Call("||", at, v, sqlfunc.Constant(sqlfunc.Text, value.StringOf("")))
+	if isHstore {
+		return IfValue(sqlfunc.HasPairs(v), b.Call("hstore_to_"+t.Name(), at, v), b.Call("to_"+t.Name(), at, text))
 	}
 	d := b.composite(v.Type)
 	if slices.Contains(b.checking, d) {
@@ -164,6 +171,5 @@ func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Va
 	}
 	b.checking = append(b.checking, d)
 	defer func() { b.checking = b.checking[:len(b.checking)-1] }()
-	text := b.Call("||", at, v, sqlfunc.Constant(sqlfunc.Text, value.StringOf("")))
 	return IfValue(sqlfunc.HasFields(v), b.rowJSON(b.fields(v, at), t, false, at), b.Call("to_"+t.Name(), at, text))
 }

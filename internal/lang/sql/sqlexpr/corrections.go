@@ -13,6 +13,8 @@ const (
 	FloatOverflow = "float-overflow"
 	// GroupingAliases makes equal results of a SELECT separate keys of its grouping sets.
 	GroupingAliases = "grouping-aliases"
+	// HstoreJSON makes the functions that build JSON convert an hstore to an object.
+	HstoreJSON = "hstore-json"
 	// InfiniteCount makes count(extract(...)) evaluate its argument, which can fail for an infinite time.
 	InfiniteCount = "infinite-count"
 	// JSONBZero makes a cast from text to jsonb fail for the escape \u0000.
@@ -25,7 +27,7 @@ const (
 
 // CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
 var CorrectionsByRelease = [][]string{
-	{CompositeFields, NumericScale, Overloads},
+	{CompositeFields, HstoreJSON, NumericScale, Overloads},
 	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},
 }
 

@@ -124,7 +124,7 @@ func TestCorrectionsOfDeclaredTypesAndFunctions(t *testing.T) {
 	const declarations = "CREATE TYPE pair AS (a int, b int); CREATE FUNCTION sign(int) RETURNS int RETURN 0"
 	for expression, want := range map[string]string{
 		"to_json(p)": "composite-fields", "p IS NULL": "composite-fields", "sign(n)": "overloads", "h || 'a=>1'": "overloads",
-		"p::text": "", "sign(1.5)": "", "h || '!'": "", "to_json(h)": "",
+		"p::text": "", "sign(1.5)": "", "h || '!'": "", "to_json(h)": "hstore-json",
 	} {
 		file := readView(declarations, expression)
 		if len(file.Errors) > 0 {
