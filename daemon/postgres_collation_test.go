@@ -85,6 +85,7 @@ var collatedQueries = []string{
 	"SELECT id FROM people p ORDER BY (SELECT code FROM people WHERE id + 0 = p.id), id",
 	"SELECT id FROM people ORDER BY twice(code), id",
 	"SELECT id FROM people WHERE is_early(code) ORDER BY id",
+	"SELECT id, second_is_early(code, name), second_is_early(code, swedish) AS mixed, parsed_is_early(code) FROM people ORDER BY id",
 	"SELECT id FROM people ORDER BY name::nordic, id",
 	"SELECT name FROM people UNION SELECT swedish FROM people ORDER BY 1",
 	`SELECT * FROM (VALUES ('a'), ('B' COLLATE "C")) v ORDER BY 1`,
@@ -124,6 +125,8 @@ func TestPostgresOrdersTextsAsTheDatabase(t *testing.T) {
 	const (
 		declarations = `CREATE DOMAIN nordic AS text COLLATE "sv-x-icu";
 			CREATE FUNCTION twice(s text) RETURNS text LANGUAGE sql AS 'SELECT s || s';
+			CREATE FUNCTION second_is_early(a text, b text) RETURNS bool LANGUAGE sql AS 'SELECT b < ''b''';
+			CREATE FUNCTION parsed_is_early(s text) RETURNS bool RETURN s < 'b';
 			CREATE FUNCTION is_early(s text) RETURNS bool LANGUAGE sql AS 'SELECT s < ''b''';`
 		listed = "SELECT id, name, padded, lower(swedish) AS s FROM people ORDER BY name, id"
 	)

@@ -19,9 +19,11 @@ type Routines map[relname.Name][]*Routine
 type Routine struct {
 	// Statement is nil for an aggregate.
 	Statement *ast.CreateFunctionStmt
-	// SearchPath is for the names in the statement, and BodyPath for those in the body.
-	SearchPath, BodyPath []string
-	Strict               bool
+	// SearchPath is for the names in the statement.
+	SearchPath []string
+	// OwnPath is the search path that the function sets while it runs, or nil.
+	OwnPath *[]string
+	Strict  bool
 	// Setting names a parameter that the function sets, and that can change its result. It may be empty.
 	Setting string
 

@@ -45,9 +45,9 @@ func (b *Binder) inRoutine(in *invocation, s Scope, bind func()) (ok bool) {
 		b.Errorf(pgerror.StatementTooComplex, in.calledAt, "call them less often", "the query inlines too many functions")
 		return false
 	}
-	defer b.searching(in.BodyPath)()
 	caller, depth := b.File, len(b.invocations)
 	b.invocations = append(b.invocations, in)
+	defer b.searching(b.bodyPath())()
 	b.Within(in.file, b.Locale, b.Types, func() { scope.Isolate(bind) }, func(m *parse.Error) {
 		ok = false
 		if depth > 0 {
@@ -65,6 +65,18 @@ func (b *Binder) inRoutine(in *invocation, s Scope, bind func()) (ok bool) {
 	})
 	b.invocations = b.invocations[:depth]
 	return ok
+}
+
+// bodyPath returns the search path for the body of the current function. PostgreSQL reads a body that is a string when
+// it runs, so that has the path which the function or its nearest caller sets.
+func (b *Binder) bodyPath() []string {
+	current := b.current()
+	for _, in := range slices.Backward(b.invocations) {
+		if in.OwnPath != nil && current.Statement.SqlBody == nil {
+			return *in.OwnPath
+		}
+	}
+	return current.SearchPath
 }
 
 // inBody is inRoutine for the body.

@@ -1,6 +1,7 @@
 package sqlexpr
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -142,8 +143,12 @@ func (in *invocation) isHiddenBy(earlier *invocation) bool {
 	return in.HasInputsOf(earlier.Routine)
 }
 
-// SameTypeName reports whether two names of types are the same but for their schemas and modifiers.
+// SameTypeName reports whether two names of types are the same but for their modifiers. A name without a schema matches
+// in any schema.
 func SameTypeName(a, b *ast.TypeName) bool {
+	if len(a.Names) == len(b.Names) && !slices.Equal(parse.Names(a.Names), parse.Names(b.Names)) {
+		return false
+	}
 	first, _ := lastName(a.Names)
 	second, _ := lastName(b.Names)
 	return first == second && (a.ArrayBounds == nil) == (b.ArrayBounds == nil)
@@ -238,10 +243,21 @@ func (b *Binder) supply(in *invocation, args []sqlfunc.Value, s Scope) bool {
 				values[i] = given[i][0]
 			}
 			values[i] = b.asSignature(in, values[i], p.ArgType, s)
+			values[i] = b.Locale.Declared(values[i], cmp.Or(in.collation(args), b.TypeCollation(p.ArgType)))
 		}
 	})
 	in.args = values
 	return ok && !anyBad(values...)
+}
+
+// collation returns the name of the collation that all parameters get from the arguments of a call. It is empty if they
+// keep those of their types, as they do in a body that PostgreSQL has parsed before any call.
+func (in *invocation) collation(args []sqlfunc.Value) string {
+	c := sqlfunc.CollationOf(args...)
+	if in.Statement.SqlBody != nil || c.Check() != nil {
+		return ""
+	}
+	return c.Name
 }
 
 // asSignature converts an argument or a result to its declared type.

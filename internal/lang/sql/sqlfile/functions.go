@@ -45,7 +45,6 @@ func (r *reader) createFunction(s *ast.CreateFunctionStmt) {
 	}
 	f := sqlexpr.NewRoutine(r.File.File, s, r.at)
 	f.SearchPath = r.binder.SearchPath
-	f.BodyPath = r.binder.SearchPath
 	configure(f, s.Options)
 	name := r.newTypeName(s.Funcname)
 	others := slices.DeleteFunc(r.routines[name], func(old *sqlexpr.Routine) bool { return old.HasInputsOf(f) })
@@ -64,9 +63,11 @@ func configure(f *sqlexpr.Routine, options []*ast.Node) {
 		case option.Defname == "strict":
 			f.Strict = option.Arg.GetBoolean().GetBoolval()
 		case name == searchPath && len(set.Args) > 0:
-			f.BodyPath = searchPathOf(set)
+			f.OwnPath = new(searchPathOf(set))
+		case name == searchPath && set.Kind == ast.VariableSetKind_VAR_SET_CURRENT:
+			f.OwnPath = new(f.SearchPath)
 		case name == searchPath:
-			f.BodyPath = f.SearchPath
+			f.OwnPath = nil
 		case slices.Contains(resultSettings, name) && len(set.Args) > 0:
 			f.Setting = name
 		}
