@@ -19,6 +19,7 @@ type sortKey struct {
 	sqlfunc.Value
 	descending, nullsFirst bool
 	at                     int
+	ofView                 bool // it is part of the order in which a view is read
 }
 
 func valuesOf(order []sortKey) (all []sqlfunc.Value) {

@@ -44,11 +44,16 @@ func BindWithSortKeys(exprs *sqlexpr.Binder, catalog []*Relation, view *Relation
 // matter, because no rows tie in those before them.
 func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
 	r.written = nil
+	count := orderLength(view.Select, r.order)
+	r.order = slices.Clone(r.order)
+	for i := range r.order {
+		r.order[i].ofView = i < count
+	}
 	if !view.Materialized || b.failed() {
 		return r
 	}
 	var decided []algebra.ID
-	for n, key := range r.order[:min(len(r.order), len(view.Select.SortClause))] {
+	for n, key := range r.order[:count] {
 		if r.node.Unique(decided...) {
 			break
 		}
@@ -64,6 +69,18 @@ func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
 		}
 	}
 	return r
+}
+
+// orderLength returns how many keys of its query's order a view is read by. Those are the keys of its ORDER BY, or else
+// those of the only view that it reads.
+func orderLength(s *ast.SelectStmt, order []sortKey) int {
+	if len(s.SortClause) > 0 || len(s.FromClause) != 1 || s.FromClause[0].GetRangeVar() == nil {
+		return min(len(order), len(s.SortClause))
+	}
+	if i := slices.IndexFunc(order, func(key sortKey) bool { return !key.ofView }); i >= 0 {
+		return i
+	}
+	return len(order)
 }
 
 // setResult notes the result of a query, with only the order that its ORDER BY asks for.
