@@ -205,6 +205,9 @@ CREATE VIEW scratched AS SELECT id FROM scratch;
 CREATE VIEW multiplied AS SELECT product(n) FROM items;
 CREATE VIEW searched AS SELECT words FROM items;
 CREATE VIEW looped AS SELECT looping(n) FROM items;
+CREATE FUNCTION initial(size) RETURNS text RETURN CASE $1 WHEN 'small' THEN 'S' ELSE 'L' END;
+CREATE CAST (size AS varchar) WITH FUNCTION initial;
+CREATE VIEW labeled AS SELECT size::varchar FROM sized;
 CREATE VIEW sampled AS SELECT id FROM items TABLESAMPLE system (50);
 CREATE VIEW above AS SELECT count(*) FROM sampled`
 
@@ -220,10 +223,10 @@ func TestPostgresInitBringsViews(t *testing.T) {
 	r.tells(text+messages, "moved 0 of 1 views", "\nCREATE MATERIALIZED VIEW totals")
 
 	text, messages = r.initialize("--views")
-	r.tells(messages, "moved 4 of 11 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
+	r.tells(messages, "moved 4 of 12 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
 		"view scratched: it reads the table scratch", "view multiplied: it calls product", "view looped:", "TABLESAMPLE",
 		"view searched: the generated column words", "view above: it reads the view sampled",
-		"view stamped is computed on read")
+		"view stamped is computed on read", "view labeled: it uses the function of CREATE CAST")
 	r.tells(text, "\nSET connections.postgres.store = 'used';", "\nCREATE MATERIALIZED VIEW sized",
 		"\n-- CREATE MATERIALIZED VIEW above", "\n-- CREATE INDEX by_time")
 	r.lacks(text, "unread", "unneeded", "totals", "END LOOP")

@@ -29,6 +29,8 @@ type SchemaView struct {
 	Materialized bool     `json:"materialized"`
 	Query        string   `json:"query"`
 	Indexes      []string `json:"indexes"` // as statements
+	// Cast has the types of a user-defined cast whose function the query uses, as in "a AS b". It may be empty.
+	Cast string `json:"cast"`
 	// Needs includes what its functions need.
 	Needs Needs `json:"needs"`
 	// Selected is false if it is listed only because another view needs it.

@@ -26,6 +26,10 @@ SELECT json_build_object(
     SELECT json_agg(json_build_object(
       'schema', n.nspname, 'name', c.relname, 'materialized', c.relkind = 'm', 'needs', needs.needs,
       'query', rtrim(pg_get_viewdef(c.oid), ';'),
+      'cast', (
+        SELECT min(format('%s AS %s', k.castsource::regtype, k.casttarget::regtype))
+        FROM pg_cast k JOIN json_array_elements_text((needs.needs ->> 'functions')::json) f ON k.castfunc = f::oid
+        WHERE (k.tableoid, k.oid) NOT IN (TABLE of_extensions)),
       'indexes', (
         SELECT json_agg(pg_get_indexdef(indexrelid) ORDER BY indexrelid::regclass::text)
         FROM pg_index WHERE indrelid = c.oid AND indisvalid)

@@ -72,6 +72,10 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 			return obstacle
 		}
 	}
+	if v.Cast != "" {
+		return fmt.Sprintf("it uses the function of CREATE CAST (%s), and user-defined casts are not supported; "+
+			"add the view with calls of that function in place of the casts", v.Cast)
+	}
 	statements := []string{v.Query}
 	for _, oid := range v.Needs.Functions {
 		switch called := f.Schema.Function(oid); {
