@@ -265,3 +265,16 @@ func TestPostgresViewHasTheOrderOfTheViewThatItReads(t *testing.T) {
 	r.catchesUp()
 	r.holds("--sql=SELECT id FROM others LIMIT 2", "3", "4")
 }
+
+func TestPostgresInitGivesFunctionsTheSearchPath(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, `CREATE SCHEMA "App";
+		CREATE TABLE rates (n int PRIMARY KEY); INSERT INTO rates VALUES (1);
+		CREATE TABLE "App".rates (n int PRIMARY KEY); INSERT INTO "App".rates VALUES (2);
+		CREATE FUNCTION rate() RETURNS int LANGUAGE sql AS 'SELECT n FROM rates';
+		CREATE VIEW rated AS SELECT n, rate() FROM rates;
+		DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = "App", public', current_database()); END $$`)
+	r.initialize("--views")
+	r.views["rated"] = `SELECT p.n, a.n AS rate FROM public.rates p, "App".rates a`
+	r.catchesUp()
+}

@@ -30,6 +30,8 @@ type Schema struct {
 
 	// TimeZone is that of a new session.
 	TimeZone string `json:"-"`
+	// SearchPath lists the schemas of a new session's search path, as SQL. It may be empty.
+	SearchPath string `json:"-"`
 	// Collation is the supported one that is nearest to the database's. OrderDiffers says that it is not the same.
 	Collation    string `json:"-"`
 	OrderDiffers bool   `json:"-"`
@@ -122,7 +124,7 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 		return nil, err
 	}
 	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted.Table(t.Name, needed[t.Name]) })
-	if s.TimeZone, err = d.timeZone(ctx); err != nil {
+	if err := s.readSessionSettings(ctx, d); err != nil {
 		return nil, err
 	}
 	if s.MayPublish, err = mayCreatePublication(ctx, c); err != nil {
@@ -146,18 +148,26 @@ func (s *Schema) addFault(err error) {
 	}
 }
 
-// timeZone asks a session of its own, because those of the source have UTC.
-func (d Database) timeZone(ctx context.Context) (string, error) {
+// readSessionSettings asks a session of its own, because those of the source replace these settings.
+func (s *Schema) readSessionSettings(ctx context.Context, d Database) error {
 	cfg, err := sqldb.PostgresSession(d.URL, d.PasswordFile)
 	if err != nil {
-		return "", err
+		return err
 	}
 	pg, err := pgconn.ConnectConfig(ctx, cfg)
 	if err != nil {
-		return "", failure("connect", err)
+		return failure("connect", err)
 	}
-	defer (&conn{PgConn: pg}).close()
-	return pg.ParameterStatus("TimeZone"), nil
+	c := &conn{PgConn: pg}
+	defer c.close()
+	row, err := c.values(ctx, "read the search path", `SELECT coalesce(pg_catalog.string_agg(pg_catalog.quote_ident(s), ', '), '')
+		FROM pg_catalog.unnest(pg_catalog.current_schemas(false)) s`, 1)
+	if err != nil {
+		return err
+	}
+	s.TimeZone = pg.ParameterStatus("TimeZone")
+	s.SearchPath = row[0]
+	return nil
 }
 
 // examineTables finds the keys of the tables, and makes the checks that a first session would make.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
@@ -89,11 +90,20 @@ func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
 	if declared := f.types.declarations(needs.Types); declared != "" {
 		t.WriteString("\n" + declared)
 	}
+	functions := new(text)
 	for _, function := range f.Schema.Functions {
 		if function.Statement != "" && slices.Contains(needs.Functions, function.OID) && f.types.accepts(function.Statement) {
-			t.line("\n%s;", function.Statement)
+			functions.line("\n%s;", function.Statement)
 		}
 	}
+	path := f.Schema.SearchPath
+	if functions.String() == "" || path == "" || path == relname.Public {
+		return t.String() + functions.String()
+	}
+	t.line("\n-- The database's search path, for the names in the bodies of its functions.")
+	t.line("SET search_path = %s;", path)
+	t.WriteString(functions.String())
+	t.line("\nSET search_path = public;")
 	return t.String()
 }
 
