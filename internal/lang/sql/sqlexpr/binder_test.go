@@ -62,7 +62,7 @@ func TestRefusals(t *testing.T) {
 		{"'01/02/2024'::date", "of the form"},
 		{"'2024-01-01 10:00 EST'::timestamptz", "of the form"},
 		{"ts AT TIME ZONE '+05'", "Europe/Paris"},
-		{"interval '1:30' minute to second", "inside the quotes"},
+		{"(interval '90 minutes')::interval hour", "interval alone"},
 		{"ARRAY[ai, ai]", "one dimension"},
 		{"'{{1},{2}}'::int[]", "one dimension"},
 		{`t COLLATE "en_US"`, "byte by byte"},
