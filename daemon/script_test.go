@@ -65,6 +65,7 @@ func TestScript(t *testing.T) {
 		},
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GORACE", promptRace)
+			env.Setenv("TMPDIR", t.TempDir()) // the default has the script's name, and can be too long for a socket
 			env.Setenv("FLIGHTS", filepath.Join(root, "examples", "flights"))
 			return nil
 		},
