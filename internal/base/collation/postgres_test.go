@@ -50,7 +50,7 @@ func corpora() []corpus {
 			"François|Jürgen|Þór|Иван|Алёна|Νίκος|محمد|דוד|明|さくら"
 		particle = " | de | De | de la | van | van der | O'| O’| d'| Mc| Mac| al-| St. |, "
 		family   = "Brien|Müller|Mueller|Muller|Strauß|Strauss|Núñez|Nunez|Nguyễn|Dvořák|Smith|smith|Smith-Jones|Lee|Leeds|" +
-			"Sæther|Öztürk|Côté|Cote|Петров|王"
+			"Sætre|Öztürk|Côté|Cote|Петров|王"
 		digit  = "1|2|3|5|9"
 		street = "Main|MAIN|Maine|N. Main|N Main|Oak|Oak Hill|Oakhill|5th|St. John's|St Johns|Rue de l'Église|Große|Peña"
 		mark   = "|| |!|\"|#|$|%|&|'|(|)|*|+|,|-|.|/|:|;|<|=|>|?|@|[|\\|]|^|_|`|{|}|~|–|—|’|“|…|€|£|§|°|©"
