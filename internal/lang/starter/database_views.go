@@ -6,12 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sqlc-dev/oliphant/ast"
-
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/lang/diag"
-	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -39,11 +36,9 @@ func (f *databaseFile) declareView(v *pgsource.SchemaView) *declaredView {
 	d.obstacle = f.obstacleOf(v)
 	for _, sql := range v.Indexes {
 		index := &statement{sql: sql + ";"}
-		walk(sql, func(n *ast.Node) {
-			if s := n.GetIndexStmt(); s != nil && sqlfile.UnsupportedIndexForm(s) != "" {
-				index.obstacle = "it " + sqlfile.UnsupportedIndexForm(s)
-			}
-		})
+		if form := sqlfile.UnsupportedIndex(sql); form != "" {
+			index.obstacle = "it " + form
+		}
 		d.indexes = append(d.indexes, index)
 	}
 	return d
@@ -53,17 +48,6 @@ func (f *databaseFile) declareView(v *pgsource.SchemaView) *declaredView {
 func (v *declaredView) isStored() bool { return v.Selected || v.Materialized }
 
 func (v *declaredView) isLeftOut() bool { return v.obstacle != "" }
-
-// walk visits the nodes of a statement. It visits none if that does not parse, which validating the file then reports.
-func walk(sql string, visit func(*ast.Node)) {
-	file, _ := parse.Verbatim("", sql)
-	for _, s := range file.Statements {
-		parse.Walk(s.Stmt, func(n *ast.Node) bool {
-			visit(n)
-			return true
-		})
-	}
-}
 
 // obstacleOf says why a view could not have the rows that it has in the database, as far as the catalog shows that.
 func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
@@ -87,12 +71,7 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 			statements = append(statements, called.Statement)
 		}
 	}
-	withChildren := slices.Clone(v.Needs.Mentions)
-	walk(strings.Join(statements, ";\n"), func(n *ast.Node) {
-		if table := n.GetRangeVar(); table.GetInh() {
-			withChildren = append(withChildren, relname.Name{Schema: table.Schemaname, Name: table.Relname})
-		}
-	})
+	withChildren := slices.Concat(v.Needs.Mentions, sqlfile.ReadWithChildren(strings.Join(statements, ";\n")))
 	for _, name := range withChildren {
 		if t := f.table(name); t != nil && t.Inherited {
 			return fmt.Sprintf("it reads %s with the tables that inherit from it; declare those, and use UNION ALL", name)

@@ -90,7 +90,7 @@ func (r *reader) indexView(s *ast.IndexStmt, view *Query, at int) {
 
 // unsupportedIndex says what keeps an index from being built. It returns "" if nothing does.
 func (r *reader) unsupportedIndex(s *ast.IndexStmt) string {
-	if what := UnsupportedIndexForm(s); what != "" {
+	if what := unsupportedIndexForm(s); what != "" {
 		return what
 	}
 	for _, n := range s.IndexParams {
@@ -101,8 +101,8 @@ func (r *reader) unsupportedIndex(s *ast.IndexStmt) string {
 	return ""
 }
 
-// UnsupportedIndexForm says what keeps an index from being built in any file. It returns "" if nothing does.
-func UnsupportedIndexForm(s *ast.IndexStmt) string {
+// unsupportedIndexForm says what keeps an index from being built in any file. It returns "" if nothing does.
+func unsupportedIndexForm(s *ast.IndexStmt) string {
 	switch {
 	case s.WhereClause != nil:
 		return "has a WHERE clause"
