@@ -82,6 +82,7 @@ func TestSQLDemoFollowsEditsAndResumes(t *testing.T) {
 
 	j.put("shop.sql", files(t, j.file)[""]+"CREATE MATERIALIZED VIEW names AS SELECT name FROM products;\n")
 	log, stop = startSQLDemo(j)
+	j.await("the added view is filled", func(st *server.Status) bool { return st.Ready })
 	j.eventually(func() bool { return len(j.rows("orders")) > len(earlier)+100 })
 	stop()
 	j.lacks(log.String(), "[WARN]", "[ERROR]")
