@@ -254,17 +254,6 @@ func TestPostgresInitBringsViewsOfCompositesAndHstores(t *testing.T) {
 	r.catchesUp()
 }
 
-func TestPostgresViewHasTheOrderOfTheViewThatItReads(t *testing.T) {
-	t.Parallel()
-	r := newReplicated(t, `CREATE TABLE scores (id int PRIMARY KEY, points int);
-		INSERT INTO scores VALUES (1, 9), (2, 1), (3, 7), (4, 5);
-		CREATE VIEW ranked AS SELECT id FROM scores ORDER BY points DESC;
-		CREATE VIEW others AS SELECT id FROM ranked WHERE id > 1`)
-	r.initialize("--views")
-	r.views["others"] = "SELECT id FROM others"
-	r.catchesUp()
-	r.holds("--sql=SELECT id FROM others LIMIT 2", "3", "4")
-}
 
 func TestPostgresInitGivesFunctionsTheSearchPath(t *testing.T) {
 	t.Parallel()

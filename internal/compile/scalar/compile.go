@@ -69,6 +69,8 @@ func newKernel(e *Expr, in *columns) kernel {
 		return &orElseKernel{l: args[0], r: args[1], t: t}
 	case IsNull, NotNull:
 		return &nullKernel{x: args[0], want: e.Op == IsNull}
+	case Try:
+		return &tryKernel{x: args[0]}
 	case Compare:
 		return newCompareKernel(e, args[0], args[1])
 	case In:

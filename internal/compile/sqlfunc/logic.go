@@ -52,6 +52,8 @@ func nullable(e *scalar.Expr) bool {
 	switch e.Op {
 	case scalar.IsNull, scalar.NotNull, scalar.List:
 		return false
+	case scalar.Try:
+		return true
 	case scalar.Compare:
 		return some && e.N == scalar.ThreeValued
 	case scalar.In: // a constant list holds no null
@@ -104,6 +106,9 @@ func CanFailInPractice(e *scalar.Expr) bool {
 	}
 	return false
 }
+
+// Try returns an expression that is null where e fails.
+func Try(e *scalar.Expr) *scalar.Expr { return finish(node(scalar.Try, e.Type.Type, e.Text, e)) }
 
 // Substitute replaces the columns of e by what f returns for them, and simplifies the result.
 func Substitute(e *scalar.Expr, f func(column *scalar.Expr) *scalar.Expr) *scalar.Expr {

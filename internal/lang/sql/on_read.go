@@ -32,7 +32,7 @@ func (s *script) computeOnRead(view *query, cause error, chosen []plan.QueryPlan
 				"%s cannot have an index: it is computed on read, because %s", view.Name, reason)
 		}
 	}
-	rest, err := s.split(view, chosen)
+	rest, err := s.split(view, s.bindingToPlan(view), chosen)
 	if err != nil {
 		s.reportUnplanned(view, err)
 		return
@@ -59,9 +59,9 @@ func describeOnRead(rest *sqlquery.OnRead, reason string) string {
 	return "computed on read from " + humanize.And(rest.Reads) + ", because " + reason
 }
 
-// split adds the parts of a view, and returns what readers compute from them.
-func (s *script) split(view *query, chosen []plan.QueryPlan) (*sqlquery.OnRead, error) {
-	p := &parts{file: s.content, view: view, bound: s.bindingToPlan(view), byFingerprint: map[string]*query{}}
+// split adds the parts of a binding of a view or of its sorted copy, and returns what readers compute from them.
+func (s *script) split(view *query, bound *sqlquery.Query, chosen []plan.QueryPlan) (*sqlquery.OnRead, error) {
+	p := &parts{file: s.content, view: view, bound: bound, byFingerprint: map[string]*query{}}
 	rest, err := p.bound.Split(p)
 	if err != nil {
 		return nil, err

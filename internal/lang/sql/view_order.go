@@ -53,7 +53,7 @@ func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []
 	if !planner.NeedsSplit(cause) {
 		return cause
 	}
-	rest, err := s.split(view, chosen)
+	rest, err := s.split(view, s.bindingToPlan(sorted), chosen)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ func (r *reader) bindSorted(view *Query) {
 		return
 	}
 	name := PartName(view.Name, "sorted")
-	if bound := sqlquery.BindWithSortKeys(r.newBinder(), r.catalog, view.relation, name); bound != nil {
+	bound := sqlquery.BindWithSortKeys(r.newBinder(), r.catalog, view.relation, name, len(view.Bound.Columns))
+	if bound != nil {
 		view.Sorted = &Query{Name: name, At: view.At, Bound: bound}
 	}
 }

@@ -19,7 +19,7 @@ type sortKey struct {
 	sqlfunc.Value
 	descending, nullsFirst bool
 	at                     int
-	ofView                 bool // it is part of the order in which a view is read
+	requested              bool // an ORDER BY asks for it, so a view with these rows is read by it
 }
 
 func valuesOf(order []sortKey) (all []sqlfunc.Value) {
@@ -31,7 +31,11 @@ func valuesOf(order []sortKey) (all []sqlfunc.Value) {
 
 // orderBy binds the ORDER BY of a query, whose items may name its results.
 func (s *scope) orderBy(items []*ast.Node, results relation) []sortKey {
-	return s.sortKeys(items, func(n *ast.Node) sqlfunc.Value { return s.resultOrValue(n, results, "ORDER BY") })
+	keys := s.sortKeys(items, func(n *ast.Node) sqlfunc.Value { return s.resultOrValue(n, results, "ORDER BY") })
+	for i := range keys {
+		keys[i].requested = true
+	}
+	return keys
 }
 
 func (s *scope) resultOrValue(n *ast.Node, results relation, clause string) sqlfunc.Value {

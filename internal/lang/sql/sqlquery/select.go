@@ -79,7 +79,7 @@ func (k *block) selection() relation {
 	order := s.orderBy(k.stmt.SortClause, r)
 	distinctOn := s.distinctOn(r, order)
 	if k.stmt.LimitOption != ast.LimitOption_LIMIT_OPTION_WITH_TIES && (len(k.stmt.DistinctClause) == 0 || distinctOn != nil) {
-		order = slices.Concat(order, s.inputOrder(), positions)
+		order = slices.Concat(order, s.inheritedOrder(), positions)
 	}
 	if !k.failed() {
 		if s.groups != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
@@ -32,29 +33,45 @@ type ViewOrder struct {
 }
 
 // BindWithSortKeys binds a copy of a materialized view under another name. After the view's own columns, it has the keys
-// of its ORDER BY that are not among those.
-func BindWithSortKeys(exprs *sqlexpr.Binder, catalog []*Relation, view *Relation, name string) *Query {
+// of its ORDER BY that are not among those. own is the number of the former. The view itself does not compute those keys,
+// so they must not fail its rows: they are null instead.
+func BindWithSortKeys(exprs *sqlexpr.Binder, catalog []*Relation, view *Relation, name string, own int) *Query {
 	wider := *view
 	wider.Name = name
 	wider.storesSortKeys = true
-	return Bind(exprs, catalog, &wider)
+	q := Bind(exprs, catalog, &wider)
+	if q == nil {
+		return nil
+	}
+	q.guardSortKeys(own)
+	for _, old := range q.Uncorrected {
+		old.guardSortKeys(own)
+	}
+	return q
+}
+
+// guardSortKeys keeps the columns after the view's own from failing, and orders the result by its columns.
+func (q *Query) guardSortKeys(own int) {
+	q.Root = planner.WithOptionalResults(q.Root, own)
+	for i := own; i < len(q.Columns); i++ {
+		q.Columns[i].NotNull = false
+		q.result.columns[i].Value = withNulls(q.result.columns[i].Value, true)
+	}
+	for i, key := range q.Order {
+		q.result.order[i].Value = q.result.columns[key.Position].Value
+	}
 }
 
 // withWrittenOrder sets relation.written for the result of a materialized view. It leaves out the keys that cannot
 // matter, because no rows tie in those before them.
 func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
 	r.written = nil
-	count := orderLength(view.Select, r.order)
-	r.order = slices.Clone(r.order)
-	for i := range r.order {
-		r.order[i].ofView = i < count
-	}
 	if !view.Materialized || b.failed() {
 		return r
 	}
 	var decided []algebra.ID
-	for n, key := range r.order[:count] {
-		if r.node.Unique(decided...) {
+	for n, key := range r.order {
+		if !key.requested || r.node.Unique(decided...) {
 			break
 		}
 		key.Value = key.Comparand()
@@ -71,16 +88,18 @@ func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
 	return r
 }
 
-// orderLength returns how many keys of its query's order a view is read by. Those are the keys of its ORDER BY, or else
-// those of the only view that it reads.
-func orderLength(s *ast.SelectStmt, order []sortKey) int {
-	if len(s.SortClause) > 0 || len(s.FromClause) != 1 || s.FromClause[0].GetRangeVar() == nil {
-		return min(len(order), len(s.SortClause))
+// inheritedOrder is inputOrder for the result of a SELECT. The keys stay requested only if it reads one item, and has no
+// ORDER BY of its own.
+func (s *scope) inheritedOrder() []sortKey {
+	order := s.inputOrder()
+	from := s.stmt.FromClause
+	if len(s.stmt.SortClause) == 0 && len(from) == 1 && from[0].GetJoinExpr() == nil {
+		return order
 	}
-	if i := slices.IndexFunc(order, func(key sortKey) bool { return !key.ofView }); i >= 0 {
-		return i
+	for i := range order {
+		order[i].requested = false
 	}
-	return len(order)
+	return order
 }
 
 // setResult notes the result of a query, with only the order that its ORDER BY asks for.
@@ -123,7 +142,9 @@ func (b *binder) tableInOrder(view *Relation, alias string, at int) relation {
 	switch {
 	case view.inOrder == nil:
 	case view.inOrder.onRead != nil:
-		return b.copyOf(b.view(view.inOrder, at))
+		r := b.copyOf(b.view(view.inOrder, at))
+		r.columns = r.columns[:min(len(r.columns), len(view.Columns))]
+		return r
 	default:
 		r := b.tableInOrder(view.inOrder, alias, at)
 		r.columns = r.columns[:min(len(r.columns), len(view.Columns))]

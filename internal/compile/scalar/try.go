@@ -1,0 +1,35 @@
+package scalar
+
+import (
+	"errors"
+
+	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/vec"
+)
+
+// tryKernel turns the failures of its operand into nulls. It keeps those that do not follow from the row, because the
+// result must be repeatable.
+type tryKernel struct{ x kernel }
+
+func (k *tryKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
+	first := len(m.ctx.Errs)
+	result := k.x.eval(m, sel, out)
+	failures := m.ctx.Errs[first:]
+	if len(failures) == 0 {
+		return result
+	}
+	if result != out {
+		out.Reset(result.Type, m.n)
+		m.copyRows(out, result, sel)
+	}
+	m.ctx.Errs = m.ctx.Errs[:first]
+	for _, e := range failures {
+		out.SetNull(int(e.Row))
+		if !errors.Is(e.Err, ErrLimit) && !transient.Is(e.Err) {
+			m.failed[e.Row] = false
+		} else {
+			m.ctx.Errs = append(m.ctx.Errs, e)
+		}
+	}
+	return out
+}
