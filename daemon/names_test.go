@@ -381,8 +381,11 @@ func TestNamesDoNotMatter(t *testing.T) {
 		})
 	}
 	count := max(*namings, 3)
-	if testenv.Full() {
+	switch {
+	case testenv.Full():
 		count = max(count, 100)
+	case testing.Short():
+		count = max(*namings, 1)
 	}
 	for seed := range count {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
