@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -145,6 +146,11 @@ func validateForDatabase(text []byte) (*plan.Outline, error) {
 	compiled, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
+	}
+	for _, h := range compiled.QueryHistory {
+		if h.Mistake != nil { // the file is for a new store
+			return nil, errors.New(h.Reason)
+		}
 	}
 	return compiled.Outline, nil
 }

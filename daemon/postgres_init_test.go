@@ -208,6 +208,9 @@ CREATE VIEW looped AS SELECT looping(n) FROM items;
 CREATE FUNCTION initial(size) RETURNS text RETURN CASE $1 WHEN 'small' THEN 'S' ELSE 'L' END;
 CREATE CAST (size AS varchar) WITH FUNCTION initial;
 CREATE VIEW labeled AS SELECT size::varchar FROM sized;
+CREATE FUNCTION label_of(s size) RETURNS text LANGUAGE sql AS 'SELECT s::varchar';
+CREATE VIEW labeled_in_body AS SELECT label_of(size) FROM sized;
+CREATE OPERATOR / (leftarg = numeric, rightarg = int, function = times);
 CREATE VIEW sampled AS SELECT id FROM items TABLESAMPLE system (50);
 CREATE VIEW above AS SELECT count(*) FROM sampled`
 
@@ -223,10 +226,11 @@ func TestPostgresInitBringsViews(t *testing.T) {
 	r.tells(text+messages, "moved 0 of 1 views", "\nCREATE MATERIALIZED VIEW totals")
 
 	text, messages = r.initialize("--views")
-	r.tells(messages, "moved 4 of 12 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
+	r.tells(messages, "moved 4 of 13 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
 		"view scratched: it reads the table scratch", "view multiplied: it calls product", "view looped:", "TABLESAMPLE",
 		"view searched: the generated column words", "view above: it reads the view sampled",
-		"view stamped is computed on read", "view labeled: it uses the function of CREATE CAST")
+		"view stamped is computed on read", "view labeled: it uses the function of CREATE CAST",
+		"view labeled_in_body: this conversion uses the function of CREATE CAST")
 	r.tells(text, "\nSET connections.postgres.store = 'used';", "\nCREATE MATERIALIZED VIEW sized",
 		"\n-- CREATE MATERIALIZED VIEW above", "\n-- CREATE INDEX by_time")
 	r.lacks(text, "unread", "unneeded", "totals", "END LOOP")
@@ -238,6 +242,10 @@ func TestPostgresInitBringsViews(t *testing.T) {
 	r.holds("--sql=SELECT total::text FROM items WHERE id = 1", "11.3")
 	_, _, refusal := r.command("query", "--sql", "SELECT loud FROM items")
 	r.tells(refusal, "column note of items is not stored")
+	_, _, refusal = r.command("query", "--sql", "SELECT size::varchar FROM sized")
+	r.tells(refusal, "CREATE CAST (size AS varchar)", "call public.initial instead")
+	_, _, refusal = r.command("query", "--sql", "SELECT price / n FROM items")
+	r.tells(refusal, "CREATE OPERATOR", "call public.times instead")
 }
 
 // Under follow_schema, a table is suspended if a query gives one of its columns another meaning than the database does.
@@ -253,7 +261,6 @@ func TestPostgresInitBringsViewsOfCompositesAndHstores(t *testing.T) {
 	r.views["shown"] = query
 	r.catchesUp()
 }
-
 
 func TestPostgresInitGivesFunctionsTheSearchPath(t *testing.T) {
 	t.Parallel()

@@ -13,6 +13,8 @@ type QueryHistory struct {
 	Uncorrected map[string][]string
 	// Mistake, if set, is one that earlier releases accepted. Only a store that has the query already may run it.
 	Mistake error
+	// Reason has the cause and the remedy of Mistake, without its position.
+	Reason string
 }
 
 // IsOutdated reports whether a stored query is this one without its corrections.

@@ -21,6 +21,8 @@ type Definitions struct {
 	// Views has the selected views and those that they need. Each follows those that it reads.
 	Views     []*SchemaView     `json:"views"`
 	Functions []*SchemaFunction `json:"functions"`
+	// Overrides has the statements of the user-defined casts and operators that have a function.
+	Overrides []string `json:"overrides"`
 }
 
 // SchemaView is a plain or a materialized view.

@@ -37,6 +37,16 @@ SELECT json_build_object(
     FROM pg_class c JOIN schemas n ON n.oid = c.relnamespace
     LEFT JOIN needs ON needs.classid = 'pg_rewrite'::regclass AND needs.owner = c.oid
     WHERE $views AND c.relkind IN ('v', 'm') AND (c.tableoid, c.oid) NOT IN (TABLE of_extensions)),
+  'overrides', (
+    SELECT json_agg(statement ORDER BY statement) FROM (
+      SELECT tableoid, oid, format('CREATE CAST (%s AS %s) WITH FUNCTION %s',
+        castsource::regtype, casttarget::regtype, castfunc::regprocedure) AS statement
+      FROM pg_cast WHERE castfunc <> 0
+      UNION ALL
+      SELECT tableoid, oid, format('CREATE OPERATOR %s.%s (%sRIGHTARG = %s, FUNCTION = %s)', oprnamespace::regnamespace,
+        oprname, 'LEFTARG = ' || nullif(oprleft, 0)::regtype::text || ', ', oprright::regtype, oprcode)
+      FROM pg_operator WHERE oprcode <> 0) overrides
+    WHERE oid >= 16384 AND (tableoid, oid) NOT IN (TABLE of_extensions)),
   'functions', (
     SELECT json_agg(json_build_object(
       'oid', p.oid::int8, 'schema', n.nspname, 'name', p.proname, 'needs', needs.needs, 'body', p.prosrc,

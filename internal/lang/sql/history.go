@@ -25,6 +25,7 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 		line, column := s.content.Position(m.Offset)
 		cause := fmt.Errorf("line %d, column %d: %s", line, column, m.Msg)
 		h.Mistake = batch.NewError(batch.Permanent, batch.CodeConfiguration, q.label(), cause, m.Hint)
+		h.Reason = m.Msg + "; " + m.Hint
 	}
 	return h
 }

@@ -90,6 +90,10 @@ func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
 	if declared := f.types.declarations(needs.Types); declared != "" {
 		t.WriteString("\n" + declared)
 	}
+	if len(f.Schema.Overrides) > 0 {
+		t.line("\n-- A query that needs one of these is refused. Without them, it could get a built-in cast or operator.")
+		t.line("%s;", strings.Join(f.Schema.Overrides, ";\n"))
+	}
 	functions := new(text)
 	for _, function := range f.Schema.Functions {
 		if function.Statement != "" && slices.Contains(needs.Functions, function.OID) && f.types.accepts(function.Statement) {

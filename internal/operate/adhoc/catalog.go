@@ -38,6 +38,7 @@ type Catalog struct {
 	outline   *plan.Outline     // nil unless the pipeline is in SQL
 	functions *scalar.Functions // the program's own; may be nil
 	routines  sqlexpr.Routines  // those of the file
+	overrides sqlexpr.Overrides
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -105,6 +106,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		declared.AddGenerated(c.relations)
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		c.routines = declared.Routines
+		c.overrides = declared.Overrides
 		exists := func(name string) bool {
 			_, ok := snap.Schema(name)
 			return ok

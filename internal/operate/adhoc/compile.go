@@ -55,7 +55,7 @@ func (b *binding) supplied() []*Supplied {
 func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 	exprs := &sqlexpr.Binder{
 		File: b.file, Now: &b.now, Limit: b.limit, Locale: b.catalog.Locale, Types: b.catalog.Types, Parameters: params,
-		Functions: b.catalog.functions, Routines: b.catalog.routines, AdHoc: true,
+		Functions: b.catalog.functions, Routines: b.catalog.routines, Overrides: b.catalog.overrides, AdHoc: true,
 	}
 	var volatile func() bool
 	if b.env != nil && b.env.Configure != nil {

@@ -56,11 +56,18 @@ type Binder struct {
 	Extension Extension
 	// View names the plain view that is being bound for an ad hoc query. See scalar.Source.View.
 	View string
+	// RestoresIn binds = ANY and <> ALL of a constant array as IN and NOT IN, which PostgreSQL prints that way. It must
+	// not be set for a query, whose digest it would change.
+	RestoresIn bool
 
 	// Types are those that the file declares. ColumnType adds to them, so it needs a map.
 	Types Types
 	// Routines are the functions that the file declares.
 	Routines Routines
+	// Overrides are the casts and operators that the file declares.
+	Overrides Overrides
+	// Tolerate, if set, takes the mistakes that an earlier release accepted. Otherwise they are like any other.
+	Tolerate func(code pgerror.Code, offset int, hint, format string, args ...any)
 
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
@@ -131,6 +138,15 @@ func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bi
 // Errorf reports a mistake at an offset of the file. hint says what to write instead, and may be empty.
 func (b *Binder) Errorf(code pgerror.Code, offset int, hint, format string, args ...any) sqlfunc.Value {
 	return b.ErrorOf(code, nil, offset, hint, format, args...)
+}
+
+// tolerate is Errorf for a mistake that an earlier release accepted.
+func (b *Binder) tolerate(code pgerror.Code, offset int, hint, format string, args ...any) {
+	if b.Tolerate == nil {
+		b.Errorf(code, offset, hint, format, args...)
+		return
+	}
+	b.Tolerate(code, offset, hint, format, args...)
 }
 
 // ErrorOf is Errorf for a mistake that has a parse.Error.Cause.
@@ -389,20 +405,6 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 	}
 	return b.Errorf(pgerror.FeatureNotSupported, position(n), "for JSON, use the operators and functions of jsonb",
 		"this kind of expression is not supported")
-}
-
-// Cast converts a value to a type.
-func (b *Binder) Cast(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion, at int) sqlfunc.Value {
-	if v.Bad() {
-		return v
-	}
-	if v, ok := b.extendedCast(v, to, at); ok {
-		return v
-	}
-	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) && b.Corrects(JSONBZero) {
-		v = sqlfunc.WithoutZero(v, to)
-	}
-	return b.at(at)(b.Locale.Cast(v, to, how)).WithCollation(v.Collation)
 }
 
 // Argument converts a value to the type of a function's parameter. If the types do not fit, there is no such function.

@@ -174,10 +174,14 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	case anyBad(args...):
 		return sqlfunc.Value{}
 	}
+	b.checkOperator(name, at, args...)
 	b.noteOperator(name, args...)
 	v, err := b.Locale.Call(name, args...)
 	if err != nil && !sqlfunc.IsComparison(name) && b.refusesFeature(name, at, args...) {
 		return sqlfunc.Value{}
+	}
+	if err == nil && v.Type.Array && slices.Contains(sqlfunc.Types(args), sqlfunc.Unknown) { // as in array_append
+		return b.parsed(v, at)
 	}
 	return b.at(at)(v, err)
 }
@@ -199,7 +203,7 @@ func (b *Binder) goFunction(name string, at int, nodes []*ast.Node, args []sqlfu
 	f, xs := b.Functions.Lookup(name), make([]*scalar.Expr, len(args))
 	for i, a := range args {
 		if a.Type.Elem() == sqlfunc.Interval {
-			a = b.Cast(a, sqlfunc.Type{Kind: sqlfunc.Text.Kind, Array: a.Type.Array}, sqlfunc.Explicit, at)
+			a = b.builtinCast(a, sqlfunc.Type{Kind: sqlfunc.Text.Kind, Array: a.Type.Array}, sqlfunc.Explicit, at)
 		}
 		if a.Type.Is(sqlfunc.Numeric) && !takesDecimal(f, i, len(args)) {
 			a = b.Cast(a, sqlfunc.Float8, sqlfunc.Implicit, at)

@@ -112,7 +112,7 @@ func (b *Binder) fields(v sqlfunc.Value, at int) (row Row) {
 	all := b.composite(v.Type).Fields
 	for i, f := range all {
 		row.Names = append(row.Names, f.Name)
-		row.Values = append(row.Values, b.Cast(sqlfunc.FieldText(v, i, len(all)), f.Type, sqlfunc.Explicit, at))
+		row.Values = append(row.Values, b.convert(sqlfunc.FieldText(v, i, len(all)), f.Type, sqlfunc.Explicit, at))
 	}
 	return row
 }
@@ -154,6 +154,7 @@ func (b *Binder) hasFields(v sqlfunc.Value) bool {
 // withObjects converts a composite value or an hstore, or each element of an array of them, to t, which is json or
 // jsonb. Other values stay as they are. A source can give any text for these types, and an invalid one becomes a string.
 func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Value {
+	b.checkCastToJSON(v, at)
 	isHstore := !v.Bad() && v.Type.Elem().Extension() == sqltype.Hstore && b.Corrects(HstoreJSON)
 	switch {
 	case !isHstore && !b.hasFields(v):
@@ -165,11 +166,18 @@ func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Va
 	if isHstore {
 		return IfValue(sqlfunc.HasPairs(v), b.Call("hstore_to_"+t.Name(), at, v), b.Call("to_"+t.Name(), at, text))
 	}
-	d := b.composite(v.Type)
+	return b.insideComposite(v.Type, at, func() sqlfunc.Value {
+		return IfValue(sqlfunc.HasFields(v), b.rowJSON(b.fields(v, at), t, false, at), b.Call("to_"+t.Name(), at, text))
+	})
+}
+
+// insideComposite calls bind, which descends into the fields of a composite type, unless that would never end.
+func (b *Binder) insideComposite(t sqlfunc.Type, at int, bind func() sqlfunc.Value) sqlfunc.Value {
+	d := b.composite(t)
 	if slices.Contains(b.checking, d) {
-		return b.Errorf(pgerror.StatementTooComplex, at, "", "the type %s contains itself", v.Type)
+		return b.Errorf(pgerror.StatementTooComplex, at, "", "the type %s contains itself", t)
 	}
 	b.checking = append(b.checking, d)
 	defer func() { b.checking = b.checking[:len(b.checking)-1] }()
-	return IfValue(sqlfunc.HasFields(v), b.rowJSON(b.fields(v, at), t, false, at), b.Call("to_"+t.Name(), at, text))
+	return bind()
 }

@@ -23,11 +23,13 @@ const (
 	NumericScale = "numeric-scale"
 	// Overloads lets a declared function, or || of hstore, take a call that fits it better than a built-in one.
 	Overloads = "overloads"
+	// ParsedCasts makes a cast from text to hstore or a composite type check the text, and spell it as PostgreSQL does.
+	ParsedCasts = "parsed-casts"
 )
 
 // CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
 var CorrectionsByRelease = [][]string{
-	{CompositeFields, HstoreJSON, NumericScale, Overloads},
+	{CompositeFields, HstoreJSON, NumericScale, Overloads, ParsedCasts},
 	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},
 }
 

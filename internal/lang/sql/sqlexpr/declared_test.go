@@ -125,6 +125,7 @@ func TestCorrectionsOfDeclaredTypesAndFunctions(t *testing.T) {
 	for expression, want := range map[string]string{
 		"to_json(p)": "composite-fields", "p IS NULL": "composite-fields", "sign(n)": "overloads", "h || 'a=>1'": "overloads",
 		"p::text": "", "sign(1.5)": "", "h || '!'": "", "to_json(h)": "hstore-json",
+		"c::text::hstore": "parsed-casts", "'( 1,2)'::pair": "parsed-casts", "'(1,2)'::pair": "",
 	} {
 		file := readView(declarations, expression)
 		if len(file.Errors) > 0 {
@@ -137,5 +138,60 @@ func TestCorrectionsOfDeclaredTypesAndFunctions(t *testing.T) {
 		if got := strings.Join(lacks, " "); got != want {
 			t.Errorf("%s has the corrections %q, want %q", expression, got, want)
 		}
+	}
+}
+
+// Earlier releases accepted these queries, so they still bind, for the stores that have them.
+func TestExpressionsThatOnlyAnExistingStoreMayHave(t *testing.T) {
+	const (
+		types     = "CREATE TYPE pair AS (a int, b int); CREATE TYPE e AS ENUM ('x'); CREATE DOMAIN d AS int;"
+		toVarchar = "CREATE CAST (e AS varchar) WITH FUNCTION f(e);"
+		divide    = "CREATE OPERATOR / (leftarg = numeric, rightarg = int, function = f);"
+		toInt     = "CREATE CAST (varchar AS int) WITH FUNCTION f(varchar);"
+	)
+	for _, c := range []struct {
+		declarations, expression string
+		refused                  bool
+	}{
+		{toVarchar, "'x'::e::varchar(3)", true},
+		{toVarchar, "'{x}'::e[]::varchar[]", true},
+		{toVarchar, "'x'::e::text", false},
+		{toVarchar + "ALTER TYPE e RENAME TO g", "'x'::g::varchar", true},
+		{toVarchar + "CREATE FUNCTION g(e) RETURNS varchar RETURN $1", "g('x')", true},
+		{toVarchar + "DROP CAST (e AS varchar)", "'x'::e::varchar", false},
+		{toVarchar + "DROP FUNCTION f CASCADE", "'x'::e::varchar", false},
+		{toVarchar + "DROP TYPE e CASCADE; CREATE TYPE e AS ENUM ('x')", "'x'::e::varchar", false},
+		{"CREATE VIEW w AS SELECT 'x'::e::varchar AS s;" + toVarchar, "(SELECT s FROM w)", false},
+		{toInt, "n::varchar::int", true},
+		{toInt, "n::text::int + (h -> 'a')::int + '1'::int + (p).a", false},
+		{"CREATE CAST (e AS text) WITH INOUT", "'x'::e::text", false},
+		{"CREATE CAST (d AS text) WITH FUNCTION f(d)", "n::d::text", false},
+		{"CREATE CAST (e AS json) WITH FUNCTION f(e)", "jsonb_build_array('x'::e)", true},
+		{divide, "1.5 / n", true},
+		{divide, "1 / n + n / 1.5 + 1.5 / 2.5", false},
+		{divide + "DROP OPERATOR / (numeric, int)", "1.5 / n", false},
+		{"CREATE OPERATOR s./ (leftarg = numeric, rightarg = int, function = f)", "1.5 / n", false},
+		{"CREATE OPERATOR < (leftarg = e, rightarg = e, procedure = f)", "'x'::e < ANY ('{x}')", true},
+		{"CREATE OPERATOR = (leftarg = e, rightarg = text, function = f)", "'x'::e = 'x'", false},
+		{"", "'(1)'::pair", true},
+		{"", "'a'::hstore", true},
+	} {
+		file := readView(types+c.declarations, c.expression)
+		if len(file.Errors) > 0 {
+			t.Errorf("%v: %v", c, file.Errors)
+		} else if mistakes := file.Views[0].Bound.Tolerated; (len(mistakes) > 0) != c.refused {
+			t.Errorf("%v: the mistakes are %v", c, mistakes)
+		}
+	}
+}
+
+// This is not among the recorded answers, because PostgreSQL 15 reports it as an internal error.
+func TestCastOfAnInvalidHstore(t *testing.T) {
+	db, err := interpret.Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := db.Query("SELECT s::hstore FROM unnest(ARRAY['a']) s"); pgerror.CodeOf(err) != pgerror.SyntaxError {
+		t.Errorf("the error is %v", err)
 	}
 }

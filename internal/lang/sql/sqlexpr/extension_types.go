@@ -32,7 +32,7 @@ func (b *Binder) binary(op string, l, r sqlfunc.Value, at int) sqlfunc.Value {
 // With any other literal, || joins texts.
 func (b *Binder) besideHstore(v sqlfunc.Value, other sqlfunc.Type, at int) sqlfunc.Value {
 	if other.Extension() == sqltype.Hstore && (sqlfunc.IsHstoreLiteral(v) || v.Inferred != nil) && b.Corrects(Overloads) {
-		return b.Cast(v, other, sqlfunc.Implicit, at)
+		return b.convert(v, other, sqlfunc.Implicit, at)
 	}
 	return v
 }

@@ -68,10 +68,11 @@ func (b *Binder) typeCast(c *ast.TypeCast, s Scope) sqlfunc.Value {
 		return b.asDeclared(b.rowAs(c.Arg, t, s), c.TypeName, s)
 	}
 	v := b.bind(c.Arg, s)
-	if !ok {
+	if !ok || v.Bad() {
 		return sqlfunc.Value{}
 	}
-	return b.asDeclared(b.Cast(v, t, sqlfunc.Explicit, at), c.TypeName, s)
+	b.checkCast(operandCastType(v.Type, c.Arg), namedCastType(t, c.TypeName), at)
+	return b.asDeclared(b.builtinCast(v, t, sqlfunc.Explicit, at), c.TypeName, s)
 }
 
 func (b *Binder) array(a *ast.A_ArrayExpr, s Scope) sqlfunc.Value {

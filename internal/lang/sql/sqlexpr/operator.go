@@ -220,8 +220,27 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 	if !sqlfunc.Exists(op) {
 		return b.unknownFunction(op, at, x, array)
 	}
+	isIn := op == "=" && !all || op == "<>" && all
+	hasConstants := array.X.Op == scalar.Constant && !array.X.Value.IsNull() && len(array.X.Value.List()) > 0
+	if b.RestoresIn && isIn && hasConstants && (x.Type.Is(array.Type.Elem()) || x.Type.IsInt() && array.Type.Elem().IsInt()) {
+		return negateIf(all, b.inElements(x, array, at))
+	}
+	b.checkOperator(op, at, x, sqlfunc.Null(array.Type.Elem()))
 	b.noteOperator(op, x, array)
 	return b.at(at)(b.Locale.Quantified(op, all, x, array))
+}
+
+// inElements tests x against the elements of a constant array.
+func (b *Binder) inElements(x, array sqlfunc.Value, at int) sqlfunc.Value {
+	all := []sqlfunc.Value{b.Ordered(x, at)}
+	for _, element := range array.X.Value.List() {
+		all = append(all, sqlfunc.Constant(array.Type.Elem(), element))
+	}
+	all = b.Unify("IN", at, all...)
+	if anyBad(all...) {
+		return sqlfunc.Value{}
+	}
+	return b.inList(all[0], all[1:], at)
 }
 
 func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {

@@ -36,7 +36,7 @@ func (b *Binder) Member(object sqlfunc.Value, name string, t sqlfunc.Type, at in
 	if object.Bad() {
 		return object
 	}
-	parsed := b.Cast(sqlfunc.MemberText(object, name, t), t.Plain(), sqlfunc.Explicit, at)
+	parsed := b.builtinCast(sqlfunc.MemberText(object, name, t), t.Plain(), sqlfunc.Explicit, at)
 	return b.checked(b.Cast(parsed, t, sqlfunc.Assignment, at), at)
 }
 

@@ -273,7 +273,8 @@ func (b *Binder) asSignature(in *invocation, v sqlfunc.Value, n *ast.TypeName, s
 	switch {
 	case sqlfunc.IsAssignable(v.Type, t):
 	case in.isPLpgSQL(): // which converts any value through its text
-		v = b.Cast(b.Locale.OutputText(v), t.Plain(), sqlfunc.Explicit, at)
+		b.checkCast(CastType{Type: v.Type}, CastType{Type: t}, at)
+		v = b.builtinCast(b.Locale.OutputText(v), t.Plain(), sqlfunc.Explicit, at)
 	default:
 		return b.Errorf(pgerror.InvalidFunctionDefinition, at, "add a cast", "%s is declared, but the value is %s", t, v.Type)
 	}

@@ -101,6 +101,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	r.Errors = append(r.Errors, r.binder.Errors()...)
 	r.Declarations = sqlquery.Declarations{File: parsed, Locale: r.Locale, Types: r.types, Relations: r.catalog, Results: r.plainViews}
 	r.Declarations.Routines = r.routines
+	r.Declarations.Overrides = r.overrides
 	r.countCalled()
 	return r.File
 }
@@ -121,12 +122,15 @@ type reader struct {
 	incomplete bool // a statement did not parse
 	isDump     bool // the file is a dump or a migration: see isForDatabase
 
-	routines sqlexpr.Routines
-	callers  map[relname.Name][]caller // as the first pass sees them
+	routines  sqlexpr.Routines
+	overrides sqlexpr.Overrides
+	callers   map[relname.Name][]caller // as the first pass sees them
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
-	return &sqlexpr.Binder{File: r.File.File, Functions: r.functions, Locale: r.Locale, Types: r.types, Routines: r.routines}
+	return &sqlexpr.Binder{
+		File: r.File.File, Functions: r.functions, Locale: r.Locale, Types: r.types, Routines: r.routines, Overrides: r.overrides,
+	}
 }
 
 func (r *reader) warnf(format string, args ...any) {

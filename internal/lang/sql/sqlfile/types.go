@@ -42,7 +42,15 @@ func (r *reader) typeStatement(n *ast.Node) (done bool) {
 	case *ast.Node_AlterDomainStmt:
 		r.alterDomain(s.AlterDomainStmt)
 		return false
+	case *ast.Node_CreateCastStmt:
+		r.createCast(s.CreateCastStmt)
+		return false
+	case *ast.Node_DefineStmt:
+		r.createOperator(s.DefineStmt)
+		return false
 	case *ast.Node_DropStmt:
+		r.dropOperators(s.DropStmt)
+		r.dropCasts(s.DropStmt)
 		r.dropTypes(s.DropStmt)
 		return false
 	default:
@@ -113,6 +121,7 @@ func (r *reader) redefine(old, changed sqltype.Type) {
 			d.Fields[i].Type = f.Type.Redefined(old, changed)
 		}
 	}
+	r.redefineInOverrides(old, changed)
 	for _, rel := range r.catalog {
 		for i := range rel.Columns {
 			rel.Columns[i].Type = rel.Columns[i].Type.Redefined(old, changed)

@@ -55,12 +55,15 @@ func (r *reader) isInScript(n *ast.Node) bool {
 		return name == searchPath || localeSetters[name] != nil
 	case *ast.Node_InsertStmt:
 		return !r.isData(s.InsertStmt)
+	case *ast.Node_DefineStmt:
+		return s.DefineStmt.Kind == ast.ObjectType_OBJECT_OPERATOR
 	case *ast.Node_CreateFunctionStmt: // the others are ignored, and may hold passwords
 		return slices.Contains(r.called, s.CreateFunctionStmt)
 	case *ast.Node_CreateStmt, *ast.Node_CreateTableAsStmt, *ast.Node_ViewStmt, *ast.Node_IndexStmt,
 		*ast.Node_CreateSchemaStmt, *ast.Node_CreateEnumStmt, *ast.Node_CreateDomainStmt, *ast.Node_AlterEnumStmt,
 		*ast.Node_AlterDomainStmt, *ast.Node_AlterTableStmt, *ast.Node_AlterObjectSchemaStmt, *ast.Node_RenameStmt,
-		*ast.Node_CompositeTypeStmt, *ast.Node_CreateRangeStmt, *ast.Node_DropStmt, *ast.Node_AlterFunctionStmt:
+		*ast.Node_CompositeTypeStmt, *ast.Node_CreateRangeStmt, *ast.Node_DropStmt, *ast.Node_AlterFunctionStmt,
+		*ast.Node_CreateCastStmt:
 		return true
 	}
 	return false

@@ -17,6 +17,7 @@ type Declarations struct {
 	Locale    sqlfunc.Locale
 	Types     sqlexpr.Types
 	Routines  sqlexpr.Routines
+	Overrides sqlexpr.Overrides
 	Relations []*Relation
 	// Results has the columns of each plain view, by its name.
 	Results map[string][]Column

@@ -134,6 +134,7 @@ func BindForKeys(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query
 func bind(b *binder, r *Relation) *Query {
 	b.ids, b.views, b.at = new(algebra.Columns), map[*Relation]relation{}, r.At
 	b.reads = map[*Relation][]string{}
+	b.Tolerate = b.tolerate
 	result := b.stored(r, b.named(r))
 	if b.failed() {
 		return nil

@@ -1,0 +1,137 @@
+package sqlexpr
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// An expression for which PostgreSQL would call the function of a CREATE CAST or a CREATE OPERATOR is refused. Calling it
+// here would often be a guess: those statements tell text from varchar, and a value does not know which of the two it is.
+
+// Overrides are declarations that take the place of something built in.
+type Overrides struct {
+	Casts     []DeclaredCast
+	Operators []DeclaredOperator
+}
+
+// DeclaredOperator is a CREATE OPERATOR.
+type DeclaredOperator struct {
+	Name     relname.Name
+	Operands []sqlfunc.Type
+	Function string // as the statement names it
+	At       int    // the offset of the statement
+}
+
+// DeclaredCast is a CREATE CAST ... WITH FUNCTION.
+type DeclaredCast struct {
+	From, To CastType
+	Function string // as the statement names it
+	At       int    // the offset of the statement
+}
+
+// CastType is the source or the target of a cast.
+type CastType struct {
+	Type sqlfunc.Type
+	// written is text or varchar if the syntax shows which one is meant, and otherwise empty.
+	written string
+}
+
+// NewCastType resolves a type of CREATE CAST. ok is false for a domain, whose casts PostgreSQL ignores.
+func (b *Binder) NewCastType(n *ast.TypeName) (_ CastType, ok bool) {
+	full, declared := b.FindType(n.Names)
+	isDomain := declared != nil && declared.Type.Name() != full.String()
+	return namedCastType(b.signatureType(&Routine{SearchPath: b.SearchPath}, n), n), !isDomain
+}
+
+// namedCastType returns a type that has been written as n, which may be nil.
+func namedCastType(t sqlfunc.Type, n *ast.TypeName) CastType {
+	if name := unqualified(n.GetNames()); name == "text" || name == "varchar" {
+		return CastType{Type: t, written: name}
+	}
+	return CastType{Type: t}
+}
+
+// operandCastType returns the type of the operand n of a cast.
+func operandCastType(t sqlfunc.Type, n *ast.Node) CastType {
+	if t == sqlfunc.Text && n.GetAExpr().GetKind() == ast.A_Expr_Kind_AEXPR_OP { // no operator returns a varchar
+		return CastType{Type: t, written: "text"}
+	}
+	return namedCastType(t, n.GetTypeCast().GetTypeName())
+}
+
+func (t CastType) name() string { return cmp.Or(t.written, t.Type.Name()) }
+
+func (t CastType) elem() CastType { return CastType{Type: t.Type.Elem(), written: t.written} }
+
+// String returns the type for a message.
+func (t CastType) String() string {
+	if t.Type.Array {
+		return t.elem().String() + "[]"
+	}
+	return cmp.Or(t.written, t.Type.String())
+}
+
+// mayBe reports whether t can be a type of a DeclaredCast. It goes by names, because an enum can adopt labels.
+func (t CastType) mayBe(declared CastType) bool {
+	mayBeVarchar := t.written == "" && t.Type.Elem() == sqlfunc.Text
+	return t.Type.Array == declared.Type.Array && (t.name() == declared.name() || mayBeVarchar && declared.written != "")
+}
+
+// Converts reports whether the cast may be the one between two types.
+func (c DeclaredCast) Converts(from, to CastType) bool { return from.mayBe(c.From) && to.mayBe(c.To) }
+
+// checkCast reports a conversion that a DeclaredCast may apply to.
+func (b *Binder) checkCast(from, to CastType, at int) {
+	for _, c := range b.Overrides.Casts {
+		ofElements := from.Type.Array && to.Type.Array && c.Converts(from.elem(), to.elem())
+		if b.predates(at, c.At) || !c.Converts(from, to) && !ofElements {
+			continue
+		}
+		b.tolerate(pgerror.FeatureNotSupported, at,
+			"call "+c.Function+" instead, or remove that statement from the pipeline if the built-in conversion is meant",
+			"this conversion uses the function of CREATE CAST (%s AS %s), which is not supported", c.From, c.To)
+		return
+	}
+}
+
+// checkCastToJSON is checkCast for to_json and the like, which use the cast to json of an enum or a range.
+func (b *Binder) checkCastToJSON(v sqlfunc.Value, at int) {
+	t := v.Type.Elem()
+	if _, builtIn := sqltype.BuiltIn(t.Name()); !v.Bad() && !builtIn && !b.hasParts(t) {
+		b.checkCast(CastType{Type: t}, CastType{Type: sqlfunc.JSON}, at)
+	}
+}
+
+// predates reports whether an expression is in a view that was created before a statement, and so is not affected by it.
+func (b *Binder) predates(at, statement int) bool {
+	return (!b.AdHoc || b.View != "") && b.current() == nil && at < statement
+}
+
+// checkOperator reports the use of a built-in operator where a declared one fits better.
+func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
+	for _, o := range b.Overrides.Operators {
+		isVisible := slices.Contains(b.SearchPath, o.Name.Schema) || b.SearchPath == nil && o.Name.Schema == relname.Public
+		if o.Name.Name != name || !isVisible || b.predates(at, o.At) || !o.takes(sqlfunc.Types(args)) {
+			continue
+		}
+		b.tolerate(pgerror.FeatureNotSupported, at,
+			"call "+o.Function+" instead, or remove that statement from the pipeline if the built-in operator is meant",
+			"this %s is declared with CREATE OPERATOR, which is not supported", name)
+		return
+	}
+}
+
+func (o DeclaredOperator) takes(args []sqlfunc.Type) bool {
+	// Applications declare comparisons with text for their drivers' parameters. For a literal, those change nothing.
+	if sqlfunc.IsComparison(o.Name.Name) {
+		return slices.EqualFunc(o.Operands, args, sqlfunc.Type.Is)
+	}
+	return sqlfunc.PrefersDeclared(o.Name.Name, o.Operands, args)
+}
