@@ -111,6 +111,9 @@ type relation struct {
 	Inherited   bool                  `json:"inherited,omitempty"`    // it has children that are not partitions
 	// PartitionedBy is empty unless the table is partitioned by one column, in the usual order of its type.
 	PartitionedBy string `json:"partitioned_by,omitempty"`
+	// Generations has the generated columns, and Miscomputed says how those of the pipeline differ from them.
+	Generations map[string]generation `json:"generations,omitempty"`
+	Miscomputed map[string]string     `json:"-"`
 
 	// These are empty without follow_schema. Unusable says why columns are not in Columns and Types: see setAside.
 	Unusable  map[string]string   `json:"-"`
@@ -242,6 +245,9 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 		}
 		r.Guards = r.guardsOf(tables[i].Key)
 		r.setAside(tables[i])
+		if err := r.compareGenerated(ctx, c, tables[i]); err != nil {
+			return nil, err
+		}
 		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
 			r.Publisher = cat.Publication.Owner
 			r.Listed = m.Entry != 0

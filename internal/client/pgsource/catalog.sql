@@ -76,6 +76,12 @@ SELECT json_build_object(
                 WHERE typrelid <> 0) AS composites
             FROM types JOIN pg_enum e ON e.enumtypid = types.oid) inside ON true
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
+        'generations', (
+          SELECT json_object_agg(a.attname, json_build_object(
+            'oid', d.oid::int8, 'type', format_type(a.atttypid, a.atttypmod),
+            'names', (SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid)))
+          FROM pg_attribute a JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
+          WHERE a.attrelid = c.oid AND a.attgenerated <> ''),
         'types', (
           SELECT json_object_agg(a.attname, (
             WITH RECURSIVE chain (oid, modifier, depth, arrays) AS (

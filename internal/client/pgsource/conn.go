@@ -43,7 +43,8 @@ type conn struct {
 	version     int // the server's major version
 	application string
 	user        string
-	prepared    map[string]string // see repeated
+	prepared    map[string]string     // see repeated
+	expressions map[generation]string // see expressionOf
 }
 
 type purpose bool

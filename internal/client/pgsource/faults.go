@@ -70,6 +70,7 @@ func (c *tableCheck) check(p *publication, needsCopy bool) {
 			"row-level security would hide rows of %s from the copy, but not from its changes", name)
 	}
 	c.checkColumns()
+	c.checkGenerated()
 	for _, w := range typeLosses(c.table, r) {
 		c.refuse(w.remedy, "%s", w.text)
 		c.loses("a declared type did not match the database's for a while")

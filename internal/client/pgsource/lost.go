@@ -69,10 +69,14 @@ func (t *tracked) noteColumn(table receiver.Table, column string, g gap) {
 		t.note(g)
 		return
 	}
+	t.lose(column, g.cause)
+}
+
+func (t *tracked) lose(column, cause string) {
 	if t.Lost == nil {
 		t.Lost = map[string]string{}
 	}
-	t.Lost[column] = g.cause
+	t.Lost[column] = cause
 }
 
 // noteLosses notes the columns that have been lost since the last check, and reports whether there are any. It notes a
@@ -96,6 +100,14 @@ func (t *tracked) noteLosses(ctx context.Context, c *conn, table receiver.Table,
 			if columnGap(name, t.Seen, now).or(g).cause != "" {
 				t.noteColumn(table, name, doubtful("its values may have been changed by ALTER TABLE or ALTER TYPE"))
 			}
+		}
+	}
+	for _, g := range table.Generated {
+		switch cause := now.Unusable[g.Name]; {
+		case cause != "":
+			t.lose(g.Name, cause)
+		case t.Lost[g.Name] != "": // only a copy takes a loss back
+			t.note(doubtful("its column %s could not be read for a while", g.Name))
 		}
 	}
 	maps.DeleteFunc(now.Columns, func(name string, _ column) bool { return t.Lost[name] != "" })

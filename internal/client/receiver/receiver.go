@@ -77,6 +77,8 @@ type Table struct {
 	Unread bool
 	// Types has the declared types, by column.
 	Types map[string]Declared
+	// Generated has the columns that queries compute. They are not among Columns. Only SQL sets it.
+	Generated []Generated
 	// OrderedBy describes the queries that read it and whose rows depend on the order of texts, such as "view best".
 	OrderedBy []string
 	// Collations says how the pipeline orders its texts. Only SQL sets it.
@@ -94,6 +96,14 @@ type Table struct {
 	NewRangeFilter func(*Range) (RangeFilter, error)
 	// Range, if it is set, limits a Fork to some rows.
 	Range *Range
+}
+
+// Generated is a generated column of a table.
+type Generated struct {
+	Name   string
+	Unread bool // no materialized view or sink reads it
+	// Matches reports whether the pipeline computes what an expression does for a column of a type. Both are SQL.
+	Matches func(expression, typeName string) bool
 }
 
 // RemedyLost returns the remedy for a column of Table.LossRecord.

@@ -4,7 +4,7 @@ import "slices"
 
 // ReadColumns returns the names of the columns that some trees read, by table. It has an entry for each of their tables,
 // even if only the number of its rows matters. A Project with a Name computes the generated columns of that table, and
-// reads only what those need that are read themselves.
+// reads only what those need that are read themselves. The result has the names of those too.
 func ReadColumns(roots ...*Node) map[string][]string {
 	read := map[string][]string{}
 	for _, root := range roots {
@@ -28,7 +28,7 @@ func ReadColumns(roots ...*Node) map[string][]string {
 		})
 		useThrough(references, used)
 		useInputs(generated, used)
-		for _, t := range tables {
+		for _, t := range slices.Concat(tables, generated) {
 			names := read[t.Name]
 			for _, c := range t.Into {
 				if used[c.ID] && !slices.Contains(names, c.Name) {

@@ -28,6 +28,10 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 		table := &source.Table
 		columns, isRead := read[table.Source]
 		table.Unread = !isRead
+		table.Generated = slices.Clone(s.table(table.Source).Computed)
+		for i, g := range table.Generated {
+			table.Generated[i].Unread = !slices.Contains(columns, g.Name)
+		}
 		for _, c := range s.table(table.Source).Columns {
 			source.Layout += fmt.Sprintf("; %s %s", c.Name, s.layoutType(s.table(table.Source), c))
 			isKey := slices.Contains(table.Key, c.Name)

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -84,14 +85,15 @@ func (s *script) leaveOutUnused(settings *setting.Node) bool {
 
 // withOnly returns a copy of a table with some of its columns, and notes the others.
 func (s *script) withOnly(t *sqlfile.Table, names []string) *sqlfile.Table {
-	if len(names) == 0 { // its rows are only counted, but a row needs a column
+	isNamed := func(c sqlquery.Column) bool { return slices.Contains(names, c.Name) }
+	if !slices.ContainsFunc(t.Columns, isNamed) { // its rows are only counted, but a row needs a column
 		names = []string{t.Columns[0].Name}
 	}
 	narrow := *t
 	narrow.Relation = new(*t.Relation)
 	narrow.Columns = nil
 	for i, c := range t.Columns {
-		if slices.Contains(names, c.Name) {
+		if isNamed(c) {
 			narrow.Columns = append(narrow.Columns, c)
 		} else {
 			s.unstored[t.Name] = append(s.unstored[t.Name], plan.UnstoredColumn{Name: c.Name, Type: c.Type, Index: i})

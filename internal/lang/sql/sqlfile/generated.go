@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
@@ -30,12 +31,35 @@ func (r *reader) bindGenerated(t *Table) *Table {
 		if mistakes := b.Errors(); len(mistakes) > 0 {
 			t.Uncomputed = append(t.Uncomputed,
 				fmt.Sprintf("the generated column %s of %s cannot be computed: %s", c.Name, t.Name, mistakes[0].Msg))
+			continue
 		}
+		t.Computed = append(t.Computed, receiver.Generated{Name: c.Name, Matches: r.matcherOf(inputs, t.Columns[i])})
 	}
 	r.Warnings = append(r.Warnings, t.Uncomputed...)
 	source := *t
 	source.Relation = t.WithoutGenerated()
 	return &source
+}
+
+// matcherOf returns receiver.Generated.Matches for a column. It compares bound expressions, because PostgreSQL prints one
+// with further casts, parentheses and schemas.
+func (r *reader) matcherOf(inputs *sqlquery.Relation, c sqlquery.Column) func(expression, typeName string) bool {
+	unused := r.newBinder()
+	return func(expression, typeName string) bool {
+		file, errs := parse.Verbatim("", "SELECT ("+expression+")::"+typeName)
+		if len(errs) > 0 {
+			return false
+		}
+		b := new(*unused)
+		b.File = file
+		n := file.Statements[0].Stmt.GetSelectStmt().TargetList[0].GetResTarget().Val
+		// Another type matters if it rounds the value.
+		if t := b.NewField(c.Name, n.GetTypeCast().TypeName).Type; t == c.Type || t.IsString() || t.IsOpaque() {
+			n = n.GetTypeCast().Arg
+		}
+		other := sqlquery.BindGenerated(b, inputs, c, n)
+		return other != nil && other.Equal(c.Generated)
+	}
 }
 
 // renameInGenerated applies the renaming of a column to the generated ones.

@@ -9,10 +9,10 @@ import (
 
 func TestWhatAGeneratedColumnReads(t *testing.T) {
 	for _, c := range []struct{ connector, change, reads, warning string }{
-		{"postgres", "", "a", ""},
+		{"postgres", "", "a,g", ""},
 		{"kafka", "", "g", ""},
-		{"postgres", "ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME b TO a", "c", ""},
-		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS (b)", "b", ""},
+		{"postgres", "ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME b TO a", "c,g", ""},
+		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS (b)", "b,g", ""},
 		{"postgres", "ALTER TABLE t ALTER g DROP EXPRESSION", "g", ""},
 		{"postgres", "ALTER TABLE t DROP g, ADD g int", "g", ""},
 		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS ((SELECT a))", "g", "more than its row"},

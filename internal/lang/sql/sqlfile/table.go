@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -24,6 +25,8 @@ const EventTime = "event_time"
 type Table struct {
 	*sqlquery.Relation
 	Options []Option
+	// Computed has the generated columns that queries compute.
+	Computed []receiver.Generated
 	// Uncomputed has a warning for each generated column whose expression is not supported.
 	Uncomputed []string
 

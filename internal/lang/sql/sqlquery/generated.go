@@ -19,6 +19,9 @@ type Generation struct {
 	inputs map[string]algebra.ID // the IDs that the table's columns have in value
 }
 
+// Equal reports whether two expressions over the same columns compute the same value in the same way.
+func (g *Generation) Equal(o *Generation) bool { return same(g.value, o.value) }
+
 // IsGenerated reports whether queries compute the column.
 func (c Column) IsGenerated() bool { return c.Generated != nil }
 
@@ -26,6 +29,7 @@ func (c Column) IsGenerated() bool { return c.Generated != nil }
 // mistake.
 func BindGenerated(exprs *sqlexpr.Binder, table *Relation, c Column, n *ast.Node) *Generation {
 	b := &binder{Binder: exprs, ids: new(algebra.Columns), at: c.At}
+	b.RestoresIn = true // for Generation.Equal
 	k := &block{binder: b, stmt: new(ast.SelectStmt)}
 	rows := b.table(table, "")
 	s := k.scope(k.item(rows, table.Name, nil, c.At).names, "GENERATED ALWAYS AS")
@@ -59,7 +63,8 @@ func (b *binder) withGenerated(t *Relation, rows relation) relation {
 		return rows
 	}
 	table := rows.node
-	for i, c := range t.Columns {
+	inputs := len(rows.columns)
+	for _, c := range t.Columns {
 		if !c.IsGenerated() {
 			continue
 		}
@@ -68,9 +73,17 @@ func (b *binder) withGenerated(t *Relation, rows relation) relation {
 			renamed[c.Generated.inputs[input.Name]] = input.ID
 		}
 		v := b.Locale.Declared(mapped(c.Generated.value, renamed.Expr), c.Collation)
-		rows.columns = slices.Insert(rows.columns, i, column{Value: v, name: c.Name})
+		rows.columns = append(rows.columns, column{Value: v, name: c.Name})
 	}
-	rows = b.computed(rows)
+	rows = b.computed(rows) // while they are last, so that even a copy of an input gets a column with its own name
+	generated := rows.columns[inputs:]
+	rows.columns = slices.Clip(rows.columns[:inputs])
+	for i, c := range t.Columns {
+		if c.IsGenerated() {
+			rows.columns = slices.Insert(rows.columns, i, generated[0])
+			generated = generated[1:]
+		}
+	}
 	rows.node.Name = t.Name // see algebra.ReadColumns
 	return rows
 }
