@@ -122,6 +122,7 @@ type Seeker struct {
 	run      *Run
 	from, to int           // the blocks of the part
 	recent   []loadedBlock // the latest first
+	last     int           // the position of the latest search in that block
 }
 
 type loadedBlock struct {
@@ -140,9 +141,27 @@ func (r *Run) Seeker(part int) *Seeker {
 
 // Seek returns the first write whose key is not less than key, or nil. The write is valid until the next call.
 func (s *Seeker) Seek(key []byte) *state.Write {
+	if w := s.step(key); w != nil {
+		return w
+	}
 	for at := s.run.firstEndingFrom(s.from, s.to, key); at < s.to; at++ {
 		if writes, i := s.search(at, key); i < len(writes) || len(writes) == 0 {
 			return writeAt(writes, i)
+		}
+	}
+	return nil
+}
+
+// step returns the result of Seek if that is the latest one or the write after it, as it is during a scan.
+func (s *Seeker) step(key []byte) *state.Write {
+	if s.last == 0 {
+		return nil
+	}
+	writes := s.recent[0].writes
+	for i := s.last; i < min(s.last+2, len(writes)); i++ {
+		if bytes.Compare(key, writes[i].Key) <= 0 && bytes.Compare(writes[i-1].Key, key) < 0 {
+			s.last = i
+			return &writes[i]
 		}
 	}
 	return nil
@@ -172,6 +191,7 @@ func (s *Seeker) search(block int, key []byte) (writes []state.Write, _ int) {
 	if i < 0 {
 		if len(s.recent) < recentBlocks {
 			s.recent = append(s.recent, loadedBlock{})
+			s.recent[len(s.recent)-1].writes = make([]state.Write, 0, cap(s.recent[0].writes)) // blocks are of similar size
 		}
 		i = len(s.recent) - 1
 		entries, _ := s.run.read(s.run.blocks[block]) // the space has the error
@@ -185,5 +205,6 @@ func (s *Seeker) search(block int, key []byte) (writes []state.Write, _ int) {
 	}
 	copy(s.recent[1:], s.recent[:i])
 	s.recent[0] = loadedBlock{block, writes}
-	return writes, sort.Search(len(writes), func(i int) bool { return bytes.Compare(writes[i].Key, key) >= 0 })
+	s.last = sort.Search(len(writes), func(i int) bool { return bytes.Compare(writes[i].Key, key) >= 0 })
+	return writes, s.last
 }
