@@ -21,6 +21,8 @@ type Choices struct {
 	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
 	// changed keeps its stored plan, because its states belong to that plan.
 	QueryPlans []QueryPlan
+	// Joins says where the store has the rows of the joins of those queries.
+	Joins JoinLayout
 	// Copies names the optional copies that operators keep of their input. See Copy.
 	Copies []string
 }
@@ -33,7 +35,7 @@ func (c Choices) Equal(o Choices) bool {
 // sameResults reports whether plans compiled with c and with o have the same text and definition.
 func (c Choices) sameResults(o Choices) bool {
 	return slices.Equal(c.NonRetracting, o.NonRetracting) && slices.Equal(c.Outdated, o.Outdated) &&
-		slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal)
+		slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal) && c.Joins.equal(o.Joins)
 }
 
 // Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
@@ -49,6 +51,10 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	if !replans {
 		c.QueryPlans = p.Choices.QueryPlans
 	}
+	if !replans && p.hasLayout(c.Joins) {
+		c.Joins = p.Choices.Joins
+	}
+	replans = replans || !c.Joins.equal(p.Choices.Joins)
 	sameResults := c.sameResults(p.Choices)
 	if sameResults && p.keepsCopies(c.Copies) {
 		return p.withInitialSemantics(c.InitialSemantics), nil
@@ -115,6 +121,10 @@ func (p *Plan) withStagesOf(other *Plan) *Plan {
 	for i, s := range p.Sources {
 		q.Sources[i] = new(*s)
 		q.Sources[i].NewTask = other.Sources[i].NewTask
+		if s.Received != nil && other.Sources[i].Received != nil {
+			q.Sources[i].Received = new(*s.Received)
+			q.Sources[i].Received.Readers = other.Sources[i].Received.Readers
+		}
 	}
 	return q
 }

@@ -29,6 +29,8 @@ type Definition struct {
 	Flows []Flow `json:"flows,omitempty"`
 	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.
 	Queries []QueryPlan `json:"queries,omitempty"`
+	// JoinIndexes are the indexes that the joins of those queries share, sorted by name. See Choices.Joins.
+	JoinIndexes []JoinIndex `json:"join_indexes,omitempty"`
 	// Parts has the Relation.Parts of each view, by its name. It is not stored.
 	Parts map[string][]string `json:"-"`
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.

@@ -87,6 +87,9 @@ type Process struct {
 	Index *State
 	// IndexOnly says that the operator stores no values in State, so the executor need not read any.
 	IndexOnly bool
+	// Shared names the Index of an earlier exchange with the same keys, which the operator reads through
+	// KeyContext.Shared. It may be empty.
+	Shared string
 	// Output holds the results that users can query, which the operator writes through KeyContext.Output. It may be
 	// nil.
 	Output *State

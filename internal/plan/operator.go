@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/state"
@@ -55,6 +57,8 @@ type KeyContext struct {
 
 	// Index holds the key's ordered rows. An error in it fails the batch, and takes precedence over that of Key.
 	Index *index.Index
+	// Shared holds the key's rows in Process.Shared, if that is set.
+	Shared IndexVersions
 	// Output gives access to Process.Output.
 	Output Output
 	// Node reads a node, as earlier batches have left it. A node is a row that the operator stores in Process.State
@@ -82,6 +86,26 @@ type KeyContext struct {
 	Reject func(r Rejected)
 	// Warn reports a warning when the batch commits.
 	Warn func(w Warning)
+}
+
+// IndexVersions shows the index of another exchange before and after a batch. It must not be written. The zero value
+// stands for no index.
+type IndexVersions struct{ Before, After *index.Index }
+
+// Select selects a key in both versions.
+func (v IndexVersions) Select(shard int, key []byte) {
+	if v.After != nil {
+		v.Before.Select(shard, key)
+		v.After.Select(shard, key)
+	}
+}
+
+// Err returns the first error of either version.
+func (v IndexVersions) Err() error {
+	if v.After == nil {
+		return nil
+	}
+	return cmp.Or(v.Before.Err(), v.After.Err())
 }
 
 // RetractRow retracts the row that Output had for a key before the batch, if there was one and Retract is set.

@@ -33,8 +33,8 @@ type Waiting interface {
 
 // Enumerating is an Operator whose current results can be computed from its state, for readers and migrations.
 type Enumerating interface {
-	// Results emits the current results of a key, as Key has emitted them. It changes nothing, and uses only Index and
-	// Emit of c. value is nil if Process.IndexOnly is set.
+	// Results emits the current results of a key, as Key has emitted them. It changes nothing, and uses only Index,
+	// Shared and Emit of c. value is nil if Process.IndexOnly is set.
 	Results(c *KeyContext, key, value []byte) error
 }
 

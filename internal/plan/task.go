@@ -84,6 +84,9 @@ type TaskContext struct {
 	// Index is like State for the ordered rows of one key, which must not be written. They stay selected until the next
 	// call.
 	Index func(name string, key []byte) *index.Index
+	// WasEmpty, if it is not nil, reports whether the index of a later exchange is known to have had no row before the
+	// batch. The answer is the same for all tasks of a stage. It serves to skip work, and must reach no result.
+	WasEmpty func(name string) bool
 	// OnBad is the policy of the source or stage. Call Policy for that of a step.
 	OnBad OnBad
 	// StepPolicies is Plan.StepPolicies.

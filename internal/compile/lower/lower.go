@@ -2,6 +2,7 @@
 //
 // It computes equal subtrees once. Within a query, they share an operator that has the columns which any of them needs.
 // Between queries, they share it only if they need the same columns, so adding a query changes no operator of another.
+// The exception is an index from which joins read a table: see Lowerer.ShareInputs.
 //
 // The state of an operator is named after a digest of all that decides its rows. The name is therefore the same in
 // whichever query and order the operator is found, and a change upstream gives a new, empty state instead of
@@ -45,6 +46,8 @@ type Lowerer struct {
 	shared map[digest]path // the results of each operator, by its physical digest
 	query  string          // the name of the current one
 	step   string          // labels its steps
+
+	tableSides []*tableSide // see ShareInputs
 }
 
 // New returns a Lowerer for queries over the given tables.

@@ -210,6 +210,7 @@ func (o *building) join() rel.Operator {
 			in.Key, in.Fields = o.ids(p, n.Columns[side]), o.sent(p, side, carried)
 		})
 	}
+	o.noteTableSides(j, carried)
 	return j
 }
 

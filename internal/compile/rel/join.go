@@ -33,6 +33,8 @@ type Join struct {
 
 	// Keeps lists Fields that are stored even if nothing reads them, for the sake of DistinctRows.
 	Keeps []ColumnID `json:",omitempty"`
+	// Shared, if set, is a side that the join reads from an earlier JoinIndex instead of storing it. Keeps has its fields.
+	Shared *SharedSide `json:",omitempty"`
 }
 
 // Uses implements Node.
@@ -109,6 +111,9 @@ func (j *Join) text(p *printer) string {
 	}
 	if j.Window != nil {
 		text += " in window " + j.Window.Shape.String()
+	}
+	if s := j.Shared; s != nil {
+		text += fmt.Sprintf("; side %d in %s", s.Side, s.Index)
 	}
 	return text + p.duration("within", j.Within) + p.flag("unbounded", j.Unbounded) + p.duration("retention", j.Retention) +
 		p.flag("nulls distinct", j.NullsDistinct) + p.option("if", p.exprs(j.Condition))

@@ -171,7 +171,7 @@ func Forwards(op Operator) bool {
 		return true
 	case *StateLookup:
 		return !op.AsOf()
-	case *Aggregate, *Latest, *Join, *TopN, *Over, *Track, *Events, *View:
+	case *Aggregate, *Latest, *Join, *TopN, *Over, *Track, *Events, *View, *JoinIndex:
 	}
 	return false
 }

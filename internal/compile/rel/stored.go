@@ -16,7 +16,7 @@ const storedVersion = 1
 var kinds = []Node{
 	&Scan{}, &Table{}, &Filter{}, &Project{}, &Unnest{}, &TableLookup{}, &NewValues{}, &Late{}, &Peek{}, &Write{}, &Answer{},
 	&Aggregate{}, &LateRows{}, &Latest{}, &Join{}, &StateLookup{}, &TopN{}, &Over{}, &Sort{}, &Limit{}, &Repartition{},
-	&Dedup{}, &Events{}, &View{}, &SetTime{}, &GetTime{}, &Track{},
+	&Dedup{}, &Events{}, &View{}, &SetTime{}, &GetTime{}, &Track{}, &JoinIndex{},
 }
 
 // storedPlan is the JSON form of a Plan. It refers to a node by its position in Nodes, from 1.

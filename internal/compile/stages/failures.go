@@ -50,7 +50,7 @@ func (g *Graph) numberFailures() {
 // TolerateFailures makes all computed operators of a fill keep their failing rows. It returns those that did not.
 func (g *Graph) TolerateFailures(d *Fill) (changed []*Operator) {
 	for _, x := range d.Computed {
-		if x.Retracted && !x.KeepsFailures() {
+		if x.Retracted && !x.KeepsFailures() && !x.IsJoinIndex() {
 			x.Failures = new(Failures)
 			changed = append(changed, x)
 		}
@@ -77,7 +77,7 @@ func (x *Operator) isResult() bool {
 func (s *Stage) isRevocable() bool {
 	for step := range s.All() {
 		isOutput := step.To == nil && len(step.Next) == 0
-		if isOutput || step.To != nil && !step.To.Revocable {
+		if isOutput || step.To != nil && !step.To.Revocable && !step.To.IsJoinIndex() {
 			return false
 		}
 	}

@@ -22,8 +22,13 @@ func (g *Graph) FillOf(states []string) (d Fill, ok bool) {
 			d.Computed = append(d.Computed, x)
 		}
 	}
+	for _, x := range d.Computed { // a join must see its shared side only as far as the fill has come
+		if x.Shared != nil && !slices.Contains(d.Computed, x.Shared) {
+			d.Computed = append(d.Computed, x.Shared)
+		}
+	}
 	for _, x := range d.Computed {
-		if _, view := x.Node.(*rel.View); !view && !x.FillsSink() && !x.StoresResults() {
+		if _, view := x.Node.(*rel.View); !view && !x.IsJoinIndex() && !x.FillsSink() && !x.StoresResults() {
 			return d, false
 		}
 		if x.NeedsCopy != "" && !x.FillsSink() || slices.ContainsFunc(x.Entries, func(s *Step) bool { return !s.Rows.Updating() }) {

@@ -100,6 +100,8 @@ type Operator struct {
 
 	Late *Operator // of rel.Aggregate.Late
 	In   *Operator // of rel.StateLookup.In
+	// Shared is the index of rel.Join.Shared.
+	Shared *Operator
 	// Retracts is rel.Deriver.Retracts of an aggregate. FiltersDistinct is true if the values of count_distinct pass
 	// through an exchange of their own instead, which turns the first occurrence of a value in a group into a count of one.
 	Retracts, FiltersDistinct bool
@@ -109,6 +111,15 @@ type Operator struct {
 	// ExpiresRows is true for a table or a top-N that retracts, if its input rows have a TTL. A further exchange then comes
 	// first, and retracts them when they expire.
 	ExpiresRows bool
+}
+
+// IsJoinIndex reports whether the operator is a rel.JoinIndex. It is false for nil.
+func (x *Operator) IsJoinIndex() bool {
+	if x == nil {
+		return false
+	}
+	_, is := x.Node.(*rel.JoinIndex)
+	return is
 }
 
 // ChangeSlot returns the index of the exchange to which the operator's changes are sent.
@@ -281,6 +292,11 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 		}
 	case *rel.Latest:
 		x.Retracts, x.Relayed, x.ExpiresRows = x.Retracted, x.Retracted, x.Retracted && x.State.TTL != nil
+	case *rel.Join:
+		if op.Shared != nil {
+			at := slices.IndexFunc(f.Operators, func(o rel.Operator) bool { return o.Base().Name == op.Shared.Index })
+			x.Shared = c.operators[f.Operators[at]]
+		}
 	case *rel.TopN:
 		x.ExpiresRows = x.State.TTL != nil && !op.Spaced
 	case *rel.StateLookup:

@@ -102,7 +102,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 
 // compileFor is the pipeline's plan.Compiler. Choices that change the relational plan need the file to be read again.
 func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
-	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 {
+	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 && c.Joins.IsZero() {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted}

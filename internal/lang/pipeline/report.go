@@ -90,7 +90,7 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 	case *rel.Events:
 		upserts := op.Results[0].Name == decl.HiddenOp // batches do not affect its rows: see upsert.Operator
 		add(!upserts && (b.Builder.Retracted(op) || len(op.Key) > 0), PerBatchEvents)
-	case *rel.TopN, *rel.Repartition, *rel.LateRows, *rel.Track, *rel.View:
+	case *rel.TopN, *rel.Repartition, *rel.LateRows, *rel.Track, *rel.View, *rel.JoinIndex:
 	}
 	return causes
 }

@@ -43,6 +43,7 @@ func (s *script) Bind(b *pipeline.Binder) {
 	for _, q := range s.queries {
 		s.addQuery(l, q)
 	}
+	s.shared = l.ShareInputs(b.Kept.Joins)
 	slices.SortFunc(s.streams, func(a, b *stream) int { return strings.Compare(a.name, b.name) })
 	var ofTables, ofSinks []rel.Operator
 	for _, stream := range s.streams {

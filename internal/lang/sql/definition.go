@@ -16,11 +16,13 @@ func (s *script) Define(d *plan.Definition) {
 	d.Collation = s.content.Locale.Collation
 	d.SinkTables = map[string]string{}
 	d.Parts = s.parts
+	d.JoinIndexes = s.shared
 	s.defineStreams(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)
 		def := plan.StateDefinition{
-			Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name), Joins: s.statesOf(before[:len(before)-1]),
+			Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name+sharingText(before)),
+			Joins: s.statesOf(before[:len(before)-1]),
 		}
 		id := plan.Identity{Role: plan.RoleOperator}
 		if i := slices.IndexFunc(s.queries, func(q *query) bool { return op == q.view }); i >= 0 {
@@ -111,6 +113,9 @@ func (s *script) upstream(nodes ...rel.Node) (all []rel.Operator) {
 		seen[op] = true
 		if l, ok := op.(*rel.StateLookup); ok {
 			visit(l.In)
+		}
+		if j, ok := op.(*rel.Join); ok && j.Shared != nil {
+			visit(s.indexOf(j))
 		}
 		for _, in := range op.Base().Inputs {
 			visit(in.From)

@@ -38,13 +38,15 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	for _, q := range s.queries {
 		text.WriteString(q.label() + ": " + q.text() + "\n")
 	}
+	text.WriteString(s.sharedText())
 	indexes := s.addIndexes(pl)
 	pl.Outline = s.outline(pl)
 	for _, line := range indexes {
 		text.WriteString(line + "\n")
 	}
 	return pipeline.Description{
-		Text: text.String(), Lines: slices.Concat(lines, s.lines(), indexes, operators), LostColumnRemedy: lostColumnRemedy,
+		Text: text.String(), Lines: slices.Concat(lines, s.lines(), s.sharedLines(), indexes, operators),
+		LostColumnRemedy: lostColumnRemedy,
 	}
 }
 

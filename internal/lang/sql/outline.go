@@ -176,6 +176,8 @@ func (s *script) roleOf(op rel.Operator) string {
 			return "join of " + humanize.And(tables)
 		}
 		return "join"
+	case *rel.JoinIndex:
+		return "join index of " + s.binder.Builder.Of(op).Sources[0]
 	case *rel.Aggregate:
 		if len(op.Key) == 0 && op.Windows == nil {
 			return "aggregate"

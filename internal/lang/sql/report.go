@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/op/stored"
@@ -102,7 +103,7 @@ func (s *script) reportQueries() {
 		s.noteOrderOfText(q)
 		s.noteTextUses(q)
 		for _, op := range operators {
-			if q.sink {
+			if _, shared := op.(*rel.JoinIndex); q.sink && !shared { // refilling an index changes no result
 				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)
 			}
 			if s.binder.Builder.Of(op).Bounded {

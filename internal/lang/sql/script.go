@@ -56,6 +56,7 @@ type script struct {
 	streams   []*stream             // by name
 	operators []rel.Operator        // of the queries
 	ofQuery   map[rel.Operator]bool // the same, as a set
+	shared    []plan.JoinIndex      // the layouts of the first of those
 
 	states map[rel.Operator][]string // the names of those of each operator; Finish sets it
 }

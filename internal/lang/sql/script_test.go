@@ -95,6 +95,10 @@ func TestAddedViewsChangeNoOtherState(t *testing.T) {
 	was := compileSQL(t, revenueView)
 	wider := strings.NewReplacer("revenue", "a_wider", "country,", "country, max(name),").Replace(revenueView)
 	is := compileSQL(t, wider+revenueView+"CREATE MATERIALIZED VIEW a_reader AS SELECT total FROM revenue WHERE country > 'M';")
+	is, err := is.Compile(plan.Choices{Joins: plan.JoinLayout{Private: stateNames(was)}}) // as for the store of was
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, s := range was.Definition.States {
 		if !slices.ContainsFunc(is.Definition.States, func(o plan.StateDefinition) bool {
 			return o.Schema.Name == s.Schema.Name && slices.Equal(o.Schema.Values, s.Schema.Values) && slices.Equal(o.Joins, s.Joins)

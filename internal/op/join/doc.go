@@ -1,5 +1,6 @@
 // Package join matches the rows of two streams by key. [Interval] matches rows whose event times are close, and forgets
-// them as the watermark passes. [Unbounded] has no time bound and takes retractions.
+// them as the watermark passes. [Unbounded] has no time bound and takes retractions. It can read one side from a
+// [SharedIndex], together with other joins.
 //
 // # Stored layout
 //
@@ -11,6 +12,10 @@
 // endian. The value of a chunk is a sequence of bytes fields. With a condition, parts 2 and 3 have the fields of each
 // row that can be a result alone, with the number of its pairs as the weight. Only with a TTL or a horizon does a key have a value:
 // the varint time of its next expiry.
+//
+// A SharedIndex has only part 0. A row is the uvarint mask of the joins that take it, the uvarint number of leading bytes
+// that the table's key has in common with the join's, and the rest of the table's key. Its value is the fields, of which
+// those are null that no join in the mask reads.
 //
 // A value of an Interval is the key's rows by time. Each is a byte (bit 0: side, bit 1: matched), varint time and bytes
 // row. Semantics version 2 adds maps and segments, which are further rows of the operator's own state. The runtime

@@ -41,6 +41,8 @@ type Unbounded struct {
 	// Horizon bounds the state of a join with Times. RightUpstream replaces its Upstream for side 1.
 	Horizon       opstate.Horizon
 	RightUpstream opstate.Expiry
+	// Shared, if set, is a side that the join does not store. It excludes a TTL and Times.
+	Shared *SharedSide
 
 	numbered  bool // a copy downstream tells results apart by their identities, and needs their deletes
 	condition Condition
@@ -66,6 +68,9 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		if op.Times != nil {
 			o.Times = new(*op.Times) // it has a cache
 		}
+		if op.Shared != nil {
+			o.sides[op.Shared.Side].shared = op.Shared
+		}
 		o.numbered = followed()
 		if o.NewCondition != nil {
 			o.condition = o.NewCondition()
@@ -74,6 +79,9 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 	})
 	process := e.Process()
 	process.IndexOnly = op.keepsRows()
+	if op.Shared != nil {
+		process.Shared = op.Shared.State
+	}
 	process.Index.Schema, own.Clock = IndexSchema(rows, op.AppendOnly), op.Clock
 	return own
 }
@@ -106,6 +114,9 @@ func (o *Unbounded) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []by
 		default:
 			s.inserts = true
 		}
+	}
+	if o.Shared != nil {
+		return nil, false, o.applyShared()
 	}
 	expires := o.TTL > 0 && o.expiry <= c.Now
 	if expires {

@@ -29,6 +29,9 @@ type side struct {
 	chunk, chunkID  []byte // of the rows that are being appended
 	chunks, inChunk uint32 // how many chunks the batch has written, and how many rows this one has
 	row, page       []byte
+
+	shared *SharedSide // nil if the join stores the rows
+	values [][]byte    // see project
 }
 
 // copies are n equal rows, whose numbers begin with first.
@@ -56,6 +59,9 @@ const (
 func (s *side) open(c *plan.KeyContext, n int) {
 	s.rows, s.pairs = c.Index.Part(n), c.Index.Part(2+n)
 	s.retracts, s.inserts, s.shrunk, s.probed, s.loaded, s.chunks = false, false, false, false, false, 0
+	if s.shared != nil {
+		s.show(c.Shared.After)
+	}
 }
 
 // keep returns a copy of b that is never modified.
@@ -138,6 +144,10 @@ func firstNumber(chunkID []byte) uint64 { return xxhash.Sum64(chunkID[:chunkIDBy
 // scan yields the counted rows in the order of their bytes, then the appended ones in the order of their arrival.
 func (s *side) scan() iter.Seq[copies] {
 	return func(yield func(copies) bool) {
+		if s.shared != nil {
+			s.scanShared(yield)
+			return
+		}
 		for row, value := range s.rows.Scan(nil, nil) {
 			if !s.yieldRows(row, value, yield) {
 				return
@@ -182,12 +192,20 @@ func (s *side) load() (_ []copies, all bool) {
 }
 
 func (s *side) hasRows() bool {
-	if !s.probed {
-		s.probed, s.filled = true, false
-		for range s.rows.Scan(nil, nil) {
+	if s.probed {
+		return s.filled
+	}
+	s.probed, s.filled = true, false
+	if s.shared != nil {
+		for range s.scanShared {
 			s.filled = true
 			break
 		}
+		return s.filled
+	}
+	for range s.rows.Scan(nil, nil) {
+		s.filled = true
+		break
 	}
 	return s.filled
 }

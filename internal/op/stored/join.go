@@ -29,6 +29,9 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 	if x.Retractor == nil { // a copy may hold rows from other steps than the present ones
 		op.Distinct = [2]bool{j.DistinctRows(0), j.DistinctRows(1)}
 	}
+	if s := j.Shared; s != nil {
+		op.Shared = &join.SharedSide{State: plan.RoleIndex.Of(s.Index), Side: s.Side, Bit: s.Bit, Fields: s.Fields}
+	}
 	if j.MatchesTimes() {
 		op.Times, op.Horizon, op.RightUpstream = &interval, Horizon(x), upstreamExpiry(x, 1)
 	}

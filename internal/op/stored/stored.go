@@ -112,6 +112,9 @@ func ownStates(x *stages.Operator) (s States) {
 		default:
 			keepsRows(matchSettings(op)...)
 		}
+	case *rel.JoinIndex: // plan.JoinIndex describes its rows
+		s.Rows = state.Schema{Name: x.State.Name, Kind: "opaque", Key: key}
+		s.Index = opstate.IndexSchema(x.State.Name, key)
 	case *rel.TopN:
 		keepsRows(op.Selection())
 	case *rel.Over:
@@ -246,7 +249,11 @@ func carriedColumns(x *stages.Operator) []state.Column {
 	for _, i := range slices.Concat(s.Carried(0), s.Carried(1)) {
 		all = append(all, s.Fields[i].Field)
 	}
-	return types.StateColumns(all)
+	columns := types.StateColumns(all)
+	if j, ok := x.Node.(*rel.Join); ok && j.Shared != nil { // see join.AppendRowID
+		columns = append(columns, state.Column{Name: fmt.Sprint("row of shared side ", j.Shared.Side), Type: "bytes"})
+	}
+	return columns
 }
 
 // WithDeletes adds to emit what the followers of an operator need.

@@ -216,6 +216,9 @@ func newChange(at site, d *stages.Step) step {
 	switch to := d.Node.(type) {
 	case *rel.Join:
 		s.head = at.t.joinHead(d.To, byte(in.Side))
+		if to.Shared != nil && to.Shared.Side == in.Side {
+			return newSharedSideStep(s)
+		}
 	case *rel.TopN:
 		if !d.To.Retracted && (to.Ranking != rel.DenseRank || to.Closes != nil) {
 			return newTopStep(s, to)

@@ -153,6 +153,8 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		}
 	case *rel.Join:
 		c.join(e, x, op, rows)
+	case *rel.JoinIndex:
+		join.InstallSharedIndex(e, rows, join.SharedIndex{Retired: op.Retired, NullsDistinct: op.NullsDistinct})
 	case *rel.TopN:
 		topn.Install(e, rows, stored.TopN(x, op))
 		if op.Closes != nil {

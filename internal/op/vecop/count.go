@@ -11,6 +11,9 @@ func (t *task) countedEntry(at site, s *stages.Step) branch {
 	if l, ok := s.Node.(*rel.Latest); ok && l.Captured { // it takes its events from the decoder, and counts them there
 		return t.newEntry(at, s)
 	}
+	if x, ok := s.Node.(*rel.JoinIndex); ok { // it counts a row once for all its inputs
+		return branch{newIndexStep(at, s, x)}
+	}
 	return append(branch{&countStep{at, s.To.Slot}}, t.newEntry(at, s)...)
 }
 

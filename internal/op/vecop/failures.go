@@ -29,7 +29,9 @@ const (
 // noteFailurePolicy prepares the compiler for the tasks of a pipeline, or of its fill.
 func (c *compiler) noteFailurePolicy(g *stages.Graph) {
 	c.failsViews = g.FailsViews
-	c.blames = slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.MayFailViews() || x.KeepsFailures() })
+	c.blames = slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool {
+		return x.MayFailViews() || x.KeepsFailures() || x.IsJoinIndex()
+	})
 }
 
 // stopRemedy returns the remedy for a failing row on its way to the given operators. There are none if the row cannot
@@ -92,6 +94,13 @@ func (t *task) blame(from int, steps []*stages.Step) {
 	to := t.targetsOf(nil, steps)
 	if slices.Contains(to, nil) {
 		return
+	}
+	// An index only lacks a failing row. The join that has the same steps reports it.
+	if slices.ContainsFunc(to, (*stages.Operator).IsJoinIndex) {
+		to = slices.DeleteFunc(to, (*stages.Operator).IsJoinIndex)
+		if len(to) == 0 {
+			t.rejected = t.rejected[:from]
+		}
 	}
 	for i := from; i < len(t.rejected); i++ {
 		t.rejected[i].to = to

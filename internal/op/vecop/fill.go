@@ -119,7 +119,9 @@ func fillOf(g *stages.Graph, states []string) (stages.Fill, bool) {
 	d, ok := g.FillOf(states)
 	covered := 0
 	for _, x := range d.Computed {
-		covered += len(stored.Of(x).All())
+		if !x.IsJoinIndex() || slices.Contains(states, x.State.Name) {
+			covered += len(stored.Of(x).All())
+		}
 	}
 	return d, ok && covered == len(states)
 }

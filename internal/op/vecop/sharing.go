@@ -53,7 +53,7 @@ func ignoresTask(s *stages.Step, all []*plan.Exchange) bool {
 		return n.Windows == nil && s.To.Retracts && takesAnyOrder(s, all)
 	case *rel.Join:
 		return n.Unbounded && takesAnyOrder(s, all)
-	case *rel.TopN, *rel.View:
+	case *rel.TopN, *rel.View, *rel.JoinIndex:
 		return takesAnyOrder(s, all)
 	default:
 		return false

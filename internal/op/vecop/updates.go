@@ -94,7 +94,7 @@ func cancelsEqualRows(s *stages.Step) bool {
 		return false
 	}
 	switch n := s.Node.(type) {
-	case *rel.Filter, *rel.Project, *rel.Unnest, *rel.Join, *rel.TopN, *rel.Over, *rel.Track, *rel.View:
+	case *rel.Filter, *rel.Project, *rel.Unnest, *rel.Join, *rel.JoinIndex, *rel.TopN, *rel.Over, *rel.Track, *rel.View:
 		return true
 	case *rel.Aggregate:
 		return n.Windows == nil

@@ -25,6 +25,9 @@ func linkExchanges(g *stages.Graph, all []*plan.Exchange, lasts []int) {
 		if slices.Contains(g.Operators, x.In) { // that of a query is in the pipeline
 			inputs.Exchanges = append(inputs.Exchanges, lasts[x.In.Index])
 		}
+		if x.Shared != nil {
+			inputs.Exchanges = append(inputs.Exchanges, lasts[x.Shared.Index])
+		}
 		plan.Chain(all, first, lasts[i], inputs)
 		for relay := x.ChangeSlot(); relay < x.Slot; relay++ { // see updating.Relay
 			all[relay+1].Upstream.SameKey = []int{relay}

@@ -149,6 +149,7 @@ func (r *resolver) covers(list []string, name string) bool {
 
 // remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
 // existing downstream states are rebuilt. An index is rebuilt with its view, and any migration fills a new one.
+// An index that joins share is rebuilt with any of them.
 func (r *resolver) remade(name string) bool {
 	if r.out.Empties(r.roles.Owner(name)) {
 		return false
@@ -158,6 +159,11 @@ func (r *resolver) remade(name string) bool {
 	}
 	if r.roles.Is(name, plan.RoleFailures) { // it can be new while its owner is not
 		return r.remade(r.roles.Owner(name))
+	}
+	for _, x := range r.is.JoinIndexes {
+		if x.State == r.roles.Owner(name) {
+			return slices.ContainsFunc(x.Joins(), r.remade)
+		}
 	}
 	fresh, follows := r.was.State(name) == nil, false
 	if s := r.is.State(name); s != nil && s.IndexOf != "" {

@@ -1,8 +1,11 @@
 package compute
 
 import (
+	"sync"
+
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -10,14 +13,35 @@ import (
 // indexes are the indexes that one shardWorker has opened. They share a snapshot of the store.
 type indexes struct {
 	snapshot *pebblestate.Snapshot
-	byName   map[string]*index.Index
+	byName   map[indexVersion]*index.Index
 	cursors  []*pebblestate.Cursor
+}
+
+// indexVersion names an index with the writes of the current batch, or without them.
+type indexVersion struct {
+	name        string
+	beforeBatch bool
 }
 
 // indexOf returns the index in a state, as the earlier exchanges of the batch have left it.
 func (w *shardWorker) indexOf(name string) *index.Index {
-	all := &w.indexes
-	if x := all.byName[name]; x != nil {
+	return w.openIndex(indexVersion{name: name})
+}
+
+// versionsOf returns the plan.KeyContext.Shared for the index in a state. Both versions have the same committed rows, in a
+// single part, so one cursor serves them.
+func (w *shardWorker) versionsOf(name string) plan.IndexVersions {
+	v := plan.IndexVersions{Before: w.openIndex(indexVersion{name: name, beforeBatch: true}), After: w.indexOf(name)}
+	if v.Err() == nil {
+		v.After.Open = sync.OnceValue(v.After.Open)
+		v.Before.Open = v.After.Open
+	}
+	return v
+}
+
+func (w *shardWorker) openIndex(version indexVersion) *index.Index {
+	all, name := &w.indexes, version.name
+	if x := all.byName[version]; x != nil {
 		return x
 	}
 	x := new(index.Index)
@@ -27,9 +51,9 @@ func (w *shardWorker) indexOf(name string) *index.Index {
 			x.Fail(err)
 			return x
 		}
-		all.byName = map[string]*index.Index{}
+		all.byName = map[indexVersion]*index.Index{}
 	}
-	if o := w.in.visible[0][name]; o != nil {
+	if o := w.in.visible[0][name]; o != nil && !version.beforeBatch {
 		x.Overlays, x.Newest = append(x.Overlays, o.shards), o.spilled
 	}
 	for _, o := range uncommitted(w.in.visible[1:], name, w.job.Txid, all.snapshot.Txid()) {
@@ -39,7 +63,7 @@ func (w *shardWorker) indexOf(name string) *index.Index {
 		all.cursors = append(all.cursors, all.snapshot.Cursor(name))
 		return all.cursors[len(all.cursors)-1]
 	}
-	all.byName[name] = x
+	all.byName[version] = x
 	return x
 }
 

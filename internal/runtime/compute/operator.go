@@ -91,6 +91,9 @@ func (k *keyWorker) begin() {
 	c.Index = w.indexOf(cmp.Or(k.process.Index, k.process.State).Schema.Name)
 	c.Index.Bind(w.job.Space)
 	c.Index.Pin = func(size int) error { return w.pin(k.key, size) }
+	if k.process.Shared != "" {
+		c.Shared = w.versionsOf(k.process.Shared)
+	}
 }
 
 // finish forgets the batch.
@@ -260,8 +263,9 @@ func (k *keyWorker) callOperator(key, old []byte) (val []byte, keep bool, err er
 	}
 	c.Key = key
 	c.Index.Select(c.Shard, key)
+	c.Shared.Select(c.Shard, key)
 	val, keep, err = k.operator.Key(c, key, old, deltas)
-	return val, keep, cmp.Or(w.job.Space.Err(), k.deferred, c.Index.Err(), err)
+	return val, keep, cmp.Or(w.job.Space.Err(), k.deferred, c.Index.Err(), c.Shared.Err(), err)
 }
 
 // allDeltas returns the deltas of a key that continues, for an operator that needs all of them at once.

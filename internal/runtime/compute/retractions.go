@@ -18,7 +18,7 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 	r.context = plan.TaskContext{
 		Batch: own.Batch, Legacy: own.Legacy, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
 		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space, Silent: true,
-		Rows: plan.RowCounts{Sent: r.context.Rows.Sent[:0]}, Speller: own.Speller,
+		Rows: plan.RowCounts{Sent: r.context.Rows.Sent[:0]}, Speller: own.Speller, WasEmpty: own.WasEmpty,
 	}
 	r.own = own
 	return r.stage.Begin(&r.context)

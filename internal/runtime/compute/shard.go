@@ -39,6 +39,8 @@ type shardInput struct {
 
 	due exchange.Due // the keys whose timers fire, or that of a total
 
+	wasEmpty func(name string) bool // see plan.TaskContext
+
 	sharesTasks bool // consecutive shards may have one task: see runSharing
 }
 
@@ -330,6 +332,7 @@ func (w *shardWorker) beginStage(tc *plan.TaskContext) error {
 		}
 	}
 	tc.State, tc.Index = w.read, w.readIndex
+	tc.WasEmpty = w.in.wasEmpty
 	return w.stage.Begin(tc)
 }
 

@@ -128,6 +128,7 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 	if !in.exchange.IsLookup() {
 		in.spilled = exchange.Runs(step.Job.Space, deltas)
 	}
+	in.wasEmpty = s.emptyIndexes(in)
 	release, err := s.openViews(in, step.prior)
 	if err != nil {
 		return nil, err

@@ -46,6 +46,7 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 	choices.QueryPlans = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
 		return slices.Contains(rebuilt, q.Name)
 	})
+	choices.Joins = c.joinLayout(rebuilt)
 	return c.Plan.Compile(choices)
 }
 

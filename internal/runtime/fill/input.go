@@ -28,6 +28,20 @@ type Input struct {
 // enumerates reports whether an operator computes the input's rows from its state, any number for each key.
 func (in *Input) enumerates() bool { return in.results != nil && query.HasPrivateRows(in.results) }
 
+// states names the states whose writes can change the input's rows.
+func (in *Input) states() (names []string) {
+	if !in.enumerates() {
+		return []string{in.State}
+	}
+	for _, st := range in.results.Private() {
+		names = append(names, st.Schema.Name)
+	}
+	if shared := in.results.Process().Shared; shared != "" {
+		names = append(names, shared)
+	}
+	return names
+}
+
 // takeChange receives the old and the new row of a key. Either may be nil. The arguments are valid only during the call.
 type takeChange func(key, was, is []byte) error
 
@@ -63,21 +77,19 @@ func newFollower(inputs ...Input) *follower {
 func (f *follower) begin() (err error) {
 	log := &keyLog{space: f.pool.NewSpace()}
 	log.keys = log.space.NewSorter()
-	inputOf := map[string]int{}
+	inputsOf := map[string][]int{}
 	for i, in := range f.inputs {
-		if !in.enumerates() {
-			inputOf[in.State] = i
-			continue
-		}
-		for _, st := range in.results.Private() {
-			inputOf[st.Schema.Name] = i
+		for _, name := range in.states() {
+			inputsOf[name] = append(inputsOf[name], i)
 		}
 	}
 	f.was = f.is
 	f.changed, f.next = f.next, log
 	f.is, err = f.watch.Advance(func(set *state.WriteSet) {
-		if i, read := inputOf[set.State]; read && log.err == nil {
-			log.err = f.note(log, i, set)
+		for _, i := range inputsOf[set.State] {
+			if log.err == nil {
+				log.err = f.note(log, i, set)
+			}
 		}
 	})
 	return err

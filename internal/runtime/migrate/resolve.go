@@ -141,7 +141,7 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 		return nil, err
 	}
 	kept, err = definition.KeepingUncheckedKeys(ctx, db, kept, r.filledFromInput(), r.oldSourceNames())
-	if err != nil || kept == pl {
+	if err != nil || kept == r.change.Plan {
 		return r, err
 	}
 	return o.resolveFor(ctx, kept, db)
@@ -157,6 +157,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err != nil {
 		return nil, err
 	}
+	given := o
 	if declared {
 		o = o.With(pl.Migration)
 	}
@@ -202,6 +203,13 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		r.correction = c.TableCorrection(r.Resolution)
 	}
 	r.fromStored = r.correction != nil || !o.FromInput && definition.FilledFromStored(pl, r.Resolution) != nil
+	unshared, err := r.keepingJoinIndexes()
+	if err != nil {
+		return nil, err
+	}
+	if unshared != pl {
+		return given.resolveFor(ctx, unshared, db)
+	}
 	copies := copyPlanner{
 		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
 		fromStored: r.fromStored,

@@ -86,6 +86,10 @@ func newEnumerator(ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exch
 			return n.stopped
 		},
 	}
+	if name := e.Process().Shared; name != "" {
+		shared := &index.Index{Open: func() index.Cursor { return n.cursorOf(name) }}
+		n.context.Shared = plan.IndexVersions{Before: shared, After: shared}
+	}
 	return n
 }
 
@@ -151,11 +155,13 @@ type enumerator struct {
 	stopped   error // by the caller
 }
 
-func (n *enumerator) cursor() index.Cursor {
-	if p := n.snap.Placement(); p.Seeded && slices.Contains(p.States, n.indexName) {
-		return interruptible{&slotCursor{ctx: n.ctx, snap: n.snap, name: n.indexName}, n}
+func (n *enumerator) cursor() index.Cursor { return n.cursorOf(n.indexName) }
+
+func (n *enumerator) cursorOf(name string) index.Cursor {
+	if p := n.snap.Placement(); p.Seeded && slices.Contains(p.States, name) {
+		return interruptible{&slotCursor{ctx: n.ctx, snap: n.snap, name: name}, n}
 	}
-	n.cursors = append(n.cursors, n.snap.Cursor(n.indexName))
+	n.cursors = append(n.cursors, n.snap.Cursor(name))
 	return interruptible{n.cursors[len(n.cursors)-1], n}
 }
 
@@ -180,8 +186,9 @@ func (c interruptible) Seek(shard int, from []byte) (key, value []byte, _ error)
 func (n *enumerator) results(key, val []byte) error {
 	n.key, n.context.Shard = key, state.ShardOf(key, n.snap.Shards())
 	n.index.Select(n.context.Shard, key)
+	n.context.Shared.Select(n.context.Shard, key)
 	err := n.op.Results(&n.context, key, val)
-	err = cmp.Or(n.stopped, n.index.Err(), err, context.Cause(n.ctx))
+	err = cmp.Or(n.stopped, n.index.Err(), n.context.Shared.Err(), err, context.Cause(n.ctx))
 	if _, known := errors.AsType[*batch.Error](err); err == nil || known || n.stopped != nil || n.ctx.Err() != nil {
 		return err
 	}

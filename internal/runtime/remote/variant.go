@@ -15,6 +15,8 @@ import (
 func jobHead(p *plan.Plan) []byte {
 	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Outdated, enc.AppendString)
+	b = enc.AppendList(b, p.Choices.Joins.Indexes, appendJoinIndex)
+	b = enc.AppendList(b, p.Choices.Joins.Private, enc.AppendString)
 	return enc.AppendList(b, p.Choices.QueryPlans, func(b []byte, q plan.QueryPlan) []byte {
 		return enc.AppendString(enc.AppendString(enc.AppendString(b, q.Name), q.Query), string(q.Plan))
 	})
@@ -25,8 +27,26 @@ func readChoices(in *enc.Reader) plan.Choices {
 	return plan.Choices{
 		Copies:   enc.ReadList(in, (*enc.Reader).String),
 		Outdated: enc.ReadList(in, (*enc.Reader).String),
+		Joins:    plan.JoinLayout{Indexes: enc.ReadList(in, readJoinIndex), Private: enc.ReadList(in, (*enc.Reader).String)},
 		QueryPlans: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
 			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String())}
+		}),
+	}
+}
+
+func appendJoinIndex(b []byte, x plan.JoinIndex) []byte {
+	b = enc.AppendUvarint(enc.AppendString(b, x.State), x.Retired)
+	b = enc.AppendList(b, x.Fields, enc.AppendString)
+	return enc.AppendList(b, x.Readers, func(b []byte, r plan.JoinSide) []byte {
+		return append(enc.AppendString(b, r.Join), byte(r.Side))
+	})
+}
+
+func readJoinIndex(in *enc.Reader) plan.JoinIndex {
+	return plan.JoinIndex{
+		State: in.String(), Retired: in.Uvarint(), Fields: enc.ReadList(in, (*enc.Reader).String),
+		Readers: enc.ReadList(in, func(in *enc.Reader) plan.JoinSide {
+			return plan.JoinSide{Join: in.String(), Side: int(in.Byte())}
 		}),
 	}
 }

@@ -36,10 +36,17 @@ func (r *run) openStore(ctx context.Context) (*pebblestate.DB, error) {
 // withCopies returns the plan with the copies (plan.Copy) that the store at the start of the replay calls for. No result
 // depends on them. From an empty store they are chosen so that the final states can be compared.
 func (r *run) withCopies(ctx context.Context, db *pebblestate.DB) (*plan.Plan, error) {
-	if _, last := db.Ledger(); last > 0 {
+	if _, last := db.Ledger(); last == 0 {
+		return r.withFirstCopies(ctx)
+	}
+	if !r.o.AnyPlan {
 		return definition.CopiesOn(db, r.plan)
 	}
-	return r.withFirstCopies(ctx)
+	p, err := definition.WithStoredJoinIndexes(ctx, db, r.plan)
+	if err != nil {
+		return nil, err
+	}
+	return definition.CopiesOn(db, p)
 }
 
 // withFirstCopies is withCopies for an empty store.

@@ -62,6 +62,14 @@ var shapes = []shape{
 	{"id, min(k) AS k, count(*) AS v", "max(k)", "(SELECT id, k FROM $a UNION ALL SELECT id, k FROM $b) u GROUP BY id"},
 }
 
+// sharingShapes read $b by the same key, and so from one index if it is a table.
+var sharingShapes = []shape{
+	{"a.id, b.k, $v AS v", "b.v", "$a a LEFT JOIN $b b ON b.id = a.k AND b.v > $n"},
+	{"a.id, a.k, b.v", "$v", "$a a JOIN $b b ON b.id = a.k WHERE a.id > $n"},
+	{"a.id, a.k, $v AS v", "-a.k", "$a a WHERE NOT EXISTS (SELECT 1 FROM $b b WHERE b.id = a.k AND b.v > a.v + $n)"},
+	{"a.id, a.k, $v AS v", "-a.k", "$a a WHERE a.k IN (SELECT id FROM $b WHERE k <> $n)"},
+}
+
 // failingShape divides by zero while a group has two rows.
 var failingShape = shape{"a.k AS id, count(*) AS k, 12 / (count(*) - 2) AS v", "max(a.id)", "$a a GROUP BY a.k"}
 

@@ -102,6 +102,10 @@ func (s *scenario) anyInput(f *sqlFile, of string) string { return pick(s.rng, f
 // setQuery gives a statement a random query that reads the named input, and perhaps another.
 func (s *scenario) setQuery(f *sqlFile, st *statement, input string) {
 	q := pick(s.rng, shapes)
+	if keyed := f.where(func(o *statement) bool { return o.keyed }); s.sharesJoins && keyed != nil && !s.oneIn(5) {
+		q = pick(s.rng, sharingShapes)
+		input = keyed[len(keyed)-1].name
+	}
 	if f.failViews && st.kind == viewStatement && !f.isRead(st.name) && s.oneIn(6) {
 		q = failingShape
 	}

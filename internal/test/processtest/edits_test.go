@@ -30,6 +30,9 @@ const (
 
 var modes = []mode{alone, withStandby, onCluster}
 
+// firstSharingSeed is the first seed with scenario.sharesJoins.
+const firstSharingSeed = 240
+
 // TestRandomEdits interleaves writes, edits of the file, kills and takeovers. After each step, every view and sink must
 // equal PostgreSQL's answer, and a savepoint and a replay must work. A seed fixes the steps, but not their timing.
 //
@@ -54,6 +57,7 @@ func TestRandomEdits(t *testing.T) {
 		t.Run(fmt.Sprintf("%s-%d", m, seed), func(t *testing.T) {
 			t.Parallel()
 			s := &scenario{t: t, mode: m, rng: rand.New(rand.NewPCG(uint64(seed), 0)), edits: edits}
+			s.sharesJoins = seed >= firstSharingSeed
 			s.data = newDataset(t, kafka, database)
 			s.run()
 		})
@@ -67,6 +71,8 @@ type scenario struct {
 	rng   *rand.Rand
 	data  *dataset
 	edits *tally
+	// sharesJoins makes most queries join the same table by the same key.
+	sharesJoins bool
 
 	file     *sqlFile // the version that runs
 	applying *sqlFile // the version of the edit in progress, or nil

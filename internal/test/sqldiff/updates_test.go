@@ -20,11 +20,12 @@ import (
 type updatedTable struct {
 	options string
 	record  string // the format of a record, given the row
+	padding string // follows each note
 }
 
 var updatedTables = map[string]updatedTable{
-	"postgres": {"connector = 'postgres', url = 'postgres://localhost/unused'", "%s"},
-	"debezium": {"connector = 'file', paths = 't', format = 'debezium'", `{"op":"u","after":%s}`},
+	"postgres": {options: "connector = 'postgres', url = 'postgres://localhost/unused'", record: "%s"},
+	"debezium": {options: "connector = 'file', paths = 't', format = 'debezium'", record: `{"op":"u","after":%s}`},
 }
 
 // updatedRow has the values of id, a, b, c and note.
@@ -55,7 +56,7 @@ func (u updatedTable) run(t *testing.T, pl *plan.Plan, version txstate.Semantics
 	for _, rows := range batches {
 		var records []batch.Record
 		for _, r := range rows {
-			row := fmt.Sprintf(`{"id":%d,"a":%d,"b":%d,"c":%d,"note":"%d"}`, r[0], r[1], r[2], r[3], r[4])
+			row := fmt.Sprintf(`{"id":%d,"a":%d,"b":%d,"c":%d,"note":"%d%s"}`, r[0], r[1], r[2], r[3], r[4], u.padding)
 			records = append(records, batch.Record{Value: fmt.Appendf(nil, u.record, row)})
 		}
 		steps = append(steps, scripted.Step{Records: map[batch.Partition][]batch.Record{partition: records}})

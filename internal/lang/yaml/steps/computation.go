@@ -87,7 +87,8 @@ func hasOneKey(st *stepDecl, op rel.Operator) bool {
 		return ok && limit.by == nil
 	case *rel.Aggregate, *rel.TopN, *rel.Over, *rel.Sort:
 		return len(op.Base().Key) == 0
-	case *rel.Latest, *rel.Join, *rel.Dedup, *rel.Events, *rel.StateLookup, *rel.LateRows, *rel.Track, *rel.View:
+	case *rel.Latest, *rel.Join, *rel.Dedup, *rel.Events, *rel.StateLookup, *rel.LateRows, *rel.Track, *rel.View,
+		*rel.JoinIndex:
 	}
 	return false
 }
