@@ -18,6 +18,12 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 	if len(p.QueryHistory) == 0 {
 		return p, nil
 	}
+	for _, h := range p.QueryHistory {
+		if h.Mistake != nil {
+			log.Warn("a query runs only because the store has it already, and can differ from PostgreSQL",
+				"query", h.Name, "cause", h.Reason)
+		}
+	}
 	c, err := ChangeOf(ctx, db, p)
 	if err != nil {
 		return nil, err

@@ -118,6 +118,8 @@ func TestWindowDefinedTwiceRunsOnlyInAStoreThatHasIt(t *testing.T) {
 	if d := difference(w.read("state sums"), w.Resumed["state sums"], nil); d != "" {
 		t.Error(d)
 	}
+	_, log := w.exits(0, runLine)
+	w.expectTexts(log, "runs only because the store has it already", "query=sums")
 	refused(append(strings.Fields(runLine), "--data", "new")...)
 
 	// A view that reads it is not the one with the mistake.
