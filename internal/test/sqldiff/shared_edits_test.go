@@ -54,9 +54,10 @@ func TestSharedJoinsSurviveCrashesAndClusters(t *testing.T) {
 // Joins come to an index and leave it while batches commit. Some new views read the results of joins that stay.
 func TestSharedJoinsAreReloaded(t *testing.T) {
 	t.Parallel()
-	const edits = 4
+	edits := 2
 	pg, n := newOracle(t), max(*seeds, 1)
 	if testenv.Full() {
+		edits = 4
 		n = max(n, 30)
 	}
 	for seed := *first; seed < *first+n; seed++ {
@@ -109,7 +110,11 @@ func TestMigrationsOfSharedJoins(t *testing.T) {
 	}
 	pg := newOracle(t)
 	for seed := *first; seed < *first+max(*seeds, 1); seed++ {
-		h := newHistory(rand.New(rand.NewPCG(seed, 66)), len(steps))
+		r := rand.New(rand.NewPCG(seed, 66))
+		h := newHistory(r, len(steps))
+		for len(h.content[0]["c"]) == 0 { // a store without a batch has nothing to migrate
+			h = newHistory(r, len(steps))
+		}
 		files := &daemonIn{t: t, dir: t.TempDir()}
 		for i, step := range steps {
 			t.Log(step.what)
