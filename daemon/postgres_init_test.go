@@ -211,6 +211,10 @@ CREATE VIEW labeled AS SELECT size::varchar FROM sized;
 CREATE FUNCTION label_of(s size) RETURNS text LANGUAGE sql AS 'SELECT s::varchar';
 CREATE VIEW labeled_in_body AS SELECT label_of(size) FROM sized;
 CREATE OPERATOR / (leftarg = numeric, rightarg = int, function = times);
+CREATE DOMAIN factor AS int;
+CREATE FUNCTION product_of(factor, factor) RETURNS int RETURN $1 * $2;
+CREATE OPERATOR + (leftarg = factor, rightarg = factor, function = product_of);
+CREATE VIEW squared AS SELECT n::factor + n::factor AS square FROM items;
 CREATE VIEW sampled AS SELECT id FROM items TABLESAMPLE system (50);
 CREATE VIEW above AS SELECT count(*) FROM sampled`
 
@@ -226,10 +230,11 @@ func TestPostgresInitBringsViews(t *testing.T) {
 	r.tells(text+messages, "moved 0 of 1 views", "\nCREATE MATERIALIZED VIEW totals")
 
 	text, messages = r.initialize("--views")
-	r.tells(messages, "moved 4 of 13 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
+	r.tells(messages, "moved 4 of 14 views", "view family: it reads parent with the tables that inherit", "SET LOGGED",
 		"view scratched: it reads the table scratch", "view multiplied: it calls product", "view looped:", "TABLESAMPLE",
 		"view searched: the generated column words", "view above: it reads the view sampled",
 		"view stamped is computed on read", "view labeled: it uses the function of CREATE CAST",
+		"view squared: it uses the operator public.+(public.factor,public.factor)",
 		"view labeled_in_body: this conversion uses the function of CREATE CAST")
 	r.tells(text, "\nSET connections.postgres.store = 'used';", "\nCREATE MATERIALIZED VIEW sized",
 		"\n-- CREATE MATERIALIZED VIEW above", "\n-- CREATE INDEX by_time")

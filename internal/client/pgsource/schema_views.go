@@ -33,6 +33,8 @@ type SchemaView struct {
 	Indexes      []string `json:"indexes"` // as statements
 	// Cast has the types of a user-defined cast whose function the query uses, as in "a AS b". It may be empty.
 	Cast string `json:"cast"`
+	// Operator is a user-defined operator that the query uses, with the types of its operands. It may be empty.
+	Operator string `json:"operator"`
 	// Needs includes what its functions need.
 	Needs Needs `json:"needs"`
 	// Selected is false if it is listed only because another view needs it.

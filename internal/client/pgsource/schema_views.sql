@@ -30,6 +30,11 @@ SELECT json_build_object(
         SELECT min(format('%s AS %s', k.castsource::regtype, k.casttarget::regtype))
         FROM pg_cast k JOIN json_array_elements_text((needs.needs ->> 'functions')::json) f ON k.castfunc = f::oid
         WHERE (k.tableoid, k.oid) NOT IN (TABLE of_extensions)),
+      'operator', (
+        SELECT min(d.refobjid::regoperator::text)
+        FROM pg_rewrite r JOIN pg_depend d ON d.classid = r.tableoid AND d.objid = r.oid
+        WHERE r.ev_class = c.oid AND r.ev_type = '1' AND d.refclassid = 'pg_operator'::regclass
+          AND (d.refclassid, d.refobjid) NOT IN (TABLE of_extensions)),
       'indexes', (
         SELECT json_agg(pg_get_indexdef(indexrelid) ORDER BY indexrelid::regclass::text)
         FROM pg_index WHERE indrelid = c.oid AND indisvalid)

@@ -60,6 +60,10 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 		return fmt.Sprintf("it uses the function of CREATE CAST (%s), and user-defined casts are not supported; "+
 			"add the view with calls of that function in place of the casts", v.Cast)
 	}
+	if v.Operator != "" {
+		return fmt.Sprintf("it uses the operator %s, and user-defined operators are not supported; "+
+			"add the view with calls of the operator's function", v.Operator)
+	}
 	statements := []string{v.Query}
 	for _, oid := range v.Needs.Functions {
 		switch called := f.Schema.Function(oid); {

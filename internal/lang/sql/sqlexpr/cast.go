@@ -78,15 +78,30 @@ func (b *Binder) respelled(v sqlfunc.Value, at int) sqlfunc.Value {
 		return sqlfunc.Value{X: b.Call("hstore", at, v).X, Type: v.Type}
 	}
 	return b.insideComposite(v.Type, at, func() sqlfunc.Value {
-		fields := b.composite(v.Type).Fields
+		declared := b.composite(v.Type)
+		fields := declared.Fields
 		values := make([]sqlfunc.Value, len(fields))
 		for i, f := range fields {
 			unlimited := b.convert(sqlfunc.FieldText(v, i, len(fields)), f.Type.Plain(), sqlfunc.Explicit, at)
 			values[i] = b.respelled(b.convert(unlimited, f.Type, sqlfunc.Assignment, at), at)
+			values[i] = b.checkedField(declared, f, values[i], at)
 		}
 		if anyBad(values...) {
 			return sqlfunc.Value{}
 		}
 		return IfValue(sqlfunc.NotNull(v.X), b.Locale.Composite(v.Type, values), sqlfunc.Null(v.Type))
 	})
+}
+
+// checkedField applies the constraints of a field's domain. A cast has no scope, so they cannot call declared functions.
+func (b *Binder) checkedField(composite *DeclaredType, f Field, v sqlfunc.Value, at int) sqlfunc.Value {
+	known := len(b.errs)
+	checked := b.inDomainFrom(composite.origin, v, f.Domain, at, nil)
+	if v.Bad() || !checked.Bad() {
+		return checked
+	}
+	b.errs = b.errs[:known]
+	b.tolerate(pgerror.FeatureNotSupported, at, "build the value with ROW(…)",
+		"a cast from text to %s cannot test the constraints of its field %s", composite.Type, f.Name)
+	return v
 }

@@ -147,6 +147,8 @@ func TestExpressionsThatOnlyAnExistingStoreMayHave(t *testing.T) {
 		types     = "CREATE TYPE pair AS (a int, b int); CREATE TYPE e AS ENUM ('x'); CREATE DOMAIN d AS int;"
 		toVarchar = "CREATE CAST (e AS varchar) WITH FUNCTION f(e);"
 		divide    = "CREATE OPERATOR / (leftarg = numeric, rightarg = int, function = f);"
+		checked   = "CREATE DOMAIN positive AS int CHECK (VALUE > 0); CREATE TYPE boxed AS (n positive);"
+		small     = "CREATE FUNCTION small(x int) RETURNS bool RETURN x < 5; ALTER DOMAIN positive ADD CHECK (small(VALUE));"
 		toInt     = "CREATE CAST (varchar AS int) WITH FUNCTION f(varchar);"
 	)
 	for _, c := range []struct {
@@ -174,6 +176,10 @@ func TestExpressionsThatOnlyAnExistingStoreMayHave(t *testing.T) {
 		{"CREATE OPERATOR < (leftarg = e, rightarg = e, procedure = f)", "'x'::e < ANY ('{x}')", true},
 		{"CREATE OPERATOR = (leftarg = e, rightarg = text, function = f)", "'x'::e = 'x'", false},
 		{"", "'(1)'::pair", true},
+		{checked, "'(0)'::boxed", true},
+		{checked, "'(1)'::boxed", false},
+		{checked + small, "n::text::boxed", true},
+		{checked + small, "ROW(n)::boxed", false},
 		{"", "'a'::hstore", true},
 	} {
 		file := readView(types+c.declarations, c.expression)
@@ -193,5 +199,18 @@ func TestCastOfAnInvalidHstore(t *testing.T) {
 	}
 	if _, err := db.Query("SELECT s::hstore FROM unnest(ARRAY['a']) s"); pgerror.CodeOf(err) != pgerror.SyntaxError {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestOperatorsWhoseUsesCannotAllBeFoundAreReported(t *testing.T) {
+	for operator, warns := range map[string]bool{
+		"+ (leftarg = d, rightarg = d, function = f)":         true,
+		"< (leftarg = numeric, rightarg = int, function = f)": true,
+		"/ (leftarg = numeric, rightarg = int, function = f)": false,
+	} {
+		file := readView("CREATE DOMAIN d AS int; CREATE OPERATOR "+operator, "n")
+		if got := strings.Join(file.Warnings, "\n"); strings.Contains(got, "call f") != warns {
+			t.Errorf("%s: the warnings are %q", operator, got)
+		}
 	}
 }

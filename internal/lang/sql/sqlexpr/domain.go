@@ -59,7 +59,7 @@ func (b *Binder) inDomain(v sqlfunc.Value, d *DeclaredType, s Scope) sqlfunc.Val
 		v = failingIf(sqlfunc.IsNull(v.X), v, pgerror.NotNullViolation, "the value is null, and its domain is declared NOT NULL")
 	}
 	for _, check := range d.Checks {
-		holds := b.condition(check.RawExpr, &domainScope{Scope: s, binder: b, value: subject}, "CHECK")
+		holds := b.condition(check.RawExpr, &domainScope{query: s, binder: b, value: subject}, "CHECK")
 		if anyBad(v, holds) {
 			return sqlfunc.Value{}
 		}
@@ -79,7 +79,7 @@ func failingIf(condition *scalar.Expr, v sqlfunc.Value, code pgerror.Code, messa
 
 // domainScope is the scope of a domain's CHECK, whose only name is VALUE.
 type domainScope struct {
-	Scope
+	query  Scope // in which the cast is; may be nil
 	binder *Binder
 	value  sqlfunc.Value
 }
@@ -92,12 +92,33 @@ func (s *domainScope) Column(ref *ast.ColumnRef) sqlfunc.Value {
 	return s.value
 }
 
+func (s *domainScope) Aggregate(call *ast.FuncCall) sqlfunc.Value {
+	return s.refuse(pgerror.GroupingError, call.Location, "an aggregate")
+}
+
+func (s *domainScope) Window(call *ast.FuncCall) sqlfunc.Value {
+	return s.refuse(pgerror.WindowingError, call.Location, "a window function")
+}
+
+func (s *domainScope) Subquery(link *ast.SubLink) sqlfunc.Value {
+	if s.query == nil {
+		return s.refuse(pgerror.FeatureNotSupported, link.Location, "a subquery")
+	}
+	return s.query.Subquery(link)
+}
+
+func (s *domainScope) refuse(code pgerror.Code, at int32, what string) sqlfunc.Value {
+	return s.binder.Errorf(code, int(at), "", "the CHECK of a domain cannot have %s", what)
+}
+
+func (*domainScope) Other(*ast.Node) (sqlfunc.Value, bool) { return sqlfunc.Value{}, false }
+
 func (*domainScope) Bound(_ *ast.Node, v sqlfunc.Value) sqlfunc.Value { return v }
 
 // outsideDomains returns the scope of the query in which a CHECK is bound, or any other scope itself.
 func outsideDomains(s Scope) Scope {
-	if check, ok := s.(*domainScope); ok {
-		return outsideDomains(check.Scope)
+	if check, ok := s.(*domainScope); ok && check.query != nil {
+		return outsideDomains(check.query)
 	}
 	return s
 }

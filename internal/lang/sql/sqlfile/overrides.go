@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
@@ -57,10 +58,15 @@ func (r *reader) createOperator(s *ast.DefineStmt) {
 		options[n.GetDefElem().Defname] = n.GetDefElem().Arg
 	}
 	function := parse.Names(cmp.Or(options["function"], options["procedure"]).GetTypeName().GetNames())
-	r.overrides.Operators = append(r.overrides.Operators, sqlexpr.DeclaredOperator{
+	o := sqlexpr.DeclaredOperator{
 		Name: r.newTypeName(s.Defnames), Operands: r.operandTypes(options["leftarg"], options["rightarg"]),
 		Function: strings.Join(function, "."), At: r.at,
-	})
+	}
+	r.overrides.Operators = append(r.overrides.Operators, o)
+	if o.Operands == nil || sqlfunc.IsComparison(o.Name.Name) { // the binder cannot recognize all uses of these
+		r.warnf("CREATE OPERATOR is not supported, and a query may get the built-in %s instead; call %s where it is meant",
+			o.Name.Name, o.Function)
+	}
 }
 
 // operandTypes resolves the types of an operator. It returns nil if one is a domain, because values have its base type.
