@@ -21,6 +21,9 @@ const (
 	ingestKeys = 40 << 10
 	// minIngestBytes is the least size at which a write with fewer keys, but of an eighth of a memtable, is a table too.
 	minIngestBytes = 2 << 20
+	// minInputTableBytes is the least size of kept input that is written ahead as a table. It is lower, because such
+	// input has been compressed to about a third.
+	minInputTableBytes = 512 << 10
 	// stagedPrefix begins the name of a table in Pebble's directory until Pebble has given it a number.
 	stagedPrefix = "staged"
 )
@@ -30,11 +33,21 @@ func (db *DB) isLarge(keys, size int64) bool {
 	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/8, minIngestBytes)
 }
 
+// isBulkInput reports whether a batch is a large write of DB.WriteInput, which begins with its segments.
+func isBulkInput(b *pebble.Batch) bool {
+	if b.Len() < minInputTableBytes {
+		return false
+	}
+	r := b.Reader()
+	_, key, _, _, err := r.Next()
+	return err == nil && isSegmentKey(key)
+}
+
 // storeBatch makes a batch and further rows, which may be nil, durable: through the log or as a table. Pebble may show them
 // before they are synced; the version that readers have does not.
 func storeBatch(db *DB, b *pebble.Batch, rows *tableRows) error {
 	// Pebble holds back only writes to the log when level 0 is too deep.
-	large := rows != nil || db.isLarge(int64(b.Count()), int64(b.Len()))
+	large := rows != nil || db.isLarge(int64(b.Count()), int64(b.Len())) || isBulkInput(b)
 	if large && int64(pebbleOf(db).Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
 		if rest, ok := besideRows(b.Reader()); ok {
 			return ingestBatch(db, rest, b.Reader(), rows)

@@ -162,3 +162,17 @@ func TestLostIngestion(t *testing.T) {
 	_, err = Open(t.Context(), o)
 	wantCode(t, err, batch.CodeStoreDamaged, "txid 2 had been committed", mem.PathBase(m.path))
 }
+
+func TestBulkInputIsIngested(t *testing.T) {
+	db := mustOpen(t, testOptions(vfs.NewMem()))
+	defer mustClose(t, db)
+	for want, size := range []int{minInputTableBytes / 2, minInputTableBytes} {
+		in := Input{Log: "log", Segments: []InputSegment{{Data: make([]byte, size)}}}
+		if err := db.WriteInput(t.Context(), in); err != nil {
+			t.Fatal(err)
+		}
+		if got := pebbleOf(db).Metrics().Ingest.Count; got != uint64(want) {
+			t.Errorf("%d bytes: %d tables were ingested, want %d", size, got, want)
+		}
+	}
+}

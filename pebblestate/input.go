@@ -51,6 +51,8 @@ func inputKey(part byte, log string, n uint64) []byte {
 	return enc.AppendUint64(inputPrefix(part, log), n)
 }
 
+func isSegmentKey(key []byte) bool { return bytes.HasPrefix(key, []byte{kindInput, inputSegment}) }
+
 func (w *writer) putSegments(in *Input) error {
 	for _, s := range in.Segments {
 		if err := w.set(inputKey(inputSegment, in.Log, s.Number), s.Data); err != nil {

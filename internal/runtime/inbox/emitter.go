@@ -100,7 +100,7 @@ func (r *reader) segment(of batch.Range, number uint64) (segment, error) {
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
 		var ok bool
-		if data, ok, err = snap.InputSegment(log, number); err != nil {
+		if data, ok, err = storedSegment(snap, log, number); err != nil {
 			return segment{}, err
 		} else if !ok {
 			return segment{}, unreplayable(of, errors.New("the store no longer has its records"))

@@ -170,7 +170,7 @@ func (in *Inbox) recover(ctx context.Context, snap *pebblestate.Snapshot) (incom
 	in.note = notes[in.name]
 	in.segments, in.whole, in.consistent, in.position = read, read, read, in.note.Position
 	for number := max(read, 1) - 1; ctx.Err() == nil; number++ {
-		data, ok, err := snap.InputSegment(in.name, number)
+		data, ok, err := storedSegment(snap, in.name, number)
 		if err != nil {
 			return false, err
 		}

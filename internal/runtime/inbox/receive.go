@@ -255,6 +255,11 @@ func (in *Inbox) writeAhead(ctx context.Context, edit func(*note)) error {
 	n.Position, n.Segments, n.Progress = in.position, in.whole, progress
 	write := pebblestate.Input{Log: in.name, Segments: segmentsToWrite(unwritten)}
 	in.mu.Unlock()
+	for i, c := range unwritten {
+		if c.isBulk() {
+			write.Segments[i].Data = compress(write.Segments[i].Data)
+		}
+	}
 	if edit != nil {
 		edit(&n)
 	}

@@ -242,7 +242,7 @@ func (in *Inbox) lastRead(ctx context.Context, snap *pebblestate.Snapshot) (posi
 	if err != nil || read == 0 {
 		return 0, err
 	}
-	data, _, err := snap.InputSegment(in.name, read-1)
+	data, _, err := storedSegment(snap, in.name, read-1)
 	if err != nil {
 		return 0, err
 	}

@@ -59,7 +59,7 @@ var owners = map[string][]string{
 	"gocloud.dev":               {"connect/blob"},
 
 	// Formats.
-	compress:                        {"emitter/file", "internal/format", "pebblestate", "savepoint", "sink/filesink"},
+	compress:                        {"emitter/file", "internal/format", "internal/runtime/inbox", "pebblestate", "savepoint", "sink/filesink"},
 	"github.com/fsnotify":           {"internal/base/fswatch"},
 	"github.com/pierrec/lz4":        {"emitter/file"},
 	"github.com/andybalholm/brotli": {"emitter/file/container"},

@@ -1,0 +1,64 @@
+package inbox
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// The copy of a table is read once, and then stays in the store as long as its ledger entry. Its segments are therefore
+// compressed more strongly than the store's blocks, which must be quick to read.
+
+const (
+	// compressedVersion is the first byte of a compressed segment. A Zstandard frame with the encoded segment follows.
+	compressedVersion = 2
+	// maxCompressedBytes is the largest segment that is compressed. It bounds the memory of the extra copy.
+	maxCompressedBytes = 4 << 20
+)
+
+var encoder = sync.OnceValue(func() *zstd.Encoder {
+	e, err := zstd.NewWriter(nil,
+		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(segmentBytes))
+	invariant.Check(err == nil, "the options of the encoder are invalid: %v", err)
+	return e
+})
+
+var decoder = sync.OnceValue(func() *zstd.Decoder {
+	d, err := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxCompressedBytes))
+	invariant.Check(err == nil, "the options of the decoder are invalid: %v", err)
+	return d
+})
+
+// isBulk reports whether a segment is a full one of a copy or a large transaction, with the records of one table. A
+// segment of several tables would be decompressed once for each.
+func (s *segment) isBulk() bool { return s.ending == withinTransaction && len(s.parts) == 1 }
+
+// compress returns the compressed form of an encoded segment, or the segment itself if that is no larger.
+func compress(data []byte) []byte {
+	if len(data) > maxCompressedBytes {
+		return data
+	}
+	compressed := append(make([]byte, 0, len(data)/2), compressedVersion)
+	compressed = encoder().EncodeAll(data, compressed)
+	if len(compressed) >= len(data) {
+		return data
+	}
+	return compressed
+}
+
+// storedSegment reads an encoded segment from the store, and decompresses it if necessary.
+func storedSegment(snap *pebblestate.Snapshot, log string, number uint64) (data []byte, ok bool, err error) {
+	data, ok, err = snap.InputSegment(log, number)
+	if err != nil || len(data) == 0 || data[0] != compressedVersion {
+		return data, ok, err
+	}
+	data, err = decoder().DecodeAll(data[1:], nil)
+	if err != nil {
+		return nil, false, corrupt(log, fmt.Errorf("segment %d: %w", number, err))
+	}
+	return data, true, nil
+}
