@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -174,6 +175,12 @@ func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 		file = newTableFile(file) // around the fence, which what it has kept back must still pass
 	}
 	return file, err
+}
+
+// Open drops Pebble's advice that a table is read at random, so that the kernel reads ahead in scans. See readahead.
+func (f *fence) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	isRandom := func(o vfs.OpenOption) bool { return o == vfs.RandomReadsOption }
+	return f.FS.Open(name, slices.DeleteFunc(slices.Clone(opts), isRandom)...)
 }
 
 // OpenDir opens a directory, which is opened to be synced.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
@@ -183,14 +183,6 @@ const l0FileThreshold = 500
 // baseLevelBytes is the size of the level into which level 0 is compacted.
 const baseLevelBytes = 512 << 20
 
-// compression leaves a block as it is unless that saves a third. Keys are prefix-compressed anyway, so blocks of numbers
-// shrink by less, and each read from the disk would pay for decompressing them.
-var compression = func() *sstable.CompressionProfile {
-	p := *sstable.SnappyCompression
-	p.MinReductionPercent = 33
-	return &p
-}()
-
 // minSublevels is the least Options.MaxSublevels.
 const minSublevels = 8
 
@@ -211,7 +203,8 @@ const spareSublevels = 32
 //     once, the less often the level below is rewritten.
 //   - Blocks of 8 KiB (4 KiB) and index blocks of 32 KiB (4 KiB), so that most tables have an index of one level.
 //   - Ten bits of bloom filter per key (none): states are read by point lookups, mostly of keys that the cache misses
-//     because they are new.
+//     because they are new. See pointFilter.
+//   - The fastest compression for the processor (Snappy), which is MinLZ except on arm64.
 //   - Half the cores (1) compact at once, while the other half computes.
 //   - Neither reads nor dense deletions start a compaction (both do): all tables overlap, so each such compaction would
 //     rewrite the two top levels. The upkeep weighs that cost against the reads instead.
@@ -224,6 +217,7 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		Logger:                      logger,
 		EventListener:               listener,
 		Merger:                      newMerger(o.merge),
+		Filters:                     map[string]pebble.FilterPolicy{bloomFilter.Name(): bloomFilter},
 		FormatMajorVersion:          pebbleFormat,
 		ErrorIfNotExists:            true,
 		CacheSize:                   o.blockCacheBytes(),
@@ -239,15 +233,24 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	p.Experimental.ReadSamplingMultiplier = -1
 	p.Experimental.TombstoneDenseCompactionThreshold = -1
+	p.Local.ReadaheadConfig = readahead()
 	p.TargetFileSizes[0] = 4 << 20
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = 8 << 10
 		p.Levels[i].IndexBlockSize = 32 << 10
-		p.Levels[i].Compression = func() *sstable.CompressionProfile { return compression }
-		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		p.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
+		p.Levels[i].FilterPolicy = pointFilter{}
 		p.Levels[i].FilterType = pebble.TableFilter
 	}
 	return p
+}
+
+// readahead leaves it to the kernel to recognize scans. Pebble takes the ascending seeks of a batch for one, and then
+// makes further system calls for blocks that are never read.
+func readahead() *pebble.ReadaheadConfig {
+	c := objstorageprovider.NewReadaheadConfig()
+	c.Set(c.Informed(), objstorageprovider.NoReadahead)
+	return c
 }
 
 // blockCacheBytes is the size of Pebble's cache. Pebble subtracts its memtables from it, usually two: the current one and
