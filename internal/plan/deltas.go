@@ -287,8 +287,12 @@ const prefetchedBytes = 512
 // Prefetch brings the entries of a shard into the processor's cache. Its loop is short, so that many misses overlap.
 func (d *Deltas) Prefetch(shard int) {
 	for _, e := range d.Shard(shard) {
-		mem.Prefetch(d.arena[e.key:][:min(e.keyLen+e.valLen, prefetchedBytes)])
+		d.prefetchEntry(e)
 	}
+}
+
+func (d *Deltas) prefetchEntry(e Delta) {
+	mem.Prefetch(d.arena[e.key:][:min(e.keyLen+e.valLen, prefetchedBytes)])
 }
 
 // Key returns the key of an entry of d.

@@ -28,7 +28,11 @@ func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
 		}
 	} else {
 		d.groupByShard()
-		for _, e := range d.sorted {
+		const ahead = 16 // the entries of a shard are scattered over the arena
+		for i, e := range d.sorted {
+			if i+ahead < len(d.sorted) {
+				d.prefetchEntry(d.sorted[i+ahead])
+			}
 			w.Add(e.Shard(), spill.Entry{Key: d.Key(&e), Value: d.Value(&e)})
 		}
 	}

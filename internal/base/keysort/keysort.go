@@ -9,8 +9,8 @@ import (
 )
 
 // Sort sorts words by their keys, and those with equal keys by index. The low bits of a word, which the mask index
-// selects, are the index of its key. Afterwards two words have the same high bits exactly if their keys are equal. It
-// returns the number of distinct keys.
+// selects, are the index of its key, and must ascend. Afterwards two words have the same high bits exactly if their keys
+// are equal. It returns the number of distinct keys.
 //
 // It sorts integers instead of comparing keys: the high bits first take the bytes that follow the common prefix of all
 // keys, and each run of equal ones is then sorted in the same way.
@@ -53,7 +53,7 @@ func (s *keySorter) sort(words []uint64, skip, depth int) {
 	for i, w := range words {
 		words[i] = firstWord(s.keyOf(w)[skip:])&^s.index | w&s.index
 	}
-	slices.Sort(words)
+	sortWords(words, s.index)
 	for len(words) > 0 {
 		n := 1
 		for n < len(words) && words[0]^words[n] <= s.index {

@@ -2,6 +2,7 @@ package keysort
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -51,4 +52,20 @@ func TestStable(t *testing.T) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})
+}
+
+func TestRadixSort(t *testing.T) {
+	const index = 1<<10 - 1
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, varying := range []uint64{0, 1 << 10, 1 << 63, 0x1ff << 20, 0xf00f00f0 << 32, 1<<64 - 1} {
+		words := make([]uint64, 3*minRadixWords)
+		for i := range words {
+			words[i] = random.Uint64()&varying&^index | uint64(i)
+		}
+		want := slices.Sorted(slices.Values(words))
+		sortWords(words, index)
+		if !slices.Equal(words, want) {
+			t.Errorf("words that differ in the bits %x are not sorted", varying)
+		}
+	}
 }

@@ -10,19 +10,24 @@ import (
 
 // By default Go lets the heap grow by its live size between collections. A large heap here is mostly buffers without
 // pointers, which cost a collection little, so it gets less room. A small one gets more, because each collection also
-// has a fixed cost.
+// has a fixed cost. So does a heap with many pointers, such as the plan of many views, which each collection must scan.
+// The memory limit bounds the heap in any case.
 const (
 	minHeadroom  = 32 << 20
 	maxHeadroom  = 64 << 20
 	minGCPercent = 25
+	// headroomPerScanned is the least headroom for each byte that a collection scans.
+	headroomPerScanned = 4
 	// Go's smallest heap goal is GOGC percent of this, whatever the live size.
 	smallestHeap = 4 << 20
 )
 
-// gcPercent returns the GOGC that gives a heap of the given live size its headroom.
-func gcPercent(live uint64) int {
+// gcPercent returns the GOGC that gives a heap its headroom. scanned is the part of the live bytes that has pointers.
+func gcPercent(live, scanned uint64) int {
 	live = max(live, smallestHeap)
-	return int(max(100*min(max(live, minHeadroom), maxHeadroom)/live, minGCPercent))
+	headroom := min(max(live, minHeadroom), maxHeadroom)
+	headroom = max(headroom, headroomPerScanned*min(scanned, live))
+	return int(max(100*headroom/live, minGCPercent))
 }
 
 // limitHeadroom applies gcPercent after each collection of this process, unless GOGC is set.
@@ -34,9 +39,9 @@ var limitHeadroom = sync.OnceFunc(func() {
 
 // adjustHeadroom changes GOGC from its current value if necessary, now and after each collection.
 func adjustHeadroom(current int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	percent := gcPercent(live[0].Value.Uint64())
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	metrics.Read(heap)
+	percent := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
 	if percent != current {
 		debug.SetGCPercent(percent)
 	}

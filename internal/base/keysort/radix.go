@@ -1,0 +1,62 @@
+package keysort
+
+import (
+	"math/bits"
+	"slices"
+	"sync"
+)
+
+// A radix sort is used for this range of lengths. Below it, clearing the counts costs more than comparing. The upper
+// bound limits the second buffer, which is in no memory account.
+const (
+	minRadixWords = 256
+	maxRadixWords = 256 << 10
+)
+
+var radixBuffers = sync.Pool{New: func() any { return new([]uint64) }}
+
+// sortWords sorts words that are in the order of their indices, which are the bits that the mask index selects.
+func sortWords(words []uint64, index uint64) {
+	if len(words) < minRadixWords || len(words) > maxRadixWords {
+		slices.Sort(words)
+		return
+	}
+	if slices.IsSorted(words) {
+		return
+	}
+	var differing uint64
+	for _, w := range words {
+		differing |= w ^ words[0]
+	}
+	differing &^= index
+
+	buffer := radixBuffers.Get().(*[]uint64)
+	defer radixBuffers.Put(buffer)
+	*buffer = slices.Grow((*buffer)[:0], len(words))
+	from, to := words, (*buffer)[:len(words)]
+	for differing != 0 {
+		shift := uint(bits.TrailingZeros64(differing))
+		distribute(to, from, shift)
+		from, to = to, from
+		differing &^= 0xff << shift
+	}
+	copy(words, from)
+}
+
+// distribute copies words in the order of the eight bits from shift on. Words with the same bits keep their order.
+func distribute(to, from []uint64, shift uint) {
+	var next [256]int32
+	for _, w := range from {
+		next[byte(w>>shift)]++
+	}
+	var start int32
+	for digit, count := range next {
+		next[digit] = start
+		start += count
+	}
+	for _, w := range from {
+		digit := byte(w >> shift)
+		to[next[digit]] = w
+		next[digit]++
+	}
+}
