@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -53,10 +52,7 @@ func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, err
 	}
-	t.cache.NoteSize(func() int64 {
-		size, _ := r.db.sizeOnDisk(t.prefix) // reads and writes report a failure of the database
-		return size.Bytes
-	})
+	t.cache.NoteSize(storedState{r.db, r.name, t}.Bytes)
 	current := func() bool { return r.db.current.Load() == now }
 	if limit := t.cache.Fill(shard, key, value, at, current); limit > 0 {
 		hashes, complete, err := r.db.keyHashes(now, t, shard, limit)
@@ -84,20 +80,18 @@ func (db *DB) keyHashes(v *version, t *table, shard, limit int) (hashes []uint64
 	return hashes, complete, db.closed(it, db.failedRead(it.Error()))
 }
 
-// PrefetchKeys is the most keys that are prefetched at once.
-const PrefetchKeys = cache.PrefetchKeys
+// PrefetchKeys was the most keys that Prefetch took at once.
+//
+// Deprecated: Prefetch does nothing.
+const PrefetchKeys = 64
 
 // ShardKey is a key with its shard.
-type ShardKey = cache.ShardKey
-
-// Prefetch speeds up reads that the calling goroutine is about to make with a reader from DB.State. It takes up to
-// PrefetchKeys keys, of which those of a shard are adjacent.
-func Prefetch(from state.Reader, keys []ShardKey) {
-	r, ok := from.(*reader)
-	if !ok || r.db.residency.Used() == 0 {
-		return
-	}
-	if v := r.db.current.Load(); v != nil && v.states[r.name] != nil {
-		v.states[r.name].cache.Prefetch(keys)
-	}
+type ShardKey struct {
+	Shard int
+	Key   []byte
 }
+
+// Prefetch does nothing.
+//
+// Deprecated: Reads are as fast without it.
+func Prefetch(state.Reader, []ShardKey) {}

@@ -49,6 +49,11 @@ func (s storedState) prefix(shard int) []byte {
 	return appendShard(slices.Clone(s.table.prefix), shard)
 }
 
+func (s storedState) Bytes() int64 {
+	size, _ := s.db.sizeOnDisk(s.table.prefix) // reads and writes report a failure of the database
+	return size.Bytes
+}
+
 func (s storedState) ShardBytes(shard int) (int64, error) {
 	size, err := s.db.sizeOnDisk(s.prefix(shard))
 	return size.Bytes, err

@@ -39,6 +39,8 @@ type sourcePool struct {
 
 type exchangePool struct {
 	workers pool.List[*shardWorker]
+	helpers pool.List[*shardWorker] // of the further goroutines
+	helped  atomic.Int64            // how many small batches have used those
 	spares  plan.Spares
 	pace    pace
 	rejects atomic.Bool // it has rejected rows in its last batch
@@ -97,6 +99,10 @@ const (
 	rowLoad = 64
 	// maxKeptLoad is the load beyond which building a worker's tasks takes little time compared with their work.
 	maxKeptLoad = 512 << 10
+	// oftenHelped is how many small batches must have used further goroutines for a stage before their tasks are kept.
+	oftenHelped = 8
+	// minHelperLoad is the least that such tasks count, so that the reserve also bounds their number.
+	minHelperLoad = 32 << 10
 	// bytesPerLoad is about how much memory the buffers of a task take for each byte of its load.
 	bytesPerLoad = 8
 )

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -25,6 +26,7 @@ type shardRun struct {
 	stint   stint
 	reserve int // how many further goroutines may still start
 	helpers sync.WaitGroup
+	helping []*shardWorker // the workers of those goroutines
 }
 
 // runShards runs the given shards, in parallel unless they are small, and fills in their outputs. If several fail, it
@@ -38,29 +40,46 @@ func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 		r.stint = own.pace.begin(s.cfg.Now, bytes <= aloneBytes && len(in.Closing) == 0 && in.closed == nil)
 		defer r.stint.end()
 	}
-	// One idle worker serves a small batch, and one for each goroutine would multiply their memory.
-	w, ok := own.workers.Get()
-	if !ok {
-		w = new(shardWorker)
-	}
-	r.pools.borrowed.Add(-int64(w.borrowed))
+	w := r.takeWorker(&own.workers)
 	r.work(ctx, w, true)
 	r.helpers.Wait()
-	err := r.failed.Err()
-	if err == nil && in.job.Space.Written() == 0 && r.reserveIdle(w, bytes+w.load) {
-		own.workers.Put(w)
+	if err := r.failed.Err(); err != nil || in.job.Space.Written() > 0 {
+		return err
 	}
-	return err
+	if !r.reserveIdle(w, bytes+w.load, s.keptLoad(in.job.Space)) {
+		return nil
+	}
+	own.workers.Put(w)
+	// One idle worker serves most small batches, and one for each goroutine would multiply their memory.
+	if len(r.helping) == 0 || own.helped.Add(1) < oftenHelped {
+		return nil
+	}
+	for _, helper := range r.helping {
+		if r.reserveIdle(helper, max(bytes+helper.load, minHelperLoad), 0) {
+			own.helpers.Put(helper)
+		}
+	}
+	return nil
+}
+
+// takeWorker returns an idle worker, or a new one.
+func (r *shardRun) takeWorker(idle *pool.List[*shardWorker]) *shardWorker {
+	w, ok := idle.Get()
+	if !ok {
+		return new(shardWorker)
+	}
+	r.pools.borrowed.Add(-int64(w.borrowed))
+	return w
 }
 
 // reserveIdle reports whether a worker may be kept after a load. A few stages of a large plan do most of its work, and
-// take longest to build. They borrow what exceeds their equal share from a common reserve.
-func (r *shardRun) reserveIdle(w *shardWorker, load int) bool {
+// take longest to build. They borrow what exceeds their own share from a common reserve.
+func (r *shardRun) reserveIdle(w *shardWorker, load, share int) bool {
 	if load > maxKeptLoad {
 		return false
 	}
 	space := r.in.job.Space
-	w.borrowed = max(w.borrowed, load-r.stages.keptLoad(space)) // buffers do not shrink
+	w.borrowed = max(w.borrowed, load-share) // buffers do not shrink
 	if w.borrowed == 0 || r.pools.borrowed.Add(int64(w.borrowed)) <= int64(reserveLoad(space)) {
 		return true
 	}
@@ -84,7 +103,9 @@ func (r *shardRun) recruit(ctx context.Context) {
 		return
 	}
 	for range min(r.reserve, len(r.shards)-int(r.next.Load())) {
-		r.helpers.Go(func() { RefuseGoexit(func() { r.work(ctx, new(shardWorker), false) }) })
+		w := r.takeWorker(&r.pools.exchanges[r.in.Number].helpers)
+		r.helping = append(r.helping, w)
+		r.helpers.Go(func() { RefuseGoexit(func() { r.work(ctx, w, false) }) })
 	}
 	r.reserve = 0
 }
@@ -103,7 +124,6 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 	if !leads {
 		began = s.cfg.Now()
 	}
-	prefetched := 0 // the shards before it
 	// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
 	for k, end := r.take(); k < end; {
 		i := r.at(k)
@@ -112,9 +132,6 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 		}
 		if leads {
 			r.recruit(ctx)
-		}
-		if i >= prefetched {
-			prefetched = i + r.in.prefetch(r.likelyNext(i, end))
 		}
 		err := r.runShard(ctx, w, &r.shards[i])
 		following := k + 1
@@ -142,14 +159,6 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 func (r *shardRun) take() (from, to int) {
 	to = int(r.next.Add(int64(r.claim)))
 	return to - r.claim, min(to, len(r.shards))
-}
-
-// likelyNext returns the shards that a goroutine will probably run from i on. end is that of its claim.
-func (r *shardRun) likelyNext(i, end int) []shardOutput {
-	if r.claim > 1 && i < end {
-		return r.shards[i:end]
-	}
-	return r.shards[i:]
 }
 
 func (r *shardRun) runShard(ctx context.Context, w *shardWorker, out *shardOutput) error {

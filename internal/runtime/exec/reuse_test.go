@@ -278,3 +278,33 @@ func TestSlowWorkOnFewRowsRunsInParallel(t *testing.T) {
 		}
 	}
 }
+
+// Each run of a stage seems slow by this clock, so it gets further goroutines. Rows wait for each other in pairs, so
+// that both goroutines need a task.
+func TestStageThatIsOftenSlowKeepsTheTasksOfAllGoroutines(t *testing.T) {
+	const batches = 40
+	p := engine.New("slow")
+	rows := engine.From(p, "rows", newTopic(), codec.JSON[row]())
+	rows = engine.PartitionBy(rows, func(r row) int64 { return r.ID }, 64)
+	engine.Aggregate(engine.GroupBy(rows, func(r row) int64 { return r.K }, "k"), "counts", agg.Count[row]("n"))
+	pl := planOf(t, p)
+	watch := watchTasks(t, pl)
+	partner := make(chan struct{})
+	watch.fault = func(int64) error {
+		select {
+		case partner <- struct{}{}:
+		case <-partner:
+		}
+		return nil
+	}
+	var clock atomic.Int64
+	s := newStepper(t, pl, func() time.Time { return clock0.Add(time.Duration(clock.Add(int64(time.Second)))) })
+	for range batches {
+		s.topics["rows"].add(0, rowText(0, 1))
+		s.topics["rows"].add(0, rowText(1, 1))
+		s.step()
+	}
+	if kept := watch.kept(); kept != 2 || len(watch.tasks) > batches/2 {
+		t.Errorf("%d batches have built %d tasks, of which %d are kept", batches, len(watch.tasks), kept)
+	}
+}

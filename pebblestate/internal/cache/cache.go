@@ -26,6 +26,10 @@ type Cache struct {
 	// shardBytes is the average size of a shard in tables, when the state was first read.
 	shardBytes atomic.Int64
 	wanted     atomic.Bool // some shard is due to become resident
+
+	// Only LoadShards uses these.
+	loadRounds   int
+	averageBytes int64 // a recent average size of a shard in tables
 }
 
 // Budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
@@ -159,13 +163,9 @@ func (c *Cache) Commit(version uint64, set *state.WriteSet) {
 		return
 	}
 	c.queues.commit(set)
-	prefetched := 0
 	for shard, writes := range set.Shards {
 		if len(writes) == 0 && len(set.DropWindows) == 0 {
 			continue
-		}
-		if shard >= prefetched {
-			prefetched = c.prefetchWrites(set.Shards, shard)
 		}
 		c.commitShard(version, shard, set.DropWindows, writes)
 	}

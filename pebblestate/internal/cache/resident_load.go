@@ -15,6 +15,8 @@ const (
 	loadedPerMiss = 768
 	// failedLoadDelay multiplies the reads after which a shard is tried again, if its rows could not be kept.
 	failedLoadDelay = 8
+	// roundsPerEstimate is how many calls of LoadShards use one estimate of the state's size.
+	roundsPerEstimate = 16
 	// maxMissedBytes bounds the writes that wait for the load of a shard.
 	maxMissedBytes = 1 << 20
 )
@@ -51,6 +53,8 @@ func (r *Residency) room() int64 { return r.limit - r.limit/8 - r.used.Load() }
 
 // Stored is the stored state from which a Cache loads its resident shards.
 type Stored interface {
+	// Bytes estimates the size of the state on disk.
+	Bytes() int64
 	// ShardBytes estimates the size of a shard on disk.
 	ShardBytes(shard int) (int64, error)
 	// ReadShard passes the rows of a shard in the current version to take, in order, until that returns false. The
@@ -67,6 +71,10 @@ func (c *Cache) LoadShards(ctx context.Context, from Stored, interrupted func() 
 	if !c.wanted.Swap(false) {
 		return nil
 	}
+	if c.loadRounds%roundsPerEstimate == 0 {
+		c.averageBytes = from.Bytes() / int64(len(c.shards))
+	}
+	c.loadRounds++
 	for shard := range c.shards {
 		if interrupted() {
 			c.want()
@@ -87,12 +95,17 @@ func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int) error {
 	if !due {
 		return nil
 	}
-	size, err := from.ShardBytes(shard)
-	if err != nil {
-		return err
+	affordable := min(int64(misses)*loadedPerMiss, c.budget.residency.room())
+	// Estimating a shard's size costs several reads, so that waits until an average shard would be affordable.
+	size := c.averageBytes
+	if size <= affordable {
+		var err error
+		if size, err = from.ShardBytes(shard); err != nil {
+			return err
+		}
 	}
 	next := max(int(size/loadedPerMiss), 2*misses)
-	if size <= min(int64(misses)*loadedPerMiss, c.budget.residency.room()) {
+	if size <= affordable {
 		defer runtime.Gosched() // a batch may be waiting for this core
 		loaded, err := c.LoadShard(ctx, from, shard)
 		if err != nil || loaded {
