@@ -22,18 +22,27 @@ type Plan struct {
 	Definition json.RawMessage
 }
 
-const planVersion = 1
+const (
+	planVersion           = 1
+	compressedPlanVersion = 2
+)
 
 // appendPlan appends what the key of a plan doesn't hold.
 func appendPlan(b []byte, p *Plan) []byte {
-	b = append(b, planVersion)
-	b = enc.AppendBytes(b, p.Definition)
+	if len(p.Definition) > maxUncompressedPlan {
+		b = enc.AppendBytes(append(b, compressedPlanVersion), compressPlan(p.Definition))
+	} else {
+		b = enc.AppendBytes(append(b, planVersion), p.Definition)
+	}
 	return enc.AppendUint64(b, p.check())
 }
 
 // check covers the key, too: no description passes for that of another plan.
 func (p *Plan) check() uint64 {
-	return xxhash.Sum64(append(enc.AppendUint64(nil, p.Sum), p.Definition...))
+	h := xxhash.New()
+	_, _ = h.Write(enc.AppendUint64(nil, p.Sum)) // it never fails
+	_, _ = h.Write(p.Definition)
+	return h.Sum64()
 }
 
 // lastValid is the hash of the description that isValid has last accepted. A run reads the same one many times.
@@ -56,10 +65,11 @@ func decodePlan(key, b []byte) (Plan, error) {
 		return p, err
 	}
 	r := enc.NewReader(b)
-	if err := readVersion(r, "plan", planVersion); err != nil {
+	description, err := readDescription(r)
+	if err != nil {
 		return p, err
 	}
-	p.Definition = bytes.Clone(r.Bytes())
+	p.Definition = bytes.Clone(description)
 	check := r.Uint64()
 	switch err := r.Done(); {
 	case err != nil:
@@ -70,6 +80,19 @@ func decodePlan(key, b []byte) (Plan, error) {
 		return p, fmt.Errorf("%w: its description is not valid JSON", enc.ErrMalformed)
 	}
 	return p, nil
+}
+
+// readDescription reads the version and the description of a plan. The caller must not modify the result.
+func readDescription(r *enc.Reader) ([]byte, error) {
+	switch version := r.Byte(); {
+	case version == planVersion, r.Err() != nil:
+		description := r.Bytes()
+		return description, r.Err()
+	case version == compressedPlanVersion:
+		return expandPlan(r.Bytes())
+	default:
+		return nil, fmt.Errorf("%w: plan of version %d, version %d is known", enc.ErrMalformed, version, compressedPlanVersion)
+	}
 }
 
 func planKey(sum uint64) []byte { return enc.AppendUint64([]byte{kindPlan}, sum) }
