@@ -2,7 +2,9 @@ package pipeline
 
 import (
 	"os"
+	"reflect"
 	"slices"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/decl"
@@ -37,11 +39,28 @@ func Parse(l Language, name string, src []byte, opts Options) (*Pipeline, error)
 	}
 	if err == nil {
 		src = slices.Clone(src)
-		p.reparse = func(kept Choices) (*Pipeline, error) {
+		p.reparse = keepingLast(func(kept Choices) (*Pipeline, error) {
 			return parse(l, name, src, opts, new(*spelling), kept)
-		}
+		})
 	}
 	return p, err
+}
+
+// keepingLast makes reparse reuse its last result. Each check of a start or a reload asks for the choices of the store.
+func keepingLast(reparse func(Choices) (*Pipeline, error)) func(Choices) (*Pipeline, error) {
+	var last atomic.Pointer[Pipeline]
+	return func(kept Choices) (*Pipeline, error) {
+		kept.Copies = nil // only compileWith needs them
+		if p := last.Load(); p != nil && reflect.DeepEqual(p.Binder.Kept, kept) {
+			return new(*p), nil
+		}
+		p, err := reparse(kept)
+		if err != nil {
+			return nil, err
+		}
+		last.Store(p)
+		return new(*p), nil // retype changes it
+	}
 }
 
 // parse reads a file once. kept gives some of its parts the meaning that they have in a store.
