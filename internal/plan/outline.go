@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
@@ -146,6 +147,9 @@ func (o *Outline) InternalsOf(relation string) (all []*Internal) {
 	return all
 }
 
+// maxNamed is the most relations that the label of an operator lists.
+const maxNamed = 12
+
 // Label describes a relation, an exchange or a state to users, as in "table orders" or "the GROUP BY in view revenue".
 // It returns any other name as it is.
 func (o *Outline) Label(name string) string {
@@ -157,6 +161,8 @@ func (o *Outline) Label(name string) string {
 		return name
 	case x.Role == "":
 		return o.List(x.Serves)
+	case len(x.Serves) > maxNamed:
+		return fmt.Sprintf("the %s in %s and %d other queries", x.Role, o.List(x.Serves[:1]), len(x.Serves)-1)
 	default:
 		return "the " + x.Role + " in " + o.List(x.Serves)
 	}

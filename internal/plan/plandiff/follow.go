@@ -169,6 +169,9 @@ func (r *resolver) remade(name string) bool {
 	if s := r.is.State(name); s != nil && s.IndexOf != "" {
 		return fresh && r.d.Any() || r.remade(s.IndexOf) || r.leaves(s.IndexOf)
 	}
+	if len(r.d.Rebuild)+len(r.d.Backfill) == 0 && (!fresh || len(r.d.Fill) == 0) { // it has nothing to follow
+		return false
+	}
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		switch behind := s.Schema.Name; {

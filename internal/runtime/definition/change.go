@@ -2,7 +2,6 @@ package definition
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -139,11 +138,11 @@ func Migrations(ctx context.Context, db Reader) (applied map[string]string, know
 	if _, last := db.Ledger(); err != nil || !known || last == 0 {
 		return nil, false, err
 	}
-	var was struct{ Migrations map[string]string }
-	if err := json.Unmarshal(have.Definition, &was); err != nil {
+	was, err := decodeShared(have.Definition)
+	if err != nil {
 		return nil, false, undecodable(have.Sum, err)
 	}
-	return was.Migrations, true, nil
+	return maps.Clone(was.Migrations), true, nil
 }
 
 // Applied returns the migrations that the store has applied once it has that of the pipeline.

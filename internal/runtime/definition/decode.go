@@ -3,6 +3,7 @@ package definition
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/plan"
@@ -18,18 +19,37 @@ type decoded struct {
 // lastDecoded spares a run from decoding its definition for each of its checks, for which the batches of a reload wait.
 var lastDecoded atomic.Pointer[decoded]
 
-// Decode reads a stored definition. Its states are those that a conversion leaves. The caller may modify the result.
-func Decode(stored []byte) (plan.Definition, error) {
+// decodeShared returns a stored definition as it is. The caller must not modify it.
+func decodeShared(stored []byte) (*plan.Definition, error) {
 	last := lastDecoded.Load()
 	if last == nil || last.stored != string(stored) {
-		last = &decoded{stored: string(stored)}
-		if err := json.Unmarshal(stored, &last.definition); err != nil {
-			return plan.Definition{}, err
+		d, err := unmarshal(stored)
+		if err != nil {
+			return nil, err
 		}
+		last = &decoded{stored: string(stored), definition: d}
 		lastDecoded.Store(last)
 	}
-	d := last.definition
+	return &last.definition, nil
+}
+
+// Decode reads a stored definition. Its states are those that a conversion leaves. The caller may modify the result,
+// except for the elements of its states' Joins and the bytes of its encoded plans.
+func Decode(stored []byte) (plan.Definition, error) {
+	shared, err := decodeShared(stored)
+	if err != nil {
+		return plan.Definition{}, err
+	}
+	d := *shared
+	d.States = nil
 	unshare(reflect.ValueOf(&d).Elem())
+	d.States = slices.Clone(shared.States)
+	for i := range d.States {
+		s := &d.States[i]
+		s.Joins = nil
+		unshare(reflect.ValueOf(s).Elem())
+		s.Joins = shared.States[i].Joins
+	}
 	convert.Redefine(&d)
 	d.RecoverRoles(nil)
 	return d, nil
@@ -38,7 +58,7 @@ func Decode(stored []byte) (plan.Definition, error) {
 // unshare replaces the slices, maps and pointers in a value that was decoded from JSON with copies.
 func unshare(v reflect.Value) {
 	switch kind := v.Kind(); {
-	case !v.CanSet():
+	case !v.CanSet(), v.Type() == reflect.TypeFor[json.RawMessage]():
 	case kind == reflect.Struct:
 		for _, field := range v.Fields() {
 			unshare(field)

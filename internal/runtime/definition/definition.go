@@ -130,7 +130,7 @@ func undecodable(sum uint64, err error) error {
 
 // PlanFor encodes a definition for the store, under the hash of its plan.
 func PlanFor(sum uint64, d plan.Definition) pebblestate.Plan {
-	b, err := json.Marshal(d)
+	b, err := marshal(d)
 	if err != nil {
 		panic(err) // a Definition holds only strings and numbers
 	}

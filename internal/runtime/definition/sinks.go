@@ -2,7 +2,6 @@ package definition
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -19,8 +18,8 @@ func SinkHistories(ctx context.Context, db PlanReader) (map[string]plan.SinkHist
 	if err != nil || !known {
 		return nil, err
 	}
-	var was plan.Definition
-	if err := json.Unmarshal(have.Definition, &was); err != nil {
+	was, err := Decode(have.Definition)
+	if err != nil {
 		return nil, undecodable(have.Sum, err)
 	}
 	return was.SinkHistories, nil

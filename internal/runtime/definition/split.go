@@ -2,7 +2,6 @@ package definition
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -32,8 +31,8 @@ func MarkSplit(ctx context.Context, db Store) error {
 	if err != nil || !known {
 		return err
 	}
-	var was plan.Definition // not through Decode, because the store may not be converted yet
-	if err := json.Unmarshal(stored.Definition, &was); err != nil {
+	was, err := unmarshal(stored.Definition) // not through Decode, because the store may not be converted yet
+	if err != nil {
 		return undecodable(stored.Sum, err)
 	}
 	found, err := unmarkedSplit(ctx, snap, &was)
