@@ -19,7 +19,7 @@ type Choices struct {
 	// of the pipeline follows the current version. See Correction.Outdated.
 	Outdated []string
 	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
-	// changed keeps its stored plan, because its states belong to that plan.
+	// changed keeps its stored plan, because its states belong to that plan. The Definition.Layers follow them.
 	QueryPlans []QueryPlan
 	// Joins says where the store has the rows of the joins of those queries.
 	Joins JoinLayout
@@ -88,11 +88,17 @@ func (p *Plan) hasOtherPlanThan(stored []QueryPlan) bool {
 	if len(stored) == 0 || p.Definition == nil {
 		return false
 	}
+	byName := map[string]QueryPlan{}
+	for _, s := range stored {
+		byName[s.Name] = s
+	}
 	return slices.ContainsFunc(p.Definition.Queries, func(own QueryPlan) bool {
-		i := slices.IndexFunc(stored, func(s QueryPlan) bool {
-			return s.Name == own.Name && (s.Query == own.Query || p.CorrectionsOf(s) != nil)
-		})
-		return i >= 0 && !stored[i].Equal(own)
+		s, isStored := byName[own.Name]
+		if !isStored || s.Equal(own) {
+			return false
+		}
+		_, matches := p.matchQuery(s)
+		return matches || s.Query == own.Query
 	})
 }
 

@@ -3,6 +3,7 @@ package plan
 import (
 	"encoding/json"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/sorting"
@@ -31,6 +32,9 @@ type Definition struct {
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// JoinIndexes are the indexes that the joins of those queries share, sorted by name. See Choices.Joins.
 	JoinIndexes []JoinIndex `json:"join_indexes,omitempty"`
+	// Layers are the plans of the large views that Queries refer to. They have no Name, and their Query is a digest of
+	// their Plan, by which they are sorted.
+	Layers []QueryPlan `json:"layers,omitempty"`
 	// Parts has the Relation.Parts of each view, by its name. It is not stored.
 	Parts map[string][]string `json:"-"`
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.
@@ -75,7 +79,11 @@ type Definition struct {
 
 // State returns the element of States with a name, or nil.
 func (d *Definition) State(name string) *StateDefinition {
-	for i := range d.States {
+	at := sort.Search(len(d.States), func(i int) bool { return d.States[i].Schema.Name >= name })
+	if at < len(d.States) && d.States[at].Schema.Name == name {
+		return &d.States[at]
+	}
+	for i := range d.States { // they are not sorted while a definition is being built, or after renames
 		if d.States[i].Schema.Name == name {
 			return &d.States[i]
 		}

@@ -1,40 +1,52 @@
 package plan
 
-import "slices"
-
 // QueryHistory relates a query in SQL to what earlier releases made of the same text.
 type QueryHistory struct {
 	Name string
 	// Query is the QueryPlan.Query that the text has now.
 	Query string
-	// Uncorrected maps each other QueryPlan.Query that it had in an earlier release to the corrections that have changed
-	// it since. A store that has the query under such a digest keeps its stored plan, and so its old meaning, until a
-	// migration rebuilds it.
-	Uncorrected map[string][]string
+	// Earlier, if set, reports whether an earlier release gave the text the digest that a stored query has, and returns the
+	// corrections that have changed it since. Such a store keeps its stored plan, and so its old meaning, until a migration
+	// rebuilds it.
+	Earlier func(stored QueryPlan) (lacking []string, ok bool)
 	// Mistake, if set, is one that earlier releases accepted. Only a store that has the query already may run it.
 	Mistake error
 	// Reason has the cause and the remedy of Mistake, without its position.
 	Reason string
 }
 
-// IsOutdated reports whether a stored query is this one without its corrections.
-func (h QueryHistory) IsOutdated(stored QueryPlan) bool {
-	return stored.Name == h.Name && h.Uncorrected[stored.Query] != nil
+// Match reports whether a stored query is this one, and returns the corrections that it lacks.
+func (h QueryHistory) Match(stored QueryPlan) (lacking []string, ok bool) {
+	if stored.Name != h.Name {
+		return nil, false
+	}
+	if stored.Query == h.Query || h.Earlier == nil {
+		return nil, stored.Query == h.Query
+	}
+	return h.Earlier(stored)
 }
 
 // Matches reports whether a stored query is this one, with or without its corrections.
 func (h QueryHistory) Matches(stored QueryPlan) bool {
-	return stored.Name == h.Name && stored.Query == h.Query || h.IsOutdated(stored)
+	_, ok := h.Match(stored)
+	return ok
 }
 
 // CorrectionsOf returns the corrections that a stored query lacks. It returns nil if the query is up to date, has changed,
 // or is not part of the plan.
 func (p *Plan) CorrectionsOf(stored QueryPlan) []string {
-	i := slices.IndexFunc(p.QueryHistory, func(h QueryHistory) bool { return h.IsOutdated(stored) })
-	if i < 0 {
-		return nil
+	lacking, _ := p.matchQuery(stored)
+	return lacking
+}
+
+// matchQuery is QueryHistory.Match for any of the plan's queries.
+func (p *Plan) matchQuery(stored QueryPlan) (lacking []string, ok bool) {
+	for i := range p.QueryHistory {
+		if h := &p.QueryHistory[i]; h.Name == stored.Name {
+			return h.Match(stored)
+		}
 	}
-	return p.QueryHistory[i].Uncorrected[stored.Query]
+	return nil, false
 }
 
 // QueryFlow returns the name of the Flow that describes a query and its plan.

@@ -20,6 +20,8 @@ type Columns struct {
 	// Frozen has the views and shared subtrees that are planned as an earlier release did, because a store has their
 	// operators in that form. Later rules that would change those operators leave them alone.
 	Frozen map[string]Age
+	// PlanLayer returns the plan of a bound layer. Without it, a plan keeps its bound layers, and cannot be run.
+	PlanLayer func(*Layer) (*Layer, error)
 
 	last       ID
 	shared     []*Node

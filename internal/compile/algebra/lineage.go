@@ -3,24 +3,33 @@ package algebra
 import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// Lineage returns the expressions that each computed column of some trees comes from: that of a Project, the arguments
-// of a call, or the columns that a Union or a Shared passes on.
-func Lineage(trees ...*Node) map[ID][]*scalar.Expr {
-	from := map[ID][]*scalar.Expr{}
+// Scales returns where the scales of the numbers in some trees come from.
+func Scales(trees ...*Node) sqlfunc.ScaleOrigins {
+	o := sqlfunc.ScaleOrigins{Lineage: map[ID][]*scalar.Expr{}, Declared: map[ID]bool{}}
 	for _, tree := range trees {
 		tree.Contains(func(n *Node) bool {
 			for i, c := range n.Into {
-				from[c.ID] = n.originsOf(i)
+				o.Lineage[c.ID] = n.originsOf(i)
+				if n.Op == Reference {
+					o.Declared[c.ID] = n.Layer.scales().AreDeclared(n.Layer.Root.Ref(n.From[i]))
+				}
 			}
 			return false
 		})
 	}
-	return from
+	return o
 }
 
-// originsOf returns the Lineage of n.Into[i].
+func (l *Layer) scales() sqlfunc.ScaleOrigins {
+	type key struct{}
+	return Derive(l, key{}, func() sqlfunc.ScaleOrigins { return Scales(l.Root) })
+}
+
+// originsOf returns the expressions that n.Into[i] comes from: that of a Project, the arguments of a call, or the columns
+// that a Union or a Shared passes on.
 func (n *Node) originsOf(i int) (all []*scalar.Expr) {
 	passed := func(id ID) *scalar.Expr {
 		return scalar.NewColumn(scalar.Source{}, id, types.Type{Type: n.Into[i].Type})

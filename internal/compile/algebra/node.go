@@ -6,7 +6,8 @@
 //
 // Each column is defined by exactly one node of a tree. A subtree that is needed twice is therefore copied with
 // [Columns.Clone]; package lower finds the copies and computes them once. Copies of copies would multiply, so a large
-// subtree is first replaced by a reference: see [Columns.Share]. Nodes are immutable.
+// subtree is first replaced by a reference: see [Columns.Share] within a query, and [Layer] between queries. Nodes are
+// immutable.
 package algebra
 
 import (
@@ -79,6 +80,9 @@ const (
 	// Shared has the rows of the subtree Name. From has the subtree's column for each of Into, and Columns has its keys.
 	// Until subqueries are unnested, it may read enclosing queries: Keys has their column for each of the View's Keys.
 	Shared Op = "shared"
+	// Reference has the rows of the view Name, whose tree is Layer. From has that tree's column for each of Into. It
+	// takes the place of a large View in the queries of a pipeline.
+	Reference Op = "reference"
 	// Recursive has the rows of its first input, and then those of its second input, which it evaluates repeatedly until
 	// a round adds no row. It has only the columns Into. The first of them numbers the rows, and Columns has the others
 	// for each input. With Distinct, Columns continues with a key for each input, and only the first row of a key counts.
@@ -130,6 +134,7 @@ type Node struct {
 	Time  ID     `json:",omitempty"`
 	Name  string `json:",omitempty"`
 	Alias string `json:",omitempty"` // of a Table, for people
+	Layer *Layer `json:",omitempty"`
 	// Duplicates says that the rows of a Table change although it has no Keys.
 	Duplicates bool `json:",omitempty"`
 	// KeepsOrder is set in the root of a stored plan. It says that the store has the states for the view's ORDER BY, if
@@ -255,10 +260,13 @@ func (n *Node) Volatile() bool { return slices.ContainsFunc(n.Exprs, (*scalar.Ex
 // CanFail reports whether an expression of the node itself can fail for some row. It ignores the conversions of a Table.
 // A Recursive counts as failing, because it may never end.
 func (n *Node) CanFail() bool {
+	if n.Op == Reference {
+		return n.Layer.canFail()
+	}
 	return n.Fails || n.Op == Recursive || n.Op != Table && slices.ContainsFunc(n.Expressions(), sqlfunc.CanFailInPractice)
 }
 
-// Contains reports whether f is true for a node of the tree.
+// Contains reports whether f is true for a node of the tree. It does not enter layers: see Search.
 func (n *Node) Contains(f func(*Node) bool) bool {
 	return f(n) || slices.ContainsFunc(n.In, func(in *Node) bool { return in.Contains(f) })
 }
@@ -277,7 +285,17 @@ func (n *Node) Uses() []ID {
 // ColumnsOf lists the columns that expressions read. A column may occur more than once.
 func ColumnsOf(exprs ...*scalar.Expr) (all []ID) {
 	for _, e := range exprs {
-		all = append(all, e.Columns()...)
+		all = appendColumns(all, e)
+	}
+	return all
+}
+
+func appendColumns(all []ID, e *scalar.Expr) []ID {
+	if e.Op == scalar.Column {
+		all = append(all, e.Column)
+	}
+	for _, arg := range e.Args {
+		all = appendColumns(all, arg)
 	}
 	return all
 }
@@ -289,8 +307,9 @@ func (n *Node) Rewrite(f func(*Node) *Node) *Node {
 
 // each returns what f makes of each element.
 func each[T, U any](list []T, f func(T) U) (all []U) {
+	all = slices.Grow(all, len(list))
 	for _, e := range list {
 		all = append(all, f(e))
 	}
-	return all
+	return slices.Clip(all)
 }

@@ -81,6 +81,8 @@ func (p *printer) text(n *Node) string {
 		return "one row"
 	case Shared:
 		return "shared " + n.Name + clause("for", p.columns(n.Keys)) + clause("as", into)
+	case Reference:
+		return "view " + n.Name + clause("as", into)
 	case Filter:
 		return "filter " + p.conditions(n.Exprs)
 	case Project:

@@ -135,6 +135,8 @@ func (n *Node) eventTime(lookups bool) ID {
 		return n.Time
 	case n.IsStep() && !n.ReadsClock(), n.Op == View:
 		return n.In[0].eventTime(lookups)
+	case n.Op == Reference:
+		return n.fromLayer(n.Layer.eventTime(lookups))
 	case n.Op == Lookup && lookups:
 		return n.In[0].eventTime(false)
 	case n.Op == Union:
@@ -154,6 +156,8 @@ func (n *Node) AppendOnly() bool {
 		return len(n.Keys) == 0 && !n.Duplicates
 	case n.Op == Shared:
 		return n.Appends
+	case n.Op == Reference:
+		return n.Layer.appendOnly()
 	case n.Op == View:
 		return n.In[0].AppendOnly()
 	case n.Op == Track, n.ReadsClock():
@@ -258,6 +262,8 @@ func (n *Node) deriveFacts(unfiltered bool) *facts {
 		f.keys = [][]ID{nil}
 	case Shared:
 		f.keys = slices.Clip(n.Columns)
+	case Reference:
+		f.refer(n)
 	case Filter:
 		if !unfiltered {
 			f.addEqualities(n.Exprs, n.Has)

@@ -37,8 +37,21 @@ func ReadColumns(roots ...*Node) map[string][]string {
 			}
 			read[t.Name] = names
 		}
+		for _, ref := range root.References() {
+			for table, names := range ref.Narrowed(used).ReadColumns() { // order: a map is made
+				all := slices.Concat(read[table], names)
+				slices.Sort(all)
+				read[table] = slices.Compact(all)
+			}
+		}
 	}
 	return read
+}
+
+// ReadColumns is the function of that name for the layer's tree. The caller must not modify the result.
+func (l *Layer) ReadColumns() map[string][]string {
+	type key struct{}
+	return Derive(l, key{}, func() map[string][]string { return ReadColumns(l.Root) })
 }
 
 // useThrough marks the columns of shared subtrees that are used through references to them, which may be nested.

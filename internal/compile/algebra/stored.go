@@ -7,8 +7,11 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
-// storedVersion is raised when a stored tree would be misread without a conversion.
-const storedVersion = 1
+// The versions of stored trees. There is a new one when a tree would be misread without a conversion.
+const (
+	plainVersion   = 1
+	layeredVersion = 2 // it has a Reference
+)
 
 type storedTree struct {
 	Version int
@@ -18,20 +21,25 @@ type storedTree struct {
 // Marshal returns the stored form of a tree. It leaves out how expressions were spelled, so that it does not change when
 // a query is reformatted.
 func Marshal(root *Node) ([]byte, error) {
-	return json.Marshal(storedTree{storedVersion, root.Rewrite(func(n *Node) *Node {
+	version := plainVersion
+	if len(root.References()) > 0 {
+		version = layeredVersion
+	}
+	return json.Marshal(storedTree{version, root.Rewrite(func(n *Node) *Node {
 		return n.WithExpressions((*scalar.Expr).Unspelled)
 	})})
 }
 
 // Unmarshal reads what Marshal has returned. functions are the Go functions that the tree may call. It does not check
-// the tree again, so the caller must protect the text against corruption.
+// the tree again, so the caller must protect the text against corruption. Its layers have only their digests, and the
+// caller must replace them.
 func Unmarshal(text []byte, functions *scalar.Functions) (*Node, error) {
 	var s storedTree
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, err
 	}
-	if s.Version != storedVersion || s.Root == nil {
-		return nil, fmt.Errorf("it has version %d, and this build reads version %d", s.Version, storedVersion)
+	if s.Version < plainVersion || s.Version > layeredVersion || s.Root == nil {
+		return nil, fmt.Errorf("it has version %d, and this build reads up to version %d", s.Version, layeredVersion)
 	}
 	var err error
 	root := s.Root.Rewrite(func(n *Node) *Node {
@@ -43,4 +51,10 @@ func Unmarshal(text []byte, functions *scalar.Functions) (*Node, error) {
 		return n
 	})
 	return root, err
+}
+
+// HasLayers reports whether a result of Marshal has a Reference.
+func HasLayers(text []byte) bool {
+	var s struct{ Version int }
+	return json.Unmarshal(text, &s) == nil && s.Version == layeredVersion
 }

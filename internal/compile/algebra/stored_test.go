@@ -65,7 +65,7 @@ func TestAStoredTreeThatCannotRunIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ from, to, want string }{
-		{`"Version":1`, `"Version":2`, "it has version 2"},
+		{`"Version":1`, `"Version":3`, "it has version 3"},
 		{"reverse(", "unknown(", "there is no function"},
 		{`"Root":`, `"Root"`, "invalid character"},
 	} {

@@ -1,32 +1,16 @@
 package lower
 
 import (
-	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"strconv"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
-
-// digest identifies something by what it computes. Digests name states, so a change to what they cover is a change of
-// the stored format.
-type digest string
-
-func digestOf(parts ...any) digest {
-	text, err := json.Marshal(parts)
-	if err != nil {
-		panic(err) // the parts hold only strings and numbers
-	}
-	sum := sha256.Sum256(text)
-	return digest(hex.EncodeToString(sum[:16]))
-}
 
 // label stands for a column by what it holds, so the copies of a subtree have the same labels. It is an index in labels,
 // plus one.
@@ -35,7 +19,29 @@ type label = algebra.ID
 type labels struct {
 	all      []labelled
 	byDigest map[digest]label
-	calls    map[callee]digest // the results of digestOfCall
+	calls    map[callee]digest      // the results of digestOfCall
+	joined   map[joinedColumn]label // the results of afterJoin
+	scratch  []byte
+}
+
+// joinedColumn is a column of one side of a join, at a classifier.depth.
+type joinedColumn struct {
+	column      label
+	side, depth int
+}
+
+// afterJoin returns the label that a column has in the rows of a join.
+func (ls *labels) afterJoin(c joinedColumn) label {
+	l := ls.joined[c]
+	if l == 0 {
+		if ls.joined == nil {
+			ls.joined = map[joinedColumn]label{}
+		}
+		was := ls.of(c.column)
+		l = ls.intern(digestOf(was.digest, c.side, c.depth), was.name, was.typ)
+		ls.joined[c] = l
+	}
+	return l
 }
 
 // callee is what an expression applies.
@@ -82,25 +88,36 @@ func (ls *labels) digests(list []label) (all []digest) {
 
 // text writes expressions over labels without what depends on their spelling.
 func (ls *labels) text(exprs ...*scalar.Expr) string {
-	var b strings.Builder
+	b := ls.scratch[:0]
 	for _, e := range exprs {
-		for n := range e.Nodes() {
-			fmt.Fprintf(&b, "%s/%d %s %d", n.Op, len(n.Args), n.Type.Type, n.N)
-			switch n.Op {
-			case scalar.Column:
-				b.WriteString(string(ls.of(n.Column).digest))
-			case scalar.Constant:
-				fmt.Fprintf(&b, " %x", value.AppendBinary(nil, n.Value.Value))
-			case scalar.Apply:
-				b.WriteString(string(ls.digestOfCall(callee{n.Func, n.Name})))
-			case scalar.Convert: // its name is a message
-			default:
-				b.WriteString(n.Name)
-			}
-			b.WriteByte(';')
-		}
+		b = ls.appendText(b, e)
 	}
-	return b.String()
+	ls.scratch = b
+	return string(b)
+}
+
+func (ls *labels) appendText(b []byte, n *scalar.Expr) []byte {
+	b = append(b, n.Op...)
+	b = strconv.AppendInt(append(b, '/'), int64(len(n.Args)), 10)
+	b = append(b, ' ')
+	b = append(b, n.Type.Type.String()...)
+	b = strconv.AppendInt(append(b, ' '), int64(n.N), 10)
+	switch n.Op {
+	case scalar.Column:
+		b = append(b, ls.of(n.Column).digest...)
+	case scalar.Constant:
+		b = hex.AppendEncode(append(b, ' '), value.AppendBinary(nil, n.Value.Value))
+	case scalar.Apply:
+		b = append(b, ls.digestOfCall(callee{n.Func, n.Name})...)
+	case scalar.Convert: // its name is a message
+	default:
+		b = append(b, n.Name...)
+	}
+	b = append(b, ';')
+	for _, arg := range n.Args {
+		b = ls.appendText(b, arg)
+	}
+	return b
 }
 
 // class is the set of a query's subtrees that have the same rows. They may differ in their columns: a Project, for
@@ -131,7 +148,7 @@ func (c *class) need(columns ...label) {
 		}
 		c.needed[l] = true
 		switch d, own := c.defs[l]; {
-		case !own && len(c.in) == 0: // it belongs to an enclosing query, which only Fingerprint sees
+		case !own && len(c.in) == 0: // it belongs to a layer, or to an enclosing query, which only Fingerprint sees
 		case !own:
 			c.in[0].need(l)
 		case d.expr != nil:
@@ -149,7 +166,7 @@ func (c *class) need(columns ...label) {
 // classifier finds the classes of one query.
 type classifier struct {
 	*labels
-	classes  map[digest]*class
+	classes  map[digest][]*class // several if they take the same rows from different layers
 	ofNode   map[*algebra.Node]*class
 	subtrees map[string]*class // the shared ones
 	labelled algebra.Renaming  // the label of each column, as of the latest node that has it
@@ -161,7 +178,7 @@ type classifier struct {
 
 func newClassifier(ls *labels) *classifier {
 	return &classifier{
-		labels: ls, classes: map[digest]*class{}, ofNode: map[*algebra.Node]*class{}, subtrees: map[string]*class{},
+		labels: ls, classes: map[digest][]*class{}, ofNode: map[*algebra.Node]*class{}, subtrees: map[string]*class{},
 		labelled: algebra.Renaming{},
 	}
 }
@@ -199,6 +216,8 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		c.need(k.labelled.All(n.Uses())...)
 	case algebra.Shared:
 		c = k.reference(n)
+	case algebra.Reference:
+		c = k.layer(n)
 	case algebra.Join, algebra.Lookup:
 		c = k.join(n)
 	case algebra.Union:
@@ -220,11 +239,19 @@ func (k *classifier) class(n *algebra.Node, in []*class, identity ...any) *class
 	for _, c := range in {
 		identity = append(identity, c.digest)
 	}
-	d := digestOf(n.Op, n.Settings, identity)
-	if k.classes[d] == nil {
-		k.classes[d] = &class{digest: d, node: n.On(), in: in, defs: map[label]definition{}, needed: map[label]bool{}}
+	return k.classWith(digestOf(n.Op, n.Settings, identity), n, in)
+}
+
+// classWith is class for a known digest.
+func (k *classifier) classWith(d digest, n *algebra.Node, in []*class) *class {
+	for _, c := range k.classes[d] {
+		if isSameLayer(c.node.Layer, n.Layer) && slices.Equal(c.in, in) {
+			return c
+		}
 	}
-	return k.classes[d]
+	c := &class{digest: d, node: n.On(), in: in, defs: map[label]definition{}, needed: map[label]bool{}}
+	k.classes[d] = append(k.classes[d], c)
+	return c
 }
 
 // define gives a class a column that the given parts identify.
@@ -279,7 +306,8 @@ func (k *classifier) table(n *algebra.Node) *class {
 func (k *classifier) join(n *algebra.Node) *class {
 	var in []*class
 	var keys [][]label
-	defs, depth := map[label]definition{}, k.depth
+	defs := make(map[label]definition, len(n.In[0].Output())+len(n.In[1].Output()))
+	depth := k.depth
 	for side, input := range n.In {
 		if side == 1 && input.Reads(n.In[0]) {
 			k.depth++
@@ -291,8 +319,7 @@ func (k *classifier) join(n *algebra.Node) *class {
 		for _, column := range input.Output() { // both sides can have the same labels
 			from := make([]label, 2)
 			from[side] = k.labelled[column.ID]
-			was := k.of(from[side])
-			l := k.intern(digestOf(was.digest, side, depth), was.name, was.typ)
+			l := k.afterJoin(joinedColumn{from[side], side, depth})
 			k.labelled[column.ID], defs[l] = l, definition{from: from}
 		}
 	}
@@ -300,7 +327,11 @@ func (k *classifier) join(n *algebra.Node) *class {
 	own := k.labelled.Node(n)
 	own.Columns = keys
 	c := k.class(own, in, k.digests(slices.Concat(keys...)), k.text(own.Exprs...))
-	maps.Copy(c.defs, defs)
+	if len(c.defs) == 0 {
+		c.defs = defs
+	} else {
+		maps.Copy(c.defs, defs)
+	}
 	c.need(algebra.ColumnsOf(own.Exprs...)...)
 	k.keep(c, own.Keys)
 	if n.Op == algebra.Lookup {

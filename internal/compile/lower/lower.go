@@ -43,16 +43,17 @@ type Lowerer struct {
 	tables  map[string]Table
 	deriver rel.Deriver
 	labels
-	shared map[digest]path // the results of each operator, by its physical digest
-	query  string          // the name of the current one
-	step   string          // labels its steps
+	shared map[digest]path   // the results of each operator, by its physical digest
+	layers map[string]*class // the results of each layer, by its digest
+	query  string            // the name of the current one
+	step   string            // labels its steps
 
 	tableSides []*tableSide // see ShareInputs
 }
 
 // New returns a Lowerer for queries over the given tables.
 func New(b Builder, tables map[string]Table) *Lowerer {
-	return &Lowerer{b: b, tables: tables, shared: map[digest]path{}}
+	return &Lowerer{b: b, tables: tables, shared: map[digest]path{}, layers: map[string]*class{}}
 }
 
 // Result is a query in the plan.
@@ -89,7 +90,7 @@ func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result
 	r.Tree = root.Lines(func(n *algebra.Node) (string, bool) {
 		c := k.ofNode[n]
 		op, ok := c.paths[0].node.(rel.Operator)
-		if !ok || n.IsStep() || n.Op == algebra.View || n.Op == algebra.Union || n.Op == algebra.Shared {
+		if !ok || n.IsStep() || n.Op == algebra.View || n.Op == algebra.Union || n.Op == algebra.Shared || n.Op == algebra.Reference {
 			return "", false
 		}
 		if shown[c] && n.Op != algebra.Table {
@@ -109,7 +110,15 @@ type path struct {
 	node    rel.Node
 	columns map[label]rel.Column
 	// lazy has the columns that are computed when a step first reads them, which is after as many filters as possible.
-	lazy map[label]*scalar.Expr
+	lazy map[label]*lazyColumn
+}
+
+// lazyColumn is a column that a path and its continuations can compute.
+type lazyColumn struct {
+	expr *scalar.Expr
+	// isShared is set in a layer. Readers that compute the column after the same node then share those steps.
+	isShared bool
+	after    map[rel.Node]path
 }
 
 // with returns a path that ends in another node and has further columns.
@@ -127,6 +136,8 @@ func (l *Lowerer) rows(c *class) []path {
 	switch c.node.Op {
 	case algebra.Table:
 		c.paths = []path{l.table(c)}
+	case algebra.Reference:
+		c.paths = slices.Clone(l.lowered(c.node.Layer).paths)
 	case algebra.Filter:
 		for _, p := range l.rows(c.in[0]) {
 			for _, e := range c.node.Exprs {
@@ -148,11 +159,11 @@ func (l *Lowerer) rows(c *class) []path {
 		c.paths = []path{l.operator(c)}
 	}
 	for i, p := range c.paths {
-		c.paths[i].lazy = map[label]*scalar.Expr{}
+		c.paths[i].lazy = map[label]*lazyColumn{}
 		maps.Copy(c.paths[i].lazy, p.lazy)
 		for column, d := range c.defs { // order: a map is made
 			if d.expr != nil {
-				c.paths[i].lazy[column] = d.expr
+				c.paths[i].lazy[column] = &lazyColumn{expr: d.expr, after: map[rel.Node]path{}}
 			}
 		}
 	}
@@ -208,6 +219,9 @@ func (l *Lowerer) called(c *class) []label {
 
 // physical identifies the rows of a class together with the columns that it, and each class before it, passes on.
 func (l *Lowerer) physical(c *class) digest {
+	if c.node.Op == algebra.Reference {
+		return l.physical(l.lowered(c.node.Layer))
+	}
 	if c.physical == "" {
 		parts := []any{c.digest}
 		if c.node.Op != algebra.Table && c.node.Op != algebra.Filter {
@@ -233,13 +247,27 @@ func (l *Lowerer) column(column label) rel.Column { return l.b.NewColumn(l.field
 func (l *Lowerer) ensure(p *path, columns ...label) (all []rel.Column) {
 	for _, column := range columns {
 		if _, ok := p.columns[column]; !ok {
-			e, into := l.expr(p, p.lazy[column]), l.column(column)
-			project := &rel.Project{Step: l.after(*p), Exprs: []*scalar.Expr{e}, Into: []rel.Column{into}}
-			*p = p.with(project, map[label]rel.Column{column: into})
+			l.compute(p, column)
 		}
 		all = append(all, p.columns[column])
 	}
 	return all
+}
+
+// compute extends a path with the steps for one of its lazy columns.
+func (l *Lowerer) compute(p *path, column label) {
+	lazy, start := p.lazy[column], p.node
+	if known, ok := lazy.after[start]; ok {
+		p.node = known.node
+		p.columns = known.columns
+		return
+	}
+	e, into := l.expr(p, lazy.expr), l.column(column)
+	project := &rel.Project{Step: l.after(*p), Exprs: []*scalar.Expr{e}, Into: []rel.Column{into}}
+	*p = p.with(project, map[label]rel.Column{column: into})
+	if lazy.isShared {
+		lazy.after[start] = *p
+	}
 }
 
 // expr returns an expression over labels as one over the columns of a path, which it extends as ensure does.

@@ -77,6 +77,8 @@ type lag struct{ least, most time.Duration }
 func lagOf(n *node, c id) (l lag, ok bool) {
 	defined := slices.Index(algebra.IDs(n.Into), c)
 	switch {
+	case n.Op == algebra.Reference && defined >= 0:
+		l, ok = lagOf(n.Layer.Root, n.From[defined])
 	case n.IsStep() && defined >= 0 && n.Windows.Size > 0:
 		l, ok = lag{0, n.Windows.Size - 1}, true
 	case n.Op == algebra.Project && defined >= 0:

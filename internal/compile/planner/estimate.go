@@ -114,6 +114,8 @@ func keptBy(n *node) float64 {
 		return selectivity(n.Exprs...) * keptBy(n.In[0])
 	case n.IsStep(), n.Op == algebra.View:
 		return keptBy(n.In[0])
+	case n.Op == algebra.Reference:
+		return keptBy(n.Layer.Root)
 	}
 	return 1
 }

@@ -61,20 +61,24 @@ var ErrTooLarge = pgerror.New(pgerror.StatementTooComplex, "the query's plan has
 // Plan applies all rules to a query and to its shared subtrees. The result has no correlated subqueries, and only nodes that
 // package lower takes.
 func Plan(root *algebra.Node, columns *algebra.Columns) (*algebra.Node, error) {
-	root, err := applyRules(root.On(root.In[0]), columns)
+	layers := layerPlanner{columns: columns, bound: map[*algebra.Layer]*algebra.Layer{}}
+	root, err := applyRules(root.On(root.In[0]), columns, layers)
 	if err != nil {
 		return nil, err
 	}
-	return withShared(root, columns)
+	return withShared(root, columns, layers)
 }
 
-func applyRules(root *node, columns *algebra.Columns) (*node, error) {
+func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *node, err error) {
 	if !columns.Once && root.Contains(isRecursive) {
 		return nil, ErrRecursive
 	}
 	for _, r := range Rules {
 		if columns.Limit.Reached() {
 			return nil, scalar.ErrLimit
+		}
+		if root, err = layers.prepare(root); err != nil { // a rule can bring in references from a shared subtree
+			return nil, err
 		}
 		root = r.Apply(root, columns)
 		if root.Size() > MaxNodes || columns.SharedSize() > MaxWork {
@@ -84,7 +88,10 @@ func applyRules(root *node, columns *algebra.Columns) (*node, error) {
 	if root.Contains(isImpureJoin) {
 		return nil, ErrImpureJoin
 	}
-	return root, checkClock(root)
+	if err := checkClock(root); err != nil {
+		return nil, err
+	}
+	return layers.finish(root)
 }
 
 // ErrImpureJoin is returned for a query whose join would have to give the same answer twice, and may not.

@@ -68,7 +68,7 @@ func (p pusher) push(n *node, conditions, later []*expr) *node {
 		pass(func(c *expr) bool {
 			return !n.Total && readsOnly(c, n.Keys) && c.Deterministic() && (!distinct || !sqlfunc.CanFailInPractice(c))
 		})
-	case algebra.Table, algebra.Single, algebra.View, algebra.Shared, algebra.Working:
+	case algebra.Table, algebra.Single, algebra.View, algebra.Shared, algebra.Reference, algebra.Working:
 		pass(func(*expr) bool { return false })
 	}
 	if len(n.In) > 0 {

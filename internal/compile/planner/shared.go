@@ -8,7 +8,7 @@ import (
 
 // withShared plans the subtrees that a planned query refers to, and adds them to its root. Each is planned after all
 // that refer to it, so that it computes only the columns which those read.
-func withShared(root *node, columns *algebra.Columns) (*node, error) {
+func withShared(root *node, columns *algebra.Columns, layers layerPlanner) (*node, error) {
 	trees, size := []*node{root}, root.Size()
 	read := map[string][]id{} // of the subtrees that are still to be planned
 	for {
@@ -31,7 +31,7 @@ func withShared(root *node, columns *algebra.Columns) (*node, error) {
 		used, _ := split(next.Columns[0], func(c id) bool { return slices.Contains(read[next.Name], c) })
 		next.Columns = [][]id{used, nil}
 		delete(read, next.Name)
-		planned, err := applyRules(next, columns)
+		planned, err := applyRules(next, columns, layers)
 		if err != nil {
 			return nil, err
 		}
@@ -53,6 +53,9 @@ func link(trees []*node, size int) (*node, error) {
 			if n.Op == algebra.Shared {
 				n.Appends, size = appends[n.Name], size+branches[n.Name]-1
 			}
+			if n.Op == algebra.Reference {
+				size += branchesOf(n.Layer) - 1
+			}
 			return n
 		})
 		if size > MaxNodes {
@@ -70,6 +73,8 @@ func countBranches(n *node, shared map[string]int) (all int) {
 	switch {
 	case n.Op == algebra.Shared:
 		return shared[n.Name]
+	case n.Op == algebra.Reference:
+		return branchesOf(n.Layer)
 	case !n.IsStep() && n.Op != algebra.View && n.Op != algebra.Union:
 		return 1
 	}

@@ -113,7 +113,7 @@ func (s *splitter) split(n *node) *node {
 	}
 	switch {
 	case projectsStoredRows(n): // a part would be little more than a copy
-	case s.isMaintainable(n):
+	case n.Op == algebra.Reference, s.isMaintainable(n):
 		return s.storage.Store(n, s.needed(n))
 	case n.Op == algebra.View:
 		return s.split(s.simplified(n.In[0]))
@@ -134,7 +134,7 @@ func (s *splitter) split(n *node) *node {
 
 // isReadable reports whether n is a table or a view that readers can read by its name.
 func isReadable(n *node) bool {
-	return n.Op == algebra.View || n.Op == algebra.Table && !n.AppendOnly()
+	return n.Op == algebra.View || n.Op == algebra.Reference && !n.Layer.Plain || n.Op == algebra.Table && !n.AppendOnly()
 }
 
 func projectsStoredRows(n *node) bool {
@@ -149,8 +149,8 @@ func (s *splitter) existing(n *node) *node {
 	table := &node{Op: algebra.Table, Name: n.Name}
 	for _, c := range s.needed(n) {
 		column := n.Column(c)
-		if n.Op == algebra.View {
-			i := slices.Index(n.Columns[0], c)
+		if n.Op != algebra.Table {
+			i := positionInView(n, c)
 			if i < 0 { // such as a key of its ORDER BY
 				return nil
 			}
@@ -161,17 +161,27 @@ func (s *splitter) existing(n *node) *node {
 	return table
 }
 
+// positionInView returns the index of a column among the values of a View or a Reference, or -1.
+func positionInView(n *node, c id) int {
+	if n.Op == algebra.Reference {
+		return positionInView(n.Layer.Root, n.InLayer(c))
+	}
+	return slices.Index(n.Columns[0], c)
+}
+
+// isStorable reports whether a type of SQL stores the values of a column unchanged.
+func isStorable(c algebra.Column) bool { return sqltype.OfColumn(c.Type).Column() == c.Type }
+
+var tables = &algebra.Search{Matches: func(n *node) bool { return n.Op == algebra.Table }}
+
 // isMaintainable reports whether a subtree reads a table, and can be the query of a view.
 func (s *splitter) isMaintainable(n *node) bool {
-	lacksType := func(c id) bool {
-		t := n.Column(c).Type
-		return sqltype.OfColumn(t).Column() != t
-	}
+	lacksType := func(c id) bool { return !isStorable(n.Column(c)) }
 	if len(n.Free()) > 0 || len(n.WorkingTables()) > 0 || slices.ContainsFunc(s.needed(n), lacksType) {
 		return false
 	}
 	planned, err := Plan(s.asQuery(n), s.columns.Fork())
-	return err == nil && planned.Contains(func(n *node) bool { return n.Op == algebra.Table })
+	return err == nil && tables.Finds(planned)
 }
 
 // expanded returns a copy of the subtree that a Shared refers to, with the columns of that reference.

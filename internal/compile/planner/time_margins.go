@@ -31,7 +31,7 @@ func RefuseTimeMargins(root *algebra.Node) *algebra.Node {
 // withTimeCalls returns a node in which set has changed each call that can reach the margins for a changing row.
 func withTimeCalls(n *node, set func(call *expr)) *node {
 	changes := func(in *node) bool { return !in.AppendOnly() }
-	if !slices.ContainsFunc(n.In, changes) {
+	if !slices.ContainsFunc(n.Expressions(), hasTimeCall) || !slices.ContainsFunc(n.In, changes) {
 		return n
 	}
 	return n.WithExpressions(func(e *expr) *expr {
@@ -42,4 +42,8 @@ func withTimeCalls(n *node, set func(call *expr)) *node {
 			return x
 		})
 	})
+}
+
+func hasTimeCall(e *expr) bool {
+	return sqlfunc.CanReachMargins(e) || slices.ContainsFunc(e.Args, hasTimeCall)
 }

@@ -108,9 +108,11 @@ func (t subqueryTracker) join(n *node) *node {
 
 // mayOnlyAppend reports whether the rows of a join may turn out to be append-only, which those of a Track are not.
 func mayOnlyAppend(n *node) bool {
-	hasWindows := n.In[1].Contains(func(n *node) bool { return n.Op == algebra.Window || n.Op == algebra.Session })
-	return n.AppendOnly() || hasWindows && !n.In[1].Unique()
+	return n.AppendOnly() || windows.Finds(n.In[1]) && !n.In[1].Unique()
 }
+
+// windows finds windows and sessions, both as they are bound and in the plan of a layer.
+var windows = &algebra.Search{Matches: func(n *node) bool { return n.Windows != algebra.Windows{} }}
 
 // extreme rewrites "some row is less than x" as "the least row is less than x". It returns its arguments for a semi or
 // anti join with other conditions.
@@ -207,5 +209,8 @@ func (t subqueryTracker) track(rows, subquery *node, comparison *expr) (_ *node,
 
 // hasOneRow reports whether a tree always has exactly one row.
 func hasOneRow(n *node) bool {
+	if n.Op == algebra.Reference {
+		return hasOneRow(n.Layer.Root)
+	}
 	return n.Op == algebra.Single || n.Total || (n.Op == algebra.Project || n.Op == algebra.View) && hasOneRow(n.In[0])
 }

@@ -25,20 +25,17 @@ func AppendScale(scales *scalar.Expr, position int, column Value) *scalar.Expr {
 	return appendScale.node(scales, integer(position).X, Coalesce(scaleOf.node(column.Text), integer(0).X))
 }
 
-// HasDeclaredScales reports whether the scale of a number varies by row, and comes from what the query declares:
-// numeric(p,s), round or a literal. It is false for a quotient, and for a column without a scale. lineage has the
-// expressions that each computed column comes from. The digests of queries depend on the answer.
-func HasDeclaredScales(v Value, lineage map[scalar.ColumnID][]*scalar.Expr) bool {
-	return v.Text != nil && scaleOrigins{lineage, map[scalar.ColumnID]bool{}}.declared(v.Text)
+// ScaleOrigins follows the Value.Text of a number, or its scale, back to where it is decided.
+type ScaleOrigins struct {
+	// Lineage has the expressions that each computed column comes from.
+	Lineage map[scalar.ColumnID][]*scalar.Expr
+	// Declared has the results of AreDeclared for columns, as far as they are known. It must not be nil.
+	Declared map[scalar.ColumnID]bool
 }
 
-// scaleOrigins follows the Value.Text of a number, or its scale, back to where it is decided.
-type scaleOrigins struct {
-	lineage map[scalar.ColumnID][]*scalar.Expr
-	known   map[scalar.ColumnID]bool
-}
-
-func (o scaleOrigins) declared(e *scalar.Expr) bool {
+// AreDeclared reports whether the scales in a Value.Text come from what the query declares: numeric(p,s), round or a
+// literal. It is false for a quotient, and for a column without a scale. The digests of queries depend on the answer.
+func (o ScaleOrigins) AreDeclared(e *scalar.Expr) bool {
 	f := byFunc[e.Func]
 	choosesScale := f != nil && f.result == scaled && f.plain == nil
 	switch {
@@ -47,16 +44,16 @@ func (o scaleOrigins) declared(e *scalar.Expr) bool {
 	case choosesScale, AssumesScale(e):
 		return false
 	case e.Op == scalar.Column:
-		if _, ok := o.known[e.Column]; !ok {
-			o.known[e.Column] = o.allDeclared(o.lineage[e.Column])
+		if _, ok := o.Declared[e.Column]; !ok {
+			o.Declared[e.Column] = o.allDeclared(o.Lineage[e.Column])
 		}
-		return o.known[e.Column]
+		return o.Declared[e.Column]
 	}
 	return hasScaledBranch(e) || o.allDeclared(e.Args)
 }
 
-func (o scaleOrigins) allDeclared(all []*scalar.Expr) bool {
-	return !slices.ContainsFunc(all, func(e *scalar.Expr) bool { return !o.declared(e) })
+func (o ScaleOrigins) allDeclared(all []*scalar.Expr) bool {
+	return !slices.ContainsFunc(all, func(e *scalar.Expr) bool { return !o.AreDeclared(e) })
 }
 
 // hasScaledBranch reports whether a text, or one of its branches, has a constant number of digits after the point.

@@ -54,6 +54,10 @@ func keepingLast(reparse func(Choices) (*Pipeline, error)) func(Choices) (*Pipel
 		if p := last.Load(); p != nil && reflect.DeepEqual(p.Binder.Kept, kept) {
 			return new(*p), nil
 		}
+		kept.QueryPlans = slices.Clone(kept.QueryPlans) // the caller may change its lists
+		kept.Adopted = slices.Clone(kept.Adopted)
+		kept.Outdated = slices.Clone(kept.Outdated)
+		kept.NonRetracting = slices.Clone(kept.NonRetracting)
 		p, err := reparse(kept)
 		if err != nil {
 			return nil, err

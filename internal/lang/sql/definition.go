@@ -17,6 +17,7 @@ func (s *script) Define(d *plan.Definition) {
 	d.SinkTables = map[string]string{}
 	d.Parts = s.parts
 	d.JoinIndexes = s.shared
+	d.Layers = s.storedLayers()
 	s.defineStreams(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)
@@ -138,11 +139,12 @@ func (s *script) operatorsOf(q *query) []rel.Operator {
 }
 
 // statesOf lists the names of all states of some operators. It is valid after Finish.
-func (s *script) statesOf(operators []rel.Operator) (names []string) {
-	for _, op := range operators {
-		names = append(names, s.states[op]...)
+func (s *script) statesOf(operators []rel.Operator) []string {
+	lists := make([][]string, len(operators))
+	for i, op := range operators {
+		lists[i] = s.states[op]
 	}
-	return names
+	return slices.Concat(lists...)
 }
 
 // listStates prepares statesOf.

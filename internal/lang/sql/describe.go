@@ -102,9 +102,8 @@ func (s *script) Customs() (all []*scalar.Custom) {
 	}
 	for _, name := range s.functions.Names() {
 		c, f := s.functions.Custom(name), s.functions.Lookup(name)
-		if c != nil && slices.ContainsFunc(s.queries, func(q *query) bool {
-			return q.computes(func(x *scalar.Expr) bool { return x.Func == f })
-		}) {
+		calls := searchFor(func(x *scalar.Expr) bool { return x.Func == f })
+		if c != nil && slices.ContainsFunc(s.queries, func(q *query) bool { return calls.Finds(q.root) }) {
 			all = append(all, c)
 		}
 	}

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -13,13 +14,7 @@ import (
 
 // historyOf relates a bound query to what earlier releases made of it.
 func (s *script) historyOf(q *query) plan.QueryHistory {
-	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
-	h.Uncorrected = map[string][]string{}
-	for _, old := range slices.Backward(q.Bound.Uncorrected) { // of equal digests, the newest counts
-		if digest := lower.Fingerprint(old.Root); digest != h.Query {
-			h.Uncorrected[digest] = old.Lacks
-		}
-	}
+	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root), Earlier: s.earlierForms(q.Bound)}
 	if len(q.Bound.Tolerated) > 0 {
 		m := q.Bound.Tolerated[0]
 		line, column := s.content.Position(m.Offset)
@@ -30,17 +25,40 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 	return h
 }
 
+// earlierForms returns plan.QueryHistory.Earlier.
+func (s *script) earlierForms(bound *sqlquery.Query) func(plan.QueryPlan) ([]string, bool) {
+	digests := map[*sqlquery.Query]string{}
+	find := func(q *sqlquery.Query, digest string) (lacking []string, ok bool) {
+		for form := range q.Bindings { // of equal digests, the newest counts
+			if digests[form] == "" {
+				digests[form] = lower.Fingerprint(form.Root)
+			}
+			if digests[form] == digest {
+				return form.Lacks, true
+			}
+		}
+		return nil, false
+	}
+	return func(stored plan.QueryPlan) (lacking []string, ok bool) {
+		s.rebinding.Lock()
+		defer s.rebinding.Unlock()
+		lacking, ok = find(bound, stored.Query)
+		if ok || bound.WithCopies == nil || algebra.HasLayers(stored.Plan) || bound.WithCopies() == nil {
+			return lacking, ok
+		}
+		return find(bound.WithCopies(), stored.Query)
+	}
+}
+
 // bindingToPlan returns the binding of a query that has no stored plan. If it reads a view whose stored plan lacks
 // corrections, it must do without them too. Otherwise it would compute that view a second time, from input that may be
 // gone, and with other rows.
 func (s *script) bindingToPlan(q *query) *sqlquery.Query {
 	var lacking []string
-	for _, view := range s.queries {
-		if slices.Contains(q.Bound.Views, view.Name) {
-			lacking = append(lacking, view.history.Uncorrected[view.chosen.Query]...)
-		}
+	for _, view := range q.Bound.Views {
+		lacking = append(lacking, s.lacking[view]...)
 	}
-	for _, bound := range q.bindings() {
+	for bound := range q.Bound.Bindings {
 		applies := func(correction string) bool { return !slices.Contains(bound.Lacks, correction) }
 		if !slices.ContainsFunc(lacking, applies) {
 			return bound
@@ -49,41 +67,30 @@ func (s *script) bindingToPlan(q *query) *sqlquery.Query {
 	return q.Bound
 }
 
-// bindings lists the query as this release and the earlier ones bind it.
-func (q *query) bindings() []*sqlquery.Query {
-	return append([]*sqlquery.Query{q.Bound}, q.Bound.Uncorrected...)
-}
-
-// frozenViews returns the ages of the stored plans of the views that q reads. q must plan those views with the rules of
-// their ages. Otherwise it would compute them a second time, from input that may be gone.
-func (s *script) frozenViews(q *query) map[string]algebra.Age {
-	frozen := map[string]algebra.Age{}
-	for _, view := range s.queries {
-		if view.stored && slices.Contains(q.Bound.Views, view.Name) {
-			frozen[view.Name] = view.age
+// plansAt plans each binding of a query with the rules of an age, and leaves out those that the planner refuses.
+func (s *script) plansAt(q *query, age algebra.Age) iter.Seq[*algebra.Node] {
+	return func(yield func(*algebra.Node) bool) {
+		for bound := range q.Bound.Bindings {
+			if root, err := s.planTree(bound.Root, bound.IDs, age); err == nil && !yield(root) {
+				return
+			}
 		}
 	}
-	return frozen
 }
 
-// retracePlan plans a query at rising ages until it arrives at the stored plan. It returns that age, or else the oldest,
-// and the spellings of the expressions that it has met.
-func (s *script) retracePlan(q *query, stored *algebra.Node) (algebra.Age, lower.Spellings) {
+// retracePlan plans a query at rising ages until it arrives at the stored plan. It returns that age, or else the oldest.
+// It adds the expressions that it has met to spellings.
+func (s *script) retracePlan(q *query, stored *algebra.Node, spellings lower.Spellings) algebra.Age {
 	wanted := lower.Fingerprint(stored)
-	spellings := lower.Spellings{}
 	for age := range algebra.OldestAge + 1 {
-		for _, bound := range q.bindings() {
-			root, err := s.planAnew(q, bound, age)
-			if err != nil {
-				continue
-			}
+		for root := range s.plansAt(q, age) {
 			spellings.Add(root)
 			if lower.Fingerprint(root) == wanted {
-				return age, spellings
+				return age
 			}
 		}
 	}
-	return algebra.OldestAge, spellings
+	return algebra.OldestAge
 }
 
 // Correct implements pipeline.Computation.

@@ -97,7 +97,7 @@ func (s *script) reportQueries() {
 		s.warnOfLostZeros(q)
 		s.warnOfTolerated(q)
 		s.warnOfMergedKeys(q)
-		if q.computes(sqlfunc.ReadsClock) {
+		if clockReads.Finds(q.root) {
 			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
 		}
 		s.noteOrderOfText(q)
@@ -135,9 +135,12 @@ func (s *script) noteCollations() {
 
 // noteOrderOfText notes a query that orders texts with the sources that it reads, for a comparison with their collations.
 func (s *script) noteOrderOfText(q *query) {
+	if !q.Bound.OrdersText {
+		return
+	}
+	read := algebra.ReadColumns(q.root)
 	for _, d := range s.binder.Decl.Sources {
-		isSource := func(n *algebra.Node) bool { return n.Op == algebra.Table && n.Name == d.Name }
-		if q.Bound.OrdersText && q.root.Contains(isSource) {
+		if _, isRead := read[d.Name]; isRead {
 			d.OrderedBy = append(d.OrderedBy, q.label())
 		}
 	}
@@ -158,7 +161,7 @@ func (s *script) warnOfMergedKeys(q *query) {
 
 // warnOfLostZeros warns if the results of a query depend on the trailing zeros that a column of type numeric drops.
 func (s *script) warnOfLostZeros(q *query) {
-	if !q.computes(sqlfunc.AssumesScale) {
+	if !assumedScales.Finds(q.root) {
 		return
 	}
 	for _, t := range s.content.Tables {

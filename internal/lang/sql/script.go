@@ -3,8 +3,10 @@ package sql
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -13,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -43,6 +46,16 @@ type script struct {
 	queries   []*query            // those that are maintained, by name
 	onRead    map[string]string   // the plan.Relation.OnRead of the other materialized views
 	parts     map[string][]string // the plan.Relation.Parts of each view
+
+	// rebinding guards the bound trees once the file has been read, because plan.QueryHistory.Earlier works on them.
+	rebinding sync.Mutex
+
+	layers layers
+	// These say how the views that have been planned so far differ from those of a new store, by name. A reader must plan
+	// them in the same way. Otherwise it would compute them a second time, from input that may be gone.
+	ages       map[string]algebra.Age
+	lacking    map[string][]string // corrections
+	withCopies map[string]bool     // see keepCopies
 
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
 	maxStaleness  time.Duration
@@ -98,9 +111,6 @@ type query struct {
 	partOf *sqlfile.Query         // the view for whose readers it is stored; nil if the file declares it
 	order  []sqlquery.OrderColumn // in which readers want its rows
 
-	stored bool        // root is the plan that the store has
-	age    algebra.Age // of the stored plan
-
 	outdated bool // it is a sink that does without its corrections
 	widerKey bool // the correction sinkport.SinkKeys changes its key
 
@@ -119,6 +129,10 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	for _, e := range s.content.Errors {
 		r.Add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
 	}
+	s.layers = newLayers(kept.QueryPlans)
+	s.ages = map[string]algebra.Age{}
+	s.lacking = map[string][]string{}
+	s.withCopies = map[string]bool{}
 	s.parts = map[string][]string{}
 	s.onRead = map[string]string{}
 	s.content.Declarations.OnRead = map[string]*sqlquery.OnRead{}
@@ -150,12 +164,16 @@ func (s *script) add(q *query, chosen []plan.QueryPlan) {
 	case !q.sink:
 		s.keepOrder(q, chosen)
 	}
+	if lacking, _ := q.history.Match(q.chosen); lacking != nil {
+		s.lacking[q.Name] = lacking
+	}
 	s.queries = append(s.queries, q)
 }
 
 // plan gives a query its stored plan, or else a new one. It returns the error of the planner.
 func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	q.history = s.historyOf(q)
+	s.keepCopies(q, chosen)
 	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
 	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
 		q.chosen = chosen[i]
@@ -166,10 +184,11 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	if bound != q.Bound {
 		q.chosen.Query = lower.Fingerprint(bound.Root)
 	}
-	root, err := s.planAnew(q, bound, 0)
+	root, err := s.planTree(bound.Root, bound.IDs, 0)
 	if err != nil {
 		return err
 	}
+	s.layers.ofViews[bound.Root.In[0]] = root.Copy()
 	root.KeepsOrder = !q.sink
 	if q.chosen.Plan, err = algebra.Marshal(root); err != nil {
 		return err
@@ -180,29 +199,41 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 
 // loadPlan gives a query the stored plan that has been chosen for it.
 func (s *script) loadPlan(q *query) {
-	root, err := algebra.Unmarshal(q.chosen.Plan, s.functions)
+	var fresh []*algebra.Node
+	hasLayers := algebra.HasLayers(q.chosen.Plan)
+	if hasLayers {
+		fresh = slices.Collect(s.plansAt(q, 0))
+	}
+	root, err := s.decodePlan(q.chosen.Plan, fresh)
 	if err != nil {
 		s.Add(s.pos(q.At), "run the build that has written the store",
 			"this build cannot run the stored plan of %s: %v", q.Name, err)
 		return
 	}
-	age, spellings := s.retracePlan(q, root)
+	spellings := lower.Spellings{}
+	for _, tree := range fresh {
+		spellings.Add(tree)
+	}
+	if !hasLayers { // no earlier release had them
+		if age := s.retracePlan(q, root, spellings); age > 0 {
+			s.ages[q.Name] = age
+		}
+	}
 	q.root = spellings.Restore(root)
-	q.age = age
-	q.stored = true
 }
 
-// planAnew plans one of the bindings of a query with the rules of an age, whether or not it has a stored plan.
-func (s *script) planAnew(q *query, bound *sqlquery.Query, age algebra.Age) (*algebra.Node, error) {
-	bound.IDs.Frozen = s.frozenViews(q)
-	bound.IDs.Frozen[q.Name] = age
-	root, err := planner.Plan(bound.Root, bound.IDs)
+// planTree plans a bound query or layer with the rules of an age, whether or not it has a stored plan.
+func (s *script) planTree(bound *algebra.Node, ids *algebra.Columns, age algebra.Age) (*algebra.Node, error) {
+	ids.Frozen = maps.Clone(s.ages)
+	ids.Frozen[bound.Name] = age
+	ids.PlanLayer = s.planLayer
+	root, err := planner.Plan(bound, ids)
 	if err != nil {
 		return nil, err
 	}
-	root = planner.CompleteKeys(root, bound.IDs)
-	root = planner.KeepErrorCodes(root, bound.IDs)
-	return planner.AllowTimeMargins(root, bound.IDs), nil
+	root = planner.CompleteKeys(root, ids)
+	root = planner.KeepErrorCodes(root, ids)
+	return planner.AllowTimeMargins(root, ids), nil
 }
 
 // reportUnplanned reports an error of the planner.
@@ -242,9 +273,16 @@ func (q *query) columnNames() (all []string) {
 	return all
 }
 
-// computes reports whether f is true for a part of an expression of the plan.
-func (q *query) computes(f func(*scalar.Expr) bool) bool {
-	return q.root.Contains(func(n *algebra.Node) bool {
+// The searches for expressions that apply to each query.
+var (
+	clockReads    = searchFor(sqlfunc.ReadsClock)
+	assumedScales = searchFor(sqlfunc.AssumesScale)
+	impureCalls   = searchFor(func(e *scalar.Expr) bool { return !e.Deterministic() })
+)
+
+// searchFor returns the search for a part of an expression for which f is true.
+func searchFor(f func(*scalar.Expr) bool) *algebra.Search {
+	return &algebra.Search{Matches: func(n *algebra.Node) bool {
 		for _, e := range n.Expressions() {
 			for x := range e.Nodes() {
 				if f(x) {
@@ -253,12 +291,15 @@ func (q *query) computes(f func(*scalar.Expr) bool) bool {
 			}
 		}
 		return false
-	})
+	}}
 }
 
 // reads reports whether the plan reads a column of a table.
 func (q *query) reads(table, column string) bool {
 	return q.root.Contains(func(t *algebra.Node) bool {
+		if t.Op == algebra.Reference {
+			return slices.Contains(t.Layer.ReadColumns()[table], column)
+		}
 		i := slices.IndexFunc(t.Into, func(c algebra.Column) bool { return c.Name == column })
 		return t.Op == algebra.Table && t.Name == table && i >= 0 &&
 			q.root.Contains(func(n *algebra.Node) bool { return slices.Contains(n.Uses(), t.Into[i].ID) })

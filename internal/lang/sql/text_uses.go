@@ -15,15 +15,12 @@ import (
 
 // noteTextUses adds the receiver.TextUse of a query to the replicated tables that it reads.
 func (s *script) noteTextUses(q *query) {
+	read := algebra.ReadColumns(q.Bound.Root)
 	for _, d := range s.binder.Decl.Sources {
-		if !d.Replicated() {
+		if _, isRead := read[d.Name]; !isRead || !d.Replicated() {
 			continue
 		}
-		isSource := func(n *algebra.Node) bool { return n.Op == algebra.Table && n.Name == d.Name }
-		if !q.Bound.Root.Contains(isSource) {
-			continue
-		}
-		uses := findUses(q.Bound.Root, d.Name)
+		uses := findUses(q.Bound.Root, d.Name).uses
 		for _, c := range d.SQLColumns {
 			element := c.Type.Elem()
 			knowsFields := s.content.Declarations.Types.Composite(element) != nil
@@ -47,14 +44,28 @@ type useFinder struct {
 	uses     map[string][]receiver.Operation
 }
 
-// findUses returns the operations on each column of a table, in a tree that has not been planned.
-func findUses(root *algebra.Node, table string) map[string][]receiver.Operation {
-	f := useFinder{table: table, origins: map[algebra.ID][]string{}, uses: map[string][]receiver.Operation{}}
+// findUses finds the operations on each column of a table, in a tree that has not been planned.
+func findUses(root *algebra.Node, table string) *useFinder {
+	f := &useFinder{table: table, origins: map[algebra.ID][]string{}, uses: map[string][]receiver.Operation{}}
 	for _, shared := range root.In[1:] {
 		f.node(shared)
 	}
 	f.node(root.In[0])
-	return f.uses
+	return f
+}
+
+// reference adds what has been found in a layer.
+func (f *useFinder) reference(n *algebra.Node) {
+	type key string
+	found := algebra.Derive(n.Layer, key(f.table), func() *useFinder { return findUses(n.Layer.Root, f.table) })
+	for column, operations := range found.uses { // order: a map is made
+		for _, op := range operations {
+			f.note(op, []string{column})
+		}
+	}
+	for i, id := range n.From {
+		f.define(n.Into[i], found.originsOf(id))
+	}
 }
 
 func (f *useFinder) note(op receiver.Operation, columns []string) {
@@ -105,6 +116,8 @@ func (f *useFinder) node(n *algebra.Node) {
 		for i, id := range n.From {
 			f.define(n.Into[i], f.originsOf(id))
 		}
+	case algebra.Reference:
+		f.reference(n)
 	case algebra.View:
 	default:
 		f.exprs(n.Exprs)

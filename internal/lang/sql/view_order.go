@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/planner"
-	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -40,7 +39,7 @@ var errImpureCopy = errors.New("it calls a function that is not pure")
 
 // addSortedCopy stores the rows of a view together with their sort keys, and notes that in order.
 func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []plan.QueryPlan) error {
-	if view.computes(func(e *scalar.Expr) bool { return !e.Deterministic() }) { // the copy could have other rows
+	if impureCalls.Finds(view.root) { // the copy could have other rows
 		return errImpureCopy
 	}
 	sorted := &query{Query: view.Sorted, partOf: view.Query}
@@ -96,6 +95,9 @@ func (s *script) isInKeyOrder(q *query) bool {
 // hasFewRows reports whether a LIMIT leaves so few rows that each read can sort them.
 func hasFewRows(n *algebra.Node) bool {
 	const few = 1000
+	if n.Op == algebra.Reference {
+		return hasFewRows(n.Layer.Root)
+	}
 	if n.Op == algebra.View || n.Op == algebra.Project || n.Op == algebra.Filter {
 		return hasFewRows(n.In[0])
 	}

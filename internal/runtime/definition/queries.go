@@ -53,6 +53,7 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 		return slices.Contains(rebuilt, q.Name)
 	})
 	choices.Joins = c.joinLayout(rebuilt)
+	choices.QueryPlans = append(choices.QueryPlans, c.Was.Layers...)
 	return c.Plan.Compile(choices)
 }
 

@@ -107,6 +107,13 @@ func (e *evaluation) rows(n *algebra.Node, outer row) (all []row) {
 		for _, r := range e.rows(view, row{}.with(view.Keys, outer.values(n.Keys)...)) {
 			all = append(all, outer.with(into, r.values(n.From)...))
 		}
+	case algebra.Reference:
+		reader := e.root
+		e.root = n.Layer.Root
+		for _, r := range e.rows(e.root, row{}) {
+			all = append(all, outer.with(into, r.values(n.From)...))
+		}
+		e.root = reader
 	case algebra.Join:
 		return e.join(n, outer)
 	case algebra.Aggregate:

@@ -82,6 +82,9 @@ func relocate(raw *ast.RawStmt, base int) (ok bool) {
 			return false
 		}
 		seen[v.Interface()] = true
+		if _, located := reflect.TypeAssert[interface{ GetLocation() int32 }](v); !located {
+			return true
+		}
 		if at := v.Elem().FieldByName("Location"); at.IsValid() && at.CanInt() && at.Int() > 0 {
 			at.SetInt(at.Int() + int64(base))
 		}

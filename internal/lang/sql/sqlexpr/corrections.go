@@ -47,7 +47,18 @@ func (b *Binder) Corrects(name string) bool {
 // Corrections returns the names of the corrections that have been applied so far, sorted.
 func (b *Binder) Corrections() []string { return slices.Sorted(slices.Values(b.corrections)) }
 
+// Include notes the Corrections and the OrdersText of a view that another Binder has bound.
+func (b *Binder) Include(corrections []string, ordersText bool) {
+	for _, name := range corrections {
+		b.Corrects(name)
+	}
+	b.ordersText = b.ordersText || ordersText
+}
+
 // WithoutCorrections returns a new Binder for the same file that does not apply the named corrections.
 func (b *Binder) WithoutCorrections(names []string) *Binder {
-	return &Binder{File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, Routines: b.Routines, lacks: names}
+	return &Binder{
+		File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, Routines: b.Routines, Overrides: b.Overrides,
+		lacks: names,
+	}
 }

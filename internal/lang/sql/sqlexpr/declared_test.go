@@ -132,7 +132,7 @@ func TestCorrectionsOfDeclaredTypesAndFunctions(t *testing.T) {
 			t.Fatalf("%s: %v", expression, file.Errors)
 		}
 		var lacks []string
-		for _, old := range file.Views[0].Bound.Uncorrected {
+		for _, old := range file.Views[0].Bound.Uncorrected() {
 			lacks = append(lacks, old.Lacks...)
 		}
 		if got := strings.Join(lacks, " "); got != want {

@@ -223,6 +223,7 @@ func (r *reader) view(v *ast.ViewStmt, at int) {
 		r.errorf(at, "remove them", "a view takes no options")
 	}
 	rel := r.relation(v.View, v.Query, v.Aliases)
+	rel.Plain = true
 	var q *sqlquery.Query
 	if old := r.declared(rel.Name); v.Replace && old != nil && old.Select != nil && !old.Materialized && old.Unreadable == "" {
 		q = r.replace(old, rel)
@@ -245,6 +246,7 @@ func (r *reader) replace(old, rel *sqlquery.Relation) *sqlquery.Query {
 	}
 	rel.Broken = q == nil || reads(q)
 	*old = *rel
+	sqlquery.ForgetReaders(r.catalog, old.Name)
 	for _, reader := range slices.Concat(r.Views, r.Sinks) {
 		if reads(reader.Bound) {
 			reader.Bound = r.bind(reader.relation)

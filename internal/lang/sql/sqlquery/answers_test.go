@@ -110,7 +110,7 @@ func TestCountOfAFieldOfAnInfiniteTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if q.Uncorrected == nil {
+	if q.Uncorrected() == nil {
 		t.Error("a store that has the query from an earlier release would not recognize it")
 	}
 }

@@ -132,33 +132,44 @@ func (k *block) withTableOID(rows *algebra.Node, it *item, table *Relation) *alg
 	return r.node
 }
 
-// useView returns the rows of a view for one reference to it. A materialized view below another view needs no copy for its
-// first reference, because the outermost view is copied as a whole. Otherwise each layer would copy all below it.
+// useView returns the rows of a view for one reference to it. A view below another view needs no copy for its first
+// reference, because the outermost view is copied as a whole. Otherwise each view would copy all below it.
 func (b *binder) useView(v *Relation, at int) relation {
-	b.layers++
+	b.countUse(v)
+	b.depth++
 	r := b.view(v, at)
-	b.layers--
-	isNested := b.layers > 0 && v.Materialized && b.outermost.AdHoc == nil
+	b.depth--
+	isNested := b.depth > 0 && b.outermost.AdHoc == nil
 	if !isNested || b.failed() || slices.Contains(b.read, r.node) {
 		return b.copyOf(r)
 	}
 	b.read = append(b.read, r.node)
+	r.node = r.node.Copy() // a reader that adds no node must not count as read itself
 	return r
 }
 
 // view binds a view that is read at the given offset.
 func (b *binder) view(v *Relation, at int) relation {
 	r, ok := b.views[v]
-	if !ok && v.declaredIn != nil {
-		r = b.plainView(v, at)
+	if !ok {
+		r = b.firstUse(v, at)
 		b.views[v] = r
-	} else if !ok {
-		own := len(b.tolerated)
-		r = b.named(v)
-		if v.Materialized {
-			r, b.tolerated = b.stored(v, r), b.tolerated[:own] // the view's own query reports its mistakes
-		}
-		b.views[v] = r
+	}
+	return r
+}
+
+func (b *binder) firstUse(v *Relation, at int) relation {
+	if v.declaredIn != nil {
+		return b.plainView(v, at)
+	}
+	if r, ok := b.refer(v); ok {
+		return r
+	}
+	own := len(b.tolerated)
+	r := b.named(v)
+	if v.Materialized {
+		r = b.stored(v, r)
+		b.tolerated = b.tolerated[:own] // the view's own query reports its mistakes
 	}
 	return r
 }

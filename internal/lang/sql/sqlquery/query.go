@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -31,7 +32,7 @@ type Column struct {
 	At      int // its offset in the file
 	// Stored is the type of the values that a state holds for the column. It is zero for a column of a source.
 	Stored vec.Type
-	// KeepsScale says that a view stores the scale of each value: see sqlfunc.HasDeclaredScales.
+	// KeepsScale says that a view stores the scale of each value: see sqlfunc.ScaleOrigins.
 	KeepsScale bool
 	// Collation is empty for the default: see sqlfunc.Collation.
 	Collation string
@@ -54,6 +55,7 @@ type Relation struct {
 	Aliases      []string        // rename the first results
 	SearchPath   []string        // for the names in Select: see sqlexpr.Binder
 	Materialized bool
+	Plain        bool // it is a view that is not materialized
 	// KeepsBytes is for a sink whose columns hold bytes. Otherwise a bytea is written as text.
 	KeepsBytes bool
 
@@ -62,7 +64,8 @@ type Relation struct {
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
 
-	storesSortKeys bool // see BindWithSortKeys
+	storesSortKeys bool   // see BindWithSortKeys
+	bound          *Query // the result of Bind, to which later queries can refer
 
 	// These are set in the catalog of ad hoc queries.
 	declaredIn *Declarations // for a view that is not stored
@@ -87,8 +90,9 @@ type Query struct {
 	// OrdersText says that its rows can depend on a collation: see sqlexpr.Binder.OrdersText.
 	OrdersText bool
 
-	// Uncorrected has the query as earlier releases bound it, the newest first. It is nil if no correction applies.
-	Uncorrected []*Query
+	// Uncorrected returns the query as earlier releases bound it, the newest first, or nil if no correction applies. It
+	// binds on its first call, because only a store of such a release needs the result. Only Bind sets it.
+	Uncorrected func() []*Query
 	// Lacks names the corrections that an element of Uncorrected is without, sorted.
 	Lacks []string
 	// Tolerated are mistakes that an earlier release accepted. The query may run only in a store that has it already.
@@ -98,30 +102,82 @@ type Query struct {
 	Order         []OrderColumn
 	LacksSortKeys bool
 
+	// WithCopies is nil unless the query refers to layers. It binds the query with copies of those views, as release
+	// d8447103 and earlier ones did. Its result is nil if that is too large.
+	WithCopies func() *Query
+
 	result relation
+
+	// These are for the queries that refer to it.
+	layer       func() *algebra.Layer // see newLayer
+	whole       relation              // result, with all of its order
+	corrections []string              // that have been applied
+	uses        plainUses
+	forPlanning func() *Query // binds a plain view with toMaintained
 }
 
 // Bind binds a named query, which may read the relations in catalog. It returns nil if exprs has reported a mistake, or
 // if the query reads a broken relation.
 func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
-	q := bind(&binder{Binder: exprs, catalog: catalog}, r)
-	if q == nil || len(exprs.Corrections()) == 0 {
-		return q
+	q := bindReleases(exprs, catalog, r, referringOf(r))
+	r.bound = q
+	if q == nil {
+		return nil
 	}
+	later := func(to referring) func() *Query {
+		fresh := exprs.WithoutCorrections(nil)
+		return sync.OnceValue(func() *Query { return bindReleases(fresh, catalog, r, to) })
+	}
+	if r.Plain {
+		q.forPlanning = later(toMaintained)
+	} else if q.hasLayers() {
+		q.WithCopies = later(toNone)
+	}
+	return q
+}
+
+// bindReleases binds a query with its Uncorrected forms.
+func bindReleases(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation, to referring) *Query {
+	q := bind(&binder{Binder: exprs, catalog: catalog, referring: to}, r)
+	if q != nil {
+		if !q.hasLayers() { // so that WithCopies is needed for all bindings or for none
+			to = toNone
+		}
+		fresh := exprs.WithoutCorrections(nil)
+		q.Uncorrected = sync.OnceValue(func() []*Query { return bindUncorrected(fresh, catalog, r, to, q.corrections) })
+	}
+	return q
+}
+
+// bindUncorrected returns Query.Uncorrected for a query to which some corrections apply.
+func bindUncorrected(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation, to referring, corrections []string) (all []*Query) {
 	var lacks []string
 	for _, added := range sqlexpr.CorrectionsByRelease {
-		applied := slices.DeleteFunc(exprs.Corrections(), func(name string) bool { return !slices.Contains(added, name) })
+		applied := slices.DeleteFunc(slices.Clone(corrections), func(name string) bool { return !slices.Contains(added, name) })
 		if len(applied) == 0 {
 			continue
 		}
 		lacks = slices.Concat(lacks, applied)
 		slices.Sort(lacks)
-		if old := bind(&binder{Binder: exprs.WithoutCorrections(lacks), catalog: catalog}, r); old != nil {
+		b := &binder{Binder: exprs.WithoutCorrections(lacks), catalog: catalog, referring: to, lacks: lacks}
+		if old := bind(b, r); old != nil {
 			old.Lacks = lacks
-			q.Uncorrected = append(q.Uncorrected, old)
+			all = append(all, old)
 		}
 	}
-	return q
+	return all
+}
+
+// Bindings yields the query, and then its Uncorrected forms.
+func (q *Query) Bindings(yield func(*Query) bool) {
+	if !yield(q) || q.Uncorrected == nil {
+		return
+	}
+	for _, old := range q.Uncorrected() {
+		if !yield(old) {
+			return
+		}
+	}
 }
 
 // BindForKeys is Bind for finding out which columns identify the results, and which can be null. Its tree must not be
@@ -140,10 +196,17 @@ func bind(b *binder, r *Relation) *Query {
 		return nil
 	}
 	q := &Query{Root: result.node.On(slices.Concat(result.node.In, b.ids.Shared())...), IDs: b.ids, Tolerated: b.tolerated}
+	q.Views = b.below
 	for view := range b.views { // order: sorted below
 		q.Views = append(q.Views, view.Name)
 	}
 	slices.Sort(q.Views)
+	q.Views = slices.Compact(q.Views)
+	q.whole = result
+	q.uses = b.uses
+	q.corrections = b.Corrections()
+	root, ids := q.Root, b.ids.Fork()
+	q.layer = sync.OnceValue(func() *algebra.Layer { return newLayer(root, ids, result, r.Plain) })
 	q.Reads = slices.Compact(slices.Sorted(slices.Values(b.reads[r])))
 	q.OrdersText = b.OrdersText()
 	q.setResult(result)
@@ -166,8 +229,13 @@ type binder struct {
 	at      int                    // of the query's name
 	broken  bool                   // a broken relation has been read
 	copied  int                    // nodes, so far
-	layers  int                    // of the views that are being bound for the query
+	depth   int                    // of the views that are being bound for the query
 	read    []*algebra.Node        // of the views and WITH queries that have been referred to
+
+	referring referring
+	uses      plainUses
+	lacks     []string // see Query.Lacks
+	below     []string // the views that its layers read
 
 	defining      *Relation // whose query is being bound; nil for an ad hoc query
 	tolerated     []*parse.Error

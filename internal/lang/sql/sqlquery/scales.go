@@ -15,10 +15,10 @@ func (b *binder) addScales(view *relation) (added []algebra.ID) {
 	if !slices.ContainsFunc(view.columns, func(c column) bool { return c.Text != nil }) {
 		return nil
 	}
-	lineage := algebra.Lineage(append(b.ids.Shared(), view.node)...)
+	origins := algebra.Scales(append(b.ids.Shared(), view.node)...)
 	var scales *scalar.Expr
 	for i, c := range view.columns {
-		if sqlfunc.HasDeclaredScales(c.Value, lineage) && b.Corrects(sqlexpr.NumericScale) {
+		if c.Text != nil && origins.AreDeclared(c.Text) && b.Corrects(sqlexpr.NumericScale) {
 			scales = sqlfunc.AppendScale(scales, i, c.Value)
 			view.scaled = append(view.scaled, i)
 		}

@@ -3,6 +3,7 @@ package sqlquery
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -39,14 +40,25 @@ func BindWithSortKeys(exprs *sqlexpr.Binder, catalog []*Relation, view *Relation
 	wider := *view
 	wider.Name = name
 	wider.storesSortKeys = true
-	q := Bind(exprs, catalog, &wider)
+	return withGuardedKeys(Bind(exprs, catalog, &wider), own)
+}
+
+// withGuardedKeys applies guardSortKeys to all bindings of a query, which may be nil.
+func withGuardedKeys(q *Query, own int) *Query {
 	if q == nil {
 		return nil
 	}
-	q.guardSortKeys(own)
-	for _, old := range q.Uncorrected {
-		old.guardSortKeys(own)
+	if bind := q.WithCopies; bind != nil {
+		q.WithCopies = sync.OnceValue(func() *Query { return withGuardedKeys(bind(), own) })
 	}
+	q.guardSortKeys(own)
+	uncorrected := q.Uncorrected
+	q.Uncorrected = sync.OnceValue(func() []*Query {
+		for _, old := range uncorrected() {
+			old.guardSortKeys(own)
+		}
+		return uncorrected()
+	})
 	return q
 }
 

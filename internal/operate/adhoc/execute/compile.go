@@ -57,7 +57,7 @@ func (c *compiler) build(n *node, need []id, w want) *rows {
 		return c.recursive(n, w)
 	case algebra.Working:
 		return c.working(n)
-	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track:
+	case algebra.Window, algebra.Session, algebra.Lookup, algebra.Track, algebra.Reference:
 	}
 	panic("execute: the planner has left a " + string(n.Op))
 }
