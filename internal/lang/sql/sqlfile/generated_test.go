@@ -31,3 +31,26 @@ func TestWhatAGeneratedColumnReads(t *testing.T) {
 		}
 	}
 }
+
+func TestNegatedGenerationsMatchWhatPostgresPrints(t *testing.T) {
+	for written, printed := range map[string]string{
+		"a NOT BETWEEN 1 AND 5 AND id > 0": "(((a < 1) OR (a > 5)) AND (id > 0))",
+		"a NOT BETWEEN SYMMETRIC 1 AND b":  "(((a < 1) OR (a > b)) AND ((a < b) OR (a > 1)))",
+		"a NOT IN (1, b, 3)":               "((a <> ALL (ARRAY[1, 3])) AND (a <> b))",
+		"a NOT IN (id, b)":                 "((a <> id) AND (a <> b))",
+		"(a, b) IS DISTINCT FROM (1, 2)":   "((a IS DISTINCT FROM 1) OR (b IS DISTINCT FROM 2))",
+	} {
+		f := Read("", "CREATE TABLE t (id int PRIMARY KEY, a int, b int, g bool GENERATED ALWAYS AS ("+written+
+			") STORED) WITH (connector = 'postgres')", nil, nil)
+		if len(f.Errors) > 0 {
+			t.Fatalf("%s: %v", written, f.Errors[0])
+		}
+		matches := f.Tables[0].Computed[0].Matches
+		if !matches(printed, "boolean") {
+			t.Errorf("%s does not match %s", written, printed)
+		}
+		if other := strings.NewReplacer(" AND ", " OR ", " OR ", " AND ").Replace(printed); matches(other, "boolean") {
+			t.Errorf("%s matches %s", written, other)
+		}
+	}
+}

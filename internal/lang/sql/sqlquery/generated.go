@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
@@ -20,7 +21,27 @@ type Generation struct {
 }
 
 // Equal reports whether two expressions over the same columns compute the same value in the same way.
-func (g *Generation) Equal(o *Generation) bool { return same(g.value, o.value) }
+func (g *Generation) Equal(o *Generation) bool {
+	normalized := func(e *expr) *expr { return e.Rewrite(pushNot) }
+	return same(mapped(g.value, normalized), mapped(o.value, normalized))
+}
+
+// pushNot moves the negation of an AND or an OR into its operands, as PostgreSQL does for NOT BETWEEN and NOT IN.
+func pushNot(e *expr) *expr {
+	if e.Op != scalar.Not {
+		return e
+	}
+	x := e.Args[0]
+	if x.Op != scalar.And && x.Op != scalar.Or {
+		return e
+	}
+	left := pushNot(sqlfunc.Not(x.Args[0]))
+	right := pushNot(sqlfunc.Not(x.Args[1]))
+	if x.Op == scalar.And {
+		return sqlfunc.Or(left, right)
+	}
+	return sqlfunc.And(left, right)
+}
 
 // IsGenerated reports whether queries compute the column.
 func (c Column) IsGenerated() bool { return c.Generated != nil }
