@@ -10,5 +10,9 @@ func init() {
 		MigrateStaged: migrateStaged,
 		NewWatch:      newWatch,
 		NewFillFile:   newFillFile,
+		StoreOf:       storeOf,
 	})
 }
+
+// storeOf returns the store of a snapshot.
+func storeOf(s *Snapshot) *DB { return s.db }

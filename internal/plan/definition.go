@@ -22,7 +22,8 @@ type Definition struct {
 	Tables []Part `json:"tables,omitempty"`
 	// States are sorted by name. The engine's own states are left out.
 	States []StateDefinition `json:"states"`
-	// Roles has the identity of each state. It is not stored: see RecoverRoles.
+	// Roles has the identity of each state. In a store, it also covers the states that earlier pipelines have left.
+	// Package definition stores it beside the other fields.
 	Roles Roles `json:"-"`
 	// Replicas lists the tables that are copied from a database. It is not stored.
 	Replicas []Replica `json:"-"`
@@ -247,11 +248,7 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 	sorting.Sort(d.Tables, byName)
 	d.Flows = sorting.Sorted(slices.Values(d.Flows), func(a, b Flow) int { return strings.Compare(a.Name, b.Name) })
 	// A program can add states through the plan of a release, which has no roles.
-	undeclared := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool {
-		_, declared := d.Roles[s.Name]
-		return declared
-	})
-	d.Roles = StoredRoles(undeclared).With(d.Roles)
+	d.Roles = d.Roles.Covering(schemas)
 	described := map[string]*StateDefinition{}
 	for i := range slices.Backward(d.States) {
 		described[d.States[i].Schema.Name] = &d.States[i]

@@ -8,7 +8,7 @@ import (
 )
 
 // Role says what a state is for. A name does not show that: app.log can be the log of the table app, or a view in the
-// schema app.
+// schema app. Stores have these numbers, so they must not change.
 type Role uint8
 
 // The roles of the states that are not companions.
@@ -24,16 +24,16 @@ const (
 
 // The roles of companions: the states that are valid only together with another state, their owner.
 const (
-	RoleOpen     Role = iota + RoleStep + 1 // open windows
-	RoleTTL                                 // expiry times
-	RoleGroups                              // the accumulators of an aggregate that retracts
-	RoleHistory                             // earlier versions of a table's rows
-	RoleIndex                               // the ordered rows of an operator's keys
-	RoleInputs                              // the rows received from updating streams
-	RoleCopies                              // how often the rows of a view, or of a table without a key, occur
-	RoleSeen                                // the values that count_distinct has counted
-	RoleFailures                            // the rows on which the steps before an operator fail
-	RoleLoad                                // the columns with which a table has been copied from its database
+	RoleOpen     Role = iota + 32 // open windows
+	RoleTTL                       // expiry times
+	RoleGroups                    // the accumulators of an aggregate that retracts
+	RoleHistory                   // earlier versions of a table's rows
+	RoleIndex                     // the ordered rows of an operator's keys
+	RoleInputs                    // the rows received from updating streams
+	RoleCopies                    // how often the rows of a view, or of a table without a key, occur
+	RoleSeen                      // the values that count_distinct has counted
+	RoleFailures                  // the rows on which the steps before an operator fail
+	RoleLoad                      // the columns with which a table has been copied from its database
 
 	// A table that follows change events has these.
 	RolePositions // the position of each key in the database's log
@@ -61,9 +61,9 @@ func (r Role) Of(owner string) string { return owner + suffixes[r] }
 
 // Identity is the role and the owner of a state.
 type Identity struct {
-	Role Role
+	Role Role `json:"role,omitempty"`
 	// Owner names the state of a companion, the sink for RoleSink, and the stream for RoleJoin and RoleStep.
-	Owner string
+	Owner string `json:"owner,omitempty"`
 }
 
 // Roles holds the identity of each state, by its name. A name that it lacks has RoleNamed.

@@ -9,8 +9,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A front end declares the roles of its states, but the store's format has no place for them. This file recovers them
-// when a store is read. No other code takes the name of a state apart.
+// A front end declares the roles of its states, and the store records them. This file infers them where a released format
+// has no place for them: in the stores of d8447103 and earlier, in ledger entries, and in a state.Schema alone. No other
+// code takes the name of a state apart.
 //
 // The schema makes that unambiguous. Only a table or a view in SQL can have a dot in a name that the user chose. Its
 // state is of the kind "rows", which a companion never is.
@@ -27,7 +28,7 @@ var (
 func IsEngineState(name string) bool { return strings.HasPrefix(name, "_") }
 
 // StoredIdentity returns the identity of one stored state. It takes the versions of a lookup by time for a table; only
-// StoredRoles can distinguish those.
+// Roles.Covering can distinguish those.
 func StoredIdentity(s state.Schema) Identity {
 	switch {
 	case IsEngineState(s.Name):
@@ -61,8 +62,8 @@ func generatedIdentity(name string) Identity {
 	return Identity{Role: RoleStep, Owner: stream}
 }
 
-// StoredRoles returns the identities of the states of a store.
-func StoredRoles(stored []state.Schema) Roles {
+// inferRoles returns the identities of the states of a store.
+func inferRoles(stored []state.Schema) Roles {
 	all := make(Roles, len(stored))
 	for _, s := range stored {
 		all[s.Name] = StoredIdentity(s)
@@ -76,14 +77,23 @@ func StoredRoles(stored []state.Schema) Roles {
 	return all
 }
 
-// RecoverRoles sets the Roles of a definition that has been read from a store. stored may list further states of that
-// store, which earlier pipelines have left.
+// Covering returns all, with inferred identities for those of the states that it lacks.
+func (all Roles) Covering(states []state.Schema) Roles {
+	unknown := slices.DeleteFunc(slices.Clone(states), func(s state.Schema) bool {
+		_, known := all[s.Name]
+		return known
+	})
+	return inferRoles(unknown).With(all)
+}
+
+// RecoverRoles completes the Roles of a definition that has been read from a store. stored may list further states of
+// that store, which earlier pipelines have left.
 func (d *Definition) RecoverRoles(stored []state.Schema) {
 	stored = slices.Clone(stored)
 	for _, s := range d.States {
 		stored = append(stored, s.Schema)
 	}
-	d.Roles = StoredRoles(stored)
+	d.Roles = d.Roles.Covering(stored)
 }
 
 // LedgerRoles returns the identities of the states that one ledger entry names. The states may be gone, and an entry has

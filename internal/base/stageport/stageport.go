@@ -1,5 +1,5 @@
-// Package stageport gives fills the operations of package pebblestate that are not meant for users. That package
-// imports this one, so its types appear here as type parameters.
+// Package stageport gives fills and readers the operations of package pebblestate that are not meant for users. That
+// package imports this one, so its types appear here as type parameters.
 package stageport
 
 import (
@@ -30,6 +30,7 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
 	NewWatch      func(DB) Watch[Snapshot]
 	NewFillFile   func(DB) (File, error)
+	StoreOf       func(Snapshot) DB
 }
 
 var registered any

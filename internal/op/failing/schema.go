@@ -45,8 +45,8 @@ func (s Settings) Schema(owner string) state.Schema {
 func Stops(s state.Schema) bool { return slices.Contains(s.Values, state.Column{Name: stopsColumn}) }
 
 // ViewOf returns the name of the view whose failure state s is. ok is false for any other state.
-func ViewOf(s state.Schema) (view string, ok bool) {
-	id := plan.StoredIdentity(s)
+func ViewOf(roles plan.Roles, s state.Schema) (view string, ok bool) {
+	id := roles[s.Name]
 	return id.Owner, id.Role == plan.RoleFailures && slices.Contains(s.Values, state.Column{Name: viewColumn})
 }
 

@@ -26,7 +26,8 @@ var readableColumns = []state.Column{
 
 // listing collects what can be read.
 type listing struct {
-	internals bool // include the states of operators and of the engine
+	internals bool       // include the states of operators and of the engine
+	roles     plan.Roles // as far as they are known: the API lists only schemas
 	rows      [][]value.Value
 	notes     []string // about what cannot be read
 }
@@ -48,7 +49,7 @@ func columnNames(columns []state.Column) (all []string) {
 }
 
 func (l *listing) addStates(kind string, all []state.Schema) {
-	roles := plan.StoredRoles(all)
+	roles := l.roles.Covering(all)
 	for _, s := range all {
 		if l.internals || s.Kind != "opaque" && !query.IsInternal(roles, s.Name) {
 			l.add(s.Name, kind, columnNames(query.Columns(s)))
@@ -63,6 +64,7 @@ func (l *listing) addPlan(pl *plan.Plan) {
 			return
 		}
 	}
+	l.roles = pl.Roles()
 	l.addStates("state", compute.SchemasOf(pl))
 	for _, s := range query.NewAnswers(pl).Streams() {
 		if s.Unreadable == nil {

@@ -14,6 +14,7 @@ func TestDecodedDefinitionsShareNothing(t *testing.T) {
 			Schema: state.Schema{Name: "s", Window: new(state.Window)}, Paths: []plan.Path{{Steps: []string{"step"}}},
 		}},
 		Producers: map[string][]string{"s": {"t"}},
+		Roles:     plan.Roles{"s": {Role: plan.RoleNamed}},
 	}).Definition
 	for range 2 {
 		d, err := Decode(stored)
@@ -23,5 +24,6 @@ func TestDecodedDefinitionsShareNothing(t *testing.T) {
 		d.States[0].Schema.Window.Slide++
 		d.States[0].Paths[0].Steps[0] = "changed"
 		d.Producers["s"][0] = "changed"
+		d.Roles["s"] = plan.Identity{Role: plan.RoleSink}
 	}
 }

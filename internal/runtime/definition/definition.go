@@ -76,9 +76,9 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
 		d.Sources[i].Settings = slices.DeleteFunc(slices.Clone(source.Settings), isNew)
 	}
-	was.RecoverRoles(nil)
 	was.States = withoutFailures(&was)
 	d.States = withoutFailures(&d)
+	d.Roles = was.Roles
 	encoded = PlanFor(0, was).Definition
 	if bytes.Equal(encoded, PlanFor(0, d).Definition) {
 		return true
@@ -178,14 +178,18 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 		return nil, err
 	}
 	txid := a.Txid
-	c.Is.Migrations, c.Is.RemovedViews = c.Was.Migrations, c.RemovedViews(func(string) bool { return true })
+	everyState := func(string) bool { return true }
+	c.Is.Migrations = c.Was.Migrations
+	c.Is.RemovedViews = c.RemovedViews(everyState)
 	c.Is.SinkHistories = c.Was.SinkHistories
 	c.Is.Split = c.Was.Split
 	c.Is.Script = a.Plan.Script()
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()
 	}
-	now := PlanFor(a.Sum, c.Is)
+	recorded := c.Is
+	recorded.Roles = c.RolesAfter(everyState)
+	now := PlanFor(a.Sum, recorded)
 	if known && have.Sum == now.Sum && string(have.Definition) == string(now.Definition) {
 		return schemas, nil
 	}

@@ -14,9 +14,15 @@ import (
 // maxListed is the length of plan.StateDefinition.Joins up to which a definition is stored without packing.
 const maxListed = 128
 
-// packed is the stored form of a definition. J is that of each plan.StateDefinition.Joins.
-type packed[J any] struct {
+// unpacked is the stored form of a definition with short lists.
+type unpacked struct {
 	plan.Definition
+	Roles plan.Roles `json:"roles,omitempty"`
+}
+
+// packed is the stored form of any other. J is that of each plan.StateDefinition.Joins.
+type packed[J any] struct {
+	unpacked
 	States    []packedState[J] `json:"states"`
 	JoinNames []string         `json:"join_names"`
 }
@@ -37,10 +43,11 @@ func marshal(d plan.Definition) ([]byte, error) {
 		longestFirst = append(longestFirst, i)
 	}
 	slices.SortStableFunc(longestFirst, func(a, b int) int { return len(d.States[b].Joins) - len(d.States[a].Joins) })
+	whole := unpacked{Definition: d, Roles: d.Roles}
 	if len(d.States) == 0 || len(d.States[longestFirst[0]].Joins) <= maxListed {
-		return json.Marshal(d)
+		return json.Marshal(whole)
 	}
-	p := packed[runs]{Definition: d, States: make([]packedState[runs], len(d.States))}
+	p := packed[runs]{unpacked: whole, States: make([]packedState[runs], len(d.States))}
 	table := nameTable{index: map[string]int{}}
 	for _, i := range longestFirst { // a shorter list is often one run of a longer one
 		p.States[i] = packedState[runs]{StateDefinition: d.States[i], Joins: table.runsOf(d.States[i].Joins)}
@@ -87,6 +94,7 @@ func unmarshal(stored []byte) (plan.Definition, error) {
 		return plan.Definition{}, err
 	}
 	d := p.Definition
+	d.Roles = p.Roles
 	for _, s := range p.States {
 		def := s.StateDefinition
 		if def.Joins, err = unpack(s.Joins, p.JoinNames); err != nil {

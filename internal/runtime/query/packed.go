@@ -18,8 +18,12 @@ var packing = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.Rol
 
 // CheckListable fails if a state stores keys together or has rows of an index, so that its rows would not show which keys it has.
 func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {
-	if s.Kind != "opaque" || !slices.Contains(packing, plan.StoredIdentity(s).Role) {
+	if s.Kind != "opaque" {
 		return nil
+	}
+	roles, err := rolesIn(storeOf(snap), s)
+	if err != nil || !slices.Contains(packing, roles[s.Name].Role) {
+		return err
 	}
 	var nulls []byte
 	for range s.Key {

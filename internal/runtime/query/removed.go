@@ -67,15 +67,21 @@ func (t *Table) dropRemedy() string {
 
 func (t *Table) isRemoved() (bool, error) {
 	name := t.Schema.Name
-	// The states of the engine and of operators differ between the plans of one pipeline.
-	if t.Stream != nil || plan.StoredIdentity(t.Schema).Role != plan.RoleNamed {
+	if t.Stream != nil || plan.IsEngineState(name) {
 		return false, nil
 	}
 	declared, err := t.answers.declared()
 	if err != nil || declared == nil {
 		return false, err
 	}
-	return !slices.ContainsFunc(declared, func(s state.Schema) bool { return s.Name == name }), nil
+	if slices.ContainsFunc(declared, func(s state.Schema) bool { return s.Name == name }) {
+		return false, nil
+	}
+	roles, err := rolesIn(t.store, t.Schema)
+	if err != nil {
+		return false, err
+	}
+	return roles.Is(name, plan.RoleNamed), nil // the states of operators differ between the plans of one pipeline
 }
 
 // declared returns the states of the pipeline, or nil if they are not known.

@@ -30,6 +30,7 @@ type Table struct {
 	Pace func()
 
 	snap    *pebblestate.Snapshot
+	store   *pebblestate.DB // stays when At replaces the snapshot
 	answers *Answers
 	planned bool     // the store does not have the state yet
 	notices []string // see Rewound
@@ -65,6 +66,7 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	add := func(t Table) {
 		if name := t.Schema.Name; !seen[name] {
 			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]
+			t.store = storeOf(snap)
 			t.Indexes = a.usableIndexes(name, stored)
 			all = append(all, &t)
 			seen[name] = true
@@ -112,7 +114,7 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 			have = append(have, t.Schema)
 		}
 	}
-	return nil, a.unknown(name, have)
+	return nil, a.unknown(snap, name, have)
 }
 
 // Find is Table, but also finds a state that no batch has written yet.

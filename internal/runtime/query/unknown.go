@@ -3,7 +3,6 @@ package query
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -24,12 +24,16 @@ func IsInternal(roles plan.Roles, name string) bool {
 }
 
 // unknown returns the error for a name that no state has. have lists the states and streams that can be read.
-func (a *Answers) unknown(name string, have []state.Schema) error {
+func (a *Answers) unknown(snap *pebblestate.Snapshot, name string, have []state.Schema) error {
 	var msg, remedy string
 	if o := a.plan.Outline; o != nil {
 		msg, remedy = unknownInSQL(o, name, len(have) > 0)
 	} else {
-		msg, remedy = a.unknownState(name, have)
+		roles, err := rolesIn(storeOf(snap), have...)
+		if err != nil {
+			return err
+		}
+		msg, remedy = a.unknownState(name, have, roles)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), remedy)
 }
@@ -63,9 +67,12 @@ func unknownInSQL(o *plan.Outline, name string, hasRun bool) (msg, remedy string
 	return msg, "a query can read " + strings.Join(append(readable, compute.RejectedState), ", ")
 }
 
-func (a *Answers) unknownState(name string, readable []state.Schema) (msg, remedy string) {
-	roles := plan.StoredRoles(readable)
-	have := slices.Sorted(maps.Keys(roles))
+func (a *Answers) unknownState(name string, readable []state.Schema, roles plan.Roles) (msg, remedy string) {
+	var have []string
+	for _, s := range readable {
+		have = append(have, s.Name)
+	}
+	slices.Sort(have)
 	isOfSQL := func(s string) bool { return roles.IsOperator(s) || roles.Is(s, plan.RoleCopies) }
 	if slices.ContainsFunc(have, isOfSQL) { // the store is read without its file
 		have = slices.DeleteFunc(have, func(s string) bool { return IsInternal(roles, s) })

@@ -157,7 +157,7 @@ func (f *failedViews) publish(log hclog.Logger, now []FailedView) {
 func failingViewsOf(p *plan.Plan) (names []string) {
 	for _, e := range p.Exchanges {
 		if own := e.OwnState(); own != nil {
-			if name, isView := failing.ViewOf(own.Schema); isView {
+			if name, isView := failing.ViewOf(p.Roles(), own.Schema); isView {
 				names = append(names, name)
 			}
 		}

@@ -11,14 +11,16 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
-// A store does not record roles, so reading it must recover those that the front ends declare.
+// The store of a release has no roles, so reading it must recover those that the front ends declare.
 func TestRecoveredRolesAreTheDeclaredOnes(t *testing.T) {
 	t.Parallel()
 	r := releases[len(releases)-1]
 	for name, p := range pipelinesOf(t, r, txtar.Parse(readFile(t, r.path(sourcesFile))).Files) {
 		pl, err := released.Unwrap(p.Plan())
 		check(t, err)
-		stored, err := definition.Decode(definition.PlanFor(0, definition.Of(pl)).Definition)
+		d := definition.Of(pl)
+		d.Roles = nil
+		stored, err := definition.Decode(definition.PlanFor(0, d).Definition)
 		check(t, err)
 		for state, recovered := range stored.Roles {
 			if declared, ok := pl.Roles()[state]; !ok || declared != recovered {
