@@ -23,6 +23,7 @@ const (
 )
 
 // The roles of companions: the states that are valid only together with another state, their owner.
+// Their numbers leave room for further roles of the first kind.
 const (
 	RoleOpen     Role = iota + 32 // open windows
 	RoleTTL                       // expiry times

@@ -14,7 +14,8 @@ import (
 // maxListed is the length of plan.StateDefinition.Joins up to which a definition is stored without packing.
 const maxListed = 128
 
-// unpacked is the stored form of a definition with short lists.
+// unpacked is the stored form of a definition with short lists. It adds the roles, because the JSON of a plan.Definition
+// must stay that of the released type.
 type unpacked struct {
 	plan.Definition
 	Roles plan.Roles `json:"roles,omitempty"`
