@@ -260,3 +260,18 @@ func TestTheChunksOfListsAreRenamedOnlyWithTheirRows(t *testing.T) {
 		}
 	}
 }
+
+func TestAddingATopicDoesNotDependOnTheNames(t *testing.T) {
+	reading := func(isolation string, topics ...string) plan.Setting {
+		return plan.Setting{Value: "kafka topics " + strings.Join(topics, ", ") + " (" + isolation + ")", Items: topics}
+	}
+	for _, name := range []string{"orders", "t", "a", "topics", "kafka", "committed"} {
+		one, two := reading("read_committed", name), reading("read_committed", name, "u")
+		if !sameList(one, two) || !sameList(two, one) {
+			t.Errorf("next to %s, adding or removing a topic counts as another input", name)
+		}
+		if sameList(one, reading("read_uncommitted", name, "u")) {
+			t.Errorf("next to %s, another isolation counts as the same input", name)
+		}
+	}
+}

@@ -165,11 +165,20 @@ func (c *comparison) keepsKeylessTable(name string) bool {
 	return was != nil && is != nil && isKeyedByRow(&is.Schema)
 }
 
-// sameList tells whether of two settings nothing but the list of items differs, and that is the same list, longer or shorter.
+// sameList reports whether two settings differ only in their lists of items, and those have an item in common.
 func sameList(was, is plan.Setting) bool {
-	rest := func(s plan.Setting) string { return strings.Replace(s.Value, strings.Join(s.Items, ", "), "", 1) }
-	return len(was.Items) > 0 && len(is.Items) > 0 && rest(was) == rest(is) &&
-		slices.ContainsFunc(was.Items, func(item string) bool { return slices.Contains(is.Items, item) })
+	if !slices.ContainsFunc(was.Items, func(item string) bool { return slices.Contains(is.Items, item) }) {
+		return false
+	}
+	// An item can also be one of the words around the list, so every position has to be tried.
+	oldList, newList := strings.Join(was.Items, ", "), strings.Join(is.Items, ", ")
+	for at := range len(was.Value) {
+		after, found := strings.CutPrefix(was.Value[at:], oldList)
+		if found && is.Value == was.Value[:at]+newList+after {
+			return true
+		}
+	}
+	return false
 }
 
 // fed lists the states, kept by both, that a part feeds in both.
