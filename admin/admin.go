@@ -22,7 +22,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/envdir"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
@@ -49,7 +51,7 @@ func (t *Target) resolve() (*datadir.Target, error) {
 	if t.Pipeline == nil {
 		return nil, usage.Errorf("Target.Pipeline is nil")
 	}
-	target, err := datadir.NewTarget(t.Pipeline, embedded.DataDir(t.DataDir))
+	target, err := datadir.NewTarget(t.Pipeline, envdir.Data(t.DataDir))
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +66,10 @@ func (t *Target) resolve() (*datadir.Target, error) {
 			target.Live = h
 		}
 	}
+	target.Plan.Caller = cmdline.Program
 	target.MemoryLimit = t.MemoryLimit
 	if t.Logger != nil {
-		target.Notify = func(text string) { t.Logger.Info(embedded.Text(text), "pipeline", t.Pipeline.Name()) }
+		target.Notify = func(text string) { t.Logger.Info(text, "pipeline", t.Pipeline.Name()) }
 	}
 	return target, nil
 }
@@ -102,10 +105,10 @@ func (t *Target) do(ctx context.Context, a access, f func(*datadir.Target) error
 	return adapt(target.Plan.Speller().Error(err))
 }
 
-// adapt rewrites an error for Go callers, and gives a code to the mistakes in a request that have none.
+// adapt spells an error for Go callers, and gives a code to the mistakes in a request that have none.
 func adapt(err error) error {
 	if _, coded := errors.AsType[*batch.Error](err); !coded && usage.Is(err) {
 		err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, "")
 	}
-	return embedded.Error(err)
+	return phrase.Speller{Caller: cmdline.Program}.Error(err)
 }

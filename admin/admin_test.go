@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/embedded"
 	"github.com/tridentd/tridentd/replay"
 )
 
@@ -179,26 +177,4 @@ func TestResetOffsetsRereadsTheInput(t *testing.T) {
 		t.Errorf("an intact store has lost %d commits, %v", n, err)
 	}
 	s.run(s.counting(), "total", 6)
-}
-
-func TestRemediesNameFieldsThatExist(t *testing.T) {
-	types := map[string]reflect.Type{}
-	for _, v := range []any{
-		engine.Options{},
-		admin.Target{},
-		admin.MigrateOptions{},
-		admin.VerifyOptions{},
-		admin.SavepointOptions{},
-		admin.RestoreOptions{},
-		admin.ResetOptions{},
-		admin.HandlerOptions{},
-	} {
-		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
-	}
-	for flag, field := range embedded.Fields {
-		typ, name, _ := strings.Cut(field, ".")
-		if _, ok := types[typ].FieldByName(name); !ok {
-			t.Errorf("%s becomes %s, which does not exist", flag, field)
-		}
-	}
 }

@@ -559,7 +559,7 @@ func overflow(name string, err error) *batch.Error {
 }
 
 func damaged(names []string, i int, err error) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, cellName(names, i), err, remedy.Restore)
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, cellName(names, i), err, remedy.Restore)
 }
 
 func cellName(names []string, i int) string {

@@ -13,8 +13,8 @@ import (
 	"regexp"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
@@ -70,7 +70,7 @@ func demoSQL(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.
 	if err := errors.Join(err, stopProducing()); err != nil {
 		return err
 	}
-	fmt.Fprintf(messages, "\nIts results stay:\n\n    tridentd query %s revenue_by_country\n", remedy.Quote(file))
+	fmt.Fprintf(messages, "\nIts results stay:\n\n    tridentd query %s revenue_by_country\n", cmdline.Quote(file))
 	return nil
 }
 
@@ -84,7 +84,7 @@ func demoSQLNextSteps(file string, rate int, url, postgres string) string {
 	if host, port, err := net.SplitHostPort(postgres); err == nil {
 		text += fmt.Sprintf("    psql -h %s -p %s -c 'SELECT * FROM revenue_by_country ORDER BY revenue DESC'\n", host, port)
 	}
-	text += fmt.Sprintf("    tridentd query %s last_5_minutes\n\n", remedy.Quote(file))
+	text += fmt.Sprintf("    tridentd query %s last_5_minutes\n\n", cmdline.Quote(file))
 	return text + fmt.Sprintf(demoSQLEditing, file)
 }
 

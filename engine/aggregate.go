@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
@@ -102,7 +103,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 		}
 		c.lists = a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
 		c.regroups = !c.timed && (a.Exact() || c.lists && agg.Appendable(zero(a)))
-		c.content = spill.Content{Op: "aggregate", What: "the groups of " + name + " in one partition", Remedy: "lower the batch's MaxRecords"}
+		c.content = spill.Content{Op: "aggregate", What: "the groups of " + name + " in one partition", Remedy: phrase.Plain("lower the batch's MaxRecords")}
 		if w := g.windows; w != nil && w.late.n != nil && w.late.from.exchange == e {
 			c.late = w.late.n.build(b)
 		}

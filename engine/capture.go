@@ -6,7 +6,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -283,9 +285,9 @@ func withoutZones(pl *plan.Plan, outdated []string) (*plan.Plan, error) {
 			continue
 		}
 		if t, ok := s.NewTask().(cdc.ChangeTask); !ok || t.ChangeDecoder() == nil {
-			return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 				fmt.Errorf("source %s wraps a debezium.Format with a declared zone, which the stored states have ignored", s.ID),
-				"run tridentd migrate with --rebuild for each state that the source feeds")
+				phrase.Of("%s for each state that the source feeds", cmdline.Migrate.With(cmdline.Rebuild.Placeholder("STATE")).Run()))
 		}
 		old.Sources[i] = new(*s)
 		old.Sources[i].NewTask = func() plan.Task {

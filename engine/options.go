@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/envdir"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -117,7 +117,7 @@ func (o Options) check() error {
 }
 
 func (o Options) withDefaults() Options {
-	o.DataDir = embedded.DataDir(o.DataDir)
+	o.DataDir = envdir.Data(o.DataDir)
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}

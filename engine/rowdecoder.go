@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/view"
@@ -66,7 +67,7 @@ func (d *rowDecoder[K, V]) split(stored []byte) (window, key []byte, err error) 
 	key = stored
 	for range d.windowColumns {
 		if _, key, err = value.DecodeKey(key); err != nil {
-			return nil, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+d.schema.Name,
+			return nil, nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+d.schema.Name,
 				fmt.Errorf("key %x: %w", stored, err), remedy.Restore)
 		}
 	}

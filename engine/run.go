@@ -5,12 +5,10 @@ import (
 	"context"
 	"iter"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/embedded"
-	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -43,7 +41,6 @@ type Handle struct {
 	schemas     []state.Schema
 	freshness   *run.Freshness
 	sql         func() query.SQL // for plain views; its queries share their limits
-	embedded    bool             // remedies must name Go functions and fields, not commands and flags
 }
 
 // Start opens the store and runs the pipeline in the background. It returns errors in the pipeline's definition, errors
@@ -58,9 +55,10 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
+	pl.Caller = cmdline.CallerOf(ctx)
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), o.CacheBytes, pl.Batch.MaxBytes)
-	h := &Handle{memoryLimit: memory.Limit, schemas: compute.SchemasOf(pl), embedded: embedded.Is(ctx)}
-	o.Logger = runLogger{o.Logger, pl.Speller(), h.embedded}
+	h := &Handle{memoryLimit: memory.Limit, schemas: compute.SchemasOf(pl)}
+	o.Logger = runLogger{o.Logger, pl.Speller()}
 	for _, w := range p.warnings {
 		o.Logger.Warn(w.Subject+": "+w.Text, "pipeline", pl.Name, "remedy", w.Remedy)
 	}
@@ -71,14 +69,14 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		Delivery:  exec.Delivery{Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite},
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	}
-	if h.embedded { // a command serves the status of a run that is refused
+	if pl.Caller.IsProgram { // a command serves the status of a run that is refused
 		cfg.Check = func(ctx context.Context, db *pebblestate.DB) error {
 			_, err := run.Compare(ctx, db, pl)
 			return err
 		}
 	}
 	if h.run, err = run.Start(ctx, cfg); err != nil {
-		return nil, adapt(err, pl.Speller(), h.embedded)
+		return nil, pl.Speller().Error(err)
 	}
 	h.freshness = run.NewFreshness(h.run)
 	h.sql = sync.OnceValue(func() query.SQL {
@@ -90,26 +88,18 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 // runnable returns the plan that the runtime executes. It reflects the caller's changes to the result of Plan.
 func (p *Pipeline) runnable() (*plan.Plan, error) { return released.Unwrap(p.Plan()) }
 
-func (h *Handle) adapt(err error) error { return adapt(err, run.PlanOf(h.run).Speller(), h.embedded) }
-
-// adapt spells err for a pipeline, and rewrites its remedies if the program has no command line.
-func adapt(err error, s phrase.Speller, isEmbedded bool) error {
-	err = s.Error(err)
-	if isEmbedded {
-		return embedded.Remedies(err)
-	}
-	return err
-}
+// spell puts an error in the terms of the running version of the pipeline.
+func (h *Handle) spell(err error) error { return run.PlanOf(h.run).Speller().Error(err) }
 
 // Wait blocks until the run has ended. It returns nil after a drain, and otherwise the error that ended the run.
-func (h *Handle) Wait() error { return h.adapt(h.run.Wait()) }
+func (h *Handle) Wait() error { return h.spell(h.run.Wait()) }
 
 // Done returns a channel that is closed when the run has ended.
 func (h *Handle) Done() <-chan struct{} { return h.run.Done() }
 
 // WaitFor blocks until txid has committed. It returns an error if the run or ctx ends first.
 func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error {
-	return h.adapt(h.run.WaitFor(ctx, txid))
+	return h.spell(h.run.WaitFor(ctx, txid))
 }
 
 // WaitCaughtUp blocks until everything that the sources held when it was called has committed. A read after it sees the
@@ -125,7 +115,7 @@ func (h *Handle) WaitCaughtUp(ctx context.Context) error {
 	if failure := h.Status().Failure; err != nil && failure != nil && batch.KindOf(failure) == batch.Permanent {
 		return failure // it is why the sources are no longer read
 	}
-	return h.adapt(err)
+	return h.spell(err)
 }
 
 // Drain starts a graceful shutdown: the batches in flight finish and no other begins. Batches that do not finish
@@ -133,16 +123,7 @@ func (h *Handle) WaitCaughtUp(ctx context.Context) error {
 func (h *Handle) Drain() { h.run.Drain() }
 
 // Status reports the state of the run from memory, without querying any server.
-func (h *Handle) Status() Status {
-	s := h.run.Status()
-	if h.embedded {
-		s.Failure, s.Reasons = embedded.Remedies(s.Failure), slices.Clone(s.Reasons)
-		for i, reason := range s.Reasons {
-			s.Reasons[i] = embedded.Text(reason)
-		}
-	}
-	return s
-}
+func (h *Handle) Status() Status { return h.run.Status() }
 
 // Dir returns the pipeline's data directory.
 func (h *Handle) Dir() string { return h.run.Store().Dir() }

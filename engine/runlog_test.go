@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 func TestEmbeddedLogNamesFieldsAndFunctions(t *testing.T) {
@@ -17,10 +19,10 @@ func TestEmbeddedLogNamesFieldsAndFunctions(t *testing.T) {
 	check := func(to hclog.Logger, want ...string) {
 		t.Helper()
 		out.Reset()
-		l := runLogger{Logger: to, embedded: true}.With("pipeline", "p").Named("exec")
-		l.Warn("start with --fresh", "remedy", "run tridentd migrate", "record", "--data")
-		l.Error("failed", "error", batch.NewError(batch.Permanent, batch.CodeLockHeld, "", errors.New("held"), "use --standby"))
-		for _, text := range append(want, "Options.Fresh", "call admin.Migrate", "record=--data", "Options.Standby") {
+		l := runLogger{to, phrase.Speller{Caller: cmdline.Program}}.With("pipeline", "p").Named("exec")
+		l.Warn("outdated", "remedy", cmdline.Migrate.Run(), "record", "--data")
+		l.Error("failed", "error", phrase.NewError(batch.Permanent, batch.CodeLockHeld, "", errors.New("held"), cmdline.Standby))
+		for _, text := range append(want, "call admin.Migrate", "record=--data", "Options.Standby") {
 			if !strings.Contains(out.String(), text) {
 				t.Errorf("no %q in\n%s", text, &out)
 			}

@@ -62,7 +62,7 @@ func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Tx
 		return w.scan(ctx, snap, t)
 	})
 	if err != nil {
-		return nil, 0, h.adapt(err)
+		return nil, 0, h.spell(err)
 	}
 	return w.rows, w.txid, nil
 }

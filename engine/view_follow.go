@@ -42,7 +42,7 @@ func FollowView[T any](ctx context.Context, h *Handle, name string) iter.Seq2[De
 	return func(yield func(Delta[string, T], error) bool) {
 		f := &follower[T]{h: h, decoder: newViewDecoder[T](h, name)}
 		if err := f.follow(ctx, name, yield); err != nil {
-			yield(Delta[string, T]{}, h.adapt(err))
+			yield(Delta[string, T]{}, h.spell(err))
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Suffixes of the directories that exist next to a data directory during and after a restore. They are appended to its
@@ -54,15 +56,15 @@ func CheckAside(dir string) error {
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	remedy := "restore the savepoint again with `tridentd savepoint restore FILE NAME --replace`"
+	remedy := phrase.Of("restore the savepoint again %s", cmdline.RestoreSavepoint.With(cmdline.Replace).By())
 	for _, f := range found {
 		if !strings.HasPrefix(f, dir+SuffixRestoring) {
-			remedy = fmt.Sprintf("rename the directory to continue from to %s, or restore a savepoint again", dir)
+			remedy = phrase.Of("rename the directory to continue from to %s, or restore a savepoint again", dir)
 		}
 	}
-	return batch.NewError(batch.Permanent, batch.CodeStoreMissing, "open",
+	return phrase.NewError(batch.Permanent, batch.CodeStoreMissing, "open",
 		fmt.Errorf("%s holds no data, but a restore has left %s: it was interrupted, or the directory was removed since", dir, strings.Join(found, ", ")),
-		remedy+"; to start over, move those directories elsewhere")
+		phrase.Of("%s; to start over, move those directories elsewhere", remedy))
 }
 
 // Lock is held on a data directory by one process at a time.

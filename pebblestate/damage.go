@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
@@ -33,8 +34,18 @@ var ErrClosed = errors.New("the database is closed")
 const remedyFull = "free space on the device and start again: no committed batch is lost"
 
 func damaged(path string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("%s is damaged or missing: %w", path, oneLine{err}), remedy.Restore)
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+		&damage{fmt.Errorf("%s is damaged or missing: %w", path, oneLine{err}), path}, remedy.Restore)
 }
+
+// damage is the cause of an error about a corrupt file or directory. A replay, which has two stores, needs its path.
+type damage struct {
+	error
+	path string
+}
+
+func (e *damage) Unwrap() error       { return e.error }
+func (e *damage) CorruptPath() string { return e.path }
 
 // oneLine leaves out the details that Pebble's errors carry on further lines.
 type oneLine struct{ error }
@@ -48,7 +59,8 @@ func (e oneLine) Unwrap() error { return e.error }
 
 // undecodable returns the error for a record that Pebble returned intact but that does not decode.
 func (db *DB) undecodable(what string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("%s in %s: %w", what, db.pebbleDir(), err), remedy.Restore)
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "read",
+		&damage{fmt.Errorf("%s in %s: %w", what, db.pebbleDir(), err), db.pebbleDir()}, remedy.Restore)
 }
 
 func (db *DB) pebbleDir() string { return db.opts.FS.PathJoin(db.opts.Dir, dbName) }

@@ -13,8 +13,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/malloc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
@@ -237,9 +239,9 @@ func (db *DB) open(ctx context.Context) error {
 	}
 	db.filedFormat = db.format.Format
 	if o.Pipeline != "" && db.format.Pipeline != o.Pipeline {
-		return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
+		return phrase.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 			fmt.Errorf("%s belongs to pipeline %s, not to %s", o.Dir, db.format.Pipeline, o.Pipeline),
-			"pass this pipeline's own data directory with --data, or an empty one if it has never run")
+			phrase.Of("pass this pipeline's own data directory with %s, or an empty one if it has never run", cmdline.Data))
 	}
 	mark, err := readFloor(o.FS, o.Dir)
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
@@ -15,17 +17,17 @@ import (
 // noFloor is the mark that promises nothing, not even a write-ahead log.
 var noFloor = floorMark{phase: opening}
 
-const remedyRepair = "the earlier commits are intact: run `tridentd repair FILE`, and the next run processes the lost " +
-	"batches again; or restore a savepoint"
+var remedyRepair = phrase.Of("the earlier commits are intact: %s, and the next run processes the lost "+
+	"batches again; or restore a savepoint", cmdline.Repair.Run())
 
 // adviseRepair names Repair in an error of Open if that would help.
 func adviseRepair(ctx context.Context, o Options, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Remedy != remedy.Restore || o.ignoreFloor {
+	if !ok || !phrase.Advises(e, remedy.Restore) || o.ignoreFloor {
 		return err
 	}
 	if db, oerr := openIntact(ctx, o); oerr == nil && db.Close() == nil {
-		e.Remedy = remedyRepair
+		*e = *phrase.Advise(e, remedyRepair)
 	}
 	return err
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -103,7 +105,8 @@ func (p Place) free(ctx context.Context, name string) error {
 }
 
 func taken(name string) error {
-	return refuse("write", "choose another name (--name), or remove it first", "savepoint %s exists", name)
+	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "savepoint write", fmt.Errorf("savepoint %s exists", name),
+		phrase.Of("choose another name (%s), or remove it first", cmdline.Name))
 }
 
 // List describes the savepoints, oldest first. Unreadable ones are reported as errors, and the rest are still returned.

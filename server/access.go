@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Role is what a caller may do. Each role includes those before it.
@@ -59,7 +61,9 @@ func (a *Access) check() error {
 	case a.TLSAtProxy && a.CertFile != "":
 		return misconfigured("TLS ends either here or at a proxy", "pass --tls-cert or --tls-at-proxy, not both")
 	case (a.TLSAtProxy || len(a.AllowHosts) > 0) && !a.hasTokens() && a.Authorize == nil:
-		return misconfigured("without a token, only loopback clients are served", "pass --token-file or --read-token-file")
+		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "listen",
+			errors.New("without a token, only loopback clients are served"),
+			phrase.Of("pass %s or %s", cmdline.TokenFile, cmdline.ReadTokenFile))
 	case a.Pprof && a.TokenFile == "" && a.Authorize == nil:
 		return misconfigured("profiles need an operator token", "pass --token-file with --pprof")
 	}

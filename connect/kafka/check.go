@@ -83,7 +83,7 @@ func checkShown(ctx context.Context, cfg kafka.Config, group string, env doctor.
 			add(doctor.Warn, batch.CodeGroupForeign, "give each pipeline, and each other consumer, a group of its own",
 				"the offset of %s, %d, was written by %s", where, s.Next, s.By)
 		case env.Positions == nil && s.Txid > 0:
-			add(doctor.Error, batch.CodeStoreMissing, remedy.StoreMissing,
+			add(doctor.Error, batch.CodeStoreMissing, remedy.StoreMissing.Spell(phrase.FromContext(ctx)),
 				"shows that this pipeline has run up to txid %d, and the data directory is empty", s.Txid)
 		case stored && s.Next > has && !env.Running:
 			add(doctor.Warn, batch.CodeGroupAhead, "make sure that the pipeline doesn't run from another data directory too",

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/kafkasink"
 )
@@ -270,7 +271,7 @@ func SinkTransactions(cluster kafka.Config, cfg kafkasink.Config, pipeline, name
 // sinkConfig completes a sink's settings by those of its cluster.
 func sinkConfig(cluster kafka.Config, cfg kafkasink.Config, pipeline, name string, log hclog.Logger) (kafkasink.Config, error) {
 	if len(cluster.Brokers) == 0 {
-		return cfg, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", fmt.Errorf("brokers: none are given"), "name the cluster's brokers as host:port")
+		return cfg, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", phrase.SettingErrorf("brokers", "none are given"), "name the cluster's brokers as host:port")
 	}
 	opts, err := cluster.ClientOptions(log)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/zkaddr"
 	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/txstate/zkstore"
@@ -250,7 +251,7 @@ func (c *Config) policy() (zkstore.Policy, error) {
 }
 
 func configError(field, remedy, format string, args ...any) error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "zookeeper", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "zookeeper", phrase.SettingErrorf(field, format, args...), remedy)
 }
 
 // shared is the session that the record and the lock of one run use together.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
@@ -30,8 +31,8 @@ type changed struct {
 
 // misreadAdvice is added to the advice about a file that an earlier release has read. Such a release may have taken
 // the fingerprint of wrong records, which cannot be told from a change of the file.
-const misreadAdvice = "; if it is an unchanged Parquet file with LZ4 compression, the earlier release misread it " +
-	"and its results are wrong: compute them again with run --fresh"
+var misreadAdvice = phrase.Of("if it is an unchanged Parquet file with LZ4 compression, the earlier release misread it "+
+	"and its results are wrong: compute them again %s", cmdline.Run.With(cmdline.Fresh).By())
 
 func (c *changed) Error() string {
 	switch {
@@ -72,8 +73,8 @@ func misconfigured(err error, advice phrase.Phrase) error {
 	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, advice)
 }
 
-func unreplayable(err error, advice string) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, advice)
+func unreplayable(err error, advice phrase.Phrase) *batch.Error {
+	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, advice)
 }
 
 // malformed is the error for text at a line, from 1, after which no further record can be found.
@@ -104,16 +105,15 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 		return batch.NewError(batch.Permanent, code, op, err, advice)
 	}
 	if ch, ok := errors.AsType[*changed](err); ok {
-		advice := "put the file back as it was (it may have grown at its end); if it now holds only new records, " +
-			"give it another name or read it from its start with " + remedy.RereadTopic(p)
+		advice := phrase.Of("put the file back as it was (it may have grown at its end); if it now holds only new records, "+
+			"give it another name or read it from its start %s", remedy.RereadTopic(p).By())
 		if ch.revised {
-			advice += misreadAdvice
+			advice = phrase.Of("%s; %s", advice, misreadAdvice)
 		}
-		e := permanent(batch.CodeFileChanged, err, advice+remedy.OrStartOver)
-		if ch.tail {
-			return e
+		if !ch.tail {
+			advice = phrase.Of("if it is a rotated log, %s; otherwise %s", phrase.Set(rotateOn), advice)
 		}
-		return phrase.Advise(e, phrase.Of("if it is a rotated log, %s; otherwise %s", phrase.Set(rotateOn), e.Remedy))
+		return phrase.NewError(batch.Permanent, batch.CodeFileChanged, op, err, remedy.OrStartOver(advice))
 	}
 	if isDamage(err) {
 		switch {

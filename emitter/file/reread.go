@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Read passes on the records of r, from what has been read ahead or else from the file.
@@ -37,7 +38,7 @@ func (e *Emitter) Locate(ctx context.Context, r batch.Range, offset int64) (file
 func (e *Emitter) visit(ctx context.Context, r batch.Range, end int64, f func(*block) error) (location, error) {
 	id, err := parseIdentity(r.Identity)
 	if err != nil {
-		return location{}, unreplayable(err, "restore the store from a savepoint").At(r.Partition, r.Start)
+		return location{}, unreplayable(err, phrase.Plain("restore the store from a savepoint")).At(r.Partition, r.Start)
 	}
 	var at location
 	var blocks []*block
@@ -176,7 +177,7 @@ func (e *Emitter) readAgain(ctx context.Context, at location, form *identity, r 
 			at, remedy = e.locateContent(ctx, r.Partition, form), "put the rotated file next to the log"
 		}
 		if at.path == "" {
-			return at, cmp.Or(context.Cause(ctx), error(unreplayable(errors.New("the source doesn't read this file"), remedy).At(r.Partition, r.Start)))
+			return at, cmp.Or(context.Cause(ctx), error(unreplayable(errors.New("the source doesn't read this file"), phrase.Plain(remedy)).At(r.Partition, r.Start)))
 		}
 		c = &cursor{p: r.Partition, location: at, cut: e.source.newCutter(at.path, form)}
 	}
@@ -221,7 +222,7 @@ func (c *cursor) read(ctx context.Context, form *identity, r batch.Range, end in
 		b, err := c.cut.cut(ctx, final)
 		if errors.Is(err, io.EOF) {
 			err = unreplayable(fmt.Errorf("[%d,%d) is to be read again, the file holds %d records", r.Start, r.End, c.cut.next),
-				"put the file back as it was")
+				phrase.Plain("put the file back as it was"))
 			return c.located("read", c.p, r.Start, err)
 		} else if err != nil {
 			return c.located("read", c.p, c.cut.next, err)
@@ -232,9 +233,9 @@ func (c *cursor) read(ctx context.Context, form *identity, r batch.Range, end in
 		return nil
 	}
 	if err := c.b.verify(r.End, form.at); err != nil {
-		advice := "put the file back as it was (it may have grown at its end)"
+		advice := phrase.Of("put the file back as it was (it may have grown at its end)")
 		if c.cut.isRevised() {
-			advice += misreadAdvice
+			advice = phrase.Of("%s; %s", advice, misreadAdvice)
 		}
 		return c.located("read", c.p, r.Start, unreplayable(fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, err), advice))
 	}

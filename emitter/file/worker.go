@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
@@ -179,9 +180,9 @@ func (e *Emitter) reachedEnd(f *partition, end ending) {
 		f.end = final
 		e.wake(f)
 	case f.next < f.from:
-		f.failed = f.located("read", f.id, f.from, batch.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
+		f.failed = f.located("read", f.id, f.from, phrase.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
 			fmt.Errorf("the position is at record %d, the file holds %d", f.from, f.next),
-			"put the file back as it was, or continue at its end with "+remedy.Reset(f.id, f.next)))
+			phrase.Of("put the file back as it was, or continue at its end %s", remedy.Reset(f.id, f.next).By())))
 		f.next = f.from
 		e.surface(f)
 	case f.waits == forQuote && end == overdue && f.stalled == nil:

@@ -53,7 +53,7 @@ func Check(ctx context.Context, cfg Config, opts CheckOptions, env doctor.Env) [
 	if cfg.Timeout == 0 || cfg.Timeout > step {
 		cfg.Timeout = step
 	}
-	c := &checker{cfg: cfg, opts: opts, env: env, now: time.Now(), step: step}
+	c := &checker{cfg: cfg, opts: opts, env: env, now: time.Now(), step: step, speller: phrase.FromContext(ctx)}
 	defer c.close(ctx)
 	if err := c.open(cfg.Brokers); err != nil {
 		return []doctor.Finding{doctor.Of("kafka", err)}
@@ -63,12 +63,13 @@ func Check(ctx context.Context, cfg Config, opts CheckOptions, env doctor.Env) [
 
 // checker is one check of a source's cluster.
 type checker struct {
-	cfg  Config
-	e    *Emitter // never opened; its client asks the brokers that answer
-	opts CheckOptions
-	env  doctor.Env
-	now  time.Time
-	step time.Duration // the limit of each step
+	speller phrase.Speller
+	cfg     Config
+	e       *Emitter // never opened; its client asks the brokers that answer
+	opts    CheckOptions
+	env     doctor.Env
+	now     time.Time
+	step    time.Duration // the limit of each step
 
 	versions *kversion.Versions // what a broker that answers knows
 }

@@ -407,7 +407,7 @@ func (c *checker) positions(t *topicState) []doctor.Finding {
 		}
 		if p.Identity != "" && id != "" && p.Identity != id {
 			// Its other positions are of the old topic, too.
-			return []doctor.Finding{doctor.Of("", topicChanged(p.Partition, p.Next, p.Identity, id))}
+			return []doctor.Finding{doctor.Of("", c.speller.Error(topicChanged(p.Partition, p.Next, p.Identity, id)))}
 		}
 		i := slices.IndexFunc(t.surveys, func(s emitter.Survey) bool { return s.Number == p.Number })
 		if i < 0 || t.surveys[i].Err != nil {
@@ -415,9 +415,9 @@ func (c *checker) positions(t *topicState) []doctor.Finding {
 		}
 		switch s := &t.surveys[i]; {
 		case s.Invalid != nil:
-			rows = append(rows, doctor.Of("", s.Invalid))
+			rows = append(rows, doctor.Of("", c.speller.Error(s.Invalid)))
 		case p.Next < s.Start:
-			rows = append(rows, doctor.Of("", outOfRange(p.Partition, p.Next, s.Start, s.LogEnd)))
+			rows = append(rows, doctor.Of("", c.speller.Error(outOfRange(p.Partition, p.Next, s.Start, s.LogEnd))))
 		}
 	}
 	return rows

@@ -82,7 +82,7 @@ func (t TLS) config() (*tls.Config, error) {
 			return &cert, err
 		}
 		if _, err := load(); err != nil {
-			return nil, configError("tls.cert_file, tls.key_file", "name a PEM certificate and its key", "%w", err)
+			return nil, configError("tls.cert_file", "name a PEM certificate and its key", "it cannot be loaded with tls.key_file: %w", err)
 		}
 		// Read at each handshake, so that a renewed certificate is taken up.
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Defaults of Config.
@@ -113,7 +114,7 @@ type Config struct {
 
 // configError is a permanent error that names the field as a user writes it.
 func configError(field, remedy, format string, args ...any) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka source", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka source", phrase.SettingErrorf(field, format, args...), remedy)
 }
 
 // validate checks c and fills in defaults. The pattern comes back compiled, nil without one.
@@ -169,7 +170,7 @@ func (c *Config) validate() (*regexp.Regexp, error) {
 		return nil, configError("isolation", "write read_committed or read_uncommitted", "unknown value %d", c.Isolation)
 	}
 	if (c.TLS.CertFile == "") != (c.TLS.KeyFile == "") {
-		return nil, configError("tls.cert_file, tls.key_file", "give both or neither", "one is given without the other")
+		return nil, configError("tls.cert_file", "give both or neither", "cert_file and key_file must be set together")
 	}
 	if err := c.SASL.validate(); err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func TestConfigMistakes(t *testing.T) {
 		"no group":          {func(c *Config) { c.Start = StartCommitted(Earliest) }, "group: none is given"},
 		"fallback":          {func(c *Config) { c.Start = StartCommitted(StartAt(time.Now())) }, "start: the fallback"},
 		"ancient":           {func(c *Config) { c.Start = StartAt(time.Unix(-1, 0)) }, "start: a timestamp before 1970"},
-		"key without cert":  {func(c *Config) { c.TLS.KeyFile = "k" }, "tls.cert_file, tls.key_file"},
+		"key without cert":  {func(c *Config) { c.TLS.KeyFile = "k" }, "tls.cert_file"},
 		"no CA file":        {func(c *Config) { c.TLS.CAFile = filepath.Join(empty, "x") }, "tls.ca_file"},
 		"CA without certs":  {func(c *Config) { c.TLS.CAFile = empty }, "holds no certificate"},
 		"mechanism":         {func(c *Config) { c.SASL = SASL{Mechanism: "plain", User: "u", Password: "p"} }, `sasl.mechanism: unknown mechanism "plain"`},

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
@@ -86,7 +88,7 @@ func (e *Emitter) unreachable(err error) *batch.Error {
 }
 
 func outOfRange(p batch.Partition, next, start, end int64) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
+	return phrase.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
 		fmt.Errorf("topic %s partition %d: wanted %d, available [%d,%d), %d lost", p.Topic, p.Number, next, start, end, start-next),
 		remedy.SkipLost).At(p, next)
 }
@@ -111,7 +113,7 @@ func (t truncation) report(p batch.Partition) *batch.Error {
 	} else {
 		now = append(now, fmt.Sprintf("the truncation point is at offset %d or earlier", t.cut))
 	}
-	return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
+	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
 		fmt.Errorf("the log of topic %s partition %d was truncated: had %d (leader epoch %s), %s (leader epoch %s)",
 			p.Topic, p.Number, t.next, epochText(t.epoch), strings.Join(now, ", "), epochText(t.nowEpoch)),
 		remedy.Truncated(p, max(t.cut, t.start), t.exact || t.cut <= t.start)).At(p, t.next)
@@ -125,10 +127,10 @@ func epochText(e int32) string {
 }
 
 func topicChanged(p batch.Partition, next int64, had, has string) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeTopicChanged, "read",
+	return phrase.NewError(batch.Permanent, batch.CodeTopicChanged, "read",
 		fmt.Errorf("topic %s was deleted and recreated: its id was %s, now it is %s; position %d of partition %d belongs to the old one", p.Topic, had, has, next, p.Number),
-		"to keep the results and read the new topic from its start, run "+remedy.RereadTopic(p)+
-			"; to drop them, "+remedy.StartOver).At(p, next)
+		phrase.Of("to keep the results and read the new topic from its start, %s; to drop them, %s",
+			remedy.RereadTopic(p).Run(), remedy.StartOver)).At(p, next)
 }
 
 func (e *Emitter) topicMissing(topic, near string) *batch.Error {
@@ -142,14 +144,14 @@ func (e *Emitter) topicMissing(topic, near string) *batch.Error {
 }
 
 func topicGone(p batch.Partition, next int64) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeTopicMissing, "read", fmt.Errorf("topic %s was deleted", p.Topic),
-		"remove it from the source's topics, or create it again and run "+remedy.RereadTopic(p)).At(p, next)
+	return phrase.NewError(batch.Permanent, batch.CodeTopicMissing, "read", fmt.Errorf("topic %s was deleted", p.Topic),
+		phrase.Of("remove it from the source's topics, or create it again and %s", remedy.RereadTopic(p).Run())).At(p, next)
 }
 
 func unreplayable(r batch.Range, at int64, format string, args ...any) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read",
+	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "read",
 		fmt.Errorf("topic %s partition %d [%d,%d) cannot be re-read: "+format, append([]any{r.Topic, r.Number, r.Start, r.End}, args...)...),
-		"restore the topic's records; or, if the batch has not committed, drop it with `tridentd abandon FILE`").At(r.Partition, at)
+		phrase.Of("restore the topic's records; or, if the batch has not committed, drop it %s", cmdline.Abandon.By())).At(r.Partition, at)
 }
 
 func badBatch(p batch.Partition, offset int64, err error) *batch.Error {

@@ -76,7 +76,7 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	}
 	if replans {
 		q.Lines, q.FillPlanner = other.Lines, other.FillPlanner
-		q.Indexes, q.SQLColumns, q.PlainViews = other.Indexes, other.SQLColumns, other.PlainViews
+		q.Indexes, q.SQLColumns, q.Declarations = other.Indexes, other.SQLColumns, other.Declarations
 	}
 	q.Choices = c
 	q.Choices.Copies = q.optionalCopies()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -86,6 +87,8 @@ type KeyContext struct {
 	Reject func(r Rejected)
 	// Warn reports a warning when the batch commits.
 	Warn func(w Warning)
+	// Speller spells the texts for Reject and Warn, which can go to another worker.
+	Speller phrase.Speller
 }
 
 // IndexVersions shows the index of another exchange before and after a batch. It must not be written. The zero value

@@ -78,8 +78,8 @@ type Computation struct {
 	Streams func() []*Stream
 	// SQLColumns holds the declared columns of each table and view of a pipeline in SQL, by the name of its state.
 	SQLColumns map[string][]SQLColumn
-	// PlainViews describes the views of a pipeline in SQL that are not stored.
-	PlainViews PlainViews
+	// Declarations is nil unless the pipeline is in SQL.
+	Declarations Declarations
 	// Functions are the Go functions that the program has registered, for ad hoc queries. It is nil or a
 	// *scalar.Functions, which this package cannot import.
 	Functions any

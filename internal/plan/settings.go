@@ -3,6 +3,7 @@ package plan
 import (
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 )
 
@@ -42,6 +43,8 @@ type RunSettings struct {
 	// SpellMigration formats a migration as a declaration in the pipeline's language, for error messages. It may be
 	// nil.
 	SpellMigration func(*Migration) string
+	// Caller is the command or the program that uses the plan. Only messages depend on it.
+	Caller phrase.Caller
 }
 
 // Limits bound the size, the number and the duration of batches.

@@ -33,6 +33,8 @@ type Sink struct {
 
 // SinkTraits is what a pipeline shows about the destination of a sink.
 type SinkTraits struct {
+	// Destination is Sink.Describe without the streams that feed the sink.
+	Destination string
 	// SharedRows names the state of package upsert that holds the sink's rows by key, if another sink upserts to a SQL
 	// table of the same name.
 	SharedRows string

@@ -78,10 +78,11 @@ type IndexColumn struct {
 	Collation, Order string
 }
 
-// PlainViews are the named queries that ad hoc queries compute when they read them.
-type PlainViews struct {
-	// Declarations is a *sqlquery.Declarations, or nil. Only the programs that have SQL link that type.
-	Declarations any
+// Declarations are the plain views, types and functions of a pipeline in SQL, which ad hoc queries can name. Package
+// sqlquery implements it. Only the programs that have SQL link that package.
+type Declarations interface {
+	// Definition returns the text of a view's query.
+	Definition(name, query string) string
 }
 
 // SQLColumn is a column of a state, as a pipeline in SQL declares it.

@@ -1,9 +1,9 @@
 package storm
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/go-zookeeper/zk"
 
@@ -45,10 +45,21 @@ func (e *Ensemble) Children(ctx context.Context, path string) (names []string, o
 	return names, err == nil, withFlags(err)
 }
 
-// withFlags makes a remedy name the flags of an import instead of the settings of a pipeline.
+// remedies replaces those that name the settings of a pipeline, because an import has flags for them.
+var remedies = map[batch.Code]string{
+	batch.CodeZKRefused:        "start ZooKeeper, or correct --servers",
+	batch.CodeZKNotZK:          "correct host and port in --servers",
+	batch.CodeZKUnresolved:     "correct the name in --servers, or add it to DNS",
+	batch.CodeZKMixedEnsembles: "list only the servers of one ensemble in --servers",
+	batch.CodeZKNoAuth:         "correct --zk-auth-file, or what the servers accept",
+	batch.CodeZKNoRights: "pass --zk-auth-file with the name and the right password of a user that has the permission, " +
+		"or grant it with setAcl",
+}
+
+// withFlags gives an error the remedy for an import.
 func withFlags(err error) error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
-		e.Remedy = strings.NewReplacer("zookeeper.servers", "--servers", "zookeeper.auth", "--zk-auth-file").Replace(e.Remedy)
+		e.Remedy = cmp.Or(remedies[e.Code], e.Remedy)
 	}
 	return err
 }

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -70,8 +72,8 @@ func (st *step) progress() (sink.Progress, error) {
 }
 
 func damaged(number uint64, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress", fmt.Errorf("step %d of the journal: %w", number, err),
-		"restore the directory, or start over with an empty one and --fresh")
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress", fmt.Errorf("step %d of the journal: %w", number, err),
+		phrase.Of("restore the directory, or start over with an empty one and %s", cmdline.Fresh))
 }
 
 // parseStep reads step n. What it names lies within the place.

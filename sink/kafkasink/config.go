@@ -2,7 +2,6 @@ package kafkasink
 
 import (
 	"context"
-	"fmt"
 	"hash/crc32"
 	"hash/fnv"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Defaults of Config.
@@ -67,7 +67,7 @@ func TransactionalID(pipeline, name string) string { return "tridentd.sink." + p
 func Group(pipeline, name string) string { return "tridentd.sink." + pipeline + "." + name }
 
 func configError(field, remedy, format string, args ...any) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", phrase.SettingErrorf(field, format, args...), remedy)
 }
 
 // Partitioners match the defaults of other clients, so that topics can be shared with them: murmur2 for Kafka's own

@@ -13,14 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-const (
-	// abandonFirst begins a remedy that changes the output of a batch, which is recorded by the time it is sent.
-	abandonFirst = "discard the recorded batch with `tridentd abandon FILE` and "
-	keyRemedy    = "set the topic's cleanup.policy to delete, or " + abandonFirst + "give every record a key"
-)
+// orAbandon returns a remedy with two alternatives. The second changes the output of a batch, which is recorded by the
+// time it is sent.
+func orAbandon(first, change string) phrase.Phrase {
+	return phrase.Of("%s, or discard the recorded batch %s and %s", first, cmdline.Abandon.By(), change)
+}
+
+var keyRemedy = orAbandon("set the topic's cleanup.policy to delete", "give every record a key")
 
 // diagnosis is the classification of an error.
 type diagnosis struct {
@@ -36,6 +39,11 @@ func transient(code batch.Code, text, remedy string) diagnosis {
 
 func permanent(code batch.Code, text, remedy string) diagnosis {
 	return diagnosis{batch.Permanent, code, text, phrase.Plain(remedy)}
+}
+
+// refused is the diagnosis of a record that the topic does not take.
+func refused(code batch.Code, text string, remedy phrase.Phrase) diagnosis {
+	return diagnosis{batch.Permanent, code, text, remedy}
 }
 
 // denied is a refusal of access. It is a mistake in the settings, and permanent, unless the same access has worked
@@ -106,15 +114,15 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 	sent := s.sent.Load()
 	switch ke {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
-		return permanent(batch.CodeBatchTooLarge, "the record is larger than the topic takes",
-			"raise the topic's max.message.bytes and the sink's max_record_bytes, or "+abandonFirst+"shorten the record")
+		return refused(batch.CodeBatchTooLarge, "the record is larger than the topic takes",
+			orAbandon("raise the topic's max.message.bytes and the sink's max_record_bytes", "shorten the record"))
 	case kerr.InvalidTimestamp:
-		return permanent(batch.CodeBadRecord, "the topic refuses the timestamp",
-			"raise the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms, or "+
-				abandonFirst+"set the sink's timestamp")
+		return refused(batch.CodeBadRecord, "the topic refuses the timestamp",
+			orAbandon("raise the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms",
+				"set the sink's timestamp"))
 	case kerr.InvalidRecord:
-		return permanent(batch.CodeBadRecord, "the topic refuses the record",
-			"see the broker's log; if the topic is compacted, "+keyRemedy)
+		return refused(batch.CodeBadRecord, "the topic refuses the record",
+			phrase.Of("see the broker's log; if the topic is compacted, %s", keyRemedy))
 	case kerr.UnknownTopicOrPartition: // retriable, but the client has already retried it
 		return permanent(batch.CodeTopicMissing, "the topic doesn't exist",
 			"create the topic, or correct its name; a sink creates none")

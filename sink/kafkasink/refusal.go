@@ -87,7 +87,7 @@ func (s *Sink) checkRecord(ctx context.Context, r *sink.Record, batchTime, now t
 		return refuse(kerr.MessageTooLarge, "the record for topic %s takes %d bytes, and the sink's max_record_bytes is %d",
 			topic, size+lengthBytes, s.cfg.MaxRecordBytes)
 	case r.Key == nil && s.rulesOf(ctx, topic).compacted: // a broker before 2.4 answers with an error that clients retry
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "sending",
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "sending",
 			fmt.Errorf("topic %s is compacted, and the record has no key", topic), keyRemedy)
 	case !s.cfg.Plain:
 		return nil

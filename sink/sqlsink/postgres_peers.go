@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -84,17 +86,18 @@ WHERE contype = 'f' AND n.nspname = $1 AND t.relname = $2 AND conname = $3`, e.S
 		table := "ALTER TABLE " + sqldb.QuoteColumn(e.SchemaName) + "." + sqldb.QuoteColumn(e.TableName)
 		name := sqldb.QuoteColumn(e.ConstraintName)
 		deferral := table + " ALTER CONSTRAINT " + name + " DEFERRABLE INITIALLY DEFERRED"
-		remedy := "run: " + deferral
+		remedy := phrase.Of("run: %s", deferral)
 		if !first && !joined {
-			remedy = "run: " + table + " DROP CONSTRAINT " + name
+			remedy = phrase.Of("run: %s DROP CONSTRAINT %s", table, name)
 			if far == parent && other.cfg.Make == nil { // a state's table commits after all sinks
-				remedy += "; or drop the batch with `tridentd abandon FILE`, rename the sinks so that " + other.cfg.Sink +
-					" sorts before " + s.cfg.Sink + ", and run: " + deferral
+				remedy = phrase.Of("%s; or drop the batch %s, rename the sinks so that %s sorts before %s, and run: %s",
+					remedy, cmdline.Abandon.By(), other.cfg.Sink, s.cfg.Sink, deferral)
 			}
 		}
 		// The cause is not wrapped, so that nothing takes this error for a refusal.
-		return configError(remedy, "a foreign key connects table %s with table %s, and cannot see the rows that %s writes "+
+		conflict := configError("", "a foreign key connects table %s with table %s, and cannot see the rows that %s writes "+
 			"there in the same batch: %s", s.cfg.Table, other.cfg.Table, other.cfg.Sink, postgresMessage(e))
+		return phrase.Advise(conflict, remedy)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
@@ -164,7 +165,10 @@ func (s *Sink) respellYearZero() (found bool) {
 }
 
 // SetForm implements sinkport.Formed.
-func (s abilities) SetForm(form sinkport.Form, remedy string) { s.form, s.correction = form, remedy }
+func (s abilities) SetForm(form sinkport.Form, remedy phrase.Phrase) {
+	s.form = form
+	s.correction = remedy
+}
 
 // warnOfUnconvertedTimes names the columns for which an outdated sink ignores the pipeline's time zone.
 func (s *Sink) warnOfUnconvertedTimes() {

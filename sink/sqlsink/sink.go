@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -29,7 +31,7 @@ type Sink struct {
 	names   [][]byte          // of these fields, as JSON strings
 
 	form       sinkport.Form
-	correction string        // the remedy if that is outdated
+	correction phrase.Phrase // the remedy if that is outdated
 	former     sinkport.Form // see sinkport.Rekeyer
 	rekeyedAt  batch.Txid
 
@@ -136,8 +138,9 @@ func (s *Sink) read(ctx context.Context, q sqldb.Queryer) (sink.Progress, error)
 	}
 	digest, err := strconv.ParseUint(chain, 16, 64)
 	if err != nil || txid < 0 || epoch < 0 {
-		return sink.Progress{}, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress",
-			fmt.Errorf("the row of %s in %s says txid %d, epoch %d, chain %q", s.cfg.Sink, progressTable, txid, epoch, chain), "restore the database, or remove the row and start over with --fresh")
+		return sink.Progress{}, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress",
+			fmt.Errorf("the row of %s in %s says txid %d, epoch %d, chain %q", s.cfg.Sink, progressTable, txid, epoch, chain),
+			phrase.Of("restore the database, or remove the row and start over with %s", cmdline.Fresh))
 	}
 	return sink.Progress{Txid: batch.Txid(txid), Epoch: batch.Epoch(epoch), Chain: digest}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/sink"
@@ -35,9 +36,9 @@ func (t *table) runClaim(ctx context.Context, args ...string) (redisdb.Reply, er
 		return nil, t.failure("claim", err)
 	}
 	if fields, ok := replies[0].([]redisdb.Reply); ok && len(fields) == 0 {
-		return nil, batch.NewError(batch.Permanent, batch.CodeSinkBehind, "claim",
+		return nil, phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "claim",
 			fmt.Errorf("the hash %s does not have as many entries as the sink has left there", t.key),
-			"write all output again: "+remedy.StartOver)
+			phrase.Of("write all output again: %s", remedy.StartOver))
 	}
 	return replies[0], nil
 }

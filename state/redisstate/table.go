@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -203,7 +205,9 @@ func (t *table) Prepare(ctx context.Context, out *sink.Output) error {
 		return t.failure("prepare", errUnclaimed)
 	}
 	if t.stale {
-		return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "prepare", fmt.Errorf("the hash %s holds rows left by an earlier run", t.key), "run once with --refill "+t.schema.Name)
+		return phrase.NewError(batch.Permanent, batch.CodeSinkDiffers, "prepare",
+			fmt.Errorf("the hash %s holds rows left by an earlier run", t.key),
+			phrase.Of("run once with %s", cmdline.Refill.Set(t.schema.Name)))
 	}
 	n, err := t.send(ctx, out)
 	if err != nil {

@@ -1,13 +1,13 @@
 package kafkagroup
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Defaults of Config.
@@ -82,5 +82,5 @@ func (c *Config) validate() error {
 }
 
 func configError(field, remedy, format string, args ...any) error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka group", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka group", phrase.SettingErrorf(field, format, args...), remedy)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -49,8 +51,7 @@ func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
 	f := &kafkaFabric{
 		conn: c, group: &group{session: p.lease}, ledger: ledgerLayout(o.Pipeline),
 		slots: journalLayout(name("slots"), "slots", o.Slots,
-			"stop all workers, delete the topic "+name("slots")+", and run `tridentd savepoint restore FILE NAME "+
-				"--replace --to-txid N` with the ledger's last txid"),
+			phrase.Of("stop all workers, delete the topic %s, and %s", name("slots"), remedy.RestoreSlots)),
 		exchange: &layout{
 			name: name("exchange"), role: "exchange", partitions: int32(o.Inboxes()),
 			required: map[string]string{"cleanup.policy": "delete", uncleanElection: "false"},
@@ -243,7 +244,7 @@ func (p Place) CheckFabric(ctx context.Context, o fabric.Options) []doctor.Findi
 	for _, l := range []*layout{f.slots, f.exchange} {
 		found, err := f.check(ctx, l)
 		if err != nil {
-			found = []doctor.Finding{doctor.Of("", err)}
+			found = []doctor.Finding{doctor.Of("", phrase.FromContext(ctx).Error(err))}
 		}
 		for _, finding := range found {
 			finding.Subject = f.topic(l, 0).subject()

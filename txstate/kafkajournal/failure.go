@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 func misconfigured(remedy, format string, args ...any) error {
@@ -21,17 +23,32 @@ func (t *topic) errorf(kind batch.Kind, code batch.Code, remedy, format string, 
 	return e
 }
 
+// stop returns a permanent error whose remedy is a phrase.
+func (t *topic) stop(code batch.Code, remedy phrase.Phrase, format string, args ...any) error {
+	e := phrase.NewError(batch.Permanent, code, t.subject(), fmt.Errorf(format, args...), remedy)
+	e.Pipeline = t.pipeline
+	return e
+}
+
+// repairing returns the remedy for a topic that cannot be used as it is.
+func (t *topic) repairing() phrase.Phrase {
+	if t.repair == nil {
+		return phrase.Plain("delete the topic, and let the pipeline create it")
+	}
+	return t.repair
+}
+
 func (t *topic) unavailable(format string, args ...any) error {
 	return t.errorf(batch.Transient, batch.CodeUnavailable, "", format, args...)
 }
 
 func (t *topic) corrupt(format string, args ...any) error {
-	return t.errorf(batch.Permanent, batch.CodeStoreDamaged, t.repair, format, args...)
+	return t.stop(batch.CodeStoreDamaged, t.repairing(), format, args...)
 }
 
 func (t *topic) lost() error {
-	return t.errorf(batch.Permanent, batch.CodeLockLost,
-		"start it again, with --standby to wait for the lock; raise lease if pauses cause failovers",
+	return t.stop(batch.CodeLockLost,
+		phrase.Of("start it again, with %s to wait for the lock; raise lease if pauses cause failovers", cmdline.Standby),
 		"this process no longer holds the lock")
 }
 

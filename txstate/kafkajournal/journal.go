@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -95,8 +97,9 @@ func (j *journal) awaitElection(ctx context.Context, m *member, wait bool) error
 		case err != nil || standing == elected:
 			return err
 		case standing == defeated && !wait && last.Holder != "":
-			return j.topic.errorf(batch.Permanent, batch.CodeLockHeld,
-				"stop that process first; a run can wait for it with --standby", "the lock is held by %s", last.Holder)
+			return j.topic.stop(batch.CodeLockHeld,
+				phrase.Of("stop that process first; a run can wait for it with %s", cmdline.Standby),
+				"the lock is held by %s", last.Holder)
 		}
 		select {
 		case <-m.changed:

@@ -23,6 +23,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -82,8 +83,8 @@ func (p Place) open(pipeline string, log hclog.Logger) (*journal, error) {
 }
 
 func ledgerLayout(pipeline string) *layout {
-	return journalLayout(Name(pipeline), "ledger", 1, "stop all replicas and delete the topic; then restore a "+
-		"savepoint, or create the empty file SEED in the most recent data directory and start that replica first")
+	return journalLayout(Name(pipeline), "ledger", 1, phrase.Plain("stop all replicas and delete the topic; then restore a "+
+		"savepoint, or create the empty file SEED in the most recent data directory and start that replica first"))
 }
 
 func newJournal(t *topic, g *group) *journal {

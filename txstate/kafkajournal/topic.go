@@ -1,7 +1,6 @@
 package kafkajournal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 const (
@@ -48,7 +48,7 @@ type layout struct {
 	partitions int32
 	required   map[string]string // the settings that are checked
 	initial    map[string]string // further settings of a new topic, as far as the brokers allow them
-	repair     string            // the remedy for lost records; empty if the topic may be recreated at any time
+	repair     phrase.Phrase     // the remedy for lost records; nil if the topic may be recreated at any time
 
 	id   atomic.Pointer[[16]byte] // as first seen; nil for a topic that may be recreated
 	led  atomic.Bool              // this process has been allowed to use the topic
@@ -58,7 +58,7 @@ type layout struct {
 }
 
 // journalLayout returns the layout of a topic that has a journal in each partition.
-func journalLayout(name, role string, partitions int, repair string) *layout {
+func journalLayout(name, role string, partitions int, repair phrase.Phrase) *layout {
 	return &layout{
 		name: name, role: role, partitions: int32(partitions), repair: repair, required: required,
 		initial: map[string]string{"segment.bytes": segmentBytes},
@@ -154,8 +154,7 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 		case seen != nil && *seen != m.TopicID:
 			return t.corrupt("the topic was deleted and recreated")
 		case len(m.Partitions) > 0 && len(m.Partitions) != int(t.partitions):
-			return t.errorf(batch.Permanent, batch.CodeConfiguration,
-				cmp.Or(t.repair, "delete the topic, and let the pipeline create it"),
+			return t.stop(batch.CodeConfiguration, t.repairing(),
 				"the topic has %d partitions, but must have %d", len(m.Partitions), t.partitions)
 		case i < 0, m.Partitions[i].Leader < 0,
 			known.exists && known.id == m.TopicID && m.Partitions[i].LeaderEpoch < known.epoch:
@@ -164,7 +163,7 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 		}
 		mp := m.Partitions[i]
 		p = partition{exists: true, id: m.TopicID, leader: mp.Leader, epoch: mp.LeaderEpoch, replicas: len(mp.Replicas)}
-		if t.repair != "" && seen == nil {
+		if t.repair != nil && seen == nil {
 			t.id.CompareAndSwap(nil, new(p.id))
 		}
 		t.mu.Lock()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -55,7 +57,8 @@ func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error)
 		}
 		j.holder.Store(&holder)
 		if held && !wait && seen != "" && seen != expires {
-			return nil, j.failure("", batch.NewError(batch.Permanent, batch.CodeLockHeld, "", fmt.Errorf("the lock is held by %s", holder), "stop that process first; a run can wait for it with --standby"))
+			return nil, j.failure("", phrase.NewError(batch.Permanent, batch.CodeLockHeld, "", fmt.Errorf("the lock is held by %s", holder),
+				phrase.Of("stop that process first; a run can wait for it with %s", cmdline.Standby)))
 		}
 		seen = expires
 		select {
@@ -83,8 +86,8 @@ func (j *journal) Close(ctx context.Context) (err error) {
 }
 
 func (j *journal) lost() error {
-	return j.failure("", batch.NewError(batch.Permanent, batch.CodeLockLost, "", errors.New("this process no longer holds the lock"),
-		"start it again, with --standby to wait for the lock; raise lease if pauses cause leaders to lose it"))
+	return j.failure("", phrase.NewError(batch.Permanent, batch.CodeLockLost, "", errors.New("this process no longer holds the lock"),
+		phrase.Of("start it again, with %s to wait for the lock; raise lease if pauses cause leaders to lose it", cmdline.Standby)))
 }
 
 // lease is a held lock. It is lost when the row says so, not when its term expires. Each write is conditional on the

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Defaults of Config.
@@ -154,7 +155,7 @@ func CheckPath(path string) error {
 }
 
 func configError(field, remedy, format string, args ...any) error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "zookeeper", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "zookeeper", phrase.SettingErrorf(field, format, args...), remedy)
 }
 
 var rights = map[rune]int32{'c': zk.PermCreate, 'd': zk.PermDelete, 'r': zk.PermRead, 'w': zk.PermWrite, 'a': zk.PermAdmin}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -30,7 +32,7 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline has written it: store %s is at txid %d%s, written %s; this store, %s, is at txid %d%s",
 			found.Store, at, listCarried(held), stamp(found.Written), s.Store, s.Txid, listSaved(s.Positions)), remedyAhead)
 	case at > s.Txid:
-		e := batch.NewError(batch.Permanent, batch.CodeRecordAhead, "record",
+		e := phrase.NewError(batch.Permanent, batch.CodeRecordAhead, "record",
 			fmt.Errorf("ZooKeeper's node %s is ahead of the store: it says txid %d%s, written %s; the store is at txid %d%s",
 				path, at, listCarried(held), stamp(found.Written), s.Txid, listSaved(s.Positions)), remedyAhead)
 		e.Pipeline = pipeline
@@ -60,22 +62,22 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 }
 
 // remedyAhead names the export first, because the usual cause is a restored savepoint.
-const remedyAhead = "if you restored this store, overwrite the record with `tridentd offsets export FILE --to zookeeper`; " +
-	"otherwise pass the right --data, or restore a savepoint that is not older"
+var remedyAhead = phrase.Of("if you restored this store, overwrite the record %s; otherwise pass the right %s, "+
+	"or restore a savepoint that is not older", cmdline.ExportToZooKeeper.By(), cmdline.Data)
 
 // remedyShared is the remedy for two pipelines that use the same base znode.
-func remedyShared(base string) string {
-	return "set another zookeeper.id; or, if the other pipeline is retired, run in zkCli: deleteall " + base
+func remedyShared(base string) phrase.Phrase {
+	return phrase.Plain("set another zookeeper.id; or, if the other pipeline is retired, run in zkCli: deleteall " + base)
 }
 
-func foreign(path, pipeline, text, fix string) *batch.Error {
-	e := batch.NewError(batch.Permanent, batch.CodeRecordForeign, "record", fmt.Errorf("ZooKeeper's node %s was not written by this store: %s", path, text), fix)
+func foreign(path, pipeline, text string, fix phrase.Phrase) *batch.Error {
+	e := phrase.NewError(batch.Permanent, batch.CodeRecordForeign, "record", fmt.Errorf("ZooKeeper's node %s was not written by this store: %s", path, text), fix)
 	e.Pipeline = pipeline
 	return e
 }
 
 func garbled(path, pipeline string, cause error) *batch.Error {
-	e := batch.NewError(batch.Permanent, batch.CodeRecordGarbled, "record",
+	e := phrase.NewError(batch.Permanent, batch.CodeRecordGarbled, "record",
 		fmt.Errorf("ZooKeeper's node %s can't be read, and the data directory is empty, so the pipeline's position is unknown: %w", path, cause),
 		remedy.StoreMissing)
 	e.Pipeline = pipeline
@@ -151,7 +153,7 @@ func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[st
 				}
 				if ours && rec.Pipeline == r.cfg.Pipeline && rec.Epoch > s.Epoch {
 					return f, foreign(r.full(name), r.cfg.Pipeline, fmt.Sprintf("a later run of this pipeline, of epoch %d, has written it, at txid %d; this run has epoch %d",
-						rec.Epoch, rec.Committed.Txid, s.Epoch), "make sure that one process runs the pipeline, from one data directory")
+						rec.Epoch, rec.Committed.Txid, s.Epoch), phrase.Plain("make sure that one process runs the pipeline, from one data directory"))
 				}
 				if err := judge(ctx, r.full(name), r.cfg.Pipeline, s, rec, carried); err != nil {
 					return f, err

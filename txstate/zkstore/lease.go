@@ -10,6 +10,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -265,8 +267,9 @@ func (e *Lease) lose(cause error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.err == nil {
-		b := batch.NewError(batch.Permanent, batch.CodeLockLost, "lock", fmt.Errorf("%s is lost: %w", e.lock.name, cause),
-			"run the pipeline again, which repeats what was not committed; with --standby it waits for the lock instead of exiting")
+		b := phrase.NewError(batch.Permanent, batch.CodeLockLost, "lock", fmt.Errorf("%s is lost: %w", e.lock.name, cause),
+			phrase.Of("run the pipeline again, which repeats what was not committed; with %s it waits for the lock instead "+
+				"of exiting", cmdline.Standby))
 		b.Pipeline = e.lock.cfg.Pipeline
 		e.err = b
 		close(e.lost)

@@ -19,6 +19,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -210,8 +212,8 @@ func (l *Lock) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 }
 
 func (l *Lock) held(holder string) error {
-	e := batch.NewError(batch.Permanent, batch.CodeLockHeld, "lock", fmt.Errorf("%s is held by %s", l.name, holder),
-		"stop that process first, or start this one with --standby: it takes over when the other ends")
+	e := phrase.NewError(batch.Permanent, batch.CodeLockHeld, "lock", fmt.Errorf("%s is held by %s", l.name, holder),
+		phrase.Of("stop that process first, or start this one with %s: it takes over when the other ends", cmdline.Standby))
 	e.Pipeline = l.cfg.Pipeline
 	return e
 }

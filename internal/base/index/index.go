@@ -23,7 +23,9 @@ import (
 	"iter"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/state"
 )
@@ -172,10 +174,11 @@ func (r *Rows) Delete(row []byte) { r.write(state.Delete, row, nil) }
 
 // ErrNotInserted results from a store whose states do not belong together, or from a Go function that no longer gives
 // the result with which the row was inserted.
-var ErrNotInserted = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "retract",
+var ErrNotInserted = phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "retract",
 	errors.New("a row is retracted that the state does not hold; "+
 		"if the pipeline calls a Go function, the likely cause is that its code has changed or that it is not pure"),
-	"rebuild the state with tridentd migrate --rebuild, and give a spec.Function a new Version whenever its results change")
+	phrase.Of("rebuild the state %s, and give a spec.Function a new Version whenever its results change",
+		cmdline.Migrate.With(cmdline.Rebuild.Placeholder("STATE")).By()))
 
 // Add adds to the weight of a row. A weight below zero is an error.
 func (r *Rows) Add(row []byte, n int64) {

@@ -28,12 +28,29 @@ func NewError(kind batch.Kind, code batch.Code, op string, err error, remedy Phr
 	return batch.NewError(kind, code, op, &advised{err, remedy}, remedy.String())
 }
 
-// Advise returns a copy of e, which must have a cause, with another remedy.
+// Advise returns a copy of e with another remedy.
 func Advise(e *batch.Error, remedy Phrase) *batch.Error {
 	c := *e
-	c.Err = &advised{e.Err, remedy}
+	if c.Err == nil { // the error's text then has the code
+		c.Err = errors.New(string(e.Code))
+	}
+	c.Err = &advised{c.Err, remedy}
 	c.Remedy = remedy.String()
 	return &c
+}
+
+// AdviseAlso returns a copy of e with further advice after its remedy.
+func AdviseAlso(e *batch.Error, more Phrase) *batch.Error {
+	if e.Remedy == "" {
+		return Advise(e, more)
+	}
+	return Advise(e, Of("%s; %s", e.Remedy, more))
+}
+
+// Advises reports whether err was last given this remedy, which must be a result of Of.
+func Advises(err error, remedy Phrase) bool {
+	a, ok := errors.AsType[*advised](err)
+	return ok && a.remedy == remedy
 }
 
 // WithRemedy is batch.WithRemedy with a remedy that is a phrase.

@@ -42,6 +42,22 @@ type Speller struct {
 	Language Language
 	// Labels is nil if the user knows states and operators by their own names.
 	Labels Labels
+	Caller Caller
+}
+
+// Caller says how the user has reached the engine, which decides how a message names commands and flags (see package
+// cmdline). The zero value is a command whose arguments are not known.
+type Caller struct {
+	// IsProgram says that a program has called the Go API, and has no command line.
+	IsProgram bool
+	// Pipeline is the file or the name by which a command has selected the pipeline. Data is its value of --data.
+	Pipeline, Data string
+}
+
+// ForStorage returns the speller for a text that is stored or digested, which must not depend on the caller.
+func (s Speller) ForStorage() Speller {
+	s.Caller = Caller{}
+	return s
 }
 
 // Labels describes the states and operators that a compiler has named.
@@ -120,6 +136,17 @@ type Plain string
 func (p Plain) Spell(Speller) string { return string(p) }
 
 func (p Plain) String() string { return string(p) }
+
+// Func is a phrase that a function spells.
+type Func func(Speller) string
+
+// Spell implements Phrase.
+func (f Func) Spell(s Speller) string { return f(s) }
+
+func (f Func) String() string { return f(Speller{}) }
+
+// MarshalText serves a JSON logger that gets the phrase without a Speller.
+func (f Func) MarshalText() ([]byte, error) { return []byte(f.String()), nil }
 
 // ByLanguage is a phrase that each language words in its own way. A language that is left empty uses YAML's text.
 type ByLanguage struct{ YAML, SQL, Go string }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -102,5 +103,15 @@ func TestRemedyOfARecord(t *testing.T) {
 	}
 	if inSQL.Error(err) != err {
 		t.Error("an error whose text has no phrase was replaced")
+	}
+}
+
+func TestTheSettingOfAnErrorDoesNotComeFromItsText(t *testing.T) {
+	err := fmt.Errorf("a.b: %w", SettingErrorf("tls.ca_file", "%q: %w", "x", io.EOF))
+	if got := SettingOf(err); !slices.Equal(got, []string{"tls", "ca_file"}) || !errors.Is(err, io.EOF) {
+		t.Errorf("the setting of %v is %q", err, got)
+	}
+	if got := SettingOf(errors.New("tls.ca_file: EOF")); got != nil {
+		t.Errorf("a plain error has the setting %q", got)
 	}
 }

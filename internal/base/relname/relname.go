@@ -95,3 +95,17 @@ func Escape(name string) string {
 func SuggestQuoted(spelled string) string {
 	return "did you mean " + spelled + "? Write the double quotes too: SQL reads a name without them in lower case"
 }
+
+// Cut is strings.Cut for a text that begins with a name. It ignores a separator in double quotes.
+func Cut(text, separator string) (name, rest string, found bool) {
+	quoted := false
+	for i := range len(text) {
+		if text[i] == '"' {
+			quoted = !quoted
+		}
+		if !quoted && strings.HasPrefix(text[i:], separator) {
+			return text[:i], text[i+len(separator):], true
+		}
+	}
+	return text, "", false
+}

@@ -1,45 +1,59 @@
 // Package remedy holds the remedies that the errors of several packages share.
-//
-// A remedy names each command in backquotes and in full, with FILE for the pipeline: `tridentd repair FILE`. The command
-// line replaces FILE with the arguments that it was given (see [Fill]), so that the command can be pasted into a shell.
 package remedy
 
 import (
-	"fmt"
-	"regexp"
-	"strings"
-
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-const (
+var (
 	// StartOver is the last resort for a store that cannot continue.
-	StartOver = "move the data directory away and recompute from what the sources still hold with " +
-		"`tridentd run FILE --fresh`"
-	// StartOverCommand discards a pipeline's results, and computes them again from what the sources still hold.
-	StartOverCommand = "`tridentd run FILE --start-over`"
-	// OrStartOver ends a remedy for a user who does not need the stored results.
-	OrStartOver = "; to discard the stored results and start over, run " + StartOverCommand
+	StartOver = phrase.Of("move the data directory away and recompute from what the sources still hold %s", runFresh.By())
 	// Restore is the remedy for a corrupt store.
-	Restore = "restore a savepoint with `tridentd savepoint restore FILE NAME --replace`; without one, " + StartOver
+	Restore = phrase.Of("restore a savepoint %s; without one, %s", replaceStore.By(), StartOver)
 	// FindStore is the remedy for a data directory that is empty, or older than what the pipeline has written elsewhere.
-	FindStore = "pass the directory that holds the pipeline's data with --data, or restore a savepoint with " +
-		"`tridentd savepoint restore FILE NAME --replace`"
+	FindStore = phrase.Of("pass the directory that holds the pipeline's data with %s, or restore a savepoint %s",
+		cmdline.Data, replaceStore.By())
 	// StoreMissing is the remedy for an empty data directory of a pipeline that has run.
-	StoreMissing = FindStore + "; to recompute from what the sources still hold, run `tridentd run FILE --fresh`"
+	StoreMissing = phrase.Of("%s; to recompute from what the sources still hold, %s", FindStore, runFresh.Run())
+	// RestoreSlots ends the remedy for a cluster whose slots have lost rows.
+	RestoreSlots = phrase.Of("%s with the ledger's last txid", replaceStore.With(cmdline.ToTxid.Placeholder("N")).Run())
 	// SkipLost is the remedy for positions whose records the source has deleted.
-	SkipLost = "restore the records, or continue without them with " +
-		"`tridentd offsets reset FILE --to earliest --out-of-range`"
+	SkipLost = phrase.Of("restore the records, or continue without them %s", resetToEarliest.With(cmdline.OutOfRange).By())
+	// FillChanged is the remedy for a pipeline in SQL that has been edited since its last run.
+	FillChanged = phrase.Of("%s, which fills what is new or changed", cmdline.Migrate.Run())
+	// FewerValues is the remedy for a key whose values do not fit in memory.
+	FewerValues = phrase.Of("keep fewer values for each key, with a window, a ttl or more keys, and apply that change %s",
+		cmdline.Migrate.By())
+	// Unfit is the remedy for a value of a database's table that the declared type cannot hold.
+	Unfit = phrase.Of("correct the value in the database and %s, or declare the column with a type that takes it, "+
+		"such as text", cmdline.Resync.Run())
+
+	runFresh        = cmdline.Run.With(cmdline.Fresh)
+	replaceStore    = cmdline.RestoreSavepoint.With(cmdline.Replace)
+	resetToEarliest = cmdline.ResetOffsets.With(cmdline.To.Set("earliest"))
 )
+
+// OrStartOver extends a remedy for a user who does not need the stored results.
+func OrStartOver(first phrase.Phrase) phrase.Phrase {
+	return phrase.Of("%s; to discard the stored results and start over, %s", first, cmdline.StartOver)
+}
+
+// Migrate returns the advice to migrate a pipeline that may be running.
+func Migrate(flags ...cmdline.Flag) phrase.Phrase {
+	return phrase.Of("stop the pipeline and %s", cmdline.Migrate.With(flags...).Run())
+}
 
 var (
 	// Overflow is the remedy for an aggregate whose value does not fit its type.
 	Overflow = phrase.Of("nothing of this batch was applied: filter out the values that are too large, then %s",
-		phrase.ByLanguage{
-			YAML: "keep the state's rows with `tridentd migrate FILE --accept`",
-			SQL:  "run `tridentd migrate FILE`",
-		})
+		phrase.Func(func(s phrase.Speller) string {
+			if s.Language == phrase.SQL {
+				return cmdline.Migrate.Run().Spell(s)
+			}
+			return s.Sprintf("keep the state's rows %s", cmdline.Migrate.With(cmdline.Accept).By())
+		}))
 	// SkipBad is the advice to continue without the records that fail.
 	SkipBad = phrase.Set(phrase.Global("on_bad_record", "skip", "dead_letter").
 		InGo("engine.OnBadRecord with engine.Skip or engine.DeadLetter"))
@@ -60,48 +74,24 @@ func GroupDenied(group string) phrase.Phrase {
 }
 
 // RereadTopic returns the command that moves every partition of p's topic, or file, to its first record.
-func RereadTopic(p batch.Partition) string {
-	return fmt.Sprintf("`tridentd offsets reset FILE --to earliest --source %s --topic %s`", Quote(p.Source), Quote(p.Topic))
+func RereadTopic(p batch.Partition) cmdline.Command {
+	return resetToEarliest.With(cmdline.Source.Set(p.Source), cmdline.Topic.Set(p.Topic))
 }
 
 // Reset returns the command that moves p, and no other partition, to an offset.
-func Reset(p batch.Partition, offset int64) string {
-	return fmt.Sprintf("`tridentd offsets reset FILE --to %d --source %s --topic %s --partition %d`",
-		offset, Quote(p.Source), Quote(p.Topic), p.Number)
+func Reset(p batch.Partition, offset int64) cmdline.Command {
+	return cmdline.ResetOffsets.With(
+		cmdline.To.Set(offset), cmdline.Source.Set(p.Source), cmdline.Topic.Set(p.Topic), cmdline.Partition.Set(p.Number))
 }
 
 // Truncated is the remedy for a partition that lost processed records. It advises to continue at offset. exact says
 // that the partition is known to be unchanged below it.
-func Truncated(p batch.Partition, offset int64, exact bool) string {
-	text := "the topic lost records that were processed, for example in an unclean leader election: to keep their " +
-		"results and continue, run " + Reset(p, offset)
+func Truncated(p batch.Partition, offset int64, exact bool) phrase.Phrase {
+	keep := phrase.Of("the topic lost records that were processed, for example in an unclean leader election: to keep "+
+		"their results and continue, %s", Reset(p, offset).Run())
 	if !exact && offset > 0 {
-		text += fmt.Sprintf("; the cut may lie before offset %d, and this skips any new records between the two, "+
-			"so pass the offset of the cut to --to if you know it", offset)
+		keep = phrase.Of("%s; the cut may lie before offset %d, and this skips any new records between the two, "+
+			"so pass the offset of the cut to %s if you know it", keep, offset, cmdline.To)
 	}
-	return text + "; to drop their results, " + StartOver
-}
-
-var (
-	plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-	command   = regexp.MustCompile("(`tridentd(?: [a-z]+){1,2}) FILE([^`]*)`")
-)
-
-// Quote returns s as one word of a POSIX shell.
-func Quote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// Fill completes the commands in text with the pipeline's file or name, and with --data unless data is empty.
-func Fill(text, pipeline, data string) string {
-	if data != "" {
-		data = " --data " + Quote(data)
-	}
-	return command.ReplaceAllStringFunc(text, func(found string) string {
-		m := command.FindStringSubmatch(found)
-		return m[1] + " " + Quote(pipeline) + m[2] + data + "`"
-	})
+	return phrase.Of("%s; to drop their results, %s", keep, StartOver)
 }

@@ -300,24 +300,24 @@ type Content struct {
 	Op     string        // the step or the sink
 	Of     phrase.Phrase // the stream or the key that the data belongs to; may be nil
 	What   string        // a noun phrase
-	Remedy string        // what helps besides a higher limit; may be empty
+	Remedy phrase.Phrase // what helps besides a higher limit; may be nil
 }
 
 // SmallerBatches is the remedy for content that grows with the number of records in a batch.
-const SmallerBatches = "lower batch.max_records"
+const SmallerBatches phrase.Plain = "lower batch.max_records"
 
 // Refusal returns the error for content that exceeds a number of bytes.
 func (c *Content) Refusal(limit int64) error {
-	remedy := "raise memory_limit"
-	if c.Remedy != "" {
-		remedy += ", or " + c.Remedy
+	remedy := phrase.Of("raise memory_limit")
+	if c.Remedy != nil {
+		remedy = phrase.Of("%s, or %s", remedy, c.Remedy)
 	}
 	err := fmt.Errorf("%s cannot be processed in pieces, and would take more than the %d MiB that the memory limit allows for that",
 		c.What, limit>>20)
 	if c.Of != nil {
 		err = phrase.Errorf("%s: %w", c.Of, err)
 	}
-	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, c.Op, err, remedy)
+	return phrase.NewError(batch.Permanent, batch.CodeBatchTooLarge, c.Op, err, remedy)
 }
 
 // Ceiling returns Limits.Ceiling.

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
 	"github.com/tridentd/tridentd/state"
@@ -93,7 +94,7 @@ func TestBatchesShareTheBudget(t *testing.T) {
 
 func TestPinnedBuffersAreRefusedTogether(t *testing.T) {
 	space := spill.NewPool(spill.Limits{Budget: 1 << 20, Ceiling: 4 << 20}, 1, nil).NewSpace()
-	what := &spill.Content{What: "the rows", Remedy: "send fewer"}
+	what := &spill.Content{What: "the rows", Remedy: phrase.Plain("send fewer")}
 	a, b, c := space.Account(), space.Account(), space.Account()
 	err := a.Pin(3<<20, what)
 	a.Release()

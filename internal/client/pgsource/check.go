@@ -11,7 +11,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
@@ -57,10 +59,11 @@ func (s *slot) retained() int64 {
 
 // examination is one call of Check.
 type examination struct {
-	db     Database
-	tables []receiver.Table
-	known  receiver.Known
-	state  state
+	speller phrase.Speller
+	db      Database
+	tables  []receiver.Table
+	known   receiver.Known
+	state   state
 	// control is for queries. stream is for replication, and is nil if the server has refused it.
 	control, stream *conn
 	subject         string
@@ -69,7 +72,7 @@ type examination struct {
 
 // Check implements receiver.Inspector.
 func (d Database) Check(ctx context.Context, tables []receiver.Table, known receiver.Known) []doctor.Finding {
-	x := &examination{db: d, tables: tables, known: known, subject: d.Name()}
+	x := &examination{db: d, tables: tables, known: known, subject: d.Name(), speller: phrase.FromContext(ctx)}
 	if cfg, err := sqldb.ParsePostgres(d.URL, ""); err == nil {
 		x.subject += " " + sqldb.PostgresPlace(cfg)
 	}
@@ -83,7 +86,7 @@ func (d Database) Check(ctx context.Context, tables []receiver.Table, known rece
 
 func (x *examination) fail(err error) {
 	if err != nil {
-		x.findings = append(x.findings, doctor.Of(x.subject, err))
+		x.findings = append(x.findings, doctor.Of(x.subject, x.speller.Error(err)))
 	}
 }
 
@@ -135,11 +138,11 @@ func (x *examination) run(ctx context.Context) (err error) {
 	}
 	x.suggestStoringLess()
 	for _, w := range filterWarnings(cat, x.control.version, nil) {
-		x.warn(batch.CodeConfiguration, w.remedy, "%s", w.text)
+		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
 	warnings, err := collationWarnings(ctx, x.control, x.tables, cat)
 	for _, w := range warnings {
-		x.warn(doctor.CodeCollation, w.remedy, "%s", w.text)
+		x.warn(doctor.CodeCollation, w.remedy.Spell(x.speller), "%s", w.text)
 	}
 	return err
 }
@@ -187,7 +190,8 @@ func (x *examination) checkSlot(ctx context.Context) error {
 		return err
 	}
 	if found != nil && found.retained() >= muchLog {
-		x.warn(doctor.CodeRetention, "run the pipeline until it has caught up, or remove the slot with `tridentd detach FILE`",
+		x.warn(doctor.CodeRetention,
+			x.speller.Sprintf("run the pipeline until it has caught up, or remove the slot %s", cmdline.Detach.By()),
 			"the server keeps %s of log for the replication slot %s", doctor.Bytes(found.retained()), x.state.Slot)
 	} else if found != nil && !found.lost {
 		x.ok(x.subject, "the replication slot %s retains %s of log", x.state.Slot, doctor.Bytes(found.retained()))
@@ -332,7 +336,7 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 		return nil
 	}
 	for _, w := range partitionWarnings(r) {
-		x.warn(batch.CodeConfiguration, w.remedy, "%s", w.text)
+		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.

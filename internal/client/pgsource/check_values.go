@@ -21,13 +21,13 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 		x.findings = append(x.findings, doctor.Finding{Level: doctor.Warn, Subject: subject, Code: code, Text: text, Remedy: remedy})
 	}
 	for _, w := range typeWarnings(t, r) {
-		warn(batch.CodeBadRecord, w.text, w.remedy)
+		warn(batch.CodeBadRecord, w.text, w.remedy.Spell(x.speller))
 	}
 	for _, w := range meaningWarnings(t, r) {
-		warn(doctor.CodeCollation, w.text, w.remedy)
+		warn(doctor.CodeCollation, w.text, w.remedy.Spell(x.speller))
 	}
 	for _, w := range lossWarnings(t, r.Unusable) {
-		warn(batch.CodeColumnMissing, w.text, w.remedy)
+		warn(batch.CodeColumnMissing, w.text, w.remedy.Spell(x.speller))
 	}
 	if !x.needsCopy(t, r) || r.Adoptions != nil {
 		return

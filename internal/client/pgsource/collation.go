@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/internal/base/collation"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
@@ -128,7 +129,10 @@ func (s *Schema) describeCollations(ctx context.Context, c *conn, cat *catalog) 
 }
 
 // warning is something that the user should know, and that stops nothing.
-type warning struct{ text, remedy string }
+type warning struct {
+	text   string
+	remedy phrase.Phrase
+}
 
 // collationWarnings returns a warning for each collation that can make results differ from the database's.
 func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, cat *catalog) (all []warning, _ error) {
@@ -145,7 +149,7 @@ func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, ca
 		if !l.Deterministic {
 			all = append(all, warning{
 				text:   fmt.Sprintf("%s has the collation %s, under which different texts can be equal, and in the pipeline they are not", owner, l.Label),
-				remedy: "compare and group by a normalized form, such as lower(" + l.Column + ")",
+				remedy: phrase.Plain("compare and group by a normalized form, such as lower(" + l.Column + ")"),
 			})
 		}
 		declared := tables[max(l.Table, 0)].Collations
@@ -179,13 +183,13 @@ func (l usedCollation) orderWarning(owner, name string, queries []string) (w war
 		owner, l.Label, order, strings.Join(queries, ", "))
 	switch nearest := l.nearest(); {
 	case nearest == name, !l.agrees(nearest) && name != "":
-		w.remedy = `write COLLATE "C" where these queries order texts, which makes both agree`
+		w.remedy = phrase.Plain(`write COLLATE "C" where these queries order texts, which makes both agree`)
 	case l.Table < 0:
-		w.remedy = "write SET lc_collate = " + sqldb.Literal(nearest)
+		w.remedy = phrase.Plain("write SET lc_collate = " + sqldb.Literal(nearest))
 	case name == "":
-		w.remedy = fmt.Sprintf("SET lc_collate to the database's collation, and declare the column with COLLATE %q", nearest)
+		w.remedy = phrase.Plain(fmt.Sprintf("SET lc_collate to the database's collation, and declare the column with COLLATE %q", nearest))
 	default:
-		w.remedy = fmt.Sprintf("declare the column with COLLATE %q", nearest)
+		w.remedy = phrase.Plain(fmt.Sprintf("declare the column with COLLATE %q", nearest))
 	}
 	return w
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -199,7 +201,8 @@ func failure(op string, err error) error {
 	case state == limitExceeded:
 		return transient("raise the server's max_replication_slots: the pipeline needs one slot, and a second one during a copy")
 	case strings.HasPrefix(state, "22"):
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, op, err, "correct the value in the database, then run `tridentd resync FILE`")
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, op, err,
+			phrase.Of("correct the value in the database, then %s", cmdline.Resync.Run()))
 	case sqldb.IsUnknownParameter(err): // no retry helps
 	case strings.HasPrefix(state, "42"), state == "55000":
 		// Something has changed since the checks. Those of the next session will name it.

@@ -72,7 +72,7 @@ func (c *tableCheck) check(p *publication, needsCopy bool) {
 	c.checkColumns()
 	c.checkGenerated()
 	for _, w := range typeLosses(c.table, r) {
-		c.refuse(w.remedy, "%s", w.text)
+		c.refuse(w.remedy.String(), "%s", w.text)
 		c.loses("a declared type did not match the database's for a while")
 	}
 	before := len(c.faults)

@@ -1,6 +1,10 @@
 package pgsource
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+)
 
 // A partition can get an entry of its own in the publication, with a row filter. If that entry is removed again before
 // the next check, no row of the catalog and no message of the stream shows it. Only the server's statistics do: they
@@ -102,12 +106,12 @@ func filterWarnings(cat *catalog, version int, before *entryAccount) []warning {
 	case cat.Census.Uncounted:
 		return []warning{{
 			text:   "track_counts is off, so rows are missed if a partition has a row filter only between two checks",
-			remedy: "set track_counts = on; the partitioned tables are then resynced once",
+			remedy: phrase.Plain("set track_counts = on; the partitioned tables are then resynced once"),
 		}}
 	case before != nil && cat.Census.isResetSince(before.Last):
 		return []warning{{
 			text:   "the server's statistics were cleared, so they cannot show whether a partition has had a row filter just before",
-			remedy: "if one was added to the publication and removed again since the previous check, resync its table",
+			remedy: phrase.Plain("if one was added to the publication and removed again since the previous check, resync its table"),
 		}}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -33,8 +34,8 @@ func partitionWarnings(r *relation) []warning {
 	return []warning{{
 		text: fmt.Sprintf("a new partition of %s does not inherit REPLICA IDENTITY, so while the table is published, "+
 			"the application's UPDATE and DELETE will fail on that partition", r.Parts[0].Name),
-		remedy: "give the table a primary key that is not deferrable, or set REPLICA IDENTITY FULL on each new partition " +
-			"in the transaction that creates it",
+		remedy: phrase.Plain("give the table a primary key that is not deferrable, or set REPLICA IDENTITY FULL on each new partition " +
+			"in the transaction that creates it"),
 	}}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
@@ -66,7 +67,7 @@ func meaningWarnings(t receiver.Table, r *relation) (all []warning) {
 		all = append(all, warning{
 			text: fmt.Sprintf("column %s of %s is %s in the database, and the pipeline has only its text, so results can "+
 				"differ from the database's for %s", name, t.Name, is.Name, effect),
-			remedy: remedy,
+			remedy: phrase.Plain(remedy),
 		})
 	}
 	return all

@@ -198,7 +198,7 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 			t.Key, t.Member, t.Owned, t.Inherited = r.key(), r.only(), r.Owned, r.Inherited
 		}
 		for _, w := range partitionWarnings(cat.Tables[i]) {
-			t.Warnings = append(t.Warnings, w.text+"; "+w.remedy)
+			t.Warnings = append(t.Warnings, w.text+"; "+w.remedy.String())
 		}
 		declared[i].Key = t.Key
 		t.Faults = checkTable(declared[i], cat.Tables[i], nil, c.version, true).faults

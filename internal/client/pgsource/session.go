@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 )
@@ -228,10 +229,7 @@ func (s *session) checkContinuity(ctx context.Context, log serverLog) (found *sl
 
 // missed is the error for changes that may have been missed, of the given sources or else of all.
 func missed(cause string, sources []string) error {
-	command := []string{"tridentd resync FILE"}
-	for _, source := range sources {
-		command = append(command, remedy.Quote(source))
-	}
-	return batch.NewError(batch.Permanent, batch.CodeChangesMissed, "postgres", errors.New("changes may have been missed: "+cause),
-		"copy the rows again with `"+strings.Join(command, " ")+"`, or set on_gap to resync for the connection to have that done automatically")
+	return phrase.NewError(batch.Permanent, batch.CodeChangesMissed, "postgres", errors.New("changes may have been missed: "+cause),
+		phrase.Of("copy the rows again %s, or set on_gap to resync for the connection to have that done automatically",
+			cmdline.Resync.For(sources...).By()))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
@@ -89,7 +90,7 @@ func (t *tracked) note(g gap) {
 func stateOf(saved receiver.Saved) (s state, _ error) {
 	if saved.State != nil {
 		if err := json.Unmarshal(saved.State, &s); err != nil {
-			return s, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+			return s, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
 				fmt.Errorf("the state of the PostgreSQL source: %w", err), remedy.Restore)
 		}
 	}

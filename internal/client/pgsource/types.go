@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
@@ -187,7 +188,7 @@ func mismatches(t receiver.Table, r *relation, compare func(name string, declare
 		}
 		all = append(all, warning{
 			text:   fmt.Sprintf("column %s of %s is %s in the database, and the declared type %s %s", name, t.Name, is.Name, declared.Spelling, effect),
-			remedy: remedy,
+			remedy: phrase.Plain(remedy),
 		})
 	}
 	return all

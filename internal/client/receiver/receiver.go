@@ -13,7 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 )
 
@@ -107,9 +108,9 @@ type Generated struct {
 }
 
 // RemedyLost returns the remedy for a column of Table.LossRecord.
-func RemedyLost(source string) string {
-	return "remove the column from the file, or declare it as in the database; if it is so already, " +
-		"copy the table again with `tridentd resync FILE " + remedy.Quote(source) + "`"
+func RemedyLost(source string) phrase.Phrase {
+	return phrase.Of("remove the column from the file, or declare it as in the database; if it is so already, "+
+		"copy the table again %s", cmdline.Resync.For(source).By())
 }
 
 // TextUse is an operation of a query on the values of a column.

@@ -1,8 +1,8 @@
 package sinkport
 
 import (
-	"strings"
-
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
@@ -17,13 +17,10 @@ const OutdatedWarning = "this release corrects the rows that a sink writes; the 
 	"until it is migrated"
 
 // CorrectionRemedy names the migration that corrects some sinks. Unless all of them upsert, their earlier rows stay.
-func CorrectionRemedy(upserts bool, sinks ...string) string {
-	words := []string{"stop the pipeline and run tridentd migrate with"}
+func CorrectionRemedy(upserts bool, sinks ...string) phrase.Phrase {
+	var flags cmdline.Flags
 	if !upserts {
-		words = append(words, "--accept")
+		flags = append(flags, cmdline.Accept)
 	}
-	for _, name := range sinks {
-		words = append(words, "--rebuild", remedy.Quote(name))
-	}
-	return strings.Join(words, " ")
+	return remedy.Migrate(append(flags, cmdline.Rebuild.Each(sinks)...)...)
 }

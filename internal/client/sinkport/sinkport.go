@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -54,7 +55,7 @@ func (f Form) ZoneInUse() string {
 // Formed is a sink that needs its Form.
 type Formed interface {
 	// SetForm is called before any other method. remedy says how to correct the sink if it is outdated.
-	SetForm(form Form, remedy string)
+	SetForm(form Form, remedy phrase.Phrase)
 }
 
 // Rekeyer is a sink that derives the key in its destination from the columns of a record.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // ErrOutcomeUnknown says that a write may have been done or not: the connection ended, or time ran out, between the
@@ -43,11 +45,14 @@ var remedies = map[batch.Code]string{
 	batch.CodeZKQuota:      "raise or remove the quota (listquota, setquota, delquota), or delete other znodes under it",
 	batch.CodeZKVersion:    "upgrade ZooKeeper",
 	batch.CodeZKEnsemble:   "run three or five servers",
-	batch.CodeZKRolledBack: "wait for the new session; unless the ensemble was rebuilt or restored, run `tridentd doctor FILE`",
+	batch.CodeZKRolledBack: remedyRolledBack.String(),
 
 	batch.CodeZKMixedEnsembles: "list only the servers of one ensemble in zookeeper.servers",
 	batch.CodeConfiguration:    "correct the setting",
 }
+
+var remedyRolledBack = phrase.Of("wait for the new session; unless the ensemble was rebuilt or restored, %s",
+	cmdline.Doctor.Run())
 
 // remedyPassword replaces the remedy of CodeZKNoRights for a digest user. ZooKeeper never rejects a password.
 const remedyPassword = "check the password in zookeeper.auth, since ZooKeeper treats a wrong one as another user; " +
@@ -65,6 +70,9 @@ func Remedy(code batch.Code) string { return remedies[code] }
 
 // newError returns the error of a code, with its remedy.
 func newError(kind batch.Kind, code batch.Code, err error) *batch.Error {
+	if code == batch.CodeZKRolledBack {
+		return phrase.NewError(kind, code, "zookeeper", err, remedyRolledBack)
+	}
 	return batch.NewError(kind, code, "zookeeper", err, remedies[code])
 }
 

@@ -306,14 +306,12 @@ func newKafkaSource(c connector.Config) (emitter.Source, error) {
 	return kafkaSource{src, cfg}, probe.Close(context.Background())
 }
 
-// atKafkaSetting positions an error at the setting whose path begins its message, in the first root that has it.
+// atKafkaSetting positions an error at the setting that it is about, in the first root that has it.
 func atKafkaSetting(err error, roots ...connector.Value) error {
 	msg, hint := diag.MessageAndHint(err)
-	path, _, _ := strings.Cut(msg, ":")
-	path, _, _ = strings.Cut(path, ",")
 	for _, v := range roots {
 		found := false
-		for key := range strings.SplitSeq(strings.TrimSpace(path), ".") {
+		for _, key := range phrase.SettingOf(err) {
 			if next := v.Get(key); next.Set {
 				v, found = next, true
 			}

@@ -127,6 +127,11 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 
 // Text says what the sink does, without what has no effect on its output.
 func (s *Sink) Text() string {
+	return s.Destination() + ", from " + strings.Join(slices.Sorted(slices.Values(setting.TextsOf(s.From))), ", ")
+}
+
+// Destination is the part of Text that says where and how the sink writes.
+func (s *Sink) Destination() string {
 	parts := []string{s.Describe}
 	switch {
 	case s.File != nil:
@@ -153,7 +158,7 @@ func (s *Sink) Text() string {
 	if len(s.Fields) > 0 && !s.Table {
 		parts = append(parts, "fields "+strings.Join(setting.TextsOf(s.Fields), ", "))
 	}
-	return strings.Join(parts, ", ") + ", from " + strings.Join(slices.Sorted(slices.Values(setting.TextsOf(s.From))), ", ")
+	return strings.Join(parts, ", ")
 }
 
 // Label names the sink in messages.

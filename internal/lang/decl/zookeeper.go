@@ -1,10 +1,10 @@
 package decl
 
 import (
-	"strings"
 	"time"
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -154,12 +154,11 @@ func (c *connecting) keeper(n *setting.Node) *connect.Keeper {
 	return k
 }
 
-// keeperError reports what ZooKeeper's settings say of themselves, at the setting that the text begins with.
+// keeperError reports an error of ZooKeeper's settings at the setting that it is about.
 func (c *connecting) keeperError(n *setting.Node, err error) {
 	msg, hint := diag.MessageAndHint(err)
-	name, _, _ := strings.Cut(msg, ":")
 	at := n.KeyAt
-	for part := range strings.SplitSeq(name, ".") {
+	for _, part := range phrase.SettingOf(err) {
 		v := n.Get(part)
 		if v == nil {
 			break

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -162,9 +163,10 @@ func (b *Binder) warnOfDeletes(s *decl.Sink, e *bind.Env) {
 	})
 	if len(deleting) > 0 {
 		b.Warn("%s receives the new rows of %s but not their deletes; to get those, %s, "+
-			"and if the pipeline has run before, then run tridentd migrate --backfill %s.changes.events, "+
+			"and if the pipeline has run before, then %s, "+
 			"which does not remove the rows whose deletes the sink has missed",
-			s.Label(), ProducerNames(deleting), phrase.Set(s.SuggestedChanges()), s.Name)
+			s.Label(), ProducerNames(deleting), phrase.Set(s.SuggestedChanges()),
+			cmdline.Migrate.With(cmdline.Backfill.Set(s.Name+".changes.events")).Run())
 	}
 }
 

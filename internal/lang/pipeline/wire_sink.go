@@ -67,7 +67,7 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.Decl.Sinks {
 		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector)
-		all[s.Name] = plan.SinkTraits{SharedRows: p.sharedRows(s), OnServer: onServer}
+		all[s.Name] = plan.SinkTraits{Destination: s.Destination(), SharedRows: p.sharedRows(s), OnServer: onServer}
 	}
 	return all
 }

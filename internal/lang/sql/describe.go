@@ -18,7 +18,7 @@ const lostColumnRemedy = `if it was renamed, add the option renamed."%[1]s" = 'N
 // Describe implements pipeline.Computation.
 func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	pl.SQLColumns, pl.SpellMigration = s.columns(), spellMigration
-	pl.PlainViews = plan.PlainViews{Declarations: &s.content.Declarations}
+	pl.Declarations = &s.content.Declarations
 	var text strings.Builder
 	var lines, operators []string
 	for _, stream := range s.streams {

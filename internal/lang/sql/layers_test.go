@@ -186,7 +186,7 @@ func TestStoredPlansAreReadOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	second, err := pl.Compile(stored)
-	if err != nil || first == pl || second.PlainViews.Declarations != first.PlainViews.Declarations {
+	if err != nil || first == pl || second.Declarations != first.Declarations {
 		t.Errorf("the file must be read once more for both: %v", err)
 	}
 }

@@ -12,6 +12,7 @@ package accum
 
 import (
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
@@ -86,7 +87,7 @@ func (h *held) add(c aggfunc.Call, size int) error {
 	}
 	content := spill.Content{
 		Op: "aggregate", What: "the values that " + c.Name + "() has for one key",
-		Remedy: "keep fewer values for each key, with a window, a ttl or more keys, and apply that change with tridentd migrate",
+		Remedy: remedy.FewerValues,
 	}
 	return content.Refusal(h.ceiling)
 }

@@ -55,7 +55,7 @@ func Decode(name string, val []byte) (*Error, error) {
 	failed := &Error{Rows: int64(r.Uvarint()), Where: string(r.Bytes()), Cause: string(r.Bytes())}
 	if err := r.Err(); err != nil {
 		err = phrase.Errorf("%s: %w", phrase.State(name), err)
-		return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
+		return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", err, remedy.Restore)
 	}
 	failed.Code = pgerror.Code(r.Rest())
 	if failed.Code == "" {

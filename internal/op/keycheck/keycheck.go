@@ -14,6 +14,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -94,10 +96,11 @@ func (o *operator) Key(_ *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []
 func (o *operator) conflict(tombstone, otherKey []byte) error {
 	cause := fmt.Errorf("tombstones, such as that at %s, could delete the wrong row or miss theirs: "+
 		"the key of the record at %s differs from the primary key in its value", tombstone, otherKey)
-	remedy := "make the PRIMARY KEY what the records are keyed by, such as the column _key text, or name the format of " +
-		"the keys, as in decode_key = 'json', and run tridentd migrate with --rebuild " + o.table +
-		"; or add the option tombstone_keys = 'reject' to make tombstones bad records, or 'trust' to delete by their keys anyway"
-	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "table "+o.table, cause, remedy)
+	remedy := phrase.Of("make the PRIMARY KEY what the records are keyed by, such as the column _key text, or name the "+
+		"format of the keys, as in decode_key = 'json', and %s; or add the option tombstone_keys = 'reject' to make "+
+		"tombstones bad records, or 'trust' to delete by their keys anyway",
+		cmdline.Migrate.With(cmdline.Rebuild.Set(o.table)).Run())
+	return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "table "+o.table, cause, remedy)
 }
 
 // DescribeRetention implements plan.RetentionDescriber.

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
@@ -73,5 +74,5 @@ func (r *Ref) Whole(get func(key []byte) ([]byte, bool, error)) ([]byte, error) 
 }
 
 func corrupt(err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read a list", err, remedy.Restore)
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "read a list", err, remedy.Restore)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
@@ -61,7 +62,7 @@ func (w *Watch) Check(size int, row phrase.Phrase) error {
 	}
 	content := spill.Content{
 		Op: "process", Of: row, What: "its value, which has grown over many batches,",
-		Remedy: "keep fewer values for each key, with a window, a ttl or more keys, and apply that change with tridentd migrate",
+		Remedy: remedy.FewerValues,
 	}
 	return content.Refusal(w.ceiling)
 }

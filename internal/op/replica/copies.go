@@ -66,7 +66,7 @@ func (s *counter) Row(id, merged []byte) (err error) {
 	if had+c.added < 0 && err == nil && !c.unfit {
 		s.tc.Warn(plan.Warning{
 			Subject: "table " + s.table.Name, Text: "the database has deleted or updated a row that the table does not have",
-			Remedy: "copy the table again with `tridentd resync FILE`",
+			Remedy: copyAgain.Spell(s.tc.Speller),
 		})
 	}
 	has, d := max(had+c.added, 0), delta{kindSet, c.turn, c.row}

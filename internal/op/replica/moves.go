@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -32,7 +33,7 @@ type moves struct {
 
 var movedRows = spill.Content{
 	Op: "process", What: "the keys of the rows with large values whose primary key one transaction changes",
-	Remedy: "set REPLICA IDENTITY FULL on the table and resync it",
+	Remedy: phrase.Plain("set REPLICA IDENTITY FULL on the table and resync it"),
 }
 
 func (m *moves) reset(space *spill.Space) { *m = moves{account: space.Account()} }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -105,15 +107,20 @@ func (o *operator) finishPatches(c *plan.KeyContext, key []byte) error {
 	o.exists = false
 	cause := fmt.Sprintf("an update has not sent the large value of column %s again, and the table lacks the old row",
 		o.table.Values[unknown].Name)
-	step, remedy := "table "+o.table.Name, "copy the table again with `tridentd resync FILE`"
+	step := "table " + o.table.Name
 	text := value.KeyText(key)
-	row := plan.NameRow("key "+text, plan.Rejected{Kind: plan.RejectBad, Step: step, Key: []byte(text), Cause: cause, Remedy: remedy})
+	row := plan.NameRow("key "+text, plan.Rejected{
+		Kind: plan.RejectBad, Step: step, Key: []byte(text), Cause: cause, Remedy: copyAgain.Spell(c.Speller),
+	})
 	if c.OnBad == plan.Stop {
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(row.Cause), remedy)
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(row.Cause), copyAgain)
 	}
 	c.Reject(row)
 	return nil
 }
+
+// copyAgain is the remedy for a table that lacks a row which the database has.
+var copyAgain = phrase.Of("copy the table again %s", cmdline.Resync.By())
 
 // publish retracts the old row of a key that has changed, and writes and emits the new one.
 func (o *operator) publish(c *plan.KeyContext, key, old []byte, existed bool) error {

@@ -192,8 +192,7 @@ func (t *task) reject(r *batch.Record, shown []byte, name string, cause error) e
 		if name != "" {
 			cause = fmt.Errorf("%s: %w", name, cause)
 		}
-		advice := phrase.Of("correct the value in the database and run `tridentd resync FILE`, "+
-			"or declare the column with a type that takes it, such as text, or %s", remedy.SkipBad)
+		advice := phrase.Of("%s, or %s", remedy.Unfit, remedy.SkipBad)
 		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, decodeStep, cause, advice).At(t.tc.Partition, r.Offset)
 	}
 	t.tc.Rejected = append(t.tc.Rejected, plan.NameRow(name, plan.Rejected{

@@ -180,7 +180,7 @@ func (s *writeStep) run(sel []int32) []int32 {
 		size += n
 		if err != nil {
 			out.truncate(len(out.sources) - 1)
-			s.reject(i, s.t.tc.Speller.Error(err).Error())
+			s.reject(i, s.t.tc.Speller.ForStorage().Error(err).Error())
 		}
 	}
 	return nil

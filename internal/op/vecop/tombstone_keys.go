@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/keycheck"
@@ -34,9 +37,9 @@ func CheckRecordKeys(p *plan.Plan, s *plan.Source) {
 // DoubtRecordKeys leaves the tombstones of a source bad records, whose remedy is a migration.
 func DoubtRecordKeys(s *plan.Source) {
 	configureInput(s, func(in *recordInput) {
-		in.uncheckedKeys = batch.WithRemedy(errors.New("the keys of earlier records were not checked"),
-			"to let tombstones delete by their keys, stop the pipeline and run tridentd migrate with --rebuild "+s.ID+
-				"; or, if all records are keyed by the primary key, add the option tombstone_keys = 'trust'")
+		in.uncheckedKeys = phrase.WithRemedy(errors.New("the keys of earlier records were not checked"),
+			phrase.Of("to let tombstones delete by their keys, %s; or, if all records are keyed by the primary key, "+
+				"add the option tombstone_keys = 'trust'", remedy.Migrate(cmdline.Rebuild.Set(s.ID))))
 	})
 }
 

@@ -5,9 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -16,10 +17,6 @@ import (
 
 // A replicated table can have unfit values: see value.UnfitError. The stage after the table decodes them as nulls, and
 // rejects a row just before the first step that would read one. The row still takes the paths that do not read it.
-
-// remedyUnfit is for an unfit value that stops the run, as it does on its way to a sink that cannot be held.
-const remedyUnfit = "correct the value in the database and run `tridentd resync FILE`, " +
-	"or declare the column with a type that takes it, such as text"
 
 // unfitValues holds the unfit values of the current block, by record.
 type unfitValues map[int32][]unfitValue
@@ -86,7 +83,7 @@ func (g *unfitGuard) run(sel []int32) []int32 {
 		cause := fmt.Errorf("column %s: %w", v.column.Name, v.Err)
 		g.t.rejected = append(g.t.rejected, rejection{
 			record: record, kind: plan.RejectBad, step: g.label, cause: cause.Error(), code: pgerror.DataException,
-			err: batch.WithRemedy(cause, remedyUnfit),
+			err: phrase.WithRemedy(cause, remedy.Unfit),
 		})
 	}
 	return g.kept

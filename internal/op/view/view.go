@@ -22,7 +22,9 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -134,9 +136,10 @@ func (o *operator) replace(c *plan.KeyContext, key []byte) error {
 	}
 	switch {
 	case inserted > 1:
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "view "+o.rows.Name,
+		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "view "+o.rows.Name,
 			fmt.Errorf("key %s: %w", value.KeyText(key), errSameKey),
-			"declare the columns of each primary key with the types that its source has, then run tridentd migrate --rebuild "+o.rows.Name)
+			phrase.Of("declare the columns of each primary key with the types that its source has, then %s",
+				cmdline.Migrate.With(cmdline.Rebuild.Set(o.rows.Name)).Run()))
 	case retracted > 1:
 		return index.ErrNotInserted
 	case inserted+retracted == 0:

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -35,7 +36,8 @@ type Catalog struct {
 	relations []*sqlquery.Relation      // of Tables and status
 	status    map[string]*execute.Table // see status.go
 	byName    map[string]*Table
-	outline   *plan.Outline     // nil unless the pipeline is in SQL
+	outline   *plan.Outline // nil unless the pipeline is in SQL
+	speller   phrase.Speller
 	functions *scalar.Functions // the program's own; may be nil
 	routines  sqlexpr.Routines  // those of the file
 	overrides sqlexpr.Overrides
@@ -93,6 +95,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
 	c.Locale.Collation = d.Collation
 	c.outline = e.answers.Outline()
+	c.speller = e.answers.Speller()
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
 	c.plans.limit = int64(e.limits.Memory().Size()) / cacheShare
 	for _, inSnapshot := range all {
@@ -102,7 +105,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		t.rows = execute.Stored(t.Columns, stored, snap)
 		c.add(t)
 	}
-	if declared, ok := e.answers.PlainViews().Declarations.(*sqlquery.Declarations); ok {
+	if declared, ok := e.answers.Declarations().(*sqlquery.Declarations); ok {
 		declared.AddGenerated(c.relations)
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		c.routines = declared.Routines

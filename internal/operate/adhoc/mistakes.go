@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -48,17 +49,18 @@ func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
 			hints = append(hints, m.Hint)
 		}
 	}
-	isNoColumn := func(m *parse.Error) bool { return errors.Is(m.Cause, sqlquery.ErrNoColumn) }
-	if len(hints) == 0 && slices.ContainsFunc(all, isNoColumn) && c.namesStream(file.Text) {
+	if len(hints) == 0 && slices.ContainsFunc(all, c.missesFieldOfStream) {
 		hints = []string{"a stream that a sink or another stream reads has only its key and the fields that those read"}
 	}
 	return execute.Invalid(&mistakeList{strings.Join(causes, "; "), file, all}, strings.Join(hints, "; "))
 }
 
-// namesStream reports whether the text of a query contains the name of a stream.
-func (c *Catalog) namesStream(text string) bool {
-	return slices.ContainsFunc(c.Tables, func(t *Table) bool {
-		return t.Stored != nil && t.Stored.Stream != nil && strings.Contains(text, t.Name)
+// missesFieldOfStream reports whether a mistake is an unknown column in a query that reads a stream.
+func (c *Catalog) missesFieldOfStream(m *parse.Error) bool {
+	e, ok := errors.AsType[*sqlquery.ColumnError](m.Cause)
+	return ok && slices.ContainsFunc(e.InScope, func(name string) bool {
+		t := c.byName[name]
+		return t != nil && t.Stored != nil && t.Stored.Stream != nil
 	})
 }
 
@@ -75,6 +77,9 @@ func (c *Catalog) explain(m *parse.Error) {
 
 // hintFor replaces the binder's hints that only suit a pipeline file.
 func (c *Catalog) hintFor(m *parse.Error) string {
+	if errors.Is(m.Cause, sqlquery.ErrNotFilled) {
+		return remedy.FillChanged.Spell(c.speller)
+	}
 	e, unreadable := errors.AsType[sqlquery.UnreadableError](m.Cause)
 	private := unreadable && e.Relation.Unreadable == isPrivate
 	if !private && !errors.Is(m.Cause, sqlquery.ErrNoRelation) {

@@ -76,7 +76,7 @@ func parameters(w *world) {
 		}
 	}
 	_, err := prepare(e, snap, "SELECT nope FROM t WHERE id = $1")
-	if m, ok := errors.AsType[*parse.Error](err); !ok || m.Offset != 7 || !errors.Is(m.Cause, sqlquery.ErrNoColumn) {
+	if m, ok := errors.AsType[*parse.Error](err); !ok || m.Offset != 7 || !errors.As(m.Cause, new(*sqlquery.ColumnError)) {
 		w.Errorf("a missing column: %v", err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
@@ -63,7 +62,7 @@ func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	if errors.Is(err, errSuperseded) {
 		b.log.Info("the reload is cancelled, because the file has changed again", "file", f.path)
 	} else if err != nil && !adopted {
-		b.log.Error("the reload has failed, and has changed nothing", "file", f.path, "error", remedy.Fill(err.Error(), f.path, ""))
+		b.log.Error("the reload has failed, and has changed nothing", "file", f.path, "error", err.Error())
 	}
 	if err != nil {
 		return result, forClient(err)
@@ -86,6 +85,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 	if err != nil {
 		return server.Reload{}, err
 	}
+	p.Caller = was.Caller
 	if err := run.CheckReload(ctx, s, p); err != nil {
 		return server.Reload{}, err
 	}

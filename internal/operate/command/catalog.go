@@ -14,7 +14,6 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -32,12 +31,12 @@ type catalog struct {
 
 	// accessed is the target that journaled has prepared for the command; nil before that.
 	accessed *datadir.Target
-	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
-	named, data string
-	outline     *plan.Outline   // of that pipeline
-	language    phrase.Language // of that pipeline
-	tables      databaseTables  // of that pipeline
-	internals   bool            // the value of --internals
+	// caller has the arguments that selected the pipeline, once it is resolved.
+	caller    phrase.Caller
+	outline   *plan.Outline   // of that pipeline
+	language  phrase.Language // of that pipeline
+	tables    databaseTables  // of that pipeline
+	internals bool            // the value of --internals
 
 	// loadOffline is Program.LoadOffline for a command that may not connect to the pipeline's servers, and otherwise
 	// nil.
@@ -62,15 +61,7 @@ func (c *catalog) words() *plan.Outline {
 
 // speller returns the speller for the command's messages.
 func (c *catalog) speller() phrase.Speller {
-	return phrase.Speller{Language: c.language, Labels: c.words()}
-}
-
-// complete fills the pipeline's arguments into the commands that a message names.
-func (c *catalog) complete(text string) string {
-	if c.named == "" {
-		return text
-	}
-	return remedy.Fill(text, c.named, c.data)
+	return phrase.Speller{Language: c.language, Labels: c.words(), Caller: c.caller}
 }
 
 // resolve returns the pipeline that args begin with, and the remaining arguments. data is the value of --data.
@@ -87,12 +78,13 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 		t = c.accessed
 	}
 	t.Notify = c.notify
-	c.named, c.data = p.Name(), data
+	c.caller = phrase.Caller{Pipeline: p.Name(), Data: data}
 	c.tables = t.Plan.DatabaseTables()
 	c.outline, c.language = t.Plan.Outline, t.Plan.Speller().Language
 	if len(rest) < len(args) {
-		c.named = args[0]
+		c.caller.Pipeline = args[0]
 	}
+	t.Plan.Caller = c.caller
 	return t, rest, nil
 }
 
@@ -230,7 +222,7 @@ func (c *catalog) store(args []string, data string) (t *datadir.Target, rest []s
 	if dir == "" {
 		return nil, nil, err
 	}
-	c.named, c.data = args[0], data
+	c.caller = phrase.Caller{Pipeline: args[0], Data: data}
 	return &datadir.Target{Dir: dir}, args[1:], nil
 }
 

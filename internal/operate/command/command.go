@@ -12,8 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/embedded"
-	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/usage"
 )
@@ -62,12 +61,12 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	addCompletion(root)
-	cmd, err := root.ExecuteContextC(embedded.WithCommandLine(ctx))
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitDone
 	}
 	err = a.speller().Error(err)
-	text := maskArguments(a.complete(errorLine(err)), args)
+	text := maskArguments(errorLine(err), args)
 	if logsJSON(cmd) {
 		logLastError(stderr, text, err)
 	} else {
@@ -96,7 +95,7 @@ func (a *app) offline(cmd *cobra.Command) *cobra.Command {
 
 func (p Program) newApp(c console) *app {
 	cat := &catalog{pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{}}
-	cat.notify = func(text string) { fmt.Fprintln(c.err, cat.complete(text)) }
+	cat.notify = func(text string) { fmt.Fprintln(c.err, text) }
 	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper, offlineLoader: p.LoadOffline}
 }
 
@@ -111,7 +110,7 @@ func (p Program) root(a *app) *cobra.Command {
 		PersistentPreRunE: readVariables,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 && p.Load != nil && isFile(args[0]) {
-				return usage.Errorf("unknown command %q; to run this file, use `tridentd run %s`", args[0], remedy.Quote(args[0]))
+				return usage.Errorf("unknown command %q; to run this file, use `tridentd run %s`", args[0], cmdline.Quote(args[0]))
 			}
 			if len(args) > 0 {
 				return usage.Errorf("unknown command %q; tridentd --help lists them", args[0])

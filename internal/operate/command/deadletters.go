@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -113,7 +114,7 @@ func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	switch {
 	case pl.DeadLetters == nil:
 		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured; "+
-			"`tridentd query FILE _rejected` lists the rows that were skipped", pl.Name)
+			"%s lists the rows that were skipped", pl.Name, cmdline.Query.For("_rejected"))
 	case pl.DeadLetters.Read == nil:
 		return usage.Errorf("pipeline %s: its dead-letter destination can't be read (it has no ReadLetters)", pl.Name)
 	}

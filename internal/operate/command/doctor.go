@@ -61,11 +61,7 @@ func (c *catalog) findings(ctx context.Context, args []string, data string, time
 		if err != nil {
 			return nil, err
 		}
-		all = datadir.Examine(ctx, t, timeout)
-		for i := range all {
-			all[i].Remedy = c.complete(all[i].Remedy)
-		}
-		return all, nil
+		return datadir.Examine(ctx, t, timeout), nil
 	}
 	if err := noArguments(args); err != nil {
 		return nil, err

@@ -3,12 +3,13 @@ package command
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/storm"
@@ -66,7 +67,7 @@ func offsetsImportCommand(a *app) *cobra.Command {
 			}
 			files := map[string]string{}
 			for _, s := range f.states {
-				name, path, ok := strings.Cut(s, "=")
+				name, path, ok := relname.Cut(s, "=")
 				if _, twice := files[name]; !ok || name == "" || path == "" || twice {
 					return usage.Errorf("--state %q: expected NAME=FILE, once for each state", s)
 				}
@@ -146,7 +147,7 @@ func (f *importFlags) run(ctx context.Context, a *app, t *datadir.Target, files 
 	if err != nil {
 		return err
 	}
-	if err := printImport(a.console, f.format, im); err != nil {
+	if err := printImport(a, f.format, im); err != nil {
 		return err
 	}
 	if err := a.confirm(f.yes, "Begin there?"); err != nil {
@@ -172,7 +173,7 @@ var importColumns = []state.Column{
 	{Name: "note", Type: "string"},
 }
 
-func printImport(c console, format string, im *datadir.Import) error {
+func printImport(a *app, format string, im *datadir.Import) error {
 	var table [][]value.Value
 	for _, m := range im.Moves {
 		found, note := "the source's own start", ""
@@ -197,11 +198,11 @@ func printImport(c console, format string, im *datadir.Import) error {
 			txid, topology, value.StringOf(found), value.StringOf(note),
 		})
 	}
-	if err := printRows(NewPrinter(format, c.out), importColumns, table); err != nil {
+	if err := printRows(NewPrinter(format, a.out), importColumns, table); err != nil {
 		return err
 	}
 	for _, s := range im.States {
-		fmt.Fprintf(c.err, "state %s begins with %s rows\n", s.Schema.Name, humanize.Int(int64(len(s.Rows))))
+		fmt.Fprintf(a.err, "%s begins with %s rows\n", phrase.State(s.Schema.Name).Spell(a.speller()), humanize.Int(int64(len(s.Rows))))
 	}
 	return nil
 }

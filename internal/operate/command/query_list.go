@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -168,7 +168,7 @@ func suggestSQL(err error, args []string) error {
 	if !usage.Is(usage.IfConfiguration(err)) || !beginsQuery.MatchString(text) {
 		return err
 	}
-	return usage.Errorf("a query needs --sql, and quotes around it: --sql %s", remedy.Quote(text))
+	return usage.Errorf("a query needs --sql, and quotes around it: --sql %s", cmdline.Quote(text))
 }
 
 // isInternal reports whether a pipeline is in SQL, and a state of it is not one that users read. roles covers the states

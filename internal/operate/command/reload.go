@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -47,8 +49,8 @@ func reloadCommand(a *app) *cobra.Command {
 // errors.
 func notReloaded(err error) error {
 	if stopped, ok := errors.AsType[*stoppedError](err); ok {
-		return &stoppedError{stopped.dir, "to apply the file's changes to a stopped pipeline, run `tridentd migrate FILE`, " +
-			"and then start it with `tridentd run FILE`"}
+		return errStopped(stopped.dir, phrase.Of("to apply the file's changes to a stopped pipeline, %s, and then start it %s",
+			cmdline.Migrate.Run(), cmdline.Run.By()))
 	}
 	if problems, ok := errors.AsType[diag.Problems](err); ok {
 		return usage.Errorf("%s", diag.Report(problems, "the file was not reloaded"))

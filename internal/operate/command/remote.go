@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/server"
@@ -110,9 +112,16 @@ func noArguments(rest []string) error {
 }
 
 // stoppedError is the error of a command that needs a running pipeline.
-type stoppedError struct{ dir, remedy string }
+type stoppedError struct {
+	error
+	dir string
+}
 
-func (e *stoppedError) Error() string { return e.dir + ": no daemon is running there; " + e.remedy }
+func (e *stoppedError) Unwrap() error { return e.error }
+
+func errStopped(dir string, advice phrase.Phrase) error {
+	return &stoppedError{phrase.Errorf("%s: no daemon is running there; %s", dir, advice), dir}
+}
 
 // withDaemon calls f with a client of the daemon that --server, or else the arguments, select.
 func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) error) error {
@@ -131,7 +140,7 @@ func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) 
 	}
 	client, err := server.Dial(dir)
 	if errors.Is(err, server.ErrNotRunning) {
-		return &stoppedError{dir, "start it with `tridentd run FILE`; tridentd ledger and query also read a stopped pipeline"}
+		return errStopped(dir, phrase.Of("start it %s; tridentd ledger and query also read a stopped pipeline", cmdline.Run.By()))
 	}
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
@@ -58,10 +59,10 @@ func (a *app) printLoss(t *datadir.Target, l datadir.Loss) {
 		fmt.Fprintf(a.err, "sink %s is at least once, and may receive their output twice\n", sink)
 	}
 	for _, err := range l.Refusals {
-		fmt.Fprintln(a.err, a.complete(a.speller().Sprintf("the next run will be refused: %v", err)))
+		fmt.Fprintln(a.err, a.speller().Sprintf("the next run will be refused: %v", err))
 	}
 	if t.Plan.Coordination != nil && l.Committed > l.Intact {
-		fmt.Fprintln(a.err, a.complete("ZooKeeper may be ahead of the store: after the repair, run "+
-			"`tridentd offsets export FILE --to zookeeper`"))
+		fmt.Fprintln(a.err, a.speller().Sprintf("ZooKeeper may be ahead of the store: after the repair, %s",
+			cmdline.ExportToZooKeeper.Run()))
 	}
 }

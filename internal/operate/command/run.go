@@ -13,7 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/envdir"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/backend"
@@ -170,7 +171,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if err := r.Check(); err != nil {
 		return err
 	}
-	if dir := os.Getenv(embedded.OutputDirVariable); dir != "" {
+	if dir := os.Getenv(envdir.OutputVariable); dir != "" {
 		_ = os.MkdirAll(dir, 0o755) // a sink that needs it reports what is wrong
 	}
 	if r.follower != nil {
@@ -216,7 +217,7 @@ func (r *Runner) runOnce(
 
 	door := backend.NewDoor(log)
 	starting, started := s.interruptStart(ctx)
-	h, err := engine.Start(starting, t.Pipeline, engine.Options{
+	h, err := engine.Start(cmdline.NewContext(starting, t.Plan.Caller), t.Pipeline, engine.Options{
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,

@@ -131,7 +131,12 @@ func (f *follower) reread(old *datadir.Target) (*datadir.Target, error) {
 	if p.Name() != old.Plan.Name {
 		return nil, usage.Errorf("a change of the pipeline's name needs a restart: undo that change, or restart the process")
 	}
-	return datadir.NewTarget(p, old.Root)
+	t, err := datadir.NewTarget(p, old.Root)
+	if err != nil {
+		return nil, err
+	}
+	t.Plan.Caller = old.Plan.Caller
+	return t, nil
 }
 
 // migrateHeld makes the changes that any reload makes. A process with peers changes the store only when it takes over.

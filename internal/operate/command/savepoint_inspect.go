@@ -3,11 +3,11 @@ package command
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -38,7 +38,7 @@ func savepointInspect(a *app) *cobra.Command {
 						return s.State
 					})
 				}
-				return printSavepoint(a.out, &info, place, format, a.tables)
+				return a.printSavepoint(&info, place, format)
 			})
 		},
 	}
@@ -50,9 +50,9 @@ func savepointInspect(a *app) *cobra.Command {
 
 var inspectColumns = []state.Column{{Name: "field", Type: "string"}, {Name: "value", Type: "string"}}
 
-func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, format string, tables databaseTables) error {
+func (a *app) printSavepoint(i *savepoint.Info, place savepoint.Place, format string) error {
 	if format == FormatJSON {
-		enc := json.NewEncoder(w)
+		enc := json.NewEncoder(a.out)
 		enc.SetIndent("", "  ")
 		return enc.Encode(i)
 	}
@@ -73,11 +73,15 @@ func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, forma
 	}
 	rows = append(rows, [2]string{"files", fmt.Sprint(len(i.Files))}, [2]string{"bytes", fmt.Sprint(i.Bytes)})
 	for _, s := range i.States {
-		rows = append(rows, [2]string{"state " + s.State, fmt.Sprintf("%d rows, digest %016x", s.Rows, s.Digest)})
+		field := "state " + s.State
+		if format == FormatTable {
+			field = phrase.State(s.State).Spell(a.speller())
+		}
+		rows = append(rows, [2]string{field, fmt.Sprintf("%d rows, digest %016x", s.Rows, s.Digest)})
 	}
 	for _, at := range i.Positions {
 		field := "position " + at.Source
-		if format != FormatTable || !tables.has(at.Source) {
+		if format != FormatTable || !a.tables.has(at.Source) {
 			field += fmt.Sprintf(" %s-%d", at.Topic, at.Partition)
 		}
 		rows = append(rows, [2]string{field, fmt.Sprint(at.Next)})
@@ -85,5 +89,5 @@ func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, forma
 	for _, r := range rows {
 		table = append(table, []value.Value{value.StringOf(r[0]), value.StringOf(r[1])})
 	}
-	return printRows(NewPrinter(format, w), inspectColumns, table)
+	return printRows(NewPrinter(format, a.out), inspectColumns, table)
 }

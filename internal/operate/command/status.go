@@ -136,7 +136,7 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
 		for _, k := range st.Sinks {
-			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, destinationOf(k.Name, k.Target))
+			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
 		}
 	}
 	if format == FormatTable && st.Savepoints != nil {

@@ -85,8 +85,7 @@ func relationLines(pl *plan.Plan, r *plan.Relation) []string {
 	}
 	switch {
 	case r.Kind == plan.KindSink:
-		i := slices.IndexFunc(pl.Sinks, func(s *plan.Sink) bool { return s.Name == r.Name })
-		lines = append(lines, "writes to "+destinationOf(r.Name, pl.Sinks[i].Describe))
+		lines = append(lines, "writes to "+pl.SinkTraits[r.Name].Destination)
 	case r.Unreadable != "":
 		lines = append(lines, "cannot be queried: it "+r.Unreadable)
 	case r.OnRead != "":
@@ -95,12 +94,6 @@ func relationLines(pl *plan.Plan, r *plan.Relation) []string {
 		lines = append(lines, "computed when it is read")
 	}
 	return lines
-}
-
-// destinationOf returns the description of a sink without the stream that its query in SQL implies.
-func destinationOf(sink, description string) string {
-	destination, _, _ := strings.Cut(description, ", from "+sink+".")
-	return destination
 }
 
 // isAboutResults reports whether a remark on retention is about a state that the tables and queries determine.

@@ -59,7 +59,7 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 		env := env
 		env.Source = src.ID
 		env.Positions = positionsOf(s.positions, src.ID)
-		checks = append(checks, begin(ctx, "source "+src.ID, func(ctx context.Context) []doctor.Finding { return src.Check(ctx, env) }))
+		checks = append(checks, begin(ctx, phrase.Source(src.ID).Spell(pl.Speller()), func(ctx context.Context) []doctor.Finding { return src.Check(ctx, env) }))
 	}
 	checks = append(checks, checkDatabases(ctx, pl, s)...)
 	for _, table := range pl.Statics {
@@ -178,13 +178,13 @@ func checkSink(ctx context.Context, s *plan.Sink, env doctor.Env) []doctor.Findi
 	subject := "sink " + s.Name
 	out, err := s.Open(plan.Env{Logger: env.Logger})
 	if err != nil {
-		return []doctor.Finding{doctor.Of(subject, err)}
+		return []doctor.Finding{doctor.Of(subject, phrase.FromContext(ctx).Error(err))}
 	}
 	defer out.Close(ctx) //nolint:errcheck // nothing was written
 	p, err := out.Progress(ctx)
 	switch {
 	case err != nil:
-		return []doctor.Finding{doctor.Of(subject, err)}
+		return []doctor.Finding{doctor.Of(subject, phrase.FromContext(ctx).Error(err))}
 	case p.Txid == 0:
 		return []doctor.Finding{{Subject: subject, Text: "has been given nothing yet"}}
 	}

@@ -59,20 +59,25 @@ func checkStore(ctx context.Context, t *Target) store {
 	}
 	if !pebblestate.Exists(t.Dir) {
 		if err := checkRemains(ctx, t.Dir); err != nil {
-			return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+			return t.unreadable(subject, err)
 		}
 		return store{findings: []doctor.Finding{newStore(subject, t.Dir)}, empty: true, standing: &txstate.Standing{Empty: true}}
 	}
 	if !errors.Is(err, server.ErrNotRunning) {
-		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+		return t.unreadable(subject, err)
 	}
 	return offlineStore(ctx, t, subject)
+}
+
+// unreadable describes a store that could not be checked.
+func (t *Target) unreadable(subject string, err error) store {
+	return store{findings: []doctor.Finding{doctor.Of(subject, t.Plan.Speller().Error(err))}}
 }
 
 func offlineStore(ctx context.Context, t *Target, subject string) store {
 	db, err := openOffline(ctx, t.Dir)
 	if err != nil {
-		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+		return t.unreadable(subject, err)
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
 	if p := db.Pipeline(); p != t.Plan.Name {
@@ -82,11 +87,11 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	}
 	snap, err := db.Store().Load(ctx)
 	if err != nil {
-		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+		return t.unreadable(subject, err)
 	}
 	id, err := db.Identity(ctx)
 	if err != nil {
-		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+		return t.unreadable(subject, err)
 	}
 	s := store{positions: []batch.Position{}, standing: &txstate.Standing{
 		Store: id, Empty: snap.Txid == 0 && len(snap.Positions) == 0 && len(snap.Recorded) == 0,
@@ -97,7 +102,7 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 		s.positions = append(s.positions, p.Position)
 	}
 	if s.saved, err = inbox.SavedBy(ctx, db); err != nil {
-		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+		return t.unreadable(subject, err)
 	}
 	s.empty = s.standing.Empty
 	if s.empty { // as a refused start leaves it
@@ -108,7 +113,7 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be written to: "+reason(err), "grant this user write permission"
 	}
 	if err := cluster.CheckPlacement(db, t.Plan); err != nil {
-		f = doctor.Of(subject, err)
+		f = doctor.Of(subject, t.Plan.Speller().Error(err))
 	}
 	s.findings = append(s.findings, f)
 	return s

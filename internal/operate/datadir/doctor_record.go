@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -17,6 +18,7 @@ func checkRecord(ctx context.Context, k *plan.Coordination, standing *txstate.St
 	if standing == nil || k.Record == nil {
 		return nil
 	}
+	speller := phrase.FromContext(ctx)
 	m, err := k.Record(quiet())
 	if err != nil {
 		return []doctor.Finding{doctor.Of("zookeeper record", err)}
@@ -37,20 +39,20 @@ func checkRecord(ctx context.Context, k *plan.Coordination, standing *txstate.St
 	case err != nil && batch.KindOf(err) != batch.Permanent:
 		return nil // the findings about the servers give the cause
 	case err != nil && standing.Empty:
-		return []doctor.Finding{doctor.Of(f.Subject, err)}
+		return []doctor.Finding{doctor.Of(f.Subject, speller.Error(err))}
 	case err == nil && len(held) == 0:
 		f.Text = "nothing yet: it is written when the pipeline runs"
 		return []doctor.Finding{f}
 	case standing.Empty:
 		f.Level, f.Code, f.Text = doctor.Error, batch.CodeStoreMissing, fmt.Sprintf("says that this pipeline has run up to txid %d, and the data directory is empty", last)
-		f.Remedy = remedy.StoreMissing
+		f.Remedy = remedy.StoreMissing.Spell(speller)
 		return []doctor.Finding{f}
 	}
 	if err := r.Reconcile(ctx, *standing); err != nil {
 		if batch.KindOf(err) != batch.Permanent {
 			return nil
 		}
-		return []doctor.Finding{doctor.Of(f.Subject, err)}
+		return []doctor.Finding{doctor.Of(f.Subject, speller.Error(err))}
 	}
 	switch {
 	case unread != nil:

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -140,8 +142,8 @@ func awaitStandby(ctx context.Context, dir string, j txstate.Journal) error {
 			err = fmt.Errorf("it is at txid %d after %s", st.Committed, standbyPatience)
 		}
 		if err != nil {
-			return fmt.Errorf("the process in %s has not reached txid %d; retry, or use another --data: %w",
-				dir, head.End.Txid, err)
+			return phrase.Errorf("the process in %s has not reached txid %d; retry, or use another %s: %w",
+				dir, head.End.Txid, cmdline.Data, err)
 		}
 		if err := delay.Sleep(ctx, startEvery); err != nil {
 			return err

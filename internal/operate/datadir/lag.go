@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -68,11 +69,11 @@ func checkPosition(s *emitter.Survey, p batch.Position) error {
 	case s.Invalid != nil:
 		return s.Invalid
 	case s.Identity != "" && p.Identity != "" && s.Identity != p.Identity:
-		return batch.NewError(batch.Permanent, batch.CodeTopicChanged, "lag",
+		return phrase.NewError(batch.Permanent, batch.CodeTopicChanged, "lag",
 			errors.New("the topic was deleted and recreated, and the position belongs to the old one"),
-			"read the new topic from its start with "+remedy.RereadTopic(s.Partition)).At(s.Partition, p.Next)
+			phrase.Of("read the new topic from its start %s", remedy.RereadTopic(s.Partition).By())).At(s.Partition, p.Next)
 	case s.End >= 0 && p.Next > s.LogEnd:
-		return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "lag",
+		return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "lag",
 			fmt.Errorf("the partition was truncated: it ends at offset %d, before the position", s.LogEnd),
 			remedy.Truncated(s.Partition, s.LogEnd, false)).At(s.Partition, p.Next)
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -113,5 +115,5 @@ func few(errs []error) error {
 
 // WithTimeout limits the time for queries to servers. The cause of its expiry names the limit.
 func WithTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %s (--timeout)", limit))
+	return context.WithTimeoutCause(ctx, limit, phrase.Errorf("no answer within %s (%s)", limit, cmdline.Timeout))
 }

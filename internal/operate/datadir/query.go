@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -58,7 +59,8 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 		return
 	}
 	if differs, _ := definition.Differs(ctx, db, t.Plan); differs { // the read reports a store that cannot be read
-		t.notef("warning: the file differs from the version that computed these rows; `tridentd migrate FILE --dry-run` shows how")
+		t.notef("warning: the file differs from the version that computed these rows; %s shows how",
+			cmdline.Migrate.With(cmdline.DryRun))
 	}
 }
 

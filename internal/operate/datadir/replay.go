@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
@@ -76,7 +77,7 @@ func ReplayInto(ctx context.Context, t *Target, root string, o ReplayOptions) (r
 	if err != nil {
 		return rep, err
 	}
-	t.notef("%s holds the pipeline as of txid %d: run it with --data %s", into, rep.To, root)
+	t.notef("%s holds the pipeline as of txid %d: run it with %s", into, rep.To, cmdline.Data.Set(root))
 	asked, err := t.askSinks(ctx, into, DefaultTimeout)
 	if err != nil {
 		return rep, err

@@ -10,6 +10,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/reset"
@@ -118,7 +120,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 		return nil, few(errs)
 	}
 	if len(moves) == 0 && !o.OutOfRange {
-		return nil, usage.Errorf("no partition matches this --topic and --partition")
+		return nil, usage.Errorf("no partition matches this %s and %s", cmdline.Topic, cmdline.Partition)
 	}
 	moves = slices.DeleteFunc(moves, func(m ResetMove) bool { return m.From == m.To && m.Note == "" })
 	return &Reset{Head: head, Moves: moves, target: t}, nil
@@ -170,8 +172,8 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetM
 			identity = saved[i].Identity
 		}
 	}
-	refuse := func(remedy, format string, args ...any) error {
-		err := batch.NewError(batch.Permanent, batch.CodeConfiguration, "reset", fmt.Errorf(format, args...), remedy)
+	refuse := func(remedy phrase.Phrase, format string, args ...any) error {
+		err := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "reset", fmt.Errorf(format, args...), remedy)
 		return usage.Wrap(err.At(s.Partition, batch.NoOffset))
 	}
 	switch to.Kind {
@@ -179,18 +181,19 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetM
 		m.To = s.Start
 	case Latest:
 		if s.End < 0 {
-			return m, refuse("name an offset", "it has no end")
+			return m, refuse(phrase.Plain("name an offset"), "it has no end")
 		}
 		m.To = s.End
 	case AtTime:
 		if s.At < 0 {
-			return m, refuse("name an offset", "its records have no time")
+			return m, refuse(phrase.Plain("name an offset"), "its records have no time")
 		}
 		m.To = s.At
 	case AtOffset:
 		m.To = to.Offset
 		if m.To < s.Start || s.End >= 0 && m.To > s.LogEnd {
-			return m, refuse("choose an available offset, with --topic and --partition if the partitions differ",
+			return m, refuse(phrase.Of("choose an available offset, with %s and %s if the partitions differ",
+				cmdline.Topic, cmdline.Partition),
 				"offset %d is outside the available range [%d,%d)", m.To, s.Start, s.LogEnd)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
@@ -91,11 +93,12 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 	store, occupied := pebblestate.Exists(r.Dir), len(entries) > 0
 	switch {
 	case store && !r.o.Replace:
-		return false, usage.Errorf("%s holds the pipeline's data: --replace moves it aside", r.Dir)
+		return false, usage.Errorf("%s holds the pipeline's data: %s moves it aside", r.Dir, cmdline.Replace)
 	case occupied && !r.o.Replace:
-		return false, usage.Errorf("%s isn't empty, though it holds no store that can be opened: --replace moves it aside", r.Dir)
+		return false, usage.Errorf("%s isn't empty, though it holds no store that can be opened: %s moves it aside", r.Dir, cmdline.Replace)
 	case r.o.To != nil && !store:
-		return false, usage.Errorf("--to-txid %d needs the ledger entries after the savepoint, and %s holds none", *r.o.To, r.Dir)
+		return false, usage.Errorf("%s needs the ledger entries after the savepoint, and %s holds none",
+			cmdline.ToTxid.Set(*r.o.To), r.Dir)
 	case missing:
 		return false, nil
 	}
@@ -106,7 +109,7 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 	mounted, err := platform.IsMountPoint(abs)
 	if mounted {
 		err = usage.Errorf("%s is a mount point, and can't be replaced by the restored directory: "+
-			"mount the file system at %s, or restore with another --data", r.Dir, filepath.Dir(abs))
+			"mount the file system at %s, or restore with another %s", r.Dir, filepath.Dir(abs), cmdline.Data)
 	}
 	return occupied, err
 }
@@ -155,13 +158,13 @@ func (r *restore) checkIdentity(ctx context.Context) error {
 		return nil
 	}
 	return usage.Errorf("savepoint %s is of another store of the pipeline (%s) than the one in %s (%s): "+
-		"--other-store restores it anyway", r.from.Name, r.from.Identity, r.Dir, id)
+		"%s restores it anyway", r.from.Name, r.from.Identity, r.Dir, id, cmdline.OtherStore)
 }
 
 // rollForward brings the restored store in dir up to txid to, by replaying the ledger of the old store.
 func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) error {
 	if to < r.from.Txid {
-		return usage.Errorf("--to-txid %d is before the savepoint's txid %d: choose an older savepoint", to, r.from.Txid)
+		return usage.Errorf("%s is before the savepoint's txid %d: choose an older savepoint", cmdline.ToTxid.Set(to), r.from.Txid)
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: r.Plan.Name, ReadOnly: true, CacheBytes: offlineCache, Lock: r.swap.Held()})
 	if err != nil {
@@ -217,7 +220,8 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 		case ok && s.Refused() && !r.o.AnySinks && s.State == "": // run --refill repairs an external state
 			e.Pipeline = r.Plan.Name
 			if !errors.Is(e, deliver.ErrUndelivered) {
-				e.Remedy = restoreRemedy(e, s.Progress.Txid, r.Dir, old)
+				*e = *phrase.Advise(e, phrase.Of("%s; %s restores it anyway, for inspection",
+					restoreRemedy(e, s.Progress.Txid, r.Dir, old), cmdline.AnySinks))
 			}
 			refused = append(refused, e)
 		case s.Refused():
@@ -278,22 +282,24 @@ func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) e
 
 // restoreRemedy returns the remedy for a sink that holds output up to a txid that disagrees with the restored store.
 // was is the head of the store in dir that is replaced, or zero.
-func restoreRemedy(e *batch.Error, holds batch.Txid, dir string, was *txstate.Snapshot) string {
-	const anyway = "; --any-sinks restores it anyway, for inspection"
+func restoreRemedy(e *batch.Error, holds batch.Txid, dir string, was *txstate.Snapshot) phrase.Phrase {
 	const renamed = "rename the sink, which writes the output after the savepoint again"
+	toHeld := cmdline.ToTxid.Set(holds)
 	switch {
 	case e.Code == batch.CodeSinkBehind && holds > 0:
-		return fmt.Sprintf("restore a savepoint of txid %d or before, with --to-txid %d, or %s", holds, holds, renamed) + anyway
+		return phrase.Of("restore a savepoint of txid %d or before, with %s, or %s", holds, toHeld, renamed)
 	case e.Code == batch.CodeSinkBehind:
-		return "if the destination was emptied, rename the sink; it then receives only new output" + anyway
+		return phrase.Plain("if the destination was emptied, rename the sink; it then receives only new output")
 	case e.Code == batch.CodeSinkDiffers:
-		return "restore a savepoint of the store that wrote there last, or " + renamed + anyway
+		return phrase.Plain("restore a savepoint of the store that wrote there last, or " + renamed)
 	case was.Txid >= holds:
-		return fmt.Sprintf("--to-txid %d reruns the batches that the sink already has; or %s", holds, renamed) + anyway
+		return phrase.Of("%s reruns the batches that the sink already has; or %s", toHeld, renamed)
 	case slices.ContainsFunc(was.Recorded, func(e txstate.Entry) bool { return e.Txid == holds }):
-		return fmt.Sprintf("run the pipeline in %s once, which settles txid %d, and then restore with --to-txid %d; or %s", dir, holds, holds, renamed) + anyway
+		return phrase.Of("run the pipeline in %s once, which settles txid %d, and then restore with %s; or %s",
+			dir, holds, toHeld, renamed)
 	}
-	return fmt.Sprintf("restore with --replace --to-txid %d over the store that committed that txid; if that is lost, %s", holds, renamed) + anyway
+	return phrase.Of("restore with %s over the store that committed that txid; if that is lost, %s",
+		cmdline.Flags{cmdline.Replace, toHeld}, renamed)
 }
 
 // ensureBase creates a base snapshot of a restored or replayed store if later replays could not start at txid 1,

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -17,7 +18,8 @@ import (
 )
 
 func errNoData(dir string) error {
-	return usage.Errorf("%s holds no data: the pipeline hasn't run with this --data (start it with `tridentd run FILE`)", dir)
+	return usage.Errorf("%s holds no data: the pipeline hasn't run with this %s (start it %s)",
+		dir, cmdline.Data, cmdline.Run.By())
 }
 
 // checkRemains returns the error with which a run refuses a directory that holds no complete store: it holds part of

@@ -21,6 +21,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -91,7 +92,7 @@ func (t *Target) Lock(ctx context.Context) (unlock func() error, err error) {
 func (t *Target) sources(id string) ([]*plan.Source, error) {
 	all := slices.DeleteFunc(slices.Clone(t.Plan.Sources), func(s *plan.Source) bool { return id != "" && s.ID != id })
 	if len(all) == 0 {
-		return nil, usage.Errorf("--source %s: the pipeline has no such source", id)
+		return nil, usage.Errorf("%s: the pipeline has no such source", cmdline.Source.Set(id))
 	}
 	return all, nil
 }

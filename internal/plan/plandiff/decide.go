@@ -10,9 +10,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -166,10 +166,10 @@ func checkTakenNames(was, is *plan.Definition, stored []state.Schema) error {
 		if is.State(holder) != nil { // only its companion is left over
 			dropped = s.Name
 		}
-		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+		return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("%s needs the name %s in the store, which holds rows of %s under that name", taker, s.Name, holder),
-			fmt.Sprintf("give %s another name; or leave it out until `tridentd migrate FILE --drop %s` has deleted those rows",
-				taker, remedy.Quote(dropped)))
+			phrase.Of("give %s another name; or leave it out until %s has deleted those rows",
+				taker, cmdline.Migrate.With(cmdline.Drop.Set(dropped))))
 	}
 	return nil
 }

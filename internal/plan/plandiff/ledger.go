@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -86,12 +87,12 @@ func decodeStep(text string) LedgerStep {
 	s := LedgerStep{Action: action}
 	switch action {
 	case ActionRename, ActionRenameSource:
-		s.Old, s.Name = cutName(rest, "=")
+		s.Old, s.Name, _ = relname.Cut(rest, "=")
 	case ActionCorrect:
 		s.Correction, s.Name, _ = strings.Cut(rest, " in ")
 	case ActionAccept:
 		s.Kind, rest, _ = strings.Cut(rest, " ")
-		s.Name, s.Difference = cutName(rest, ": ")
+		s.Name, s.Difference, _ = relname.Cut(rest, ": ")
 		if at := strings.Index(s.Difference, feedsMark); at >= 0 {
 			s.Difference, s.Feeds = s.Difference[:at], s.Difference[at:]
 		}
@@ -114,20 +115,6 @@ func cutAction(text string) (action, rest string) {
 	}
 	action, rest, _ = strings.Cut(text, " ")
 	return action, rest
-}
-
-// cutName splits a text at the first separator that is not in double quotes.
-func cutName(text, separator string) (name, rest string) {
-	quoted := false
-	for i := range len(text) {
-		if text[i] == '"' {
-			quoted = !quoted
-		}
-		if !quoted && strings.HasPrefix(text[i:], separator) {
-			return text[:i], text[i+len(separator):]
-		}
-	}
-	return text, ""
 }
 
 // WithoutInternals returns what the ledger entry of a migration in SQL lists, without the steps that concern only

@@ -76,7 +76,10 @@ func (r *resolver) mustEmpty(t plan.Replica, differences []Difference) bool {
 }
 
 // wasReplica reports whether the stored rows of a table are a copy. Those of another table may be the only ones.
-func (r *resolver) wasReplica(table string) bool { return r.holds(plan.RoleLoad.Of(table)) }
+func (r *resolver) wasReplica(table string) bool {
+	load := plan.RoleLoad.Of(table)
+	return r.holds(load) && r.was.Roles.Is(load, plan.RoleLoad)
+}
 
 // rebuildsFromStreams reports whether the user asks for a state that a source other than a database feeds. Its lookups
 // need the recorded history of the tables.

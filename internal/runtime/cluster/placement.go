@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -24,22 +26,22 @@ type placed interface {
 
 // CheckPlacement returns an error unless a plan, with or without a cluster, can run on a store.
 func CheckPlacement(db placed, p *plan.Plan) error {
-	refuse := func(cause error, remedy string) error {
-		e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "cluster", cause, remedy)
+	refuse := func(cause error, remedy phrase.Phrase) error {
+		e := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "cluster", cause, remedy)
 		e.Pipeline = p.Name
 		return e
 	}
 	switch placed := db.Placement(); {
 	case placed.Seeded && (p.Cluster == nil || p.Cluster.Slots != placed.Slots):
 		return refuse(fmt.Errorf("the pipeline's state is spread over a cluster of %d slots", placed.Slots),
-			fmt.Sprintf("set cluster.slots to %d; to change or remove it, create a savepoint with that setting, "+
+			phrase.Of("set cluster.slots to %d; to change or remove it, create a savepoint with that setting, "+
 				"stop all workers, and restore the savepoint with the new one", placed.Slots))
 	case placed.Generation != 0 && p.Cluster == nil:
 		return refuse(fmt.Errorf("the pipeline's state was being moved to a cluster of %d slots", placed.Slots),
-			fmt.Sprintf("run it with cluster.slots set to %d until all slots are ready", placed.Slots))
+			phrase.Of("run it with cluster.slots set to %d until all slots are ready", placed.Slots))
 	case p.Cluster != nil && p.Choices.InitialSemantics:
 		return refuse(errors.New("the store keeps semantics version 1, which a cluster cannot run"),
-			"run `tridentd migrate FILE --rebuild all` first, or run the pipeline without cluster")
+			phrase.Of("%s first, or run the pipeline without cluster", cmdline.Migrate.With(cmdline.RebuildAll).Run()))
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
@@ -299,8 +301,9 @@ func dataLost(cause error) error {
 	if errors.Is(cause, protocol.ErrLedgerBehind) {
 		topic = "the journal's topic"
 	}
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "cluster",
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "cluster",
 		fmt.Errorf("%w; %s was deleted or has lost writes", cause, topic),
-		"stop all workers and run `tridentd savepoint restore FILE NAME --replace`, with --to-txid if the ledger is intact; "+
-			"without a savepoint, delete the pipeline's internal topics and data directories, and start over with --fresh")
+		phrase.Of("stop all workers and %s, with %s if the ledger is intact; without a savepoint, delete the pipeline's "+
+			"internal topics and data directories, and start over with %s",
+			cmdline.RestoreSavepoint.With(cmdline.Replace).Run(), cmdline.ToTxid, cmdline.Fresh))
 }

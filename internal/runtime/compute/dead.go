@@ -51,7 +51,7 @@ func loadTally(ctx context.Context, db Store) (deadTally, error) {
 		}
 		c, err := parseDeadPeriod(row.Key, row.Value)
 		if err != nil {
-			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+			return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
 				phrase.Errorf("%s, key %x: %w", phrase.State(DeadState), row.Key, err), remedy.Restore)
 		}
 		t = append(t, c)

@@ -56,7 +56,7 @@ func (s *Stages) readAges(ctx context.Context, key []byte, prior Past) (ages []a
 		ages = append(ages, age{r.Varint(), batch.Txid(r.Uvarint())})
 	}
 	if err := r.Done(); err != nil {
-		return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "expire rejected rows",
+		return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "expire rejected rows",
 			phrase.Errorf("%s: %w", phrase.State(rejectedAgesState), err), remedy.Restore)
 	}
 	return ages, nil

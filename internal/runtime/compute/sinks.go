@@ -64,7 +64,7 @@ func LoadGiven(ctx context.Context, p *plan.Plan, db Store) ([]Given, error) {
 			continue
 		}
 		if all[i], err = parseGiven(row); err != nil {
-			damaged := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", phrase.Errorf("%s, sink %s: %w", phrase.State(SinksState), s.Name, err), remedy.Restore)
+			damaged := phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", phrase.Errorf("%s, sink %s: %w", phrase.State(SinksState), s.Name, err), remedy.Restore)
 			damaged.Pipeline = p.Name
 			return nil, damaged
 		}

@@ -11,7 +11,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -279,11 +281,11 @@ func (r *Record) CheckInput(p batch.Partition, got batch.Input) error {
 }
 
 func changedInput(txid batch.Txid, e *txstate.RangeEntry, got batch.Input) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read",
+	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "read",
 		fmt.Errorf("txid %d cannot be re-read: [%d,%d) held %d records with digest %016x, now %d records with digest %016x",
 			txid, e.Start, e.End, e.Records, e.Digest, got.Records, got.Digest),
-		"the source changed below the recorded offsets (compaction, retention, an edited file): restore it; or, if the "+
-			"batch has not committed, drop it with `tridentd abandon FILE`").At(e.Partition, e.Start)
+		phrase.Of("the source changed below the recorded offsets (compaction, retention, an edited file): restore it; "+
+			"or, if the batch has not committed, drop it %s", cmdline.Abandon.By())).At(e.Partition, e.Start)
 }
 
 // Reread passes the records of a committed range to yield. It fails at the end if they are not the records that the

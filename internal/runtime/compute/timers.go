@@ -78,7 +78,7 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 			return at.Nanos(), k.Bytes(), nil
 		}
 	}
-	return 0, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load timers",
+	return 0, nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "load timers",
 		phrase.Errorf("%s, key %x: not a valid timer", phrase.State(TimersState), b), remedy.Restore)
 }
 

@@ -85,7 +85,7 @@ func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet
 		}
 		name, start, closed, err := decodeWindow(row.Key, row.Value)
 		if err != nil {
-			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
+			return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
 				phrase.Errorf("%s, key %x: %w", phrase.State(windowsState), row.Key, err), remedy.Restore)
 		}
 		if stored[name] == nil {

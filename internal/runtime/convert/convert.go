@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -172,8 +173,9 @@ func (w *worker) explain(name string, key []byte, err error) error {
 	if _, ok := errors.AsType[*batch.Error](err); ok || w.ctx.Err() != nil {
 		return err
 	}
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "convert",
-		phrase.Errorf("%s, key %s: %w", phrase.State(name), value.KeyText(key), err), remedy.Restore+"; or rebuild the state with tridentd migrate --rebuild")
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "convert",
+		phrase.Errorf("%s, key %s: %w", phrase.State(name), value.KeyText(key), err),
+		phrase.Of("%s; or rebuild the state %s", remedy.Restore, cmdline.Migrate.With(cmdline.Rebuild.Placeholder("STATE")).By()))
 }
 
 // put writes a new row. It does nothing after an error, which it returns again.

@@ -11,8 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
@@ -124,7 +122,7 @@ func Pending(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
 		return false, err
 	}
 	decisions, done := applied[p.Migration.Name]
-	if done && decisions != flagsOf(p.Migration) {
+	if done && decisions != storedDecisions(p.Migration) {
 		return false, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("the migration %s has been edited since it was applied as%s", p.Migration.Name, decisions),
 			"give it a new name, and keep only the decisions that are new; or undo the edit")
@@ -150,7 +148,7 @@ func (c *Change) Applied() map[string]string {
 	applied := map[string]string{}
 	maps.Copy(applied, c.Was.Migrations)
 	if m := c.Plan.Migration; m != nil {
-		applied[m.Name] = flagsOf(m)
+		applied[m.Name] = storedDecisions(m)
 	}
 	return applied
 }
@@ -259,137 +257,12 @@ func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, needsI
 	return d, needsInput, true
 }
 
-func (c *Change) refuse(cause error, given plandiff.Decisions) error {
-	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, c.remedy(given)+remedy.OrStartOver)
-	e.Pipeline = c.Plan.Name
-	return e
-}
-
-// remedy says how to settle the differences that the given decisions leave open.
-func (c *Change) remedy(given plandiff.Decisions) string {
-	if c.isAutomatic(given) {
-		return "run `tridentd migrate FILE`, which fills what is new or changed; to have each start do that, add " +
-			"`SET migration.auto = true;`"
-	}
-	d, needsInput, ok := c.suggest(given)
-	if !ok {
-		return "undo the change, or make it in smaller steps, each with its own migration"
-	}
-	if text := c.remedyByAltering(given, d); text != "" {
-		return text
-	}
-	text := "undo the change, or " + c.spell(d, inputNeeded(d, needsInput))
-	if !d.Accept && !given.RebuildAll && len(given.Rebuild) == 0 && (d.RebuildAll || len(d.Rebuild) > 0) {
-		replaced := "--rebuild"
-		if d.FromInput {
-			replaced += " and --from-input"
-		}
-		d.Accept, d.Rebuild, d.RebuildAll = true, nil, false
-		if r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d); err == nil && len(r.Open) == 0 {
-			text += "; --accept in place of " + replaced + " keeps the stored rows as they are"
-		}
-	}
-	return text
-}
-
-// remedyByAltering returns the remedy for a change of a table's columns that needs no input, or "" for any other change.
-// rebuilding are the decisions that would read the table again.
-func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) string {
-	if given.Accept {
-		return ""
-	}
-	given.Accept = true
-	d, needsInput, ok := c.suggest(given)
-	r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d)
-	if !ok || err != nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
-		return ""
-	}
-	var effects []string
-	for _, s := range r.Steps {
-		if s.Action == plandiff.ActionAlter {
-			effects = append(effects, "in "+s.What()+", "+s.Means)
-		}
-	}
-	return "undo the change, or " + c.spell(d, inputNeeded(d, needsInput)) + "; " + strings.Join(effects, "; ") +
-		"; to read the input again instead, pass" + flagsOf(new(c.migrationOf(rebuilding)))
-}
-
-// spell names the command and the declaration that make some decisions. note follows the command.
-func (c *Change) spell(d plandiff.Decisions, note string) string {
-	m := c.migrationOf(d)
-	text := "stop the pipeline and run `tridentd migrate FILE" + flagsOf(&m) + "`" + note
-	if spell := c.Plan.SpellMigration; spell != nil {
-		when := "the next start"
-		if c.Plan.Declared != nil {
-			when = "a reload or the next start"
-		}
-		text += "; to have " + when + " do that, declare `" + spell(&m) + "`"
-		if old := c.Plan.Migration; old != nil && old.Name != m.Name {
-			text += " in place of the migration " + old.Name + ", which has been applied"
-		}
-	}
-	return text
-}
-
-// inputNeeded returns the clause that tells which input a suggested migration reads, or "" if it reads none.
-func inputNeeded(d plandiff.Decisions, needsInput bool) string {
-	switch {
-	case d.FromInput:
-		return ", which counts only the records that the sources still hold"
-	case needsInput:
-		return ", which reads all recorded input again"
-	}
-	return ""
-}
-
-// migrationOf returns the declaration of the decisions, under a name that the store has not applied.
-func (c *Change) migrationOf(d plandiff.Decisions) plan.Migration {
-	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop}
-	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
-	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.IsSQL() { // a view has that name
-		m.Rebuild[i] = relname.Public + "." + plan.EveryState
-	}
-	if d.RebuildAll {
-		m.Rebuild = []string{plan.EveryState}
-	}
-	for _, old := range slices.Sorted(maps.Keys(d.Sources)) {
-		m.Rename = append(m.Rename, plan.Rename{Kind: plandiff.Source, Old: old, New: d.Sources[old]})
-	}
-	for _, old := range slices.Sorted(maps.Keys(d.Rename)) {
-		r := plan.Rename{Old: old, New: d.Rename[old]}
-		if slices.ContainsFunc(c.Was.Sources, func(s plan.Part) bool { return s.Name == old }) {
-			r.Kind = plandiff.State
-		}
-		m.Rename = append(m.Rename, r)
-	}
-	if declared := c.Plan.Migration; declared != nil {
-		m.Name = declared.Name
-	}
-	for n := 1; m.Name == "" || c.Was.Migrations[m.Name] != ""; n++ {
-		m.Name = fmt.Sprint("change-", n)
-	}
-	return m
-}
-
-// flagsOf returns the flags of the command migrate, each after a space.
-func flagsOf(m *plan.Migration) string {
+// storedDecisions returns the text by which a store recognizes a migration that it has applied: its flags, each after a
+// space. The text must not change.
+func storedDecisions(m *plan.Migration) string {
 	var b strings.Builder
-	add := func(flag string, values ...string) {
-		for _, v := range values {
-			b.WriteString(" --" + flag + " " + remedy.Quote(v))
-		}
-	}
-	if m.Accept {
-		b.WriteString(" --accept")
-	}
-	for _, r := range m.Rename {
-		add("rename", r.String())
-	}
-	add("rebuild", m.Rebuild...)
-	add("backfill", m.Backfill...)
-	add("drop", m.Drop...)
-	if m.FromInput {
-		b.WriteString(" --from-input")
+	for _, flag := range flagsOf(m) {
+		b.WriteString(" " + flag.String())
 	}
 	return b.String()
 }

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -69,7 +71,7 @@ func checkCopies(p *plan.Plan, was *plan.Definition, stored []state.Schema) erro
 	if len(problems) == 0 {
 		return nil
 	}
-	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		errors.New(incompatible+"\n  "+strings.Join(problems, "\n  ")),
-		"undo the change, or stop the pipeline and run `tridentd migrate FILE --accept`, which keeps the rows")
+		phrase.Of("undo the change, or %s, which keeps the rows", remedy.Migrate(cmdline.Accept)))
 }

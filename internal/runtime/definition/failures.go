@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -47,10 +50,10 @@ func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resol
 	if err != nil || !placed {
 		return err
 	}
-	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		errors.New("on_bad_record is no longer 'fail_view', and only the cluster's slots know whether a row is failing"),
-		"undo the change, or stop the pipeline and run `tridentd migrate FILE`; to have the next start do that, "+
-			"declare `"+c.Plan.SpellMigration(new(c.migrationOf(plandiff.Decisions{Accept: true})))+"`")
+		phrase.Of("undo the change, or %s; to have the next start do that, declare `%s`",
+			remedy.Migrate(), c.Plan.SpellMigration(new(c.migrationOf(plandiff.Decisions{Accept: true})))))
 }
 
 // endedFailures names the failure states whose rows the new pipeline would neither report nor recompute.
@@ -101,10 +104,10 @@ func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []stri
 		return placed, nil
 	}
 	rebuild.Rebuild = plandiff.RebuildNames(&c.Was, &c.Is, rebuild.Rebuild)
-	return false, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+	return false, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
-		"undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such rows out, "+
-			"SET on_bad_record = 'skip' and run `tridentd migrate FILE"+flagsOf(&rebuild)+"`")
+		phrase.Of("undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such "+
+			"rows out, SET on_bad_record = 'skip' and %s", cmdline.Migrate.With(flagsOf(&rebuild)...).Run()))
 }
 
 // withoutFailures returns the states of a definition without any mention of failure states.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -111,9 +113,10 @@ func warnOfLostValues(log hclog.Logger, m *plan.Misread) {
 	if len(m.Lost) == 0 {
 		return
 	}
-	remedy := "the migration reads the recorded input again; if that is gone, the source must send the rows again afterwards"
+	remedy := phrase.Of("the migration reads the recorded input again; if that is gone, the source must send the rows again afterwards")
 	if !m.Table {
-		remedy += ", and the migration needs --from-input, or --accept in place of --rebuild"
+		remedy = phrase.Of("%s, and the migration needs %s, or %s in place of %s",
+			remedy, cmdline.FromInput, cmdline.Accept, cmdline.Rebuild)
 	}
 	log.Warn("the store does not determine the right values of some columns", "correction", plan.ColumnTypes,
 		"table", m.Source, "columns", strings.Join(m.Lost, ", "), "remedy", remedy)

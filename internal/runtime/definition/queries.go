@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -121,10 +123,10 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {
 		return err
 	}
 	d, needsInput, _ := corrected.suggest(plandiff.Decisions{})
-	remedy := "stop the pipeline and run tridentd migrate with" + flagsOf(new(c.migrationOf(d))) + inputNeeded(d, needsInput)
+	advice := phrase.Of("%s%s", remedy.Migrate(flagsOf(new(c.migrationOf(d)))...), inputNeeded(d, needsInput))
 	log.Warn("this release corrects the results of stored queries; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(slices.Compact(corrections), ", "), "queries", strings.Join(queries, ", "),
-		"remedy", remedy)
+		"remedy", advice)
 	return nil
 }
 
@@ -156,7 +158,7 @@ func (c *Change) warnOfFailingPlans(ctx context.Context, db Reader, kept *plan.P
 	if rebuild.Rebuild != nil {
 		log.Warn("rows fail in views that an earlier release has planned; this release may accept them",
 			"views", strings.Join(rebuild.Rebuild, ", "),
-			"remedy", "stop the pipeline and run tridentd migrate with"+flagsOf(&rebuild))
+			"remedy", remedy.Migrate(flagsOf(&rebuild)...))
 	}
 	return nil
 }

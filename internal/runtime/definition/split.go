@@ -85,6 +85,6 @@ func WarnOfSplit(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger)
 	d, needsInput, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
 	log.Warn("some results are wrong until they are rebuilt: after a change of the pipeline, a cluster of an earlier release "+
 		"continued them without their earlier rows",
-		"results", strings.Join(wrong, ", "), "remedy", c.spell(d, inputNeeded(d, needsInput)))
+		"results", strings.Join(wrong, ", "), "remedy", c.advise(d, needsInput))
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
@@ -49,10 +51,10 @@ func generationOf(db Store) uint64 {
 var ErrUndelivered = errors.New("the slots of a cluster were delivering its output, and may not have finished")
 
 func (t *target) undelivered() error {
-	return t.blame(batch.NewError(batch.Permanent, batch.CodeSinkBehind, "",
+	return t.blame(phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "",
 		fmt.Errorf("%w txid %d", ErrUndelivered, t.progress.Txid),
-		"start the cluster as it last ran, run `tridentd pause FILE` once it is ready, and then stop it gracefully; if its "+
-			"topics are lost, give the sink another name, and check the destination for the rows of that txid"))
+		phrase.Of("start the cluster as it last ran, %s once it is ready, and then stop it gracefully; if its topics are "+
+			"lost, give the sink another name, and check the destination for the rows of that txid", cmdline.Pause.Run())))
 }
 
 // agreesDivided is agrees for a divided progress. The batch that it names may have been repeated without output.

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -153,9 +154,10 @@ type verdict struct{ refill string }
 func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (verdict, error) {
 	p, name := t.progress, t.of.Schema.Name
 	// A refill destroys what the table holds, so every remedy names it last.
-	refill := fmt.Sprintf("; to replace the table's rows with the store's, run `tridentd run FILE --refill %s`", remedy.Quote(name))
-	fail := func(code batch.Code, advice, format string, args ...any) (verdict, error) {
-		return verdict{}, t.blame(batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice+refill))
+	refill := cmdline.Run.With(cmdline.Refill.Set(name))
+	fail := func(code batch.Code, advice phrase.Phrase, format string, args ...any) (verdict, error) {
+		advice = phrase.Of("%s; to replace the table's rows with the store's, %s", advice, refill.Run())
+		return verdict{}, t.blame(phrase.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
 	}
 	if pending && p.Txid == at.txid+1 {
 		return verdict{}, nil
@@ -169,7 +171,7 @@ func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (
 	}
 	switch {
 	case p.Txid == 0 && !empty:
-		return fail(batch.CodeSinkDiffers, "name another table", "the table has rows, but no progress record shows that they belong to this state; the store ends at txid %d", at.txid)
+		return fail(batch.CodeSinkDiffers, phrase.Plain("name another table"), "the table has rows, but no progress record shows that they belong to this state; the store ends at txid %d", at.txid)
 	case p.Txid == 0 && at.txid == 0:
 		return verdict{}, nil
 	case p.Txid == 0:
@@ -184,7 +186,7 @@ func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (
 			if refused, err := hasRefusals(ctx, db, name); err != nil || refused {
 				return verdict{"it is empty, and has refused rows before"}, err
 			}
-			return fail(batch.CodeSinkBehind, "restore the table from a backup", "the table says that it holds txid %d, and is empty; the store, at txid %d, has rows of the state", p.Txid, at.txid)
+			return fail(batch.CodeSinkBehind, phrase.Plain("restore the table from a backup"), "the table says that it holds txid %d, and is empty; the store, at txid %d, has rows of the state", p.Txid, at.txid)
 		}
 	}
 	if at.is(p) {
@@ -290,7 +292,7 @@ func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestat
 		}
 		start, _, err := value.DecodeKey(row.Key)
 		if err != nil {
-			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", phrase.Errorf("%s, key %x: %w", phrase.State(o.Schema.Name), row.Key, err), remedy.Restore)
+			return 0, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", phrase.Errorf("%s, key %x: %w", phrase.State(o.Schema.Name), row.Key, err), remedy.Restore)
 		}
 		first = min(first, start.Nanos())
 		break

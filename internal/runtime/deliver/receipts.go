@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
@@ -82,8 +83,9 @@ func (r Receipts) Then(next Receipts) Receipts {
 var ErrMissing = errors.New("the destination lacks what the cluster has written")
 
 func missing(format string, args ...any) error {
-	return batch.NewError(batch.Permanent, batch.CodeSinkBehind, "", fmt.Errorf("%w: %s", ErrMissing, fmt.Sprintf(format, args...)),
-		"check that the sink's settings name the same destination on all workers, and the same as before; "+behindRemedy)
+	return phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "", fmt.Errorf("%w: %s", ErrMissing, fmt.Sprintf(format, args...)),
+		phrase.Of("check that the sink's settings name the same destination on all workers, and the same as before; %s",
+			behindRemedy))
 }
 
 // heldOf returns the txid of a slot's progress, or 0 if another generation has written it.

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -156,13 +158,17 @@ func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
 	return nil
 }
 
-const (
-	aheadRemedy = "pass the directory in which the pipeline last ran with --data, or restore a savepoint up to that " +
-		"txid (savepoint restore --to-txid); to write all output again, move the data directory away and run " +
-		"`tridentd run FILE --fresh`; to write only what follows, give the sink another name (in SQL, a migration then fills it)"
-	behindRemedy = "if the target was emptied or its progress has expired, write all output again: " + remedy.StartOver +
-		"; to write only what follows, give the sink another name (in SQL, a migration then fills it)"
-	lostRemedy = "if a failover or a restore has lost its last batches, first discard the pending one with `tridentd abandon FILE`; "
+const renameSink = "to write only what follows, give the sink another name (in SQL, a migration then fills it)"
+
+var (
+	aheadRemedy = phrase.Of("pass the directory in which the pipeline last ran with %s, or restore a savepoint up to that "+
+		"txid (%s); to write all output again, move the data directory away and %s; %s",
+		cmdline.Data, cmdline.ByCaller(phrase.Of("savepoint restore %s", cmdline.ToTxid), cmdline.ToTxid),
+		cmdline.Run.With(cmdline.Fresh).Run(), renameSink)
+	behindRemedy = phrase.Of("if the target was emptied or its progress has expired, write all output again: %s; %s",
+		remedy.StartOver, renameSink)
+	lostRemedy = phrase.Of("if a failover or a restore has lost its last batches, first discard the pending one %s; %s",
+		cmdline.Abandon.By(), behindRemedy)
 )
 
 // agrees validates a sink's progress against the output that the store has committed for it, and against the batches
@@ -171,8 +177,8 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot, generation uint
 	if handled, err := t.agreesDivided(g, snap, generation); handled {
 		return err
 	}
-	fail := func(code batch.Code, advice, format string, args ...any) error {
-		return t.blame(batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
+	fail := func(code batch.Code, advice phrase.Phrase, format string, args ...any) error {
+		return t.blame(phrase.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
 	}
 	p := t.progress
 	switch {
@@ -185,7 +191,7 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot, generation uint
 	case p.Txid < g.Txid:
 		advice := behindRemedy
 		if len(snap.Recorded) > 0 {
-			advice = lostRemedy + behindRemedy
+			advice = lostRemedy
 		}
 		return fail(batch.CodeSinkBehind, advice, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.Txid, p.Txid)
 	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
@@ -283,11 +289,11 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 				fmt.Errorf("the target holds txid %d with different output: digest %016x, this attempt has %016x", p.Txid, p.Chain, out.Chain),
 				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
 		case p.Txid != before.Txid || p.Chain != before.Chain:
-			advice := "make sure that only one process runs the pipeline and that nothing else changes its progress, then start again"
+			advice := phrase.Of("make sure that only one process runs the pipeline and that nothing else changes its progress, then start again")
 			if t.hasLostBatches(before) {
-				advice = lostRemedy + behindRemedy
+				advice = lostRemedy
 			}
-			return nil, t.blame(batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+			return nil, t.blame(phrase.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
 				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.Txid, before.Chain),
 				advice))
 		}
@@ -351,16 +357,14 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 		e.Code != batch.CodeBadRecord && e.Code != batch.CodeBatchTooLarge && e.Code != batch.CodeDeadLetters {
 		return err
 	}
-	advised := *e
 	for _, t := range c.sinks {
 		if t.progress.Txid == txid && !t.repeats() && !isDivided(t.progress) {
-			advised.Remedy += "; sink " + t.name + " already holds the batch, so the pipeline cannot change until it has committed"
-			return &advised
+			return phrase.AdviseAlso(e, phrase.Of("sink %s already holds the batch, so the pipeline cannot change until it "+
+				"has committed", t.name))
 		}
 	}
-	advised.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
-		"`tridentd abandon FILE`"
-	return &advised
+	return phrase.AdviseAlso(e, phrase.Of("the batch is recorded and is retried unchanged, so before you change the "+
+		"pipeline, drop it %s", cmdline.Abandon.By()))
 }
 
 // Holding names the sinks whose last batch is txid, as far as this run knows.

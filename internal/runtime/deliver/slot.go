@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -208,7 +209,7 @@ func (s *Slot) Offer(ctx context.Context, b *batch.Batch, c plan.Choices, pieces
 // screen prepares the records that a target accepts, unless there are none, and returns the others.
 func (s *Slot) screen(ctx context.Context, t *slotTarget, b *batch.Batch, pieces []Piece) (refused []txstate.Refusal, _ error) {
 	if t.delivered >= b.Txid {
-		return nil, batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
+		return nil, phrase.NewError(batch.Permanent, batch.CodeSinkAhead, "",
 			fmt.Errorf("the target holds txid %d of slot %d, which the ledger has not committed", t.delivered, s.cfg.Slot), aheadRemedy)
 	}
 	for {
@@ -326,10 +327,10 @@ func (s *Slot) Deliver(ctx context.Context, txid batch.Txid, kept []byte) error 
 	for _, k := range all {
 		i := slices.IndexFunc(s.cfg.Plan.Sinks, func(of *plan.Sink) bool { return of.Name == k.sink && of.Division != nil })
 		if i < 0 {
-			return s.failure(ctx, k.sink, batch.NewError(batch.Permanent, batch.CodeSinkBehind, "",
+			return s.failure(ctx, k.sink, phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "",
 				fmt.Errorf("%w txid %d, and the pipeline no longer has the sink, or slots cannot deliver to it", ErrUndelivered, txid),
-				"put the sink back as it was, start the cluster, and stop it gracefully; to drop the output instead, create "+
-					"a savepoint and restore it with --replace"))
+				phrase.Of("put the sink back as it was, start the cluster, and stop it gracefully; to drop the output instead, "+
+					"create a savepoint and restore it with %s", cmdline.Replace)))
 		}
 		if err := s.deliver(ctx, i, txid, k); err != nil {
 			return s.failure(ctx, k.sink, refusedLate(err, txid))

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -344,7 +345,7 @@ func (x *Executor) revive(ctx context.Context) error {
 	x.log.Warn("the store is no longer writable and is being reopened", "error", x.db().Err())
 	now, err := x.Reopen(ctx)
 	if err == nil && now != head.Txid {
-		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
+		err = phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
 			fmt.Errorf("the store holds txid %d, the last to commit was %d", now, head.Txid), remedy.Restore)
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -57,6 +58,6 @@ func checkHead(ctx context.Context, db ledgerReader, snap *txstate.Snapshot) err
 }
 
 func misplaced(r *batch.Range, txid batch.Txid, has string) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("by the ledger txid %d has moved it to offset %d, %s", txid, r.End, has),
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("by the ledger txid %d has moved it to offset %d, %s", txid, r.End, has),
 		remedy.Restore).At(r.Partition, r.End)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -25,7 +26,7 @@ type StaticReader struct {
 const recordBytes = 96
 
 var staticContent = spill.Content{
-	Op: "read", What: "the static tables", Remedy: "read the largest one as a source, and keep its rows in a latest table",
+	Op: "read", What: "the static tables", Remedy: phrase.Plain("read the largest one as a source, and keep its rows in a latest table"),
 }
 
 // count adds records to the memory in use, and refuses too many.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
@@ -96,9 +98,9 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.R
 		return nil, err
 	}
 	refusal := func(format string, args ...any) error {
-		err := batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open", fmt.Errorf(format, args...),
-			"run the previous version of the pipeline until the batch commits, then change it; "+
-				"if the batch can never commit, run `tridentd abandon FILE` with the previous version")
+		err := phrase.NewError(batch.Permanent, batch.CodeStoreForeign, "open", fmt.Errorf(format, args...),
+			phrase.Of("run the previous version of the pipeline until the batch commits, then change it; "+
+				"if the batch can never commit, %s with the previous version", cmdline.Abandon.Run()))
 		err.Txid = e.Txid
 		return err
 	}

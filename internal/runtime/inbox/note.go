@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -57,7 +58,7 @@ func readNotes(ctx context.Context, snap *pebblestate.Snapshot) (map[string]note
 }
 
 func corrupt(name string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("the kept input of %s: %w", name, err), remedy.Restore)
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("the kept input of %s: %w", name, err), remedy.Restore)
 }
 
 // Progress returns what the store last noted about the copying of tables, which may be empty. used is false if the

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
@@ -117,8 +119,9 @@ func VerifyStopped(ctx context.Context, db *pebblestate.DB, env receiver.Env, so
 	})
 }
 
-var errHolding = batch.NewError(batch.Transient, batch.CodeLoading, "compare",
-	errors.New("the pipeline is waiting for the copy of a table"), "try again later; `tridentd status FILE` shows the progress")
+var errHolding = phrase.NewError(batch.Transient, batch.CodeLoading, "compare",
+	errors.New("the pipeline is waiting for the copy of a table"),
+	phrase.Of("try again later; %s shows the progress", cmdline.Status))
 
 // Verify compares the tables of some sources with the database's, while batches run. It ignores those of other inboxes.
 // Both sides are compared as of the same transaction, so writes cause no differences. It first waits for any resync of

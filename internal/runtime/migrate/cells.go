@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -29,7 +30,7 @@ func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *
 		old, kept := keptFrom(r, s.Schema.Name)
 		if kept && s.Cells != nil && !mayHaveCells(ctx, snap, old, s.Cells) {
 			return usage.Errorf("the argument of an aggregate of %s has another type than its stored values, "+
-				"which cannot be combined with new ones: add --rebuild %s", phrase.State(s.Schema.Name), s.Schema.Name)
+				"which cannot be combined with new ones: add %s", phrase.State(s.Schema.Name), cmdline.Rebuild.Set(s.Schema.Name))
 		}
 	}
 	return nil

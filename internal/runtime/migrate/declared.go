@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,7 +13,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -133,12 +134,12 @@ func misfit(p *plan.Plan, err error) error {
 		return err
 	}
 	if p.Migration == nil {
-		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", err,
-			"undo the change, or stop the pipeline and pass that decision to `tridentd migrate FILE`"+remedy.OrStartOver)
+		return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open", err,
+			remedy.OrStartOver(phrase.Of("undo the change, or stop the pipeline and pass that decision to %s", cmdline.Migrate)))
 	}
-	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("the migration %s does not fit the store: %w", p.Migration.Name, err),
-		"correct its declaration, and check it with `tridentd migrate FILE --dry-run`")
+		phrase.Of("correct its declaration, and check it %s", cmdline.Migrate.With(cmdline.DryRun).By()))
 }
 
 // Run describes the run that migrates its own store.
@@ -159,13 +160,8 @@ type Run struct {
 // migration returns the migration of a run. Its target has no swap.
 func (d Run) migration(o Options) *migration {
 	t := &Target{Plan: d.Plan, Root: filepath.Dir(d.Dir), Dir: d.Dir, MemoryLimit: d.MemoryLimit}
-	t.Notify = func(text string) {
-		if warning, ok := strings.CutPrefix(text, "warning: "); ok {
-			d.Logger.Warn(warning)
-		} else {
-			d.Logger.Info(text)
-		}
-	}
+	t.Notify = func(text string) { d.Logger.Info(text) }
+	t.warn = func(text string) { d.Logger.Warn(text) }
 	o.Progress = replayProgress(d.Progress)
 	return &migration{Target: t, o: o, db: d.DB, step: d.Progress, repeats: true, reconnected: d.Reconnected, takesOver: d.TakesOver}
 }

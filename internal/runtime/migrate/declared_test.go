@@ -1,15 +1,18 @@
 package migrate_test
 
 import (
+	"encoding/json"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -31,6 +34,7 @@ func TestAProgramWithOnlyTheEngineAppliesItsDeclaredMigration(t *testing.T) {
 		if err := engine.Run(t.Context(), p, engine.Options{DataDir: root, UntilCaughtUp: true}); err != nil {
 			t.Fatal(err)
 		}
+		expectRecordedRoles(t, filepath.Join(root, "words"), states)
 	}
 	run([]string{"counts"})
 	run([]string{"counts", "added"}, engine.WithMigration(engine.Migration{Name: "add", Backfill: []string{"added"}}))
@@ -62,5 +66,26 @@ func TestAProgramWithOnlyTheEngineAppliesItsDeclaredMigration(t *testing.T) {
 	}
 	if want := map[string]int64{"a": 2, "b": 1}; !maps.Equal(got, want) {
 		t.Errorf("the backfilled state has %v, want %v", got, want)
+	}
+}
+
+// expectRecordedRoles checks that a store has the roles of some states, so that no reader infers them from their names.
+func expectRecordedRoles(t *testing.T, dir string, states []string) {
+	t.Helper()
+	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: dir, ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	stored, _, err := db.Plan(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var definition struct{ Roles plan.Roles }
+	if err := json.Unmarshal(stored.Definition, &definition); err != nil {
+		t.Fatal(err)
+	}
+	if got := slices.Sorted(maps.Keys(definition.Roles)); !slices.Equal(got, slices.Sorted(slices.Values(states))) {
+		t.Errorf("the store has the roles of %q, want those of %q", got, states)
 	}
 }

@@ -121,7 +121,7 @@ func (t *Target) warnIfUnavailable(err error) error {
 	if err == nil || batch.KindOf(err) == batch.Permanent {
 		return err
 	}
-	t.notef("warning: %v", err)
+	t.warnf("%v", err)
 	return nil
 }
 

@@ -60,7 +60,7 @@ func (f *filling) close() {
 	}
 	f.closers = nil
 	if first != nil {
-		f.notef("warning: the temporary rows of the fill stay on disk until the next start: %v", first)
+		f.warnf("the temporary rows of the fill stay on disk until the next start: %v", first)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -71,7 +73,7 @@ func (m *migration) explainReplay(err error) error {
 		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
-		e.Remedy += "; or --from-input reads what the sources still hold"
+		*e = *phrase.AdviseAlso(e, phrase.Of("or %s reads what the sources still hold", cmdline.FromInput))
 	}
 	return err
 }

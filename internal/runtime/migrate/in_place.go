@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -67,9 +69,9 @@ func checkSettledForReload(ctx context.Context, db *pebblestate.DB) error {
 	if err != nil || len(head.Recorded) == 0 {
 		return err
 	}
-	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload",
+	e := phrase.NewError(batch.Permanent, batch.CodePlanChanged, "reload",
 		errors.New("the batch may be partly written to a sink, so the running version has to commit it first"),
-		"`tridentd status FILE` shows why it fails; until it has committed, a reload can change only settings")
+		phrase.Of("%s shows why it fails; until it has committed, a reload can change only settings", cmdline.Status))
 	e.Txid = head.Recorded[0].Txid
 	return e
 }
@@ -123,7 +125,7 @@ func (m *migration) applyInPlace(ctx context.Context, result Result, r *resoluti
 	}
 	_, result.Txid = m.db.Ledger()
 	if err := makeBase(context.WithoutCancel(ctx), m.db); err != nil {
-		m.notef("warning: %v", err)
+		m.warnf("%v", err)
 	}
 	if !m.running && !m.filled { // see Reload.Close
 		m.removeOldBases()
@@ -137,9 +139,9 @@ func (m *migration) refuseConversion(r *resolution) error {
 	if err != nil || !c.Needed() {
 		return err
 	}
-	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload",
+	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "reload",
 		errors.New("the store has the format of an earlier release, and must be converted for this change"),
-		"stop the pipeline, run `tridentd migrate FILE`, and start it again")
+		phrase.Of("stop the pipeline, %s, and start it again", cmdline.Migrate.Run()))
 }
 
 // addCompatibleSteps adds what a start would do without a migration: it lists those steps, and creates the new states.
@@ -178,7 +180,7 @@ func (m *migration) removeOldBases() {
 		err = m.db.RemoveBases(bases[len(bases)-keptBases].Txid)
 	}
 	if err != nil {
-		m.notef("warning: earlier base snapshots cannot be removed: %v", err)
+		m.warnf("earlier base snapshots cannot be removed: %v", err)
 	}
 }
 

@@ -48,6 +48,16 @@ type Target struct {
 	MemoryLimit int64
 	// Notify receives warnings and intermediate steps as they happen, one sentence at a time. It may be nil.
 	Notify func(text string)
+	// warn receives the warnings instead, unless it is nil.
+	warn func(text string)
+}
+
+func (t *Target) warnf(format string, args ...any) {
+	if t.warn == nil {
+		t.notef("warning: "+format, args...)
+		return
+	}
+	t.warn(t.Plan.Speller().Sprintf(format, args...))
 }
 
 func (t *Target) notef(format string, args ...any) {

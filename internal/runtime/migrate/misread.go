@@ -61,7 +61,7 @@ func (f *filling) correctedTables(ctx context.Context, way *definition.TableCorr
 	if failure, ok := errors.AsType[*batch.Error](err); ok && failure.Kind == batch.Permanent && ctx.Err() == nil {
 		f.notef("that is not possible (%v), so the tables are corrected from their stored rows", failure.Err)
 		for _, w := range warnings {
-			f.notef("warning: %s", w)
+			f.warnf("%s", w)
 		}
 		return db, nil
 	}

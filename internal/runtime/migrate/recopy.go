@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
@@ -127,10 +128,10 @@ func (r *resolution) checkLookups() error {
 		for _, name := range r.filledFromInput() {
 			_, reads := readers[name]
 			if (reads || readers == nil) && plandiff.HasStream(is, is.State(name)) {
-				return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
+				return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
 					phrase.Errorf("%s cannot be filled, because its records look up earlier rows of table %s, "+
 						"and the database has only the present ones", phrase.State(r.Roles.Owner(name)), t.State),
-					"keep its rows with --accept, or give it a new name and let it begin empty"+remedy.OrStartOver)
+					remedy.OrStartOver(phrase.Of("keep its rows with %s, or give it a new name and let it begin empty", cmdline.Accept)))
 			}
 		}
 	}
@@ -140,6 +141,7 @@ func (r *resolution) checkLookups() error {
 // adviseCopy replaces the remedy for a recorded change of a database's table on which a fill has failed.
 func (m *migration) adviseCopy(err error) {
 	if e, ok := errors.AsType[*batch.Error](err); ok && slices.Contains(m.Plan.DatabaseTables(), e.Partition.Source) {
-		e.Remedy = "name what is to be filled with --rebuild or --backfill, and add --from-input, which copies the table instead"
+		*e = *phrase.Advise(e, phrase.Of("name what is to be filled with %s or %s, and add %s, which copies the table instead",
+			cmdline.Rebuild, cmdline.Backfill, cmdline.FromInput))
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -26,7 +28,8 @@ func (r *resolution) resendRecopied() error {
 		if table == "" || r.given[i].Txid == 0 {
 			continue
 		}
-		remedy := "add --accept if it may keep them and get all present rows again, or give the sink a new name and a new destination"
+		remedy := phrase.Of("add %s if it may keep them and get all present rows again, or give the sink a new name and a "+
+			"new destination", cmdline.Accept)
 		if own != nil && c.Is.Companion(own.Schema.Name, plan.RoleIndex) != nil {
 			resend := plandiff.Resend{
 				QuerySink: plan.QuerySink{Name: s.Name, State: own.Schema.Name, Upserts: true, Columns: rowColumns(own)},
@@ -36,10 +39,11 @@ func (r *resolution) resendRecopied() error {
 			if resend.Written != nil {
 				continue
 			}
-			remedy = "delete the sink's rows from its destination, and add --accept; the next run writes all rows again"
+			remedy = phrase.Of("delete the sink's rows from its destination, and add %s; the next run writes all rows again",
+				cmdline.Accept)
 		}
 		if !r.decisions.Accept {
-			return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
+			return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
 				fmt.Errorf("table %s is copied again, and sink %s cannot delete the rows that it has written, "+
 					"so its destination would keep those that the database no longer has", table, s.Name), remedy)
 		}

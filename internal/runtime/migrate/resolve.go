@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -189,7 +190,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
 				owner := r.Roles.Owner(e.OwnState().Schema.Name)
 				return nil, usage.Errorf("the event time of %s is recomputed, but %s is kept and "+
-					"depends on the previous event time: add --rebuild %s", phrase.Source(id), phrase.State(owner), owner)
+					"depends on the previous event time: add %s", phrase.Source(id), phrase.State(owner), cmdline.Rebuild.Set(owner))
 			}
 		}
 	}
@@ -264,13 +265,14 @@ func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plan
 		case r.Kind == plandiff.Source, r.Kind == "" && isSource && !isState:
 			into = d.Sources
 		case isState && isSource:
-			return d, usage.Errorf("--rename %s: both a state and a source have these names: pass state:%[1]s or source:%[1]s", r)
+			return d, usage.Errorf("%s %s: both a state and a source have these names: pass state:%[2]s or source:%[2]s",
+				cmdline.Rename, r)
 		default:
-			return d, usage.Errorf("--rename %s: neither a state nor a source is called %s in the store and %s in the pipeline",
-				r, r.Old, r.New)
+			return d, usage.Errorf("%s %s: neither a state nor a source is called %s in the store and %s in the pipeline",
+				cmdline.Rename, r, r.Old, r.New)
 		}
 		if had, ok := into[r.Old]; ok && had != r.New {
-			return d, usage.Errorf("--rename %s: it is also being renamed to %s", r, had)
+			return d, usage.Errorf("%s %s: it is also being renamed to %s", cmdline.Rename, r, had)
 		}
 		into[r.Old] = r.New
 	}

@@ -3,6 +3,7 @@ package migrate
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updating"
@@ -87,10 +88,10 @@ func (t *Target) reportSinks(r *plandiff.Resolution) {
 		case i >= 0:
 			t.notef("the next batch writes the rows of sink %s, and deletes those that its query no longer has", s.Name)
 		case len(states) > 0:
-			t.notef("warning: sink %s is downstream of %s and is not corrected: what it has written stays, including "+
+			t.warnf("sink %s is downstream of %s and is not corrected: what it has written stays, including "+
 				"rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
-				"destinations of all sinks, move %s away and use run --fresh, which reads what the sources still hold",
-				s.Name, phrase.Names(states), t.Dir)
+				"destinations of all sinks, move %s away and %s, which reads what the sources still hold",
+				s.Name, phrase.Names(states), t.Dir, cmdline.Run.With(cmdline.Fresh).Run())
 		}
 	}
 }

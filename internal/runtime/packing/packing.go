@@ -18,6 +18,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -110,7 +111,7 @@ type Directory struct {
 type Getter func(ctx context.Context, key []byte) ([]byte, bool, error)
 
 func corruptRun(key []byte, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "operate",
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "operate",
 		fmt.Errorf("the packed keys in row %x: %w", key, err), remedy.Restore)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -51,7 +52,7 @@ func (t *Table) checkReading(ctx context.Context, reads func(column string) bool
 	lost, err := replica.Lost(ctx, t.snap.Get, sources[i].Received)
 	for _, l := range lost {
 		if reads(l.Column) {
-			return batch.NewError(batch.Permanent, batch.CodeColumnMissing, "query",
+			return phrase.NewError(batch.Permanent, batch.CodeColumnMissing, "query",
 				pgerror.Errorf(pgerror.UndefinedColumn, "column %s of %s cannot be read: %s", l.Column, t.Schema.Name, l.Cause),
 				receiver.RemedyLost(t.Schema.Name))
 		}

@@ -60,7 +60,7 @@ func DecodeUsed(row []value.Value, s state.Schema, key, val []byte, used []bool)
 		err = errors.New("it holds invalid JSON")
 	}
 	if err != nil {
-		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
+		err = phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
 			phrase.Errorf("%s, key %x: %w", phrase.State(s.Name), key, err), remedy.Restore)
 	}
 	return row, err

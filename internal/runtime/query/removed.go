@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -34,7 +35,9 @@ func (t *Table) Warnings() ([]string, error) {
 	if removed, err := t.isRemoved(); !removed {
 		return t.notices, err
 	}
-	return []string{t.Schema.Name + " is no longer in the pipeline, so its rows are not up to date; " + t.dropRemedy()}, nil
+	warning := t.answers.Speller().Sprintf("%s is no longer in the pipeline, so its rows are not up to date; %s",
+		t.Schema.Name, t.dropRemedy())
+	return []string{warning}, nil
 }
 
 // CheckLive returns an error if the table has been removed. It is for readers that cannot be given a warning.
@@ -42,9 +45,9 @@ func (t *Table) CheckLive() error {
 	if removed, err := t.isRemoved(); !removed {
 		return err
 	}
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "view "+t.Schema.Name,
+	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "view "+t.Schema.Name,
 		errors.New("it is no longer in the pipeline, so its rows are not up to date"),
-		"add it to the pipeline again, or stop reading its rows; "+t.dropRemedy())
+		phrase.Of("add it to the pipeline again, or stop reading its rows; %s", t.dropRemedy()))
 }
 
 // explainRemoval returns the error of Readable. If the view has been removed while it was failing, it replaces the
@@ -57,12 +60,12 @@ func (t *Table) explainRemoval(unreadable error) error {
 	if removed, err := t.isRemoved(); !removed {
 		return cmp.Or(err, unreadable)
 	}
-	return batch.NewError(batch.Permanent, batch.CodeViewFailed, "view "+t.Schema.Name, failed,
-		"the view is no longer in the pipeline, so its rows are not up to date; "+t.dropRemedy())
+	return phrase.NewError(batch.Permanent, batch.CodeViewFailed, "view "+t.Schema.Name, failed,
+		phrase.Of("the view is no longer in the pipeline, so its rows are not up to date; %s", t.dropRemedy()))
 }
 
-func (t *Table) dropRemedy() string {
-	return "to delete them, run tridentd migrate with --drop " + remedy.Quote(t.Schema.Name)
+func (t *Table) dropRemedy() phrase.Phrase {
+	return phrase.Of("to delete them, %s", cmdline.Migrate.With(cmdline.Drop.Set(t.Schema.Name)).Run())
 }
 
 func (t *Table) isRemoved() (bool, error) {

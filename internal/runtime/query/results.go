@@ -196,7 +196,7 @@ func (n *enumerator) results(key, val []byte) error {
 }
 
 func (n *enumerator) damaged(key []byte, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read",
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "read",
 		phrase.Errorf("%s, key %s: %w", phrase.State(n.e.OwnState().Schema.Name), value.KeyText(key), err), remedy.Restore)
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -43,20 +44,20 @@ func (t *Table) checkRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	refuse := func(cause, remedy string) error {
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", phrase.Errorf("%s: %s", phrase.Stream(t.Schema.Name), cause), remedy)
+	refuse := func(cause string, remedy phrase.Phrase) error {
+		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "query", phrase.Errorf("%s: %s", phrase.Stream(t.Schema.Name), cause), remedy)
 	}
 	for _, p := range t.Stream.Parts {
 		own := p.Exchange.Rows().Schema
 		i := slices.IndexFunc(stored, func(s state.Schema) bool { return s.Name == own.Name })
 		switch {
 		case i < 0:
-			return refuse("the store does not have its state "+own.Name, "use the pipeline that has written the store, or run this one first")
+			return refuse("the store does not have its state "+own.Name, phrase.Plain("use the pipeline that has written the store, or run this one first"))
 		case !slices.Equal(stored[i].Key, own.Key) || !slices.Equal(stored[i].Values, own.Values):
 			return refuse("the store has the state "+own.Name+" in another form than the pipeline describes",
-				"use the pipeline that has written the store, or run tridentd migrate")
+				phrase.Of("use the pipeline that has written the store, or %s", cmdline.Migrate.Run()))
 		case t.snap.Outdated(own.Name) && HasPrivateRows(p.Exchange):
-			return refuse("an earlier release has written the state "+own.Name, "run the pipeline once, which converts the store")
+			return refuse("an earlier release has written the state "+own.Name, phrase.Plain("run the pipeline once, which converts the store"))
 		}
 	}
 	if t.answers.Unchanged != nil {

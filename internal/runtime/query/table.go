@@ -41,8 +41,8 @@ func (a *Answers) Definition() *plan.Definition {
 	return cmp.Or(a.plan.Definition, new(plan.Definition))
 }
 
-// PlainViews returns those of the plan.
-func (a *Answers) PlainViews() plan.PlainViews { return a.plan.PlainViews }
+// Declarations returns those of the plan.
+func (a *Answers) Declarations() plan.Declarations { return a.plan.Declarations }
 
 // Functions returns those of the plan.
 func (a *Answers) Functions() any { return a.plan.Functions }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -16,6 +18,9 @@ import (
 
 // Outline returns that of the plan. It is nil unless the pipeline is in SQL.
 func (a *Answers) Outline() *plan.Outline { return a.plan.Outline }
+
+// Speller returns that of the plan.
+func (a *Answers) Speller() phrase.Speller { return a.plan.Speller() }
 
 // IsInternal reports whether a state is the engine's, a sink's or an operator's, which listings leave out.
 func IsInternal(roles plan.Roles, name string) bool {
@@ -26,8 +31,8 @@ func IsInternal(roles plan.Roles, name string) bool {
 // unknown returns the error for a name that no state has. have lists the states and streams that can be read.
 func (a *Answers) unknown(snap *pebblestate.Snapshot, name string, have []state.Schema) error {
 	var msg, remedy string
-	if o := a.plan.Outline; o != nil {
-		msg, remedy = unknownInSQL(o, name, len(have) > 0)
+	if a.plan.Outline != nil {
+		msg, remedy = a.unknownInSQL(name, len(have) > 0)
 	} else {
 		roles, err := rolesIn(storeOf(snap), have...)
 		if err != nil {
@@ -38,7 +43,8 @@ func (a *Answers) unknown(snap *pebblestate.Snapshot, name string, have []state.
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), remedy)
 }
 
-func unknownInSQL(o *plan.Outline, name string, hasRun bool) (msg, remedy string) {
+func (a *Answers) unknownInSQL(name string, hasRun bool) (msg, advice string) {
+	o := a.plan.Outline
 	switch r := o.Relation(name); {
 	case r == nil:
 	case r.Unreadable != "":
@@ -50,7 +56,7 @@ func unknownInSQL(o *plan.Outline, name string, hasRun bool) (msg, remedy string
 	case !hasRun:
 		return name + " has no rows yet: nothing has been committed", "run the pipeline on some input first"
 	default:
-		return r.Label() + " has not been computed yet", "run `tridentd migrate FILE`, which fills what is new or changed"
+		return r.Label() + " has not been computed yet", remedy.FillChanged.Spell(a.Speller())
 	}
 	var declared, readable []string
 	for _, r := range o.Relations {

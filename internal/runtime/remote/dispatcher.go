@@ -10,6 +10,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -127,9 +129,10 @@ func (r *Dispatcher) CheckDistributable(j *compute.Job) error {
 	if r == nil || !j.Legacy().FoldsStateDigests {
 		return nil
 	}
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "plan",
+	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "plan",
 		errors.New("the batch follows semantics version 1, which a cluster cannot run"),
-		"run the pipeline without cluster until the batch has committed, and run `tridentd migrate FILE` if it asks for that")
+		phrase.Of("run the pipeline without cluster until the batch has committed, and %s if it asks for that",
+			cmdline.Migrate.Run()))
 }
 
 // call runs one step on the slots and returns the bodies of their replies, by slot.

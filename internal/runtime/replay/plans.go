@@ -254,10 +254,17 @@ func (r *run) beginAt(ctx context.Context, b pebblestate.Base) error {
 	return err
 }
 
+// corruptFile is the cause of an error of package pebblestate about a corrupt file or directory.
+type corruptFile interface {
+	error
+	CorruptPath() string
+}
+
 // inBase makes the error of a table that turns out to be damaged in a copy of a base one of the base.
 func (r *run) inBase(err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
-	if r.begun == 0 || !ok || e.Code != batch.CodeStoreDamaged || !strings.Contains(err.Error(), r.o.Dir) {
+	file, located := errors.AsType[corruptFile](err)
+	if r.begun == 0 || !ok || !located || !strings.HasPrefix(file.CorruptPath(), r.o.Dir) {
 		return err
 	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "replay", fmt.Errorf("the base snapshot of txid %d, where the replay began: %w", r.begun, e.Err),

@@ -3,11 +3,12 @@ package replay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -48,7 +49,7 @@ func (r *run) verifyPastLostInput(ctx context.Context, resumed bool) (Report, er
 		case rerr != nil:
 			return rep, errors.Join(err, rerr)
 		case !ok:
-			lost.Remedy = remedyLostInput(bases, r.o.To)
+			*lost = *phrase.Advise(lost, remedyLostInput(bases, r.o.To))
 			return rep, err
 		}
 		skipped = lost.Txid
@@ -75,11 +76,11 @@ func (r *run) restartAfter(ctx context.Context, txid batch.Txid, bases []pebbles
 }
 
 // remedyLostInput says which batches up to txid to can still be verified. bases are those after the lost input.
-func remedyLostInput(bases []pebblestate.Base, to batch.Txid) string {
+func remedyLostInput(bases []pebblestate.Base, to batch.Txid) phrase.Phrase {
 	const restore = "restore the input as it was"
 	if len(bases) == 0 || bases[0].Txid >= to {
-		return restore + "; or create a savepoint with `tridentd savepoint create FILE`, " +
-			"and verify the batches after it with --from"
+		return phrase.Of("%s; or create a savepoint %s, and verify the batches after it with %s",
+			restore, cmdline.CreateSavepoint.By(), cmdline.From)
 	}
-	return fmt.Sprintf("%s, or verify the later batches with `tridentd replay FILE --verify --from %d`", restore, bases[0].Txid+1)
+	return phrase.Of("%s, or verify the later batches %s", restore, cmdline.Verify.With(cmdline.From.Set(bases[0].Txid+1)).By())
 }

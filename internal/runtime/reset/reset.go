@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -50,8 +52,8 @@ func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, 
 		return txstate.Entry{}, err
 	}
 	if n := len(snap.Recorded); n > 0 {
-		e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "reset", errors.New("its ranges are recorded, and it hasn't committed yet"),
-			"run the pipeline until it has, or drop it with `tridentd abandon FILE`; then reset")
+		e := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "reset", errors.New("its ranges are recorded, and it hasn't committed yet"),
+			phrase.Of("run the pipeline until it has, or drop it %s; then reset", cmdline.Abandon.By()))
 		e.Txid = snap.Recorded[n-1].Txid
 		return txstate.Entry{}, e
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
@@ -47,8 +49,8 @@ func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) erro
 func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
 	migrates, err = examine(ctx, db, p)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) {
-		e.Remedy += "; a batch is recorded but not committed, so first run the previous version " +
-			"until it commits, or drop it with `tridentd abandon FILE`"
+		*e = *phrase.AdviseAlso(e, phrase.Of("a batch is recorded but not committed, so first run the previous version "+
+			"until it commits, or drop it %s", cmdline.Abandon.By()))
 	}
 	return migrates, err
 }

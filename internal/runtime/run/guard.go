@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -106,9 +108,8 @@ func (g guard) unreadable(mirror string, err error) error {
 	c.Op, c.Pipeline = "start", g.pipeline
 	c.Err = fmt.Errorf("the data directory %s is empty, and whether the pipeline has run before can't be determined from %s: %w",
 		g.dir, mirror, e.Err)
-	c.Remedy = strings.TrimPrefix(
-		e.Remedy+"; or, if it has never run or should start over, pass --fresh to skip this check", "; ")
-	return &c
+	return phrase.AdviseAlso(&c, phrase.Of("or, if it has never run or should start over, pass %s to skip this check",
+		cmdline.Fresh))
 }
 
 // missing returns the error for an empty store whose mirror holds the given positions; nil if none has a txid.
@@ -132,7 +133,7 @@ func (g guard) missing(mirror string, carried []txstate.Carried) error {
 			at = append(at, fmt.Sprintf("%d more partitions", len(carried)-i))
 		}
 	}
-	e := batch.NewError(batch.Permanent, batch.CodeStoreMissing, "start",
+	e := phrase.NewError(batch.Permanent, batch.CodeStoreMissing, "start",
 		fmt.Errorf("the data directory %s is empty (txid 0, no positions), "+
 			"but %s says that the pipeline has reached txid %d (%s)",
 			g.dir, mirror, txid, cmp.Or(strings.Join(at, ", "), "without a position")),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -24,8 +25,8 @@ const lossGrace = 5 * time.Second
 func errNoLock(pipeline string) error {
 	e := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
 		errors.New("the pipeline has no lock that decides which process leads"),
-		phrase.Of("%s, or keep a journal (ledger.kafka or ledger.postgres), or start it without --standby",
-			phrase.Set(phrase.Global("zookeeper.role", "lock").InGo("zookeeper.Keeper.Lock"))))
+		phrase.Of("%s, or keep a journal (ledger.kafka or ledger.postgres), or start it without %s",
+			phrase.Set(phrase.Global("zookeeper.role", "lock").InGo("zookeeper.Keeper.Lock")), cmdline.Standby))
 	e.Pipeline = pipeline
 	return e
 }

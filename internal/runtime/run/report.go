@@ -76,7 +76,7 @@ func (s *Supervisor) Status() Status {
 	}
 	if s.member != nil && !c.ended && !st.Draining {
 		if f := s.member.Fault(); f.Err != nil && st.Failing {
-			st.Reasons = append(st.Reasons, f.Err.Error())
+			st.Reasons = append(st.Reasons, PlanOf(s).Speller().Error(f.Err).Error())
 		} else if f.Err != nil {
 			st.fail(failure{f.Err, f.Since})
 		}
@@ -212,6 +212,9 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 	for i, g := range x.Given() {
 		s := SinkStatus{Name: g.Sink, Describe: p.Sinks[i].Describe, Txid: g.Txid, Records: g.Records, Held: x.WhyHeld(g.Sink)}
+		if traits, declared := p.SinkTraits[g.Sink]; declared && p.IsSQL() { // the file does not name the sink's stream
+			s.Describe = traits.Destination
+		}
 		st.Sinks = append(st.Sinks, s)
 		if s.Held != "" {
 			st.Warnings = append(slices.Clip(st.Warnings), "sink "+s.Name+" is held, because "+s.Held)

@@ -168,7 +168,7 @@ func (r *retention) hold(v *ledgerView, bound batch.Txid) (keep batch.Txid, held
 	for _, h := range all[:kept] {
 		if h.txid+1 < keep {
 			r.log.Warn("a savepoint needs more of the ledger than is kept for savepoints (ledger.held): "+
-				"it can be restored, but not with --to-txid any more",
+				"it can be restored, but no longer rolled forward to a later txid",
 				"savepoint", h.name, "txid", uint64(h.txid))
 		}
 	}

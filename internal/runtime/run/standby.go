@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -130,10 +132,10 @@ func (s *Supervisor) cannotTakeOver(refusal error) error {
 	if e, ok := errors.AsType[*batch.Error](refusal); ok {
 		cause = e.Err
 	}
-	e := batch.NewError(batch.Permanent, batch.CodeOf(refusal), "standby",
+	e := phrase.NewError(batch.Permanent, batch.CodeOf(refusal), "standby",
 		fmt.Errorf("this standby can never take over, because it does not share the leader's data directory: %w", cause),
-		"pass the leader's directory with --data, on the same machine or a shared file system; "+
-			"for standbys with their own disks, keep a journal in PostgreSQL or Kafka")
+		phrase.Of("pass the leader's directory with %s, on the same machine or a shared file system; "+
+			"for standbys with their own disks, keep a journal in PostgreSQL or Kafka", cmdline.Data))
 	e.Pipeline = s.cfg.Plan.Name
 	return e
 }

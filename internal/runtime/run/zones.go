@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/zones"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -70,5 +72,6 @@ func (w *zoneWatch) check(ctx context.Context) error {
 	return nil
 }
 
-const zoneRemedy = "if current rows have times from that year on, and the zone is in a join condition or named in a text that is parsed, " +
-	"rebuild the states after that step with tridentd migrate --rebuild"
+var zoneRemedy = phrase.Of("if current rows have times from that year on, and the zone is in a join condition or named "+
+	"in a text that is parsed, rebuild the states after that step %s",
+	cmdline.Migrate.With(cmdline.Rebuild.Placeholder("STATE")).By())

@@ -54,9 +54,9 @@ func TestAnAggregateThatIsAddedToAnUncorrectedStoreRetracts(t *testing.T) {
 // TestDataDirectoriesOfTheRelease shows that the same store keeps the release's results until it is migrated.
 func TestTheWarningOfAChainedAggregateNamesAMigrationThatCorrectsIt(t *testing.T) {
 	t.Parallel()
-	const remedy = "tridentd migrate with --rebuild all"
+	const remedy = "--rebuild all"
 	w := unpack(t, "f7d0d45/chained")
-	if _, log := w.exits(0, runLine); !strings.Contains(log, remedy) {
+	if _, log := w.exits(0, runLine); advisedFlags(log) != remedy {
 		t.Fatalf("no warning with %q:\n%s", remedy, log)
 	}
 	if _, text := w.exits(2, "migrate PIPELINE --accept"); !strings.Contains(text, "--rebuild all") {

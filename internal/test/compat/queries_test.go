@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var queryWarning = regexp.MustCompile(`corrections="?([\w, -]+?)"? queries=.*run tridentd migrate with ([^",]+)`)
+var queryWarning = regexp.MustCompile(`corrections="?([\w, -]+?)"? queries=.*` + migrateCommand)
 
 // expectOutdatedQueries runs the pipeline, and checks the corrections and the flags of migrate that its warning names.
 func (w *workspace) expectOutdatedQueries(corrections, flags string) {

@@ -42,16 +42,24 @@ func initialStore(t *testing.T, streams string) *workspace {
 	return w
 }
 
-var rebuildRemedy = regexp.MustCompile(`run tridentd migrate with((?: --rebuild [\w.]+)+)`)
+// migrateCommand matches the advice to migrate. Its group has the flags.
+const migrateCommand = "run `tridentd migrate \\S+ ([^`]+?)(?: --data \\S+)?`"
+
+var migrateRemedy = regexp.MustCompile(migrateCommand)
+
+// advisedFlags returns the flags of the first migration that a log advises, or "" if it advises none.
+func advisedFlags(log string) string {
+	if m := migrateRemedy.FindStringSubmatch(log); m != nil {
+		return m[1]
+	}
+	return ""
+}
 
 // remedy runs the pipeline, and returns the flags that its warning recommends for migrate, or "" if it has none.
 func (w *workspace) remedy() string {
 	w.t.Helper()
 	_, log := w.exits(0, runLine)
-	if m := rebuildRemedy.FindStringSubmatch(log); m != nil {
-		return strings.TrimSpace(m[1])
-	}
-	return ""
+	return advisedFlags(log)
 }
 
 func (w *workspace) expectRemedy(want string) {

@@ -11,7 +11,10 @@ func TestASinkKeepsItsKeyUntilItIsRebuilt(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "d8447103/fault-sink-keys")
 	_, log := w.exits(0, runLine)
-	w.expectTexts(log, "sink-keys", "tridentd migrate with --rebuild result")
+	w.expectTexts(log, "sink-keys")
+	if got := advisedFlags(log); got != "--rebuild result" {
+		t.Errorf("the warning advises %q", got)
+	}
 	w.verify()
 
 	w.do("migrate PIPELINE --rebuild result")

@@ -45,11 +45,10 @@ func (w *workspace) withoutInput(line string) string {
 func (w *workspace) misreadRemedy() (log, command string) {
 	w.t.Helper()
 	_, log = w.exits(0, runLine)
-	_, flags, found := strings.Cut(log, "tridentd migrate with ")
-	if !found || !strings.Contains(log, "column-types") {
+	flags := advisedFlags(log)
+	if flags == "" || !strings.Contains(log, "column-types") {
 		w.t.Fatalf("no warning of column-types:\n%s", log)
 	}
-	flags, _, _ = strings.Cut(flags, `"`)
 	return log, "migrate PIPELINE " + flags
 }
 

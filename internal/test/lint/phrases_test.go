@@ -13,16 +13,18 @@ import (
 
 // servesAllLanguages lists the directories whose messages reach users of SQL, YAML and Go.
 var servesAllLanguages = []string{
-	"connect", "emitter", "sink", "txstate", "internal/base", "internal/client", "internal/format", "internal/op",
-	"internal/plan", "internal/runtime", "internal/lang/decl", "internal/operate/backend", "internal/operate/datadir",
+	"connect", "emitter", "pebblestate", "savepoint", "sink", "txstate", "internal/base", "internal/client",
+	"internal/format", "internal/op", "internal/plan", "internal/runtime", "internal/lang/decl",
+	"internal/operate/backend", "internal/operate/datadir",
 }
 
 var (
 	settingAsText = regexp.MustCompile(`\b(set|add|use|remove|as in|for example) [a-z_]+: [^ ]|\([a-z_]+: [a-z_]+\)|in Go\)`)
+	commandAsText = regexp.MustCompile(`tridentd [a-z ]+ FILE|tridentd migrate`)
 	subjectAsText = regexp.MustCompile(`\b(state|exchange) %s`)
 )
 
-// spelledByHand finds the messages that have a setting or a state as text, which only suits YAML.
+// spelledByHand finds the messages that have a setting, a state or a command as text, which suits only some users.
 func spelledByHand(t *testing.T, name string, source []byte) (found []finding) {
 	t.Helper()
 	fset := token.NewFileSet()
@@ -45,6 +47,7 @@ func spelledByHand(t *testing.T, name string, source []byte) (found []finding) {
 			}
 		}
 		check(n, settingAsText, "spell the setting with phrase.Option or phrase.Global")
+		check(n, commandAsText, "name the command with package cmdline")
 		return true
 	})
 	return found
@@ -72,6 +75,7 @@ func TestWhichMessagesAreSpelledByHand(t *testing.T) {
 		`fmt.Errorf("state %s: %w", name, err)`: 1,
 		`phrase.ByLanguage{YAML: "set a: b"}`:   0,
 		`"raise memory_limit"`:                  0,
+		`"run tridentd repair FILE"`:            1,
 	} {
 		if got := spelledByHand(t, "p.go", []byte("package p\nvar _ = "+expression)); len(got) != want {
 			t.Errorf("%s: got %d findings, want %d", expression, len(got), want)

@@ -6,9 +6,16 @@ import "errors"
 var (
 	// ErrNoRelation means that FROM names a table or view that the catalog lacks.
 	ErrNoRelation = errors.New("no such table or view")
-	// ErrNoColumn means that no table in scope has a column of the given name.
-	ErrNoColumn = errors.New("no such column")
+	// ErrNotFilled means that a view needs a column which the store lacks, because its file has been edited.
+	ErrNotFilled = errors.New("the view has not been filled")
 )
+
+// ColumnError is the parse.Error.Cause for a column that no table in scope has.
+type ColumnError struct {
+	InScope []string // the names of those tables and views
+}
+
+func (e *ColumnError) Error() string { return "no such column" }
 
 // UnreadableError is the parse.Error.Cause for a relation in FROM that queries cannot read.
 type UnreadableError struct{ Relation *Relation }

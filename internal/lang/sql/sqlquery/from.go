@@ -113,7 +113,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		r = k.withGenerated(found, r)
 	}
 	s := k.item(r, v.Relname, v.Alias, at)
-	s.items[0].key, s.items[0].schema = key, schemaOf(found, v)
+	s.items[0].table = found
+	s.items[0].key = key
+	s.items[0].schema = schemaOf(found, v)
 	if found != nil && k.Extension != nil && k.View == "" {
 		s.node = k.withTableOID(s.node, s.items[0], found)
 	}

@@ -108,7 +108,7 @@ func (b *binder) inputOf(v *Relation, table *algebra.Node, renamed algebra.Renam
 	for _, wanted := range table.Into {
 		i := slices.IndexFunc(rows.columns, func(c column) bool { return c.name == wanted.Name })
 		if i < 0 {
-			b.Errorf(pgerror.UndefinedColumn, at, "run `tridentd migrate FILE`, which fills what is new or changed",
+			b.ErrorOf(pgerror.UndefinedColumn, ErrNotFilled, at, "",
 				"view %s needs column %s of %s, which has not been computed yet", v.Name, wanted.Name, table.Name)
 			break
 		}

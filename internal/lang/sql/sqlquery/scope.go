@@ -24,7 +24,8 @@ type names struct {
 // item is a table, a subquery or a function in FROM.
 type item struct {
 	name    string
-	schema  string // of a table or a view that has no alias; otherwise empty
+	schema  string    // of a table or a view that has no alias; otherwise empty
+	table   *Relation // nil unless it is a table or a view
 	at      int
 	columns []*entry
 	system  []*entry     // columns that * leaves out
@@ -209,10 +210,14 @@ func firstOf(names []string) string {
 
 func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 	var tables, columns []string
+	var cause ColumnError
 	for o := s; o != nil; o = o.parent {
 		columns = append(columns, namesOf(o.names.columns)...)
 		for _, it := range o.names.items {
 			tables = append(tables, it.name)
+			if it.table != nil {
+				cause.InScope = append(cause.InScope, it.table.Name)
+			}
 		}
 	}
 	dotted := slices.IndexFunc(columns, func(name string) bool { return strings.EqualFold(name, strings.Join(path, ".")) })
@@ -244,7 +249,7 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 	} else if hint == "" && len(columns) > 0 && s.outermost.AdHoc == nil {
 		hint = "a query sees only the columns that this file declares, here " + firstOf(columns)
 	}
-	return s.ErrorOf(pgerror.UndefinedColumn, ErrNoColumn, at, hint, "there is no column %s", path[0])
+	return s.ErrorOf(pgerror.UndefinedColumn, &cause, at, hint, "there is no column %s", path[0])
 }
 
 func namesOf(all []*entry) (list []string) {

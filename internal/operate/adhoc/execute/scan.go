@@ -374,7 +374,7 @@ func (s *scan) decode(
 }
 
 func (s *scan) damaged(err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
 		phrase.Errorf("%s: %w", phrase.State(s.table.Schema.Name), err), remedy.Restore)
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -65,9 +67,9 @@ func (r *restore) upTo(ctx context.Context, v txstate.JournalView, generation ui
 	case r.at.generation < generation:
 		return r.damaged("it has generation %d, and the ledger %d", r.at.generation, generation)
 	case r.at.generation > generation || r.at.mark.Txid > last.Txid:
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, "gather",
+		return phrase.NewError(batch.Transient, batch.CodeUnavailable, "gather",
 			fmt.Errorf("slot %d has moved on from txid %d of generation %d", r.Slot, last.Txid, generation),
-			"try again, or name the data directory of a running worker with --data")
+			phrase.Of("try again, or name the data directory of a running worker with %s", cmdline.Data))
 	}
 	if err := r.replay(ctx, v); err != nil {
 		return err

@@ -6,6 +6,8 @@ import (
 	"iter"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -18,8 +20,7 @@ const (
 )
 
 // remedyJournal is the remedy for a slot's journal that has lost data.
-const remedyJournal = "stop all workers, delete the slots' topic, and run `tridentd savepoint restore FILE NAME " +
-	"--replace --to-txid N` with the ledger's last txid"
+var remedyJournal = phrase.Of("stop all workers, delete the slots' topic, and %s", remedy.RestoreSlots)
 
 // restore brings a local database up to date with a slot's journal.
 type restore struct {
@@ -88,7 +89,7 @@ func (r *restore) close() error {
 }
 
 func (r *restore) damaged(format string, args ...any) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "restore",
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "restore",
 		fmt.Errorf("slot %d: %s is damaged: %w", r.Slot, r.Journal.Name(), fmt.Errorf(format, args...)), remedyJournal)
 }
 

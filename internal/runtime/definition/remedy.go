@@ -1,0 +1,151 @@
+package definition
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+)
+
+// This file suggests the migration that settles a change.
+
+func (c *Change) refuse(cause error, given plandiff.Decisions) error {
+	e := phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, remedy.OrStartOver(c.remedy(given)))
+	e.Pipeline = c.Plan.Name
+	return e
+}
+
+// remedy says how to settle the differences that the given decisions leave open.
+func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
+	if c.isAutomatic(given) {
+		return phrase.Of("%s; to have each start do that, add `SET migration.auto = true;`", remedy.FillChanged)
+	}
+	d, needsInput, ok := c.suggest(given)
+	if !ok {
+		return phrase.Plain("undo the change, or make it in smaller steps, each with its own migration")
+	}
+	if advice := c.remedyByAltering(given, d); advice != nil {
+		return advice
+	}
+	advice := phrase.Of("undo the change, or %s", c.advise(d, needsInput))
+	if !d.Accept && !given.RebuildAll && len(given.Rebuild) == 0 && (d.RebuildAll || len(d.Rebuild) > 0) {
+		var replaced phrase.Phrase = cmdline.Rebuild
+		if d.FromInput {
+			replaced = phrase.Of("%s and %s", replaced, cmdline.FromInput)
+		}
+		d.Accept, d.Rebuild, d.RebuildAll = true, nil, false
+		if r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d); err == nil && len(r.Open) == 0 {
+			advice = phrase.Of("%s; %s in place of %s keeps the stored rows as they are", advice, cmdline.Accept, replaced)
+		}
+	}
+	return advice
+}
+
+// remedyByAltering returns the remedy for a change of a table's columns that needs no input, or nil for any other change.
+// rebuilding are the decisions that would read the table again.
+func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) phrase.Phrase {
+	if given.Accept {
+		return nil
+	}
+	given.Accept = true
+	d, needsInput, ok := c.suggest(given)
+	r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d)
+	if !ok || err != nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
+		return nil
+	}
+	var effects []string
+	for _, s := range r.Steps {
+		if s.Action == plandiff.ActionAlter {
+			effects = append(effects, "in "+s.What()+", "+s.Means)
+		}
+	}
+	return phrase.Of("undo the change, or %s; %s; to read the input again instead, pass %s",
+		c.advise(d, needsInput), strings.Join(effects, "; "), flagsOf(new(c.migrationOf(rebuilding))))
+}
+
+// advise names the command and the declaration that make some decisions.
+func (c *Change) advise(d plandiff.Decisions, needsInput bool) phrase.Phrase {
+	m := c.migrationOf(d)
+	rest := inputNeeded(d, needsInput)
+	if spell := c.Plan.SpellMigration; spell != nil {
+		when := "the next start"
+		if c.Plan.Declared != nil {
+			when = "a reload or the next start"
+		}
+		rest += "; to have " + when + " do that, declare `" + spell(&m) + "`"
+		if old := c.Plan.Migration; old != nil && old.Name != m.Name {
+			rest += " in place of the migration " + old.Name + ", which has been applied"
+		}
+	}
+	return phrase.Of("%s%s", remedy.Migrate(flagsOf(&m)...), rest)
+}
+
+// inputNeeded returns the clause that tells which input a suggested migration reads, or "" if it reads none.
+func inputNeeded(d plandiff.Decisions, needsInput bool) string {
+	switch {
+	case d.FromInput:
+		return ", which counts only the records that the sources still hold"
+	case needsInput:
+		return ", which reads all recorded input again"
+	}
+	return ""
+}
+
+// migrationOf returns the declaration of the decisions, under a name that the store has not applied.
+func (c *Change) migrationOf(d plandiff.Decisions) plan.Migration {
+	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop}
+	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
+	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.IsSQL() { // a view has that name
+		m.Rebuild[i] = relname.Public + "." + plan.EveryState
+	}
+	if d.RebuildAll {
+		m.Rebuild = []string{plan.EveryState}
+	}
+	for _, old := range slices.Sorted(maps.Keys(d.Sources)) {
+		m.Rename = append(m.Rename, plan.Rename{Kind: plandiff.Source, Old: old, New: d.Sources[old]})
+	}
+	for _, old := range slices.Sorted(maps.Keys(d.Rename)) {
+		r := plan.Rename{Old: old, New: d.Rename[old]}
+		if slices.ContainsFunc(c.Was.Sources, func(s plan.Part) bool { return s.Name == old }) {
+			r.Kind = plandiff.State
+		}
+		m.Rename = append(m.Rename, r)
+	}
+	if declared := c.Plan.Migration; declared != nil {
+		m.Name = declared.Name
+	}
+	for n := 1; m.Name == "" || c.Was.Migrations[m.Name] != ""; n++ {
+		m.Name = fmt.Sprint("change-", n)
+	}
+	return m
+}
+
+// flagsOf returns the flags with which the command migrate makes the decisions of m.
+func flagsOf(m *plan.Migration) (flags cmdline.Flags) {
+	if m.Accept {
+		flags = append(flags, cmdline.Accept)
+	}
+	for _, r := range m.Rename {
+		flags = append(flags, cmdline.Rename.Set(r))
+	}
+	for _, name := range m.Rebuild {
+		if name == plan.EveryState {
+			flags = append(flags, cmdline.RebuildAll)
+		} else {
+			flags = append(flags, cmdline.Rebuild.Set(name))
+		}
+	}
+	flags = slices.Concat(flags, cmdline.Backfill.Each(m.Backfill), cmdline.Drop.Each(m.Drop))
+	if m.FromInput {
+		flags = append(flags, cmdline.FromInput)
+	}
+	return flags
+}
