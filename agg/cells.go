@@ -137,7 +137,9 @@ func mergeNamed(dst, a, b []byte, names []string) ([]byte, error) {
 			return dst, damaged(names, i, fmt.Errorf("%s and %s can't be combined", ta, tb))
 		}
 		if ta == tagCount && len(a) > 1 && len(b) > 1 && (a[1]|b[1])&0x81 == 0 { // both are between 0 and 63
-			dst, a, b = binary.AppendUvarint(append(dst, a[0]), uint64(a[1])+uint64(b[1])), a[2:], b[2:]
+			dst = binary.AppendUvarint(append(dst, a[0]), uint64(a[1])+uint64(b[1]))
+			a = a[2:]
+			b = b[2:]
 			continue
 		}
 		var err error
@@ -359,7 +361,8 @@ func Reorder(dst, cells []byte, order []int) ([]byte, error) {
 		if err != nil {
 			return dst, cellError(nil, len(each), t, err)
 		}
-		each, cells = append(each, cells[:len(cells)-len(rest)]), rest
+		each = append(each, cells[:len(cells)-len(rest)])
+		cells = rest
 	}
 	if len(each) != len(order) {
 		return dst, fmt.Errorf("%d aggregates make %d columns, which can't be moved one by one: rebuild the state", len(each), len(order))

@@ -168,7 +168,8 @@ func (f *few) result() value.Value {
 		if err != nil {
 			panic("agg: an encoded value can't be read: " + err.Error())
 		}
-		vs, rest = append(vs, v), after
+		vs = append(vs, v)
+		rest = after
 	}
 	return value.ListOf(vs)
 }

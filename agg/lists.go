@@ -42,7 +42,8 @@ func eachCell(cells []byte, f func(t tag, payload []byte) error) error {
 func CutLists(cells []byte) (lists, rest []byte, err error) {
 	err = eachCell(cells, func(t tag, payload []byte) error {
 		if t == tagCollect {
-			lists, rest = append(append(lists, byte(t)), payload...), AppendCollect(rest, nil)
+			rest = AppendCollect(rest, nil)
+			lists = append(append(lists, byte(t)), payload...)
 		} else {
 			rest = append(append(rest, byte(t)), payload...)
 		}
@@ -131,7 +132,8 @@ func mergeSequences(dst, a, b []byte, names []string) ([]byte, error) {
 		if err != nil || isSequence(delta) {
 			return dst, damaged(names, -1, errors.New("a sequence of deltas is malformed"))
 		}
-		rows, b = append(rows, delta), rest
+		rows = append(rows, delta)
+		b = rest
 	}
 	all, err := MergeAll(func(dst, a, b []byte) ([]byte, error) { return mergeNamed(dst, a, b, names) }, rows)
 	return append(dst, all...), err

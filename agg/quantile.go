@@ -210,17 +210,20 @@ func (h *histogram) merge(o *histogram) error {
 	for i, k := 0, 0; i < len(h.bucket) || k < len(o.bucket); {
 		switch {
 		case k == len(o.bucket) || i < len(h.bucket) && h.bucket[i] < o.bucket[k]:
-			buckets, counts = append(buckets, h.bucket[i]), append(counts, h.n[i])
+			buckets = append(buckets, h.bucket[i])
+			counts = append(counts, h.n[i])
 			i++
 		case i == len(h.bucket) || o.bucket[k] < h.bucket[i]:
-			buckets, counts = append(buckets, o.bucket[k]), append(counts, o.n[k])
+			buckets = append(buckets, o.bucket[k])
+			counts = append(counts, o.n[k])
 			k++
 		default:
 			sum, ok := addCount(h.n[i], o.n[k])
 			if !ok {
 				return errTooMany
 			}
-			buckets, counts = append(buckets, h.bucket[i]), append(counts, sum)
+			buckets = append(buckets, h.bucket[i])
+			counts = append(counts, sum)
 			i, k = i+1, k+1
 		}
 	}

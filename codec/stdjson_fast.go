@@ -92,7 +92,8 @@ func (c *stdCompiler) compileStruct(n *stdNode, t reflect.Type) {
 			of = &stdNode{name: "quoted " + of.name, decode: stdDecline}
 		}
 		n.fields = append(n.fields, stdField{f, of})
-		names, described = append(names, f.Name), append(described, f.Name+" "+of.name)
+		names = append(names, f.Name)
+		described = append(described, f.Name+" "+of.name)
 	}
 	n.name, n.scanner = "{"+strings.Join(described, ", ")+"}", len(c.names)
 	c.names = append(c.names, names)

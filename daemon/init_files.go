@@ -41,7 +41,8 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 		if len(matches) == 0 {
 			return usage.Errorf("%s: no such file", path)
 		}
-		patterns, files = append(patterns, starter.Literal(relativeTo(p.File, path))), append(files, matches...)
+		patterns = append(patterns, starter.Literal(relativeTo(p.File, path)))
+		files = append(files, matches...)
 	}
 	p.Connector = starter.Setting{Name: "file", Below: []starter.Setting{{Name: "paths", Values: patterns, List: true}}}
 	var samples []file.Sample
@@ -113,7 +114,8 @@ func describeContainers(samples []file.Sample, p *starter.Pipeline) error {
 		if err != nil {
 			return err
 		}
-		all, p.Records = append(all, columns...), p.Records+len(s.Records)
+		all = append(all, columns...)
+		p.Records += len(s.Records)
 	}
 	p.Fields, p.FromSchema = starter.FromSchema(all), true
 	return nil

@@ -265,7 +265,9 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		if !byText {
 			c.slots[k] = slot
 		}
-		c.keys, c.ends, c.live = keys, append(c.ends, len(keys)), append(c.live, false)
+		c.ends = append(c.ends, len(keys))
+		c.keys = keys
+		c.live = append(c.live, false)
 	}
 	if c.careful {
 		ok := c.addCarefully(rc, k, slot, v)

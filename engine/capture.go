@@ -98,7 +98,8 @@ func (c *captured) mirror(s *stateRows, method string, change func(*cdc.Options)
 			p.errorf("%s: table %s: call it directly after Capture", method, s.name)
 			return false
 		}
-		c.options.Mirrored, p.exchanges = true, append(p.exchanges, nil)
+		c.options.Mirrored = true
+		p.exchanges = append(p.exchanges, nil)
 		p.define(s.trail, plan.RoleMirror.Of(s.name), "capture")
 	}
 	change(&c.options)

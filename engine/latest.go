@@ -198,7 +198,8 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		if slot < cap(l.names) && slot < cap(l.deltas) { // keeps the memory of the batch before
 			l.names, l.deltas = l.names[:slot+1], l.deltas[:slot+1]
 		} else {
-			l.names, l.deltas = append(l.names, nil), append(l.deltas, nil)
+			l.names = append(l.names, nil)
+			l.deltas = append(l.deltas, nil)
 		}
 		l.names[slot] = append(l.names[slot][:0], l.kbuf...)
 	}

@@ -59,7 +59,8 @@ func checkMeasures[T any](measures []Measure[T]) error {
 
 func describeMeasures[T any](measures []Measure[T]) (functions []aggfunc.Call, columns []state.Column) {
 	for _, m := range measures {
-		functions, columns = append(functions, m.function), append(columns, m.column)
+		functions = append(functions, m.function)
+		columns = append(columns, m.column)
 	}
 	return functions, columns
 }

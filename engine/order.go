@@ -31,7 +31,8 @@ func orderBy[T any, V comparable](f func(T) V, descending bool) Order[T] {
 	if o.err == nil {
 		o.encode = func(dst []byte, row T) ([]byte, error) { return codec.Encode(dst, f(row)) }
 		for _, c := range codec.Columns() {
-			o.types, o.descending = append(o.types, c.Type), append(o.descending, descending)
+			o.types = append(o.types, c.Type)
+			o.descending = append(o.descending, descending)
 		}
 	}
 	return o

@@ -54,7 +54,8 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	def := &sourceDef{desc: src.Describe(), decode: received.Layout, plan: &plan.Source{ID: name, Received: received}}
 	def.plan.Open = func(env plan.Env) (emitter.Emitter, error) { return src.Open(name, emitter.Lines, env) }
 	table.Describe(def.plan)
-	p.sources, p.replicated = append(p.sources, def), append(p.replicated, readTable{name, from})
+	p.sources = append(p.sources, def)
+	p.replicated = append(p.replicated, readTable{name, from})
 
 	x, start := plan.Table(name, schema), &trail{source: def}
 	t.moving = x.OwnState()

@@ -73,9 +73,11 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 		if slot < cap(o.keys) { // keeps the memory of the batch before
 			o.keys, o.rows = o.keys[:slot+1], o.rows[:slot+1]
 		} else {
-			o.keys, o.rows = append(o.keys, nil), append(o.rows, nil)
+			o.keys = append(o.keys, nil)
+			o.rows = append(o.rows, nil)
 		}
-		o.keys[slot], o.rows[slot] = append(o.keys[slot][:0], key...), o.rows[slot][:0]
+		o.keys[slot] = append(o.keys[slot][:0], key...)
+		o.rows[slot] = o.rows[slot][:0]
 	}
 	var flags byte
 	if rc.time != txstate.NoTime {

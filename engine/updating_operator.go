@@ -128,7 +128,8 @@ func uncheckedOperator(name string, inputs ...input) *operator {
 		if in.p != o.p {
 			o.p.strange(name, in.p)
 		}
-		o.trail.from, o.timed = append(o.trail.from, in.trail), o.timed && in.timed
+		o.trail.from = append(o.trail.from, in.trail)
+		o.timed = o.timed && in.timed
 		for _, s := range in.sources {
 			if !slices.Contains(o.sources, s) {
 				o.sources = append(o.sources, s)

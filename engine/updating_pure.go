@@ -200,7 +200,8 @@ func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 				retracting[base.Exchanges[from.id-1]] = true
 			}
 		}
-		all, uncopied[r.index] = append(all, c), !c.Kept
+		all = append(all, c)
+		uncopied[r.index] = !c.Kept
 	}
 	exchanges := slices.Clone(base.Exchanges)
 	for i, old := range base.Exchanges {

@@ -17,7 +17,8 @@ func (f *inflows) add(exchange int, at []*int) {
 	if f.tasks == nil {
 		f.tasks = map[int][]*int{}
 	}
-	f.tasks[exchange], f.hidden = append(f.tasks[exchange], at...), f.hidden || len(at) == 0
+	f.tasks[exchange] = append(f.tasks[exchange], at...)
+	f.hidden = f.hidden || len(at) == 0
 }
 
 // linkExchanges sets the plan.Upstream of the exchanges.

@@ -212,7 +212,8 @@ func (d *changesReader) item(r *enc.Reader) error {
 		if n := len(d.sets); r.Err() == nil && n > 0 && d.sets[n-1].State >= s.State {
 			return fmt.Errorf("%w: state %q comes after state %q", enc.ErrMalformed, s.State, d.sets[n-1].State)
 		}
-		d.sets, d.writes = append(d.sets, s), nil
+		d.sets = append(d.sets, s)
+		d.writes = nil
 	case itemShard:
 		n := r.Uvarint()
 		if r.Err() == nil && n >= uint64(d.shards) {

@@ -80,7 +80,8 @@ func runsOf(commits []Commit) (runs [][]*state.WriteSet) {
 		for _, s := range commits[i].Sets {
 			at, ok := open[s.State]
 			if !ok || len(s.DropWindows) > 0 {
-				at, runs = len(runs), append(runs, nil)
+				at = len(runs)
+				runs = append(runs, nil)
 				open[s.State] = at
 			}
 			runs[at] = append(runs[at], s)

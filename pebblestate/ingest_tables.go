@@ -71,7 +71,8 @@ func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error
 		if err != nil {
 			return err
 		}
-		t.paths, t.w = append(t.paths, path), sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), tableOptionsOf(t.db))
+		t.w = sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), tableOptionsOf(t.db))
+		t.paths = append(t.paths, path)
 	}
 	t.keys, t.bytes = t.keys+1, t.bytes+int64(len(key)+len(value))
 	if kind != pebble.InternalKeyKindRangeDelete {

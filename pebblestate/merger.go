@@ -28,7 +28,8 @@ func newMerger(f mergeFunc) *pebble.Merger {
 			if !ok {
 				m = &valueMerger{}
 			}
-			m.merge, m.acc = f, append(m.acc[:0], value...)
+			m.merge = f
+			m.acc = append(m.acc[:0], value...)
 			return m, nil
 		},
 	}
@@ -61,7 +62,8 @@ func (m *valueMerger) MergeOlder(value []byte) error { return m.add(value, true)
 func (m *valueMerger) add(value []byte, backwards bool) error {
 	m.backwards = backwards
 	if len(m.acc) >= max(longValue, 2*len(value)) {
-		m.aside, m.acc = append(m.aside, m.acc), bytes.Clone(value)
+		m.aside = append(m.aside, m.acc)
+		m.acc = bytes.Clone(value)
 		return nil
 	}
 	err := m.fold(m.acc, value)

@@ -107,7 +107,8 @@ func (t *diffTable) Row(values []value.Value) error {
 		return errTableFull
 	}
 	cells := CellsOf(values)
-	t.Rows, t.bytes = append(t.Rows, cells), t.bytes+cells.Size()
+	t.Rows = append(t.Rows, cells)
+	t.bytes += cells.Size()
 	return nil
 }
 

@@ -122,7 +122,8 @@ func (p *sqlPage) Row(values []value.Value) error {
 		return err
 	}
 	cells := CellsOf(values)
-	p.Rows, p.bytes = append(p.Rows, cells), p.bytes+cells.Size()
+	p.Rows = append(p.Rows, cells)
+	p.bytes += cells.Size()
 	return nil
 }
 

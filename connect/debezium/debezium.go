@@ -324,7 +324,8 @@ func (d *decoder[V]) image(row []value.Value, missing func(column int) bool, int
 		}
 		doc = append(value.AppendJSON(doc, value.StringOf(d.names[i])), ':')
 		if missing(i) {
-			doc, into.Missing = append(doc, d.zeros[i]...), append(into.Missing, d.names[i])
+			doc = append(doc, d.zeros[i]...)
+			into.Missing = append(into.Missing, d.names[i])
 		} else {
 			doc = value.AppendJSON(doc, v)
 		}

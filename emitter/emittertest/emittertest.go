@@ -247,7 +247,8 @@ func (b *bench) drain(p batch.Partition, from int64, n int, limit emitter.Limit)
 		if size := rawBytes(recs); limit.Bytes > 0 && size > limit.Bytes && len(recs) > 1 {
 			b.t.Fatalf("%v holds %d bytes in %d records, the limit is %d", r, size, len(recs), limit.Bytes)
 		}
-		d.ranges, d.records = append(d.ranges, r), append(d.records, recs)
+		d.ranges = append(d.ranges, r)
+		d.records = append(d.records, recs)
 		got += len(recs)
 		from = r.End
 	}

@@ -456,7 +456,8 @@ func testOverlap(t *testing.T, s *Source) {
 			t.Fatalf("more ranges than records: %v", ranges)
 		}
 		r := b.plan(p, from, emitter.Limit{Records: each})
-		ranges, from = append(ranges, r), r.End
+		ranges = append(ranges, r)
+		from = r.End
 		mu.Lock()
 		reads = append(reads, [2]reading{})
 		mu.Unlock()

@@ -137,7 +137,8 @@ func (s Source) WithContainer(c Container) Source {
 // WithRevision returns a source that reads new files with c, a later revision of its Container that may give other
 // records. A file with a stored position keeps the revision that began to read it, so that it resumes and replays.
 func (s Source) WithRevision(c Container) Source {
-	s.container, s.earlier = c, append(slices.Clip(s.earlier), s.container)
+	s.earlier = append(slices.Clip(s.earlier), s.container)
+	s.container = c
 	return s
 }
 

@@ -30,7 +30,8 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 		if err := e.resume(ctx, f); err != nil {
 			return nil, err
 		}
-		f.admitted, resumed = true, append(resumed, f)
+		f.admitted = true
+		resumed = append(resumed, f)
 	}
 	starts := e.fresh
 	e.fresh = nil

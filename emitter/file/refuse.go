@@ -25,7 +25,8 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		if g.gone && !e.source.matches(g.id.Topic) {
 			continue // it was taken off the paths
 		}
-		byStem[stem(g.id.Topic)], listed[g.id] = append(byStem[stem(g.id.Topic)], g), true
+		byStem[stem(g.id.Topic)] = append(byStem[stem(g.id.Topic)], g)
+		listed[g.id] = true
 		if g.mark.bytes == 0 {
 			continue
 		}

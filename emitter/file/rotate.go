@@ -258,7 +258,8 @@ func (s *search) findBirths(ctx context.Context) error {
 		case err != nil:
 			return file.located("open", batch.Partition{Source: s.source, Topic: file.log}, batch.NoOffset, err)
 		case form != nil && (!waits || !s.when.running() || file.rotated()):
-			s.born, byLog[file.log] = append(s.born, birth{file, form}), append(others, file)
+			s.born = append(s.born, birth{file, form})
+			byLog[file.log] = append(others, file)
 		}
 	}
 	slices.Reverse(s.born)
@@ -333,7 +334,9 @@ func (e *Emitter) apply(ctx context.Context, s *search) error {
 			e.orphaned(f)
 		case file == nil:
 		case !f.admitted && g.gone && s.when.running():
-			f.location, f.found, back = file.location, file.info, append(back, f)
+			f.location = file.location
+			f.found = file.info
+			back = append(back, f)
 		default:
 			moved := g.lost || g.gone || f.path != file.path
 			f.location, f.found, f.gone = file.location, file.info, false

@@ -121,7 +121,8 @@ func (r *reading) sample(at location, records int) (Sample, error) {
 		err := b.yield(context.Background(), batch.Range{End: int64(records)}, func(c *batch.Chunk) error {
 			for _, r := range c.Records {
 				r.Value = bytes.Clone(r.Value)
-				s.Records, size = append(s.Records, r), size+len(r.Value)
+				s.Records = append(s.Records, r)
+				size += len(r.Value)
 			}
 			return nil
 		})

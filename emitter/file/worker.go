@@ -16,13 +16,17 @@ import (
 func (e *Emitter) wake(f *partition) {
 	f.ended, f.through = false, false
 	if !f.open && !f.queued {
-		f.queued, e.queue = true, append(e.queue, f)
+		f.queued = true
+		e.queue = append(e.queue, f)
 	}
 	e.work.Broadcast()
 }
 
 // hold counts a file as open.
-func (e *Emitter) hold(f *partition) { f.open, e.opened = true, append(e.opened, f) }
+func (e *Emitter) hold(f *partition) {
+	f.open = true
+	e.opened = append(e.opened, f)
+}
 
 // release counts a file as closed.
 func (e *Emitter) release(f *partition) {

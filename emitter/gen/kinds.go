@@ -85,7 +85,8 @@ func events(rng *batch.Rand, _ int32, offset int64, rec *batch.Record) {
 	v = append(v, `","value":`...)
 	tenths := rng.IntN(1000) - 200
 	if tenths < 0 {
-		v, tenths = append(v, '-'), -tenths
+		v = append(v, '-')
+		tenths = -tenths
 	}
 	v = strconv.AppendInt(v, int64(tenths/10), 10)
 	v = append(v, '.', byte('0'+tenths%10))

@@ -420,7 +420,8 @@ func (y *replayer) fetch(ctx context.Context, client *kgo.Client, at *place, r b
 	request := func(broker int32, rack string) (*kmsg.FetchResponseTopicPartition, error) {
 		req, rt := fetchRequest(y.e.cfg.Isolation, minWait, size), fetchTopic(at.topic)
 		rt.Partitions = append(rt.Partitions, fetchPartition(r.Number, next, batch.NoEpoch, size))
-		req.Topics, req.Rack = append(req.Topics, rt), rack
+		req.Topics = append(req.Topics, rt)
+		req.Rack = rack
 		resp, err := y.e.exchange(ctx, client, broker, req, minWait)
 		if err != nil {
 			return nil, fmt.Errorf("broker %d: %w", broker, err)

@@ -15,7 +15,8 @@ func (c *Changes) LoadMany(order ChangeOrder, deltas [][]byte, rest iter.Seq[[]b
 	var disk *changeWriter
 	size := 0
 	for d := range rest {
-		deltas, size = append(deltas, d), size+len(d)+perDelta
+		deltas = append(deltas, d)
+		size = size + len(d) + perDelta
 		if size < space.Piece() {
 			continue
 		}

@@ -39,7 +39,8 @@ func (c *Computation) ReceivedByServer() (all [][]*Received) {
 		}
 		i := slices.IndexFunc(all, func(of []*Received) bool { return of[0].Server.Name() == s.Received.Server.Name() })
 		if i < 0 {
-			i, all = len(all), append(all, nil)
+			i = len(all)
+			all = append(all, nil)
 		}
 		all[i] = append(all[i], s.Received)
 	}

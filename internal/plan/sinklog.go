@@ -85,7 +85,8 @@ func SpilledRecords(run *spill.Run, yield func([]sink.Record) bool) error {
 	c, size := run.Read(0), 0
 	for c.Next() {
 		r := ReadRecord(enc.NewReader(c.Value))
-		records, size = append(records, r), size+r.Size()
+		records = append(records, r)
+		size += r.Size()
 		if size >= spilledRecordBytes {
 			if !yield(records) {
 				return nil

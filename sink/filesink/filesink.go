@@ -350,7 +350,8 @@ func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[
 		if err != nil {
 			return err
 		}
-		st.Files, st.Contents = append(st.Files, name), append(st.Contents, c)
+		st.Files = append(st.Files, name)
+		st.Contents = append(st.Contents, c)
 	}
 	return nil
 }

@@ -117,7 +117,8 @@ func (p *parquetRows) add(r *sink.Record) error {
 		}
 		row = appendColumn(row, v, &p.doc.columns[i], i)
 	}
-	p.rows, p.size = append(p.rows, row), p.size+len(r.Value)
+	p.rows = append(p.rows, row)
+	p.size += len(r.Value)
 	switch {
 	case p.size >= rowGroupBytes:
 		p.size = 0

@@ -147,7 +147,8 @@ func (s *Sink) addPieces(ctx context.Context, w *waiting, i int, rows feed) erro
 	flush := func() error {
 		if last := w.Series[i]; last.Pieces == MaxPieces {
 			last.Pieces = 0
-			i, w.Series = len(w.Series), append(w.Series, last)
+			i = len(w.Series)
+			w.Series = append(w.Series, last)
 		}
 		name := path.Join(s.journal.dir, w.piece(i, w.Series[i].Pieces))
 		err := s.place.write(ctx, name, func(f io.Writer) error { return gob.NewEncoder(f).Encode(values) })
@@ -160,7 +161,8 @@ func (s *Sink) addPieces(ctx context.Context, w *waiting, i int, rows feed) erro
 		if r.Value == nil {
 			text = "null"
 		}
-		values, w.Bytes = append(values, text), w.Bytes+int64(len(text))+1
+		values = append(values, text)
+		w.Bytes = w.Bytes + int64(len(text)) + 1
 		size += len(text) + perValue
 		if size >= maxPieceBytes {
 			return flush()

@@ -43,7 +43,9 @@ func (s *Sink) search(ctx context.Context, out *sink.Output, limit int) (refusal
 	var group []suspect
 	index, size := 0, 0
 	for p, r := range out.All() {
-		group, index, size = append(group, suspect{r, index, p}), index+1, size+r.Size()
+		group = append(group, suspect{r, index, p})
+		index++
+		size += r.Size()
 		if out.Stream == nil || size < maxStreamed {
 			continue
 		}

@@ -102,7 +102,8 @@ func (s *memorySink) Commit(context.Context) error {
 		if s.next == nil {
 			return errors.New("commit: nothing is prepared")
 		}
-		s.m.records, s.m.progress = append(s.m.records, s.pending...), *s.next
+		s.m.records = append(s.m.records, s.pending...)
+		s.m.progress = *s.next
 		s.pending, s.next = nil, nil
 		return nil
 	})

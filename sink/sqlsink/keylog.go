@@ -254,7 +254,9 @@ func (s *search) readEntries(ctx context.Context, keys []*sharedKey) (err error)
 	}
 	byStored, wanted := map[string]*sharedKey{}, []string{}
 	for _, k := range keys {
-		byStored[k.stored], wanted, k.listed = k, append(wanted, k.stored), map[string]string{}
+		byStored[k.stored] = k
+		wanted = append(wanted, k.stored)
+		k.listed = map[string]string{}
 	}
 	ctx, cancel := s.limit(ctx)
 	defer cancel()

@@ -175,7 +175,8 @@ func (s *search) refuse(r *row, cause string) {
 	if r.resumed {
 		cause = "the row " + r.spelling + ", which would take the place of the deleted one, is refused: " + cause
 	}
-	r.out, s.refused = true, append(s.refused, sink.Refusal{Index: r.index, Cause: cause})
+	r.out = true
+	s.refused = append(s.refused, sink.Refusal{Index: r.index, Cause: cause})
 }
 
 // parse refuses the rows with a value that the database cannot convert to its column's type. Such a value fails a

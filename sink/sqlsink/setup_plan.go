@@ -84,7 +84,8 @@ func (p *setupPlanner) add(format string, args ...any) {
 }
 
 func (p *setupPlanner) advise(format string, args ...any) {
-	p.advice, p.manual = append(p.advice, fmt.Sprintf(format, args...)), true
+	p.advice = append(p.advice, fmt.Sprintf(format, args...))
+	p.manual = true
 }
 
 // newColumns defines the columns of the given names, with types that hold every value that the sink writes to them.
@@ -233,7 +234,8 @@ func (p *setupPlanner) mendTypes() {
 		}
 		wrong, clauses := p.sink.dialect.Mend(c, slices.Contains(p.cfg.Key, c.Name), have)
 		for _, why := range wrong {
-			p.problems, p.manual = append(p.problems, "table "+p.cfg.Table+" doesn't fit its rows: "+why), true
+			p.problems = append(p.problems, "table "+p.cfg.Table+" doesn't fit its rows: "+why)
+			p.manual = true
 		}
 		for _, clause := range clauses {
 			p.add("ALTER TABLE %s %s", p.table, clause)
@@ -266,7 +268,8 @@ func (p *setupPlanner) alterSQLite(added []Column, nullable []string) {
 	}
 	var kept []string
 	for i, c := range columns {
-		columns[i].NotNull, kept = c.Required, append(kept, c.Name)
+		columns[i].NotNull = c.Required
+		kept = append(kept, c.Name)
 	}
 	old, names := p.quote(p.cfg.bareTable()+"_old"), list(kept, p.quote)
 	p.advise("replace the table, because SQLite cannot alter a column: its defaults, indexes and other constraints "+

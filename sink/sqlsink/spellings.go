@@ -93,9 +93,11 @@ func (s *search) separateSpellings(ctx context.Context, all []*row) (rows []*row
 		k := byKey[r.key]
 		if k == nil {
 			k = &sharedKey{stored: stored[i][1:], held: stored[i][0] != '!'}
-			byKey[r.key], keys = k, append(keys, k)
+			byKey[r.key] = k
+			keys = append(keys, k)
 		}
-		k.rows, r.alike = append(k.rows, r), stored[i][0] == '='
+		k.rows = append(k.rows, r)
+		r.alike = stored[i][0] == '='
 	}
 	if err := s.readEntries(ctx, keys); err != nil {
 		return nil, nil, err

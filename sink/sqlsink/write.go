@@ -190,7 +190,9 @@ func (c *chunk) add(object []byte, deletes bool) {
 	if c.rows > 0 {
 		c.array = append(c.array, ',')
 	}
-	c.array, c.rows, c.deletes = append(c.array, object...), c.rows+1, c.deletes || deletes
+	c.array = append(c.array, object...)
+	c.rows++
+	c.deletes = c.deletes || deletes
 }
 
 func (c *chunk) reset() { *c = chunk{array: c.array[:0]} }

@@ -86,7 +86,8 @@ func (w *writer) record(l *spec.Literal) (r batch.Record, err error) {
 			}
 		case valueProperty:
 		default:
-			rest.Keys, rest.Fields[k] = append(rest.Keys, k), v
+			rest.Keys = append(rest.Keys, k)
+			rest.Fields[k] = v
 		}
 	}
 	given := l.Get(valueProperty)

@@ -169,7 +169,8 @@ func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 			snapErr = err
 			return
 		}
-		snaps, clocks = append(snaps, snap), append(clocks, e.Time)
+		snaps = append(snaps, snap)
+		clocks = append(clocks, e.Time)
 		out.Records += e.Counts.Read
 	}})
 	if snapErr != nil {

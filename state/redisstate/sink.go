@@ -160,7 +160,8 @@ func (s hashSink) lastOfEachKey(out *sink.Output) (_ *sink.Output, refused []sin
 			case seen:
 				last.Parts[at.part].Records[at.record] = r
 			default:
-				places[field], kept.Records = place{i, len(kept.Records)}, append(kept.Records, r)
+				places[field] = place{i, len(kept.Records)}
+				kept.Records = append(kept.Records, r)
 			}
 			index++
 		}

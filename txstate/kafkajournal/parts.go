@@ -57,7 +57,8 @@ func (a assembly) add(r *kgo.Record) (message []byte, complete bool) {
 	if m == nil || at != uint64(len(m.message)) {
 		return nil, false
 	}
-	m.message, m.grown = append(m.message, r.Value...), time.Now()
+	m.message = append(m.message, r.Value...)
+	m.grown = time.Now()
 	if uint64(len(m.message)) < size {
 		return nil, false
 	}

@@ -127,7 +127,8 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 		t.mu.Unlock()
 		req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 		asked.Topic = &t.name
-		req.Topics, req.AllowAutoTopicCreation = append(req.Topics, asked), false
+		req.Topics = append(req.Topics, asked)
+		req.AllowAutoTopicCreation = false
 		resp, err := req.RequestWith(ctx, t.client)
 		if err != nil {
 			return err

@@ -115,7 +115,8 @@ func (c *child) counts(mark string) (at []int64, n []int64, err error) {
 		if _, err := fmt.Sscan(rest, &ms, &k); err != nil {
 			return nil, nil, fmt.Errorf("%q: %w", line, err)
 		}
-		at, n = append(at, ms), append(n, k)
+		at = append(at, ms)
+		n = append(n, k)
 	}
 	return at, n, nil
 }

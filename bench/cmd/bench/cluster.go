@@ -80,7 +80,8 @@ func (b *bench) contest(
 			}
 			b.say("%-28s round %d: CPU %.2f s, broker %.2f s, %d batches, result right", sides[i].name, round+1,
 				c.cpu, c.broker, c.batches)
-			costs[i], disturbed = append(costs[i], c), disturbed || c.disturbed
+			costs[i] = append(costs[i], c)
+			disturbed = disturbed || c.disturbed
 		}
 		ratios = append(ratios, ratio(costs[0][round], costs[1][round]))
 	}
@@ -361,7 +362,8 @@ func clusterLatency(ctx context.Context, b *bench) (err error) {
 	var read, process, whole []float64
 	seen = slices.DeleteFunc(seen, func(s sighting) bool { return s.Time.Before(began) })
 	for _, s := range seen {
-		read, process = append(read, 1000*s.Took.Read), append(process, 1000*s.Took.Process)
+		read = append(read, 1000*s.Took.Read)
+		process = append(process, 1000*s.Took.Process)
 		whole = append(whole, float64(s.at-s.Time.UnixNano())/float64(time.Millisecond))
 	}
 	b.figure(scenario, "a batch: reading, p50", median(read), "ms")
@@ -392,7 +394,8 @@ func (c *crew) watch(ctx context.Context, records int64) (seen []sighting, err e
 	errBehind := errors.New("not all records are committed")
 	err = poll(ctx, watchEvery, limit, func() error {
 		err := c.clients[c.master].Ledger(ctx, batch.Txid(len(seen)+1), 0, func(e api.LedgerEntry) error {
-			seen, records = append(seen, sighting{e, time.Now().UnixNano()}), records-e.Records
+			seen = append(seen, sighting{e, time.Now().UnixNano()})
+			records -= e.Records
 			return nil
 		})
 		if err == nil && records > 0 {

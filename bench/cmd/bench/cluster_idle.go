@@ -29,7 +29,8 @@ func clusterIdle(ctx context.Context, b *bench) error {
 			percent := 100 * used.total() / float64(b.seconds)
 			b.say("%-16s round %d: %.2f %% of a core in the workers, and %.2f %% in the broker",
 				names[i], round+1, percent, 100*used.broker/float64(b.seconds))
-			percents[i], disturbed = append(percents[i], percent), disturbed || used.disturbed
+			percents[i] = append(percents[i], percent)
+			disturbed = disturbed || used.disturbed
 		}
 	}
 	for i := range binaries {

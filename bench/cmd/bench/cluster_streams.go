@@ -108,7 +108,8 @@ func (b *bench) drainStreams(ctx context.Context, classes string, n int) (_ cost
 		if err := errors.Join(err, in.Close()); err != nil {
 			return cost{}, errors.Join(err, out.Close())
 		}
-		s.processes, s.inputs = append(s.processes, p), append(s.inputs, out)
+		s.processes = append(s.processes, p)
+		s.inputs = append(s.inputs, out)
 	}
 	// Each partition has a task before the repartition topic, and one after it.
 	if err := s.await(ctx, "tasks", 2*clusterPartitions); err != nil {

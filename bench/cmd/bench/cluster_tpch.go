@@ -217,7 +217,8 @@ func clusterTPCHLatency(ctx context.Context, b *bench) error {
 					b.say("%-16s round %d: p50 %.0f ms, p99 %.0f ms; %d batches, each with %.0f ms of CPU in the workers and %.0f in the broker",
 						names[i], round+1, median(took), quantile(took, 0.99), used.batches,
 						1000*used.total()/float64(used.batches), 1000*used.broker/float64(used.batches))
-					medians[i], disturbed = append(medians[i], median(took)), disturbed || used.disturbed
+					medians[i] = append(medians[i], median(took))
+					disturbed = disturbed || used.disturbed
 				}
 				return err
 			})

@@ -49,7 +49,8 @@ func failover(ctx context.Context, b *bench) (err error) {
 			return err
 		}
 		b.say("failover %d: %.2f s after the timeout", round, seconds)
-		took, disturbed = append(took, seconds), disturbed || other > quietShare
+		took = append(took, seconds)
+		disturbed = disturbed || other > quietShare
 	}
 	if err := errors.Join(f.stop(), f.check(ctx)); err != nil {
 		return err

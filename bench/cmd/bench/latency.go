@@ -49,7 +49,8 @@ type follower struct {
 func (f *follower) pooled() *followed {
 	all := &followed{}
 	for _, r := range f.rounds {
-		all.produced, all.committed = append(all.produced, r.produced...), append(all.committed, r.committed...)
+		all.produced = append(all.produced, r.produced...)
+		all.committed = append(all.committed, r.committed...)
 		all.disk, all.disturbed = max(all.disk, r.disk), all.disturbed || r.disturbed
 	}
 	return all

@@ -167,7 +167,8 @@ func postgresLoad(ctx context.Context, s *shop) error {
 				return fmt.Errorf("%s: %w", names[i], err)
 			}
 			s.say("%-22s round %d: %.2f s of CPU in %.2f s, %d MiB", names[i], round+1, used.CPU, used.Wall, used.PeakMemory>>20)
-			seconds[i], disturbed = append(seconds[i], used.CPU), disturbed || used.Other > quietShare
+			seconds[i] = append(seconds[i], used.CPU)
+			disturbed = disturbed || used.Other > quietShare
 		}
 		ratios = append(ratios, seconds[0][round]/seconds[1][round])
 	}

@@ -118,7 +118,8 @@ func (b *schemaBuilder) column(parent *column, depth int) (*column, error) {
 			return nil, unsupported(fmt.Sprintf("Parquet columns with the same name are not supported, such as %.80q", child.path()),
 				"write the file with distinct names")
 		}
-		c.children, names[child.name] = append(c.children, child), true
+		c.children = append(c.children, child)
+		names[child.name] = true
 	}
 	if len(c.children) == 0 && depth > 0 {
 		if err := b.addLeaf(c, e); err != nil {
@@ -153,7 +154,8 @@ func (b *schemaBuilder) addLeaf(c *column, e *format.SchemaElement) error {
 		return unsupported(fmt.Sprintf("the physical type %d of the Parquet column %.80q is not supported", c.physical, c.path()),
 			"write the file without that column")
 	}
-	c.leaf, b.leaves = b.leafTypeOf(e, c.id), append(b.leaves, c)
+	c.leaf = b.leafTypeOf(e, c.id)
+	b.leaves = append(b.leaves, c)
 	return nil
 }
 

@@ -178,7 +178,8 @@ func (v *valueReader) beginPrefixed(data []byte, most int64, memory *budget) err
 			return nil, errPageShort
 		}
 		had := cap(v.value)
-		v.value, prefixes = append(v.value[:prefixes[0]], suffix...), prefixes[1:]
+		v.value = append(v.value[:prefixes[0]], suffix...)
+		prefixes = prefixes[1:]
 		return v.value, memory.reserve(int64(cap(v.value) - had))
 	}
 	return err

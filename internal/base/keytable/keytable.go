@@ -130,7 +130,8 @@ func (t *Table) NumberAll(dst []int32, keys []byte, ends []int) []int32 {
 			t.prefetch(hashes[:len(some)])
 		}
 		for i, end := range some {
-			dst, start = append(dst, t.number(keys[start:end], wanted[i], hashes[i])), end
+			dst = append(dst, t.number(keys[start:end], wanted[i], hashes[i]))
+			start = end
 		}
 	}
 	return dst
@@ -160,7 +161,8 @@ func (t *Table) number(key []byte, want brief, h uint64) int32 {
 	}
 	n := len(t.briefs)
 	t.keys = append(t.keys, key...)
-	t.briefs, t.ends = append(t.briefs, want), append(t.ends, len(t.keys))
+	t.briefs = append(t.briefs, want)
+	t.ends = append(t.ends, len(t.keys))
 	t.buckets[i] = bucket(h, n)
 	return int32(n)
 }

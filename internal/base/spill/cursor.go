@@ -129,7 +129,8 @@ func Reduce(runs []*Run, part int) []*Run {
 		var merged []*Run
 		for len(runs) > 0 {
 			n := fanIn(runs, part)
-			merged, runs = append(merged, combine(runs[:n], part)), runs[n:]
+			merged = append(merged, combine(runs[:n], part))
+			runs = runs[n:]
 		}
 		runs = merged
 	}

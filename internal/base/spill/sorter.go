@@ -73,7 +73,9 @@ func (s *Sorter) spill() {
 		b := &s.entries[i]
 		return Entry{Tag: b.tag, Key: s.data[b.key:b.value], Value: s.data[b.value:b.end]}
 	})
-	s.runs, s.data, s.entries = append(s.runs, run), s.data[:0], s.entries[:0]
+	s.runs = append(s.runs, run)
+	s.data = s.data[:0]
+	s.entries = s.entries[:0]
 }
 
 // Runs returns all entries so far as sorted runs, oldest first, and frees the sorter's buffers.

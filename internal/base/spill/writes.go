@@ -76,7 +76,8 @@ func Pieces(runs []*Run, part int) iter.Seq2[[]state.Write, error] {
 		var piece []state.Write
 		c, size := Merge(runs, part), 0
 		for c.Next() {
-			piece, size = append(piece, c.Write()), size+len(c.Key)+len(c.Value)+WriteBytes
+			size = size + len(c.Key) + len(c.Value) + WriteBytes
+			piece = append(piece, c.Write())
 			if size < min(runs[0].space.pool.piece, 2*maxBlock) {
 				continue
 			}

@@ -434,7 +434,8 @@ func DecodeRow(dst []Value, b []byte) ([]Value, error) {
 		if err != nil {
 			return dst, err
 		}
-		dst, b = append(dst, v), rest
+		dst = append(dst, v)
+		b = rest
 	}
 	return dst, nil
 }

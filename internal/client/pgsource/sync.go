@@ -43,7 +43,8 @@ func (q *syncs) take() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.next != nil {
-		q.taken, q.next = append(q.taken, q.next), nil
+		q.taken = append(q.taken, q.next)
+		q.next = nil
 	}
 	return len(q.taken) > 0
 }

@@ -112,7 +112,9 @@ func (cs *Columns) Compute(n *Node, name string, exprs ...*scalar.Expr) (*Node, 
 		ids[i] = e.Column
 		if e.Op != scalar.Column || !n.Has(e.Column) {
 			c := cs.New(name, e.Type.Type)
-			p.Exprs, p.Into, ids[i] = append(p.Exprs, e), append(p.Into, c), c.ID
+			p.Exprs = append(p.Exprs, e)
+			p.Into = append(p.Into, c)
+			ids[i] = c.ID
 		}
 	}
 	if len(p.Exprs) == 0 {
@@ -179,7 +181,8 @@ func Distinct(ids ...ID) (all []ID) {
 	seen := map[ID]bool{}
 	for _, id := range ids {
 		if !seen[id] {
-			seen[id], all = true, append(all, id)
+			seen[id] = true
+			all = append(all, id)
 		}
 	}
 	return all

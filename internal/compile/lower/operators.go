@@ -48,7 +48,8 @@ func (l *Lowerer) operator(c *class) path {
 		panic("lower: the planner has left a " + string(c.node.Op))
 	}
 	p = path{node: op, columns: o.results}
-	l.Operators, l.shared[l.physical(c)] = append(l.Operators, op), p
+	l.shared[l.physical(c)] = p
+	l.Operators = append(l.Operators, op)
 	return p
 }
 
@@ -166,7 +167,8 @@ func (o *building) aggregate() rel.Operator {
 	}
 	if len(o.c.in) > 0 {
 		o.send(&a.Exchange, 0, func(p *path, in *rel.Input) {
-			in.Key, in.Args = o.ids(p, o.n.Keys), append(o.arguments(p, called), nil)[:len(a.Values)]
+			in.Key = o.ids(p, o.n.Keys)
+			in.Args = append(o.arguments(p, called), nil)[:len(a.Values)]
 		})
 	}
 	return a

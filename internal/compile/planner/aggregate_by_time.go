@@ -28,7 +28,8 @@ func aggregateByTime(root *node, columns *algebra.Columns) *node {
 		for _, s := range slices.Backward(steps) {
 			if s.Op == algebra.Filter {
 				ofGroups, ofRows := split(s.Exprs, func(c *expr) bool { return readsAny(c, isBound) && readsOnly(c, n.Keys) })
-				after, s = append(after, ofGroups...), (&node{Op: algebra.Filter, Exprs: ofRows})
+				after = append(after, ofGroups...)
+				s = (&node{Op: algebra.Filter, Exprs: ofRows})
 				if len(ofRows) == 0 {
 					continue
 				}

@@ -46,7 +46,8 @@ func asOfLookups(root *node, columns *algebra.Columns) *node {
 			if !ok || eq.nullsMatch {
 				return n
 			}
-			keys[0], keys[1] = append(keys[0], eq.l), append(keys[1], eq.r)
+			keys[0] = append(keys[0], eq.l)
+			keys[1] = append(keys[1], eq.r)
 		}
 		if len(bounds) == 0 || len(equalities) == 0 {
 			return n

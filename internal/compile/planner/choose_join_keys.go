@@ -22,7 +22,8 @@ func chooseJoinKeys(root *node, columns *algebra.Columns) *node {
 		var rest []*expr
 		for _, c := range n.Exprs {
 			if eq, ok := equalityBetween(c, left.Has, right.Has); ok {
-				keys, n.NullsMatch = append(keys, eq), n.NullsMatch || eq.nullsMatch
+				keys = append(keys, eq)
+				n.NullsMatch = n.NullsMatch || eq.nullsMatch
 			} else {
 				rest = append(rest, c)
 			}
@@ -47,7 +48,8 @@ func chooseJoinKeys(root *node, columns *algebra.Columns) *node {
 		}
 		var sides [2][]*expr
 		for _, eq := range keys {
-			sides[0], sides[1] = append(sides[0], eq.l), append(sides[1], eq.r)
+			sides[0] = append(sides[0], eq.l)
+			sides[1] = append(sides[1], eq.r)
 		}
 		left, leftKey := columns.Compute(left, "key", sides[0]...)
 		right, rightKey := columns.Compute(right, "key", sides[1]...)

@@ -63,7 +63,8 @@ func closeAggregate(n *node, columns *algebra.Columns) {
 func closeRank(n *node) {
 	for _, key := range n.Keys {
 		if l, ok := lagOf(n.In[0], key); ok {
-			n.Keys, n.Closes = algebra.Distinct(append([]id{key}, n.Keys...)...), new(l.most+1)
+			n.Keys = algebra.Distinct(append([]id{key}, n.Keys...)...)
+			n.Closes = new(l.most + 1)
 			return
 		}
 	}

@@ -133,7 +133,8 @@ func (d *domain) reference(n *node) (*node, []id) {
 		rows = unnestSubqueries(pushFilters(expandOrdinality(rows, d.columns), d.columns), d.columns)
 		rows, values := d.evaluate(rows)
 		e := evaluated{n, d.columns.Share(rows), values, renamed}
-		i, d.shared = len(d.shared), append(d.shared, e)
+		i = len(d.shared)
+		d.shared = append(d.shared, e)
 	}
 	e := d.shared[i]
 	rows, renamed := d.columns.Clone(e.rows)

@@ -42,7 +42,9 @@ func (used pruner) prune(n *node) *node {
 		}
 	case algebra.Aggregate:
 		bounds := n.Into[len(n.Calls):]
-		n.Calls, n.Into = wanted(used, n, n.Calls), append(wanted(used, n, n.Into[:len(n.Calls)]), bounds...)
+		calls := wanted(used, n, n.Calls)
+		n.Into = append(wanted(used, n, n.Into[:len(n.Calls)]), bounds...)
+		n.Calls = calls
 		if n.Total && len(n.Calls) == 0 {
 			return &node{Op: algebra.Single}
 		}

@@ -35,7 +35,8 @@ func withShared(root *node, columns *algebra.Columns, layers layerPlanner) (*nod
 		if err != nil {
 			return nil, err
 		}
-		trees, size = append(trees, planned), size+planned.Size()
+		trees = append(trees, planned)
+		size += planned.Size()
 		if size > MaxNodes {
 			return nil, ErrTooLarge
 		}

@@ -206,7 +206,8 @@ func withTest(columns *algebra.Columns, track *node, condition *expr) (_ *node, 
 		return track, track.Into[i]
 	}
 	track, outcome = track.Copy(), columns.New("outcome", types.String.Type)
-	track.Exprs, track.Into = append(slices.Clip(track.Exprs), condition), append(slices.Clip(track.Into), outcome)
+	track.Exprs = append(slices.Clip(track.Exprs), condition)
+	track.Into = append(slices.Clip(track.Into), outcome)
 	track.ByTimer = track.ByTimer || len(track.In) == 1 && len(track.Exprs) > maxOrdered
 	return track, outcome
 }

@@ -40,7 +40,8 @@ type Join struct {
 // Uses implements Node.
 func (j *Join) Uses() Uses {
 	u := j.Exchange.Uses()
-	u.Columns, u.Exprs = append(u.Columns, j.Keeps...), append(u.Exprs, exprs(j.Condition).Exprs...)
+	u.Exprs = append(u.Exprs, exprs(j.Condition).Exprs...)
+	u.Columns = append(u.Columns, j.Keeps...)
 	return u
 }
 

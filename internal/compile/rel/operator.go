@@ -65,7 +65,8 @@ func (x *Exchange) Defines() []Column { return x.Results }
 // Uses implements Node.
 func (x *Exchange) Uses() (u Uses) {
 	for _, in := range x.Inputs {
-		u.Columns, u.Exprs = slices.Concat(u.Columns, in.Key, in.Order, in.Identity), append(u.Exprs, in.Exprs()...)
+		u.Columns = slices.Concat(u.Columns, in.Key, in.Order, in.Identity)
+		u.Exprs = append(u.Exprs, in.Exprs()...)
 	}
 	return u
 }

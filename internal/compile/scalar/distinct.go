@@ -24,7 +24,8 @@ func Distinct(all []*Expr) []*Expr {
 	byHash := map[uint64][]*Expr{}
 	for _, e := range all {
 		if sum := e.hash(); !slices.ContainsFunc(byHash[sum], e.Equal) {
-			kept, byHash[sum] = append(kept, e), append(byHash[sum], e)
+			kept = append(kept, e)
+			byHash[sum] = append(byHash[sum], e)
 		}
 	}
 	return kept

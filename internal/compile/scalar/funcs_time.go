@@ -67,7 +67,8 @@ func init() {
 // withZone returns o, and o with the name of a time zone as a further argument.
 func withZone(o overload) []overload {
 	zoned := o
-	zoned.params, zoned.zoned = append(slices.Clip(o.params), tString), true
+	zoned.params = append(slices.Clip(o.params), tString)
+	zoned.zoned = true
 	return []overload{o, zoned}
 }
 
@@ -92,7 +93,8 @@ func (m *machine) zoneIn(args []*vec.Column, r int32, i int) (*time.Location, er
 		if err != nil {
 			return time.UTC, err
 		}
-		m.zone, m.zoneName = zone, append(m.zoneName[:0], name...)
+		m.zone = zone
+		m.zoneName = append(m.zoneName[:0], name...)
 	}
 	return m.zone, nil
 }

@@ -105,7 +105,8 @@ func (k *lambdaKernel) expand(m *machine, lists *vec.Column, sel []int32, out *v
 		}
 		k.expanded = append(k.expanded, r)
 		for i := range span.Len {
-			k.parents, k.elements = append(k.parents, r), append(k.elements, span.Start+i)
+			k.parents = append(k.parents, r)
+			k.elements = append(k.elements, span.Start+i)
 		}
 	}
 }

@@ -170,7 +170,8 @@ func (a *aggregation) part(fn *aggfunc.Func, t Type, args ...*scalar.Expr) Value
 	}
 	i := slices.IndexFunc(a.parts, func(p Part) bool { return p.Fn == fn && slices.EqualFunc(p.Args, args, (*scalar.Expr).Equal) })
 	if i < 0 {
-		i, a.parts = len(a.parts), append(a.parts, Part{Fn: fn, Args: args, Type: fn.Result(have...)})
+		i = len(a.parts)
+		a.parts = append(a.parts, Part{Fn: fn, Args: args, Type: fn.Result(have...)})
 	}
 	return Column(scalar.ColumnID(i+1), a.Name+"(…)", t, true)
 }

@@ -197,7 +197,8 @@ func packEntry(keys []SortKey, x *scalar.Expr) *scalar.Expr {
 		if k.NullsFirst {
 			order[1] = 'f'
 		}
-		orders, args = append(orders, string(order)), append(args, Key(k.Value))
+		args = append(args, Key(k.Value))
+		orders = append(orders, string(order))
 	}
 	return pack.typed(strings.Join(orders, " "), Bytea, append(args, x)...)
 }

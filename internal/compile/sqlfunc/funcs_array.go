@@ -192,7 +192,8 @@ func arrayToString(array, separator, null value.Value, t Type) (string, error) {
 		if !e.IsNull() {
 			parts = append(parts, textOf(e, t))
 		} else if !null.IsNull() {
-			parts, size = append(parts, null.Str()), size+len(null.Str())
+			parts = append(parts, null.Str())
+			size += len(null.Str())
 		}
 	}
 	if err := affordable(int64(size)); err != nil {

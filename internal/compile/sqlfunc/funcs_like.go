@@ -81,16 +81,19 @@ func compileLike(pattern string) (*likePattern, error) {
 	for i := 0; i < len(pattern); i++ {
 		switch c := pattern[i]; {
 		case c == '%':
-			p.parts, part = append(p.parts, string(part)), nil
+			p.parts = append(p.parts, string(part))
+			part = nil
 		case c == '_':
-			part, p.wildcards = append(part, anyCharacter), true
+			part = append(part, anyCharacter)
+			p.wildcards = true
 		case c != '\\':
 			part = append(part, c)
 		case i+1 < len(pattern):
 			i++
 			part = append(part, pattern[i])
 		default:
-			p.parts, part = append(p.parts, string(append(part, anyCharacter))), nil
+			p.parts = append(p.parts, string(append(part, anyCharacter)))
+			part = nil
 			p.wildcards, p.unfinished = true, true
 		}
 	}

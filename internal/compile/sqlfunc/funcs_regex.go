@@ -47,7 +47,8 @@ var allMatches = regexHelper("regexp_matches(text,text,text) text[]!", func(re *
 	size := 0
 	for _, at := range re.all(s, limit) {
 		text := textOf(groupsAt(s, at), Text.ArrayOf())
-		all, size = append(all, value.StringOf(text)), size+len(text)
+		all = append(all, value.StringOf(text))
+		size += len(text)
 		if err := affordable(int64(size)); err != nil {
 			return value.Value{}, err
 		}
@@ -231,7 +232,8 @@ func splitAtMatches(re search, args []value.Value) (value.Value, error) {
 	var parts []value.Value
 	for _, at := range re.all(s, scalar.MaxMemory/value.Size+1) {
 		if at[1] > done && at[0] < len(s) {
-			parts, done = append(parts, value.StringOf(s[done:at[0]])), at[1]
+			parts = append(parts, value.StringOf(s[done:at[0]]))
+			done = at[1]
 		}
 	}
 	return value.ListOf(append(parts, value.StringOf(s[done:]))), nil

@@ -315,14 +315,16 @@ func format(args []Value) (Value, error) {
 	parts := []Value{literal("")}
 	for rest := text.Str(); ; rest = rest[1:] {
 		before, after, found := strings.Cut(rest, "%")
-		parts, rest = append(parts, literal(before)), after
+		parts = append(parts, literal(before))
+		rest = after
 		switch {
 		case !found:
 			return concat("format", parts)
 		case strings.HasPrefix(rest, "%"):
 			parts = append(parts, literal("%"))
 		case strings.HasPrefix(rest, "s") && len(args) > 1:
-			parts, args = append(parts, args[1]), args[1:]
+			parts = append(parts, args[1])
+			args = args[1:]
 		case strings.IndexAny(rest, "IL-*0123456789") != 0: // PostgreSQL refuses it too
 			return Value{}, pgerror.Wrap(pgerror.InvalidParameterValue, unsupported)
 		default:

@@ -132,7 +132,8 @@ func templateOf(patterns []pattern, text string) (parts template, err error) {
 			if unpadded && p.name != "MS" && p.name != "US" {
 				p.width = 0
 			}
-			parts, text = append(parts, p.writer(rest[:len(p.name)])), rest[len(p.name):]
+			text = rest[len(p.name):]
+			parts = append(parts, p.writer(rest[:len(p.name)]))
 			continue
 		case text[0] == '"':
 			literal, text, _ = strings.Cut(text[1:], `"`)

@@ -155,7 +155,8 @@ func (t *translator) next() rune {
 func (t *translator) alternatives() piece {
 	branches := []piece{t.sequence()}
 	for t.skip("|") {
-		branches, t.choices = append(branches, t.sequence()), t.choices+1
+		branches = append(branches, t.sequence())
+		t.choices++
 	}
 	if len(branches) == 1 {
 		return branches[0]
@@ -163,7 +164,8 @@ func (t *translator) alternatives() piece {
 	p := piece{varies: true}
 	var texts, literals []string
 	for _, b := range branches {
-		texts, p.empty = append(texts, b.text), p.empty || b.empty
+		texts = append(texts, b.text)
+		p.empty = p.empty || b.empty
 		if b.text != "^" && b.text != "$" {
 			literals = append(literals, b.literal)
 		}

@@ -221,13 +221,15 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 	slot := 0
 	for i, op := range f.Operators {
 		x := c.operator(op, i, f)
-		g.Operators, slot = append(g.Operators, x), x.assignSlots(slot)
+		g.Operators = append(g.Operators, x)
+		slot = x.assignSlots(slot)
 		for n, in := range x.Inputs {
 			s := &Step{Node: op, To: x, Input: in, Rows: c.Of(in.From)}
 			if x.Late != nil {
 				s.LateInput = x.Late.Inputs[n]
 			}
-			x.Entries, exits = append(x.Entries, s), append(exits, exit{&in.Exit, s})
+			x.Entries = append(x.Entries, s)
+			exits = append(exits, exit{&in.Exit, s})
 		}
 	}
 	for _, out := range f.Outputs {

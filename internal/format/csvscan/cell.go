@@ -123,14 +123,16 @@ func DecimalMark(cell []byte) (mark byte, ambiguous bool) {
 func appendNumber(dst, cell []byte, mark byte) ([]byte, bool) {
 	switch r, n := utf8.DecodeRune(cell); r {
 	case '-', '\u2212':
-		dst, cell = append(dst, '-'), cell[n:]
+		dst = append(dst, '-')
+		cell = cell[n:]
 	case '+':
 		cell = cell[n:]
 	}
 	n := digits(cell)
 	found := n > 0
 	mayGroup := 1 <= n && n <= 3 && cell[0] != '0'
-	dst, cell = append(dst, cell[:n]...), cell[n:]
+	dst = append(dst, cell[:n]...)
+	cell = cell[n:]
 
 	// Groups have three digits. All but the last may have two, as in India.
 	group, size := utf8.DecodeRune(cell)
@@ -142,7 +144,8 @@ func appendNumber(dst, cell []byte, mark byte) ([]byte, bool) {
 			if n != 2 && n != 3 {
 				return dst, false
 			}
-			dst, cell = append(dst, cell[:n]...), cell[n:]
+			dst = append(dst, cell[:n]...)
+			cell = cell[n:]
 		}
 		if n != 3 {
 			return dst, false
@@ -151,7 +154,8 @@ func appendNumber(dst, cell []byte, mark byte) ([]byte, bool) {
 	if len(cell) > 0 && cell[0] == mark {
 		n = digits(cell[1:])
 		found = found || n > 0
-		dst, cell = append(append(dst, '.'), cell[1:1+n]...), cell[1+n:]
+		dst = append(append(dst, '.'), cell[1:1+n]...)
+		cell = cell[1+n:]
 	}
 	if len(cell) > 1 && cell[0]|0x20 == 'e' && !grouped {
 		exponent := cell[1:]

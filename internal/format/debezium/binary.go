@@ -41,7 +41,8 @@ func (c *Column) textBytes(text string) (b []byte, err error) {
 func (d *Decoder) HexLike() (names []string) {
 	for i := range d.columns {
 		if c := &d.columns[i]; c.hexLike {
-			c.hexLike, names = false, append(names, c.Name)
+			c.hexLike = false
+			names = append(names, c.Name)
 		}
 	}
 	return names

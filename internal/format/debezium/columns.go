@@ -85,7 +85,8 @@ func withRenamed(newReader NewReader, renamed map[string][]string) NewReader {
 				if k < 0 {
 					other := c
 					other.Name = name
-					k, columns = len(columns), append(columns, other)
+					k = len(columns)
+					columns = append(columns, other)
 				}
 				indices = append(indices, k)
 			}

@@ -286,7 +286,8 @@ func (d *Decoder) newRow(r *batch.Record, e *Event) (err error) {
 	e.Row = d.parts.After
 	for i, v := range e.Row {
 		if e.Op != OpSnapshot && d.placeholder.matches(v) {
-			e.Row[i], e.Unchanged = value.NullValue(), append(e.Unchanged, i)
+			e.Row[i] = value.NullValue()
+			e.Unchanged = append(e.Unchanged, i)
 		} else if e.Row[i], err = d.convert(i, v); err != nil {
 			return fmt.Errorf("field %s: %w", d.columns[i].Name, err)
 		}

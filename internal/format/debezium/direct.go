@@ -209,7 +209,8 @@ func (d *Decoder) readColumn(f jsonscan.Field, k int, e *Event, to Target) bool 
 	switch {
 	case err != nil:
 	case e.Op != OpSnapshot && d.placeholder.matches(v):
-		v, e.Unchanged = value.NullValue(), append(e.Unchanged, k)
+		v = value.NullValue()
+		e.Unchanged = append(e.Unchanged, k)
 	default:
 		v, err = d.convert(k, v)
 	}

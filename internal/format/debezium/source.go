@@ -142,7 +142,8 @@ func (s *Source) appendTable(dst []byte) []byte {
 	separator := ""
 	for _, name := range s[srcDB:] {
 		if name.Kind() == value.String {
-			dst, separator = append(append(dst, separator...), name.Str()...), "."
+			dst = append(append(dst, separator...), name.Str()...)
+			separator = "."
 		}
 	}
 	return dst

@@ -59,7 +59,8 @@ func candidates(t reflect.Type) (all []Field) {
 			visited[e.of] = true
 			twice := slices.ContainsFunc(level[i+1:], func(o embedding) bool { return o.of == e.of })
 			fields, embedded := e.members(twice)
-			all, next = append(all, fields...), append(next, embedded...)
+			all = append(all, fields...)
+			next = append(next, embedded...)
 		}
 		level = next
 	}

@@ -29,7 +29,8 @@ func ParseArray(s string) (elements []*string, err error) {
 		if element, t, ok = arrayElement(t); !ok {
 			break
 		}
-		elements, t = append(elements, element), strings.TrimLeft(t, Spaces)
+		elements = append(elements, element)
+		t = strings.TrimLeft(t, Spaces)
 		if t == "}" {
 			return elements, nil
 		}

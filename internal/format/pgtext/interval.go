@@ -91,7 +91,8 @@ func (v Interval) Append(dst []byte) []byte {
 	separate(v.Micros)
 	micros := uint64(v.Micros)
 	if v.Micros < 0 {
-		dst, micros = append(dst, '-'), -micros
+		dst = append(dst, '-')
+		micros = -micros
 	}
 	dst = fmt.Appendf(dst, "%02d:%02d:%02d", micros/Hour, micros/Minute%60, micros/Second%60)
 	if micros%Second != 0 {

@@ -299,9 +299,11 @@ func (p *jsonParser) text() (string, bool) {
 			if p.rest == "" || strings.IndexByte(escapes, p.rest[0]) < 0 {
 				return "", false
 			}
-			out, p.rest = append(out, escaped[strings.IndexByte(escapes, p.rest[0])]), p.rest[1:]
+			out = append(out, escaped[strings.IndexByte(escapes, p.rest[0])])
+			p.rest = p.rest[1:]
 		default:
-			out, p.rest = append(out, p.rest[0]), p.rest[1:]
+			out = append(out, p.rest[0])
+			p.rest = p.rest[1:]
 		}
 	}
 	return "", false

@@ -112,7 +112,8 @@ func ParseUUID(s string) (string, error) {
 		if group >= 2 && group <= 5 {
 			out = append(out, '-')
 		}
-		out, t = append(out, t[0]|0x20, t[1]|0x20, t[2]|0x20, t[3]|0x20), t[4:] // digits have that bit already
+		out = append(out, t[0]|0x20, t[1]|0x20, t[2]|0x20, t[3]|0x20)
+		t = t[4:] // digits have that bit already
 	}
 	if t != "" {
 		return "", invalid(s, "uuid")
@@ -134,13 +135,15 @@ func ParseBytea(s string) ([]byte, error) {
 		case s[i] != '\\':
 			out = append(out, s[i])
 		case strings.HasPrefix(s[i:], `\\`):
-			out, i = append(out, '\\'), i+1
+			out = append(out, '\\')
+			i++
 		default:
 			c, err := strconv.ParseUint(s[i+1:min(i+4, len(s))], 8, 8)
 			if err != nil || i+4 > len(s) {
 				return nil, invalid(s, "bytea")
 			}
-			out, i = append(out, byte(c)), i+3
+			out = append(out, byte(c))
+			i += 3
 		}
 	}
 	return out, nil

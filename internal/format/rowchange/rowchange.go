@@ -129,7 +129,8 @@ func readCells(dst []Cell, b []byte, n int) (_ []Cell, rest []byte, _ error) {
 		if length > uint64(len(b)) {
 			return dst, nil, errMalformed
 		}
-		dst, b = append(dst, Cell{Text: b[:length:length]}), b[length:]
+		dst = append(dst, Cell{Text: b[:length:length]})
+		b = b[length:]
 	}
 	return dst, b, nil
 }

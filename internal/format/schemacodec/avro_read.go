@@ -185,7 +185,8 @@ func (t *avroType) binary(b []byte, mem *vec.Arena) (value.Value, error) {
 	case logicalUUID:
 		text := mem.Alloc(36)[:0]
 		for _, n := range []int{4, 2, 2, 2} {
-			text, b = append(hex.AppendEncode(text, b[:n]), '-'), b[n:]
+			text = append(hex.AppendEncode(text, b[:n]), '-')
+			b = b[n:]
 		}
 		return value.StringOf(vec.Text(hex.AppendEncode(text, b))), nil
 	default:

@@ -45,7 +45,8 @@ func tree(targets []Target, convert Convert, flat func(path string) bool) *node 
 		for _, name := range names {
 			i := slices.IndexFunc(at.members, func(m *node) bool { return m.name == name })
 			if i < 0 {
-				i, at.members = len(at.members), append(at.members, &node{name: name})
+				i = len(at.members)
+				at.members = append(at.members, &node{name: name})
 			}
 			at = at.members[i]
 		}

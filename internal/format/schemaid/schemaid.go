@@ -85,7 +85,8 @@ func CutIndex(dst []int, b []byte) (index []int, rest []byte, err error) {
 		if w <= 0 || i < 0 || i > largest {
 			return nil, nil, errIndex
 		}
-		dst, b = append(dst, int(i)), b[w:]
+		dst = append(dst, int(i))
+		b = b[w:]
 	}
 	return dst, b, nil
 }

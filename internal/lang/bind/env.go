@@ -205,7 +205,8 @@ func (e *Env) Exit(label string) rel.Exit {
 // Send adds an input to an operator.
 func (e *Env) Send(end rel.Exit, to rel.Operator, side int) *rel.Input {
 	in := &rel.Input{Exit: end, Side: side}
-	to.Base().Inputs, e.b.sends[in] = append(to.Base().Inputs, in), e.Clone()
+	to.Base().Inputs = append(to.Base().Inputs, in)
+	e.b.sends[in] = e.Clone()
 	return in
 }
 

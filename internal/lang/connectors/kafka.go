@@ -113,7 +113,8 @@ func KafkaConnection(shared bool) []connector.Setting {
 	}
 	var more []connector.Setting
 	if shared {
-		brokers.Default, more = "", append(more, kafkaRack)
+		brokers.Default = ""
+		more = append(more, kafkaRack)
 	}
 	return append([]connector.Setting{
 		brokers,

@@ -101,7 +101,8 @@ func (a *Aggregate) Bind(s *Scope) (args []*scalar.Expr, result types.Type, all 
 		case x.Type.Kind == vec.Null:
 			all = append(all, &scalar.Error{Offset: arg.Offset(), Msg: a.Fn.Name + "() of nil has no value"})
 		default:
-			args, have = append(args, x), append(have, x.Type)
+			args = append(args, x)
+			have = append(have, x.Type)
 		}
 	}
 	if len(all) > 0 {

@@ -99,7 +99,8 @@ func (b *Binder) SetFields(e *bind.Env, label string, list []decl.Expr) {
 	var results []types.Type
 	for _, x := range list {
 		bound, t := b.Typed(x, e)
-		set.Exprs, results = append(set.Exprs, bound), append(results, t)
+		set.Exprs = append(set.Exprs, bound)
+		results = append(results, t)
 		b.Settable(x.Name, x.Node.KeyAt)
 	}
 	for i, x := range list {

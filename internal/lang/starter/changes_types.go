@@ -55,7 +55,8 @@ func changeFields(events []Event) (fields []*Field, settings []Setting) {
 			}
 		}
 		if latest.After[f.Name] == nil && !latest.document {
-			dropped, f.Note = append(dropped, Literal(f.Name)), plainNote("the latest events lack it; see dropped and renamed")
+			dropped = append(dropped, Literal(f.Name))
+			f.Note = plainNote("the latest events lack it; see dropped and renamed")
 		}
 	}
 	if textDecimals {

@@ -139,7 +139,8 @@ func (f *databaseFile) commands(tables []*declaredTable) []string {
 func (f *databaseFile) publication(tables []*declaredTable) string {
 	members, mayPublish := []string{}, f.Schema.MayPublish
 	for _, t := range tables {
-		members, mayPublish = append(members, t.Member), mayPublish && t.Owned
+		members = append(members, t.Member)
+		mayPublish = mayPublish && t.Owned
 	}
 	if mayPublish {
 		return ""

@@ -186,7 +186,8 @@ func (c *collector) member(name string, raw []byte, depth int) {
 	f := c.byName[name]
 	if f == nil {
 		f = &Field{Name: name}
-		c.fields, c.byName[name] = append(c.fields, f), f
+		c.fields = append(c.fields, f)
+		c.byName[name] = f
 	}
 	switch first := raw[0]; {
 	case first == 'n':

@@ -28,7 +28,8 @@ func FromSchema(columns []Column) (fields []*Field) {
 			if c.Type == "" {
 				f.Note = nested("a list, a map or a union")
 			}
-			fields, byName[c.Name] = append(fields, f), f
+			fields = append(fields, f)
+			byName[c.Name] = f
 		}
 		if f.Type != c.Type {
 			f.Type, f.Note = "", plainNote("its type differs between the files")

@@ -144,7 +144,8 @@ func (p *treeParser) literal(y ast.Node, keyAt diag.Pos) *Literal {
 				whole = false
 				continue
 			}
-			l.Keys, l.Fields[key] = append(l.Keys, key), c
+			l.Keys = append(l.Keys, key)
+			l.Fields[key] = c
 		}
 		if !whole {
 			return nil

@@ -405,7 +405,8 @@ func (a *collectAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 			v = c.Value(int(i)).Clone()
 			size, _ = value.Measure(v, math.MaxInt32)
 		}
-		a.v[groups[k]], a.bytes = append(a.v[groups[k]], v), a.bytes+2*size
+		a.v[groups[k]] = append(a.v[groups[k]], v)
+		a.bytes += 2 * size
 	}
 	return 0, nil
 }

@@ -75,7 +75,8 @@ func (l *lateChanges) note(c *plan.KeyContext, key []byte, h rowHead, change pla
 			l.reject(c, key, "added or changed", change.Row, change.Count())
 		}
 	case h.Lateness&ReportsRemovals != 0 && !l.upstream.Excuses(c, l.step, at):
-		l.removals, l.removed = l.removals-change.Count(), append(l.removed[:0], change.Row...)
+		l.removed = append(l.removed[:0], change.Row...)
+		l.removals -= change.Count()
 	}
 }
 

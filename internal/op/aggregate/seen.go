@@ -184,9 +184,11 @@ func (o *Seen) add(c *plan.KeyContext, entries []byte, deltas [][]byte) (rest []
 	size, offset := len(deltas[0]), offsetOf(deltas[0])
 	at := size * sort.Search(len(entries)/size, func(i int) bool { return offsetOf(entries[i*size:]) >= offset })
 	if at < len(entries) && offsetOf(entries[at:]) == offset {
-		o.val, rest = append(o.val, entries[:at+size]...), entries[at+size:]
+		o.val = append(o.val, entries[:at+size]...)
+		rest = entries[at+size:]
 	} else {
-		o.val, rest = binary.BigEndian.AppendUint16(append(o.val, entries[:at]...), offset), entries[at:]
+		o.val = binary.BigEndian.AppendUint16(append(o.val, entries[:at]...), offset)
+		rest = entries[at:]
 		o.val = append(o.val, make([]byte, size-OffsetBytes)...)
 	}
 	counted, changed := o.val[len(o.val)-size+OffsetBytes:], false

@@ -95,7 +95,8 @@ func (c *converter) entry(key, val []byte) error {
 				return err
 			}
 		}
-		c.next.at, c.next.lsns = at, append(c.next.lsns, int64(k.Uint64()))
+		c.next.at = at
+		c.next.lsns = append(c.next.lsns, int64(k.Uint64()))
 		return k.Done()
 	default:
 		return fmt.Errorf("the kind %q is unknown", kind)

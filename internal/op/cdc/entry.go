@@ -133,7 +133,11 @@ type step struct {
 }
 
 // change gives the key a new state and a new row.
-func (x *entry) change(k keyState, s step) { x.keyState, x.row, x.steps = k, s.row, append(x.steps, s) }
+func (x *entry) change(k keyState, s step) {
+	x.keyState = k
+	x.row = s.row
+	x.steps = append(x.steps, s)
+}
 
 // load sets x to a key as it is stored. own is the key's state and common that of its shard; each is nil if absent.
 func (x *entry) load(own, common, row []byte) error {

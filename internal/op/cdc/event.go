@@ -164,7 +164,8 @@ func (e *Event) filled(earlier []byte) (row []byte, err error) {
 			return nil, err
 		}
 		if len(unchanged) > 0 && unchanged[0] == column {
-			row, unchanged = append(row, earlier[:len(earlier)-len(earlierRest)]...), unchanged[1:]
+			row = append(row, earlier[:len(earlier)-len(earlierRest)]...)
+			unchanged = unchanged[1:]
 		} else {
 			row = append(row, own[:len(own)-len(ownRest)]...)
 		}

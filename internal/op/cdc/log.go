@@ -215,7 +215,8 @@ func (o *logReader) follow(lsns ...int64) error {
 		o.followed[lsn] = true
 		waiter, err := loadHalf(o.moverRow, nodeID{nodeWaiter, lsn})
 		if err == nil && waiter != nil {
-			lsns, err = append(lsns, waiter.frees...), o.request(waiter.content)
+			lsns = append(lsns, waiter.frees...)
+			err = o.request(waiter.content)
 		}
 		if err != nil {
 			return err

@@ -19,7 +19,8 @@ func CheckArguments(params []types.Field, text []byte) error {
 	for _, p := range params {
 		f := catalog.Target{Name: p.Name, Type: p.Type.Type, Column: new(vec.Column)}
 		f.Column.Reset(f.Type, 1)
-		fields, known = append(fields, f), append(known, p.Name)
+		fields = append(fields, f)
+		known = append(known, p.Name)
 	}
 	if err := New(catalog.Arguments(params), fields, new(vec.Arena), nil).Decode(&batch.Record{Value: text}, 0); err != nil {
 		return err

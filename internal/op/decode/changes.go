@@ -48,7 +48,9 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task
 				column.Holds, column.TypeName, column.Bits = debezium.Opaque, r.typ.Name(), t.SQL.Type.Precision
 			}
 		}
-		wanted, d.Columns, d.sql = append(wanted, column), append(d.Columns, t.Column), append(d.sql, r)
+		wanted = append(wanted, column)
+		d.Columns = append(d.Columns, t.Column)
+		d.sql = append(d.sql, r)
 	}
 	d.direct = debezium.Target{Columns: d.Columns, Set: func(k, i int, v value.Value) error { return d.set(k, d.Columns[k], i, v) }}
 	d.decoder, d.names = f.Changes(wanted, mem), debezium.Names(wanted)

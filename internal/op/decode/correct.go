@@ -45,7 +45,8 @@ func (s SQLSource) Misread() *plan.Misread {
 		case !m.Table:
 			m.Lost = append(m.Lost, name)
 		case inKey && hasSpellings && f.Changes == nil && (s.Removes || catalog.IsProperty(name)): // deletes could miss
-			m.Lost, m.Unseen = append(m.Lost, name), true
+			m.Lost = append(m.Lost, name)
+			m.Unseen = true
 		case lostDigits(f, t):
 			m.Lost = append(m.Lost, name)
 		case !wasMisread(f, t) && !hasSpellings && !isRounded:

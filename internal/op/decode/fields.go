@@ -34,6 +34,8 @@ func addField(f *plan.Fields, format *catalog.Format, path string) {
 	case format.Encoding == catalog.JSON:
 		f.JSON = append(f.JSON, path)
 	case s.Missing != nil:
-		f.Columns, f.Missing, f.Header = append(f.Columns, path), s.Missing, s.Header
+		f.Columns = append(f.Columns, path)
+		f.Missing = s.Missing
+		f.Header = s.Header
 	}
 }

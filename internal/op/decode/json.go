@@ -90,7 +90,8 @@ func (o *jsonObject) want(path []string, col jsonColumn) {
 		return
 	}
 	o.flat = append(o.flat, flatMember{at: len(o.names), within: i, jsonColumn: col})
-	o.names, o.members = append(o.names, strings.Join(path, ".")), append(o.members, jsonMember{})
+	o.names = append(o.names, strings.Join(path, "."))
+	o.members = append(o.members, jsonMember{})
 	m := &o.members[i]
 	if m.nested == nil {
 		m.nested = new(jsonObject)

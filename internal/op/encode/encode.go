@@ -59,7 +59,9 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 			}
 		}
 		lead := append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(c.Name)), ':')
-		e.columns, e.members, e.all = append(e.columns, values), append(e.members, jsonColumn{lead: lead}), append(e.all, i)
+		e.columns = append(e.columns, values)
+		e.members = append(e.members, jsonColumn{lead: lead})
+		e.all = append(e.all, i)
 	}
 	if to.NewWriter != nil {
 		e.writer = to.NewWriter(fields, e.columns)

@@ -299,9 +299,11 @@ func (o *Interval) merge() []joinRow {
 	o.merged = o.merged[:0]
 	for len(kept) > 0 && len(fresh) > 0 {
 		if kept[0].compare(&fresh[0]) <= 0 {
-			o.merged, kept = append(o.merged, kept[0]), kept[1:]
+			o.merged = append(o.merged, kept[0])
+			kept = kept[1:]
 		} else {
-			o.merged, fresh = append(o.merged, fresh[0]), fresh[1:]
+			o.merged = append(o.merged, fresh[0])
+			fresh = fresh[1:]
 		}
 	}
 	o.merged = append(append(o.merged, kept...), fresh...)

@@ -78,7 +78,8 @@ func (s *segments) begin(c *plan.KeyContext, shards int) error {
 		if r.Err() != nil || g.slot >= maxSegments || g.side > 1 || s.taken[g.slot] {
 			return corruptSegment(enc.ErrMalformed)
 		}
-		s.stored, s.taken[g.slot] = append(s.stored, g), true
+		s.stored = append(s.stored, g)
+		s.taken[g.slot] = true
 	}
 	return nil
 }
@@ -163,7 +164,10 @@ func (s *segments) close(c *plan.KeyContext, w *segmentWriter) {
 	g := segment{slot: slices.Index(s.taken[:], false), side: w.side, first: w.first, last: w.last}
 	c.PutNode(s.indexKey(c, &g), index)
 	c.PutNode(s.entriesKey(c, &g), w.entries)
-	s.written, s.taken[g.slot], s.buf, w.buckets = append(s.written, g), true, index, w.buckets[:0]
+	s.written = append(s.written, g)
+	s.taken[g.slot] = true
+	s.buf = index
+	w.buckets = w.buckets[:0]
 }
 
 // homeOf returns the offset of the bucket at which the search for a hash starts.

@@ -84,13 +84,15 @@ func (k *chunker) cut(v *content, least int) error {
 		return err
 	}
 	k.lastID++
-	key, chunk := longlist.Key(k.key, k.lastID), append([]byte(longlist.NodeMark), lists...)
+	key := longlist.Key(k.key, k.lastID)
+	chunk := append([]byte(longlist.NodeMark), lists...)
 	k.c.PutNode(key, chunk)
 	if k.written == nil {
 		k.written = map[string][]byte{}
 	}
 	k.written[string(key)] = chunk
-	v.chunks, v.cells = append(v.chunks, k.lastID), rest
+	v.chunks = append(v.chunks, k.lastID)
+	v.cells = rest
 	return k.grew(v, len(chunk))
 }
 

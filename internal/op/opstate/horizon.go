@@ -78,7 +78,8 @@ func RowJSON(row []byte) []byte {
 		if err != nil {
 			break // what follows is a value of Go
 		}
-		all, row = append(all, v), rest
+		all = append(all, v)
+		row = rest
 	}
 	return value.AppendJSON(nil, value.ListOf(all))
 }

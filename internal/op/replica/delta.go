@@ -73,7 +73,8 @@ func splitRow(dst [][]byte, row []byte) ([][]byte, error) {
 		if err != nil && !value.IsUnfit(err) {
 			return dst, err
 		}
-		dst, row = append(dst, row[:len(row)-len(rest)]), rest
+		dst = append(dst, row[:len(row)-len(rest)])
+		row = rest
 	}
 	return dst, nil
 }
@@ -106,14 +107,16 @@ func (c *cells) apply(d delta) error {
 	r := enc.NewReader(d.body)
 	if d.kind == kindSupply {
 		if i := r.Uvarint(); c.awaited[i] == d.turn {
-			c.values[i], c.awaited[i] = append(c.values[i][:0], r.Rest()...), 0
+			c.values[i] = append(c.values[i][:0], r.Rest()...)
+			c.awaited[i] = 0
 		}
 		return r.Err()
 	}
 	for i := range c.values {
 		switch r.Byte() {
 		case modeGiven:
-			c.values[i], c.awaited[i] = append(c.values[i][:0], r.Bytes()...), 0
+			c.values[i] = append(c.values[i][:0], r.Bytes()...)
+			c.awaited[i] = 0
 		case modeAwaited:
 			c.values[i], c.awaited[i] = c.values[i][:0], d.turn
 		}

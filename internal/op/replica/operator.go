@@ -85,7 +85,9 @@ func (o *operator) apply(d delta) error {
 	switch {
 	case d.turn < o.truncated:
 	case d.kind == kindSet:
-		o.row, o.exists, o.patched = append(o.row[:0], d.body...), true, false
+		o.row = append(o.row[:0], d.body...)
+		o.exists = true
+		o.patched = false
 	case d.kind == kindRemove:
 		o.row, o.exists, o.patched = o.row[:0], false, false
 	case o.patched:

@@ -106,7 +106,9 @@ func (o *periodAggregate) add(delta []byte) error {
 	case Extends:
 		o.deltas = append(o.deltas, delta)
 	case Follows:
-		o.from, o.row, o.deltas = ownRow, nil, append(o.deltas[:0], delta)
+		o.from = ownRow
+		o.row = nil
+		o.deltas = append(o.deltas[:0], delta)
 	case Joins:
 		o.from = loggedValues
 		if !l.Several() {

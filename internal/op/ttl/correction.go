@@ -50,7 +50,8 @@ func Correct(exchanges []*plan.Exchange, keepsOld func(state string) bool) (_ []
 		e.Kind, process.State = process, new(*process.State)
 		process.State.Schema.Values = append(slices.Clip(process.State.Schema.Values), corrected)
 		process.NewOperator = func() plan.Operator { return old.NewOperator().(Correctable).ExpiringByRows() }
-		exchanges[i], all = e, append(all, Corrected{e.Rows().Schema.Name, e.OwnState().Schema.Name})
+		exchanges[i] = e
+		all = append(all, Corrected{e.Rows().Schema.Name, e.OwnState().Schema.Name})
 	}
 	return exchanges, all
 }

@@ -70,7 +70,8 @@ func (r *Runs) Of(key []byte, at int64) uint32 {
 	const perKey = 64
 	n := int(r.keys.Number(key))
 	if n == len(r.latest) {
-		r.latest, r.bytes = append(r.latest, run{Span: Span{at, at}}), r.bytes+len(key)+perKey
+		r.latest = append(r.latest, run{Span: Span{at, at}})
+		r.bytes = r.bytes + len(key) + perKey
 	} else if last := &r.latest[n]; !last.Extend(at, r.ttl) {
 		*last = run{Span{at, at}, last.number + 1}
 	}

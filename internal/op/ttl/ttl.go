@@ -160,7 +160,8 @@ func (o *Operator) extend(c *plan.KeyContext, key []byte, until int64, deltas []
 		if err != nil {
 			return nil, false, err
 		}
-		o.cells, until = append(o.cells, cells), max(until, opstate.Plus(at, o.TTL))
+		until = max(until, opstate.Plus(at, o.TTL))
+		o.cells = append(o.cells, cells)
 	}
 	row, err := c.Output.(plan.ListOutput).Extend(key, o.cells)
 	if err != nil {

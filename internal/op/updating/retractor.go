@@ -115,11 +115,13 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		if at, _ := splitFinal(d); at != plan.NoWake {
 			final = at
 		} else {
-			o.rows, changed = append(o.rows, d...), true
+			o.rows = append(o.rows, d...)
+			changed = true
 		}
 	}
 	if resends && !changed {
-		o.rows, changed = append(o.rows, next...), true
+		o.rows = append(o.rows, next...)
+		changed = true
 	}
 	if len(deltas) > 0 {
 		forgetAt = final

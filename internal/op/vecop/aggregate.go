@@ -240,7 +240,8 @@ func (s *combineStep) list(sel []int32) {
 			if d.Origin != nil || s.c.spans.Gap == 0 {
 				l.data = keyedwindow.AppendDelta(l.data, &d)
 			} else if row := s.c.spans.Add(l.keys[keyStart:], d.Time, next); row != next {
-				s.groups, l.keys = append(s.groups, row), l.keys[:keyStart]
+				s.groups = append(s.groups, row)
+				l.keys = l.keys[:keyStart]
 				continue
 			}
 		}

@@ -44,7 +44,8 @@ func newArguments(at site, in *rel.Input, values []rel.Value) arguments {
 				s.stored = append(s.stored, both[n].column)
 			}
 		}
-		s.args, s.bys = append(s.args, both[0]), append(s.bys, both[1])
+		s.args = append(s.args, both[0])
+		s.bys = append(s.bys, both[1])
 		if v.Arg == vec.Any && v.Call().Takes[0] == aggfunc.Number {
 			s.untyped = append(s.untyped, i)
 		}

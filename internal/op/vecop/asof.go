@@ -71,7 +71,8 @@ func (s *asOfStage) Row(key, b []byte) error {
 		if err != nil {
 			return s.malformed(key, err)
 		}
-		s.key, b = r.AppendIdentity(append(s.key[:0], key...)), r.Row
+		b = r.Row
+		s.key = r.AppendIdentity(append(s.key[:0], key...))
 		if r.Final {
 			return s.final(s.key)
 		}

@@ -206,7 +206,8 @@ func takesChanges(op rel.Operator) bool {
 func newChange(at site, d *stages.Step) step {
 	s, in := &changeStep{site: at, updating: d.Rows.Updating()}, d.Input
 	s.out, s.path = at.t.newPath(d.To)
-	s.keys, s.columns = at.f.columns(in.Key), append(at.f.columns(in.Order), at.f.carried(d.To, in)...)
+	s.keys = at.f.columns(in.Key)
+	s.columns = append(at.f.columns(in.Order), at.f.carried(d.To, in)...)
 	if l, ok := d.Node.(*rel.StateLookup); ok { // its horizon goes by as_of, and the operator applies it
 		return &asOfStep{changeStep: s, keep: int64(l.In.(*rel.Latest).History)}
 	}

@@ -159,7 +159,8 @@ func (c *combiner) deferNew(p *combineStep, sel, groups []int32) (_, _ []int32) 
 	m.sel, m.groups = m.sel[:0], m.groups[:0]
 	for k, i := range sel {
 		if int(groups[k]) < m.kept {
-			m.sel, m.groups = append(m.sel, i), append(m.groups, groups[k])
+			m.sel = append(m.sel, i)
+			m.groups = append(m.groups, groups[k])
 			continue
 		}
 		m.entry = binary.AppendUvarint(m.entry[:0], uint64(path))
@@ -219,7 +220,8 @@ func (c *combiner) addRow(b []byte, columns *[2]vec.Column) (err error) {
 		c.rows[group]++
 	}
 	m := &c.memory
-	m.sel, m.groups = append(m.sel[:0], 0), append(m.groups[:0], int32(group))
+	m.sel = append(m.sel[:0], 0)
+	m.groups = append(m.groups[:0], int32(group))
 	for i, a := range c.accums {
 		var args [2]*vec.Column
 		for k, like := range [...]*vec.Column{p.args[i].column, p.bys[i].column} {

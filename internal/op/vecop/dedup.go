@@ -74,7 +74,8 @@ func (s *reorderStage) Row(key, b []byte) error {
 	position, shard := key, s.shard // for an expired key, which has no row; no key begins like a position
 	s.delta = enc.AppendBytes(s.delta[:0], key)
 	if b != nil {
-		position, s.delta = b[:positionSize], append(s.delta, b[positionSize:]...)
+		position = b[:positionSize]
+		s.delta = append(s.delta, b[positionSize:]...)
 		stage, task := binary.BigEndian.Uint32(position), int(binary.BigEndian.Uint32(position[4:]))
 		shard = task % s.out.Shards()
 		if stage == 0 {

@@ -191,7 +191,8 @@ func (s *distinctStage) openGroup(key []byte) (err error) {
 			return batch.NewError(batch.Permanent, batch.CodeInternal, s.to.Name, err, "")
 		}
 	}
-	s.open, s.group = true, append(s.group[:0], key[:len(key)-len(rest)]...)
+	s.open = true
+	s.group = append(s.group[:0], key[:len(key)-len(rest)]...)
 	clear(s.counts)
 	return nil
 }

@@ -65,7 +65,8 @@ func (s *flatMapStep) admit(sel []int32) (total int) {
 		record, first, rows := s.f.records[sel[0]], len(s.kept), 0
 		for ; len(sel) > 0 && s.f.records[sel[0]] == record; sel = sel[1:] {
 			if n := s.count(sel[0]); n > 0 {
-				s.kept, rows = append(s.kept, sel[0]), rows+n
+				s.kept = append(s.kept, sel[0])
+				rows += n
 			}
 		}
 		if rows > MaxFlatMapRows {

@@ -27,7 +27,8 @@ func newFrame(parent *frame) *frame { return &frame{slots: map[rel.ColumnID]int{
 // define adds a column that a step computes.
 func (f *frame) define(id rel.ColumnID) *vec.Column {
 	c := new(vec.Column)
-	f.slots[id], f.rows.Cols = len(f.rows.Cols), append(f.rows.Cols, c)
+	f.slots[id] = len(f.rows.Cols)
+	f.rows.Cols = append(f.rows.Cols, c)
 	return c
 }
 

@@ -239,7 +239,8 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	if s.changes != nil {
 		l := &s.changes.rows
 		s.changes.start(s.updates, s.f.records[i])
-		l.keys, l.data = append(l.keys, s.key...), upsert.AppendIdentified(l.data, s.order.of(i), s.delta)
+		l.keys = append(l.keys, s.key...)
+		l.data = upsert.AppendIdentified(l.data, s.order.of(i), s.delta)
 		l.add(offset, s.path)
 		return
 	}
@@ -249,7 +250,8 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 			rec := &s.t.records[s.f.records[i]]
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
 		}
-		l.keys, l.data = append(l.keys, s.key...), append(ttl.AppendTimed(l.data, at), s.delta...)
+		l.data = append(ttl.AppendTimed(l.data, at), s.delta...)
+		l.keys = append(l.keys, s.key...)
 		l.add(offset, s.path)
 		return
 	}
@@ -273,5 +275,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		out.rows = append(out.rows, lastRow{})
 	}
 	last := &out.rows[slot]
-	last.offset, last.path, last.delta = offset, s.path, append(last.delta[:0], s.delta...)
+	last.offset = offset
+	last.path = s.path
+	last.delta = append(last.delta[:0], s.delta...)
 }

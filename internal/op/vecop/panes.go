@@ -81,7 +81,8 @@ func (s *combineStep) groupByPane(sel []int32) []int32 {
 		s.starts = s.starts[:0]
 		for _, i := range sel {
 			for _, start := range s.paneOf(s.rowTime(i, batchTime)).open {
-				ps.rows, s.starts = append(ps.rows, i), append(s.starts, start)
+				ps.rows = append(ps.rows, i)
+				s.starts = append(s.starts, start)
 			}
 		}
 		s.group(ps.rows)
@@ -111,7 +112,8 @@ func (s *combineStep) groupByPane(sel []int32) []int32 {
 			from = ps.ends[n-1]
 		}
 		for _, g := range ps.groups[from:ps.ends[n]] {
-			ps.rows, s.groups = append(ps.rows, sel[k]), append(s.groups, g)
+			ps.rows = append(ps.rows, sel[k])
+			s.groups = append(s.groups, g)
 		}
 	}
 	return ps.rows
@@ -127,5 +129,7 @@ func (s *combineStep) addPaneKey(i int32, p *pane) {
 		ends = append(ends, len(keys))
 	}
 	ps.groups = s.c.groups.NumberAll(ps.groups, keys, ends)
-	s.key, s.keyEnds, ps.ends = keys, ends, append(ps.ends, len(ps.groups))
+	s.key = keys
+	s.keyEnds = ends
+	ps.ends = append(ps.ends, len(ps.groups))
 }

@@ -59,7 +59,8 @@ func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 	for i, f := range op.Functions {
 		end += len(d.Input.Args[i])
 		if f.Args > len(d.Input.Args[i]) {
-			s.runs, start = append(s.runs, s.all[start:end]), end
+			s.runs = append(s.runs, s.all[start:end])
+			start = end
 		}
 	}
 	s.runs = append(s.runs, s.all[start:])

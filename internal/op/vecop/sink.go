@@ -52,7 +52,8 @@ func (c *sinkRecords) reserve(n int) {
 // next adds an empty record, for which reserve has made room.
 func (c *sinkRecords) next(source int32) *sink.Record {
 	n := len(c.out.Records)
-	c.out.Records, c.sources = c.out.Records[:n+1], append(c.sources, source)
+	c.out.Records = c.out.Records[:n+1]
+	c.sources = append(c.sources, source)
 	return &c.out.Records[n]
 }
 
@@ -129,7 +130,8 @@ func newWrite(at site, d *rel.Write) *writeStep {
 	to := t.catalog.Sinks[index]
 	s := &writeStep{site: at, remove: f.compile(d.Remove)}
 	s.encoder = encode.New(d, to, f.column, func(x *scalar.Expr) *vec.Column {
-		s.programs, s.computed = append(s.programs, f.compile(x)), append(s.computed, new(vec.Column))
+		s.programs = append(s.programs, f.compile(x))
+		s.computed = append(s.computed, new(vec.Column))
 		return s.computed[len(s.computed)-1]
 	})
 	if t.stage.Timed {

@@ -33,7 +33,8 @@ func (s *batchJoinStage) Row(key, deltas []byte) error {
 		if err != nil {
 			return s.malformed(key, err)
 		}
-		deltas, s.sides[side] = rest, append(s.sides[side], row)
+		deltas = rest
+		s.sides[side] = append(s.sides[side], row)
 		if !s.join.Pairs {
 			continue
 		}

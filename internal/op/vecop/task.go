@@ -60,7 +60,8 @@ func collectorOf[C collector](t *task, target any, create func() C) C {
 		return c.(C)
 	}
 	c := create()
-	t.collectors, t.byTarget[target] = append(t.collectors, c), c
+	t.collectors = append(t.collectors, c)
+	t.byTarget[target] = c
 	return c
 }
 

@@ -35,7 +35,8 @@ func (s *setTimeStep) run(sel []int32) []int32 {
 			s.reject(i, fmt.Sprintf("the event time is %s, and must be within the years %d to %d", s.values.Value(int(i)), decode.FirstYear, decode.LastYear))
 			continue
 		}
-		s.t.times.Int[s.f.records[i]], s.kept = s.values.Int[i], append(s.kept, i)
+		s.t.times.Int[s.f.records[i]] = s.values.Int[i]
+		s.kept = append(s.kept, i)
 	}
 	return s.kept
 }

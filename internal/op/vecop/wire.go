@@ -16,7 +16,8 @@ func viewKey(dst []value.Value, b []byte) ([]value.Value, error) {
 		if err != nil {
 			return dst, err
 		}
-		dst, b = append(dst, v), rest
+		dst = append(dst, v)
+		b = rest
 	}
 	return dst, nil
 }

@@ -124,7 +124,8 @@ func (o *operator) replace(c *plan.KeyContext, key []byte) error {
 		if change.Retracts() {
 			retracted -= change.Count()
 		} else {
-			inserted, o.buf = inserted+change.Count(), append(o.buf[:0], change.Row...)
+			o.buf = append(o.buf[:0], change.Row...)
+			inserted += change.Count()
 		}
 	}
 	if inserted == 1 && retracted == 0 {

@@ -157,7 +157,9 @@ func (c *Catalog) currentType(t sqlfunc.Type) sqlfunc.Type {
 }
 
 func (c *Catalog) add(t *Table) {
-	c.Tables, c.relations, c.byName[t.Name] = append(c.Tables, t), append(c.relations, t.Relation), t
+	c.Tables = append(c.Tables, t)
+	c.relations = append(c.relations, t.Relation)
+	c.byName[t.Name] = t
 }
 
 const isPrivate = "is stored in an encoding that SQL cannot read"

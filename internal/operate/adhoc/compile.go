@@ -83,7 +83,8 @@ func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
 	}
 	for _, r := range bound.Results {
 		name := strings.Clone(r.Name) // a session keeps it for longer than the text
-		q.columns, q.kinds = append(q.columns, Column{name, r.Type}), append(q.kinds, sqlfunc.Output(r.Value).Type.Kind)
+		q.columns = append(q.columns, Column{name, r.Type})
+		q.kinds = append(q.kinds, sqlfunc.Output(r.Value).Type.Kind)
 	}
 	return q
 }

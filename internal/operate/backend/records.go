@@ -59,7 +59,8 @@ func (b *Backend) Records(
 			for k := range c.Records {
 				if c.Records[k].Offset >= offset && !full() {
 					record := server.RecordOf(r.Partition, sources.forPeople(r.Source, c, k))
-					out.Records, bytes = append(out.Records, record), bytes+record.Size()
+					out.Records = append(out.Records, record)
+					bytes += record.Size()
 				}
 			}
 			return nil
@@ -189,7 +190,9 @@ func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (serv
 			Txid: l.Txid, Kind: l.Kind, Step: l.Step, Cause: l.Cause, Stage: l.Stage,
 			Record: server.RecordOf(l.Partition, &record),
 		}
-		out.Total, out.Rows, bytes = out.Total+1, append(out.Rows, r), bytes+len(r.Cause)+r.Size()
+		out.Total++
+		out.Rows = append(out.Rows, r)
+		bytes = bytes + len(r.Cause) + r.Size()
 		if len(out.Rows) > 2*limit || bytes > 2*server.MaxResultBytes {
 			keepNewest()
 		}

@@ -228,7 +228,8 @@ func planResending(pl *plan.Plan, all []*deadletter.Letter, into string) (out []
 		}
 		j := slices.IndexFunc(out, func(x resending) bool { return x.source == pl.Sources[i] })
 		if j < 0 {
-			j, out = len(out), append(out, resending{source: pl.Sources[i]})
+			j = len(out)
+			out = append(out, resending{source: pl.Sources[i]})
 		}
 		out[j].records = append(out[j].records, r)
 	}

@@ -33,7 +33,8 @@ func (f *letterFlags) listRemote(ctx context.Context, c console, client *server.
 			return err
 		}
 		if f.takes(l) {
-			all, truncated = append(all, l), truncated || cut
+			all = append(all, l)
+			truncated = truncated || cut
 		}
 	}
 	if err := printLetters(c.out, all, f.format, nil, tablesOf(st.Databases)); err != nil {

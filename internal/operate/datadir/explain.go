@@ -115,7 +115,8 @@ func (h *history) explain(
 			})
 		}
 		const perRange = 200
-		x.Changes, size = append(x.Changes, c), size+c.Before.Size()+c.After.Size()+perRange*len(c.Ranges)
+		x.Changes = append(x.Changes, c)
+		size = size + c.Before.Size() + c.After.Size() + perRange*len(c.Ranges)
 		if size > server.MaxResultBytes {
 			break
 		}

@@ -104,7 +104,9 @@ func (k *keptState) advance(ctx context.Context, to batch.Txid) error {
 		for _, s := range e.States { // the sets share their memory with those of the other states
 			writes += s.Writes
 		}
-		commits, writes, k.at = append(commits, c), writes+int64(k.from.Shards()), e.Txid
+		commits = append(commits, c)
+		writes += int64(k.from.Shards())
+		k.at = e.Txid
 		if writes >= keptWrites || k.at == to {
 			if err := k.db.Commit(ctx, commits); err != nil {
 				return err

@@ -25,7 +25,8 @@ func Mirrored(ctx context.Context, t *Target) (groups, keeper []txstate.Shown, e
 			all, err := readMirror(ctx, func() (txstate.Mirror, error) { return s.Mirror(env) })
 			mu.Lock()
 			defer mu.Unlock()
-			groups, errs[i] = append(groups, all...), err
+			groups = append(groups, all...)
+			errs[i] = err
 		})
 	}
 	if k := pl.Coordination; k != nil && k.Record != nil {

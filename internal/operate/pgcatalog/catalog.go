@@ -121,7 +121,9 @@ func (c *Catalog) add(k *class) *class {
 	for c.byOID[k.oid] != nil {
 		k.oid++
 	}
-	c.classes, c.byOID[k.oid], c.byName[k.Name] = append(c.classes, k), k, k
+	c.classes = append(c.classes, k)
+	c.byOID[k.oid] = k
+	c.byName[k.Name] = k
 	c.addSchema(k.Schema)
 	return k
 }

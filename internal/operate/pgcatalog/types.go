@@ -25,7 +25,8 @@ type dataType struct {
 }
 
 func (c *Catalog) addType(t *dataType) *dataType {
-	c.types, c.typeOf[t.oid] = append(c.types, t), t
+	c.types = append(c.types, t)
+	c.typeOf[t.oid] = t
 	for _, suffix := range routineSuffixes {
 		if name := t.routine(suffix); !slices.Contains(c.routines, name) {
 			c.routines = append(c.routines, name)

@@ -171,7 +171,8 @@ func (r *localRun) Call(ctx context.Context, kind protocol.Kind, requests [][]by
 		for to, frame := range frames {
 			if frame != nil {
 				in := &r.inboxes[to]
-				in.Frames, in.Call.Needs = append(in.Frames, frame), append(in.Call.Needs, protocol.FrameID{From: slot})
+				in.Frames = append(in.Frames, frame)
+				in.Call.Needs = append(in.Call.Needs, protocol.FrameID{From: slot})
 			}
 		}
 	}

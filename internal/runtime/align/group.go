@@ -67,10 +67,13 @@ func NewGroup(cfg Config) *Group {
 			continue
 		}
 		s := &source{Emitter: em, reader: debezium.NewTransactionReader(t.NewReader), declared: t.Tables}
-		s.seen, g.sources, g.timeout = slices.Clone(cfg.Tables[em.ID()]), append(g.sources, s), max(g.timeout, t.Timeout)
+		s.seen = slices.Clone(cfg.Tables[em.ID()])
+		g.sources = append(g.sources, s)
+		g.timeout = max(g.timeout, t.Timeout)
 		commits.reader = cmp.Or(commits.reader, s.reader)
 	}
-	commits.commits, g.sources = true, append(g.sources, commits)
+	g.sources = append(g.sources, commits)
+	commits.commits = true
 	g.members = g.sources
 	return g
 }

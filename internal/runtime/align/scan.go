@@ -74,7 +74,8 @@ func (g *Group) note(ctx context.Context, p *partition, r *batch.Record) (err er
 	if queued.tx != nil {
 		p.latest = queued.tx
 	}
-	p.queue, p.queued = append(p.queue, queued), p.queued+queued.bytes
+	p.queue = append(p.queue, queued)
+	p.queued += queued.bytes
 	return err
 }
 
@@ -104,7 +105,8 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 		if err := g.cfg.Learn(ctx, s.ID(), len(s.seen), strings.Clone(m.Table)); err != nil {
 			return nil, err
 		}
-		known, s.seen = len(s.seen), append(s.seen, strings.Clone(m.Table))
+		known = len(s.seen)
+		s.seen = append(s.seen, strings.Clone(m.Table))
 	}
 	if t != nil && t.add(p, r.Offset, s.seen[known], m.Order) {
 		t.bytes += int64(len(r.Key) + len(r.Value))

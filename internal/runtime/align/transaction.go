@@ -59,7 +59,8 @@ func (t *transaction) add(p *partition, offset int64, table string, order int64)
 	}
 	i := slices.IndexFunc(t.arrived, func(a arrived) bool { return a.source == p.source && a.table == table })
 	if i < 0 {
-		i, t.arrived = len(t.arrived), append(t.arrived, arrived{source: p.source, table: table})
+		i = len(t.arrived)
+		t.arrived = append(t.arrived, arrived{source: p.source, table: table})
 	}
 	t.arrived[i].events++
 	t.extend(p, offset)

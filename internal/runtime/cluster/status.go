@@ -59,7 +59,8 @@ func (w *Worker) Status() Status {
 	for slot := range st.Slots {
 		st.Slots[slot] = SlotStatus{Slot: slot, Phase: Unassigned}
 		if o := w.owners[slot]; o != nil && o.assigned() {
-			st.Owned, own = append(st.Owned, slot), append(own, *o.status.Load())
+			st.Owned = append(st.Owned, slot)
+			own = append(own, *o.status.Load())
 		}
 	}
 	w.mu.Unlock()

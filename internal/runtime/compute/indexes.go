@@ -54,7 +54,8 @@ func (w *shardWorker) openIndex(version indexVersion) *index.Index {
 		all.byName = map[indexVersion]*index.Index{}
 	}
 	if o := w.in.visible[0][name]; o != nil && !version.beforeBatch {
-		x.Overlays, x.Newest = append(x.Overlays, o.shards), o.spilled
+		x.Overlays = append(x.Overlays, o.shards)
+		x.Newest = o.spilled
 	}
 	for _, o := range uncommitted(w.in.visible[1:], name, w.job.Txid, all.snapshot.Txid()) {
 		x.Overlays = append(x.Overlays, o.shards)
@@ -93,7 +94,8 @@ func (w *Writes) indexWrites(name string, shards []shardOutput, n int) *state.Wr
 			if set == nil {
 				set = &state.WriteSet{State: name, Shards: make([][]state.Write, n)}
 			}
-			set.Shards[s.shard], runs = s.indexed, append(runs, s.indexRuns...)
+			set.Shards[s.shard] = s.indexed
+			runs = append(runs, s.indexRuns...)
 			set.Writes += int64(len(s.indexed))
 		}
 	}

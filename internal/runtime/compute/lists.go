@@ -73,7 +73,8 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 		row = w.mem.copy(w.tmp)
 		stored = writeOf(key, row)
 	}
-	out.rows, out.stored = append(out.rows, writeOf(key, sequence)), append(out.stored, stored)
+	out.rows = append(out.rows, writeOf(key, sequence))
+	out.stored = append(out.stored, stored)
 	return row, nil
 }
 

@@ -275,7 +275,8 @@ func (k *keyWorker) allDeltas(key []byte) ([][]byte, error) {
 	const perDelta = 8
 	deltas, size := k.deltas, 0
 	for d := range w.sorted.Rest() {
-		deltas, size = append(deltas, d), size+len(d)+perDelta
+		deltas = append(deltas, d)
+		size = size + len(d) + perDelta
 		if err := w.pin(key, size); err != nil {
 			return nil, err
 		}

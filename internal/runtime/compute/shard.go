@@ -97,7 +97,8 @@ func (in *shardInput) withUnfed(fed []exchange.ShardSenders, n int) (all []excha
 	for i := range n {
 		switch {
 		case len(fed) > 0 && fed[0].Shard == i:
-			all, fed = append(all, fed[0]), fed[1:]
+			all = append(all, fed[0])
+			fed = fed[1:]
 		case len(in.Closing) > 0 || in.due.Has(i) || exchange.InShard(in.spilled, i):
 			all = append(all, exchange.ShardSenders{Shard: i})
 		}

@@ -42,7 +42,8 @@ func (s *Share) Begin(j *Job, before *watermark.Times) { s.job, s.prior.Times = 
 func (s *Share) Follow(wakes Wakes, earlier []*Share) {
 	s.prior.Wakes, s.prior.Overlays = wakes, nil
 	for _, e := range earlier {
-		s.prior.Wakes, s.prior.Overlays = e.out.wakes.Wakes, append(s.prior.Overlays, e.out.Overlays)
+		s.prior.Wakes = e.out.wakes.Wakes
+		s.prior.Overlays = append(s.prior.Overlays, e.out.Overlays)
 	}
 	slices.Reverse(s.prior.Overlays)
 	if s.out.wakes.Wakes == nil { // exchanges without work leave their hints as they are

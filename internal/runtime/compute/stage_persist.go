@@ -131,7 +131,8 @@ func (s *Stages) runAfterPersist(j *Job, prior Past, i int, emitted [][]any, out
 			return nil, err
 		}
 		t := frame.finish(stagePartition(p.Name, n))
-		tasks, load = append(tasks, t), load+rowLoad*len(rows)+t.outputBytes(limit)
+		tasks = append(tasks, t)
+		load = load + rowLoad*len(rows) + t.outputBytes(limit)
 	}
 	frame.release(pools)
 	if load <= limit {

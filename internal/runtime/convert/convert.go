@@ -103,7 +103,8 @@ func (c *Conversion) Run(ctx context.Context, log hclog.Logger) error {
 	var writes []state.Schema
 	var drops, retimed []string
 	for _, t := range c.tasks {
-		writes, drops = append(writes, t.writes...), append(drops, t.drops...)
+		writes = append(writes, t.writes...)
+		drops = append(drops, t.drops...)
 		if t.retimes {
 			retimed = append(retimed, t.from)
 		}

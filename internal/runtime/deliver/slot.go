@@ -216,7 +216,8 @@ func (s *Slot) screen(ctx context.Context, t *slotTarget, b *batch.Batch, pieces
 		out := &sink.Output{Txid: b.Txid, Time: b.Time}
 		for _, p := range pieces {
 			if len(p.Records) > 0 {
-				out.Parts, out.Count = append(out.Parts, p.Part), out.Count+int64(len(p.Records))
+				out.Parts = append(out.Parts, p.Part)
+				out.Count += int64(len(p.Records))
 			}
 		}
 		if out.Count == 0 {
@@ -284,7 +285,8 @@ func removeRefused(pieces []Piece, found []sink.Refusal, name string) (rows []tx
 			rest := Piece{Part: sink.Part{Partition: p.Partition}}
 			for i := range p.Records {
 				if len(found) == 0 || found[0].Index != first+i {
-					rest.Records, rest.Indices = append(rest.Records, p.Records[i]), append(rest.Indices, p.index(i))
+					rest.Records = append(rest.Records, p.Records[i])
+					rest.Indices = append(rest.Indices, p.index(i))
 					continue
 				}
 				rows = append(rows, txstate.Refusal{

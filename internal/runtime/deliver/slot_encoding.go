@@ -65,7 +65,8 @@ func splitKept(b []byte) (all []keptOutput, _ error) {
 		if in.Err() != nil || size > uint64(len(b)) {
 			return nil, unreadableKept(enc.ErrMalformed)
 		}
-		all, b = append(all, keptOutput{name, b[:size]}), b[size:]
+		all = append(all, keptOutput{name, b[:size]})
+		b = b[size:]
 	}
 	return all, nil
 }

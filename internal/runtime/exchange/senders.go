@@ -52,7 +52,8 @@ func Senders(tasks []*plan.Deltas, shards int) []ShardSenders {
 	for _, d := range tasks {
 		for shard := range d.BusyShards() {
 			s := of(shard)
-			s.Shard, s.Tasks = shard, append(s.Tasks, d)
+			s.Shard = shard
+			s.Tasks = append(s.Tasks, d)
 		}
 	}
 	return all

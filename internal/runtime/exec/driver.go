@@ -147,7 +147,8 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	f := x.line.flight(b)
 	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
 	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
-	d.flying, d.raw = append(d.flying, r), d.raw+d.weight(e)
+	d.flying = append(d.flying, r)
+	d.raw += d.weight(e)
 	go func() {
 		defer close(r.done)
 		if r.err = x.Process(ctx, b); r.err != nil {
@@ -204,7 +205,8 @@ func (d *driver) compare(ctx context.Context) error {
 		d.o.Adopted(r.b.Txid)
 	}
 	d.flying, d.raw = d.flying[1:], d.raw-d.weight(r.e)
-	d.equal, d.held = append(d.equal, r.b), d.held+x.program.HeldBy(r.res)
+	d.equal = append(d.equal, r.b)
+	d.held += x.program.HeldBy(r.res)
 	// An entry without a chain leaves the next one only the committed chain to go by. One that has spilled makes it wait.
 	if len(d.equal) < d.o.Together && !r.res.Spilled() && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.held, r.e) {
 		return nil

@@ -102,7 +102,8 @@ func (t *tables) assign(ctx context.Context, e *env, j *compute.Job, rec *comput
 		if err := t.inUse[i].Build(s); err != nil {
 			return err
 		}
-		j.Tables, j.Versions = append(j.Tables, t.inUse[i].Built), append(j.Versions, t.inUse[i])
+		j.Tables = append(j.Tables, t.inUse[i].Built)
+		j.Versions = append(j.Versions, t.inUse[i])
 	}
 	return nil
 }

@@ -132,7 +132,8 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	in.open.tables, in.tail.tables = make([]draftPart, len(cfg.Sources)), make([]draftPart, len(cfg.Sources))
 	for _, s := range cfg.Sources {
 		l := &lane{source: s, essential: slices.Contains(cfg.Essential, s.Table.Source)}
-		in.lanes, in.byPart[s.Partition()] = append(in.lanes, l), l
+		in.lanes = append(in.lanes, l)
+		in.byPart[s.Partition()] = l
 	}
 	for _, at := range saved {
 		if l := in.byPart[at.Partition]; l != nil {
@@ -240,7 +241,9 @@ func (in *Inbox) push(s segment, size int64) *closed {
 		p.records, p.columns = nil, nil
 	}
 	c := &closed{segment: s, number: in.segments, size: size}
-	in.pending, in.segments, in.bytes = append(in.pending, c), in.segments+1, in.bytes+size
+	in.pending = append(in.pending, c)
+	in.segments++
+	in.bytes += size
 	if s.ending == withinTransaction {
 		return c
 	}

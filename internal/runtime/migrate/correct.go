@@ -225,7 +225,9 @@ func (r *correcting) chooseWinners(own *pebblestate.Snapshot, put putRow) error 
 		next, order := both[:len(both)-len(stored)], 0
 		switch {
 		case !bytes.Equal(next, key):
-			key, order, doubted = append(key[:0], next...), 1, false
+			key = append(key[:0], next...)
+			order = 1
+			doubted = false
 		case r.positions != nil:
 			if order, err = r.positions.Compare(stored, winner); err != nil {
 				return err

@@ -29,7 +29,8 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	errMany, size := errors.New("too many writes"), 0
 	add := func(op state.Op) putRow {
 		return func(key, val []byte) error {
-			writes, size = append(writes, state.Write{Op: op, Key: key, Value: val}), size+len(key)+len(val)
+			writes = append(writes, state.Write{Op: op, Key: key, Value: val})
+			size = size + len(key) + len(val)
 			if size > maxIndexWrites || !definition.Holds(stored)(index.Name) {
 				return errMany
 			}

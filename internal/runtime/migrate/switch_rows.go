@@ -103,7 +103,8 @@ func (f *switchRows) complete(m *pebblestate.Migration) error {
 
 // fill gives a state these rows and no others.
 func (f *switchRows) fill(s state.Schema, source rows) {
-	f.filled, f.sources = append(f.filled, s), append(f.sources, source)
+	f.filled = append(f.filled, s)
+	f.sources = append(f.sources, source)
 }
 
 // put implements pebblestate.Migration.Fill.

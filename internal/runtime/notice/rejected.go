@@ -79,7 +79,8 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	}}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.byShape[s], b.causes = c, append(b.causes, c)
+	b.byShape[s] = c
+	b.causes = append(b.causes, c)
 }
 
 func (b *Board) locate(at plan.Origin) string {

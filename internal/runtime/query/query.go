@@ -84,7 +84,8 @@ func Key(s state.Schema, key []byte) ([]value.Value, error) {
 		if err != nil {
 			return row, err
 		}
-		row, key = append(row, v), rest
+		row = append(row, v)
+		key = rest
 	}
 	return row, nil
 }

@@ -50,7 +50,8 @@ func (c *slotCursor) load(from []byte) error {
 		if err != nil {
 			return err
 		}
-		c.rows, size = append(c.rows, row), size+len(row.Key)+len(row.Value)
+		c.rows = append(c.rows, row)
+		size = size + len(row.Key) + len(row.Value)
 		if len(c.rows) == aheadRows || size >= aheadBytes {
 			c.complete = false
 			break

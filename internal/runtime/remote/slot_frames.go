@@ -82,7 +82,8 @@ func (r *slotRun) takeFrame(from int, frame []byte) error {
 			if in.Err() != nil || size > uint64(len(rest)) {
 				return malformed(cmp.Or(in.Err(), enc.ErrMalformed))
 			}
-			inbox.sections, r.waiting = append(inbox.sections, section{task, rest[:size]}), r.waiting+int(size)
+			inbox.sections = append(inbox.sections, section{task, rest[:size]})
+			r.waiting += int(size)
 			*in = *enc.NewReader(rest[size:])
 			continue
 		}

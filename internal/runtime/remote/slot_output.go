@@ -175,7 +175,8 @@ func (r *slotRun) offer(ctx context.Context) (_ []byte, err error) {
 	pieces := make([][]deliver.Piece, len(r.plan.Sinks))
 	encoded := 0
 	for _, p := range o.own {
-		pieces[p.sink], encoded = append(pieces[p.sink], p.Piece), encoded+p.EncodedBytes()
+		pieces[p.sink] = append(pieces[p.sink], p.Piece)
+		encoded += p.EncodedBytes()
 	}
 	if err := r.holdSlotOutput((1 + journalCopies) * encoded); err != nil {
 		return nil, err

@@ -292,7 +292,8 @@ func (r *slotRun) route(exchange int, tasks []compute.Task) error {
 	}
 	e := r.plan.Exchanges[exchange]
 	if e.IsLookup() {
-		r.inputs[exchange].deltas, r.fed[exchange*len(r.frames)+r.number] = append(r.inputs[exchange].deltas, all...), true
+		r.inputs[exchange].deltas = append(r.inputs[exchange].deltas, all...)
+		r.fed[exchange*len(r.frames)+r.number] = true
 		for _, d := range all {
 			r.ask(exchange, d.Deltas)
 		}

@@ -79,7 +79,8 @@ func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, erro
 		page.Records = append(part.Records, page.Records...)
 		part = page
 		if last {
-			c.Table.Parts, part = append(c.Table.Parts, part), pebblestate.StaticPart{}
+			c.Table.Parts = append(c.Table.Parts, part)
+			part = pebblestate.StaticPart{}
 		}
 	}
 	if err := c.Build(w.cfg.Plan.Statics[index]); err != nil {

@@ -180,9 +180,13 @@ type inboxID struct{ exchange, slot int }
 
 // add joins the reply of another slot.
 func (r *stepReply) add(o stepReply) {
-	r.Tasks, r.Changes = append(r.Tasks, o.Tasks...), append(r.Changes, o.Changes...)
+	r.Tasks = append(r.Tasks, o.Tasks...)
+	r.Changes = append(r.Changes, o.Changes...)
 	r.Reads += o.Reads
-	r.Wake, r.closed, r.cuts, r.fed = min(r.Wake, o.Wake), r.closed+o.closed, append(r.cuts, o.cuts...), append(r.fed, o.fed...)
+	r.Wake = min(r.Wake, o.Wake)
+	r.closed += o.closed
+	r.cuts = append(r.cuts, o.cuts...)
+	r.fed = append(r.fed, o.fed...)
 }
 
 // decodedBytes is about the memory that the reply takes once it is decoded, besides its keys and values.

@@ -178,7 +178,8 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 	const perKey = 24 // a slice header
 	c := written{txid: txid}
 	for _, start := range set.DropWindows {
-		c.dropped, c.bytes = append(c.dropped, bytes.Clone(start)), c.bytes+len(start)+perKey
+		c.dropped = append(c.dropped, bytes.Clone(start))
+		c.bytes += len(start) + perKey
 	}
 	compare := func(w state.Write, key []byte) int { return bytes.Compare(w.Key, key) }
 	for _, writes := range set.Shards {
@@ -187,7 +188,8 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 			if w.o.To != nil && compare(write, w.o.To) >= 0 {
 				break
 			}
-			c.keys, c.bytes = append(c.keys, bytes.Clone(write.Key)), c.bytes+len(write.Key)+perKey
+			c.keys = append(c.keys, bytes.Clone(write.Key))
+			c.bytes += len(write.Key) + perKey
 			if w.bytes+c.bytes > w.o.MaxBytes {
 				w.pending, w.bytes, w.lost = nil, 0, true
 				return
@@ -195,7 +197,8 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 		}
 	}
 	if c.bytes > 0 {
-		w.pending, w.bytes = append(w.pending, c), w.bytes+c.bytes
+		w.pending = append(w.pending, c)
+		w.bytes += c.bytes
 	}
 }
 
@@ -237,7 +240,8 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 		return u, nil
 	}
 	for _, c := range taken {
-		u.Dropped, u.Keys = append(u.Dropped, c.dropped...), append(u.Keys, c.keys...)
+		u.Dropped = append(u.Dropped, c.dropped...)
+		u.Keys = append(u.Keys, c.keys...)
 	}
 	slices.SortFunc(u.Keys, bytes.Compare)
 	u.Keys = slices.CompactFunc(u.Keys, bytes.Equal)

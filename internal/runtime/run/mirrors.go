@@ -89,7 +89,8 @@ func addFailures(before []MirrorFailures, now []MirrorStatus) []MirrorFailures {
 		m := &now[i]
 		at := slices.IndexFunc(all, func(f MirrorFailures) bool { return f.Name == m.Name })
 		if at < 0 {
-			at, all = len(all), append(all, MirrorFailures{Name: m.Name})
+			at = len(all)
+			all = append(all, MirrorFailures{Name: m.Name})
 		}
 		sum := map[batch.Code]int64{}
 		maps.Copy(sum, all[at].Failures)

@@ -96,7 +96,8 @@ func operatorsOf(p *plan.Plan) (all []Operator) {
 		for n := 2; taken[[2]string{kind, op.Name}]; n++ {
 			op.Name = name + "#" + strconv.Itoa(n)
 		}
-		all, taken[[2]string{kind, op.Name}] = append(all, op), true
+		all = append(all, op)
+		taken[[2]string{kind, op.Name}] = true
 		first, states = last+1, nil
 	}
 	for i, s := range p.Sources {

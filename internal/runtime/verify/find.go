@@ -192,7 +192,8 @@ func keyText(s *state.Schema, key []byte) string {
 		if err != nil {
 			return fmt.Sprintf("%x", key)
 		}
-		cols, key = append(cols, col.Name+"="+string(value.AppendText(nil, v))), rest
+		cols = append(cols, col.Name+"="+string(value.AppendText(nil, v)))
+		key = rest
 	}
 	return strings.Join(cols, " ")
 }

@@ -85,7 +85,8 @@ func (db *Database) Run(q *sqlquery.Query) (result answers.Result, err error) {
 			return result, err
 		}
 		texts = append(texts, text)
-		result.Names, result.Types = append(result.Names, c.Name), append(result.Types, TypeName(c.Type))
+		result.Types = append(result.Types, TypeName(c.Type))
+		result.Names = append(result.Names, c.Name)
 	}
 	e := &evaluation{db: db, root: q.Root}
 	for _, r := range e.rows(q.Root, row{}) {

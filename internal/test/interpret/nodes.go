@@ -144,7 +144,8 @@ func (e *evaluation) join(n *algebra.Node, outer row) (all []row) {
 			pair := maps.Clone(l)
 			maps.Copy(pair, r)
 			if keysMatch(n, pair) && e.holds(n.Exprs, pair) {
-				pairs, matchedRight[i] = append(pairs, pair), true
+				pairs = append(pairs, pair)
+				matchedRight[i] = true
 			}
 		}
 		switch {

@@ -22,6 +22,47 @@ func TestNoStatementHidesInACondition(t *testing.T) {
 	})
 }
 
+func TestNoAppendHidesInAMultipleAssignment(t *testing.T) {
+	texts(t, func(name string, content []byte) {
+		if isProductCode(name) {
+			for _, f := range hiddenAppends(t, name, content) {
+				t.Error(f)
+			}
+		}
+	})
+}
+
+func TestWhichAppendsAreHidden(t *testing.T) {
+	for statement, want := range map[string]int{
+		"a = append(a, x)":           0,
+		"a, err = f(append(a, x))":   0,
+		"a, b = b, a":                0,
+		"a, n = append(a, x), n+1":   1,
+		"n, a := 0, f(append(b, x))": 1,
+	} {
+		source := "package p\nfunc _() {\n" + statement + "\n}"
+		if got := hiddenAppends(t, "p.go", []byte(source)); len(got) != want {
+			t.Errorf("%s: got %d findings, want %d", statement, len(got), want)
+		}
+	}
+}
+
+// hiddenAppends finds the assignments of several values in which one value calls append.
+func hiddenAppends(t *testing.T, name string, source []byte) (found []finding) {
+	t.Helper()
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range ast.Preorder(file) {
+		if assign, ok := n.(*ast.AssignStmt); ok && len(assign.Rhs) > 1 && mentions(assign, "append") {
+			found = append(found, finding{fset.Position(n.Pos()), "give each assignment a line of its own"})
+		}
+	}
+	return found
+}
+
 func TestWhichStatementsAreHidden(t *testing.T) {
 	for statement, want := range map[string]int{
 		"if err := f(); err != nil {}":             0,

@@ -403,7 +403,8 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 	}
 	for _, n := range call.AggOrder {
 		key := b.sortKey(n.GetSortBy(), input)
-		c.Order, ok = append(c.Order, key), ok && !key.Bad()
+		c.Order = append(c.Order, key)
+		ok = ok && !key.Bad()
 	}
 	if call.AggFilter != nil && c.Filter == nil {
 		c.Filter = b.Condition(call.AggFilter, input, "FILTER")

@@ -56,7 +56,8 @@ func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, ha
 			b.arraysOfRows[inner] = t
 		}
 		if row, ok := b.row(n, t, s); ok {
-			all, hasRow = append(all, b.rowJSON(row, t, false, position(n))), true
+			all = append(all, b.rowJSON(row, t, false, position(n)))
+			hasRow = true
 			continue
 		}
 		v := b.bind(n, s)

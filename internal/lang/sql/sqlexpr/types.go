@@ -163,7 +163,8 @@ func (b *Binder) withModifiers(t sqlfunc.Type, name string, m []int, at int) (sq
 	hasLength := name == "varchar" || name == "bit" || name == "bpchar" && m[0] <= maxLength
 	switch {
 	case name == "numeric" && len(m) <= 2:
-		t.Precision, t.Scale = m[0], append(m, 0)[1]
+		t.Precision = m[0]
+		t.Scale = append(m, 0)[1]
 		if t.Precision >= 1 && t.Precision <= decimal.MaxDigits && t.Scale >= 0 && t.Scale <= t.Precision {
 			return t, true
 		}

@@ -87,7 +87,8 @@ func (r *reader) options(list []*ast.Node) (all []Option) {
 			r.errorf(v.At, "put it in single quotes", "the value of %s must be a text or a number", o.Name())
 		}
 		if _, repeated := index[o.Name()]; !repeated {
-			index[o.Name()], all = len(all), append(all, o)
+			index[o.Name()] = len(all)
+			all = append(all, o)
 		}
 		all[index[o.Name()]].Values = append(all[index[o.Name()]].Values, v)
 	}

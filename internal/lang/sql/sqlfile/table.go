@@ -75,7 +75,9 @@ func (r *reader) createTable(s *ast.CreateStmt) {
 			r.constraint(t, c, parse.Names(c.Keys))
 		}
 	}
-	r.catalog, r.tableOf[t.Relation], r.created[s] = append(r.catalog, t.Relation), t, t
+	r.catalog = append(r.catalog, t.Relation)
+	r.tableOf[t.Relation] = t
+	r.created[s] = t
 }
 
 // copyColumns gives a table the columns of another one, and returns that. It returns nil after a mistake.

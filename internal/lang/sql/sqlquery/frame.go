@@ -217,7 +217,9 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 	if tied && passes > 1 { // unlike a row's number, its place among its peers seldom changes
 		place := p.ids.New("place", types.Int.Type)
 		n = &algebra.Node{Op: algebra.Rank, In: []*algebra.Node{n}, Keys: peers, Ties: p.ties, Into: []algebra.Column{place}}
-		n.Ranking, p.exact, p.ties = algebra.RowNumber, append(slices.Clip(p.exact), algebra.Sort{Column: place.ID}), nil
+		n.Ranking = algebra.RowNumber
+		p.exact = append(slices.Clip(p.exact), algebra.Sort{Column: place.ID})
+		p.ties = nil
 	}
 	p.node, p.base = n, n
 	for _, f := range p.frames {

@@ -405,7 +405,8 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	var all []column
 	for _, name := range []string{"window_start", "window_end"} {
 		c := s.ids.New(name, types.Time.Type)
-		step.Into, all = append(step.Into, c), append(all, column{sqlfunc.Column(c.ID, name, t.Type, false), name, at})
+		step.Into = append(step.Into, c)
+		all = append(all, column{sqlfunc.Column(c.ID, name, t.Type, false), name, at})
 	}
 	s.steps.add(step)
 	return all

@@ -61,7 +61,9 @@ type calls struct {
 func (c *calls) add(ids *algebra.Columns, call algebra.Call, t types.Type) *expr {
 	i := slices.IndexFunc(c.list, call.Equal)
 	if i < 0 {
-		i, c.list, c.into = len(c.list), append(c.list, call), append(c.into, ids.New(call.Fn, t.Type))
+		i = len(c.list)
+		c.list = append(c.list, call)
+		c.into = append(c.into, ids.New(call.Fn, t.Type))
 	}
 	return c.into[i].Ref()
 }
@@ -490,7 +492,8 @@ func (g *grouping) build() *algebra.Node {
 		keys.Exprs = append(keys.Exprs, sqlfunc.If(g.inSet(k), g.input.Ref(k.input), algebra.Null(k.column.Type)))
 		keys.Into = append(keys.Into, k.column)
 	}
-	n.In, n.Keys = []*algebra.Node{keys}, append(n.Keys, g.set.ID)
+	n.In = []*algebra.Node{keys}
+	n.Keys = append(n.Keys, g.set.ID)
 	if len(empty) == 0 {
 		return n
 	}
@@ -526,7 +529,8 @@ func (g *grouping) withTotals(groups *algebra.Node, sets []int64) *algebra.Node 
 			}
 		}
 		total, columns := g.ids.Compute(total, "total", values...)
-		union.In, union.Columns = append(union.In, total), append(union.Columns, columns)
+		union.In = append(union.In, total)
+		union.Columns = append(union.Columns, columns)
 	}
 	return union
 }

@@ -363,7 +363,8 @@ func (b *binder) computed(r relation) relation {
 					return e
 				}
 				into := b.ids.New(c.name, e.Type.Type)
-				project.Exprs, project.Into = append(project.Exprs, e), append(project.Into, into)
+				project.Exprs = append(project.Exprs, e)
+				project.Into = append(project.Into, into)
 				return scalar.NewColumn(scalar.Source{Text: c.name}, into.ID, e.Type)
 			})
 		}
@@ -442,7 +443,8 @@ func (b *binder) copyOf(r relation) relation {
 	}
 	use := b.clone
 	if !slices.Contains(b.read, r.node) { // the first reference may be the only one, so it is planned with its filters
-		use, b.read = b.copyTree, append(b.read, r.node)
+		use = b.copyTree
+		b.read = append(b.read, r.node)
 	}
 	node, renamed := use(r.node)
 	r.node = node
@@ -480,7 +482,8 @@ func (b *binder) table(t *Relation, alias string) relation {
 		if timed {
 			r.node.Time = into.ID
 		}
-		r.node.Into, r.node.Exprs = append(r.node.Into, into), append(r.node.Exprs, x)
+		r.node.Into = append(r.node.Into, into)
+		r.node.Exprs = append(r.node.Exprs, x)
 		v := sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked)
 		r.columns = append(r.columns, column{Value: b.Locale.Declared(v, c.Collation), name: c.Name})
 	}

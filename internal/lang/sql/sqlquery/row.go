@@ -49,7 +49,8 @@ func (s *scope) Row(ref *ast.ColumnRef) (row sqlexpr.Row, ok bool) {
 		}
 		it, at := items[0], int(ref.Location)
 		for _, e := range it.columns {
-			row.Names, row.Values = append(row.Names, e.name), append(row.Values, s.readFrom(owner, e, at))
+			row.Names = append(row.Names, e.name)
+			row.Values = append(row.Values, s.readFrom(owner, e, at))
 		}
 		if it.witness != nil && it.witness.X.Type.Nullable {
 			row.Present = sqlfunc.NotNull(s.readFrom(owner, it.witness, at).X)

@@ -91,7 +91,9 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	var exprs [2][]*expr
 	add := func(name string, left, right *expr) *expr {
 		c := k.ids.New(name, left.Type.Type)
-		exprs[0], exprs[1], union.Into = append(exprs[0], left), append(exprs[1], right), append(union.Into, c)
+		exprs[0] = append(exprs[0], left)
+		exprs[1] = append(exprs[1], right)
+		union.Into = append(union.Into, c)
 		return scalar.NewColumn(scalar.Source{Text: name}, c.ID, types.Type{Type: c.Type, Nullable: left.Type.Nullable || right.Type.Nullable})
 	}
 	for i, c := range sides[0].columns {
@@ -113,7 +115,8 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	}
 	for i, side := range sides {
 		in, columns := k.ids.Compute(side.node, "value", exprs[i]...)
-		union.In, union.Columns = append(union.In, in), append(union.Columns, columns)
+		union.In = append(union.In, in)
+		union.Columns = append(union.Columns, columns)
 	}
 	r.node = union
 	return r, isLeft

@@ -166,7 +166,8 @@ func (w *windows) ordering(def *ast.WindowDef) *ordering {
 func (o *ordering) rank(r algebra.Ranking) sqlfunc.Value {
 	i := slices.IndexFunc(o.ranks, func(known rank) bool { return known.Ranking == r })
 	if i < 0 {
-		i, o.ranks = len(o.ranks), append(o.ranks, rank{r, o.ids.New(string(r), types.Int.Type)})
+		i = len(o.ranks)
+		o.ranks = append(o.ranks, rank{r, o.ids.New(string(r), types.Int.Type)})
 	}
 	return sqlfunc.Column(o.ranks[i].into.ID, string(r), sqlfunc.Int8, false)
 }
@@ -175,7 +176,8 @@ func (o *ordering) rank(r algebra.Ranking) sqlfunc.Value {
 func (o *ordering) over(f frame, call algebra.Call, t types.Type) *expr {
 	i := slices.IndexFunc(o.frames, func(known *framed) bool { return known.equal(f) })
 	if i < 0 {
-		i, o.frames = len(o.frames), append(o.frames, &framed{frame: f})
+		i = len(o.frames)
+		o.frames = append(o.frames, &framed{frame: f})
 	}
 	return o.frames[i].add(o.ids, call, t)
 }
@@ -339,7 +341,8 @@ func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) s
 	if i < 0 {
 		n := &algebra.Node{Op: algebra.Session, Exprs: []*expr{t.X}, Into: []algebra.Column{w.ids.New("session_start", types.Time.Type)}}
 		n.Windows.Gap = gap
-		i, w.sessions = len(w.sessions), append(w.sessions, session{o.partition, n})
+		i = len(w.sessions)
+		w.sessions = append(w.sessions, session{o.partition, n})
 	}
 	return sqlfunc.Column(w.sessions[i].node.Into[0].ID, "session_start", t.Type, t.X.Type.Nullable)
 }
@@ -367,7 +370,8 @@ func (w *windows) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 			n, p.sorted = o.sorted(n, o.order)
 			var further []algebra.Sort
 			n, further = o.sorted(n, w.inputOrder())
-			p.exact, all = slices.Concat(p.sorted, further), append(all, p)
+			p.exact = slices.Concat(p.sorted, further)
+			all = append(all, p)
 		}
 	}
 	plain := n

@@ -14,7 +14,8 @@ func (c *typeChecker) addOperators(flow *rel.Flow) {
 	depths := map[*stepDecl]int{}
 	for _, s := range c.m.streams {
 		c.m.depthAfter(s, map[string]bool{}, func(st *stepDecl, depth int) {
-			c.exchanges, depths[st] = append(c.exchanges, st), depth
+			c.exchanges = append(c.exchanges, st)
+			depths[st] = depth
 		})
 	}
 	slices.SortStableFunc(c.exchanges, func(a, b *stepDecl) int { return depths[a] - depths[b] })

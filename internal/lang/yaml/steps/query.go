@@ -91,7 +91,8 @@ func (b *modeler) query(name string, n *setting.Node) *queryDecl {
 		}
 		b.assignments(st)
 		q.answer = &answerStep{setStep: setStep{st}}
-		st.op, s.steps = q.answer, append(s.steps, st)
+		st.op = q.answer
+		s.steps = append(s.steps, st)
 	}
 	return q
 }

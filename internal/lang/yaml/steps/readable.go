@@ -52,7 +52,8 @@ func (c *typeChecker) noteEnd(name string, e *bind.Env) {
 		stream: s, env: e,
 		current: e.Rows().Updating() || joins && j.Unbounded && j.State.TTL == nil && !c.Builder.Of(j).Updating(),
 	}
-	end.obstacle, c.ends = end.findObstacle(), append(c.ends, end)
+	c.ends = append(c.ends, end)
+	end.obstacle = end.findObstacle()
 }
 
 func (c *typeChecker) endsOf(s *streamDecl) []*streamEnd {

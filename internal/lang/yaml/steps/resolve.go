@@ -101,7 +101,8 @@ func (b *modeler) resolve() {
 		all = append(all, s.Name)
 	}
 	for _, s := range b.m.streams {
-		all, inputs = append(all, s.name), append(inputs, s.inputs()...)
+		all = append(all, s.name)
+		inputs = append(inputs, s.inputs()...)
 	}
 	for _, s := range b.m.streams {
 		all = append(all, b.lateNames(s)...)
@@ -127,7 +128,8 @@ func (b *modeler) findCycles(s *streamDecl, trail []string, visited map[string]b
 	if visited[s.name] {
 		return
 	}
-	visited[s.name], trail = true, append(trail, s.name)
+	visited[s.name] = true
+	trail = append(trail, s.name)
 	for _, d := range b.m.dependencies(s) {
 		if i := slices.Index(trail, d.on.name); i >= 0 {
 			b.Add(d.n.At, "", "a cycle: %s from %s", strings.Join(trail[i:], " from "), d.on.name)

@@ -152,7 +152,8 @@ func parseJoin(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 		for _, own := range on.Keys {
 			other := on.Values[own]
 			s.on = append(s.on, [2]fieldRef{{own, other.KeyAt}, {other.Text, other.At}})
-			st.fields, st.withFields = append(st.fields, own), append(st.withFields, other.Text)
+			st.fields = append(st.fields, own)
+			st.withFields = append(st.withFields, other.Text)
 		}
 	}
 	return s
@@ -332,7 +333,8 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 		if _, table := p.Start.(*rel.Latest); table && slices.Contains(p.upstreamKey(), f.ID) {
 			t = t.NotNull()
 		}
-		in.Key, s.keyTypes[i][side] = append(in.Key, f.ID), append(s.keyTypes[i][side], t)
+		in.Key = append(in.Key, f.ID)
+		s.keyTypes[i][side] = append(s.keyTypes[i][side], t)
 		if first {
 			j.Key = append(j.Key, types.Field{Name: pair[0].name, Type: f.Type})
 		} else if !j.Key[i].Merge(f.Type) {

@@ -198,7 +198,9 @@ func (s *lookupStep) checkState(c *typeChecker, p *path) {
 			continue
 		}
 		column := p.Temporary(t)
-		keys, set.Exprs, set.Into = append(keys, column.ID), append(set.Exprs, bound), append(set.Into, column)
+		keys = append(keys, column.ID)
+		set.Exprs = append(set.Exprs, bound)
+		set.Into = append(set.Into, column)
 	}
 	if len(set.Exprs) > 0 {
 		p.Node = set

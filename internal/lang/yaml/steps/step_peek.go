@@ -85,7 +85,8 @@ func (c *typeChecker) addPeeks(p *path, s *streamDecl, step int) {
 			continue
 		}
 		peek := &rel.Peek{Step: p.Step(""), Log: d.log}
-		p.Node, c.peeks = peek, append(c.peeks, checkedPeek{d, peek, p.Clone()})
+		c.peeks = append(c.peeks, checkedPeek{d, peek, p.Clone()})
+		p.Node = peek
 		if d.fields == nil {
 			continue
 		}

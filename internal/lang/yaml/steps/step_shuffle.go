@@ -86,7 +86,8 @@ func orderOf(st *stepDecl, n *setting.Node) ordering {
 		if len(words) == 2 && (words[1] == "desc" || words[1] == "asc") {
 			name, descending = words[0], words[1] == "desc"
 		}
-		o.fields, o.descending = append(o.fields, name), append(o.descending, descending)
+		o.fields = append(o.fields, name)
+		o.descending = append(o.descending, descending)
 	}
 	st.fields = append(st.fields, o.fields...)
 	return o

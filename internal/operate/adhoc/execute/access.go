@@ -175,7 +175,8 @@ func (m *matcher) matchConditions() {
 			m.bounds = m.boundsOf(i)
 			return
 		}
-		m.equal, spans = append(m.equal, e), spans*max(more, 1)
+		m.equal = append(m.equal, e)
+		spans = spans * max(more, 1)
 	}
 }
 

@@ -336,7 +336,8 @@ func (a *aggregate) merge(emit consumer) error {
 			err = a.finish(emit)
 		}
 		g.begin(key)
-		g.cells, open = append(g.cells, e.Value...), true
+		g.cells = append(g.cells, e.Value...)
+		open = true
 		return err
 	})
 	if err == nil && open {
@@ -349,7 +350,10 @@ func (a *aggregate) merge(emit consumer) error {
 }
 
 func (g *group) begin(key []byte) {
-	g.key, g.cells, g.previous, g.listBytes = append(g.key[:0], key...), g.cells[:0], g.previous[:0], 0
+	g.key = append(g.key[:0], key...)
+	g.cells = g.cells[:0]
+	g.previous = g.previous[:0]
+	g.listBytes = 0
 	clear(g.distinct)
 	clear(g.lists)
 	g.memory.release()
@@ -381,7 +385,8 @@ func (g *group) addValue(e spill.Entry) error {
 	}
 	const copies = 2 // the list is encoded for the next operator
 	size, _ := value.Measure(v, math.MaxInt32)
-	g.lists[k], g.listBytes = append(g.lists[k], v), g.listBytes+copies*size
+	g.lists[k] = append(g.lists[k], v)
+	g.listBytes += copies * size
 	return g.memory.pin(g.listBytes, "the list of one group")
 }
 

@@ -139,7 +139,8 @@ func (b *buffer) flush(emit consumer) error {
 func cut(parts [][]byte, data []byte, ends []int) [][]byte {
 	start := 0
 	for _, end := range ends {
-		parts, start = append(parts, data[start:end]), end
+		parts = append(parts, data[start:end])
+		start = end
 	}
 	return parts
 }

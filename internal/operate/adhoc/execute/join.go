@@ -356,9 +356,11 @@ func (j *join) pair(left, right int32, take consumer) error {
 		if right >= 0 {
 			row = j.table.row(right)
 		}
-		j.rightRows, j.rightBytes = append(j.rightRows, row), j.rightBytes+len(row)
+		j.rightRows = append(j.rightRows, row)
+		j.rightBytes += len(row)
 	}
-	j.lefts, j.rights = append(j.lefts, left), append(j.rights, right)
+	j.lefts = append(j.lefts, left)
+	j.rights = append(j.rights, right)
 	j.rightPlaces = append(j.rightPlaces, int32(len(j.rightRows)-1))
 	if len(j.lefts) < j.run.blockRows && (j.rightBytes < j.run.blockBytes || len(j.rightRows) == 1) {
 		return nil

@@ -164,7 +164,9 @@ func (p *spilledPart) eachLeftBlock(take consumer) error {
 		if e.Tag == tagAlone {
 			e.Key = nil
 		}
-		p.rows, p.keys, size = append(p.rows, e.Value), append(p.keys, e.Key), size+len(e.Key)+len(e.Value)
+		p.rows = append(p.rows, e.Value)
+		p.keys = append(p.keys, e.Key)
+		size = size + len(e.Key) + len(e.Value)
 		if len(p.rows) < p.run.blockRows && size < p.run.blockBytes {
 			return nil
 		}

@@ -46,7 +46,8 @@ func (t *hashTable) add(key, row []byte, alone bool) {
 	n := t.keys.Number(key)
 	t.rows[at].key = n
 	if int(n) == len(t.chains) {
-		t.chains, t.keyBytes = append(t.chains, chain{at, at}), t.keyBytes+len(key)
+		t.chains = append(t.chains, chain{at, at})
+		t.keyBytes += len(key)
 		return
 	}
 	t.rows[t.chains[n].last].next, t.chains[n].last = at, at

@@ -75,7 +75,8 @@ func (c *compiler) table(n *node, need []id, w want) *rows {
 		declared, _, _ := t.column(n.Into[i].Name)
 		at := slices.IndexFunc(stored, func(c state.Column) bool { return c.Name == declared.Name })
 		columns[at] = newColumn(declared.Stored)
-		s.columns[needed], conversions = columns[at], append(conversions, n.Exprs[i])
+		s.columns[needed] = columns[at]
+		conversions = append(conversions, n.Exprs[i])
 	}
 	s.keyColumns, s.valueColumns = trimmed(columns[:keys]), trimmed(columns[keys:])
 	out := &rows{frame: s.frame, run: s.read, sorted: a.sorted}

@@ -119,8 +119,11 @@ func (s *sorter) truncate() {
 		kept.append(s.entry(word))
 	}
 	last := kept.entries[len(kept.entries)-1]
-	s.bound, s.hasBound = append(s.bound[:0], kept.data[last.key:last.value]...), true
-	s.data, s.entries, s.order = append(s.data[:0], kept.data...), append(s.entries[:0], kept.entries...), s.order[:0]
+	s.bound = append(s.bound[:0], kept.data[last.key:last.value]...)
+	s.hasBound = true
+	s.data = append(s.data[:0], kept.data...)
+	s.entries = append(s.entries[:0], kept.entries...)
+	s.order = s.order[:0]
 }
 
 func (s *sorter) spill() error {

@@ -156,7 +156,8 @@ func (o *over) run(emit consumer) error {
 			o.beginPartition()
 		}
 		row := vec.AppendRow(nil, o.carried, int(i))
-		o.waiting, o.waitingBytes = append(o.waiting, row), o.waitingBytes+len(row)+value.Size
+		o.waiting = append(o.waiting, row)
+		o.waitingBytes = o.waitingBytes + len(row) + value.Size
 		return o.add(i)
 	})
 	if err == nil {
@@ -178,7 +179,9 @@ func (o *over) beginPartition() {
 // add moves the frame to a row.
 func (o *over) add(i int32) error {
 	row := o.hold(i)
-	o.held, o.heldBytes, o.inFrame = append(o.held, row), o.heldBytes+row.size, o.inFrame+1
+	o.held = append(o.held, row)
+	o.heldBytes += row.size
+	o.inFrame++
 	for k, f := range o.functions {
 		if err := f.change(row.args[k], false); err != nil {
 			return Invalid(err, "")

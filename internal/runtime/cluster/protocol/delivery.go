@@ -47,7 +47,9 @@ func (s *Slot) withdrawDead() {
 		return
 	}
 	if committed := s.committed > s.self.Applied && s.pending[0].Value == w; !committed || s.seed != nil {
-		d.holder, d.busy, s.out = nil, true, append(s.out, Withdraw{})
+		d.holder = nil
+		d.busy = true
+		s.out = append(s.out, Withdraw{})
 	}
 }
 

@@ -200,7 +200,8 @@ func (m *Master) dispatch() {
 				Run: r.id, Step: r.step, Kind: r.kind, Ref: r.ref, Previous: r.previous,
 				Owners: r.owners, Needs: r.frames[slot], Body: body,
 			}})
-			r.frames[slot], r.awaited = nil, append(r.awaited, slot)
+			r.frames[slot] = nil
+			r.awaited = append(r.awaited, slot)
 		}
 		r.bodies = nil
 		m.completeIfAnswered(r)

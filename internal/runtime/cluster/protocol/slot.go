@@ -298,13 +298,15 @@ func (s *Slot) advance() {
 		s.self.Restored, s.self.Generation, s.self.Applied = false, 0, 0
 		s.out = append(s.out, *s.seed)
 	case s.seed == nil && s.self.Applied < s.committed && s.undelivered(s.pending[0]):
-		s.delivery.busy, s.out = true, append(s.out, Deliver{s.pending[0].Ref})
+		s.delivery.busy = true
+		s.out = append(s.out, Deliver{s.pending[0].Ref})
 	case s.seed == nil && s.self.Applied < s.committed:
 		apply := Apply{Ref: s.pending[0].Ref}
 		if w := s.pending[0].Value; w != nil {
 			apply.Run = w.run
 		}
-		s.applying, s.out = true, append(s.out, apply)
+		s.applying = true
+		s.out = append(s.out, apply)
 	}
 	s.work = slices.DeleteFunc(s.work, func(w *work) bool {
 		done := w.dead && !w.busy && !slices.Contains(s.appends, w) &&
@@ -343,11 +345,13 @@ func (s *Slot) execute(w *work) {
 	for _, id := range w.call.Needs {
 		delete(w.frames, id)
 	}
-	w.busy, s.out = true, append(s.out, x)
+	w.busy = true
+	s.out = append(s.out, x)
 }
 
 func (s *Slot) end(a Action) {
-	s.over, s.out = true, append(s.out, a)
+	s.over = true
+	s.out = append(s.out, a)
 }
 
 func (s *Slot) report() {

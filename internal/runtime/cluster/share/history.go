@@ -62,7 +62,8 @@ func (h *history) add(db rowReader, generation uint64, now time.Time) error {
 		idlest := slices.MinFunc(h.kept, func(a, b *snapshot) int { return a.used.Compare(b.used) })
 		h.drop(func(s *snapshot) bool { return s == idlest })
 	}
-	h.generation, h.kept = generation, append(h.kept, &snapshot{Snapshot: snap, shards: db.Shards(), refs: 1})
+	h.generation = generation
+	h.kept = append(h.kept, &snapshot{Snapshot: snap, shards: db.Shards(), refs: 1})
 	h.wake()
 	return nil
 }

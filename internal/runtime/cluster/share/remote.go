@@ -171,7 +171,9 @@ type stream struct {
 }
 
 func (s *stream) take(p page) {
-	s.rows, s.more, s.next.cursor = append(slices.Clip(s.rows), p.rows...), p.more, p.next
+	s.rows = append(slices.Clip(s.rows), p.rows...)
+	s.more = p.more
+	s.next.cursor = p.next
 	s.full = len(s.rows)
 	const perRow = 48
 	s.bytes = 0

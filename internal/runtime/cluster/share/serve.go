@@ -79,7 +79,8 @@ func scan(ctx context.Context, snap *pebblestate.Snapshot, q *request) (p page, 
 			p.more, p.next = true, cursor{q.state, q.shard, row.Key}
 			break
 		}
-		p.rows, size = append(p.rows, row), size+len(row.Key)+len(row.Value)
+		p.rows = append(p.rows, row)
+		size = size + len(row.Key) + len(row.Value)
 	}
 	return p, nil
 }
@@ -124,7 +125,8 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 				n := len(row.Key) + len(row.Value)
 				work += n
 				if wanted == nil || wanted(row.Key) {
-					p.rows, size = append(p.rows, row), size+n
+					p.rows = append(p.rows, row)
+					size += n
 				}
 			}
 		}
