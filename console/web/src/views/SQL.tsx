@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import type { Position } from "../api/schema";
 import { navigate } from "../lib/route";
 import { exampleFor, offsetOf, type Readable } from "../lib/sql";
@@ -44,7 +44,10 @@ function Workbench({ params, tables }: { params: URLSearchParams; tables: Readab
   const live = params.has("live");
   const [edit, setEdit] = useState(last);
   const draft = edit?.query === query ? edit.draft : query;
-  const [positions, setPositions] = useState<Position[]>();
+  // A result reports its mistakes after it is shown. Until then, these are those of the previous query.
+  const [reported, setReported] = useState<{ query: string; positions?: Position[] }>();
+  const setPositions = useCallback((positions?: Position[]) => setReported({ query, positions }), [query]);
+  const positions = reported?.query === query ? reported.positions : undefined;
   const field = useRef<HTMLTextAreaElement>(null);
 
   useEffect(() => {
