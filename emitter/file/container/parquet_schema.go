@@ -179,7 +179,8 @@ func (c *column) unwrap(e *format.SchemaElement) {
 			return
 		}
 		if key := inner.children[0]; key.leaf != nil && key.leaf.appendKey != nil && !key.optional && !key.repeated {
-			inner.role, key.leaf = asEntry, &leafType{append: key.leaf.appendKey}
+			inner.role = asEntry
+			key.leaf = &leafType{append: key.leaf.appendKey}
 		}
 	}
 }

@@ -127,7 +127,8 @@ func (c *converter) enqueue() error {
 	if c.mover.tail == 0 {
 		c.wake = c.next.at
 	}
-	key, val := nodeID{nodeExpiring, c.mover.tail}.key(), c.next.append(nil)
+	key := nodeID{nodeExpiring, c.mover.tail}.key()
+	val := c.next.append(nil)
 	c.mover.tail, c.next.lsns = c.mover.tail+1, c.next.lsns[:0]
 	return c.put(c.Moves.Name, key, val, plan.NoWake)
 }

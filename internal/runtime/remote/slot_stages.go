@@ -107,7 +107,8 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (body []byte,
 		if err != nil {
 			return nil, nil, err
 		}
-		body, decoded = reply.append(body), decoded+reply.decodedBytes()
+		body = reply.append(body)
+		decoded += reply.decodedBytes()
 		if len(in.Rest()) == 0 {
 			break
 		}
