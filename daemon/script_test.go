@@ -65,7 +65,8 @@ func TestScript(t *testing.T) {
 		},
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GORACE", promptRace)
-			env.Setenv("TMPDIR", t.TempDir()) // the default has the script's name, and can be too long for a socket
+			env.Setenv("GOGC", os.Getenv("GOGC")) // a short command spends a quarter of its time collecting
+			env.Setenv("TMPDIR", t.TempDir())     // the default has the script's name, and can be too long for a socket
 			env.Setenv("FLIGHTS", filepath.Join(root, "examples", "flights"))
 			return nil
 		},

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -44,8 +45,32 @@ func publicPackages(t *testing.T) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return !isPublic(path) })
 }
 
-// currentAPI returns the stub of this tree's public packages.
-func currentAPI(t *testing.T) []byte {
+// once returns a function that calls f until one call succeeds. Tests that run in parallel then share the result, and
+// do not each compile what it needs.
+func once[T any](f func(*testing.T) T) func(*testing.T) T {
+	var mu sync.Mutex
+	var result *T
+	return func(t *testing.T) T {
+		t.Helper()
+		mu.Lock()
+		defer mu.Unlock()
+		if result == nil {
+			result = new(f(t))
+		}
+		return *result
+	}
+}
+
+// apidiff returns the path of that tool.
+var apidiff = once(func(t *testing.T) string {
+	t.Helper()
+	return output(t, filepath.Join(rootDir, "tools"), "go", "tool", "-n", "apidiff")[0]
+})
+
+// currentAPI returns the stub of this tree's public packages. The caller must not modify it.
+var currentAPI = once(renderCurrentAPI)
+
+func renderCurrentAPI(t *testing.T) []byte {
 	t.Helper()
 	// A package that only registers a driver has no API, and may take minutes to compile.
 	paths := slices.DeleteFunc(publicPackages(t), func(path string) bool {
@@ -85,8 +110,7 @@ func compareStubs(t *testing.T, before, after []byte, flags ...string) []string 
 		bodies := regexp.MustCompile(`(?m)^func .*$`).ReplaceAll(stub, []byte("$0 { panic(0) }"))
 		writeFile(t, filepath.Join(dir, name, "api.go"), append([]byte("package api\n"), bodies...))
 	}
-	apidiff := output(t, filepath.Join(rootDir, "tools"), "go", "tool", "-n", "apidiff")[0]
-	return output(t, dir, apidiff, append(flags, "./before", "./after")...)
+	return output(t, dir, apidiff(t), append(flags, "./before", "./after")...)
 }
 
 // growing matches the constants whose values change by design: a release may raise the semantics and the store's format.

@@ -53,7 +53,7 @@ var load = sync.OnceValues(func() (*tree, error) {
 	}
 	args := []string{"-export"}
 	for _, p := range t.ours {
-		if p.ImportPath != uncompiled {
+		if p.ImportPath != uncompiled && !within(p.name(), tools...) { // no rule needs the types of a tool
 			args = append(args, p.ImportPath)
 		}
 	}

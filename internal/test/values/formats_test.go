@@ -1,4 +1,4 @@
-package decode_test
+package values_test
 
 import (
 	"bytes"
