@@ -135,6 +135,10 @@ func TestASessionLearnsThatThePipelineHasChanged(t *testing.T) {
 	if len(notices) != 1 || !strings.Contains(notices[0], "total is no longer in the pipeline") {
 		t.Errorf("the warnings are %q", notices)
 	}
+	_, err = conn.Exec(t.Context(), "REFRESH MATERIALIZED VIEW total")
+	if e, ok := errors.AsType[*pgconn.PgError](err); !ok || !strings.Contains(e.Hint, "shop.yaml --drop total") {
+		t.Errorf("a refresh gives %#v, want a hint with a command for this file", err)
+	}
 
 	j.put("shop.yaml", kept+strings.Replace(removed, "total", "added", 1))
 	j.eventually(func() bool {

@@ -42,7 +42,7 @@ func TestTheDaysOfATableAreCorrected(t *testing.T) {
 	j.predateSinkCorrections()
 	db.exec("TRUNCATE daily, tridentd_keys; INSERT INTO daily VALUES ('2026-03-01', 7), ('2026-03-02', 4)")
 	j.sells("2", "4,north,tea,1,2026-03-09T23:30:00Z")
-	j.tells(j.run(0), oldWay, "sink-zone", "with --rebuild daily", "with --accept --rebuild log")
+	j.tells(j.run(0), oldWay, "sink-zone", ".sql --rebuild daily --data", ".sql --accept --rebuild log --data")
 	db.expect(days, "(2026-03-01,7)", "(2026-03-02,4)", "(2026-03-09,1)")
 
 	j.succeeds("migrate", "--rebuild", "daily")

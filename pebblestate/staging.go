@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
@@ -89,7 +90,7 @@ const stagingBytes = 2 << 20
 func (s *staging) put(name string, w state.Write) error {
 	t := s.staged[name]
 	if t == nil {
-		return batch.NewError(batch.Permanent, batch.CodeInternal, "fill", fmt.Errorf("state %s is not being filled", name), "")
+		return batch.NewError(batch.Permanent, batch.CodeInternal, "fill", phrase.Errorf("%s is not being filled", phrase.State(name)), "")
 	}
 	s.key = t.appendKey(s.key[:0], w.Key, s.db.format.Shards)
 	if err := addWrite(s.b, s.key, w); err != nil {

@@ -48,7 +48,7 @@ func (e *Ensemble) Children(ctx context.Context, path string) (names []string, o
 // remedies replaces those that name the settings of a pipeline, because an import has flags for them.
 var remedies = map[batch.Code]string{
 	batch.CodeZKRefused:        "start ZooKeeper, or correct --servers",
-	batch.CodeZKNotZK:          "correct host and port in --servers",
+	batch.CodeZKNotZK:          "correct host and port in --servers; an import does not use TLS",
 	batch.CodeZKUnresolved:     "correct the name in --servers, or add it to DNS",
 	batch.CodeZKMixedEnsembles: "list only the servers of one ensemble in --servers",
 	batch.CodeZKNoAuth:         "correct --zk-auth-file, or what the servers accept",

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -43,6 +44,7 @@ func Check(ctx context.Context, conn CheckConn, cfg Config) []doctor.Finding {
 		return []doctor.Finding{doctor.Of("zookeeper", err)}
 	}
 	c := &check{conn: conn, cfg: cfg, base: cfg.Chroot + cfg.Base(), probe: probeName + rand.Text()}
+	c.speller = phrase.FromContext(ctx)
 	c.run(ctx)
 	return c.findings
 }
@@ -73,6 +75,7 @@ func sampleContent(cfg *Config, positions []batch.Position) content {
 }
 
 type check struct {
+	speller  phrase.Speller
 	conn     CheckConn
 	cfg      Config
 	base     string // from the root
@@ -90,7 +93,7 @@ func (c *check) add(f doctor.Finding) {
 func (c *check) run(ctx context.Context) {
 	at, err := c.nearest(ctx)
 	if err != nil {
-		c.add(doctor.Of("", err))
+		c.add(doctor.Of("", c.speller.Error(err)))
 		return
 	}
 	if root := c.cfg.Chroot; root != "" && len(at) < len(root) {
@@ -113,7 +116,7 @@ func (c *check) run(ctx context.Context) {
 	defer c.conn.Delete(ctx, node, -1) //nolint:errcheck // see above
 	warning, err := sameEnsemble(ctx, c.conn, node)
 	if err != nil {
-		c.add(doctor.Of("zookeeper ensemble", err))
+		c.add(doctor.Of("zookeeper ensemble", c.speller.Error(err)))
 		return
 	}
 	if warning != "" {
@@ -183,7 +186,7 @@ func (c *check) configuredACL(ctx context.Context, dir string) bool {
 		if err == nil {
 			continue
 		}
-		f := doctor.Of("", err)
+		f := doctor.Of("", c.speller.Error(err))
 		if f.Code == batch.CodeZKNoRights {
 			f.Text = fmt.Sprintf("zookeeper.acl (%s) does not give %s the permission %s on the znodes that it creates",
 				aclText(c.cfg.ACL), c.conn.Identity(), step.permission)
@@ -232,7 +235,7 @@ func (c *check) allowed(ctx context.Context, node string, permission int32, err 
 	if err == nil {
 		return true
 	}
-	f := doctor.Of("", err)
+	f := doctor.Of("", c.speller.Error(err))
 	if f.Code == batch.CodeZKNoRights {
 		if acl, _, err := c.conn.ACL(ctx, node); err == nil {
 			f.Text += fmt.Sprintf("; the ACL of %s is %s", node, aclText(acl))

@@ -163,10 +163,10 @@ func (b *Binder) warnOfDeletes(s *decl.Sink, e *bind.Env) {
 	})
 	if len(deleting) > 0 {
 		b.Warn("%s receives the new rows of %s but not their deletes; to get those, %s, "+
-			"and if the pipeline has run before, then %s, "+
+			"and if the pipeline has run before, then migrate it with %s, "+
 			"which does not remove the rows whose deletes the sink has missed",
 			s.Label(), ProducerNames(deleting), phrase.Set(s.SuggestedChanges()),
-			cmdline.Migrate.With(cmdline.Backfill.Set(s.Name+".changes.events")).Run())
+			cmdline.Backfill.Set(s.Name+".changes.events"))
 	}
 }
 

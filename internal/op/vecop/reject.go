@@ -171,8 +171,8 @@ func (t *task) stopAt(r *rejection, unnamed string, at plan.Origin) error {
 		}
 	}
 	remedy := t.stopRemedy(phrase.Of("the record or the %s", phrase.Step), r.to...)
-	if own := t.tc.Speller.RemedyOf(r.err); own != "" {
-		remedy = phrase.Plain(own)
+	if own := r.err; batch.RemedyOf(own) != "" {
+		remedy = phrase.Func(func(s phrase.Speller) string { return s.RemedyOf(own) })
 	}
 	err := phrase.NewError(batch.Permanent, batch.CodeBadRecord, r.step, phrase.Errorf("%s", cause), remedy)
 	return err.At(at.Partition, at.Offset)

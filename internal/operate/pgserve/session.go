@@ -308,7 +308,7 @@ func (s *session) handle(kind byte, body []byte, refused error) error {
 
 // report sends an error, and aborts the transaction.
 func (s *session) report(err error) {
-	e := explain(err)
+	e := explain(s.server.pipeline.Speller().Error(err))
 	if e.code == pgerror.UndefinedTable || e.code == pgerror.UndefinedColumn { // it may be in a file that has been edited
 		if warning := s.server.pipeline.FileWarning(); warning != "" {
 			e = e.withHint(warning)

@@ -205,7 +205,7 @@ func Recover(ctx context.Context, db *pebblestate.DB, log hclog.Logger) error {
 		}
 		log.Info("the store's last entry is a change of the pipeline, which has taken effect", "txid", uint64(last))
 		if err := makeBase(ctx, db); err != nil {
-			log.Warn(err.Error())
+			log.Warn("the change has no base snapshot", "error", err)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -48,6 +49,8 @@ type Pipeline interface {
 	Staleness(ctx context.Context, required bool) staleness.Report
 	// FileWarning is empty unless the pipeline's file differs from what is running.
 	FileWarning() string
+	// Speller spells errors for the running version of the pipeline.
+	Speller() phrase.Speller
 	// MemoryLimit is that of the process in bytes, or 0 if there is none.
 	MemoryLimit() int64
 }

@@ -3,12 +3,12 @@ package run
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -98,7 +98,7 @@ func (g *gates) pass(ctx context.Context, gate txstate.Gate, op string, txid bat
 
 	if errors.Is(err, errCut) {
 		err = batch.NewError(batch.Transient, batch.CodeUnavailable, op,
-			fmt.Errorf("%s; the run stopped while waiting", g.reason(gate)), "restart the pipeline, which retries the batch")
+			phrase.Errorf("%s; the run stopped while waiting", g.reason(gate)), "restart the pipeline, which retries the batch")
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		c := *e
@@ -109,28 +109,28 @@ func (g *gates) pass(ctx context.Context, gate txstate.Gate, op string, txid bat
 }
 
 // reasons says why batches have been waiting for longer than gateNotice.
-func (g *gates) reasons() []string {
+func (g *gates) reasons(speller phrase.Speller) []string {
 	g.mu.Lock()
 	waiting := slices.Clone(g.waiting)
 	g.mu.Unlock()
 	var all []string
 	for _, w := range waiting {
 		if time.Since(w.since) >= gateNotice {
-			all = append(all, g.reason(w.gate))
+			all = append(all, g.reason(w.gate).Spell(speller))
 		}
 	}
 	return all
 }
 
 // reason says why a gate is closed.
-func (g *gates) reason(gate txstate.Gate) string {
+func (g *gates) reason(gate txstate.Gate) phrase.Phrase {
 	if _, lease := gate.(txstate.Lease); lease && g.journal {
-		return "commits wait until the ledger's server has renewed the lease"
+		return phrase.Plain("commits wait until the ledger's server has renewed the lease")
 	}
 	if r, ok := gate.(interface{ Holding() error }); ok {
 		if err := r.Holding(); err != nil {
-			return "commits wait for ZooKeeper: " + err.Error()
+			return phrase.Of("commits wait for ZooKeeper: %v", err)
 		}
 	}
-	return "commits wait for ZooKeeper"
+	return phrase.Plain("commits wait for ZooKeeper")
 }

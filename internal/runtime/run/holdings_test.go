@@ -336,7 +336,7 @@ func TestLedgerHeldUpTo(t *testing.T) {
 				w.pass()
 			}
 			w.begins(batch.Txid(c.later), "later") // which is within the bounds: it doesn't go with the other
-			if n := strings.Count(log.String(), "it can be restored, but not with --to-txid any more: savepoint=forgotten txid=40"); n != 1 {
+			if n := strings.Count(log.String(), "it can be restored, but no longer rolled forward to a later txid: savepoint=forgotten txid=40"); n != 1 {
 				t.Errorf("told %d times: %s", n, log.String())
 			}
 			if got := time.Duration(w.txid-40) * time.Minute; name == "age" && (got < 10*time.Hour || got > 12*time.Hour) {
@@ -350,7 +350,7 @@ func TestLedgerHeldUpTo(t *testing.T) {
 				w.pass()
 			}
 			w.trimmed()
-			if n := strings.Count(log.String(), "not with --to-txid any more"); n != 2 {
+			if n := strings.Count(log.String(), "no longer rolled forward to a later txid"); n != 2 {
 				t.Errorf("told %d times: %s", n, log.String())
 			}
 		})

@@ -17,6 +17,7 @@ import (
 
 // Status reports the state of the run. It does no I/O and does not wait for any.
 func (s *Supervisor) Status() Status {
+	speller := PlanOf(s).Speller()
 	c := s.health.get()
 	t := c.term.get()
 	at, _ := s.progress.get()
@@ -47,7 +48,7 @@ func (s *Supervisor) Status() Status {
 		if fatal.err != nil {
 			st.fail(fatal)
 		}
-		st.addDelays(t.gates, c.retrying.err)
+		st.addDelays(t.gates.reasons(speller), speller.Error(c.retrying.err))
 		if c.migrating != "" { // the previous version runs
 			st.Reasons = append(st.Reasons, c.migrating)
 		}
@@ -58,7 +59,7 @@ func (s *Supervisor) Status() Status {
 	case fatal.err != nil:
 		st.fail(fatal)
 	case c.role == Standby && !st.Draining:
-		st.addStandby(&c, s.member != nil)
+		st.addStandby(&c, s.member != nil, speller)
 	case c.retrying.err != nil:
 		st.fail(c.retrying)
 	case st.Draining || s.storeClosed():
@@ -76,7 +77,7 @@ func (s *Supervisor) Status() Status {
 	}
 	if s.member != nil && !c.ended && !st.Draining {
 		if f := s.member.Fault(); f.Err != nil && st.Failing {
-			st.Reasons = append(st.Reasons, PlanOf(s).Speller().Error(f.Err).Error())
+			st.Reasons = append(st.Reasons, speller.Error(f.Err).Error())
 		} else if f.Err != nil {
 			st.fail(failure{f.Err, f.Since})
 		}
@@ -86,7 +87,7 @@ func (s *Supervisor) Status() Status {
 	if s.member != nil {
 		s.member.addMasterPause(&st)
 	}
-	st.spell(PlanOf(s).Speller())
+	st.spell(speller)
 	return st
 }
 
@@ -98,6 +99,9 @@ func (st *Status) spell(speller phrase.Speller) {
 		if reason >= 0 {
 			st.Reasons[reason] = st.Failure.Error()
 		}
+	}
+	for i, p := range st.Partitions {
+		st.Partitions[i].Err = speller.Error(p.Err)
 	}
 	for i, m := range st.Mirrors {
 		st.Mirrors[i].Err = speller.Error(m.Err)
@@ -122,19 +126,19 @@ func (s *Supervisor) storeClosed() bool {
 
 // addStandby adds what a standby is waiting for. A worker of a cluster is useful without the lock. A failure to
 // request the lock must not make it unready, because that failure is recorded until the worker becomes the master.
-func (st *Status) addStandby(c *condition, worker bool) {
+func (st *Status) addStandby(c *condition, worker bool, speller phrase.Speller) {
 	if f := c.following; f.err != nil {
 		st.fail(failure{fmt.Errorf("following the journal failed, so reads may be stale: %w", f.err), f.since})
 	}
 	if !worker {
-		st.Reasons = append(st.Reasons, "standby: "+c.standbyReason())
+		st.Reasons = append(st.Reasons, "standby: "+c.standbyReason(speller))
 	}
 }
 
 // standbyReason says what a standby is waiting for.
-func (c *condition) standbyReason() string {
+func (c *condition) standbyReason(speller phrase.Speller) string {
 	if err := c.retrying.err; err != nil {
-		return err.Error()
+		return speller.Error(err).Error()
 	}
 	if c.lock != nil {
 		if holder := c.lock.Holder(); holder != "" {
@@ -168,8 +172,8 @@ func (st *Status) addBatches(rs runner.Stats) {
 }
 
 // addDelays adds the reasons that are no failure of a batch. retrying is the failure to find the ends of a bounded run.
-func (st *Status) addDelays(g *gates, retrying error) {
-	for _, why := range g.reasons() {
+func (st *Status) addDelays(waits []string, retrying error) {
+	for _, why := range waits {
 		if !slices.Contains(st.Reasons, why) {
 			st.Reasons = append(st.Reasons, why)
 		}

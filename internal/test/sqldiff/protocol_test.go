@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
@@ -43,6 +44,8 @@ func (*servedStore) Staleness(context.Context, bool) staleness.Report { return s
 
 func (*servedStore) IsStandby() bool     { return false }
 func (*servedStore) FileWarning() string { return "" }
+
+func (*servedStore) Speller() phrase.Speller { return phrase.Speller{} }
 
 // serve runs the first batches of a pipeline, and returns a session that reads it.
 func serve(t *testing.T, text string, steps []scripted.Step) *pgconn.PgConn {
