@@ -251,7 +251,7 @@ func TestFollowersHoldTheViewAtEachTxid(t *testing.T) {
 }
 
 func TestFollowViewResetsWhenWindowsExpire(t *testing.T) {
-	w := newWorld(t, 0, time.Minute)
+	w := newWorld(t, 0, 2*time.Second)
 	type row struct{ WindowStart time.Time }
 	var oldest time.Time
 	for d, err := range engine.FollowView[row](t.Context(), w.h, "minutes") {
