@@ -45,7 +45,8 @@ func TestEachCallerGetsWhatItCanUse(t *testing.T) {
 			"move the data directory away and call engine.Start with Options.Fresh",
 		},
 		{
-			Flags{RebuildAll, From.Set(3)}, "--rebuild all --from 3", "--rebuild all --from 3",
+			Flags{RebuildAll, From.Set(3)},
+			"--rebuild all --from 3", "--rebuild all --from 3",
 			"MigrateOptions.RebuildAll, VerifyOptions.From 3",
 		},
 	} {

@@ -249,10 +249,10 @@ func mistakes(w *world) {
 		"SELECT * FROM (VALUES (1)) a(x) LEFT JOIN (VALUES (1)) b(y) ON 1 / (x - y) > 0":    "division by zero",
 	} {
 		w.refuses(r, text, time.Minute, batch.CodeConfiguration, want)
-}
-if _, err := w.ask(r, "SELECT 'ids', unknown_column FROM t", time.Minute); err == nil || batch.RemedyOf(err) != "" {
-w.Errorf("a query that reads no stream gets %v", err)
-}
+	}
+	if _, err := w.ask(r, "SELECT 'ids', unknown_column FROM t", time.Minute); err == nil || batch.RemedyOf(err) != "" {
+		w.Errorf("a query that reads no stream gets %v", err)
+	}
 }
 
 // tight is a budget in which the rows of t must spill.
