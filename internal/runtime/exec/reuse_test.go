@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
 // watchedTask is a task of a stage that fails on demand, and notes what is done with it.
@@ -25,6 +26,7 @@ type watchedTask struct {
 	plan.StageTask
 	watch *taskWatch
 	open  bool // it has begun a shard, and has not ended it
+	rows  int  // how many it has taken
 }
 
 // taskWatch follows the tasks of a plan's stages.
@@ -60,15 +62,15 @@ func watchTasks(t *testing.T, pl *plan.Plan) *taskWatch {
 	return w
 }
 
-// kept returns the number of tasks that anything refers to.
-func (w *taskWatch) kept() (n int) {
+// kept returns the tasks that anything refers to.
+func (w *taskWatch) kept() (tasks []*watchedTask) {
 	runtime.GC()
-	for _, task := range w.tasks {
-		if task.Value() != nil {
-			n++
+	for _, pointer := range w.tasks {
+		if task := pointer.Value(); task != nil {
+			tasks = append(tasks, task)
 		}
 	}
-	return n
+	return tasks
 }
 
 func (t *watchedTask) Begin(tc *plan.TaskContext) error {
@@ -84,6 +86,7 @@ func (t *watchedTask) Row(key, value []byte) error {
 	if err := t.StageTask.Row(key, value); err != nil {
 		return err
 	}
+	t.rows++
 	return t.watch.fault(t.watch.rows.Add(1))
 }
 
@@ -148,25 +151,47 @@ func (s *stepper) survives(watch *taskWatch, at int64, fault func(cancel func())
 	return s.try(ctx) == nil
 }
 
-func TestTasksThatHaveNeededMuchMemoryAreNotKept(t *testing.T) {
+// keptAfter runs one batch of rows that each build a text of the given length, and returns the tasks that are kept.
+func keptAfter(t *testing.T, procs, rows, length int) []*watchedTask {
+	t.Helper()
 	const text = `
 CREATE TABLE t (id bigint PRIMARY KEY, k bigint, n int) WITH (connector = 'file', paths = 'rows.jsonl', format = 'json');
 CREATE MATERIALIZED VIEW v AS SELECT id, md5(repeat('x', n)) AS digest FROM t;`
+	pl := parsed(t, "small.sql", text)
+	watch := watchTasks(t, pl)
+	s := newStepper(t, pl, frozenClock, func(cfg *exec.Config) { cfg.Procs = procs })
+	for id := range rows {
+		s.topics["t"].add(0, rowText(id, length))
+	}
+	s.step()
+	if taken := watch.rows.Load(); taken != int64(rows) {
+		t.Fatalf("the tasks have taken %d rows, want %d", taken, rows)
+	}
+	return watch.kept()
+}
+
+// With one goroutine, one task does all the work.
+func TestTasksThatHaveNeededMuchMemoryAreNotKept(t *testing.T) {
 	for _, c := range []struct {
-		name          string
-		rows, n, want int
+		name               string
+		rows, length, want int
 	}{{"little work", 5, 1, 1}, {"many rows", 8000, 1, 0}, {"one large value", 1, 1 << 20, 0}} {
 		t.Run(c.name, func(t *testing.T) {
-			pl := parsed(t, "small.sql", text)
-			watch, s := watchTasks(t, pl), newStepper(t, pl, frozenClock)
-			for id := range c.rows {
-				s.topics["t"].add(0, rowText(id, c.n))
-			}
-			s.step()
-			if kept := watch.kept(); watch.rows.Load() == 0 || kept != c.want {
-				t.Errorf("%d tasks are kept after %d rows, want %d", kept, watch.rows.Load(), c.want)
+			if kept := len(keptAfter(t, 1, c.rows, c.length)); kept != c.want {
+				t.Errorf("%d tasks are kept, want %d", kept, c.want)
 			}
 		})
+	}
+}
+
+// The scheduler decides how goroutines divide the shards. A task that gets few of them needs little memory, and may be
+// kept.
+func TestParallelTasksThatHaveTakenManyRowsAreNotKept(t *testing.T) {
+	const procs, rows, few = 4, 8000, 500
+	for _, task := range keptAfter(t, procs, rows, 1) {
+		if task.rows > few {
+			t.Errorf("a task is kept after %d rows", task.rows)
+		}
 	}
 }
 
@@ -203,10 +228,10 @@ streams:
 			watch, s := watchTasks(t, pl), newStepper(t, pl, frozenClock)
 			s.topics["texts"].add(0, fmt.Sprintf(`{"id":1,"text":%q}`, strings.Repeat("x", size)))
 			s.step()
-			others := watch.kept()
+			others := len(watch.kept())
 			s.topics["rows"].add(0, rowText(1, 0))
 			s.step()
-			if kept := watch.kept() - others; kept != want {
+			if kept := len(watch.kept()) - others; kept != want {
 				t.Errorf("%s: %d tasks are kept after reading a row of %d bytes, want %d", name, kept, size, want)
 			}
 		}
@@ -304,7 +329,7 @@ func TestStageThatIsOftenSlowKeepsTheTasksOfAllGoroutines(t *testing.T) {
 		s.topics["rows"].add(0, rowText(1, 1))
 		s.step()
 	}
-	if kept := watch.kept(); kept != 2 || len(watch.tasks) > batches/2 {
+	if kept := len(watch.kept()); kept != 2 || len(watch.tasks) > batches/2 {
 		t.Errorf("%d batches have built %d tasks, of which %d are kept", batches, len(watch.tasks), kept)
 	}
 }
