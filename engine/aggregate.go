@@ -94,7 +94,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	if g.codec != nil && len(g.codec.Columns()) == 0 {
 		p.onOneSlot(e)
 	}
-	g.s.toExchange(index, func(b *builder) push[T] {
+	attachExchange(g.s, index, func(b *builder) push[T] {
 		c := &combine[K, T]{g: g, name: name, index: index, table: a.NewTable(), newTable: a.NewTable, slots: map[groupKey[K]]int32{}, careful: b.careful, p: p}
 		if timedDeltas(e) {
 			if op, ok := e.NewOperator().(*ttl.Operator); ok {
@@ -382,7 +382,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	if p.hasStage(name) {
 		p.errorf("two batch aggregates are named %q", name)
 	}
-	out := Stream[Total[K, R]]{p: p, n: &node[Total[K, R]]{}, sources: g.s.sources}
+	out := Stream[Total[K, R]]{n: &node[Total[K, R]]{}, flow: flow{p: p, sources: g.s.sources}}
 	step := ""
 	out.trail = g.s.trail.behind(&step)
 	if err := a.Err(); err != nil {

@@ -160,7 +160,7 @@ func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encode
 	o.p.inflows.hidden = true // it reads the table
 	all := &plan.State{}      // only its TimeSources are used
 	o.p.timed[all] = slices.Clone(o.sources)
-	s.toExchange(o.index, func(b *builder) push[T] {
+	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)
 		var mark plan.Watermark // values before it would be late for the windows downstream
 		var oldest int64        // the earliest time whose versions are still kept

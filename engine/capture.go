@@ -60,7 +60,7 @@ func Capture[K comparable, V any](
 	}
 	p.describe("  table %s: follows change events by %s", name, columnNames(schema.Key))
 	slot := c.first + plan.CaptureExchanges - 1
-	s.toExchange(slot, func(b *builder) push[codec.ChangeEvent[V]] {
+	attachExchange(s, slot, func(b *builder) push[codec.ChangeEvent[V]] {
 		return (&capturer[K, V]{
 			b: b, step: step, sender: cdc.Sender{Slot: slot},
 			timed:  c.options.History || c.options.TTL.ByEventTime(),

@@ -2,21 +2,19 @@ package engine
 
 import (
 	"cmp"
-
-	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/plan"
+	"reflect"
 )
 
 // BatchMin emits the least value of each batch that has any. compare is as for slices.SortFunc. Of equal values it
 // emits the first by source id, topic, partition and offset. All fields of T must be exported. If compare panics, the
 // later value is a bad record; the first value is compared with itself.
 func (s Stream[T]) BatchMin(compare func(a, b T) int) Stream[T] {
-	return extreme(s, "batch_min", func(a, b T) bool { return compare(b, a) < 0 })
+	return move(s, extreme{kind: "batch_min", compare: compareBoxed(compare)})
 }
 
 // BatchMax is like [Stream.BatchMin] for the greatest value.
 func (s Stream[T]) BatchMax(compare func(a, b T) int) Stream[T] {
-	return extreme(s, "batch_max", func(a, b T) bool { return compare(b, a) > 0 })
+	return move(s, extreme{kind: "batch_max", compare: compareBoxed(compare), greatest: true})
 }
 
 // BatchMinBy emits the first value of each batch for which by is least. NaN is less than any number.
@@ -29,71 +27,81 @@ func BatchMaxBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 	return s.BatchMax(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 
-// extreme emits one value per batch: each task sends its best, and the next stage chooses among them. better reports
-// whether b replaces the earlier value a.
-func extreme[T any](s Stream[T], kind string, better func(a, b T) bool) Stream[T] {
-	p := s.p
-	out, e, index := rowsStage[T](p, kind, "")
-	p.report.dependsOnBatches(&out.n.step, perBatch)
-	after(&out, s)
-	wire, err := value.WireOf[T]()
-	if err != nil {
-		p.errorf("%s: %w", kind, err)
-		return out
+// extreme is a mover that emits one value per batch. Each task sends its best, and the next stage chooses among them.
+type extreme struct {
+	kind     string
+	compare  func(a, b any) int
+	greatest bool
+}
+
+// better reports whether b replaces the earlier value a.
+func (x extreme) better(a, b any) bool {
+	if x.greatest {
+		return x.compare(b, a) > 0
 	}
-	s.to(func(b *builder) push[T] {
-		step, key := e.Name, partKeys(1)[0]
-		o := outboxOf(b, e, index, 1)
-		var best, cur T
-		var has bool
-		var held []byte
-		b.begin = append(b.begin, func(*rec) {
-			var zero T
-			best, cur, has = zero, zero, false
-		})
-		return func(rc *rec, v T) {
-			if has {
-				replaces := false
-				if !b.careful {
-					replaces = better(best, v)
-				} else if !rc.guard(step, func() { replaces = better(best, v) }) {
-					return
-				}
-				if !replaces {
-					return
-				}
-			} else if !rc.try(b, step, func() error { better(v, v); return nil }) {
-				return // kept, it would have each later value blamed
-			}
-			cur = v
-			var err error
-			if held, err = wire.Append(held[:0], &cur); err != nil {
-				rc.bad(step, err)
+	return x.compare(b, a) < 0
+}
+
+func (x extreme) declare(m *mover) {
+	p := m.in.p
+	err := m.begin(x.kind)
+	p.report.dependsOnBatches(&m.step.step, perBatch)
+	if err != nil {
+		p.errorf("%s: %w", x.kind, err)
+		return
+	}
+	attach(m.in, func(b *builder) push[any] { return x.sendBest(b, m) })
+	m.receive(x.choose)
+}
+
+// sendBest returns the function that keeps the best value of one task in its outbox.
+func (x extreme) sendBest(b *builder, m *mover) push[any] {
+	step, key := m.exchange.Name, partKeys(1)[0]
+	o := outboxOf(b, m.exchange, m.index, 1)
+	stored := reflect.New(m.typ)
+	best := stored.Interface()
+	var has bool
+	var held []byte
+	b.begin = append(b.begin, func(*rec) {
+		stored.Elem().SetZero()
+		has = false
+	})
+	return func(rc *rec, v any) {
+		if has {
+			replaces := false
+			if !b.careful {
+				replaces = x.better(best, v)
+			} else if !rc.guard(step, func() { replaces = x.better(best, v) }) {
 				return
 			}
-			best, has = v, true
-			o.clear()
-			slot, row := o.begin(rc, key, 0)
-			o.end(slot, append(row, held...))
-		}
-	})
-	e.Next = func() plan.StageTask {
-		vals := &sideOf[T]{wire: wire}
-		t := &rowsTask[T]{chains: chains[T]{n: out.n}, stage: e, sides: []side{vals}}
-		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
-			t.rc.key = nil
-			best := 0
-			for i := range rows {
-				replaces := false
-				t.rc.from, t.rc.wire = rows[i].from, rows[i].wire
-				if t.rc.guard(e.Name, func() { replaces = better(vals.vals[best], vals.vals[i]) }) && replaces {
-					best = i
-				}
+			if !replaces {
+				return
 			}
-			t.pass(vals.vals[best], &rows[best])
-			return nil
+		} else if !rc.try(b, step, func() error { x.better(v, v); return nil }) {
+			return // if it were kept, each later value would be blamed
 		}
-		return t
+		var err error
+		if held, err = m.wire.Append(held[:0], v); err != nil {
+			rc.bad(step, err)
+			return
+		}
+		stored.Elem().Set(reflect.ValueOf(v).Elem())
+		has = true
+		o.clear()
+		slot, row := o.begin(rc, key, 0)
+		o.end(slot, append(row, held...))
 	}
-	return out
+}
+
+// choose is a rowChoice that picks the best value of all tasks.
+func (x extreme) choose(t *rowsTask[any], vals []any, rows []row) []row {
+	best := 0
+	for i := range rows {
+		replaces := false
+		t.rc.from, t.rc.wire = rows[i].from, rows[i].wire
+		if t.rc.guard(t.stage.Name, func() { replaces = x.better(vals[best], vals[i]) }) && replaces {
+			best = i
+		}
+	}
+	return rows[best : best+1]
 }

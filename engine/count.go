@@ -2,10 +2,10 @@ package engine
 
 import "github.com/tridentd/tridentd/internal/plan"
 
-// toExchange is like to for a consumer that sends the values to the exchange with the given index. It counts them.
-func (s Stream[T]) toExchange(index int, f func(b *builder) push[T]) {
+// attachExchange is like attach for a consumer that sends the values to the exchange with the given index. It counts them.
+func attachExchange[T any](s Stream[T], index int, f func(b *builder) push[T]) {
 	s.p.inflows.add(index, s.at)
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		var rows int64
 		b.begin = append(b.begin, func(*rec) { rows = 0 })
 		b.end = append(b.end, func(rc *rec) { rc.tc.Rows.Add(plan.SentRows{To: index, Rows: rows}) })

@@ -63,18 +63,22 @@ func WithDeadLimit(l DeadLimit) PipelineOption {
 // [Stream.Name] is. To get dead letters from some operators only, pass both the options [OnBadRecord] and [DeadLetters]
 // to the pipeline.
 func (s Stream[T]) OnBadRecord(policy Policy) Stream[T] {
-	p, step := s.p, &s.n.step
+	s.p.setStepPolicy(&s.n.stepName, policy)
+	return s
+}
+
+func (p *Pipeline) setStepPolicy(n *stepName, policy Policy) {
+	step := &n.step
 	switch {
 	case p.outer != nil:
 		p.errorf("OnBadRecord: a query has no bad-record policy: a call fails if any of its steps fails")
-	case s.n.kind == "":
+	case n.kind == "":
 		p.errorf("OnBadRecord(%s): it must directly follow an operator that Name can name; others use the pipeline's policy", policy)
 	case slices.ContainsFunc(p.policies, func(o stepPolicy) bool { return o.step == step }):
 		p.errorf("OnBadRecord(%s): %s already has a policy", policy, *step)
 	default:
 		p.policies = append(p.policies, stepPolicy{step, policy})
 	}
-	return s
 }
 
 // stepPolicy is an operator's own policy.

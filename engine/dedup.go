@@ -87,7 +87,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
 	o.p.report.dependsOnBatches(&o.name, keptByArrival)
-	s.toExchange(o.index, func(b *builder) push[T] {
+	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)
 		var sent int64
 		var keyBuf, position, delta []byte

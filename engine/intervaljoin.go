@@ -139,8 +139,8 @@ func joinInTime[K comparable, A, B, R any](
 	p := a.p
 	out, e, index := rowsStage[R](p, j.kind, " "+j.match)
 	p.report.dependsOnBatches(&out.n.step, lateByBatches)
-	after(&out, a)
-	after(&out, b)
+	after(&out.flow, a.flow)
+	after(&out.flow, b.flow)
 	keys, err := value.KeyOf[K]()
 	if err != nil {
 		p.errorf("%s: %w", j.kind, err)
@@ -213,7 +213,7 @@ func sendTimed[T any](
 	s Stream[T], e *plan.Exchange, index, side int, at *stepName, wire *value.Wire[T],
 	key func(dst []byte, v T) ([]byte, error),
 ) {
-	s.toExchange(index, func(b *builder) push[T] {
+	attachExchange(s, index, func(b *builder) push[T] {
 		step := at.step
 		var mark plan.Watermark
 		var keyBuf, wireBuf, delta []byte

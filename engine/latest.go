@@ -83,7 +83,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		return t
 	}
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
-	if source := s.runsInSource(); source != nil {
+	if source := runsInSource(s.flow); source != nil {
 		x.LatestOf = source.ID
 	}
 	t.moving = x.OwnState()
@@ -93,7 +93,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	p.define(s.trail, name, "latest")
 	p.report.dependsOnBatches(&name, keptByArrival)
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
-	s.toExchange(index, func(b *builder) push[T] {
+	attachExchange(s, index, func(b *builder) push[T] {
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
 		l.slots, l.everyVersion, l.expires = map[string]int{}, t.rows.history > 0, x.Process() != nil
 		l.remove, _ = t.rows.remove.(func(V) bool)
@@ -105,7 +105,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 }
 
 // runsInSource returns the source whose tasks produce all values of the stream, or nil if there is none.
-func (s Stream[T]) runsInSource() *plan.Source {
+func runsInSource(s flow) *plan.Source {
 	if len(s.sources) == 1 && len(s.at) == 1 && s.at[0] == &s.sources[0].plan.Parallel {
 		return s.sources[0].plan
 	}

@@ -24,12 +24,18 @@ func (n *stepName) named(p *Pipeline, kind, suffix string) {
 // as "map 3", which changes when an operator is added before it. The name also seeds [Batch.Rand]. Sources, states and
 // batch aggregates already have names.
 func (s Stream[T]) Name(name string) Stream[T] {
-	p, n := s.p, s.n
+	nameStep(s.flow, &s.n.stepName, name, s)
+	return s
+}
+
+// nameStep implements Stream.Name for the given stream.
+func nameStep(s flow, n *stepName, name string, stream any) {
+	p := s.p
 	p.checkName("operator", name)
 	switch {
 	case n.line == 0:
 		p.errorf("Name(%q): it must directly follow an operator that has no name yet", name)
-		return s
+		return
 	case p.names[name]:
 		p.errorf("two operators are named %q", name)
 	case n.stage != nil && p.hasStage(name):
@@ -41,7 +47,7 @@ func (s Stream[T]) Name(name string) Stream[T] {
 		t.step = &kind
 	}
 	n.step = name
-	p.defineFlow(s.trail, "operator "+name, s.way())
+	p.defineFlow(s.trail, "operator "+name, way(s.trail, stream))
 	if n.stage != nil {
 		n.stage.Name = name
 	}
@@ -51,7 +57,6 @@ func (s Stream[T]) Name(name string) Stream[T] {
 	if n.renamed != nil {
 		n.renamed()
 	}
-	return s
 }
 
 // Parallelism limits how many tasks of the stage that s is in run at once. The tasks are the partitions of its sources,
@@ -60,6 +65,11 @@ func (s Stream[T]) Name(name string) Stream[T] {
 // PartitionPersistEmit, tasks always run one at a time. It cannot limit the concurrent calls of a [Query], each of
 // which has one task.
 func (s Stream[T]) Parallelism(n int) Stream[T] {
+	limitParallelism(s.flow, n)
+	return s
+}
+
+func limitParallelism(s flow, n int) {
 	switch {
 	case n < 1:
 		s.p.errorf("Parallelism(%d): it must be at least 1", n)
@@ -71,7 +81,6 @@ func (s Stream[T]) Parallelism(n int) Stream[T] {
 			*bound = n
 		}
 	}
-	return s
 }
 
 // Apply returns assembly(s), to chain a reusable piece of a pipeline. It is Trident's applyAssembly.

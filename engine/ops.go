@@ -4,7 +4,7 @@ package engine
 func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		if !b.careful {
@@ -24,7 +24,7 @@ func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		view := &Batch{step: step}
@@ -47,7 +47,7 @@ func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "flat_map", "")
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		return func(rc *rec, v T) {
@@ -81,7 +81,7 @@ func Process[T, U any](s Stream[T], f func(b *Batch, v T, emit func(U)) error) S
 func process[T, U any](s Stream[T], kind string, f func(b *Batch, v T, emit func(U)) error) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, kind, "")
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		view := &Batch{step: step}
@@ -106,7 +106,7 @@ func process[T, U any](s Stream[T], kind string, f func(b *Batch, v T, emit func
 func (s Stream[T]) Filter(f func(T) bool) Stream[T] {
 	out := derive[T](s)
 	out.n.named(s.p, "filter", "")
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		if !b.careful {
@@ -135,9 +135,15 @@ func (s Stream[T]) Filter(f func(T) bool) Stream[T] {
 
 // TryFilter is like [Stream.Filter] for a function that needs the batch or can fail.
 func (s Stream[T]) TryFilter(f func(b *Batch, v T) (bool, error)) Stream[T] {
-	out := derive[T](s)
+	out := tryFilter(s, f)
 	out.n.named(s.p, "filter", "")
-	s.to(func(b *builder) push[T] {
+	return out
+}
+
+// tryFilter is TryFilter without a name for the step.
+func tryFilter[T any](s Stream[T], f func(b *Batch, v T) (bool, error)) Stream[T] {
+	out := derive[T](s)
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		view := &Batch{step: step}
@@ -162,21 +168,10 @@ func (s Stream[T]) TryFilter(f func(b *Batch, v T) (bool, error)) Stream[T] {
 // Peek calls f with each value and forwards the value. f is called again when a batch is rerun, so use it for debugging
 // and not for side effects.
 func (s Stream[T]) Peek(f func(b *Batch, v T)) Stream[T] {
-	out := derive[T](s)
-	const step = "peek" // without a number: it must not rename the steps after it
-	out.n.step = step
-	s.to(func(b *builder) push[T] {
-		next := out.n.build(b)
-		view := &Batch{step: step}
-		return func(rc *rec, v T) {
-			view.rc = rc
-			if !b.careful {
-				f(view, v)
-			} else if !rc.guard(step, func() { f(view, v) }) {
-				return
-			}
-			next(rc, v)
-		}
+	out := tryFilter(s, func(b *Batch, v T) (bool, error) {
+		f(b, v)
+		return true, nil
 	})
+	out.n.step = "peek" // without a number: it must not rename the steps after it
 	return out
 }

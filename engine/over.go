@@ -93,7 +93,7 @@ func Over[R any, K comparable, T any](
 // onTime rejects the values that are late by the clock of an operator.
 func onTime[T any](s Stream[T], o *operator) Stream[T] {
 	out := derive[T](s)
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		next := out.n.build(b)
 		var mark plan.Watermark
 		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(o.e.OwnState().TimeSources) })

@@ -27,7 +27,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		dec, err := decoderOf[R](a.Columns())
@@ -112,7 +112,7 @@ func BatchAggregateAll[R, T any](s Stream[T], name string, a agg.Aggregation[T])
 	totals := BatchAggregate[R](all(s), name, a)
 	out := derive[R](totals)
 	out.n.step = name
-	totals.to(func(b *builder) push[Total[bool, R]] {
+	attach(totals, func(b *builder) push[Total[bool, R]] {
 		next := out.n.build(b)
 		return func(rc *rec, v Total[bool, R]) { next(rc, v.Value) }
 	})

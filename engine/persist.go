@@ -70,7 +70,7 @@ func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update f
 func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V], emit func(U)) error, keyName ...string) Stream[U] {
 	p := s.p
 	step := "persist " + name
-	out := Stream[U]{p: p, n: &node[U]{}, sources: s.sources, trail: s.trail.behind(&step)}
+	out := Stream[U]{n: &node[U]{}, flow: flow{p: p, sources: s.sources, trail: s.trail.behind(&step)}}
 	out.trail.state = name
 	if p.hasStage(name) {
 		p.errorf("state %s: a batch aggregate, or a state that feeds a stream, has the same name", name)
@@ -148,7 +148,7 @@ func persist[K comparable, V, T any](
 	// What a value refers to is unknown, so it counts as a fixed size.
 	valueBytes := 2*int(reflect.TypeFor[T]().Size()) + 64
 	content := spill.Content{Op: step, What: "the values that the function takes in one batch", Remedy: spill.SmallerBatches}
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		var rows []T
 		var account spill.Account
 		b.begin = append(b.begin, func(rc *rec) { rows, account = nil, rc.tc.Space.Account() }) // the batch before still holds its own

@@ -63,12 +63,12 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 	inner := New(p.name)
 	inner.outer = p
 	n := &node[A]{stepName: stepName{step: "arguments"}}
-	answers := f(Stream[A]{p: inner, n: n, trail: &trail{}})
+	answers := f(Stream[A]{n: n, flow: flow{p: inner, trail: &trail{}}})
 	if answers.p != inner {
 		p.errorf("query %s: the returned stream is not derived from the arguments", name)
 		return q
 	}
-	answers.to(func(b *builder) push[R] {
+	attach(answers, func(b *builder) push[R] {
 		var left []R
 		b.begin = append(b.begin, func(*rec) { left = nil }) // the answer holds its own
 		b.end = append(b.end, func(rc *rec) {

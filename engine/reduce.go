@@ -101,7 +101,7 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 		return
 	}
 	r.newSides = append(r.newSides, func() side { return &sideOf[T]{wire: wire} })
-	sendRows(s.g.s, r.e, r.index, index, 0, wire, byKey(s.g))
+	sendRows(s.g.s, r.e, r.index, index, 0, wire.Append, byKey(s.g))
 }
 
 // taker applies an operator to one group.
@@ -118,7 +118,7 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 	p.report.dependsOnBatches(&out.n.step, perBatch)
 	r := &reduction{p: p, e: e, index: index, what: kind}
 	r.after = func(t *trail, sources []*sourceDef, timed bool) {
-		after(&out, Stream[R]{trail: t, sources: sources, timed: timed})
+		after(&out.flow, flow{trail: t, sources: sources, timed: timed})
 	}
 	for i, s := range sides {
 		s.attach(r, i)

@@ -17,24 +17,25 @@ const maxPartitions = plan.DefaultShards
 // Shuffle spreads the values over n partitions by a hash of their record's location, so the result does not depend on
 // batch boundaries. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Shuffle(n int) Stream[T] {
-	return repartition(s, "shuffle", n, func(b *builder, _ *stepName) placer[T] {
-		keys := partKeys(n)
-		var of, text []byte // the partition that is worked on, as it is hashed
-		var at, nth int64   // the record, and which of its values comes
-		b.begin = append(b.begin, func(rc *rec) {
-			p := rc.tc.Partition
-			of = fmt.Appendf(of[:0], "%q %q %d", p.Source, p.Topic, p.Number)
-			at, nth = batch.NoOffset, 0
-		})
-		return func(rc *rec, _ T, put func([]byte) bool) {
-			if rc.offset != at {
-				at, nth = rc.offset, 0
-			}
-			text = binary.AppendVarint(binary.AppendVarint(append(text[:0], of...), at), nth)
-			nth++
-			put(keys[xxhash.Sum64(text)%uint64(n)])
-		}
+	return move(s, repartition{"shuffle", n, shuffle})
+}
+
+func shuffle(b *builder, _ *stepName, keys [][]byte) placer[any] {
+	var of, text []byte // the partition that is worked on, as it is hashed
+	var at, nth int64   // the record, and which of its values comes
+	b.begin = append(b.begin, func(rc *rec) {
+		p := rc.tc.Partition
+		of = fmt.Appendf(of[:0], "%q %q %d", p.Source, p.Topic, p.Number)
+		at, nth = batch.NoOffset, 0
 	})
+	return func(rc *rec, _ any, put func([]byte) bool) {
+		if rc.offset != at {
+			at, nth = rc.offset, 0
+		}
+		text = binary.AppendVarint(binary.AppendVarint(append(text[:0], of...), at), nth)
+		nth++
+		put(keys[xxhash.Sum64(text)%uint64(len(keys))])
+	}
 }
 
 // PartitionBy sends values with equal keys to the same one of n partitions. Keys are as for [GroupBy].
@@ -49,10 +50,10 @@ func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[
 		s.p.errorf("PartitionBy: %w", err)
 		return derive[T](s)
 	}
-	return repartition(s, "partition_by", n, func(b *builder, at *stepName) placer[T] {
-		keys := partKeys(n)
+	return move(s, repartition{"partition_by", n, func(b *builder, at *stepName, keys [][]byte) placer[any] {
 		var buf []byte
-		return func(rc *rec, v T, put func([]byte) bool) {
+		return func(rc *rec, box any, put func([]byte) bool) {
+			v := *box.(*T)
 			var k K
 			if !b.careful {
 				k = key(v)
@@ -66,102 +67,95 @@ func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[
 			}
 			put(keys[xxhash.Sum64(buf)%uint64(n)])
 		}
-	})
+	}})
 }
 
 // Partition sends each value to the partition that f returns. A result outside 0 to n-1 is a bad record. It is
 // Trident's partition with a custom grouping. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Partition(n int, f func(T) int) Stream[T] {
-	return repartition(s, "partition", n, func(b *builder, at *stepName) placer[T] {
-		keys := partKeys(n)
-		return func(rc *rec, v T, put func([]byte) bool) {
-			var i int
-			if !b.careful {
-				i = f(v)
-			} else if !rc.guard(at.step, func() { i = f(v) }) {
-				return
-			}
-			if i < 0 || i >= n {
-				rc.bad(at.step, fmt.Errorf("partition %d of %d", i, n))
-				return
-			}
-			put(keys[i])
+	choose := partitionFunc(func(box any) int { return f(*box.(*T)) })
+	return move(s, repartition{"partition", n, choose.place})
+}
+
+// partitionFunc returns the partition of a boxed value.
+type partitionFunc func(box any) int
+
+func (f partitionFunc) place(b *builder, at *stepName, keys [][]byte) placer[any] {
+	return func(rc *rec, box any, put func([]byte) bool) {
+		var i int
+		if !b.careful {
+			i = f(box)
+		} else if !rc.guard(at.step, func() { i = f(box) }) {
+			return
 		}
-	})
+		if i < 0 || i >= len(keys) {
+			rc.bad(at.step, fmt.Errorf("partition %d of %d", i, len(keys)))
+			return
+		}
+		put(keys[i])
+	}
 }
 
 // Broadcast sends each value to all n partitions. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Broadcast(n int) Stream[T] {
-	return repartition(s, "broadcast", n, func(*builder, *stepName) placer[T] {
-		keys := partKeys(n)
-		return func(_ *rec, _ T, put func([]byte) bool) {
-			for _, k := range keys {
-				if !put(k) {
-					return
-				}
+	return move(s, repartition{"broadcast", n, broadcast})
+}
+
+func broadcast(_ *builder, _ *stepName, keys [][]byte) placer[any] {
+	return func(_ *rec, _ any, put func([]byte) bool) {
+		for _, k := range keys {
+			if !put(k) {
+				return
 			}
 		}
-	})
+	}
 }
 
 // Global sends all values to one partition. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Global() Stream[T] {
-	return repartition(s, "global", 1, func(*builder, *stepName) placer[T] {
-		keys := partKeys(1)
-		return func(_ *rec, _ T, put func([]byte) bool) { put(keys[0]) }
-	})
+	return move(s, repartition{"global", 1, broadcast})
 }
 
 // BatchGlobal sends all values of a batch to one of n partitions, which rotates with the txid. See [PartitionBy] for
 // the rules of repartitioning.
 func (s Stream[T]) BatchGlobal(n int) Stream[T] {
-	return repartition(s, "batch_global", n, func(*builder, *stepName) placer[T] {
-		keys := partKeys(n)
-		return func(rc *rec, _ T, put func([]byte) bool) {
-			put(keys[uint64(rc.tc.Batch.Txid)%uint64(n)])
-		}
-	})
+	return move(s, repartition{"batch_global", n, rotate})
+}
+
+func rotate(_ *builder, _ *stepName, keys [][]byte) placer[any] {
+	return func(rc *rec, _ any, put func([]byte) bool) {
+		put(keys[uint64(rc.tc.Batch.Txid)%uint64(len(keys))])
+	}
 }
 
 // IdentityPartition returns s. It exists to match Trident's identityPartition.
 func (s Stream[T]) IdentityPartition() Stream[T] { return s }
 
-func repartition[T any](s Stream[T], kind string, n int, place func(b *builder, at *stepName) placer[T]) Stream[T] {
-	p := s.p
-	full := kind
-	if kind != "global" {
-		full = fmt.Sprintf("%s into %d", kind, n)
+// repartition is a mover that divides its values among n partitions.
+type repartition struct {
+	kind string
+	n    int
+	// place returns the placer of one task. keys has the key of each partition.
+	place func(b *builder, at *stepName, keys [][]byte) placer[any]
+}
+
+func (r repartition) declare(m *mover) {
+	p := m.in.p
+	full := r.kind
+	if r.kind != "global" {
+		full = fmt.Sprintf("%s into %d", r.kind, r.n)
 	}
-	out, e, index := rowsStage[T](p, full, "")
-	after(&out, s)
-	wire, err := value.WireOf[T]()
-	switch {
+	switch err := m.begin(full); {
 	case err != nil:
-		p.errorf("%s: %w", kind, err)
-		return out
-	case n < 1 || n > maxPartitions:
-		p.errorf("%s: %d partitions; expected 1 to %d", kind, n, maxPartitions)
-		return out
+		p.errorf("%s: %w", r.kind, err)
+		return
+	case r.n < 1 || r.n > maxPartitions:
+		p.errorf("%s: %d partitions; expected 1 to %d", r.kind, r.n, maxPartitions)
+		return
 	}
-	if n == 1 {
-		p.onOneSlot(e)
+	if r.n == 1 {
+		p.onOneSlot(m.exchange)
 	}
-	// Each partition is a shard: its task is the partition's own, with its rows as the only group.
-	sendRows(s, e, index, 0, n, wire, func(b *builder) placer[T] { return place(b, &out.n.stepName) })
-	e.Next = func() plan.StageTask {
-		vals := &sideOf[T]{wire: wire}
-		t := &rowsTask[T]{chains: chains[T]{n: out.n}, stage: e, sides: []side{vals}}
-		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
-			t.rc.key = nil // a rejected row is identified by its own location
-			for i := range rows {
-				t.pass(vals.vals[rows[i].at], &rows[i])
-				if t.rc.err != nil {
-					break
-				}
-			}
-			return nil
-		}
-		return t
-	}
-	return out
+	m.send(r.n, func(b *builder) placer[any] { return r.place(b, m.step, partKeys(r.n)) })
+	m.receive(func(_ *rowsTask[any], _ []any, rows []row) []row { return rows })
 }

@@ -334,18 +334,23 @@ func (t *rowsTask[R]) pass(v R, r *row) {
 
 // rowsStage returns the stream after a new exchange of rows.
 func rowsStage[R any](p *Pipeline, kind, suffix string) (out Stream[R], e *plan.Exchange, index int) {
-	out = Stream[R]{p: p, n: &node[R]{}}
-	out.n.named(p, kind, suffix)
-	e = plan.NewExchange(out.n.step, nil)
-	out.n.stage, out.at = e, []*int{&e.Parallel}
-	out.trail = &trail{step: &out.n.step}
-	index = len(p.exchanges)
-	p.exchanges = append(p.exchanges, e)
+	out.n = &node[R]{}
+	out.flow, e, index = p.addRowsExchange(&out.n.stepName, kind, suffix)
 	return out, e, index
 }
 
+// addRowsExchange names a step that begins with an exchange of rows, and returns the flow after it.
+func (p *Pipeline) addRowsExchange(n *stepName, kind, suffix string) (out flow, e *plan.Exchange, index int) {
+	n.named(p, kind, suffix)
+	e = plan.NewExchange(n.step, nil)
+	n.stage = e
+	index = len(p.exchanges)
+	p.exchanges = append(p.exchanges, e)
+	return flow{p: p, at: []*int{&e.Parallel}, trail: &trail{step: &n.step}}, e, index
+}
+
 // after notes that out comes of s.
-func after[R, T any](out *Stream[R], s Stream[T]) {
+func after(out *flow, s flow) {
 	first := len(out.trail.from) == 0
 	out.trail.from = append(out.trail.from, s.trail)
 	out.timed = s.timed && (first || out.timed)
@@ -360,14 +365,17 @@ func after[R, T any](out *Stream[R], s Stream[T]) {
 type placer[T any] func(rc *rec, v T, put func(key []byte) bool)
 
 // sendRows sends the values of s to an exchange of rows.
-func sendRows[T any](s Stream[T], e *plan.Exchange, index, side, parts int, wire *value.Wire[T], place func(b *builder) placer[T]) {
-	s.toExchange(index, func(b *builder) push[T] {
+func sendRows[T any](
+	s Stream[T], e *plan.Exchange, index, side, parts int,
+	encode func(dst []byte, v *T) ([]byte, error), place func(b *builder) placer[T],
+) {
+	attachExchange(s, index, func(b *builder) push[T] {
 		o, keys := outboxOf(b, e, index, parts), place(b)
 		var cur T
 		var of *rec
 		put := func(key []byte) bool {
 			slot, row := o.begin(of, key, side)
-			row, err := wire.Append(row, &cur)
+			row, err := encode(row, &cur)
 			if err != nil {
 				of.bad(e.Name, err)
 				return false

@@ -50,14 +50,14 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	}
 	def := addSink(p, name, target)
 	p.report.sink(name, s.trail)
-	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+s.way())
-	p.describe("sink %s: %s, from %s", name, def.plan.Describe, s.way())
+	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+way(s.trail, s))
+	p.describe("sink %s: %s, from %s", name, def.plan.Describe, way(s.trail, s))
 	step := "sink " + name
 	encodeInitial := encodeValue
 	if t, ok := target.(initialEncoder[T]); ok {
 		encodeInitial = t.InitialEncoder()
 	}
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		var buf *sink.Buffer
 		var encodeBatch func(T, *sink.Record) error
 		b.begin = append(b.begin, func(rc *rec) {
@@ -160,15 +160,15 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	return def
 }
 
-// way tells in one line how the stream comes about.
-func (s Stream[T]) way() string {
-	ways, _ := s.trail.ways()
+// way describes in one line the steps that lead to a stream. Without any, it names the stream's type.
+func way(t *trail, stream any) string {
+	ways, _ := t.ways()
 	var all []string
 	for _, w := range ways {
 		all = append(all, strings.Join(append([]string{w.Source}, w.Steps...), " > "))
 	}
 	if len(all) == 0 {
-		return fmt.Sprintf("%T", s)
+		return fmt.Sprintf("%T", stream)
 	}
 	return strings.Join(all, ", ")
 }

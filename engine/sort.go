@@ -15,22 +15,33 @@ import (
 // If compare panics when a value is compared with itself, that value is a bad record. If it panics only for two
 // different values, none of the batch's values are emitted, and together they count as one bad row.
 func (s Stream[T]) BatchSort(compare func(a, b T) int) Stream[T] {
-	return arrange(s, "batch_sort", 0, func(t *rowsTask[T], vals []T, rows []row) []row {
-		sorted := make([]row, 0, len(rows))
-		for _, r := range rows {
-			t.rc.from, t.rc.wire = r.from, r.wire
-			if t.rc.guard(t.stage.Name, func() { compare(vals[r.at], vals[r.at]) }) {
-				sorted = append(sorted, r)
-			}
+	return move(s, batchSort{compareBoxed(compare)})
+}
+
+// compareBoxed adapts a comparison to boxed values.
+func compareBoxed[T any](compare func(a, b T) int) func(a, b any) int {
+	return func(a, b any) int { return compare(*a.(*T), *b.(*T)) }
+}
+
+type batchSort struct{ compare func(a, b any) int }
+
+func (s batchSort) declare(m *mover) { arrange(m, "batch_sort", 0, s.sort) }
+
+func (s batchSort) sort(t *rowsTask[any], vals []any, rows []row) []row {
+	sorted := make([]row, 0, len(rows))
+	for _, r := range rows {
+		t.rc.from, t.rc.wire = r.from, r.wire
+		if t.rc.guard(t.stage.Name, func() { s.compare(vals[r.at], vals[r.at]) }) {
+			sorted = append(sorted, r)
 		}
-		t.rc.from, t.rc.wire = nil, nil
-		if !t.rc.guard(t.stage.Name, func() {
-			slices.SortStableFunc(sorted, func(a, b row) int { return compare(vals[a.at], vals[b.at]) })
-		}) {
-			return nil
-		}
-		return sorted
-	})
+	}
+	t.rc.from, t.rc.wire = nil, nil
+	if !t.rc.guard(t.stage.Name, func() {
+		slices.SortStableFunc(sorted, func(a, b row) int { return s.compare(vals[a.at], vals[b.at]) })
+	}) {
+		return nil
+	}
+	return sorted
 }
 
 // BatchSortBy sorts the values of each batch by a key, stably and in ascending order. NaN is less than any number.
@@ -41,12 +52,19 @@ func BatchSortBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 // BatchLimit emits the first n values of each batch and drops the rest. After a BatchSort these are the n least, and
 // otherwise the first by source id, topic, partition and offset. All fields of T must be exported.
 func (s Stream[T]) BatchLimit(n int) Stream[T] {
-	kind := fmt.Sprintf("batch_limit of %d", n)
 	if n < 1 {
-		s.p.errorf("%s: the limit must be at least 1", kind)
+		s.p.errorf("batch_limit of %d: the limit must be at least 1", n)
 		return s
 	}
-	return arrange(s, kind, n, func(t *rowsTask[T], _ []T, rows []row) []row { return first(t, rows, n) })
+	return move(s, batchLimit{n})
+}
+
+type batchLimit struct{ n int }
+
+func (l batchLimit) declare(m *mover) {
+	arrange(m, fmt.Sprintf("batch_limit of %d", l.n), l.n, func(t *rowsTask[any], _ []any, rows []row) []row {
+		return first(t, rows, l.n)
+	})
 }
 
 // BatchLimitBy emits the first n values of each group in each batch and drops the rest. Groups are emitted by shard and
@@ -55,7 +73,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 	p := g.s.p
 	out, e, index := rowsStage[T](p, fmt.Sprintf("batch_limit of %d", n), " by key")
 	p.report.dependsOnBatches(&out.n.step, perBatch)
-	after(&out, g.s)
+	after(&out.flow, g.s.flow)
 	wire, err := value.WireOf[T]()
 	switch {
 	case n < 1:
@@ -70,7 +88,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 		p.errorf("batch_limit of %d: %w", n, err)
 		return out
 	}
-	sendRows(g.s, e, index, 0, 0, wire, func(b *builder) placer[T] {
+	sendRows(g.s, e, index, 0, 0, wire.Append, func(b *builder) placer[T] {
 		return limited(b, n, byKey(g)(b))
 	})
 	e.Next = func() plan.StageTask {
@@ -86,35 +104,23 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 
 // arrange sends all values of a batch to one task, which emits what order returns. If limit is not 0, each upstream
 // task sends at most that many.
-func arrange[T any](s Stream[T], kind string, limit int, order func(t *rowsTask[T], vals []T, rows []row) []row) Stream[T] {
-	p := s.p
-	out, e, index := rowsStage[T](p, kind, "")
-	p.onOneSlot(e)
-	p.report.dependsOnBatches(&out.n.step, perBatch)
-	after(&out, s)
-	wire, err := value.WireOf[T]()
+func arrange(m *mover, kind string, limit int, order rowChoice) {
+	p := m.in.p
+	err := m.begin(kind)
+	p.onOneSlot(m.exchange)
+	p.report.dependsOnBatches(&m.step.step, perBatch)
 	if err != nil {
 		p.errorf("%s: %w", kind, err)
-		return out
+		return
 	}
-	sendRows(s, e, index, 0, 1, wire, func(b *builder) placer[T] {
-		key := partKeys(1)[0]
-		all := func(_ *rec, _ T, put func([]byte) bool) { put(key) }
+	m.send(1, func(b *builder) placer[any] {
+		all := broadcast(b, m.step, partKeys(1))
 		if limit == 0 {
 			return all
 		}
 		return limited(b, limit, all)
 	})
-	e.Next = func() plan.StageTask {
-		vals := &sideOf[T]{wire: wire}
-		t := &rowsTask[T]{chains: chains[T]{n: out.n}, stage: e, sides: []side{vals}}
-		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
-			t.rc.key = nil // a rejected row is identified by its own location
-			return passAll(t, vals.vals, order(t, vals.vals, rows))
-		}
-		return t
-	}
-	return out
+	m.receive(order)
 }
 
 // limited sends at most n values of each key from one task, as no more can pass the next stage. A value that cannot be

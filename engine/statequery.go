@@ -142,7 +142,7 @@ func queryRows[T, V, R any](
 	out, e, index := rowsStage[R](p, kind, " in "+name)
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.Kind = &plan.Lookup{State: name}
-	after(&out, s)
+	after(&out.flow, s.flow)
 	step := kind + " in " + name
 	out.trail.step, out.trail.state = &step, name
 	wire, err := value.WireOf[T]()
@@ -155,7 +155,7 @@ func queryRows[T, V, R any](
 		return out
 	}
 	p.reads = append(p.reads, name)
-	sendRows(s, e, index, 0, 0, wire, func(b *builder) placer[T] {
+	sendRows(s, e, index, 0, 0, wire.Append, func(b *builder) placer[T] {
 		var buf []byte
 		return func(rc *rec, v T, put func([]byte) bool) {
 			var err error

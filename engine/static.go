@@ -102,7 +102,7 @@ func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(
 	out.trail.table = t.name
 	out.n.named(s.p, "lookup", " in "+out.trail.table)
 	s.p.report.dependsOnBatches(&out.n.step, "finds the version of the table that was loaded when the batch ran")
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
 		var table map[K]*V

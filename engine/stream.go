@@ -5,20 +5,24 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // Stream is a stream of values of one type. Any number of operators may be attached to it, and each sees every value.
 type Stream[T any] struct {
+	flow
+	n *node[T]
+}
+
+// flow is the part of a Stream that does not depend on its type. It has no methods, because the compiler would repeat
+// them for each Stream type. See boxed.go.
+type flow struct {
 	p       *Pipeline
-	n       *node[T]
 	sources []*sourceDef
 	root    *sourceDef // set where the stream is what a source decodes
 	timed   bool       // its values have an event time
@@ -29,10 +33,16 @@ type Stream[T any] struct {
 // derive begins a stream behind s.
 func derive[U, T any](s Stream[T]) Stream[U] {
 	n := &node[U]{}
-	return Stream[U]{p: s.p, n: n, sources: s.sources, timed: s.timed, trail: s.trail.behind(&n.step), at: s.at}
+	return Stream[U]{flow: behind(s.flow, &n.stepName), n: n}
 }
 
-func (s Stream[T]) to(f func(b *builder) push[T]) { s.n.outs = append(s.n.outs, f) }
+// behind returns the flow after a step that runs in the tasks of f.
+func behind(f flow, n *stepName) flow {
+	return flow{p: f.p, sources: f.sources, timed: f.timed, trail: f.trail.behind(&n.step), at: f.at}
+}
+
+// attach adds a consumer of the values of s.
+func attach[T any](s Stream[T], f func(b *builder) push[T]) { s.n.outs = append(s.n.outs, f) }
 
 // SourceOption is a setting of one source.
 type SourceOption func(*sourceDef)
@@ -120,89 +130,8 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	if def.plan.LoadFirst {
 		p.describe("  loaded before others begin")
 	}
-	return Stream[T]{p: p, n: n, sources: []*sourceDef{def}, root: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel}}
-}
-
-// TimeOption is a setting of a source's event time: [IdleAfter] or [FutureBound]. Its parameter is for this module's
-// own use.
-type TimeOption func(*plan.EventTime)
-
-// IdleAfter sets how long, in batch time, a partition without data holds the watermark back. The default is a minute.
-func IdleAfter(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Idle = d } }
-
-// FutureBound sets how far an event time may be ahead of the batch timestamp. Values further ahead are rejected and go
-// to the state _rejected. The default is an hour.
-func FutureBound(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Future = d } }
-
-// EventTime assigns each value of a source an event time, which determines its windows. The watermark is the largest
-// event time seen, minus lateness. A window closes once the watermark has passed its end. Values that arrive later are
-// rejected and go to the state _rejected. EventTime must directly follow [From].
-//
-// If the source feeds [Capture], only the events with a new row need a time. Those of a snapshot do not advance the
-// watermark if the table has a History or a TTL in event time, or if the source also feeds [AggregateWindows], or a join or
-// an [OverRows] with a retention.
-func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts ...TimeOption) Stream[T] {
-	out := derive[T](s)
-	out.timed = true
-	switch {
-	case s.root == nil:
-		s.p.errorf("EventTime: it must directly follow From")
-		return out
-	case s.root.plan.Time != nil:
-		s.p.errorf("source %s: EventTime is given twice", s.root.plan.ID)
-		return out
-	case lateness < 0:
-		s.p.errorf("source %s: EventTime: negative lateness %s", s.root.plan.ID, lateness)
-	}
-	et := &plan.EventTime{Lateness: lateness}
-	for _, o := range opts {
-		o(et)
-	}
-	if et.Idle < 0 || et.Future < 0 {
-		s.p.errorf("source %s: EventTime: negative bound", s.root.plan.ID)
-	}
-	s.root.plan.Time = et
-	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, lateness, et.Idle, et.Future)
-	const step = plan.EventTimeStep
-	out.n.step = step
-	s.to(func(b *builder) push[T] {
-		next := out.n.build(b)
-		var limit int64
-		opOf, _ := s.root.changeOp.(func(T) codec.ChangeOp)
-		b.begin = append(b.begin, func(rc *rec) { limit = rc.tc.FutureLimit() })
-		return func(rc *rec, v T) {
-			var t time.Time
-			if !b.careful {
-				t = f(v)
-			} else if !rc.guard(step, func() { t = f(v) }) {
-				return
-			}
-			var op codec.ChangeOp
-			if opOf != nil && !rc.tc.Legacy.BasicChangeEvents {
-				op = opOf(v)
-			}
-			ns := t.UnixNano()
-			if y := t.Year(); y < 1678 || y > 2261 {
-				if op == codec.OpDelete || op == codec.OpTombstone || op == codec.OpTruncate {
-					rc.time = cdc.Nanos(rc.r.Timestamp)
-					next(rc, v)
-					return
-				}
-				rc.bad(step, fmt.Errorf("time %s lies outside the years 1678 to 2261", t.Format(time.RFC3339)))
-				return
-			}
-			if ns > limit {
-				rc.reject(plan.RejectFuture, step, rc.tc.FutureCause(ns))
-				return
-			}
-			rc.time = ns
-			if op != codec.OpSnapshot || !s.root.agesRows { // a snapshot is in no order of time
-				rc.tc.EventTime = max(rc.tc.EventTime, ns)
-			}
-			next(rc, v)
-		}
-	})
-	return out
+	decoded := flow{p: p, sources: []*sourceDef{def}, root: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel}}
+	return Stream[T]{flow: decoded, n: n}
 }
 
 // Merge returns the union of streams. Values of one source partition keep their order. Results of different partitions
@@ -210,7 +139,7 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 	out := derive[T](first)
 	forward := func(b *builder) push[T] { return out.n.build(b) }
-	first.to(forward)
+	attach(first, forward)
 	for _, s := range others {
 		if s.p != first.p {
 			first.p.strange("Merge", s.p)
@@ -223,7 +152,7 @@ func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 			}
 		}
 		out.at = append(slices.Clip(out.at), s.at...)
-		s.to(forward)
+		attach(s, forward)
 		out.trail.from = append(out.trail.from, s.trail)
 	}
 	out.n.named(first.p, "merge", fmt.Sprintf(" of %d streams", len(others)+1))

@@ -199,7 +199,12 @@ type chain[T any] struct {
 	begin, end []func(rc *rec)
 }
 
-func (n *node[T]) chain(careful bool, trace *plan.Trace) *chain[T] {
+// chainStart is the node at which the chain of a task starts: a node or a boxedNode.
+type chainStart[T any] interface {
+	build(b *builder) push[T]
+}
+
+func newChain[T any](n chainStart[T], careful bool, trace *plan.Trace) *chain[T] {
 	b := &builder{careful: careful, memo: map[any]any{}}
 	if trace != nil {
 		b.trace = &tracer{out: trace, ids: map[any]int{}}
@@ -211,7 +216,7 @@ func (n *node[T]) chain(careful bool, trace *plan.Trace) *chain[T] {
 // chains holds a task's two variants: the fast one lets panics through to the executor, which runs the batch again
 // with the careful one. That guards every user function by itself.
 type chains[T any] struct {
-	n             *node[T]
+	n             chainStart[T]
 	fast, careful *chain[T]
 	cur           *chain[T]
 	rc            rec
@@ -226,9 +231,9 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 	}
 	switch {
 	case tc.Trace != nil: // for this batch only
-		c.cur = c.n.chain(tc.Careful, tc.Trace)
+		c.cur = newChain(c.n, tc.Careful, tc.Trace)
 	case *which == nil:
-		*which = c.n.chain(tc.Careful, nil)
+		*which = newChain(c.n, tc.Careful, nil)
 		fallthrough
 	default:
 		c.cur = *which

@@ -62,7 +62,7 @@ func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R
 	s := t.rows
 	if s == nil || errKeys != nil || errRows != nil {
 		t.needsLatest("FromTable")
-		return updatingOf(Stream[identified[R]]{p: t.p, n: &node[identified[R]]{}, trail: &trail{}})
+		return updatingOf(Stream[identified[R]]{n: &node[identified[R]]{}, flow: flow{p: t.p, trail: &trail{}}})
 	}
 	return follow(s, func(row stateRow) (r R, err error) {
 		k, err := keys.Decode(row.key)
@@ -78,7 +78,7 @@ func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R
 // when it expires, when its group loses its last row, and when its session is merged into another. The end of a
 // window's retention retracts nothing.
 func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
-	failed := updatingOf(Stream[identified[Result[K, R]]]{p: s.p, n: &node[identified[Result[K, R]]]{}, trail: s.trail})
+	failed := updatingOf(Stream[identified[Result[K, R]]]{n: &node[identified[Result[K, R]]]{}, flow: flow{p: s.p, trail: s.trail}})
 	if s.exchange == nil {
 		return failed // Aggregate has reported why
 	}
@@ -101,8 +101,8 @@ func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
 func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	step := "rows of " + s.name
 	out := Stream[identified[R]]{
-		p: s.p, n: &node[identified[R]]{}, sources: s.sources, trail: s.trail.behind(&step),
-		at: []*int{&s.exchange.Parallel},
+		n:    &node[identified[R]]{},
+		flow: flow{p: s.p, sources: s.sources, trail: s.trail.behind(&step), at: []*int{&s.exchange.Parallel}},
 	}
 	rows := s.exchange.Rows()
 	rows.Emit |= plan.EmitUpdates | plan.EmitDeletes
@@ -195,7 +195,7 @@ func NewValues[T any](u Updating[T]) Stream[T] {
 // convert is a Map that cannot fail and is not a step of the plan.
 func convert[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
-	s.to(func(b *builder) push[T] {
+	attach(s, func(b *builder) push[T] {
 		next := out.n.build(b)
 		return func(rc *rec, v T) { next(rc, f(v)) }
 	})

@@ -78,7 +78,7 @@ type rowAt[T any] struct {
 // withinHistory adds its time to each row of u, and rejects those whose versions a table no longer keeps.
 func withinHistory[T any](u Updating[T], o *operator, history time.Duration, timeOf func(T) time.Time) Updating[rowAt[T]] {
 	out := derive[identified[rowAt[T]]](u.s)
-	u.s.to(func(b *builder) push[identified[T]] {
+	attach(u.s, func(b *builder) push[identified[T]] {
 		next := out.n.build(b)
 		var oldest int64
 		b.begin = append(b.begin, func(rc *rec) { oldest = historyStart(rc, o.e.OwnState(), history) })

@@ -196,7 +196,7 @@ func (o *operator) rowsSchema(key, rows []state.Column) state.Schema {
 // outputOf returns the stream after an operator, which has no event time.
 func outputOf[R any](o *operator) Stream[R] {
 	n := &node[R]{stepName: stepName{step: o.name, kind: "operator"}}
-	return Stream[R]{p: o.p, n: n, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}
+	return Stream[R]{n: n, flow: flow{p: o.p, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}}
 }
 
 // encoder appends the encoding of a value, or of a part of it. It calls the user's functions.
@@ -214,7 +214,7 @@ func wireEncoder[T any](wire *value.Wire[T]) encoder[T] {
 // inserts. A row that cannot be encoded is a bad record.
 func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 	sendOld(u, o, key, row)
-	u.s.toExchange(o.index, func(b *builder) push[identified[T]] {
+	attachExchange(u.s, o.index, func(b *builder) push[identified[T]] {
 		var keyBuf, rowBuf, tracked, tagged, delta []byte
 		return func(rc *rec, r identified[T]) {
 			encoded := rc.try(b, o.name, func() (err error) {

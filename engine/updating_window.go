@@ -124,7 +124,7 @@ type windowedRow[T any] struct {
 // spread returns each row of u once for each of its windows.
 func (w RowWindows[T]) spread(u Updating[T], step string) Updating[windowedRow[T]] {
 	out := derive[identified[windowedRow[T]]](u.s)
-	u.s.to(func(b *builder) push[identified[T]] {
+	attach(u.s, func(b *builder) push[identified[T]] {
 		next := out.n.build(b)
 		var layout window.Layout
 		if !w.windows.Keyed() {

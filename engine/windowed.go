@@ -14,7 +14,7 @@ func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Excha
 	p := g.s.p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
-	g.s.toExchange(index, func(b *builder) push[T] {
+	attachExchange(g.s, index, func(b *builder) push[T] {
 		v := &valueSender[K, T]{g: g, name: name, e: e, index: index, table: a.NewTable(), careful: b.careful}
 		b.begin = append(b.begin, v.reset)
 		return v.send

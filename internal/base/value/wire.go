@@ -17,14 +17,13 @@ import (
 // slices and arrays are lists, a map is a list of keys and values by encoded key, nil is null. Decode(Append(x)) is x, apart from
 // what no value of the type can be told apart by: times are UTC and without a monotonic part, all NaN are one. Equal values
 // have equal bytes, as far as the types' own marshalers give equal bytes. It is safe for use by many goroutines at once.
-type Wire[T any] struct{ w *wire }
+type Wire[T any] struct{ w *AnyWire }
 
 // WireOf returns the codec of T: scalars as in KeyOf, structs of exported fields (a `trident:"-"` tag leaves a field out, which
 // then is zero on the other side), pointers, slices, arrays and maps of these, and types that marshal and unmarshal themselves as
 // binary, text or JSON. Interfaces, functions, channels and unexported fields are an error.
 func WireOf[T any]() (*Wire[T], error) {
-	c := wireCompiler{types: map[reflect.Type]*wire{}}
-	w, err := c.compile(reflect.TypeFor[T](), "")
+	w, err := AnyWireOf(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
@@ -34,12 +33,35 @@ func WireOf[T any]() (*Wire[T], error) {
 // Append appends the encoded *t. Only a value that can't be held is an error: a time outside the years 1 to 9999, pointers in a
 // circle, one that its own marshaler refuses.
 func (c *Wire[T]) Append(dst []byte, t *T) ([]byte, error) {
-	return c.w.enc(dst, reflect.ValueOf(t).Elem(), 0)
+	return c.w.Append(dst, t)
 }
 
 // DecodeInto reads a value into *t, which must be zero, and returns what follows it. Nothing of b is kept.
 func (c *Wire[T]) DecodeInto(b []byte, t *T) (rest []byte, err error) {
-	return c.w.dec(b, reflect.ValueOf(t).Elem())
+	return c.w.DecodeInto(b, t)
+}
+
+// AnyWire is a Wire for a type that is known only at run time. Its methods take a pointer to a value of that type.
+type AnyWire struct{ w *wire }
+
+// AnyWireOf is like WireOf.
+func AnyWireOf(t reflect.Type) (*AnyWire, error) {
+	c := wireCompiler{types: map[reflect.Type]*wire{}}
+	w, err := c.compile(t, "")
+	if err != nil {
+		return nil, err
+	}
+	return &AnyWire{w}, nil
+}
+
+// Append is like Wire.Append.
+func (c *AnyWire) Append(dst []byte, pointer any) ([]byte, error) {
+	return c.w.enc(dst, reflect.ValueOf(pointer).Elem(), 0)
+}
+
+// DecodeInto is like Wire.DecodeInto.
+func (c *AnyWire) DecodeInto(b []byte, pointer any) (rest []byte, err error) {
+	return c.w.dec(b, reflect.ValueOf(pointer).Elem())
 }
 
 // wire is a compiled type. Values that it is given are addressable.

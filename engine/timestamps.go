@@ -1,0 +1,117 @@
+package engine
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// TimeOption is a setting of a source's event time: [IdleAfter] or [FutureBound]. Its parameter is for this module's
+// own use.
+type TimeOption func(*plan.EventTime)
+
+// IdleAfter sets how long, in batch time, a partition without data holds the watermark back. The default is a minute.
+func IdleAfter(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Idle = d } }
+
+// FutureBound sets how far an event time may be ahead of the batch timestamp. Values further ahead are rejected and go
+// to the state _rejected. The default is an hour.
+func FutureBound(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Future = d } }
+
+// EventTime assigns each value of a source an event time, which determines its windows. The watermark is the largest
+// event time seen, minus lateness. A window closes once the watermark has passed its end. Values that arrive later are
+// rejected and go to the state _rejected. EventTime must directly follow [From].
+//
+// If the source feeds [Capture], only the events with a new row need a time. Those of a snapshot do not advance the
+// watermark if the table has a History or a TTL in event time, or if the source also feeds [AggregateWindows], or a join or
+// an [OverRows] with a retention.
+func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts ...TimeOption) Stream[T] {
+	out := derive[T](s)
+	out.timed = true
+	if !declareEventTime(s.flow, lateness, opts) {
+		return out
+	}
+	out.n.step = plan.EventTimeStep
+	attach(s, func(b *builder) push[T] {
+		next := out.n.build(b)
+		stamps := newStamper(b, s.root)
+		opOf, _ := s.root.changeOp.(func(T) codec.ChangeOp)
+		return func(rc *rec, v T) {
+			var t time.Time
+			if !b.careful {
+				t = f(v)
+			} else if !rc.guard(plan.EventTimeStep, func() { t = f(v) }) {
+				return
+			}
+			var op codec.ChangeOp
+			if opOf != nil && !rc.tc.Legacy.BasicChangeEvents {
+				op = opOf(v)
+			}
+			if stamps.stamp(rc, t, op) {
+				next(rc, v)
+			}
+		}
+	})
+	return out
+}
+
+// declareEventTime adds the settings of event time to the source of s. It reports whether s can have an event time.
+func declareEventTime(s flow, lateness time.Duration, opts []TimeOption) bool {
+	switch {
+	case s.root == nil:
+		s.p.errorf("EventTime: it must directly follow From")
+		return false
+	case s.root.plan.Time != nil:
+		s.p.errorf("source %s: EventTime is given twice", s.root.plan.ID)
+		return false
+	case lateness < 0:
+		s.p.errorf("source %s: EventTime: negative lateness %s", s.root.plan.ID, lateness)
+	}
+	et := &plan.EventTime{Lateness: lateness}
+	for _, o := range opts {
+		o(et)
+	}
+	if et.Idle < 0 || et.Future < 0 {
+		s.p.errorf("source %s: EventTime: negative bound", s.root.plan.ID)
+	}
+	s.root.plan.Time = et
+	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, lateness, et.Idle, et.Future)
+	return true
+}
+
+// stamper assigns event times in one task of a source.
+type stamper struct {
+	source *sourceDef
+	limit  int64 // the latest time that the batch accepts
+}
+
+func newStamper(b *builder, source *sourceDef) *stamper {
+	s := &stamper{source: source}
+	b.begin = append(b.begin, func(rc *rec) { s.limit = rc.tc.FutureLimit() })
+	return s
+}
+
+// stamp gives the current record its event time, or rejects it and returns false. op is zero unless the record is a
+// change event.
+func (s *stamper) stamp(rc *rec, t time.Time, op codec.ChangeOp) bool {
+	if y := t.Year(); y < 1678 || y > 2261 {
+		if op == codec.OpDelete || op == codec.OpTombstone || op == codec.OpTruncate {
+			rc.time = cdc.Nanos(rc.r.Timestamp)
+			return true
+		}
+		rc.bad(plan.EventTimeStep, fmt.Errorf("time %s lies outside the years 1678 to 2261", t.Format(time.RFC3339)))
+		return false
+	}
+	ns := t.UnixNano()
+	if ns > s.limit {
+		rc.reject(plan.RejectFuture, plan.EventTimeStep, rc.tc.FutureCause(ns))
+		return false
+	}
+	rc.time = ns
+	if op != codec.OpSnapshot || !s.source.agesRows { // a snapshot is in no order of time
+		rc.tc.EventTime = max(rc.tc.EventTime, ns)
+	}
+	return true
+}
