@@ -187,6 +187,17 @@ func (r *Resolution) NewName(name string) string {
 	return name
 }
 
+// RenamedRoles returns the identities of the renamed states, by their new names.
+func (r *Resolution) RenamedRoles() plan.Roles {
+	all := plan.Roles{}
+	for _, s := range r.Steps {
+		if s.Action == ActionRename {
+			all[s.Name] = r.Roles[s.Name]
+		}
+	}
+	return all
+}
+
 // Unread reports whether a state is new, and only new sources feed it. It is complete without any row.
 func (r *Resolution) Unread(name string) bool { return slices.Contains(r.unread, name) }
 
@@ -210,6 +221,7 @@ type resolver struct {
 	roles   plan.Roles // of both
 	stored  []state.Schema
 	d       Decisions
+	unused  []string // see followUnusedCompanions
 	out     *Resolution
 }
 
@@ -268,7 +280,7 @@ func (r *resolver) renames() error {
 			errs = append(errs, r.noSuchState(old, "the store", r.storedNames()))
 		case plan.IsEngineState(old):
 			errs = append(errs, phrase.Errorf("%s is internal to the engine", phrase.State(old)))
-		case r.is.State(name) == nil:
+		case r.is.State(name) == nil && !slices.Contains(r.unused, old):
 			errs = append(errs, r.noSuchState(name, "the pipeline", statesIn(r.is.States)))
 		case r.holds(name) && !r.leaves(name):
 			errs = append(errs, phrase.Errorf("%s can't become %s: the store holds a state of that name; drop it, or rename it, too", phrase.State(old), name))

@@ -70,6 +70,24 @@ func (r *resolver) followRenames() {
 				r.d.Rename[old] = to[i]
 			}
 		}
+		r.followUnusedCompanions(owner, said[owner])
+	}
+}
+
+// followUnusedCompanions renames those companions of a renamed state that the pipeline no longer uses, such as the
+// expiry times of a removed TTL. Under their old names they would belong to the next state with the owner's old name.
+// Failure states are left out, because a migration drops those that are not used.
+func (r *resolver) followUnusedCompanions(owner, newOwner string) {
+	for _, role := range plan.CompanionRoles {
+		old, name := role.Of(owner), role.Of(newOwner)
+		stays := r.holds(old) && r.roles.Is(old, role) && !r.leaves(old)
+		replaces := r.roles.Is(name, role) && r.leaves(newOwner)
+		isFree := r.is.State(name) == nil && (!r.holds(name) || replaces)
+		if stays && isFree && role != plan.RoleFailures {
+			r.d.Rename[old] = name
+			r.roles[name] = plan.Identity{Role: role, Owner: newOwner}
+			r.unused = append(r.unused, old)
+		}
 	}
 }
 

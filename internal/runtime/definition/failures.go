@@ -27,7 +27,8 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 	}
 	for _, s := range c.Stored {
 		step := plandiff.Step{Kind: plandiff.State, Subject: s.Name, Name: s.Name}
-		ownerStays, stays := c.Is.State(c.Was.Roles.Owner(s.Name)) != nil, c.Is.State(s.Name) != nil
+		ownerStays := c.Is.State(r.NewName(c.Was.Roles.Owner(s.Name))) != nil
+		stays := c.Is.State(r.NewName(s.Name)) != nil
 		decided := slices.ContainsFunc(r.Steps, func(o plandiff.Step) bool { return o.Name == s.Name })
 		switch {
 		case !c.Was.Roles.Is(s.Name, plan.RoleFailures) || decided:

@@ -295,7 +295,7 @@ func (m *migration) edits(r *resolution) Edits {
 	is.Migrations = r.change.Applied()
 	stays := func(name string) bool { return r.OldName(name) == name }
 	is.RemovedViews = r.change.RemovedViews(stays)
-	is.Roles = r.change.RolesAfter(stays)
+	is.Roles = r.change.RolesAfter(stays).With(r.RenamedRoles())
 	is.SinkHistories = r.histories
 	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)
