@@ -41,9 +41,13 @@ func (e *Env) declareAll(columns []rel.Column) {
 		if record, _, dotted := strings.Cut(c.Name, "."); dotted {
 			records[record] = true
 		}
-		if records[c.Name] {
+		switch {
+		case records[c.Name] && e.b.FlatNames:
+			e.Scope.Add(c.Name, e.field(c))
+			e.b.KeptDotted = true
+		case records[c.Name]:
 			e.Scope.Set(c.Name, e.field(c))
-		} else if c.Name != "" {
+		case c.Name != "":
 			e.Scope.Add(c.Name, e.field(c))
 		}
 	}

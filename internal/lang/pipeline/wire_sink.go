@@ -26,8 +26,14 @@ import (
 // sinkValues is the correction of the sinks that have written some types as if their format were JSON.
 var sinkValues = plan.Correction{Name: "sink-values", Since: txstate.Semantics4}
 
-// correctSinkValues declares the correction if it changes the output of a sink.
+// dottedColumns is the correction of the sinks in SQL that have taken a column "a.b" for a member of a later column a.
+var dottedColumns = plan.Correction{Name: "dotted-columns", Since: txstate.Semantics5}
+
+// correctSinkValues declares those corrections that can change the output of a sink.
 func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
+	if p.Binder.Builder.KeptDotted && len(p.Decl.Sinks) > 0 {
+		pl.Correct(dottedColumns)
+	}
 	for _, s := range p.Decl.Sinks {
 		for column, t := range s.SQLTypes { // order: any of them has the same effect
 			if s.WritesDocumentText(t) || s.WritesDocumentValue(column, t) || s.WritesBytes(t) {

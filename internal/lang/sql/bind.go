@@ -31,6 +31,7 @@ type stream struct {
 // sinks.
 func (s *script) Bind(b *pipeline.Binder) {
 	s.binder = b
+	b.Builder.FlatNames = true
 	s.checkReservedNames()
 	tables := map[string]lower.Table{}
 	for _, d := range b.Decl.Sources {

@@ -25,3 +25,12 @@ func TestASinkKeepsItsKeyUntilItIsRebuilt(t *testing.T) {
 	}
 	w.verify()
 }
+
+func TestASinkWritesAColumnThatResemblesAMember(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "d8447103/fault-dotted-columns")
+	w.resume()
+	w.expectRows("files out", `{"a.b":null,"a":null}`, `{"a.b":2,"a":null}`)
+	out, errs := w.exits(3, "replay PIPELINE --verify")
+	w.expectTexts(out+errs, "dotted-columns")
+}
