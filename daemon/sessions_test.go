@@ -147,3 +147,41 @@ func TestASessionLearnsThatThePipelineHasChanged(t *testing.T) {
 		return ok && strings.Contains(e.Hint, "tridentd reload")
 	})
 }
+
+// A process that has followed another one advises commands with its own file and data directory.
+func TestHintsNameTheFileOfTheProcess(t *testing.T) {
+	t.Parallel()
+	const removed = "streams:\n  gone: {from: in, steps: [{group_by: value}, {aggregate: {last: max(value)}}]}\n"
+	for name, c := range map[string]struct {
+		pipeline      string
+		first, second string // flags
+	}{
+		"standby": {strings.Replace(rankedOnCluster, "cluster: {slots: 2}\n", "", 1), "--standby", "--standby"},
+		"cluster": {rankedOnCluster, "--worker=one", "--worker=two"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := fakeBrokers(t)
+			b.topic("t", 1)
+			b.produce("t", "a")
+			first := newJob(t, b, strings.Replace(c.pipeline, "streams:\n", removed, 1))
+			stop := first.start(c.first)
+			first.awaitNext(1)
+			stop()
+			first.replace(removed, "streams:\n")
+			stop = first.start(c.first)
+			first.await("a leader", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
+			second := first.replica()
+			second.start(c.second, anyPostgresPort)
+			conn := second.session()
+			stop()
+			second.await("the takeover", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
+
+			_, err := conn.Exec(t.Context(), "REFRESH MATERIALIZED VIEW gone")
+			want := second.file + " --drop gone --data " + second.data
+			if e, ok := errors.AsType[*pgconn.PgError](err); !ok || !strings.Contains(e.Hint, want) {
+				t.Errorf("a refresh gives %#v, want a hint with %q", err, want)
+			}
+		})
+	}
+}
