@@ -24,7 +24,7 @@ import (
 // This file takes one pipeline in SQL through reads, reloads and migrations, under many names for its schemas, tables,
 // views, sinks, indexes and columns. Its rows, its error codes and the effects of its edits must not depend on them.
 
-var namings = flag.Int("namings", 0, "the number of random namings in TestNamesDoNotMatter")
+var namings = flag.Int("namings", 0, "the number of random namings in the tests that names do not matter")
 
 // generatedWords are parts of the names that the engine gives to states, exchanges and streams.
 var generatedWords = []string{
@@ -43,9 +43,11 @@ var awkwardWords = []string{
 
 // The placeholders of the pipeline.
 var (
-	namedRelations = []string{"orders", "shops", "clicks", "visits", "revenue", "cities", "large", "ratio", "pages", "hits", "out"}
-	namedIndexes   = []string{"by_total", "by_id"}
-	namedColumns   = []string{"id", "shop", "amount", "day", "city", "size", "page", "total"}
+	namedRelations = []string{
+		"orders", "shops", "clicks", "visits", "revenue", "cities", "large", "ratio", "pages", "hits", "out", "shares", "stores",
+	}
+	namedIndexes = []string{"by_total", "by_id"}
+	namedColumns = []string{"id", "shop", "amount", "day", "city", "size", "page", "total"}
 )
 
 // naming gives names to placeholders. One that it lacks stands for itself.
@@ -107,7 +109,7 @@ func randomNaming(r *rand.Rand) naming {
 	return n
 }
 
-// namedStatements declares each relation.
+// namedStatements declares each relation but stores, which is a table of PostgreSQL.
 var namedStatements = map[string]string{
 	"orders": `CREATE TABLE <orders> (<id> int PRIMARY KEY, <shop> text, <day> date, <amount> int)
 		WITH (connector = 'file', paths = 'orders*.jsonl', format = 'debezium');`,
@@ -120,9 +122,10 @@ var namedStatements = map[string]string{
 	"cities": "CREATE MATERIALIZED VIEW <cities> AS SELECT <id>, <city> FROM <orders> o JOIN <shops> s USING (<shop>);",
 	"large": `CREATE MATERIALIZED VIEW <large> AS SELECT <id> FROM <orders> WHERE <amount> > 5;
 		CREATE INDEX <by_id> ON <large> (<id>);`,
-	"ratio": "CREATE MATERIALIZED VIEW <ratio> AS SELECT <id>, 12 / <amount> AS <total> FROM <orders>;",
-	"pages": "CREATE MATERIALIZED VIEW <pages> AS SELECT <page>, count(*) AS <total> FROM <clicks> GROUP BY <page>;",
-	"hits":  "CREATE MATERIALIZED VIEW <hits> AS SELECT count(*) AS <total> FROM <clicks>;",
+	"ratio":  "CREATE MATERIALIZED VIEW <ratio> AS SELECT <id>, 12 / <amount> AS <total> FROM <orders>;",
+	"shares": "CREATE MATERIALIZED VIEW <shares> AS SELECT <id>, 24 / <amount> AS <total> FROM <orders>;",
+	"pages":  "CREATE MATERIALIZED VIEW <pages> AS SELECT <page>, count(*) AS <total> FROM <clicks> GROUP BY <page>;",
+	"hits":   "CREATE MATERIALIZED VIEW <hits> AS SELECT count(*) AS <total> FROM <clicks>;",
 	"out": `CREATE TABLE <out> WITH (connector = 'file', dir = 'out', changes.op = 'op')
 		AS SELECT <shop>, max(<amount>) AS <total> FROM <orders> GROUP BY <shop>;`,
 }
@@ -327,6 +330,10 @@ func (j *namedJob) checkMigrations() {
 	j.succeeds("migrate", j.names.text("--rename=source:<clicks>=<visits>"), j.names.text("--rebuild=<pages>"))
 	j.change("pages", "GROUP BY", "WHERE <page> <> 'y' GROUP BY")
 	j.applies("migrate", "rebuild pages")
+
+	j.undeclare("ratio")
+	j.declare("shares")
+	j.applies("migrate --rename=state:<ratio>=<shares>", "rename shares")
 }
 
 // checkAll takes the pipeline through all its steps.
@@ -334,6 +341,7 @@ func (j *namedJob) checkAll() {
 	j.t.Logf("the names are %q", j.names)
 	j.undeclare("visits")
 	j.undeclare("cities")
+	j.undeclare("shares")
 	stop := j.serve()
 	j.checkReads()
 	j.checkReloads()
@@ -346,7 +354,8 @@ func (j *namedJob) checkAll() {
 	j.answers("TABLE <orders>", "1 a 3", "2 b 6", "3 b 2")
 	j.answers("SELECT <city> FROM <shops> WHERE <size> IS NULL", "Oslo", "Rome")
 	j.answers("TABLE <cities>", "1 Oslo", "2 Rome", "3 Rome")
-	j.answers("TABLE <ratio>", "1 8", "2 4", "3 12")
+	j.answers("TABLE <shares>", "1 8", "2 4", "3 12")
+	j.lacksRelation("ratio")
 	j.answers("TABLE <pages>", "x 2")
 	j.lacksRelation("hits")
 	j.sinkHolds("a 3", "b 2")
@@ -356,10 +365,10 @@ func (j *namedJob) checkAll() {
 // nameCollision matches the refusals of two things with one name.
 var nameCollision = regexp.MustCompile(`is also the name of|is already declared`)
 
-func TestNamesDoNotMatter(t *testing.T) {
-	t.Parallel()
+// chosenNamings have the names that are most likely to be misread.
+var chosenNamings = func() map[string]naming {
 	in := func(schema, name string) relname.Name { return relname.Name{Schema: schema, Name: name} }
-	for name, n := range map[string]naming{
+	return map[string]naming{
 		"plain":           {},
 		"constant stream": {"clicks": in("", "constant rows")},
 		"constant table":  {"orders": in("", "constant rows")},
@@ -367,17 +376,29 @@ func TestNamesDoNotMatter(t *testing.T) {
 			"revenue": in("app", "positions"), "ratio": in("app", "log"), "pages": in("app", "history"), "large": in("", "app"),
 			"cities": in("app", "groups"), "hits": in("app", "join"), "shops": in("out", "changes"),
 			"orders": in("join", "0123456789abcdef"), "by_total": in("", "by_id"),
-			"clicks": in("out", "query"), "visits": in("app", "table"),
+			"clicks": in("out", "query"), "visits": in("app", "table"), "shares": in("app", "load"),
+			"stores": in("app", "moves"),
+		},
+		"dots": {
+			"id": in("", "op.y"), "shop": in("", "a.b"), "total": in("", "a"), "day": in("", "n.day"), "amount": in("", "n"),
+			"city": in("", "s.t"), "size": in("", "s"),
 		},
 		"separators": {
 			"clicks": in("", "a=b"), "visits": in("c=d", "source:e"), "hits": in("", `it's "a, b"`), "out": in("", "state a"),
 			"shop": in("", "_row"), "city": in("", "a; fields b"), "size": in("", "a int, b"), "day": in("", "a] types b"),
-			"ratio": in("", "index by_id"),
+			"ratio": in("", "index by_id"), "shares": in("", "state:a=b"), "stores": in("a: b", "="),
 		},
-	} {
+	}
+}()
+
+// forNamings runs a subtest for each chosen naming, and for some random ones. build returns the pipeline under a naming
+// with its check. That pipeline must declare all names that the check uses, so that validate finds their collisions.
+func forNamings(t *testing.T, build func(*testing.T, naming) (j *job, check func())) {
+	for name, n := range chosenNamings {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newNamedJob(t, n).checkAll()
+			_, check := build(t, n)
+			check()
 		})
 	}
 	count := max(*namings, 3)
@@ -392,15 +413,23 @@ func TestNamesDoNotMatter(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(uint64(seed), 0))
 			for range 10 {
-				j := newNamedJob(t, randomNaming(r))
+				j, check := build(t, randomNaming(r))
 				if _, _, errs := j.command("validate"); !nameCollision.MatchString(errs) {
-					j.checkAll()
+					check()
 					return
 				}
 			}
 			t.Error("ten namings in a row were refused")
 		})
 	}
+}
+
+func TestNamesDoNotMatter(t *testing.T) {
+	t.Parallel()
+	forNamings(t, func(t *testing.T, n naming) (*job, func()) {
+		j := newNamedJob(t, n)
+		return j.job, j.checkAll
+	})
 }
 
 // The rows of a removed relation keep their names in the store until they are dropped.
