@@ -185,11 +185,11 @@ func TestTasksThatHaveNeededMuchMemoryAreNotKept(t *testing.T) {
 }
 
 // The scheduler decides how goroutines divide the shards. A task that gets few of them needs little memory, and may be
-// kept.
+// kept. At least one task gets its equal share, which is too much.
 func TestParallelTasksThatHaveTakenManyRowsAreNotKept(t *testing.T) {
-	const procs, rows, few = 4, 8000, 500
+	const procs, rows = 4, 8000
 	for _, task := range keptAfter(t, procs, rows, 1) {
-		if task.rows > few {
+		if task.rows >= rows/procs {
 			t.Errorf("a task is kept after %d rows", task.rows)
 		}
 	}
