@@ -20,11 +20,9 @@ import (
 // Builder numbers the columns and paths of one plan and of its queries.
 type Builder struct {
 	rel.Deriver
-	// FlatNames is true in SQL, where the columns "a" and "a.b" are unrelated. Otherwise a column a replaces the earlier
-	// columns whose names begin with "a.".
+	// FlatNames is true in SQL, where rows can have the columns "a.b" and a in any order. Otherwise a column a replaces
+	// the earlier columns whose names begin with "a.".
 	FlatNames bool
-	// KeptDotted reports that FlatNames has kept such a column.
-	KeptDotted bool
 
 	columns rel.ColumnID
 	paths   int

@@ -41,13 +41,9 @@ func (e *Env) declareAll(columns []rel.Column) {
 		if record, _, dotted := strings.Cut(c.Name, "."); dotted {
 			records[record] = true
 		}
-		switch {
-		case records[c.Name] && e.b.FlatNames:
-			e.Scope.Add(c.Name, e.field(c))
-			e.b.KeptDotted = true
-		case records[c.Name]:
+		if records[c.Name] && !e.b.FlatNames {
 			e.Scope.Set(c.Name, e.field(c))
-		case c.Name != "":
+		} else if c.Name != "" {
 			e.Scope.Add(c.Name, e.field(c))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -29,12 +30,23 @@ var sinkValues = plan.Correction{Name: "sink-values", Since: txstate.Semantics4}
 // dottedColumns is the correction of the sinks in SQL that have taken a column "a.b" for a member of a later column a.
 var dottedColumns = plan.Correction{Name: "dotted-columns", Since: txstate.Semantics5}
 
+// followsDottedColumn reports whether one of the columns is a, and an earlier one is "a.b".
+func followsDottedColumn(columns []*setting.Node) bool {
+	for i, c := range columns {
+		isMember := func(earlier *setting.Node) bool { return strings.HasPrefix(earlier.Text, c.Text+".") }
+		if slices.ContainsFunc(columns[:i], isMember) {
+			return true
+		}
+	}
+	return false
+}
+
 // correctSinkValues declares those corrections that can change the output of a sink.
 func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
-	if p.Binder.Builder.KeptDotted && len(p.Decl.Sinks) > 0 {
-		pl.Correct(dottedColumns)
-	}
 	for _, s := range p.Decl.Sinks {
+		if p.Binder.Builder.FlatNames && followsDottedColumn(s.Fields) {
+			pl.Correct(dottedColumns)
+		}
 		for column, t := range s.SQLTypes { // order: any of them has the same effect
 			if s.WritesDocumentText(t) || s.WritesDocumentValue(column, t) || s.WritesBytes(t) {
 				pl.Correct(sinkValues)
