@@ -70,23 +70,30 @@ func (r *resolver) followRenames() {
 				r.d.Rename[old] = to[i]
 			}
 		}
-		r.followUnusedCompanions(owner, said[owner])
 	}
+	r.followUnusedCompanions(said)
 }
 
-// followUnusedCompanions renames those companions of a renamed state that the pipeline no longer uses, such as the
+// followUnusedCompanions renames those companions of the renamed states that the pipeline no longer uses, such as the
 // expiry times of a removed TTL. Under their old names they would belong to the next state with the owner's old name.
 // Failure states are left out, because a migration drops those that are not used.
-func (r *resolver) followUnusedCompanions(owner, newOwner string) {
-	for _, role := range plan.CompanionRoles {
-		old, name := role.Of(owner), role.Of(newOwner)
-		stays := r.holds(old) && r.roles.Is(old, role) && !r.leaves(old)
-		replaces := r.roles.Is(name, role) && r.leaves(newOwner)
-		isFree := r.is.State(name) == nil && (!r.holds(name) || replaces)
-		if stays && isFree && role != plan.RoleFailures {
-			r.d.Rename[old] = name
-			r.roles[name] = plan.Identity{Role: role, Owner: newOwner}
-			r.unused = append(r.unused, old)
+func (r *resolver) followUnusedCompanions(owners map[string]string) {
+	for _, owner := range slices.Sorted(maps.Keys(owners)) {
+		for _, role := range plan.CompanionRoles {
+			old, name := role.Of(owner), role.Of(owners[owner])
+			stays := r.holds(old) && r.roles.Is(old, role) && !r.leaves(old)
+			isRelation := r.holds(name) && !r.roles.Is(name, role) // in SQL, a table or a view can have the name
+			if stays && !isRelation && r.is.State(name) == nil && role != plan.RoleFailures {
+				r.d.Rename[old] = name
+				r.roles[name] = plan.Identity{Role: role, Owner: owners[owner]}
+				r.unused = append(r.unused, old)
+			}
+		}
+	}
+	// Earlier releases have left such companions under their old names, without an owner.
+	for _, old := range r.unused {
+		if name := r.d.Rename[old]; r.holds(name) && !r.leaves(name) {
+			r.d.Drop = append(r.d.Drop, name)
 		}
 	}
 }

@@ -21,10 +21,10 @@ import (
 // MigrateFailures refuses a migration that would forget failing rows. It adds steps to r that drop the failure states
 // which the pipeline no longer keeps.
 func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
-	ended := c.endedFailures(r)
-	if _, err := c.checkNoFailingRows(ctx, db, ended); err != nil {
+	if _, err := c.checkNoFailingRows(ctx, db, r); err != nil {
 		return err
 	}
+	ended := c.endedFailures(r)
 	for _, s := range c.Stored {
 		step := plandiff.Step{Kind: plandiff.State, Subject: s.Name, Name: s.Name}
 		ownerStays := c.Is.State(r.NewName(c.Was.Roles.Owner(s.Name))) != nil
@@ -47,7 +47,7 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 
 // checkFailures is MigrateFailures for a start without a migration.
 func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
-	placed, err := c.checkNoFailingRows(ctx, db, c.endedFailures(r))
+	placed, err := c.checkNoFailingRows(ctx, db, r)
 	if err != nil || !placed {
 		return err
 	}
@@ -72,9 +72,10 @@ func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 	return names
 }
 
-// checkNoFailingRows returns an error if one of the named failure states has a row. placed reports that it has left out
+// checkNoFailingRows returns an error if one of the endedFailures has a row. placed reports that it has left out
 // those on the slots of a cluster.
-func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []string) (placed bool, _ error) {
+func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, r *plandiff.Resolution) (placed bool, _ error) {
+	names := c.endedFailures(r)
 	if len(names) == 0 {
 		return false, nil
 	}
@@ -83,7 +84,7 @@ func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []stri
 		return false, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	var rebuild plan.Migration
+	var owners []string
 	var first *failing.Error
 	for _, name := range names {
 		if p := snap.Placement(); p.Seeded && slices.Contains(p.States, name) {
@@ -98,13 +99,13 @@ func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, names []stri
 			first = failed
 		}
 		if ok {
-			rebuild.Rebuild = append(rebuild.Rebuild, c.Was.Roles.Owner(name))
+			owners = append(owners, c.Was.Roles.Owner(name))
 		}
 	}
 	if first == nil {
 		return placed, nil
 	}
-	rebuild.Rebuild = plandiff.RebuildNames(&c.Was, &c.Is, rebuild.Rebuild)
+	rebuild := c.rebuildWithRenames(r, owners)
 	return false, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
 		phrase.Of("undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such "+
@@ -121,4 +122,27 @@ func withoutFailures(d *plan.Definition) (states []plan.StateDefinition) {
 		}
 	}
 	return states
+}
+
+// rebuildWithRenames returns the migration that makes the renames of r, and rebuilds the given stored states.
+func (c *Change) rebuildWithRenames(r *plandiff.Resolution, states []string) plan.Migration {
+	d := plandiff.Decisions{Rename: map[string]string{}, Sources: map[string]string{}}
+	for _, s := range r.Steps {
+		switch {
+		case s.Action == plandiff.ActionRenameSource:
+			d.Sources[s.Old] = s.Name
+		case s.Action == plandiff.ActionRename && c.Was.Roles.Is(s.Old, plan.RoleNamed):
+			d.Rename[s.Old] = s.Name
+		}
+	}
+	renamed := c.Was
+	renamed.States = slices.Clone(c.Was.States)
+	for i := range renamed.States {
+		renamed.States[i].Schema.Name = r.NewName(renamed.States[i].Schema.Name)
+	}
+	for _, name := range states {
+		d.Rebuild = append(d.Rebuild, r.NewName(name))
+	}
+	d.Rebuild = plandiff.RebuildNames(&renamed, &c.Is, d.Rebuild)
+	return c.migrationOf(d)
 }
