@@ -233,8 +233,11 @@ func (j *namedJob) applies(command string, want ...string) string {
 		}
 	}
 	for _, s := range plandiff.DecodeSteps(migrated) {
-		if i := slices.IndexFunc(namedRelations, func(p string) bool { return j.names.of(p).String() == s.Name }); i >= 0 {
-			got = append(got, s.Action+" "+namedRelations[i])
+		for relation := range namedStatements {
+			isSink := relation == "out" // no state has its name, so a companion of a view may have it
+			if !isSink && j.names.of(relation).String() == s.Name {
+				got = append(got, s.Action+" "+relation)
+			}
 		}
 	}
 	slices.Sort(got)
@@ -369,9 +372,10 @@ var nameCollision = regexp.MustCompile(`is also the name of|is already declared`
 var chosenNamings = func() map[string]naming {
 	in := func(schema, name string) relname.Name { return relname.Name{Schema: schema, Name: name} }
 	return map[string]naming{
-		"plain":           {},
-		"constant stream": {"clicks": in("", "constant rows")},
-		"constant table":  {"orders": in("", "constant rows")},
+		"plain":             {},
+		"constant stream":   {"clicks": in("", "constant rows")},
+		"constant table":    {"orders": in("", "constant rows")},
+		"constant addition": {"stores": in("", "constant rows")},
 		"suffixes": {
 			"revenue": in("app", "positions"), "ratio": in("app", "log"), "pages": in("app", "history"), "large": in("", "app"),
 			"cities": in("app", "groups"), "hits": in("app", "join"), "shops": in("out", "changes"),

@@ -140,7 +140,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		w := r.was.State(s.Schema.Name)
-		if w == nil && !r.holds(s.Schema.Name) && len(s.Paths) > 0 && !slices.ContainsFunc(s.Paths, underWayIn(&r.was)) {
+		if w == nil && !r.holds(s.Schema.Name) && len(s.Paths) > 0 && !slices.ContainsFunc(s.Paths, underWayIn(&r.was, &r.is)) {
 			r.out.unread = append(r.out.unread, s.Schema.Name)
 		}
 		if w == nil || r.remade(s.Schema.Name) {
@@ -402,7 +402,7 @@ func (r *resolver) settle(d *Difference) {
 		if r.remade(d.Name) {
 			return // a step of its own
 		}
-		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) || wouldMiss(&r.was, r.is.State(d.Name)) {
+		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) || wouldMiss(&r.was, &r.is, r.is.State(d.Name)) {
 			r.out.Open = append(r.out.Open, *d)
 			return
 		}

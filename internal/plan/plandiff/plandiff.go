@@ -210,7 +210,7 @@ func (c *comparison) states() {
 			// it comes and goes with on_bad_record, and otherwise follows its owner
 		case w == nil:
 			d := Difference{Kind: State, Name: name, Aspect: "added", Is: schemaText(&i.Schema), States: []string{name}, Means: "it begins empty, with what comes from now on"}
-			if wouldMiss(&c.was, i) {
+			if wouldMiss(&c.was, &c.is, i) {
 				d.Need, d.Means = Rebuild, "it must cover the input that has been read so far"
 			}
 			if i.IndexOf != "" {
@@ -232,14 +232,17 @@ func (c *comparison) states() {
 }
 
 // wouldMiss reports whether a new state must be filled, because it needs all input and some has been read.
-func wouldMiss(was *plan.Definition, s *plan.StateDefinition) bool {
-	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWayIn(was)) ||
+func wouldMiss(was, is *plan.Definition, s *plan.StateDefinition) bool {
+	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWayIn(was, is)) ||
 		slices.ContainsFunc(s.Joins, func(name string) bool { return was.State(name) != nil }))
 }
 
-// underWayIn returns a function that reports whether a pipeline has had the input at which a path begins.
-func underWayIn(was *plan.Definition) func(plan.Path) bool {
-	return func(w plan.Path) bool { return w.Source == plan.ConstantRows || part(was.Sources, w.Source) != nil }
+// underWayIn returns a function that reports whether the old pipeline has had the input of a path of the new one.
+func underWayIn(was, is *plan.Definition) func(plan.Path) bool {
+	return func(w plan.Path) bool {
+		isConstant := w.Source == plan.ConstantRows && part(is.Sources, w.Source) == nil
+		return isConstant || part(was.Sources, w.Source) != nil
+	}
 }
 
 // retraction reports an aggregate that starts or stops taking retractions. Its results alone cannot be continued.
