@@ -172,6 +172,8 @@ func TestHintsNameTheFileOfTheProcess(t *testing.T) {
 			stop = first.start(c.first)
 			first.await("a leader", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
 			second := first.replica()
+			second.file = filepath.Join(second.dir, "second.yaml")
+			second.put("second.yaml", files(t, first.file)[""])
 			second.start(c.second, anyPostgresPort)
 			conn := second.session()
 			stop()
