@@ -148,8 +148,11 @@ func (p *Program) assembleWindows(res *Result, before Carry) {
 // before.
 func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]int64, clock int64, changes *rowLog) map[string]int64 {
 	win, name, now := st.Schema.Window, st.Schema.Name, res.Job.Time.UnixMilli()
-	closedAt, changed := make(map[string]int64, len(before)), false
-	maps.Copy(closedAt, before)
+	closedAt := maps.Clone(before)
+	if closedAt == nil {
+		closedAt = map[string]int64{}
+	}
+	changed := false
 	write := func(start string, row []byte) {
 		changes.put(p.Shards, append(value.AppendKey(nil, value.StringOf(name)), start...), row)
 		changed = true
@@ -167,18 +170,25 @@ func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]
 			put(start, 0)
 		}
 	}
-	var drop [][]byte
-	for _, start := range slices.Sorted(maps.Keys(closedAt)) {
-		closed := closedAt[start]
+	var due []string
+	for start, closed := range closedAt { // order: sorted below
 		_, used := written[start]
-		switch {
-		case closed == 0 && endOf(win, name, start) <= clock:
-			put(start, now)
-		case closed != 0 && !used && dropTime(win, closed) <= now:
-			drop = append(drop, []byte(start))
-			delete(closedAt, start)
-			write(start, nil)
+		closes := closed == 0 && endOf(win, name, start) <= clock
+		expires := closed != 0 && !used && dropTime(win, closed) <= now
+		if closes || expires {
+			due = append(due, start)
 		}
+	}
+	slices.Sort(due)
+	var drop [][]byte
+	for _, start := range due {
+		if closedAt[start] == 0 {
+			put(start, now)
+			continue
+		}
+		drop = append(drop, []byte(start))
+		delete(closedAt, start)
+		write(start, nil)
 	}
 	if len(drop) > 0 {
 		res.dropWindows(name, drop, hasOverlays(st), p.Shards)
