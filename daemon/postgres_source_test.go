@@ -181,21 +181,49 @@ func sortedRows(t *testing.T, array string) []string {
 	return rows
 }
 
+// reader returns a connection for queries of the test. A new one takes longer than most queries, so those that are
+// repeated share one.
+func (r *replicated) reader() (_ *pgx.Conn, closeIt func()) {
+	r.t.Helper()
+	c := r.session()
+	return c, func() { _ = c.Close(context.Background()) }
+}
+
 // answer returns the database's rows for a query.
 func (r *replicated) answer(query string) []string {
 	r.t.Helper()
-	return sortedRows(r.t, r.sql("SELECT coalesce(json_agg(whole), '[]') FROM ("+query+") whole"))
+	c, closeIt := r.reader()
+	defer closeIt()
+	return r.answerOn(c, query)
+}
+
+func (r *replicated) answerOn(c *pgx.Conn, query string) []string {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	results, err := c.PgConn().Exec(ctx, "SELECT coalesce(json_agg(whole), '[]') FROM ("+query+") whole").ReadAll()
+	if err != nil {
+		r.t.Fatalf("%s: %v", query, err)
+	}
+	return sortedRows(r.t, string(results[0].Rows[0][0]))
 }
 
 // difference describes the first view that differs from the database, or returns "". Views have integers and text.
 func (r *replicated) difference() string {
+	r.t.Helper()
+	c, closeIt := r.reader()
+	defer closeIt()
+	return r.differenceOn(c)
+}
+
+func (r *replicated) differenceOn(c *pgx.Conn) string {
 	r.t.Helper()
 	for _, view := range slices.Sorted(maps.Keys(r.views)) {
 		code, out, errs := r.command("query", view, "--format", "json")
 		if code != 0 {
 			return errs
 		}
-		if got, want := sortedRows(r.t, out), r.answer(r.views[view]); !slices.Equal(got, want) {
+		if got, want := sortedRows(r.t, out), r.answerOn(c, r.views[view]); !slices.Equal(got, want) {
 			return fmt.Sprintf("view %s:\n got %.2000s\nwant %.2000s", view, fmt.Sprint(got), fmt.Sprint(want))
 		}
 	}
@@ -215,7 +243,9 @@ func (r *replicated) catchesUp() string {
 // follows waits until the views of the running pipeline equal the database.
 func (r *replicated) follows() {
 	r.t.Helper()
-	r.until("the views equal the database", func() bool { return r.difference() == "" })
+	c, closeIt := r.reader()
+	defer closeIt()
+	r.until("the views equal the database", func() bool { return r.differenceOn(c) == "" })
 }
 
 const (
