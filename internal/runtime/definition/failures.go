@@ -19,9 +19,9 @@ import (
 // another policy or by a new sink that cannot be held, only if there are none, or if the operator is rebuilt.
 
 // MigrateFailures refuses a migration that would forget failing rows. It adds steps to r that drop the failure states
-// which the pipeline no longer keeps.
-func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
-	if _, err := c.checkNoFailingRows(ctx, db, r); err != nil {
+// which the pipeline no longer keeps. The command that a refusal advises includes the given decisions.
+func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Resolution, given plandiff.Decisions) error {
+	if _, err := c.checkNoFailingRows(ctx, db, r, given); err != nil {
 		return err
 	}
 	ended := c.endedFailures(r)
@@ -47,7 +47,7 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 
 // checkFailures is MigrateFailures for a start without a migration.
 func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
-	placed, err := c.checkNoFailingRows(ctx, db, r)
+	placed, err := c.checkNoFailingRows(ctx, db, r, plandiff.Decisions{})
 	if err != nil || !placed {
 		return err
 	}
@@ -74,7 +74,9 @@ func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 
 // checkNoFailingRows returns an error if one of the endedFailures has a row. placed reports that it has left out
 // those on the slots of a cluster.
-func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, r *plandiff.Resolution) (placed bool, _ error) {
+func (c *Change) checkNoFailingRows(
+	ctx context.Context, db Reader, r *plandiff.Resolution, given plandiff.Decisions,
+) (placed bool, _ error) {
 	names := c.endedFailures(r)
 	if len(names) == 0 {
 		return false, nil
@@ -105,7 +107,7 @@ func (c *Change) checkNoFailingRows(ctx context.Context, db Reader, r *plandiff.
 	if first == nil {
 		return placed, nil
 	}
-	rebuild := c.rebuildWithRenames(r, owners)
+	rebuild := c.withRebuilds(given, r, owners)
 	return false, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
 		phrase.Of("undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such "+
@@ -124,25 +126,17 @@ func withoutFailures(d *plan.Definition) (states []plan.StateDefinition) {
 	return states
 }
 
-// rebuildWithRenames returns the migration that makes the renames of r, and rebuilds the given stored states.
-func (c *Change) rebuildWithRenames(r *plandiff.Resolution, states []string) plan.Migration {
-	d := plandiff.Decisions{Rename: map[string]string{}, Sources: map[string]string{}}
-	for _, s := range r.Steps {
-		switch {
-		case s.Action == plandiff.ActionRenameSource:
-			d.Sources[s.Old] = s.Name
-		case s.Action == plandiff.ActionRename && c.Was.Roles.Is(s.Old, plan.RoleNamed):
-			d.Rename[s.Old] = s.Name
-		}
-	}
+// withRebuilds returns the migration that has the given decisions, and also rebuilds the stored states.
+func (c *Change) withRebuilds(given plandiff.Decisions, r *plandiff.Resolution, states []string) plan.Migration {
 	renamed := c.Was
 	renamed.States = slices.Clone(c.Was.States)
 	for i := range renamed.States {
 		renamed.States[i].Schema.Name = r.NewName(renamed.States[i].Schema.Name)
 	}
+	rebuild := slices.Clone(given.Rebuild)
 	for _, name := range states {
-		d.Rebuild = append(d.Rebuild, r.NewName(name))
+		rebuild = append(rebuild, r.NewName(name))
 	}
-	d.Rebuild = plandiff.RebuildNames(&renamed, &c.Is, d.Rebuild)
-	return c.migrationOf(d)
+	given.Rebuild = plandiff.RebuildNames(&renamed, &c.Is, rebuild)
+	return c.migrationOf(given)
 }

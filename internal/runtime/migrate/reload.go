@@ -199,7 +199,7 @@ func (c *Reload) decisionHolds(ctx context.Context) bool {
 	if len(r.Resends) > 0 || len(r.editedSinks(c.Reconnected)) > 0 || layoutOf(c.DB) != c.layout {
 		return false
 	}
-	return r.change.MigrateFailures(ctx, c.DB, new(*r.Resolution)) == nil
+	return r.change.MigrateFailures(ctx, c.DB, new(*r.Resolution), r.decisions) == nil
 }
 
 // layoutOf returns the current pebblestate.LayoutOf, or 0 if the store is closed.

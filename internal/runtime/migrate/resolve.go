@@ -230,7 +230,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if r.refusal != nil {
 		return r, nil
 	}
-	if err := c.MigrateFailures(ctx, db, r.Resolution); err != nil {
+	if err := c.MigrateFailures(ctx, db, r.Resolution, r.decisions); err != nil {
 		return nil, err
 	}
 	if copies.imported, err = beginsWithImport(ctx, db); err != nil {
