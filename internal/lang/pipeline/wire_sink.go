@@ -33,6 +33,9 @@ var dottedColumns = plan.Correction{Name: "dotted-columns", Since: txstate.Seman
 // followsDottedColumn reports whether one of the columns is a, and an earlier one is "a.b".
 func followsDottedColumn(columns []*setting.Node) bool {
 	for i, c := range columns {
+		if strings.Contains(c.Text, ".") { // only a name without a dot was taken for a record
+			continue
+		}
 		isMember := func(earlier *setting.Node) bool { return strings.HasPrefix(earlier.Text, c.Text+".") }
 		if slices.ContainsFunc(columns[:i], isMember) {
 			return true

@@ -18,6 +18,9 @@ CREATE TABLE result WITH (connector = 'file', dir = 'out') AS SELECT `
 		`a, "a.b"`:       false,
 		`"a.b", a`:       true,
 		`id AS "a.c", a`: true,
+
+		`id AS "a.b.c", "a.b"`: false,
+		`id AS "a.b.c", a`:     true,
 	} {
 		p, err := sql.Parse("p.sql", []byte(head+columns+" FROM t"), pipeline.Options{Dir: t.TempDir()})
 		if err != nil {
