@@ -10,8 +10,7 @@ import (
 )
 
 // A front end declares the roles of its states, and the store records them. This file infers them where a released format
-// has no place for them: in the stores of d8447103 and earlier, in ledger entries, and in a state.Schema alone. No other
-// code takes the name of a state apart.
+// has no place for them: in the stores of d8447103 and earlier, in ledger entries, and in a state.Schema alone.
 //
 // The schema makes that unambiguous. Only a table or a view in SQL can have a dot in a name that the user chose. Its
 // state is of the kind "rows", which a companion never is.

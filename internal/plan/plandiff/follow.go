@@ -72,6 +72,7 @@ func (r *resolver) followRenames() {
 		}
 	}
 	r.followUnusedCompanions(said)
+	r.dropOrphans(said)
 }
 
 // followUnusedCompanions renames those companions of the renamed states that the pipeline no longer uses, such as the
@@ -90,10 +91,18 @@ func (r *resolver) followUnusedCompanions(owners map[string]string) {
 			}
 		}
 	}
-	// Earlier releases have left such companions under their old names, without an owner.
-	for _, old := range r.unused {
-		if name := r.d.Rename[old]; r.holds(name) && !r.leaves(name) {
-			r.d.Drop = append(r.d.Drop, name)
+}
+
+// dropOrphans drops the companions that the store has for the new names of the renamed states. Earlier releases renamed
+// states without their unused companions, so those hold the rows of another owner.
+func (r *resolver) dropOrphans(owners map[string]string) {
+	for _, owner := range slices.Sorted(maps.Values(owners)) {
+		for _, role := range plan.CompanionRoles {
+			name := role.Of(owner)
+			stays := r.holds(name) && r.roles.Is(name, role) && !r.leaves(name)
+			if stays && r.was.State(name) == nil {
+				r.d.Drop = append(r.d.Drop, name)
+			}
 		}
 	}
 }
