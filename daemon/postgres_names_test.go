@@ -92,9 +92,10 @@ func (d *namedDatabase) checkAll() {
 	d.catchesUp()
 
 	d.execute("UPDATE <orders> SET <amount> = 0 WHERE <id> = 1")
-	d.run(0)
-	_, _, errs := d.command("query", d.names.text("<ratio>"))
-	d.tells(errs, "division by zero")
+	reader := &namedJob{job: d.job, names: d.names}
+	stop := reader.serve()
+	reader.answers("TABLE <ratio>", "22012")
+	stop()
 	d.execute("UPDATE <orders> SET <id> = 3, <amount> = 3 WHERE <id> = 1; DELETE FROM <shops> WHERE <shop> = 'b'")
 	d.catchesUp()
 

@@ -266,6 +266,7 @@ func TestFollowViewResetsWhenWindowsExpire(t *testing.T) {
 		}
 		oldest = start
 	}
+	t.Fatal("the changes ended before a window expired")
 }
 
 func TestQueriesCallPureGoFunctions(t *testing.T) {
