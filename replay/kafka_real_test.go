@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/kafka"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
@@ -74,7 +74,7 @@ func (w *kafkaWorld) tridentd(data string, args ...string) (code int, said strin
 	w.t.Helper()
 	var out bytes.Buffer
 	began := time.Now()
-	code = daemon.Execute(w.t.Context(), append([]string{args[0], "words", "--data", w.dir + "/" + data}, args[1:]...), &out, &out, w.pipeline())
+	code = cli.Execute(w.t.Context(), append([]string{args[0], "words", "--data", w.dir + "/" + data}, args[1:]...), &out, &out, w.pipeline())
 	return code, out.String(), time.Since(began)
 }
 
