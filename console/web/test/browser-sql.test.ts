@@ -263,10 +263,12 @@ describe("the console on a pipeline in SQL", () => {
   });
 
   test("a large graph is compact until its details are requested", async () => {
+    // The open page polls the view "counted", which this reload removes.
+    await open("pipeline");
+    await page.locator(".node").first().waitFor();
     const views = Array.from({ length: 14 }, (_, i) => `CREATE VIEW v${i} AS SELECT id + ${i} AS n FROM orders;`);
     await daemon.write("shop.sql", shop.replace(/CREATE MATERIALIZED VIEW web.*/, views.join("\n")));
     await daemon.post("reload");
-    await open("pipeline");
     await page.locator(".node.compact", { hasText: "v13" }).waitFor();
     await nodesFitTheWindow();
     await click("button", "Rates and sizes");
