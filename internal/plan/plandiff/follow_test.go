@@ -26,23 +26,28 @@ func TestRenamesDropCompanionsWithoutAnOwner(t *testing.T) {
 		want []string
 	}{
 		"one rename": {
-			[]string{"b", "b.ttl", "c"}, Decisions{Rename: map[string]string{"a": "c"}},
+			[]string{"b", "b.ttl", "c"},
+			Decisions{Rename: map[string]string{"a": "c"}},
 			[]string{"drop c.ttl", "rename a.ttl=c.ttl", "rename a=c"},
 		},
 		"with a drop": {
-			[]string{"b", "b.ttl", "c"}, Decisions{Rename: map[string]string{"a": "c"}, Drop: []string{"c.ttl"}},
+			[]string{"b", "b.ttl", "c"},
+			Decisions{Rename: map[string]string{"a": "c"}, Drop: []string{"c.ttl"}},
 			[]string{"drop c.ttl", "rename a.ttl=c.ttl", "rename a=c"},
 		},
 		"a state that keeps its TTL": {
-			[]string{"b", "b.ttl", "c", "c.ttl"}, Decisions{Rename: map[string]string{"a": "c"}},
+			[]string{"b", "b.ttl", "c", "c.ttl"},
+			Decisions{Rename: map[string]string{"a": "c"}},
 			[]string{"drop c.ttl", "rename a.ttl=c.ttl", "rename a=c"},
 		},
 		"a state without a TTL": {
-			[]string{"a", "a.ttl", "b", "b.ttl", "c"}, Decisions{Rename: map[string]string{"plain": "c"}},
+			[]string{"a", "a.ttl", "b", "b.ttl", "c"},
+			Decisions{Rename: map[string]string{"plain": "c"}},
 			[]string{"drop c.ttl", "rename plain=c"},
 		},
 		"a chain": {
-			[]string{"b", "c"}, Decisions{Rename: map[string]string{"a": "b", "b": "c"}},
+			[]string{"b", "c"},
+			Decisions{Rename: map[string]string{"a": "b", "b": "c"}},
 			[]string{"drop c.ttl", "rename a.ttl=b.ttl", "rename a=b", "rename b.ttl=c.ttl", "rename b=c"},
 		},
 	} {
