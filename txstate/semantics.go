@@ -24,9 +24,11 @@ const (
 	Semantics4 Semantics = 4
 	// Semantics5 includes the corrections that docs/internals/format.md lists for version 5.
 	Semantics5 Semantics = 5
+	// Semantics6 includes the corrections that docs/internals/format.md lists for version 6.
+	Semantics6 Semantics = 6
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics5
+	CurrentSemantics = Semantics6
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.
