@@ -38,6 +38,45 @@ CREATE TABLE totals WITH (connector = 'postgres', url = '${DATABASE_URL}', table
 		r.allChange = true
 		r.finish(postgresPrefix+"source", func() { time.Sleep(time.Until(due)) })
 	})
+	t.Run("adopted", func(t *testing.T) {
+		r := newRecorder(t)
+		r.adoptTypes()
+		r.finish(postgresPrefix+"adopted", func() {})
+	})
+}
+
+// adoptTypes leaves a store that has adopted a wider number and a new label, and has rows that need them.
+func (r *recorder) adoptTypes() {
+	const (
+		types = "CREATE TYPE status AS ENUM ('open', 'paid'%s);"
+		table = `
+CREATE TABLE orders (
+  id bigint PRIMARY KEY, status status, amount numeric(6,2), boxes integer,
+  pieces integer GENERATED ALWAYS AS (boxes * 12) STORED
+);
+INSERT INTO orders VALUES (1, 'open', 19.95, 1), (2, 'paid', 5, 2);
+`
+		widened = `
+ALTER TABLE orders ALTER amount TYPE numeric(12,4);
+INSERT INTO orders VALUES (3, 'lost', 1234567.8901, 3);
+`
+	)
+	r.start("tridentd", "adopting.sql")
+	useDatabase(r.t, []byte(fmt.Sprintf(types, "")+table))
+	r.do(runLine)
+	execPostgres(r.t, "ALTER TYPE status ADD VALUE 'lost'")
+	execPostgres(r.t, widened)
+	r.do(runLine)
+	if adopted := r.definition().Adopted; len(adopted) != 2 {
+		r.t.Errorf("the store has adopted %+v, want status and amount", adopted)
+	}
+	// The dump is one transaction, which could not use a label that it has added.
+	writeFile(r.t, filepath.Join(r.root, dumpFile), []byte(fmt.Sprintf(types, ", 'lost'")+table+widened))
+	r.resumeWith(databasePrefix+"changes.sql", `
+UPDATE orders SET status = 'lost', amount = 0.0001 WHERE id = 1;
+UPDATE orders SET status = 'paid', boxes = 4 WHERE id = 3;
+`)
+	r.allChange = true
 }
 
 // tablesQuery lists each table with its columns and constraints, those that others refer to first.

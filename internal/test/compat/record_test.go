@@ -94,6 +94,9 @@ func TestRecordFixtures(t *testing.T) {
 		"capture-yaml":   func(r *recorder) { r.capture("tridentd", "capture.yaml") },
 		"large-yaml":     func(r *recorder) { r.large("tridentd", "large.yaml") },
 		"half-delivered": (*recorder).halfDelivered,
+		"layered-sql":    (*recorder).layered,
+		"held-sink":      (*recorder).heldSink,
+		"ownsource-go":   (*recorder).ownSource,
 		"kafka-journal":  (*recorder).kafkaJournal,
 		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {

@@ -16,8 +16,9 @@ func TestAnUpgradeKeepsTheReplicationSlot(t *testing.T) {
 	if !testenv.Full() {
 		t.Skip("builds the release: runs with TRIDENTD_TEST_FULL=1, which scripts/test --full sets")
 	}
+	last := releases[len(releases)-1].commit
 	w := &workspace{t: t, root: t.TempDir(), env: []string{"ON_GAP=stop"}}
-	w.executable = testenv.BuildRelease(t, fourthRelease.commit)
+	w.executable = testenv.BuildRelease(t, last)
 	w.follow(time.Unix(0, 0))
 
 	w.executable = ""
@@ -26,7 +27,7 @@ func TestAnUpgradeKeepsTheReplicationSlot(t *testing.T) {
 	if _, log := w.exits(0, runLine); strings.Contains(log, "copied") {
 		t.Errorf("the upgrade copied a table:\n%s", log)
 	}
-	want := unpack(t, "d8447103/postgres-source").Resumed
+	want := unpack(t, last+"/postgres-source").Resumed
 	for _, table := range []string{"state overdue", "state shares", "state visitors", indexedRead} {
 		if d := difference(w.read(table), want[table], nil); d != "" {
 			t.Errorf("%s: %s", table, d)

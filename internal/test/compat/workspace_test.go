@@ -162,7 +162,7 @@ func (w *workspace) resume() {
 	}
 }
 
-// grow appends to an input file or topic, or changes the database.
+// grow appends to an input file or topic, or changes the database. It creates a missing file.
 func (w *workspace) grow(file string, content []byte) {
 	w.t.Helper()
 	if strings.HasPrefix(file, databasePrefix) {
@@ -173,7 +173,11 @@ func (w *workspace) grow(file string, content []byte) {
 		w.produce(topic, content)
 		return
 	}
-	writeFile(w.t, w.path(file), append(readFile(w.t, w.path(file)), content...))
+	before, err := os.ReadFile(w.path(file))
+	if !errors.Is(err, os.ErrNotExist) {
+		check(w.t, err)
+	}
+	writeFile(w.t, w.path(file), append(before, content...))
 }
 
 // edit replaces a text that the file must contain.
