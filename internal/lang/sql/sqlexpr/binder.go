@@ -77,6 +77,7 @@ type Binder struct {
 	invocations []*invocation // whose bodies are being bound, the outermost first
 	invoked     int           // see maxInvocations
 	called      []*Routine
+	comparing   int // how many calls of equalsBuiltin have led to this Binder
 
 	checking     []*DeclaredType                // the types whose constraints or fields are being bound
 	arraysOfRows map[*ast.FuncCall]sqlfunc.Type // the calls of array_agg whose results become JSON, with its type

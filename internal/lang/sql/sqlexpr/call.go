@@ -100,6 +100,11 @@ func isSpecial(name string) bool {
 
 func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	call := b.asWritten(n.GetFuncCall())
+	if b.comparing > 0 {
+		if v, ok := b.throughText(call, s); ok {
+			return v
+		}
+	}
 	name, at := FuncName(call), int(call.Location)
 	switch own := b.hasGoFunction(name); {
 	case b.CallsRoutine(call):

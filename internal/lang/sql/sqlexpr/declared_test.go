@@ -191,6 +191,56 @@ func TestExpressionsThatOnlyAnExistingStoreMayHave(t *testing.T) {
 	}
 }
 
+func TestOverridesThatEqualTheBuiltInOnesAreAccepted(t *testing.T) {
+	const (
+		types     = "CREATE TYPE e AS ENUM ('x');"
+		toVarchar = "; CREATE CAST (e AS varchar) WITH FUNCTION f(e)"
+		toText    = "; CREATE CAST (int AS text) WITH FUNCTION f(int)"
+		toInt     = "; CREATE CAST (varchar AS int) WITH FUNCTION f(varchar)"
+		toJSON    = "; CREATE CAST (e AS json) WITH FUNCTION f(e)"
+		divide    = "; CREATE OPERATOR / (leftarg = numeric, rightarg = int, function = f)"
+		less      = "; CREATE OPERATOR < (leftarg = numeric, rightarg = int, function = f)"
+	)
+	for _, c := range []struct {
+		function, expression string
+		equal                bool
+	}{
+		{"f(e) RETURNS varchar RETURN $1::text" + toVarchar, "'x'::e::varchar(3)", true},
+		{"f(v e) RETURNS varchar STRICT RETURN v::text" + toVarchar, "'{x}'::e[]::varchar[]", true},
+		{"f(e) RETURNS varchar RETURN upper($1::text)" + toVarchar, "'x'::e::varchar", false},
+		{"f(e) RETURNS varchar RETURN coalesce($1::text, '')" + toVarchar, "'x'::e::varchar", false},
+		{"f(e) RETURNS varchar RETURN $1::text::varchar(1)" + toVarchar, "'x'::e::varchar", false},
+		{"f(e) RETURNS varchar RETURN (SELECT 'x' FROM t)" + toVarchar, "'x'::e::varchar", false},
+		{"f(e) RETURNS varchar LANGUAGE c AS 'library', 'f'" + toVarchar, "'x'::e::varchar", false},
+		{"f(e) RETURNS json RETURN to_json($1::text)" + toJSON, "jsonb_build_array('x'::e)", true},
+		{"f(e) RETURNS json RETURN $1::text::json" + toJSON, "jsonb_build_array('x'::e)", false},
+		{"f(int) RETURNS text STRICT LANGUAGE sql AS 'SELECT textin(int4out($1))'" + toText, "n::text", true},
+		{"f(int) RETURNS text RETURN textin(int4out($1 + 1))" + toText, "n::text", false},
+		{"f(varchar) RETURNS int RETURN int4in(varcharout($1))" + toInt, "n::varchar::int", true},
+		{"f(varchar) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN $1::text::int; END'" + toInt, "n::varchar::int", true},
+		{"f(varchar) RETURNS int RETURN nullif($1, '')::text::int" + toInt, "n::varchar::int", false},
+		{"f(text) RETURNS int RETURN $1::int; CREATE FUNCTION f(varchar) RETURNS int RETURN 0" + toInt, "n::varchar::int", false},
+		{"f(numeric, int) RETURNS numeric RETURN $1 / $2::numeric" + divide, "1.5 / n", true},
+		{"f(numeric, int) RETURNS numeric RETURN $2::numeric / $1" + divide, "1.5 / n", false},
+		{"f(numeric, int) RETURNS numeric RETURN $1 / coalesce($2, 1)::numeric" + divide, "1.5 / n", false},
+		{"f(numeric, int) RETURNS int RETURN $1 / $2::numeric" + divide, "1.5 / n", false},
+		{"f(numeric, int) RETURNS bool RETURN $1 < $2::numeric" + less, "1.5 < ANY (ARRAY[n])", true},
+		{"f(numeric, int) RETURNS bool RETURN $1 <= $2::numeric" + less, "1.5 < n", false},
+	} {
+		file := readView(types+"CREATE FUNCTION "+c.function, c.expression)
+		if len(file.Errors) > 0 {
+			t.Errorf("%v: %v", c, file.Errors)
+			continue
+		}
+		if mistakes := file.Views[0].Bound.Tolerated; (len(mistakes) == 0) != c.equal {
+			t.Errorf("%v: the mistakes are %v", c, mistakes)
+		}
+		if script, _ := file.TextOf(file.Script()); c.equal && !strings.Contains(script, "CREATE FUNCTION") {
+			t.Errorf("%v: the stored script lacks the function:\n%s", c, script)
+		}
+	}
+}
+
 // This is not among the recorded answers, because PostgreSQL 15 reports it as an internal error.
 func TestCastOfAnInvalidHstore(t *testing.T) {
 	db, err := interpret.Open("")

@@ -12,8 +12,9 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// An expression for which PostgreSQL would call the function of a CREATE CAST or a CREATE OPERATOR is refused. Calling it
-// here would often be a guess: those statements tell text from varchar, and a value does not know which of the two it is.
+// An expression for which PostgreSQL would call the function of a CREATE CAST or a CREATE OPERATOR is refused, unless
+// that function gives the built-in result. Calling it here would often be a guess: those statements tell text from varchar,
+// and a value does not know which of the two it is.
 
 // Overrides are declarations that take the place of something built in.
 type Overrides struct {
@@ -25,15 +26,15 @@ type Overrides struct {
 type DeclaredOperator struct {
 	Name     relname.Name
 	Operands []sqlfunc.Type
-	Function string // as the statement names it
-	At       int    // the offset of the statement
+	Function Implementation
+	At       int // the offset of the statement
 }
 
 // DeclaredCast is a CREATE CAST ... WITH FUNCTION.
 type DeclaredCast struct {
 	From, To CastType
-	Function string // as the statement names it
-	At       int    // the offset of the statement
+	Function Implementation
+	At       int // the offset of the statement
 }
 
 // CastType is the source or the target of a cast.
@@ -89,16 +90,40 @@ func (c DeclaredCast) Converts(from, to CastType) bool { return from.mayBe(c.Fro
 
 // checkCast reports a conversion that a DeclaredCast may apply to.
 func (b *Binder) checkCast(from, to CastType, at int) {
-	for _, c := range b.Overrides.Casts {
+	for i, c := range b.Overrides.Casts {
 		ofElements := from.Type.Array && to.Type.Array && c.Converts(from.elem(), to.elem())
 		if b.predates(at, c.At) || !c.Converts(from, to) && !ofElements {
 			continue
 		}
+		if b.castEqualsBuiltin(i, from.Type, to.Type) {
+			continue
+		}
 		b.tolerate(pgerror.FeatureNotSupported, at,
-			"call "+c.Function+" instead, or remove that statement from the pipeline if the built-in conversion is meant",
+			"call "+c.Function.String()+" instead, or remove that statement from the pipeline if the built-in conversion is meant",
 			"this conversion uses the function of CREATE CAST (%s AS %s), which is not supported", c.From, c.To)
 		return
 	}
+}
+
+// castEqualsBuiltin is equalsBuiltin for the declared cast with an index, which applies to two types or their elements.
+func (b *Binder) castEqualsBuiltin(i int, from, to sqlfunc.Type) bool {
+	c := b.Overrides.Casts[i]
+	from.Array = c.From.Type.Array
+	to.Array = c.To.Type.Array
+	others := b.Overrides
+	others.Casts = slices.Concat(others.Casts[:i], others.Casts[i+1:])
+	return b.equalsBuiltin(comparison{
+		function: c.Function,
+		declared: []sqlfunc.Type{c.From.Type},
+		operands: []sqlfunc.Value{sqlfunc.Null(from)},
+		others:   others,
+		builtin: func(b *Binder, operands []sqlfunc.Value) sqlfunc.Value {
+			if from.IsEnum() && to == sqlfunc.JSON { // see checkCastToJSON
+				return b.Call("to_json", 0, b.builtinCast(operands[0], sqlfunc.Text, sqlfunc.Explicit, 0))
+			}
+			return b.builtinCast(operands[0], to.Plain(), sqlfunc.Explicit, 0)
+		},
+	})
 }
 
 // checkCastToJSON is checkCast for to_json and the like, which use the cast to json of an enum or a range.
@@ -116,16 +141,33 @@ func (b *Binder) predates(at, statement int) bool {
 
 // checkOperator reports the use of a built-in operator where a declared one fits better.
 func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
-	for _, o := range b.Overrides.Operators {
+	for i, o := range b.Overrides.Operators {
 		isVisible := slices.Contains(b.SearchPath, o.Name.Schema) || b.SearchPath == nil && o.Name.Schema == relname.Public
 		if o.Name.Name != name || !isVisible || b.predates(at, o.At) || !o.takes(sqlfunc.Types(args)) {
 			continue
 		}
+		if b.operatorEqualsBuiltin(i, args) {
+			continue
+		}
 		b.tolerate(pgerror.FeatureNotSupported, at,
-			"call "+o.Function+" instead, or remove that statement from the pipeline if the built-in operator is meant",
+			"call "+o.Function.String()+" instead, or remove that statement from the pipeline if the built-in operator is meant",
 			"this %s is declared with CREATE OPERATOR, which is not supported", name)
 		return
 	}
+}
+
+// operatorEqualsBuiltin is equalsBuiltin for the declared operator with an index.
+func (b *Binder) operatorEqualsBuiltin(i int, args []sqlfunc.Value) bool {
+	o := b.Overrides.Operators[i]
+	others := b.Overrides
+	others.Operators = slices.Concat(others.Operators[:i], others.Operators[i+1:])
+	return b.equalsBuiltin(comparison{
+		function: o.Function,
+		declared: o.Operands,
+		operands: args,
+		others:   others,
+		builtin:  func(b *Binder, operands []sqlfunc.Value) sqlfunc.Value { return b.Call(o.Name.Name, 0, operands...) },
+	})
 }
 
 func (o DeclaredOperator) takes(args []sqlfunc.Type) bool {

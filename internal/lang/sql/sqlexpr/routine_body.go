@@ -81,9 +81,7 @@ func (b *Binder) bodyPath() []string {
 
 // inBody is inRoutine for the body.
 func (b *Binder) inBody(in *invocation, s Scope, bind func(body *ast.SelectStmt)) (ok bool) {
-	if !slices.Contains(b.called, in.Routine) {
-		b.called = append(b.called, in.Routine)
-	}
+	b.noteCalled(in.Routine)
 	return b.inRoutine(in, s, func() {
 		body, m := in.body()
 		if m != nil {
@@ -92,6 +90,12 @@ func (b *Binder) inBody(in *invocation, s Scope, bind func(body *ast.SelectStmt)
 		}
 		bind(body)
 	})
+}
+
+func (b *Binder) noteCalled(r *Routine) {
+	if !slices.Contains(b.called, r) {
+		b.called = append(b.called, r)
+	}
 }
 
 // runs returns the condition under which the body is evaluated.

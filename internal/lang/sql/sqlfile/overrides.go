@@ -18,9 +18,13 @@ func (r *reader) createCast(s *ast.CreateCastStmt) {
 	from, fromCounts := r.binder.NewCastType(s.Sourcetype)
 	to, toCounts := r.binder.NewCastType(s.Targettype)
 	if s.Func != nil && fromCounts && toCounts {
-		c := sqlexpr.DeclaredCast{From: from, To: to, Function: functionName(s.Func), At: r.at}
+		c := sqlexpr.DeclaredCast{From: from, To: to, Function: r.implementation(s.Func.Objname), At: r.at}
 		r.overrides.Casts = append(r.overrides.Casts, c)
 	}
+}
+
+func (r *reader) implementation(name []*ast.Node) sqlexpr.Implementation {
+	return sqlexpr.Implementation{Name: name, SearchPath: r.binder.SearchPath}
 }
 
 func functionName(f *ast.ObjectWithArgs) string { return strings.Join(parse.Names(f.Objname), ".") }
@@ -40,7 +44,7 @@ func (r *reader) dropCasts(s *ast.DropStmt) {
 			case ast.ObjectType_OBJECT_TYPE:
 				return cascades && (c.From == typeOf(n) || c.To == typeOf(n))
 			case ast.ObjectType_OBJECT_FUNCTION:
-				return cascades && c.Function == functionName(n.GetObjectWithArgs())
+				return cascades && c.Function.String() == functionName(n.GetObjectWithArgs())
 			default:
 				return false
 			}
@@ -57,10 +61,10 @@ func (r *reader) createOperator(s *ast.DefineStmt) {
 	for _, n := range s.Definition {
 		options[n.GetDefElem().Defname] = n.GetDefElem().Arg
 	}
-	function := parse.Names(cmp.Or(options["function"], options["procedure"]).GetTypeName().GetNames())
+	function := cmp.Or(options["function"], options["procedure"]).GetTypeName().GetNames()
 	o := sqlexpr.DeclaredOperator{
 		Name: r.newTypeName(s.Defnames), Operands: r.operandTypes(options["leftarg"], options["rightarg"]),
-		Function: strings.Join(function, "."), At: r.at,
+		Function: r.implementation(function), At: r.at,
 	}
 	r.overrides.Operators = append(r.overrides.Operators, o)
 	if o.Operands == nil || sqlfunc.IsComparison(o.Name.Name) { // the binder cannot recognize all uses of these
@@ -92,7 +96,7 @@ func (r *reader) dropOperators(s *ast.DropStmt) {
 			if s.RemoveType == ast.ObjectType_OBJECT_OPERATOR {
 				return o.Name == r.newTypeName(object.Objname) && slices.Equal(o.Operands, r.operandTypes(object.Objargs...))
 			}
-			return object != nil && s.Behavior == ast.DropBehavior_DROP_CASCADE && o.Function == functionName(object)
+			return object != nil && s.Behavior == ast.DropBehavior_DROP_CASCADE && o.Function.String() == functionName(object)
 		})
 	}
 }
