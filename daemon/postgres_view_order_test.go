@@ -46,6 +46,7 @@ func TestPostgresSortKeyThatFailsIsNull(t *testing.T) {
 		"SELECT id FROM t ORDER BY sum(s::int) OVER (PARTITION BY id), id",
 		"SELECT id FROM t o ORDER BY (SELECT count(*) FROM t WHERE s::int = o.id), id",
 		"SELECT id FROM t ORDER BY (SELECT k FROM (SELECT id AS k FROM t) u WHERE k = s::int), id",
+		"SELECT id FROM t GROUP BY id ORDER BY string_agg(s::int::text, ''), id",
 		"SELECT id FROM t ORDER BY current_date - s::int, id",
 		"SELECT id FROM t ORDER BY now() - s::int * interval '1s', id",
 	}
@@ -62,5 +63,26 @@ func TestPostgresSortKeyThatFailsIsNull(t *testing.T) {
 	}
 	check()
 	r.sql("UPDATE t SET s = '3' WHERE id = 2; UPDATE t SET s = 'x' WHERE id = 4")
+	check()
+}
+
+func TestPostgresSortKeyThatIsTooLargeIsNull(t *testing.T) {
+	t.Parallel()
+	const table = "t (id int PRIMARY KEY, n int NOT NULL)"
+	r := newReplicated(t, "CREATE TABLE "+table+"; INSERT INTO t VALUES (1, 3), (2, 40000000), (3, 1)")
+	keys := []string{"repeat('x', n)", "length(lpad('', n))", "max(repeat('x', n))", "string_agg(repeat('x', n), '')"}
+	var views []string
+	for i, key := range keys {
+		views = append(views, fmt.Sprint("v", i), "SELECT id FROM t GROUP BY id ORDER BY "+key)
+	}
+	r.declare("SET on_bad_record = 'stop';", []string{table}, views...)
+	check := func() {
+		r.run(0)
+		for i := range keys {
+			r.listsInOrder(fmt.Sprint("v", i), "SELECT id FROM t ORDER BY n")
+		}
+	}
+	check()
+	r.sql("UPDATE t SET n = 2 WHERE id = 2; UPDATE t SET n = 40000000 WHERE id = 3")
 	check()
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // WithOptionalResults returns a bound query in which only the given number of leading results can make a row fail. An
-// expression that only the others need is null where it would fail.
-func WithOptionalResults(root *algebra.Node, required int) *algebra.Node {
-	o := optionalResults{needed: pruner{}, read: pruner{}}
+// expression that only the others need is null where it would fail, if canFail is true of it.
+func WithOptionalResults(root *algebra.Node, required int, canFail func(*scalar.Expr) bool) *algebra.Node {
+	o := optionalResults{needed: pruner{}, read: pruner{}, canFail: canFail}
 	narrow := root.On(root.In[0])
 	narrow.Columns = [][]id{root.Columns[0][:required], root.Columns[1][:required]}
 	o.needed.prune(narrow)
@@ -20,8 +20,9 @@ func WithOptionalResults(root *algebra.Node, required int) *algebra.Node {
 }
 
 type optionalResults struct {
-	needed pruner // the columns that the required results depend on
-	read   pruner // those that any result depends on
+	needed  pruner // the columns that the required results depend on
+	read    pruner // those that any result depends on
+	canFail func(*expr) bool
 }
 
 func (o optionalResults) isOptional(c id) bool { return o.read[c] && !o.needed[c] }
@@ -69,20 +70,20 @@ func (o optionalResults) rewrite(n *node, whole bool) *node {
 
 // guarded returns an expression that does not fail, and that expects nulls in the optional columns.
 func (o optionalResults) guarded(e *expr) *expr {
-	return sqlfunc.Substitute(tried(e), func(column *expr) *expr {
+	return sqlfunc.Substitute(o.tried(e), func(column *expr) *expr {
 		column.Type.Nullable = column.Type.Nullable || o.isOptional(column.Column)
 		return column
 	})
 }
 
 // tried applies sqlfunc.Try where it is needed. It leaves comparisons outside, so that joins still find their keys.
-func tried(e *expr) *expr {
+func (o optionalResults) tried(e *expr) *expr {
 	switch {
-	case !sqlfunc.CanFail(e):
+	case !o.canFail(e):
 		return e
 	case e.Op == scalar.And, e.Op == scalar.Compare && !sqlfunc.ReadsClock(e):
 		outer := *e
-		outer.Args = []*expr{tried(e.Args[0]), tried(e.Args[1])}
+		outer.Args = []*expr{o.tried(e.Args[0]), o.tried(e.Args[1])}
 		return &outer
 	}
 	return sqlfunc.Try(e)

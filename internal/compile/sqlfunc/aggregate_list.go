@@ -16,7 +16,8 @@ import (
 
 // The aggregates of this file need all of a group's values. They keep a sorted list of
 // entries. An entry is a sort key, a value in the row encoding, and the length of the key in four bytes. Ties are thus
-// broken by the value, and the result does not depend on the order of the rows.
+// broken by the value, and the result does not depend on the order of the rows. An entry is null if it has failed
+// within a Try, and then does not count.
 
 var (
 	// pack takes the sort keys and then the value. Its parameter has two letters for each key: a or d for the direction,
@@ -39,6 +40,7 @@ var (
 	// for each key.
 	unpackAll = helper("unpack(bytea[]) any[]?", perCall(func(call *scalar.Expr) kernel {
 		return fn1(func(entries list) (_ list, err error) {
+			entries = slices.DeleteFunc(entries, value.Value.IsNull)
 			if call.Name == "distinct" {
 				entries = slices.CompactFunc(entries, func(a, b value.Value) bool { return bytes.Equal(entryKey(a.Bytes()), entryKey(b.Bytes())) })
 			}
@@ -52,6 +54,7 @@ var (
 	}))
 
 	unpackNth = helper("nth(bytea[],int8) any?", fn2(func(entries list, n int64) (value.Value, error) {
+		entries = slices.DeleteFunc(entries, value.Value.IsNull)
 		if n > int64(len(entries)) {
 			return value.Value{}, errNull
 		}

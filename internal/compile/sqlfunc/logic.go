@@ -94,6 +94,18 @@ func CanFail(e *scalar.Expr) bool {
 	return false
 }
 
+// CanFailOrOutgrow is CanFail, and is also true of an expression that builds values which count towards the limit on
+// memory.
+func CanFailOrOutgrow(e *scalar.Expr) bool {
+	for n := range e.Nodes() {
+		isUnbounded := slices.Contains([]vec.Kind{vec.String, vec.Bytes, vec.List, vec.Any}, n.Type.Kind)
+		if isUnbounded && len(n.Args) > 0 {
+			return true
+		}
+	}
+	return CanFail(e)
+}
+
 // CanFailInPractice is CanFail without the sums, differences and products of numerics, which fail only if they have
 // more than 1,000 digits, and without the overflow of an aggregate of floats.
 func CanFailInPractice(e *scalar.Expr) bool {

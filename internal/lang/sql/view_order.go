@@ -52,7 +52,8 @@ func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []
 	if !planner.NeedsSplit(cause) {
 		return cause
 	}
-	rest, err := s.split(view, s.bindingToPlan(sorted), chosen)
+	// Parts have no earlier forms, so they must keep the digests that stores have.
+	rest, err := s.split(view, s.bindingToPlan(sorted).PartlyGuarded, chosen)
 	if err != nil {
 		return err
 	}

@@ -101,6 +101,9 @@ type Query struct {
 	// Order has the leading keys of a materialized view's ORDER BY that it selects. LacksSortKeys says that there are more.
 	Order         []OrderColumn
 	LacksSortKeys bool
+	// PartlyGuarded is set by BindWithSortKeys. It is the query as release 7e3183f9 bound it, in which a key that exceeds the
+	// limit on memory can fail its row. Its stored rows are valid, so it lacks no correction.
+	PartlyGuarded *Query
 
 	// WithCopies is nil unless the query refers to layers. It binds the query with copies of those views, as release
 	// d8447103 and earlier ones did. Its result is nil if that is too large.
@@ -168,13 +171,14 @@ func bindUncorrected(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation, to
 	return all
 }
 
-// Bindings yields the query, and then its Uncorrected forms.
+// Bindings yields the query, and then its Uncorrected forms. Each is followed by its PartlyGuarded form, if it has one.
 func (q *Query) Bindings(yield func(*Query) bool) {
-	if !yield(q) || q.Uncorrected == nil {
+	yieldForms := func(q *Query) bool { return yield(q) && (q.PartlyGuarded == nil || yield(q.PartlyGuarded)) }
+	if !yieldForms(q) || q.Uncorrected == nil {
 		return
 	}
 	for _, old := range q.Uncorrected() {
-		if !yield(old) {
+		if !yieldForms(old) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
@@ -64,7 +65,6 @@ func withGuardedKeys(q *Query, own int) *Query {
 
 // guardSortKeys keeps the columns after the view's own from failing, and orders the result by its columns.
 func (q *Query) guardSortKeys(own int) {
-	q.Root = planner.WithOptionalResults(q.Root, own)
 	for i := own; i < len(q.Columns); i++ {
 		q.Columns[i].NotNull = false
 		q.result.columns[i].Value = withNulls(q.result.columns[i].Value, true)
@@ -72,6 +72,10 @@ func (q *Query) guardSortKeys(own int) {
 	for i, key := range q.Order {
 		q.result.order[i].Value = q.result.columns[key.Position].Value
 	}
+	partly := *q
+	partly.Root = planner.WithOptionalResults(q.Root, own, sqlfunc.CanFail)
+	q.PartlyGuarded = &partly
+	q.Root = planner.WithOptionalResults(q.Root, own, sqlfunc.CanFailOrOutgrow)
 }
 
 // withWrittenOrder sets relation.written for the result of a materialized view. It leaves out the keys that cannot
