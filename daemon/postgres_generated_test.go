@@ -75,6 +75,64 @@ func TestPostgresChangedGenerationExpression(t *testing.T) {
 
 	t.Log("without follow_schema, the run stops")
 	declare("", "id * 3", "id + 70")
-	r.sql("ALTER TABLE t ALTER read DROP EXPRESSION")
+	r.sql("ALTER TABLE t DROP read, ADD read " + generated("id * 4"))
 	r.tells(r.run(2), "the generated column read of public.t differs")
+}
+
+// The values differ from the declared expression, so only replicating them gives the database's results.
+const (
+	ordinaryTotals = "CREATE TABLE t (id int PRIMARY KEY, total int); INSERT INTO t VALUES (1, 7), (2, 9)"
+	generatedTotal = "total int GENERATED ALWAYS AS (id * 2) STORED"
+)
+
+func (r *replicated) declareGeneratedTotal(settings string) {
+	r.declare(settings+checkOften, []string{"t (id int PRIMARY KEY, " + generatedTotal + ")"}, "v", "SELECT id, total FROM t")
+}
+
+func TestPostgresGeneratedColumnThatIsOrdinary(t *testing.T) {
+	t.Parallel()
+	for _, follows := range []bool{false, true} {
+		t.Run(fmt.Sprint("follow_schema=", follows), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicated(t, ordinaryTotals)
+			r.declareGeneratedTotal(fmt.Sprintf("SET connections.postgres.follow_schema = %t;", follows))
+			r.examined(0)
+			r.catchesUp()
+			r.sql("UPDATE t SET total = 11 WHERE id = 1")
+			r.copiesNothing()
+			r.does("replay", "--verify")
+
+			t.Log("the database makes it generated, and then ordinary again")
+			r.sql("ALTER TABLE t DROP total, ADD "+generatedTotal, "INSERT INTO t VALUES (3)")
+			r.catchesUp()
+			stop := r.start()
+			defer stop()
+			r.follows()
+			r.sql("ALTER TABLE t ALTER total DROP EXPRESSION", "UPDATE t SET total = 13 WHERE id = 2")
+			r.follows()
+			r.tells(r.does("status"), "without GENERATED")
+		})
+	}
+}
+
+func TestPostgresStandbyReadsAGeneratedColumnThatIsOrdinary(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, ordinaryTotals)
+	r.declareGeneratedTotal(r.withJournal("5s"))
+	r.followsOn(r.startReplica())
+	standby := r.startReplica()
+	r.sql("UPDATE t SET total = 11 WHERE id = 1")
+	r.followsOn(standby)
+}
+
+func TestPostgresReloadAddsAGeneratedColumnThatIsOrdinary(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, ordinaryTotals)
+	r.declare(checkOften, []string{"t (id int PRIMARY KEY)"}, "v", "SELECT id FROM t")
+	stop := r.start()
+	defer stop()
+	r.follows()
+	r.declareGeneratedTotal("")
+	r.does("reload")
+	r.follows()
 }

@@ -11,7 +11,8 @@ import (
 
 // Following is the part of a plan in SQL that depends on what its queries read of a database, and on that database's types.
 type Following struct {
-	// Retype implements Plan.WithTypes. It is nil unless a table follows its database's schema.
+	// Retype implements Plan.WithTypes. It is nil unless a table follows its database's schema, or has a generated
+	// column.
 	Retype func([]receiver.Adoption) (*Plan, error)
 	// Written is nil, or for a result of Plan.WithTypes the plan with the declared types. The adoptions of a store apply
 	// only to that.
@@ -43,8 +44,8 @@ func (p *Plan) WithTypes(adopted []receiver.Adoption) (*Plan, error) {
 	var own []receiver.Adoption
 	for _, a := range adopted {
 		follows := func(s *Source) bool { return s.ID == a.Source && s.Received != nil && s.Received.Table.Follows }
-		if slices.ContainsFunc(p.Sources, follows) {
-			own = slices.DeleteFunc(own, func(o receiver.Adoption) bool { return o.Source == a.Source && o.Column == a.Column })
+		own = slices.DeleteFunc(own, func(o receiver.Adoption) bool { return o.Source == a.Source && o.Column == a.Column })
+		if a.Ordinary || slices.ContainsFunc(p.Sources, follows) {
 			own = append(own, a)
 		}
 	}

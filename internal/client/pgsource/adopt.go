@@ -48,6 +48,7 @@ func adoptionsOf(t receiver.Table, r *relation) (all []receiver.Adoption) {
 		if wanted != declared.Type || declared.NotNull && !is.NotNull {
 			all = append(all, receiver.Adoption{
 				Source: t.Source, Column: name, Type: wanted.Encode(), Nullable: !declared.NotNull || !is.NotNull,
+				Ordinary: declared.Ordinary,
 			})
 		}
 	}
@@ -68,10 +69,10 @@ func afterAdoption(t receiver.Table, r *relation) receiver.Table {
 	return t
 }
 
-// afterAdoption applies the function afterAdoption to the catalog's tables.
+// afterAdoption applies the functions afterAdoption and withoutSwitched to the catalog's tables.
 func (cat *catalog) afterAdoption(tables []receiver.Table) (all []receiver.Table) {
 	for i, t := range tables {
-		all = append(all, afterAdoption(t, cat.Tables[i]))
+		all = append(all, withoutSwitched(afterAdoption(t, cat.Tables[i]), cat.Tables[i]))
 	}
 	return all
 }
@@ -110,12 +111,12 @@ func describeOutgrown(t receiver.Table, r *relation, column string) string {
 // requestAdoptions asks for the types that a table needs, and returns why they have been refused. r may be nil. The caller
 // holds s.mu if the session streams.
 func (s *session) requestAdoptions(t receiver.Table, r *relation) (refusal error) {
-	if s.forked || s.env.Adopter == nil || !t.Follows {
+	if s.forked || s.env.Adopter == nil {
 		return nil
 	}
 	delete(s.adopting, t.Source)
-	if r != nil && r.Adoptions != nil {
-		s.adopting[t.Source] = r.Adoptions
+	if r != nil && len(r.Adoptions)+len(r.Switches) > 0 {
+		s.adopting[t.Source] = slices.Concat(r.Adoptions, r.Switches)
 	}
 	return s.env.Adopter.Request(t.Source, s.adopting[t.Source])
 }

@@ -114,6 +114,10 @@ type relation struct {
 	// Generations has the generated columns, and Miscomputed says how those of the pipeline differ from them.
 	Generations map[string]generation `json:"generations,omitempty"`
 	Miscomputed map[string]string     `json:"-"`
+	// Ordinary names all other columns. Switches are the adoptions that make the pipeline replicate a column that it
+	// computes, or the reverse.
+	Ordinary []string            `json:"ordinary,omitempty"`
+	Switches []receiver.Adoption `json:"-"`
 
 	// These are empty without follow_schema. Unusable says why columns are not in Columns and Types: see setAside.
 	Unusable  map[string]string   `json:"-"`

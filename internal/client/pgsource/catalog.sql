@@ -76,6 +76,9 @@ SELECT json_build_object(
                 WHERE typrelid <> 0) AS composites
             FROM types JOIN pg_enum e ON e.enumtypid = types.oid) inside ON true
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
+        'ordinary', (
+          SELECT json_agg(attname) FROM pg_attribute
+          WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''),
         'generations', (
           SELECT json_object_agg(a.attname, json_build_object(
             'oid', d.oid::int8, 'type', format_type(a.atttypid, a.atttypmod),

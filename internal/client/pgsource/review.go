@@ -67,8 +67,13 @@ type tableReview struct {
 // reviewTable checks one table of a catalog. now may be nil.
 func (s *session) reviewTable(ctx context.Context, t receiver.Table, now *relation, cat *catalog) (r tableReview, err error) {
 	var fault *receiver.Fault
-	if t.Follows && !s.forked {
-		fault = s.faultOf(t, now, cat.Publication, s.requestAdoptions(t, now))
+	refusal := s.requestAdoptions(t, now)
+	switch {
+	case s.forked:
+	case refusal == nil && s.awaitsSwitch(t, now, cat.Publication):
+		fault = switchFault(t, now.Switches[0])
+	case t.Follows:
+		fault = s.faultOf(t, now, cat.Publication, refusal)
 	}
 	if s.setFault(t.Source, fault) {
 		s.ending = true

@@ -8,8 +8,15 @@ type Adoption struct {
 	Type string `json:"type"`
 	// Nullable lifts a declared NOT NULL.
 	Nullable bool `json:"nullable,omitempty"`
+	// Ordinary lifts a declared GENERATED ALWAYS AS, so that the column is replicated and not computed.
+	Ordinary bool `json:"ordinary,omitempty"`
 	// Declared is the type that the file had at the time, encoded like Type. A receiver leaves it empty.
 	Declared string `json:"declared,omitempty"`
+}
+
+// AsOrdinary returns the adoption with which a source replicates the column.
+func (g Generated) AsOrdinary(source string) Adoption {
+	return Adoption{Source: source, Column: g.Name, Type: g.Type.Encode(), Ordinary: true}
 }
 
 // Adopter changes the types of a running pipeline. Its methods do not block, and are safe for concurrent use.

@@ -102,6 +102,7 @@ type Table struct {
 // Generated is a generated column of a table.
 type Generated struct {
 	Name   string
+	Type   sqltype.Type
 	Unread bool // no materialized view or sink reads it
 	// Matches reports whether the pipeline computes what an expression does for a column of a type. Both are SQL.
 	Matches func(expression, typeName string) bool
@@ -140,9 +141,10 @@ type Declared struct {
 	InSQL    bool
 
 	// Only SQL sets these. NotNull and Unread are false for a column of the key.
-	NotNull bool
-	Unread  bool // no materialized view or sink reads it
-	Adopted bool // Type is not that of the file: see Adoption
+	NotNull  bool
+	Unread   bool // no materialized view or sink reads it
+	Adopted  bool // Type is not that of the file: see Adoption
+	Ordinary bool // the file declares it as generated: see Adoption.Ordinary
 }
 
 // Receiver reads the transactions of one server.

@@ -18,8 +18,10 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 		return nil, err
 	}
 	pl.Compiler = p.compileFor
-	follows := func(s *plan.Source) bool { return s.Received != nil && s.Received.Table.Follows }
-	if pl.IsSQL() && slices.ContainsFunc(pl.Sources, follows) {
+	mayAdopt := func(s *plan.Source) bool {
+		return s.Received != nil && (s.Received.Table.Follows || len(s.Received.Table.Generated) > 0)
+	}
+	if pl.IsSQL() && slices.ContainsFunc(pl.Sources, mayAdopt) {
 		pl.Following.Retype = p.retype
 	}
 	if c, ok := p.Computation.(Scripted); ok && pl.Cluster == nil {

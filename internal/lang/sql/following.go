@@ -40,6 +40,7 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 			declared.Unread = !isKey && !slices.Contains(columns, c.Name)
 			if a := s.adopted(table.Source, c.Name); a != nil {
 				declared.Adopted = a.Type != a.Declared
+				declared.Ordinary = a.Ordinary
 				pl.Following.Edits[table.Source] = append(pl.Following.Edits[table.Source], s.editFor(a, c))
 			}
 			table.Types[c.Name] = declared
@@ -74,6 +75,9 @@ func (s *script) editFor(a *sqlfile.Adopted, c sqlquery.Column) string {
 	declaration := parse.Identifier(c.Name) + " " + c.Type.String()
 	if c.NotNull && !slices.Contains(s.table(a.Source).Key, c.Name) {
 		declaration += " NOT NULL"
+	}
+	if a.Ordinary {
+		declaration += ", without GENERATED"
 	}
 	if labels := c.Type.Labels(); !slices.Equal(labels, a.Written.Type.Labels()) {
 		for i, label := range labels {

@@ -3,9 +3,12 @@ package definition
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // TypesOn returns p with the types that a store has adopted from its database, unless p has been given its types already.
@@ -22,6 +25,13 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if err != nil {
 		return nil, undecodable(have.Sum, err)
 	}
+	roles, err := RecordedRoles(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	if roles == nil {
+		was.Adopted = append(was.Adopted, storedGenerations(&was, p)...)
+	}
 	if len(was.Adopted) == 0 {
 		return p, nil
 	}
@@ -31,4 +41,22 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 			"declare the columns as the database has them, and correct the query")
 	}
 	return p, nil
+}
+
+// storedGenerations returns an adoption for each generated column whose values a store of d8447103 has. That release
+// ignored the declared expression, and required an ordinary column in the database.
+func storedGenerations(was *plan.Definition, p *plan.Plan) (all []receiver.Adoption) {
+	for _, source := range slices.Concat(p.ReceivedByServer()...) {
+		table := was.State(source.State)
+		if table == nil {
+			continue
+		}
+		stored := slices.Concat(table.Schema.Key, table.Schema.Values)
+		for _, g := range source.Table.Generated {
+			if slices.ContainsFunc(stored, func(c state.Column) bool { return c.Name == g.Name }) {
+				all = append(all, g.AsOrdinary(source.Table.Source))
+			}
+		}
+	}
+	return all
 }

@@ -32,13 +32,17 @@ func (r *reader) adopt(all []receiver.Adoption) {
 		}
 		a.Declared = declared
 		a.Nullable = a.Nullable && written.NotNull && !slices.Contains(r.declared(a.Source).Key, a.Column)
-		if a.Type != declared || a.Nullable {
+		a.Ordinary = a.Ordinary && r.generatedOf(a.Source)[a.Column] != nil
+		if a.Type != declared || a.Nullable || a.Ordinary {
 			r.Adopted = append(r.Adopted, Adopted{a, *written})
 		}
 	}
 	for _, a := range r.Adopted { // only now, because columns can share an enum
 		c := r.findColumn(a.Source, a.Column)
 		c.NotNull = c.NotNull && !a.Nullable
+		if a.Ordinary {
+			delete(r.generatedOf(a.Source), a.Column)
+		}
 		switch t := sqltype.MustDecode(a.Type); {
 		case a.Type == a.Declared:
 		case t.Elem().IsEnum() && t.Name() == c.Type.Name():

@@ -33,7 +33,7 @@ func (r *reader) bindGenerated(t *Table) *Table {
 				fmt.Sprintf("the generated column %s of %s cannot be computed: %s", c.Name, t.Name, mistakes[0].Msg))
 			continue
 		}
-		t.Computed = append(t.Computed, receiver.Generated{Name: c.Name, Matches: r.matcherOf(inputs, t.Columns[i])})
+		t.Computed = append(t.Computed, receiver.Generated{Name: c.Name, Type: c.Type, Matches: r.matcherOf(inputs, t.Columns[i])})
 	}
 	r.Warnings = append(r.Warnings, t.Uncomputed...)
 	source := *t
@@ -74,4 +74,12 @@ func (t *Table) renameInGenerated(old, name string) {
 			return true
 		})
 	}
+}
+
+// generatedOf returns Table.generated for a name. It is nil unless that is a table's.
+func (r *reader) generatedOf(table string) map[string]*ast.Node {
+	if t := r.tableOf[r.declared(table)]; t != nil {
+		return t.generated
+	}
+	return nil
 }
