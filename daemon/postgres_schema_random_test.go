@@ -21,8 +21,7 @@ import (
 )
 
 var (
-	schemaSeed   = flag.Uint64("schema.seed", 1, "the seed of TestPostgresRandomSchemaChanges")
-	schemaRounds = flag.Int("schema.rounds", 0, "its number of rounds, in place of the default")
+	schemaRounds = flag.Int("schema.rounds", 0, "the rounds of TestPostgresRandomSchemaChanges, in place of the default")
 	schemaFor    = flag.Duration("schema.for", 0, "runs it for this long in one process, whose use of resources must level off")
 	schemaPause  = flag.Duration("schema.pause", 0, "the pause between the rounds of -schema.for")
 )
@@ -201,13 +200,19 @@ func (m *migrating) checkViews() {
 // Each round has a few events, which fall into the repairs of one another.
 func TestPostgresRandomSchemaChanges(t *testing.T) {
 	t.Parallel()
+	for _, seed := range testenv.Seeds(t, 1) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { changeSchemaAtRandom(t, seed) })
+	}
+}
+
+func changeSchemaAtRandom(t *testing.T, seed uint64) {
 	rounds := 1
 	if *schemaRounds > 0 {
 		rounds = *schemaRounds
 	} else if testenv.Full() {
 		rounds = 30
 	}
-	m := &migrating{rnd: rand.New(rand.NewPCG(*schemaSeed, 0)), serial: 10}
+	m := &migrating{rnd: rand.New(rand.NewPCG(seed, 0)), serial: 10}
 	if rounds > 1 || *schemaFor > 0 {
 		m.pair = newServerPair(t, createApp+createEvents)
 		m.following = &following{replicated: m.pair.replicated}
@@ -218,7 +223,7 @@ func TestPostgresRandomSchemaChanges(t *testing.T) {
 	if *schemaFor > 0 {
 		settings = "SET connections.postgres.check_every = '1s'; SET ledger.retention.age = '2m';"
 	}
-	m.write(settings + booksSink + []string{storeUsed, ""}[*schemaSeed%2])
+	m.write(settings + booksSink + []string{storeUsed, ""}[seed%2])
 	m.addView("days", "SELECT day, count(*) AS n, max(n) AS top FROM events GROUP BY day")
 	m.launch(anyPostgresPort, "--listen", "127.0.0.1:0")
 	m.heals()

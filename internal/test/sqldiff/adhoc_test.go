@@ -62,7 +62,8 @@ func TestAdHoc(t *testing.T) {
 		}
 	}
 	pg := newOracle(t)
-	for seed := *first; seed < *first+n; seed++ {
+	chosen := chosenSeeds(t, n)
+	for _, seed := range chosen {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			answer := adHocCase(t, pg, r)
@@ -74,7 +75,7 @@ func TestAdHoc(t *testing.T) {
 					t.Errorf("%s\n got %s\nwant %s", v.query, got, want)
 				}
 			}
-			for i := 0; i < len(orderedQueries) && seed == *first; i++ {
+			for i := 0; i < len(orderedQueries) && seed == chosen[0]; i++ {
 				if got, want := answer(orderedQueries[i], orderedQueries[i]); !slices.Equal(got, want) {
 					t.Errorf("%s\n got %s\nwant %s", orderedQueries[i], got, want)
 				}

@@ -28,7 +28,7 @@ var readsMore = regexp.MustCompile(`\b([etu]|v\d+)\b`)
 // changed, also if a second migration comes before the next batch.
 func TestBackfill(t *testing.T) {
 	pg := newOracle(t)
-	for seed := *first; seed < *first+max(*seeds, 2); seed++ {
+	for _, seed := range chosenSeeds(t, max(*seeds, 2)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, dir := rand.New(rand.NewPCG(seed, 4)), t.TempDir()
 			generated := slices.DeleteFunc(newViews(r, 15), func(v view) bool { return readsMore.MatchString(v.query) })

@@ -25,7 +25,7 @@ func TestFillsCatchUpWithBatches(t *testing.T) {
 	if testenv.Full() {
 		n = max(n, 100)
 	}
-	for seed := *first; seed < *first+n; seed++ {
+	for _, seed := range chosenSeeds(t, n) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 62))
 			var now edition

@@ -44,7 +44,7 @@ func TestLayers(t *testing.T) {
 		{query: "SELECT v0.id, b.ok FROM v0 LEFT JOIN b ON b.id = v0.x WHERE v0.n > 1"},
 	})
 	pg := newOracle(t)
-	for seed := *first; seed < *first+n; seed++ {
+	for _, seed := range chosenSeeds(t, n) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		t.Run(fmt.Sprint("written/", seed), func(t *testing.T) { compare(t, pg, r, written, seed%20 == 10) })
 		t.Run(fmt.Sprint("generated/", seed), func(t *testing.T) { compare(t, pg, r, asLayers(newViews(r, 10)), false) })

@@ -128,7 +128,7 @@ func TestProtocol(t *testing.T) {
 		}
 	}
 	pg := newOracle(t)
-	for seed := *first; seed < *first+n; seed++ {
+	for _, seed := range chosenSeeds(t, n) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newIndexedCase(t, pg, rand.New(rand.NewPCG(seed, 6)))
 			for step := range 5 {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/big"
 	"math/rand/v2"
 	"os"
@@ -40,14 +41,16 @@ func TestGenerated(t *testing.T) {
 		}
 	}
 	pg, all := newOracle(t), tally{}
-	for seed := *first; seed < *first+n; seed++ {
+	for _, seed := range chosenSeeds(t, n) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			all.add(compare(t, pg, r, newViews(r, 10), seed%40 == 10))
 		})
 	}
 	t.Logf("%d queries, of which %d had rows and %d changed", all.views, all.filled, all.changed)
-	if all.views >= 200 && 5*all.changed < 3*all.views {
+	// Three fifths of the generator's views must change. The seeds vary, so a sample may lack three standard deviations.
+	least := 0.6*float64(all.views) - 1.5*math.Sqrt(float64(all.views))
+	if all.views >= 200 && float64(all.changed) < least {
 		t.Error("too few views change for the test to mean much")
 	}
 }
