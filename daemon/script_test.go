@@ -30,8 +30,9 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// promptRace spares processes with the race detector the second that they would wait at their end.
-const promptRace = "atexit_sleep_ms=0"
+// promptRace spares processes with the race detector the second that they would wait at their end. It keeps the
+// options with which scripts/test collects their reports.
+var promptRace = os.Getenv("GORACE") + " atexit_sleep_ms=0"
 
 // TestMain makes the test's own program answer to the name tridentd, for scripts and for tests that need a process.
 func TestMain(m *testing.M) {

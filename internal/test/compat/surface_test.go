@@ -22,6 +22,7 @@ import (
 
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -376,7 +377,7 @@ func jsonFields(path string, v any) (paths []string) {
 
 // The daemon registers this metric itself, and gives it a sample only after half a minute.
 func TestLagMetricOfTheRelease(t *testing.T) {
-	if os.Getenv("TRIDENTD_TEST_FULL") == "" {
+	if !testenv.Full() {
 		t.Skip("waits for 30 seconds: runs with TRIDENTD_TEST_FULL=1, which scripts/test --full sets")
 	}
 	t.Parallel()

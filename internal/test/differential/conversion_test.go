@@ -31,11 +31,11 @@ func TestKilledConversionsKeepTheResultsOfSQL(t *testing.T) {
 		return
 	}
 	released := *release
-	if released == "" && testenv.Full() {
-		released = testenv.BuildRelease(t, testenv.FirstFormatRelease)
+	if released == "" && !testenv.Full() {
+		t.Skip("it needs a full run or -release; package compat kills the conversion of stores that the release has written")
 	}
 	if released == "" {
-		t.Skip("it needs a full run or -release; package compat kills the conversion of stores that the release has written")
+		released = testenv.BuildRelease(t, testenv.FirstFormatRelease)
 	}
 	n, interrupted := max(cases()/25, 1), 0
 	for seed := *first; seed < *first+n && !t.Failed(); seed++ {

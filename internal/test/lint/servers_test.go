@@ -12,7 +12,7 @@ var (
 	buildTag   = regexp.MustCompile(`(?m)^//go:build .*\b(realkafka|realzk|realsql|realredis|crash)\b`)
 )
 
-// A plain `go test ./...` and the race run have no servers.
+// A plain `go test ./...` has no servers.
 func TestServersNeedABuildTag(t *testing.T) {
 	tagged := 0
 	for _, p := range loadTree(t).ours {
