@@ -18,11 +18,14 @@ type Locale struct {
 	// Zone is the name of the time zone. It is empty for UTC.
 	Zone string
 	// Unicode gives all letters a case and a class, as the lc_ctype C.UTF-8 does. Otherwise only A to Z have them.
+	// If Collation is one of ICU, the case rules are ICU's too.
 	Unicode bool
 	// Collation orders the texts that have no other. If it is empty, all are ordered by code point, and none can have one.
 	Collation string
 	// AdHoc is set for the query of a reader, which must not build large values while it is bound. It changes no result.
 	AdHoc bool
+	// Corrector is nil if all corrections apply.
+	Corrector Corrector
 }
 
 // namesOfUTC are the zones that have always been at UTC, without the region Etc.

@@ -27,18 +27,21 @@ var (
 )
 
 func init() {
-	localized["lower(text)"] = inUnicode(unicodeLower)
-	localized["upper(text)"] = inUnicode(unicodeUpper)
-	localized["initcap(text)"] = inUnicode(unicodeInitcap)
+	localized["lower(text)"] = inUnicode(unicodeLower, icuLower)
+	localized["upper(text)"] = inUnicode(unicodeUpper, icuUpper)
+	localized["initcap(text)"] = inUnicode(unicodeInitcap, icuInitcap)
 }
 
-// inUnicode is the localFunc of a function that a helper replaces under Locale.Unicode.
-func inUnicode(f *function) localFunc {
+// inUnicode is the localFunc of a function that one of two helpers replaces under Locale.Unicode.
+func inUnicode(ofLibc, ofICU *function) localFunc {
 	return func(l Locale, args []Value) (Value, error) {
 		if !l.Unicode {
 			return Value{}, nil
 		}
-		return f.apply(args, Type{})
+		if tag, ok := l.icuLanguage(); ok {
+			return ofICU.apply([]Value{args[0], literal(tag)}, Type{})
+		}
+		return ofLibc.apply(args, Type{})
 	}
 }
 

@@ -272,3 +272,25 @@ func truncationIn(word string) (func(*time.Location, stamp) stamp, error) {
 		return pgtext.AtWall(truncate(wall), zone)
 	}, err
 }
+
+// HasOffsetsOf reports whether two zones have the same offsets from 1970 to 2100, as two names of one zone do.
+func (l Locale) HasOffsetsOf(other Locale) bool {
+	a, b := l.Location(), other.Location()
+	return agreesAtTransitions(a, b) && agreesAtTransitions(b, a)
+}
+
+// agreesAtTransitions reports whether b has the offset of a whenever that begins.
+func agreesAtTransitions(a, b *time.Location) bool {
+	for t := time.Unix(0, 0).In(a); t.Year() < 2100; {
+		_, own := t.Zone()
+		if _, other := t.In(b).Zone(); own != other {
+			return false
+		}
+		_, end := t.ZoneBounds()
+		if !end.After(t) {
+			break
+		}
+		t = end
+	}
+	return true
+}

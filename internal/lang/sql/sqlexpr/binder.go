@@ -87,6 +87,7 @@ type Binder struct {
 	lacks       []string // see WithoutCorrections
 	corrections []string
 	ordersText  bool // see OrdersText
+	assumptions []Assumption
 
 	allNodes, constantBytes int // of all expressions so far
 }

@@ -181,7 +181,7 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	}
 	b.checkOperator(name, at, args...)
 	b.noteOperator(name, args...)
-	v, err := b.Locale.Call(name, args...)
+	v, err := b.correctedLocale().Call(name, args...)
 	if err != nil && !sqlfunc.IsComparison(name) && b.refusesFeature(name, at, args...) {
 		return sqlfunc.Value{}
 	}

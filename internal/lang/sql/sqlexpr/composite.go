@@ -109,6 +109,7 @@ func wholeRow(n *ast.Node, s Scope) (_ Row, ok bool) {
 
 // fields takes a value of a composite type apart.
 func (b *Binder) fields(v sqlfunc.Value, at int) (row Row) {
+	b.Assume(Assumption{Kind: SameFields, Of: v.Type.Name()})
 	all := b.composite(v.Type).Fields
 	for i, f := range all {
 		row.Names = append(row.Names, f.Name)

@@ -1,6 +1,10 @@
 package sqlexpr
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
 
 // A store knows a query by a digest of its bound tree, so a correction that changes the tree hides the query from the
 // stores that have it. A Binder can therefore also bind without the corrections, which gives the digest of those stores.
@@ -15,6 +19,8 @@ const (
 	GroupingAliases = "grouping-aliases"
 	// HstoreJSON makes the functions that build JSON convert an hstore to an object.
 	HstoreJSON = "hstore-json"
+	// ICUCase gives lower, upper, initcap and ILIKE the case rules of ICU under its collations.
+	ICUCase = sqlfunc.ICUCase
 	// InfiniteCount makes count(extract(...)) evaluate its argument, which can fail for an infinite time.
 	InfiniteCount = "infinite-count"
 	// JSONBZero makes a cast from text to jsonb fail for the escape \u0000.
@@ -29,6 +35,7 @@ const (
 
 // CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
 var CorrectionsByRelease = [][]string{
+	{ICUCase},
 	{CompositeFields, HstoreJSON, NumericScale, Overloads, ParsedCasts},
 	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},
 }
@@ -42,6 +49,13 @@ func (b *Binder) Corrects(name string) bool {
 		b.corrections = append(b.corrections, name)
 	}
 	return true
+}
+
+// correctedLocale returns the Locale for a call, to which only the Binder's corrections apply.
+func (b *Binder) correctedLocale() sqlfunc.Locale {
+	l := b.Locale
+	l.Corrector = b
+	return l
 }
 
 // Corrections returns the names of the corrections that have been applied so far, sorted.

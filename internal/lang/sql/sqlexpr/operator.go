@@ -227,7 +227,7 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 	}
 	b.checkOperator(op, at, x, sqlfunc.Null(array.Type.Elem()))
 	b.noteOperator(op, x, array)
-	return b.at(at)(b.Locale.Quantified(op, all, x, array))
+	return b.at(at)(b.correctedLocale().Quantified(op, all, x, array))
 }
 
 // inElements tests x against the elements of a constant array.

@@ -19,6 +19,8 @@ type AdHoc struct {
 	Offset, Limit *scalar.Expr
 	// Notes has the OnRead.Note of each view that it computes.
 	Notes []string
+	// Reads names the tables and views that its own text refers to.
+	Reads []string
 }
 
 // Result is a column of an ad hoc query. Several may have the same name.
@@ -31,6 +33,7 @@ type Result struct {
 func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *AdHoc {
 	q := &AdHoc{IDs: &algebra.Columns{Limit: exprs.Limit, Once: true}}
 	b := &binder{Binder: exprs, ids: q.IDs, catalog: catalog, views: map[*Relation]relation{}, outermost: outermost{AdHoc: q, stmt: s}}
+	b.reads = map[*Relation][]string{}
 	r := b.computedUnless(b.query(s, nil, nil), (*expr).Volatile)
 	if b.failed() {
 		return nil
@@ -39,6 +42,7 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 		q.Results = append(q.Results, Result{c.Value, c.name})
 	}
 	q.Rows, q.Order = b.sorted(r.node, r.order)
+	q.Reads = b.reads[nil]
 	return q
 }
 

@@ -111,6 +111,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		r = k.table(found.WithoutGenerated(), v.Alias.GetAliasname())
 		key = r.node.Keys
 		r = k.withGenerated(found, r)
+		if v.Inh {
+			k.Assume(sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: found.Name})
+		}
 	}
 	s := k.item(r, v.Relname, v.Alias, at)
 	s.items[0].table = found

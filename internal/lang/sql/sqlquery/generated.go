@@ -18,6 +18,9 @@ import (
 type Generation struct {
 	value  sqlfunc.Value
 	inputs map[string]algebra.ID // the IDs that the table's columns have in value
+
+	assumptions []sqlexpr.Assumption
+	withoutICU  *Generation // nil unless the correction sqlexpr.ICUCase applies
 }
 
 // Equal reports whether two expressions over the same columns compute the same value in the same way.
@@ -65,6 +68,12 @@ func BindGenerated(exprs *sqlexpr.Binder, table *Relation, c Column, n *ast.Node
 	for _, input := range rows.columns {
 		g.inputs[input.name] = input.X.Column
 	}
+	g.assumptions = exprs.Assumptions()
+	if slices.Contains(exprs.Corrections(), sqlexpr.ICUCase) {
+		earlier := exprs.WithoutCorrections([]string{sqlexpr.ICUCase})
+		earlier.SearchPath = exprs.SearchPath
+		g.withoutICU = BindGenerated(earlier, table, c, n)
+	}
 	return g
 }
 
@@ -89,11 +98,16 @@ func (b *binder) withGenerated(t *Relation, rows relation) relation {
 		if !c.IsGenerated() {
 			continue
 		}
+		g := c.Generated
+		if g.withoutICU != nil && !b.Corrects(sqlexpr.ICUCase) {
+			g = g.withoutICU
+		}
+		b.Assume(g.assumptions...)
 		renamed := algebra.Renaming{}
 		for _, input := range table.Into {
-			renamed[c.Generated.inputs[input.Name]] = input.ID
+			renamed[g.inputs[input.Name]] = input.ID
 		}
-		v := b.Locale.Declared(mapped(c.Generated.value, renamed.Expr), c.Collation)
+		v := b.Locale.Declared(mapped(g.value, renamed.Expr), c.Collation)
 		rows.columns = append(rows.columns, column{Value: v, name: c.Name})
 	}
 	rows = b.computed(rows) // while they are last, so that even a copy of an input gets a column with its own name

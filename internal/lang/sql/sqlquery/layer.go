@@ -62,6 +62,7 @@ func (b *binder) refer(v *Relation) (_ relation, ok bool) {
 		return relation{}, false
 	}
 	b.Include(q.corrections, q.OrdersText)
+	b.Assume(q.Assumptions...)
 	b.below = append(b.below, q.Views...)
 	if v.Plain && b.referring != toAll {
 		b.tolerated = append(b.tolerated, q.Tolerated[:min(len(q.Tolerated), 1)]...)

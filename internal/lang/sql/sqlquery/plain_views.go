@@ -21,6 +21,8 @@ type Declarations struct {
 	Relations []*Relation
 	// Results has the columns of each plain view, by its name.
 	Results map[string][]Column
+	// Zoned names the queries whose rows depend on the time zone. It is safe for concurrent use.
+	Zoned func() []string
 
 	// The planning of the materialized views fills these. Each is in OnRead or, if it is stored, in Orders. Parts names
 	// the views that are stored for them.

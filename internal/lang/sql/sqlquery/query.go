@@ -89,6 +89,8 @@ type Query struct {
 	Reads []string
 	// OrdersText says that its rows can depend on a collation: see sqlexpr.Binder.OrdersText.
 	OrdersText bool
+	// Assumptions includes those of the views that it reads.
+	Assumptions []sqlexpr.Assumption
 
 	// Uncorrected returns the query as earlier releases bound it, the newest first, or nil if no correction applies. It
 	// binds on its first call, because only a store of such a release needs the result. Only Bind sets it.
@@ -213,6 +215,7 @@ func bind(b *binder, r *Relation) *Query {
 	q.layer = sync.OnceValue(func() *algebra.Layer { return newLayer(root, ids, result, r.Plain) })
 	q.Reads = slices.Compact(slices.Sorted(slices.Values(b.reads[r])))
 	q.OrdersText = b.OrdersText()
+	q.Assumptions = b.Assumptions()
 	q.setResult(result)
 	for i, c := range result.columns {
 		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
@@ -229,7 +232,7 @@ type binder struct {
 	ids     *algebra.Columns
 	catalog []*Relation
 	views   map[*Relation]relation // those that have been bound
-	reads   map[*Relation][]string // the names that each query refers to; nil for an ad hoc query
+	reads   map[*Relation][]string // the names that each query refers to; the key of an ad hoc query is nil
 	at      int                    // of the query's name
 	broken  bool                   // a broken relation has been read
 	copied  int                    // nodes, so far

@@ -48,6 +48,9 @@ func (s *scope) Row(ref *ast.ColumnRef) (row sqlexpr.Row, ok bool) {
 			continue
 		}
 		it, at := items[0], int(ref.Location)
+		if it.table != nil {
+			s.Assume(sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: it.table.Name})
+		}
 		for _, e := range it.columns {
 			row.Names = append(row.Names, e.name)
 			row.Values = append(row.Values, s.readFrom(owner, e, at))

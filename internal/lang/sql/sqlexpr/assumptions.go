@@ -1,0 +1,35 @@
+package sqlexpr
+
+import "slices"
+
+// Assumption is something that must be true of a database for a query to have the same rows there, and that the query's
+// tree does not show.
+type Assumption struct {
+	Kind AssumptionKind
+	Of   string // the name of a table or a type
+}
+
+// AssumptionKind says what is assumed.
+type AssumptionKind int
+
+// The kinds of assumptions.
+const (
+	// AllColumns says that a table has only the declared columns. The query reads its whole rows, as in to_jsonb(t).
+	AllColumns AssumptionKind = iota
+	// NoChildren says that no table inherits from a table. The query reads it without ONLY.
+	NoChildren
+	// SameFields says that a composite type has the declared fields. The query finds them by their positions.
+	SameFields
+)
+
+// Assume notes assumptions of the query that is being bound.
+func (b *Binder) Assume(all ...Assumption) {
+	for _, a := range all {
+		if !slices.Contains(b.assumptions, a) {
+			b.assumptions = append(b.assumptions, a)
+		}
+	}
+}
+
+// Assumptions returns those that have been noted so far.
+func (b *Binder) Assumptions() []Assumption { return b.assumptions }
