@@ -41,6 +41,7 @@ type Catalog struct {
 	functions *scalar.Functions // the program's own; may be nil
 	routines  sqlexpr.Routines  // those of the file
 	overrides sqlexpr.Overrides
+	zoned     func() []string // see sqlquery.Declarations; may be nil
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -110,6 +111,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		c.routines = declared.Routines
 		c.overrides = declared.Overrides
+		c.zoned = declared.Zoned
 		exists := func(name string) bool {
 			_, ok := snap.Schema(name)
 			return ok

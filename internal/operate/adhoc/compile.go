@@ -29,6 +29,7 @@ type compiled struct {
 	tables  []*Table            // that it reads
 	read    map[string][]string // the columns that it reads, by table
 	notes   []string            // see sqlquery.AdHoc
+	named   []string            // the relations that its own text refers to
 	size    int64
 	sources []string // that those depend on
 	// ofSession says that no other session may use it.
@@ -76,7 +77,7 @@ func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 
 // describe returns the statement without a plan.
 func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
-	q := &compiled{catalog: b.catalog, ofSession: b.volatile, notes: bound.Notes}
+	q := &compiled{catalog: b.catalog, ofSession: b.volatile, notes: bound.Notes, named: bound.Reads}
 	if b.explains {
 		q.columns, q.kinds = []Column{{"QUERY PLAN", sqlfunc.Text}}, []vec.Kind{vec.String}
 		return q

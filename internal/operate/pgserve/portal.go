@@ -292,6 +292,7 @@ func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value)
 // warnAbout sends the warnings about the tables of a query that the session has not had yet.
 func (s *session) warnAbout(plan *adhoc.Prepared) error {
 	warnings, err := plan.Warnings()
+	warnings = append(warnings, plan.ZoneWarnings(s.settings.locale)...)
 	for _, text := range warnings {
 		if !slices.Contains(s.warned, text) {
 			s.warned = append(s.warned, text)
