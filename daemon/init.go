@@ -28,6 +28,8 @@ type initFlags struct {
 	views            []string
 	timeout          time.Duration
 	sql              bool
+
+	ignoreRowSecurity bool
 }
 
 const topicExample = "tridentd init --sql --topic orders --brokers 127.0.0.1:9092"
@@ -60,6 +62,8 @@ func initCommand() *cobra.Command {
 	command.NamesFlag(cmd, &f.excluded, "exclude-table", "leave out these tables of the database")
 	command.NamesFlag(cmd, &f.views, "views", "bring all views of the database, or those that match a pattern such as 'report_*'")
 	flags.Lookup("views").NoOptDefVal = allViews
+	flags.BoolVar(&f.ignoreRowSecurity, "ignore-row-security", false,
+		"also bring the views that row-level security restricts, and accept that readers see all rows of them and their tables")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the servers")
 	return cmd
 }
@@ -82,6 +86,8 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 		return usage.Errorf("pass only the URL of the database, and select its tables with --table")
 	case !ofDatabase && len(f.tables)+len(f.excluded) > 0:
 		return usage.Errorf("--table and --exclude-table need a URL that begins with postgres://")
+	case !ofDatabase && f.ignoreRowSecurity:
+		return usage.Errorf("--ignore-row-security needs a URL that begins with postgres://")
 	case !ofDatabase && f.views != nil:
 		return usage.Errorf("--views needs a URL that begins with postgres://")
 	case f.topic == "" && (len(f.brokers) > 0 || f.registry != ""):

@@ -58,6 +58,7 @@ func (f *initFlags) forDatabase(cmd *cobra.Command, url string) error {
 		return err
 	}
 	d := starter.Database{Name: cmp.Or(f.name, pipelineName(schema.Database)), Schema: schema, Validate: validateForDatabase}
+	d.IgnoreRowSecurity = f.ignoreRowSecurity
 	d.File = d.Name + ".sql"
 	if f.writesNamedFile() {
 		d.Name, d.File = cmp.Or(f.name, pipelineName(stem(f.output))), f.output

@@ -28,10 +28,7 @@ FROM unnest(ARRAY['Zoe', 'ann', 'Ann', 'Åsa', 'bob', 'Émile', 'eve', 'de la Cr
 // collatedPeople returns a pipeline that init has written for a database with ICU's collation en-US.
 func collatedPeople(t *testing.T) *replicated {
 	t.Helper()
-	r := new(*newReplicated(t, "")) // a copy, for a database with another locale
-	r.url = r.server.Database(t, testenv.CollationC, "LOCALE_PROVIDER icu ICU_LOCALE 'en-US'")
-	r.as = r.url
-	t.Cleanup(r.dropSlots)
+	r := replicatedWith(t, testenv.CollationC, icuEnglish)
 	r.sql(createCollatedPeople)
 	text, _ := r.initialize()
 	r.tells(text, "SET lc_collate = 'en-US-x-icu';", `code text COLLATE "C"`, `COLLATE "sv-x-icu"`)

@@ -105,10 +105,7 @@ func TestPostgresInitWritesAFileThatRuns(t *testing.T) {
 
 func TestPostgresInitTakesOverTheLocale(t *testing.T) {
 	t.Parallel()
-	r := new(*newReplicated(t, "")) // a copy, for a database with another locale
-	r.url = r.server.Database(t, "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
-	r.as = r.url
-	t.Cleanup(r.dropSlots)
+	r := replicatedWith(t, "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
 	r.sql("CREATE TABLE events (id int PRIMARY KEY, at timestamptz, who text); INSERT INTO events VALUES (1, '2026-07-01 23:30+00', 'åse')",
 		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET timezone = ''Europe/Oslo''', current_database()); END $$")
 	text, _ := r.initialize()
@@ -278,4 +275,55 @@ func TestPostgresInitGivesFunctionsTheSearchPath(t *testing.T) {
 	r.initialize("--views")
 	r.views["rated"] = `SELECT p.n, a.n AS rate FROM public.rates p, "App".rates a`
 	r.catchesUp()
+}
+
+func TestPostgresInitKeepsCarriageReturns(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, strings.ReplaceAll(`CREATE TYPE ending AS ENUM (E'\r\n', E'\r', E'\n');
+		CREATE DOMAIN line_text AS text CHECK (VALUE <> E'\r');
+		CREATE TABLE notes (id int PRIMARY KEY, x text, e ending, "a\<CR>b" int DEFAULT 3,
+			flat text GENERATED ALWAYS AS (replace(x, E'\r\n', '|')) STORED);
+		INSERT INTO notes VALUES (1, E'a\r\nb\rc\n''\\\r', E'\r'), (2, E'\n', E'\r\n');
+		CREATE FUNCTION cleaned(x text) RETURNS text LANGUAGE sql AS $$ -- it's a comment<CR>
+			SELECT replace(x, '<CR>
+', E'\\') $$;
+		CREATE VIEW shown AS SELECT replace(x, E'\r\n', ' ') AS spaced, replace(x, E'''\\\r', '') AS quoted, e::text,
+			x::line_text, flat, cleaned(x), "a\<CR>b" AS n FROM notes`, "<CR>", "\r"))
+	text, messages := r.initialize("--views")
+	r.tells(text+messages, `E'\r\n'`, "moved 1 of 1")
+	r.lacks(text, "\r")
+	r.views["shown"] = "TABLE shown"
+	r.catchesUp()
+}
+
+func TestPostgresInitLeavesOutIncompleteWholeRows(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, `CREATE TABLE reserved (id int PRIMARY KEY, _offset int);
+		CREATE TABLE grids (id int PRIMARY KEY, grid int[][]);
+		CREATE TABLE searched (id int PRIMARY KEY, x text, words tsvector GENERATED ALWAYS AS (to_tsvector('simple', x)) STORED);
+		CREATE TABLE doubled (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED); INSERT INTO doubled VALUES (1);
+		CREATE VIEW a AS SELECT id, to_jsonb(t) FROM reserved t; CREATE VIEW above AS TABLE a;
+		CREATE VIEW b AS SELECT json_agg(t) FROM searched t;
+		CREATE VIEW c AS SELECT row_to_json(t) FROM grids t;
+		CREATE VIEW complete AS SELECT to_jsonb(t)::text FROM doubled t;
+		CREATE VIEW chosen AS SELECT to_jsonb(t) FROM (SELECT id FROM searched) t`)
+	_, messages := r.initialize("--views")
+	r.tells(messages, "moved 2 of 6", "view a: it reads whole rows of reserved, and column _offset",
+		"view b: it reads whole rows of searched, and the generated column words", "view c: it reads whole rows of grids")
+	r.views["complete"] = "TABLE complete"
+	r.lacks(r.catchesUp(), "whole rows")
+}
+
+func TestPostgresInitWarnsOfALimitOverAUnion(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+`; CREATE VIEW united AS SELECT id FROM orders UNION ALL SELECT 0;
+		CREATE VIEW direct AS SELECT id FROM orders UNION ALL SELECT 0 LIMIT 1;
+		CREATE VIEW through AS SELECT id + 1 AS n FROM united WHERE id < 9 LIMIT 1;
+		CREATE VIEW fallback AS SELECT (SELECT amount FROM orders WHERE id = o.amount UNION ALL SELECT 0 LIMIT 1) FROM orders o;
+		CREATE VIEW ordered AS TABLE united ORDER BY id LIMIT 1;
+		CREATE VIEW in_branch AS (SELECT id FROM orders LIMIT 1) UNION ALL SELECT 0`)
+	text, messages := r.initialize("--views")
+	r.tells(text, "-- Warning: it has a LIMIT over UNION ALL")
+	r.tells(messages, "moved 6 of 6", "view direct: it has a LIMIT", "view through: it has", "view fallback: it has")
+	r.lacks(messages, "view united", "view ordered", "view in_branch")
 }

@@ -75,7 +75,7 @@ type replicatedSource interface {
 	TypeOf(column state.Column) receiver.Declared
 	NewParser(column state.Column, mem *vec.Arena) replica.Parser
 	IsWrittenAt(url, table string) bool
-	FollowsSchema() bool
+	Declaration(source string) receiver.Table
 }
 
 // postgresWriter is a target or an external store that may write to a PostgreSQL table.
@@ -126,7 +126,7 @@ func (p *Pipeline) receivedOf(name string, from replicatedSource) (*plan.Receive
 	case slices.ContainsFunc(p.sources, func(s *sourceDef) bool { return s.plan.ID == name }):
 		return nil, fmt.Errorf("two sources are named %q", name)
 	}
-	r := &plan.Received{Table: receiver.Table{Source: name, Follows: from.FollowsSchema()}}
+	r := &plan.Received{Table: from.Declaration(name)}
 	r.Server, r.Table.Name = from.Received()
 	for _, s := range p.sources {
 		if s.plan.Received == nil {

@@ -108,6 +108,7 @@ type PartitionStatus = run.PartitionStatus
 //	Loading       string         the progress of a load in words; empty if there is none
 //	Suspended     map[string]string  why tables are suspended, by source; nil if none is
 //	Adopted       []string       the lines of a file in SQL whose types the database has outgrown
+//	Warnings      []string       why readers can get other rows than from the database
 //	CopiedRows    int64          of the table that is being copied
 //	ExpectedRows  int64          the server's estimate for that table; 0 if it has none
 //	Measured      time.Time      when the server was last asked for the following; zero if they are not known

@@ -802,6 +802,7 @@ components:
         loading: {type: string, description: The progress of a load; absent if there is none}
         suspended: {type: object, additionalProperties: {type: string}, description: "Why tables are suspended, by source"}
         adopted: {type: array, items: {type: string}, description: The lines of the file whose types the database has outgrown}
+        warnings: {type: array, items: {type: string}, description: Why readers can get other rows than from the database}
         copied_rows: {type: integer, description: Of the table that is being copied}
         expected_rows: {type: integer, description: The server's estimate for that table}
         measured: {type: string, format: date-time, description: When the server was last asked for the following}

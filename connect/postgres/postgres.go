@@ -45,6 +45,9 @@ type Database struct {
 	// CheckEvery is the interval at which the tables' definitions are checked for changes that send no rows. The
 	// default is five seconds.
 	CheckEvery time.Duration
+	// IgnoreRowSecurity acknowledges that the pipeline's readers see all rows of tables with row-level security. By
+	// default the run warns of each such table. To acknowledge only some, take them from a copy of the Database.
+	IgnoreRowSecurity bool
 }
 
 // Table returns the source of a table, such as orders or sales.orders. Names are case-sensitive, and the default schema
@@ -52,7 +55,7 @@ type Database struct {
 func (d Database) Table(name string) emitter.Source {
 	db := pgsource.Database{
 		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication,
-		Resync: d.ResyncOnGap, Poll: d.CheckEvery, Follow: d.FollowSchema,
+		Resync: d.ResyncOnGap, Poll: d.CheckEvery, Follow: d.FollowSchema, IgnoreRowSecurity: d.IgnoreRowSecurity,
 	}
 	return table{db.Source(name)}
 }
@@ -64,10 +67,11 @@ func (table) TypeOf(column state.Column) receiver.Declared {
 	return decode.PostgresType(nil, column.Name, vec.Type{Kind: types.Named(column.Type)})
 }
 
-// FollowsSchema returns Database.FollowSchema.
-func (t table) FollowsSchema() bool {
-	db, _ := t.Received()
-	return db.(pgsource.Database).Follow
+// Declaration returns the table of the named source, with only what the Database's settings say of it.
+func (t table) Declaration(source string) receiver.Table {
+	server, _ := t.Received()
+	db := server.(pgsource.Database)
+	return receiver.Table{Source: source, Follows: db.Follow, IgnoresRowSecurity: db.IgnoreRowSecurity}
 }
 
 // IsWrittenAt reports whether the table is the one that a sink names with a URL.

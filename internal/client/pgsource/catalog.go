@@ -109,6 +109,8 @@ type relation struct {
 	Owned       bool                  `json:"owned,omitempty"`
 	RowSecurity bool                  `json:"row_security,omitempty"` // a policy applies to our user
 	Inherited   bool                  `json:"inherited,omitempty"`    // it has children that are not partitions
+	HasPolicies bool                  `json:"has_policies,omitempty"` // row-level security is enabled
+	AllColumns  []string              `json:"all_columns,omitempty"`  // also those that are not declared
 	// PartitionedBy is empty unless the table is partitioned by one column, in the usual order of its type.
 	PartitionedBy string `json:"partitioned_by,omitempty"`
 	// Generations has the generated columns, and Miscomputed says how those of the pipeline differ from them.

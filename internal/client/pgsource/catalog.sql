@@ -49,7 +49,11 @@ SELECT json_build_object(
             SELECT FROM pg_collation l WHERE l.oid IN (a.attcollation, k.partcollation[0]) AND NOT l.collisdeterministic)),
         'owned', pg_has_role(c.relowner, 'USAGE'),
         'row_security', row_security_active(c.oid),
+        'has_policies', c.relrowsecurity,
         'inherited', c.relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
+        'all_columns', (
+          SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute
+          WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
         'columns', (
           SELECT json_object_agg(a.attname, json_build_object(
             'number', a.attnum, 'type', a.atttypid::int8, 'version', a.xmin::text::int8, 'has_missing', a.atthasmissing,
@@ -108,6 +112,11 @@ SELECT json_build_object(
                   FROM nested JOIN pg_type t ON t.oid = ANY (parts) AND t.oid >= 16384)
                 SELECT json_object_agg(nested.oid::text, json_build_object(
                   'kind', kind, 'parts', parts::int8[],
+                  'fields', (
+                    SELECT json_agg(json_build_object('name', f.attname, 'oid', f.atttypid::int8, 'modifier', f.atttypmod,
+                      'type', format_type(f.atttypid, f.atttypmod)) ORDER BY f.attnum)
+                    FROM pg_type t JOIN pg_attribute f ON f.attrelid = t.typrelid
+                    WHERE t.oid = nested.oid AND f.attnum > 0 AND NOT f.attisdropped),
                   'labels', (SELECT json_agg(enumlabel) FROM pg_enum WHERE enumtypid = nested.oid)))
                 FROM nested WHERE nested.oid <> 0),
               'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid))

@@ -3,6 +3,7 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -140,7 +141,12 @@ func (x *examination) run(ctx context.Context) (err error) {
 	for _, w := range filterWarnings(cat, x.control.version, nil) {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
-	warnings, err := collationWarnings(ctx, x.control, x.tables, cat)
+	warnings, err := x.db.localeWarnings(ctx, x.control, x.tables)
+	x.fail(err)
+	for _, w := range warnings {
+		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
+	}
+	warnings, err = collationWarnings(ctx, x.control, x.tables, cat)
 	for _, w := range warnings {
 		x.warn(doctor.CodeCollation, w.remedy.Spell(x.speller), "%s", w.text)
 	}
@@ -335,8 +341,11 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	if faults != nil {
 		return nil
 	}
-	for _, w := range partitionWarnings(r) {
+	for _, w := range append(partitionWarnings(r), x.state.tableDifferences(t, r)...) {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
+	}
+	if fault := x.state.brokenAssumption(t, r); fault != nil {
+		return refusal(errors.New(fault.Cause), fault.Remedy)
 	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.

@@ -132,6 +132,8 @@ func (s *Schema) describeCollations(ctx context.Context, c *conn, cat *catalog) 
 type warning struct {
 	text   string
 	remedy phrase.Phrase
+	// affectsNoView says that only ad hoc queries can differ.
+	affectsNoView bool
 }
 
 // collationWarnings returns a warning for each collation that can make results differ from the database's.
@@ -163,11 +165,14 @@ func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, ca
 			continue
 		}
 		defaultDiffers = defaultDiffers || l.Table < 0
+		affectsNoView := len(queries) == 0
 		if name != collation.C { // which the file has chosen for its readers
 			queries = append(slices.Clip(queries), "ad hoc queries")
 		}
 		if len(queries) > 0 {
-			all = append(all, l.orderWarning(owner, name, queries))
+			w := l.orderWarning(owner, name, queries)
+			w.affectsNoView = affectsNoView
+			all = append(all, w)
 		}
 	}
 	return all, nil
@@ -204,11 +209,4 @@ func (l usedCollation) affects(tables []receiver.Table) (owner string, queries [
 	}
 	slices.Sort(queries)
 	return "the database", slices.Compact(queries)
-}
-
-// warnOfCollations logs the new warnings. The caller holds s.mu if the session streams.
-func (s *session) warnOfCollations(ctx context.Context, cat *catalog) error {
-	warnings, err := collationWarnings(ctx, s.control, s.tables, cat)
-	s.warnOnce(warnings)
-	return err
 }

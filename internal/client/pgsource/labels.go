@@ -15,6 +15,7 @@ type nestedTypes map[uint32]struct {
 	Kind   string   `json:"kind"`   // pg_type.typtype
 	Parts  []uint32 `json:"parts"`  // the types of its attributes, or else the one type that it is made of
 	Labels []string `json:"labels"` // of an enum
+	Fields []field  `json:"fields"` // of a composite type
 }
 
 // usedLabel is a label in a value.

@@ -32,6 +32,8 @@ func (r *relation) setAside(t receiver.Table) {
 			r.Unusable[name] = "the database's table has no such column"
 		case c.Generated != "":
 			r.Unusable[name] = "it is generated in the database"
+		case fieldsMisfit(t, name, r.Types[name]) != "":
+			r.Unusable[name] = "its declared type " + fieldsMisfit(t, name, r.Types[name])
 		case misfitOf(t, name, r.Types[name]) != "":
 			r.Unusable[name] = "it is " + r.Types[name].Name + " in the database"
 		default:

@@ -35,10 +35,12 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 			return nil, err
 		}
 		faults = append(faults, result.faults...)
-		changed = changed || result.changed
+		noted := s.state.noteAssumptions(t, cat.Tables[i])
+		changed = changed || result.changed || noted
 		known := s.state.Tables[t.Source]
 		hasGaps = hasGaps || known != nil && known.gap().cause != ""
 	}
+	s.warnOfTables(cat)
 	if changed {
 		if err := s.save(ctx); err != nil {
 			return nil, err

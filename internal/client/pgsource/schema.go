@@ -6,12 +6,9 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/receiver"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
 //go:embed schema.sql
@@ -20,18 +17,13 @@ var schemaQuery string
 // Schema describes a database, for writing a pipeline that reads it.
 type Schema struct {
 	Database string `json:"database"`
-	// UnicodeCase says that letters beyond ASCII have a case. TurkishCase says that the capital of i is not I.
-	UnicodeCase bool `json:"unicode_case"`
-	TurkishCase bool `json:"turkish_case"`
 	// Types has the enums, domains and composite types. Each follows those that it uses.
 	Types  []SchemaType   `json:"types"`
 	Tables []*SchemaTable `json:"tables"`
 	Definitions
 
-	// TimeZone is that of a new session.
-	TimeZone string `json:"-"`
-	// SearchPath lists the schemas of a new session's search path, as SQL. It may be empty.
-	SearchPath string `json:"-"`
+	SessionSettings `json:"-"`
+	Case            CaseRules `json:"-"`
 	// Collation is the supported one that is nearest to the database's. OrderDiffers says that it is not the same.
 	Collation    string `json:"-"`
 	OrderDiffers bool   `json:"-"`
@@ -68,6 +60,9 @@ type TypeName struct {
 type SchemaTable struct {
 	relname.Name
 	Columns []SchemaColumn `json:"columns"`
+	// HasPolicies says that row-level security is enabled. Exempt then has the roles that it does not apply to.
+	HasPolicies bool     `json:"has_policies"`
+	Exempt      []uint32 `json:"exempt"`
 
 	// Key is the key to declare. It is empty if there is none.
 	Key []string `json:"-"`
@@ -124,7 +119,10 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 		return nil, err
 	}
 	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted.Table(t.Name, needed[t.Name]) })
-	if err := s.readSessionSettings(ctx, d); err != nil {
+	if s.SessionSettings, err = d.readSessionSettings(ctx); err != nil {
+		return nil, err
+	}
+	if s.Case, err = readCaseRules(ctx, c); err != nil {
 		return nil, err
 	}
 	if s.MayPublish, err = mayCreatePublication(ctx, c); err != nil {
@@ -146,28 +144,6 @@ func (s *Schema) addFault(err error) {
 	if err != nil {
 		s.Faults = append(s.Faults, err)
 	}
-}
-
-// readSessionSettings asks a session of its own, because those of the source replace these settings.
-func (s *Schema) readSessionSettings(ctx context.Context, d Database) error {
-	cfg, err := sqldb.PostgresSession(d.URL, d.PasswordFile)
-	if err != nil {
-		return err
-	}
-	pg, err := pgconn.ConnectConfig(ctx, cfg)
-	if err != nil {
-		return failure("connect", err)
-	}
-	c := &conn{PgConn: pg}
-	defer c.close()
-	row, err := c.values(ctx, "read the search path", `SELECT coalesce(pg_catalog.string_agg(pg_catalog.quote_ident(s), ', '), '')
-		FROM pg_catalog.unnest(pg_catalog.current_schemas(false)) s`, 1)
-	if err != nil {
-		return err
-	}
-	s.TimeZone = pg.ParameterStatus("TimeZone")
-	s.SearchPath = row[0]
-	return nil
 }
 
 // examineTables finds the keys of the tables, and makes the checks that a first session would make.

@@ -1,6 +1,7 @@
 -- Describes the tables and types of a database as one document: see the type Schema.
 WITH RECURSIVE tables AS (
-  SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  SELECT c.oid, n.nspname, c.relname, c.relowner, c.relrowsecurity, c.relforcerowsecurity
+  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
 ), declarable AS (
@@ -24,12 +25,6 @@ WITH RECURSIVE tables AS (
 )
 SELECT json_build_object(
   'database', current_database(),
-  -- 233 is a small letter in UTF-8 and in the usual encodings of one byte. The other encodings reject it.
-  'unicode_case', (
-    SELECT upper(letter) <> letter OR lower(letter) <> letter FROM chr(CASE
-      WHEN getdatabaseencoding() = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) = 1 THEN 233
-      ELSE 32 END) letter),
-  'turkish_case', upper('i') <> 'I',
   'types', (
     SELECT json_agg(json_build_object(
       'oid', y.oid::int8, 'schema', n.nspname, 'name', y.typname,
@@ -50,7 +45,10 @@ SELECT json_build_object(
     JOIN pg_type y ON y.oid = u.used JOIN pg_namespace n ON n.oid = y.typnamespace WHERE y.oid IN (TABLE declarable)),
   'tables', (
     SELECT json_agg(json_build_object(
-      'schema', t.nspname, 'name', t.relname,
+      'schema', t.nspname, 'name', t.relname, 'has_policies', t.relrowsecurity,
+      'exempt', (
+        SELECT json_agg(r.oid::int8) FROM pg_roles r WHERE t.relrowsecurity
+          AND (r.rolsuper OR r.rolbypassrls OR NOT t.relforcerowsecurity AND pg_has_role(r.oid, t.relowner, 'USAGE'))),
       'columns', (
         SELECT json_agg(json_build_object(
           'name', a.attname, 'not_null', a.attnotnull, 'needs', needs.types, 'is_enum', y.typtype = 'e',

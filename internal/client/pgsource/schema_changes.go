@@ -46,6 +46,9 @@ func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refus
 		first := doctor.Of("table "+t.Source, faults[0])
 		return &receiver.Fault{Cause: first.Text, Remedy: first.Remedy}
 	}
+	if fault := s.state.brokenAssumption(t, now); fault != nil {
+		return fault
+	}
 	mayPublish := s.db.Publication == "" && now.Owned && (p == nil || p.Owned)
 	statements := (&catalog{Publication: p, Tables: []*relation{now}}).toPublish(s.publicationName())
 	if s.saved.Serving && !mayPublish && statements != nil {

@@ -39,6 +39,11 @@ type SchemaView struct {
 	Needs Needs `json:"needs"`
 	// Selected is false if it is listed only because another view needs it.
 	Selected bool `json:"-"`
+
+	Owner           uint32 `json:"owner"`
+	SecurityInvoker bool   `json:"security_invoker"`
+	// Restriction says why row-level security can hide rows from its own query or its functions. It may be empty.
+	Restriction string `json:"-"`
 }
 
 // SchemaFunction is a function or an aggregate.
@@ -48,6 +53,7 @@ type SchemaFunction struct {
 	Statement string `json:"statement"` // empty for an aggregate
 	Body      string `json:"body"`      // empty unless it is written as a string
 	Needs     Needs  `json:"needs"`
+	Definer   uint32 `json:"definer"` // its owner if it is SECURITY DEFINER, and otherwise 0
 }
 
 // Needs is what a view or a function refers to.
@@ -103,6 +109,7 @@ func (s *Schema) keepNeededViews() map[relname.Name]bool {
 		if v == nil || seen {
 			return
 		}
+		v.Restriction = s.restrictionOf(v)
 		v.Needs = s.withCalled(v.Needs)
 		for _, read := range v.Needs.Reads {
 			visit(read.Name)

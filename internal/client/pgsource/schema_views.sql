@@ -25,6 +25,9 @@ SELECT json_build_object(
   'views', (
     SELECT json_agg(json_build_object(
       'schema', n.nspname, 'name', c.relname, 'materialized', c.relkind = 'm', 'needs', needs.needs,
+      'owner', c.relowner::int8,
+      'security_invoker', (
+        SELECT option_value::boolean FROM pg_options_to_table(c.reloptions) WHERE option_name = 'security_invoker'),
       'query', rtrim(pg_get_viewdef(c.oid), ';'),
       'cast', (
         SELECT min(format('%s AS %s', k.castsource::regtype, k.casttarget::regtype))
@@ -55,6 +58,7 @@ SELECT json_build_object(
   'functions', (
     SELECT json_agg(json_build_object(
       'oid', p.oid::int8, 'schema', n.nspname, 'name', p.proname, 'needs', needs.needs, 'body', p.prosrc,
+      'definer', CASE WHEN p.prosecdef THEN p.proowner::int8 END,
       'statement', CASE WHEN p.prokind = 'f' THEN rtrim(pg_get_functiondef(p.oid), E'\n') END
       ) ORDER BY n.nspname, p.proname, p.oid)
     FROM pg_proc p JOIN schemas n ON n.oid = p.pronamespace

@@ -71,6 +71,8 @@ type session struct {
 	state   state
 	stamp   string // see reviewIfChanged
 	ending  bool   // the state has changed in a way that only the next session follows
+
+	differences differences
 }
 
 // errStartAgain ends a session so that the next one copies a table, or connects again.
@@ -124,6 +126,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	}
 	maps.DeleteFunc(s.state.Tables, func(source string, _ *tracked) bool { return s.indexOf(source) < 0 })
 	maps.DeleteFunc(s.state.Faults, func(source string, _ receiver.Fault) bool { return s.indexOf(source) < 0 })
+	maps.DeleteFunc(s.state.Assumed, func(source string, _ []string) bool { return s.indexOf(source) < 0 })
 	s.received.Store(saved.Position)
 	log, err := s.connect(ctx)
 	if err != nil {
@@ -162,6 +165,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		err = s.warnOfCollations(ctx, cat)
+	}
+	if err == nil {
+		err = s.warnOfLocale(ctx)
 	}
 	if err != nil || s.state.Started {
 		return err

@@ -77,7 +77,7 @@ func dropSlot(ctx context.Context, c *conn, name string) error {
 func (s *session) startOver(ctx context.Context, found *slot, sameLog bool) error {
 	old := s.state
 	keepsName := old.Slot != "" && !old.Restored && (found == nil || sameLog && old.isOurs(found, s.position()))
-	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults}
+	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults, Assumed: old.Assumed}
 	if !keepsName {
 		s.state.Slot = newSlotName(s.env.Pipeline)
 	}

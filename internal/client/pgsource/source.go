@@ -30,6 +30,8 @@ type Database struct {
 	// Poll is the interval between two checks of the catalog. Zero means DefaultPoll. A position that no batch has
 	// recorded is saved at most at every second check.
 	Poll time.Duration
+	// IgnoreRowSecurity is receiver.Table.IgnoresRowSecurity. The tables of one connection may differ in it.
+	IgnoreRowSecurity bool
 }
 
 // DefaultPoll is the default of Database.Poll.
@@ -39,7 +41,11 @@ const DefaultPoll = 5 * time.Second
 func (d Database) Name() string { return strings.TrimSpace("postgres " + d.Connection) }
 
 // Same implements receiver.Server.
-func (d Database) Same(other receiver.Server) bool { return other == receiver.Server(d) }
+func (d Database) Same(other receiver.Server) bool {
+	o, ok := other.(Database)
+	o.IgnoreRowSecurity = d.IgnoreRowSecurity
+	return ok && o == d
+}
 
 // NewReceiver implements receiver.Server.
 func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receiver.Receiver {

@@ -37,6 +37,8 @@ type state struct {
 	Faults map[string]receiver.Fault `json:"faults,omitempty"`
 	// Missed says why tables have left Tables, by source, until the inbox has suspended them.
 	Missed map[string]string `json:"missed,omitempty"`
+	// Assumed names the assumptions that queries make and that have been true, by source. It outlasts a fault and a copy.
+	Assumed map[string][]string `json:"assumed,omitempty"`
 }
 
 // tracked is a table that has been copied, and whose changes are followed.

@@ -120,6 +120,9 @@ var neverText = []string{
 // misfitOf says why a column cannot be read by its declared type, or returns "". Under follow_schema nobody may be there
 // to read a warning, so that includes any type of another meaning.
 func misfitOf(t receiver.Table, column string, is columnType) string {
+	if misfit := fieldsMisfit(t, column, is); misfit != "" {
+		return misfit
+	}
 	declared := t.Types[column]
 	if loss := lossOf(declared, is, slices.Contains(t.Key, column)); loss != "" || !t.Follows {
 		return loss

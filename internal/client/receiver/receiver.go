@@ -86,6 +86,9 @@ type Table struct {
 	Collations *Collations
 	// TextUses says what the queries do with the columns that they take for text. Only SQL sets it.
 	TextUses []TextUse
+	Assumptions
+	// IgnoresRowSecurity says that the declaration acknowledges that readers see all rows, whatever its policies say.
+	IgnoresRowSecurity bool
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
 	CheckValue func(column string, text []byte) error
 	// KeepsUnfit says that such a value fails only what reads it.
@@ -266,6 +269,8 @@ type Status struct {
 	Complete time.Time
 	// Withheld says why that time does not advance although the server answers, or is empty.
 	Withheld string
+	// Warnings says why readers can get other rows than from the server. Each has its remedy.
+	Warnings []phrase.Phrase
 	// Measured is when the following were measured. It is zero if they have not been.
 	Measured time.Time
 	// LagBytes is the size of the server's log that has not been received.

@@ -24,6 +24,10 @@ func init() {
 				Doc: "A name for the source's own `url`, if the pipeline reads several databases. Tables with the same " +
 					"name share a replication slot.",
 			},
+			connector.Setting{
+				Name: "ignore_row_security", Kind: connector.Bool, Default: "false",
+				Doc: "Acknowledges that readers see all rows of a table with row-level security, and ends the warning.",
+			},
 		), ReplicationSettings(false)...),
 		New: newPostgresSource,
 	})
@@ -74,6 +78,7 @@ func newPostgresSource(c connector.Config) (emitter.Source, error) {
 		Follow:      follow,
 		Poll:        firstSet(c.Get("check_every"), shared.Get("check_every")).Duration,
 	}
+	db.IgnoreRowSecurity = c.Get("ignore_row_security").Bool
 	table := c.Get("table")
 	if _, err := pgsource.Qualified(table.Text); table.Set && err != nil {
 		msg, hint := diag.MessageAndHint(err)

@@ -26,6 +26,7 @@ func receivedOf(s *decl.Source) *plan.Received {
 	r.Server, r.Table.Name = src.Received()
 	db, _ := r.Server.(pgsource.Database)
 	r.Table.Follows = db.Follow
+	r.Table.IgnoresRowSecurity = db.IgnoreRowSecurity
 	return r
 }
 

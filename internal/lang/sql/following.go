@@ -23,6 +23,8 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 	if len(sources) == 0 {
 		return
 	}
+	s.describeAssumptions(sources)
+	s.describeLocale(sources)
 	read := algebra.ReadColumns(s.maintainedTrees()...)
 	for _, source := range sources {
 		table := &source.Table

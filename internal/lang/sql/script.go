@@ -50,6 +50,8 @@ type script struct {
 	// rebinding guards the bound trees once the file has been read, because plan.QueryHistory.Earlier works on them.
 	rebinding sync.Mutex
 
+	localeUses localeUses
+
 	layers layers
 	// These say how the views that have been planned so far differ from those of a new store, by name. A reader must plan
 	// them in the same way. Otherwise it would compute them a second time, from input that may be gone.
@@ -125,7 +127,10 @@ type query struct {
 // readStatements reads a file and plans its queries. A query keeps its stored plan if it has not changed.
 func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline.Choices) *script {
 	keepsBytes := func(connector string) bool { return connectors.TraitsOf(connector).Bytes }
-	s := &script{Reporter: r, content: sqlfile.Read(r.File, r.Text, functions, keepsBytes, kept.Adopted...), functions: functions}
+	source := sqlfile.Source{Name: r.File, Text: r.Text, Functions: functions, KeepsBytes: keepsBytes, Adopted: kept.Adopted}
+	s := &script{Reporter: r, content: source.Read(nil), functions: functions}
+	s.localeUses = newLocaleUses(source, s.content.Locale)
+	s.content.Declarations.Zoned = s.localeUses.zone
 	for _, e := range s.content.Errors {
 		r.Add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
 	}

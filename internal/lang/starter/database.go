@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/collation"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -23,6 +24,8 @@ type Database struct {
 	Name   string
 	File   string // the pipeline file, for the commands in its comments
 	Schema *pgsource.Schema
+	// IgnoreRowSecurity takes the views whose rows depend on policies, and acknowledges those of the tables.
+	IgnoreRowSecurity bool
 	// Validate checks a whole file.
 	Validate func(text []byte) (*plan.Outline, error)
 }
@@ -58,6 +61,7 @@ func (d *Database) SQL() (Written, error) {
 		f.views = append(f.views, f.declareView(v))
 	}
 	f.admitViews(f.views)
+	f.inspectQueries()
 	return Written{
 		Text: f.text(f.tables, f.admitted, f.views), Commands: f.commands(f.admitted), Notes: f.notes(), Summary: f.summary(),
 	}, nil
@@ -107,11 +111,22 @@ func (f *databaseFile) notes() (all []string) {
 	}
 	for _, t := range f.tables {
 		all = append(all, t.Warnings...)
+		if t.HasPolicies && !f.IgnoreRowSecurity && f.stores(t) {
+			all = append(all, t.policyWarning())
+		}
 	}
 	for _, obstacle := range f.obstacles() {
 		all = append(all, "left out: "+obstacle)
 	}
 	return append(all, f.viewNotes()...)
+}
+
+// stores reports whether the pipeline stores the rows of a table.
+func (f *databaseFile) stores(t *declaredTable) bool {
+	if t.obstacles != nil {
+		return false
+	}
+	return !f.readsTable(f.moved) || f.outline.Relation(t.String()).Stored
 }
 
 func withRemedy(err error) string {
@@ -205,12 +220,16 @@ func (f *databaseFile) locale(t *text) {
 	} else {
 		t.comment("Its time zone " + s.TimeZone + " is not supported, so queries use UTC. Name a zone, as in SET timezone = 'Europe/Paris'.")
 	}
-	if s.UnicodeCase {
+	if s.Case.Unicode {
 		t.line("SET lc_ctype = 'C.UTF-8';")
 	} else {
 		t.line("SET lc_ctype = 'C';")
 	}
-	if s.TurkishCase {
+	_, hasICU := collation.Language(s.Collation)
+	if s.Case.Unicode && s.Case.Full != hasICU {
+		t.line("-- A few letters, such as ß, have another capital than in the database.")
+	}
+	if s.Case.Turkish && !hasICU {
 		t.line("-- Unlike in the database, the capital of i is I.")
 	}
 	t.line("SET lc_collate = %s;", sqldb.Literal(s.Collation))

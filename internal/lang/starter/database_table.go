@@ -20,6 +20,8 @@ type declaredTable struct {
 	obstacles []string // why it cannot be read, each with its remedy
 	// unusable says for some columns why a view of the database that reads one cannot move.
 	unusable map[string]string
+	// acknowledged says that its declaration has ignore_row_security.
+	acknowledged bool
 }
 
 type declaredColumn struct {
@@ -36,6 +38,10 @@ func (f *databaseFile) declareTable(t *pgsource.SchemaTable) *declaredTable {
 	for _, text := range t.Warnings {
 		table.remarks = append(table.remarks, "Warning: "+text+".")
 	}
+	table.acknowledged = t.HasPolicies && f.IgnoreRowSecurity
+	if t.HasPolicies && !table.acknowledged {
+		table.remarks = append(table.remarks, wrapped("Warning: "+table.policyWarning()+"."))
+	}
 	if t.Inherited {
 		table.remarks = append(table.remarks, "It has only its own rows, and not those of the tables that inherit from it.")
 	}
@@ -49,6 +55,7 @@ func (f *databaseFile) declareTable(t *pgsource.SchemaTable) *declaredTable {
 			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is generated, so it is not replicated.")
 		case catalog.IsProperty(c.Name) || c.Name == catalog.OpField:
 			table.remarks = append(table.remarks, parse.Identifier(c.Name)+" is left out, because its name is reserved.")
+			table.unusable[c.Name] = fmt.Sprintf("column %s of %s is left out, because its name is reserved", c.Name, t.Name)
 		default:
 			column.as = f.types.nearest(c.Type, c.Needs, constraint)
 			table.columns = append(table.columns, column)
@@ -59,6 +66,11 @@ func (f *databaseFile) declareTable(t *pgsource.SchemaTable) *declaredTable {
 	}
 	f.checkGenerated(table)
 	return table
+}
+
+func (d *declaredTable) policyWarning() string {
+	return d.String() + " has row-level security, and each reader of the pipeline can query all its stored rows; " +
+		"if they may, give the table the option ignore_row_security = true"
 }
 
 // checkGenerated leaves out the generated columns whose expressions are not supported.
@@ -116,8 +128,12 @@ func (d *declaredTable) statement() string {
 		}
 		t.line("  PRIMARY KEY (%s)", strings.Join(key, ", "))
 	}
-	t.line(") WITH (connector = 'postgres');")
-	return t.String()
+	options := "connector = 'postgres'"
+	if d.acknowledged {
+		options += ", ignore_row_security = true"
+	}
+	t.line(") WITH (%s);", options)
+	return parse.EscapeCarriageReturns(t.String())
 }
 
 var (
@@ -129,6 +145,9 @@ var (
 
 // example returns the columns by which a view could group the table, and that it could add up. Either may be empty.
 func (d *declaredTable) example() (group, quantity string) {
+	if d.HasPolicies && !d.acknowledged { // an example must not show what they hide
+		return "", ""
+	}
 	for _, c := range slices.Backward(d.columns) {
 		switch {
 		case c.isKey || c.Generated != "" || c.Name == "records" || c.Name == "total":
@@ -144,6 +163,9 @@ func (d *declaredTable) example() (group, quantity string) {
 // exampleView writes a view of the first table that has the most to show.
 func (f *databaseFile) exampleView(t *text, tables []*declaredTable) {
 	interest := func(d *declaredTable) int {
+		if d.HasPolicies {
+			return -1
+		}
 		group, quantity := d.example()
 		return min(len(group), 1) + min(len(quantity), 1)
 	}
@@ -156,8 +178,13 @@ func (f *databaseFile) exampleView(t *text, tables []*declaredTable) {
 	if group != "" {
 		results, groups = group+", "+results, " GROUP BY "+group
 	}
+	from := qualified(table.Name)
+	if table.Inherited {
+		from = "ONLY " + from
+	}
 	t.line("\n-- A materialized view always holds the rows of its query.")
-	t.line("CREATE MATERIALIZED VIEW %s AS\n  SELECT %s FROM %s%s;", f.viewName(tables), results, qualified(table.Name), groups)
+	query := parse.EscapeCarriageReturns("SELECT " + results + " FROM " + from + groups)
+	t.line("CREATE MATERIALIZED VIEW %s AS\n  %s;", f.viewName(tables), query)
 }
 
 // viewName returns a name for the example view that no table, view or schema has.

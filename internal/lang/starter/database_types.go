@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -78,7 +79,7 @@ func (y *types) nearest(t pgsource.TypeName, needs []uint32, constraint string) 
 func (y *types) accepts(statements string) bool {
 	ok, known := y.accepted[statements]
 	if !known {
-		ok = len(sqlfile.Read("", statements, nil, nil).Errors) == 0
+		ok = len(sqlfile.Read("", parse.EscapeCarriageReturns(statements), nil, nil).Errors) == 0
 		y.accepted[statements] = ok
 	}
 	return ok
@@ -102,13 +103,13 @@ func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
 	}
 	path := f.Schema.SearchPath
 	if functions.String() == "" || path == "" || path == relname.Public {
-		return t.String() + functions.String()
+		return parse.EscapeCarriageReturns(t.String() + functions.String())
 	}
 	t.line("\n-- The database's search path, for the names in the bodies of its functions.")
 	t.line("SET search_path = %s;", path)
 	t.WriteString(functions.String())
 	t.line("\nSET search_path = public;")
-	return t.String()
+	return parse.EscapeCarriageReturns(t.String())
 }
 
 // needsOf returns what some tables and views need. A file without the database's views also gets the types that no column

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/lang/diag"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -23,6 +24,7 @@ type declaredView struct {
 type statement struct {
 	sql         string
 	obstacle    string // why it is left out; empty if it is not
+	warning     string // how its rows can differ from the database's; may be empty
 	first, last int    // its lines in the text that was written last
 }
 
@@ -32,10 +34,10 @@ func (f *databaseFile) declareView(v *pgsource.SchemaView) *declaredView {
 	if d.isStored() {
 		kind = "MATERIALIZED VIEW"
 	}
-	d.sql = "CREATE " + kind + " " + qualified(v.Name) + " AS\n" + v.Query + ";"
+	d.sql = parse.EscapeCarriageReturns("CREATE " + kind + " " + qualified(v.Name) + " AS\n" + v.Query + ";")
 	d.obstacle = f.obstacleOf(v)
 	for _, sql := range v.Indexes {
-		index := &statement{sql: sql + ";"}
+		index := &statement{sql: parse.EscapeCarriageReturns(sql) + ";"}
 		if form := sqlfile.UnsupportedIndex(sql); form != "" {
 			index.obstacle = "it " + form
 		}
@@ -51,6 +53,9 @@ func (v *declaredView) isLeftOut() bool { return v.obstacle != "" }
 
 // obstacleOf says why a view could not have the rows that it has in the database, as far as the catalog shows that.
 func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
+	if v.Restriction != "" && !f.IgnoreRowSecurity {
+		return v.Restriction + ", but here the view would have all rows; to take it anyway, pass --ignore-row-security"
+	}
 	for _, read := range v.Needs.Reads {
 		if obstacle := f.obstacleToReading(read); obstacle != "" {
 			return obstacle
@@ -188,6 +193,9 @@ func (s *statement) write(t *text) {
 		t.comment(s.sql)
 		return
 	}
+	if s.warning != "" {
+		t.comment(wrapped("Warning: " + s.warning + "."))
+	}
 	s.first = strings.Count(t.String(), "\n") + 1
 	s.last = s.first + strings.Count(s.sql, "\n")
 	t.line("%s", s.sql)
@@ -222,12 +230,17 @@ func (f *databaseFile) summary() string {
 	return fmt.Sprintf("moved %d of %d views", moved, selected)
 }
 
-// viewNotes lists the views that are left out, or that are not maintained entirely.
+// viewNotes lists the views that are left out, have a warning, or are not maintained entirely.
 func (f *databaseFile) viewNotes() (all []string) {
 	for _, v := range f.views {
 		if v.isLeftOut() {
 			all = append(all, fmt.Sprintf("left out: view %s: %s", v.Name, v.obstacle))
-		} else if r := f.outline.Relation(v.String()); r != nil && r.OnRead != "" {
+			continue
+		}
+		if v.warning != "" {
+			all = append(all, fmt.Sprintf("view %s: %s", v.Name, v.warning))
+		}
+		if r := f.outline.Relation(v.String()); r != nil && r.OnRead != "" {
 			all = append(all, fmt.Sprintf("view %s is computed on read; tridentd validate says why, and from what", v.Name))
 		}
 	}

@@ -79,6 +79,7 @@ func databaseOf(d engine.DatabaseStatus) server.DatabaseStatus {
 		LagBytes: server.Unknown, LagSeconds: float64(server.Unknown), RetainedBytes: server.Unknown, Suspended: d.Suspended,
 	}
 	st.Adopted = d.Adopted
+	st.Warnings = d.Warnings
 	if !d.Measured.IsZero() {
 		st.Measured, st.LagBytes, st.LagSeconds, st.RetainedBytes = d.Measured.UTC(), d.LagBytes, d.Lag.Seconds(), d.RetainedBytes
 	}

@@ -27,6 +27,9 @@ func printDatabases(w io.Writer, all []server.DatabaseStatus) {
 		for _, edit := range d.Adopted {
 			fmt.Fprintf(w, "  adopted from the database; update %s\n", edit)
 		}
+		for _, text := range d.Warnings {
+			fmt.Fprintf(w, "  warning: %s\n", text)
+		}
 		if d.Loading != "" {
 			fmt.Fprintf(w, "  loading: %s\n", d.Loading)
 		}

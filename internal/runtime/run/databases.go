@@ -27,6 +27,7 @@ type DatabaseStatus struct {
 	RetainedBytes int64
 	Suspended     map[string]string // the causes, by source
 	Adopted       []string
+	Warnings      []string
 }
 
 // addDatabases needs st.Partitions.
@@ -39,6 +40,9 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 		}
 		for _, source := range d.Sources {
 			d.Adopted = append(d.Adopted, p.Following.Edits[source]...)
+		}
+		for _, w := range r.Warnings {
+			d.Warnings = append(d.Warnings, w.Spell(p.Speller()))
 		}
 		copied, waiting := in.Unloaded()
 		resyncing := d.addSuspended(in.Suspended())

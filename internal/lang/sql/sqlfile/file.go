@@ -25,10 +25,13 @@ type File struct {
 	*parse.File
 	Settings []Option
 	Locale   sqlfunc.Locale
-	Tables   []*Table
-	Views    []*Query // the materialized ones
-	Sinks    []*Query
-	Indexes  []*Index
+	// LocaleLines has the line of each setting of the Locale that the file has, by name.
+	LocaleLines map[string]int
+
+	Tables  []*Table
+	Views   []*Query // the materialized ones
+	Sinks   []*Query
+	Indexes []*Index
 	// PlainTrees has the bound query of each plain view.
 	PlainTrees []*algebra.Node
 	// Adopted has the adoptions that apply, in their order.
@@ -50,6 +53,7 @@ type File struct {
 type Definition struct {
 	At    int      // of the name, in the statement that has the query
 	Reads []string // see sqlquery.Query
+	Bound *sqlquery.Query
 }
 
 // Query is a materialized view or a sink.
@@ -73,10 +77,23 @@ type Query struct {
 // Read reads a file. functions are the Go functions that its queries may call. keepsBytes reports whether the sink of a
 // connector takes a bytea as it is, and not as text. adopted has types that replace declared ones.
 func Read(name, text string, functions *scalar.Functions, keepsBytes func(connector string) bool, adopted ...receiver.Adoption) *File {
-	parsed, errs := parse.Script(name, []byte(text))
+	return Source{Name: name, Text: text, Functions: functions, KeepsBytes: keepsBytes, Adopted: adopted}.Read(nil)
+}
+
+// Source has the arguments of the function Read.
+type Source struct {
+	Name, Text string
+	Functions  *scalar.Functions
+	KeepsBytes func(connector string) bool
+	Adopted    []receiver.Adoption
+}
+
+// Read reads the file. If locale is not nil, it replaces the file's own.
+func (src Source) Read(locale *sqlfunc.Locale) *File {
+	parsed, errs := parse.Script(src.Name, []byte(src.Text))
 	r := &reader{
 		File:      &File{File: parsed, Errors: errs, Skipped: map[string]int{}, Definitions: map[string]Definition{}},
-		functions: functions, keepsBytes: keepsBytes,
+		functions: src.Functions, keepsBytes: src.KeepsBytes,
 		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
 		plainViews: map[string][]sqlquery.Column{}, types: sqlexpr.Types{},
 		lifetimes: map[*sqlquery.Relation]lifetime{}, done: map[*ast.Node]bool{},
@@ -84,6 +101,9 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.readLocale()
+	if locale != nil {
+		r.Locale = *locale
+	}
 	if parsed.Commands > 0 {
 		r.Skipped["psql commands"] = parsed.Commands
 	}
@@ -93,7 +113,7 @@ func Read(name, text string, functions *scalar.Functions, keepsBytes func(connec
 		r.at = r.skipBlank(int(s.StmtLocation))
 		r.firstPass(s.Stmt)
 	}
-	r.adopt(adopted)
+	r.adopt(src.Adopted)
 	r.catalog, r.binder.SearchPath = nil, nil
 	for _, s := range parsed.Statements {
 		r.statement(s.Stmt, r.skipBlank(int(s.StmtLocation)))
@@ -297,7 +317,7 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	b := r.newBinder()
 	q := sqlquery.Bind(b, r.catalog, rel)
 	if q != nil {
-		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads}
+		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q}
 	}
 	r.noteCalled(b)
 	for _, e := range b.Errors() {

@@ -16,7 +16,7 @@ var localeSetters = map[string]func(sqlfunc.Locale, string) (sqlfunc.Locale, err
 
 // readLocale reads the SET statements of localeSetters. They hold for the whole file, wherever they stand.
 func (r *reader) readLocale() {
-	first := map[string]int{}
+	r.LocaleLines = map[string]int{}
 	for _, statement := range r.Statements {
 		s := statement.Stmt.GetVariableSetStmt()
 		name, at := strings.ToLower(s.GetName()), r.skipBlank(int(statement.StmtLocation))
@@ -24,12 +24,11 @@ func (r *reader) readLocale() {
 		if set == nil {
 			continue
 		}
-		if earlier, repeated := first[name]; repeated {
-			line, _ := r.Position(earlier)
+		if line, repeated := r.LocaleLines[name]; repeated {
 			r.errorf(at, "remove one of them; it holds for the whole file", "%s is given twice; the first is in line %d", name, line)
 			continue
 		}
-		first[name] = at
+		r.LocaleLines[name], _ = r.Position(at)
 		if len(s.Args) != 1 || s.Args[0].GetAConst().GetSval() == nil {
 			r.errorf(at, "as in SET timezone = 'Europe/Paris' or SET lc_ctype = 'C.UTF-8'", "%s needs one name", name)
 			continue

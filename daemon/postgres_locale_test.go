@@ -1,0 +1,132 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+const icuEnglish = "LOCALE_PROVIDER icu ICU_LOCALE 'en-US'"
+
+// replicatedWith is newReplicated for an empty database with some options of CREATE DATABASE.
+func replicatedWith(t *testing.T, options ...string) *replicated {
+	t.Helper()
+	r := new(*newReplicated(t, "")) // a copy, because the original cleans up its own database
+	r.url = r.server.Database(t, options...)
+	r.as = r.url
+	t.Cleanup(r.dropSlots)
+	return r
+}
+
+const visitsTable = "visits (id int PRIMARY KEY, at timestamptz, who text)"
+
+var viewsOfVisits = []string{
+	"days", "SELECT at::date::text AS day FROM visits",
+	"over_days", "SELECT count(DISTINCT day) AS n FROM days",
+	"cased", "SELECT lower(who), upper(who) FROM visits",
+	"first", "SELECT min(who) FROM visits",
+	"neutral", `SELECT (at AT TIME ZONE 'Asia/Tokyo')::text AS there FROM visits
+		WHERE at + interval '1 hour' > '2020-01-01 00:00+00' AND who LIKE '%e'`,
+}
+
+func TestPostgresWarnsOfSettingsThatTheFileLacks(t *testing.T) {
+	t.Parallel()
+	r := replicatedWith(t, testenv.CollationC, icuEnglish)
+	setZone := "ALTER DATABASE " + r.sql("SELECT quote_ident(current_database())") + " SET timezone = "
+	r.sql("CREATE TABLE "+visitsTable, "CREATE VIEW days AS "+viewsOfVisits[1],
+		"INSERT INTO visits VALUES (1, '2026-07-01 23:30+00', 'Éße'), (2, NULL, 'Zoe')")
+	declare := func(settings string) { r.declare(settings, []string{visitsTable}, viewsOfVisits...) }
+	declare("")
+	r.sql(setZone + "'Etc/GMT'")
+	r.lacks(r.examined(0), "time zone")
+
+	r.sql(setZone + "'Europe/London'")
+	declare("SET timezone = 'UTC'; SET lc_ctype = 'C';")
+	r.lacks(r.examined(0), "view days", "view cased")
+	declare("SET lc_ctype = 'C.UTF-8';")
+	r.examined(0, "case rules of ICU, so the rows of view cased")
+
+	declare("")
+	log := r.run(0)
+	r.start()
+	r.awaitStatus("SET timezone")
+	for _, messages := range []string{log, r.examined(0), r.does("status")} {
+		r.tells(messages, "so the rows of view days, view over_days can differ", "SET timezone = 'Europe/London'",
+			"so the rows of view cased can differ", "SET lc_ctype = 'C.UTF-8'", "view first", "SET lc_collate = 'en-US-x-icu'")
+	}
+
+	declare("SET timezone = 'Europe/London'; SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu';")
+	r.does("reload")
+	r.follows()
+	r.lacks(r.examined(0)+r.does("status"), "can differ")
+}
+
+func TestPostgresWarnsASessionInAnotherZone(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, "CREATE TABLE "+visitsTable)
+	r.declare("SET timezone = 'America/New_York'; CREATE VIEW hours AS SELECT extract(hour FROM at) FROM visits;",
+		[]string{visitsTable}, viewsOfVisits...)
+	r.run(0)
+	r.start(anyPostgresPort)
+	var notices []string
+	config := r.job.session().Config()
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		if strings.Contains(n.Message, "zone") {
+			notices = append(notices, n.Message)
+		}
+	}
+	conn, err := pgx.ConnectConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	for _, c := range []struct{ statements, want string }{
+		{"TABLE days", ""},
+		{"SET timezone = 'US/Eastern'; TABLE days", ""},
+		{"SET timezone = 'America/Panama'; TABLE neutral; TABLE cased; SELECT at::date FROM visits", ""},
+		{"TABLE days", "view days is computed in the time zone America/New_York"},
+		{"TABLE days", ""},
+		{"SELECT (TABLE over_days)", "view over_days is"},
+		{"SET timezone = 'UTC'; TABLE hours", "view hours is"},
+	} {
+		notices = nil
+		if _, err := conn.Exec(t.Context(), c.statements); err != nil {
+			t.Fatalf("%s: %v", c.statements, err)
+		}
+		if got := strings.Join(notices, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: got the warnings %q, want %q", c.statements, got, c.want)
+		}
+	}
+}
+
+// The known differences are left out: see docs/reference/collation.md.
+func TestPostgresHasTheCaseRulesOfICU(t *testing.T) {
+	t.Parallel()
+	const words = "Straße|ßa ﬁn|ΟΔΟΣ ΟΔΟΣ.|Σ|ΑΣΑ|άλφα ή Μάιος|İSTANBUL ıi I|ǆa ŉ|ijs IJZER|Ìx|o'neil mc-DONALD|1st 2ND a1b|" +
+		"foo_bar _x|a.b a..b example.com|a:b|$x +y (z) 'q'|3.5kg 1,5m 1.a|中a文b|ÉCOLE d’été|привет МИР|"
+	r := replicatedWith(t, testenv.CollationC, icuEnglish)
+	r.sql(`CREATE TABLE words (id serial PRIMARY KEY, w text, loud text GENERATED ALWAYS AS (upper(w)) STORED);
+		INSERT INTO words (w) SELECT unnest(string_to_array($$` + words + `$$, '|'));
+		CREATE VIEW cased AS SELECT id, lower(w), upper(w), initcap(w), loud, w ILIKE '%ος %' AS alike,
+			w ILIKE ANY (ARRAY['%ος.', loud]) AS any_alike, upper(w COLLATE "C") AS plain FROM words`)
+	r.initialize("--views")
+	r.views["cased"] = "TABLE cased"
+	r.lacks(r.catchesUp(), "can differ")
+
+	r.start(anyPostgresPort)
+	ours, theirs := r.job.session(), r.session()
+	for _, language := range []string{"en-US", "de", "tr", "nl"} {
+		for _, function := range []string{"lower", "upper", "initcap"} {
+			query := "SELECT " + function + `(w COLLATE "` + language + `-x-icu") FROM words ORDER BY id`
+			if got, want := rowsOrCode(t, ours, query), rowsOrCode(t, theirs, query); got != want || want[0] != '[' {
+				t.Errorf("%s\n got %s\nwant %s", query, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package pgsource
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+)
+
+// This file reports why readers can get other rows from the pipeline than from the database. The run logs each cause
+// once, and its status has the cause for as long as that lasts.
+
+// differences are the current warnings of a session.
+type differences struct {
+	ofLocale, ofCollations, ofTables []warning
+}
+
+var remedyPolicies = phrase.Of("if they may see all rows, %s for the table; otherwise remove the table",
+	phrase.Set(phrase.Option("ignore_row_security", "true").InGo("postgres.Database.IgnoreRowSecurity")))
+
+// tableDifferences returns the warnings about one table. r may be nil.
+func (s *state) tableDifferences(t receiver.Table, r *relation) (all []warning) {
+	if r == nil {
+		return nil
+	}
+	if r.HasPolicies && !t.IgnoresRowSecurity {
+		all = append(all, warning{
+			text: t.Name + " has row-level security, which the pipeline does not apply, so each of its readers can " +
+				"query all rows",
+			remedy: remedyPolicies,
+		})
+	}
+	return slices.Concat(all, s.assumptionWarnings(t, r), fieldWarnings(t, r))
+}
+
+// The callers of the following methods hold s.mu if the session streams.
+
+func (s *session) warnOfTables(cat *catalog) {
+	s.differences.ofTables = nil
+	for i, t := range s.tables {
+		s.differences.ofTables = append(s.differences.ofTables, s.state.tableDifferences(t, cat.Tables[i])...)
+	}
+	s.reportDifferences()
+}
+
+func (s *session) warnOfCollations(ctx context.Context, cat *catalog) error {
+	warnings, err := collationWarnings(ctx, s.control, s.tables, cat)
+	s.warnOnce(warnings)
+	s.differences.ofCollations = slices.DeleteFunc(warnings, func(w warning) bool { return w.affectsNoView })
+	s.reportDifferences()
+	return err
+}
+
+func (s *session) warnOfLocale(ctx context.Context) (err error) {
+	s.differences.ofLocale, err = s.db.localeWarnings(ctx, s.control, s.tables)
+	s.reportDifferences()
+	return err
+}
+
+func (s *session) reportDifferences() {
+	if s.forked { // the receiver that takes over its tables reports them
+		return
+	}
+	all := slices.Concat(s.differences.ofLocale, s.differences.ofCollations, s.differences.ofTables)
+	s.warnOnce(all)
+	var texts []phrase.Phrase
+	for _, w := range all {
+		texts = append(texts, phrase.Of("%s; %s", w.text, w.remedy))
+	}
+	s.update(func(st *receiver.Status) { st.Warnings = texts })
+}

@@ -1,0 +1,150 @@
+package pgsource
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tridentd/tridentd/internal/base/collation"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+// This file compares the database's time zone and case rules with those that a file gets by default.
+
+// SessionSettings are those that the database gives to a new session of our user.
+type SessionSettings struct {
+	TimeZone string
+	// SearchPath lists the schemas of the search path, as SQL. It may be empty.
+	SearchPath string
+
+	isUTC bool // under any name
+}
+
+// readSessionSettings asks a session of its own, because those of the source replace these settings.
+func (d Database) readSessionSettings(ctx context.Context) (s SessionSettings, _ error) {
+	cfg, err := sqldb.PostgresSession(d.URL, d.PasswordFile)
+	if err != nil {
+		return s, err
+	}
+	cfg.ValidateConnect = requirePrimary
+	pg, err := pgconn.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return s, failure("connect", err)
+	}
+	c := &conn{PgConn: pg}
+	defer c.close()
+	row, err := c.values(ctx, "read the settings", `SELECT
+	(SELECT pg_catalog.string_agg(pg_catalog.quote_ident(s), ', ') FROM pg_catalog.unnest(pg_catalog.current_schemas(false)) s),
+	(SELECT pg_catalog.bool_and(extract(timezone FROM t) OPERATOR(pg_catalog.=) 0)
+		FROM pg_catalog.generate_series('1970-01-01', pg_catalog.now(), '3 months') t)`, 2)
+	if err != nil {
+		return s, err
+	}
+	return SessionSettings{TimeZone: pg.ParameterStatus("TimeZone"), SearchPath: row[0], isUTC: row[1] == "t"}, nil
+}
+
+// CaseRules describes what lower and upper do in a database.
+type CaseRules struct {
+	Unicode bool // letters beyond ASCII have a case
+	Full    bool // the capital of ß is SS, as in ICU
+	Turkish bool // the capital of i is not I
+}
+
+func readCaseRules(ctx context.Context, c *conn) (CaseRules, error) {
+	// 233 and 223 are é and ß in UTF-8 and in the usual encodings of one byte. The other encodings reject them.
+	row, err := c.values(ctx, "read the case rules", `SELECT upper(e) <> e OR lower(e) <> e, upper(s) = 'SS', upper('i') <> 'I'
+	FROM getdatabaseencoding() encoding,
+		LATERAL (SELECT encoding = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(encoding)) = 1) letters (known),
+		chr(CASE WHEN known THEN 233 ELSE 32 END) e, chr(CASE WHEN known THEN 223 ELSE 32 END) s`, 3)
+	if err != nil {
+		return CaseRules{}, err
+	}
+	return CaseRules{Unicode: row[0] == "t", Full: row[1] == "t", Turkish: row[2] == "t"}, nil
+}
+
+// localeWarnings warns of each setting that a query depends on, that the file does not set, and that the database has
+// another value for.
+func (d Database) localeWarnings(ctx context.Context, c *conn, tables []receiver.Table) ([]warning, error) {
+	if len(tables) == 0 || tables[0].Locale == nil {
+		return nil, nil
+	}
+	ofCase, err := caseWarnings(ctx, c, tables)
+	return append(d.zoneWarnings(ctx, tables), ofCase...), err
+}
+
+func (d Database) zoneWarnings(ctx context.Context, tables []receiver.Table) []warning {
+	if tables[0].Locale.SetsZone {
+		return nil
+	}
+	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.ZoneReaders() })
+	if queries == "" {
+		return nil
+	}
+	settings, err := d.readSessionSettings(ctx)
+	switch {
+	case err != nil: // the user may be allowed no further connection, which must not stop the run
+		return []warning{{
+			text:   fmt.Sprintf("the pipeline computes %s in UTC, and cannot read the database's time zone: %v", queries, err),
+			remedy: phrase.Plain("SET timezone to the zone that you mean"),
+		}}
+	case settings.isUTC:
+		return nil
+	}
+	return []warning{{
+		text: fmt.Sprintf("the database has the time zone %s, and the pipeline UTC, so the rows of %s can differ from "+
+			"the database's", settings.TimeZone, queries),
+		remedy: phrase.Plain("write SET timezone = " + sqldb.Literal(settings.TimeZone) + ", or 'UTC' to keep these rows"),
+	}}
+}
+
+func caseWarnings(ctx context.Context, c *conn, tables []receiver.Table) ([]warning, error) {
+	rules, err := readCaseRules(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	difference, remedy := rules.differenceFrom(tables[0].Locale, tables[0].Collations.Default)
+	if difference == "" {
+		return nil, nil
+	}
+	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.CaseReaders() })
+	if queries == "" {
+		return nil, nil
+	}
+	return []warning{{
+		text:   fmt.Sprintf("%s, so the rows of %s can differ from the database's", difference, queries),
+		remedy: phrase.Plain(remedy),
+	}}, nil
+}
+
+// differenceFrom says how the rules differ from those of a file, unless that has chosen others. collate is its lc_collate.
+func (r CaseRules) differenceFrom(file *receiver.Locale, collate string) (difference, remedy string) {
+	_, hasICU := collation.Language(collate)
+	switch {
+	case r.Unicode && !file.SetsCtype:
+		return "all letters have a case in the database, and only A to Z in the pipeline",
+			"write SET lc_ctype = 'C.UTF-8', or 'C' to keep these rows"
+	case !r.Unicode || !file.UnicodeCase:
+	case r.Full && collate == "":
+		return "the capital of ß is SS in the database, and the pipeline lacks such case rules of ICU",
+			"SET lc_collate to the database's collation, such as 'en-US-x-icu', or to 'C' to keep these rows"
+	case !r.Full && hasICU: // init chooses that where a C library has the order of ICU
+		return "the collation " + collate + " gives the pipeline the case rules of ICU, which the database lacks",
+			`write COLLATE "C.utf8" where these queries change or ignore case`
+	}
+	return "", ""
+}
+
+// listQueries lists the queries that readers returns for any of some tables.
+func listQueries(tables []receiver.Table, readers func(*receiver.Locale) []string) string {
+	var all []string
+	for _, t := range tables {
+		all = append(all, readers(t.Locale)...)
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ", ")
+}

@@ -1,0 +1,65 @@
+package sql
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// assumers has the queries that make each assumption.
+type assumers map[sqlexpr.Assumption]receiver.Readers
+
+// describeAssumptions gives some tables what the queries assume of them, so that their source can check it.
+func (s *script) describeAssumptions(sources []*plan.Received) {
+	all := assumers{}
+	for _, name := range slices.Sorted(maps.Keys(s.content.Definitions)) {
+		_, isPlain := s.content.Declarations.Results[name]
+		label := s.labelOf(name)
+		for _, a := range s.content.Definitions[name].Bound.Assumptions {
+			all[a] = receiver.Readers{Queries: append(all[a].Queries, label), Maintained: all[a].Maintained || !isPlain}
+		}
+	}
+	for _, source := range sources {
+		t := &source.Table
+		t.ReadWhole = all[sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.Source}]
+		t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]
+		t.Composites = map[string]*receiver.Composite{}
+		described := map[string]*receiver.Composite{}
+		for _, c := range s.table(t.Source).Columns {
+			t.Composites[c.Name] = s.describeComposite(c.Type, all, described)
+		}
+	}
+}
+
+// describeComposite returns nil unless a type, or that of its elements, has declared fields. described has the results
+// so far by name, because a file can declare a type that contains itself.
+func (s *script) describeComposite(t sqltype.Type, all assumers, described map[string]*receiver.Composite) *receiver.Composite {
+	declared := s.content.Declarations.Types.Composite(t.Elem())
+	if declared == nil {
+		return nil
+	}
+	name := t.Elem().Name()
+	if known := described[name]; known != nil {
+		return known
+	}
+	c := &receiver.Composite{Name: name, FieldsRead: all[sqlexpr.Assumption{Kind: sqlexpr.SameFields, Of: name}].Maintained}
+	described[name] = c
+	for _, f := range declared.Fields {
+		inner := s.describeComposite(f.Type, all, described)
+		c.Fields = append(c.Fields, receiver.Field{Name: f.Name, Type: f.Type, Composite: inner})
+	}
+	return c
+}
+
+// labelOf is query.label for the name of any view or sink.
+func (s *script) labelOf(name string) string {
+	if slices.ContainsFunc(s.content.Sinks, func(q *sqlfile.Query) bool { return q.Name == name }) {
+		return "sink " + name
+	}
+	return "view " + name
+}

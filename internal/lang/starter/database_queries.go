@@ -1,0 +1,74 @@
+package starter
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+)
+
+// inspectQueries finds the differences from the database that only the bound queries of the moved views show. A query
+// includes the views that it reads, so their readers are treated alike.
+func (f *databaseFile) inspectQueries() {
+	if len(f.moved) == 0 {
+		return
+	}
+	file := sqlfile.Read("", string(f.text(f.admitted, f.admitted, f.moved)), nil, nil)
+	for _, v := range f.moved {
+		q := file.Definitions[v.String()].Bound
+		v.obstacle = f.obstacleToWholeRows(q)
+		if limitsUnorderedUnion(q.Root) {
+			v.warning = "it has a LIMIT over UNION ALL without ORDER BY. PostgreSQL usually takes the rows of the first " +
+				"branch, and here they can be of any; number the branches, and order by that"
+		}
+	}
+	f.moved = slices.DeleteFunc(f.moved, (*declaredView).isLeftOut)
+}
+
+// obstacleToWholeRows says why a whole row in a query would not be the database's, or returns "".
+func (f *databaseFile) obstacleToWholeRows(q *sqlquery.Query) string {
+	for _, t := range f.admitted {
+		if !slices.Contains(q.Assumptions, sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.String()}) {
+			continue
+		}
+		if i := slices.IndexFunc(t.Columns, func(c pgsource.SchemaColumn) bool { return t.unusable[c.Name] != "" }); i >= 0 {
+			return fmt.Sprintf("it reads whole rows of %s, and %s", t.Name, t.unusable[t.Columns[i].Name])
+		}
+	}
+	return ""
+}
+
+// limitsUnorderedUnion reports whether a query takes the first rows of a UNION ALL without an order.
+func limitsUnorderedUnion(root *algebra.Node) bool {
+	type key struct{}
+	return root.Contains(func(n *algebra.Node) bool {
+		if n.Op == algebra.Reference {
+			return algebra.Derive(n.Layer, key{}, func() bool { return limitsUnorderedUnion(n.Layer.Root) })
+		}
+		isLimit := n.Op == algebra.Rank && n.Limit > 0 && len(n.Keys) == 0
+		return isLimit && len(n.Order) == 0 && comesFromUnion(root, n.In[0])
+	})
+}
+
+// comesFromUnion reports whether PostgreSQL can pass on the rows of a node in the order of the branches of a union.
+func comesFromUnion(root, n *algebra.Node) bool {
+	switch n.Op {
+	case algebra.Union:
+		return true
+	case algebra.Project, algebra.Filter, algebra.Unnest, algebra.View:
+		return comesFromUnion(root, n.In[0])
+	case algebra.Join:
+		return comesFromUnion(root, n.In[0]) || n.Kind.Pairs() && comesFromUnion(root, n.In[1])
+	case algebra.Reference:
+		type key struct{}
+		return algebra.Derive(n.Layer, key{}, func() bool { return comesFromUnion(n.Layer.Root, n.Layer.Root) })
+	case algebra.Shared:
+		return slices.ContainsFunc(root.In[1:], func(s *algebra.Node) bool { return s.Name == n.Name && comesFromUnion(root, s) })
+	default:
+		return false
+	}
+}
