@@ -25,7 +25,7 @@ options:
   --set K=V     a setting of the server (at start; may be repeated). With primary_conninfo, a new server is a physical
                 standby, which begins as a copy of that primary
 environment: PG_BIN where postgres and initdb lie (PATH, /usr/lib/postgresql/*/bin, else fetched with apt-get),
-  PG_VERSION a major version to use instead, which micromamba fetches from conda-forge once,
+  PG_VERSION a version to use instead (18, 16.8), which micromamba fetches from conda-forge once,
   PG_USER whom it runs as if root calls (postgres, else nobody), PG_WAIT seconds to wait for readiness (60)
 U
 }
@@ -39,7 +39,7 @@ conda_bin() {
   local cache="${XDG_CACHE_HOME:-$HOME/.cache}/tridentd/postgres-$PG_VERSION"
   # Under root the programs run as another user, and refuse to start from a folder that this user cannot reach.
   if [[ $(id -u) == 0 ]]; then cache=/var/cache/tridentd/postgres-$PG_VERSION; fi
-  [[ $PG_VERSION =~ ^[0-9]+$ ]] || die "PG_VERSION '$PG_VERSION' is not a major version, such as 18"
+  [[ $PG_VERSION =~ ^[0-9]+(\.[0-9]+)?$ ]] || die "PG_VERSION '$PG_VERSION' is not a version, such as 18 or 16.8"
   BIN=$cache/env/bin
   mkdir -p "$cache"
   exec 8>"$cache/lock"

@@ -205,6 +205,9 @@ func (x *examination) checkSlot(ctx context.Context) error {
 	if len(x.state.Tables) == 0 { // the process that runs reports a gap, and a copy of all tables closes one
 		return nil
 	}
+	for _, w := range x.state.senderWarnings(x.control.ParameterStatus("server_version")) {
+		x.warn(batch.CodeChangesMissed, w.remedy.Spell(x.speller), "%s", w.text)
+	}
 	position, cause := pgoutput.LSN(x.known.Saved.Position), ""
 	heals := x.db.Resync
 	if x.stream != nil {

@@ -52,6 +52,9 @@ func (s *session) follow(parent context.Context) error {
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
+	if errors.Is(err, errReconnect) {
+		s.releaseSlot(ctx)
+	}
 	if !errors.Is(err, errStalled) {
 		return err
 	}

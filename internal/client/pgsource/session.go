@@ -64,6 +64,8 @@ type session struct {
 	received atomic.Uint64
 	// suspended has the tables that the session neither copies nor follows, by source. Only prepare changes it.
 	suspended map[string]receiver.Suspension
+	// createdSlot says that prepare has created our slot.
+	createdSlot bool
 
 	// mu guards the fields below while the session streams, and is held during I/O.
 	mu      sync.Mutex
@@ -137,6 +139,8 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	s.warnOnce(s.state.senderWarnings(s.control.ParameterStatus("server_version")))
+	s.state.Reconnects = true
 	cat, err := s.review(ctx)
 	for errors.Is(err, errStartAgain) { // nothing has relied on the state yet
 		s.ending = false

@@ -77,7 +77,7 @@ func dropSlot(ctx context.Context, c *conn, name string) error {
 func (s *session) startOver(ctx context.Context, found *slot, sameLog bool) error {
 	old := s.state
 	keepsName := old.Slot != "" && !old.Restored && (found == nil || sameLog && old.isOurs(found, s.position()))
-	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults, Assumed: old.Assumed}
+	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults, Assumed: old.Assumed, Reconnects: true}
 	if !keepsName {
 		s.state.Slot = newSlotName(s.env.Pipeline)
 	}
@@ -114,6 +114,7 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 	s.env.Logger.Info("the replication slot is created", "slot", s.state.Slot, "position", start.String())
 	s.state.Started, s.state.System, s.state.Database, s.state.Timeline = true, log.system, log.database, log.timeline
 	s.state.Hosts = s.db.hosts()
+	s.createdSlot = true
 	s.received.Store(uint64(start))
 	if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(start)}); err != nil {
 		return err

@@ -29,6 +29,8 @@ type state struct {
 	Timeline int    `json:"timeline,omitempty"`
 	// Hosts is Database.hosts of the last session that has read that log.
 	Hosts string `json:"hosts,omitempty"`
+	// Reconnects is false if the state was saved by a release that did not do what reconnect.go describes.
+	Reconnects bool `json:"reconnects,omitempty"`
 	// Entries is nil unless a table has partitions.
 	Entries *entryAccount `json:"entries,omitempty"`
 	// Tables has the tables that have been copied, by source.

@@ -24,6 +24,8 @@ type decoder struct {
 	feedback  *feedback
 	lastPoint pgoutput.LSN
 	relations map[uint32]*announced
+	// reconnectAt is 0, or the position at which the stream ends: see reconnect.go.
+	reconnectAt pgoutput.LSN
 
 	message pgoutput.Message
 	// These describe the current transaction. commit is 0 between two.
@@ -63,7 +65,9 @@ type route struct {
 }
 
 func newDecoder(s *session, f *feedback) *decoder {
-	return &decoder{session: s, feedback: f, lastPoint: s.state.lastPoint(), relations: map[uint32]*announced{}}
+	return &decoder{
+		session: s, feedback: f, lastPoint: s.state.lastPoint(), reconnectAt: s.nextReconnect(), relations: map[uint32]*announced{},
+	}
 }
 
 // run reads the stream until it fails or ctx ends.
@@ -135,6 +139,9 @@ func (d *decoder) take(ctx context.Context, frame []byte) error {
 	case pgoutput.Keepalive:
 		return d.keepalive(ctx)
 	case pgoutput.Begin:
+		if d.mustReconnectBy(m.LSN) {
+			return d.reconnect(ctx)
+		}
 		d.commit, d.xid, d.wrote = m.LSN, m.XID, false
 	case pgoutput.Commit:
 		return d.endTransaction(ctx)
@@ -176,6 +183,9 @@ func (d *decoder) endTransaction(ctx context.Context) error {
 }
 
 func (d *decoder) checkpoint(ctx context.Context, position pgoutput.LSN, committed time.Time) error {
+	if d.mustReconnectBy(position) {
+		return d.reconnect(ctx)
+	}
 	at := receiver.Checkpoint{Position: uint64(position), Consistent: position >= d.lastPoint, Time: committed}
 	if err := d.in.Commit(ctx, at); err != nil {
 		return err
