@@ -34,7 +34,7 @@ func (cat *catalog) toPublish(name string) (statements []string) {
 	if p == nil {
 		return []string{"CREATE PUBLICATION " + quoted + " FOR TABLE " + tables}
 	}
-	if !p.Complete || slices.ContainsFunc(cat.Tables, p.reroutes) {
+	if cat.needsOtherOptions() {
 		statements = append(statements,
 			"ALTER PUBLICATION "+quoted+" SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = false)")
 	}
@@ -42,6 +42,11 @@ func (cat *catalog) toPublish(name string) (statements []string) {
 		statements = append(statements, "ALTER PUBLICATION "+quoted+" ADD TABLE "+tables)
 	}
 	return statements
+}
+
+// needsOtherOptions reports whether the options of the publication, which exists, do not suit the tables.
+func (cat *catalog) needsOtherOptions() bool {
+	return !cat.Publication.Complete || slices.ContainsFunc(cat.Tables, cat.Publication.reroutes)
 }
 
 // unpublished says why toPublish returns statements.
@@ -65,9 +70,9 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	case s.db.Publication != "":
 		return refusal(cat.unpublished(name), remedy)
 	default:
-		err := s.alterPublication(ctx, "publish the tables", statements)
+		rest, err := s.publishEach(ctx, cat)
 		if sqlState(err) == lockTimeout {
-			return s.publishLater(ctx, cat)
+			return s.publishLater(ctx, rest)
 		}
 		if sqlState(err) == insufficientPrivilege {
 			return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "publish the tables",
@@ -88,6 +93,43 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 	return nil
 }
 
+// publishEach publishes each table in a transaction of its own. One that kept a table locked while it waits for the next
+// could deadlock with a migration, and the server might abort the migration. After a failure, rest has the publication as
+// it is then, and the tables that it still lacks. The first of them has caused the failure.
+func (s *session) publishEach(ctx context.Context, cat *catalog) (rest *catalog, _ error) {
+	const op = "publish the tables"
+	name := s.publicationName()
+	rest = &catalog{Publication: cat.Publication}
+	var published []*relation
+	for _, r := range cat.Tables {
+		isSame := func(other *relation) bool { return other.OID == r.OID }
+		switch {
+		case cat.Publication.member(r.OID) != nil:
+			published = append(published, r)
+		case slices.ContainsFunc(rest.Tables, isSame): // two sources can read one table
+		case r.Owned:
+			rest.Tables = append(rest.Tables, r)
+		default: // first, so that the server refuses it before anything has changed
+			rest.Tables = slices.Insert(rest.Tables, 0, r)
+		}
+	}
+	for {
+		next := rest.Tables[:min(1, len(rest.Tables))]
+		step := catalog{Publication: rest.Publication, Tables: slices.Concat(published, next)}
+		statements := step.toPublish(name)
+		if statements == nil {
+			return rest, nil
+		}
+		if err := s.alterPublication(ctx, op, strings.Join(statements, "; ")); err != nil {
+			return rest, err
+		}
+		viaRoot := rest.Publication != nil && rest.Publication.ViaRoot && !step.needsOtherOptions()
+		rest.Publication = &publication{Complete: true, ViaRoot: viaRoot}
+		rest.Tables = rest.Tables[len(next):]
+		published = nil
+	}
+}
+
 // alterPublication runs statements that lock tables against DDL. Autovacuum gives way only to a statement that waits, but
 // the stream may be waiting too. So after a wait in vain, the attempts are brief for a while.
 func (s *session) alterPublication(ctx context.Context, op, statements string) error {
@@ -102,14 +144,16 @@ func (s *session) alterPublication(ctx context.Context, op, statements string) e
 	return err
 }
 
-// publishLater is called if a table cannot be published because it is locked. If the inbox is serving, the unpublished
+// publishLater takes what publishEach has left because of a lock. If the inbox is serving, the unpublished
 // tables are suspended, and their resync publishes them. The stream of the others needs only the publication itself.
 func (s *session) publishLater(ctx context.Context, cat *catalog) error {
 	const op = "publish the tables"
 	if s.forked || !s.saved.Serving {
-		missing := slices.DeleteFunc(slices.Clone(cat.Tables), func(r *relation) bool { return r.Published != "" })
-		names := join(missing, func(r *relation) string { return r.Parts[0].Name })
-		return batch.NewError(batch.Transient, batch.CodeTimeout, op, fmt.Errorf("%s cannot be published while another session holds a lock", names),
+		locked := "the tables"
+		if len(cat.Tables) > 0 {
+			locked = cat.Tables[0].Parts[0].Name
+		}
+		return batch.NewError(batch.Transient, batch.CodeTimeout, op, fmt.Errorf("%s cannot be published while another session holds a lock", locked),
 			"wait for its migration, index build or vacuum to end; pg_locks shows the session")
 	}
 	statements := (&catalog{Publication: cat.Publication}).toPublish(s.publicationName())
@@ -124,13 +168,11 @@ func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
 	others := slices.DeleteFunc(slices.Clone(cat.Publication.Members), func(m member) bool {
 		return slices.ContainsFunc(cat.Tables, func(r *relation) bool { return r.OID == m.OID })
 	})
-	if len(others) == 0 {
-		return
-	}
-	statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE " +
-		join(others, func(m member) string { return "ONLY " + m.Name })
-	if err := s.alterPublication(ctx, "change the publication", statement); err != nil && ctx.Err() == nil {
-		s.env.Logger.Warn("tables that the pipeline no longer reads are still published", "error", err, "remedy", statement)
+	for _, m := range others { // one at a time, as in publishEach
+		statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE ONLY " + m.Name
+		if err := s.alterPublication(ctx, "change the publication", statement); err != nil && ctx.Err() == nil {
+			s.env.Logger.Warn("a table that the pipeline no longer reads is still published", "error", err, "remedy", statement)
+		}
 	}
 }
 
