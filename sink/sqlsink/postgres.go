@@ -3,6 +3,7 @@ package sqlsink
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -134,9 +135,17 @@ func (postgres) Lock(ctx context.Context, tx sqldb.Queryer, name string, limit t
 	return err
 }
 
+// EndOthers first acts as the user who has logged in, and so owns the other connections. The setting role may have made
+// the session act as another, which tries next.
 func (postgres) EndOthers(ctx context.Context, q sqldb.Queryer, name string) error {
-	_, err := q.ExecContext(ctx, "SELECT pg_terminate_backend(l.pid) FROM pg_locks l, (SELECT "+lockKeys(name)+") AS k (a, b) WHERE l.locktype = 'advisory' AND l.objsubid = 2 AND l.granted"+
-		" AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND l.classid::bigint = k.a::bigint & 4294967295 AND l.objid::bigint = k.b::bigint & 4294967295 AND l.pid <> pg_backend_pid()")
+	terminate := `SELECT pg_terminate_backend(l.pid) FROM pg_locks l, (SELECT ` + lockKeys(name) + `) AS k (a, b)
+WHERE l.locktype = 'advisory' AND l.objsubid = 2 AND l.granted AND l.pid <> pg_backend_pid()
+AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+AND l.classid::bigint = k.a::bigint & 4294967295 AND l.objid::bigint = k.b::bigint & 4294967295`
+	_, err := q.ExecContext(ctx, "SET LOCAL ROLE NONE; "+terminate)
+	if reply, ok := errors.AsType[*sqldb.PostgresError](err); ok && reply.Code == insufficientPrivilege {
+		_, err = q.ExecContext(ctx, terminate)
+	}
 	return err
 }
 

@@ -164,8 +164,8 @@ func (x *examination) suggestStoringLess() {
 
 // checkMayReplicate checks the user's permission to replicate, without using it.
 func checkMayReplicate(ctx context.Context, c *conn) error {
-	row, err := c.values(ctx, "check the user", `SELECT bool_or(rolname = current_user AND (rolsuper OR rolreplication)
-	OR rolname = 'rds_replication' AND pg_has_role(oid, 'MEMBER')) FROM pg_roles`, 1)
+	row, err := c.values(ctx, "check the user", `SELECT bool_or(rolname = session_user AND (rolsuper OR rolreplication)
+	OR rolname = 'rds_replication' AND pg_has_role(session_user, oid, 'MEMBER')) FROM pg_roles`, 1)
 	if err != nil || row[0] == "t" {
 		return err
 	}

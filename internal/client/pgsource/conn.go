@@ -112,6 +112,16 @@ func (c *conn) exec(ctx context.Context, op, sql string) error {
 	return err
 }
 
+// execAsLogin is exec with the permissions of the user who has logged in. That user has REPLICATION and owns our other
+// connections, but the setting role can make a session act as another. If the user lacks a permission, that role tries.
+func (c *conn) execAsLogin(ctx context.Context, op, sql string) error {
+	err := c.exec(ctx, op, "SET LOCAL ROLE NONE; "+sql)
+	if sqlState(err) == insufficientPrivilege {
+		return c.exec(ctx, op, sql)
+	}
+	return err
+}
+
 // row runs statements, and returns the first row of the last, or nil. A null is an empty text.
 func (c *conn) row(ctx context.Context, op, sql string) (row []string, _ error) {
 	results, err := c.Exec(ctx, sql).ReadAll()

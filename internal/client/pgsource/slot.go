@@ -66,7 +66,7 @@ func dropSlot(ctx context.Context, c *conn, name string) error {
 	const attempts, pause = 20, 100 * time.Millisecond
 	drop := "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = " + sqldb.Literal(name)
 	for attempt := 1; ; attempt++ {
-		err := c.exec(ctx, "drop the replication slot", drop)
+		err := c.execAsLogin(ctx, "drop the replication slot", drop)
 		if sqlState(err) != objectInUse || attempt == attempts || delay.Sleep(ctx, pause) != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (s *session) takeSlots(ctx context.Context, found *slot) error {
 	s.env.Logger.Info("an earlier connection still has the replication slot, and is ended", "slot", s.state.Slot, "pid", pids)
 	terminate := fmt.Sprintf("SELECT pg_terminate_backend(active_pid, 500) FROM %s AND active_pid IN (%s);", slots, pids)
 	// A process whose client does not read can block while it reports the first signal. The second one ends it.
-	err = s.control.exec(ctx, op, terminate+terminate)
+	err = s.control.execAsLogin(ctx, op, terminate+terminate)
 	if sqlState(err) == insufficientPrivilege {
 		s.env.Logger.Warn("that connection is another user's, so it keeps the slot until it times out",
 			"remedy", "let all replicas connect as the same user")
