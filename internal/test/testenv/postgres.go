@@ -41,6 +41,14 @@ func OwnPostgres(tb testing.TB, opts ...Option) *PostgresServer {
 	return &PostgresServer{URL: addr, process: p}
 }
 
+// PostgresRelease starts a server of one release, such as 16.8, for this test alone. The first call on a machine downloads
+// it. The test must not be parallel.
+func PostgresRelease(tb testing.TB, version string, opts ...Option) *PostgresServer {
+	tb.Helper()
+	tb.Setenv("PG_VERSION", version)
+	return OwnPostgres(tb, opts...)
+}
+
 // Follow deletes the server's data, and starts it as a physical standby of another. It keeps its address.
 func (p *PostgresServer) Follow(tb testing.TB, primary *PostgresServer, opts ...Option) {
 	tb.Helper()

@@ -1,0 +1,37 @@
+//go:build realsql
+
+package pgsource
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/client/receiver"
+)
+
+// A migration has locked b, and needs a while we wait for b.
+func TestPublishingHoldsNoLockWhileItWaits(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	f.sql("CREATE TABLE c (id int PRIMARY KEY)")
+	c := receiver.Table{Source: "c", Name: "public.c", Columns: []string{"id"}, Key: []string{"id"}}
+	for _, step := range []struct {
+		tables []receiver.Table
+		want   string
+	}{{append(f.tables, c), "a b c"}, {[]receiver.Table{c}, "c"}} {
+		f.tables = step.tables
+		commit := f.begin("LOCK b IN SHARE MODE")
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		wait := f.runOnce(ctx)
+		f.until(func() bool {
+			return f.sql("SELECT count(*) FROM pg_locks WHERE relation = 'b'::regclass AND NOT granted") == "1"
+		})
+		commit("LOCK a NOWAIT")
+		f.until(func() bool {
+			return f.sql("SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_publication_tables") == step.want
+		})
+		stop()
+		_ = wait() // it has been canceled
+	}
+}
