@@ -170,7 +170,7 @@ func (l *keyLog) takeOver(ctx context.Context) error {
 		other, _ = l.own()
 	}
 	var waiting int64
-	err := s.db.QueryRowContext(ctx, "SELECT count(*)"+other+" AND stored_key <> '' AND record <> ''", s.cfg.Pipeline, s.cfg.Sink).Scan(&waiting)
+	err := s.queryValue(ctx, &waiting, "SELECT count(*)"+other+" AND stored_key <> '' AND record <> ''", s.cfg.Pipeline, s.cfg.Sink)
 	if err != nil {
 		return err
 	}
@@ -178,6 +178,5 @@ func (l *keyLog) takeOver(ctx context.Context) error {
 		return configError("set delivered_by as it was, until no row waits",
 			"the sink's delivered_by has changed while %d of its rows wait in %s", waiting, keysTable)
 	}
-	_, err = s.db.ExecContext(ctx, "DELETE"+other, s.cfg.Pipeline, s.cfg.Sink)
-	return err
+	return s.in(ctx, func(tx *transaction) error { return tx.exec(ctx, "DELETE"+other, s.cfg.Pipeline, s.cfg.Sink) })
 }

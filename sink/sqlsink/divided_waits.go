@@ -50,7 +50,11 @@ func interrupted(ctx context.Context, err error) error {
 // loadCheckedShape is loadShape, followed by checkDivided for a divided sink. Some of their queries lock the table.
 func (s *Sink) loadCheckedShape(ctx context.Context) (t shape, err error) {
 	if !s.cfg.Divided {
-		return s.loadShape(ctx, s.db)
+		err = s.withOwnLimits(ctx, func(q Queryer) (err error) {
+			t, err = s.loadShape(ctx, q)
+			return err
+		})
+		return t, err
 	}
 	err = s.in(ctx, func(tx *transaction) (err error) {
 		if err := s.limitLockWaits(ctx, tx); err != nil {

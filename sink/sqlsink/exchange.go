@@ -207,6 +207,9 @@ func (s *search) withoutDeleting(ctx context.Context, rows []*row, denial error)
 	if err != nil || len(waiting) < len(rows) {
 		return waiting, err
 	}
+	if batch.RemedyOf(denial) != "" { // a policy is missing, and a GRANT would not help
+		return nil, denial
+	}
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
 	var user string

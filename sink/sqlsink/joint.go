@@ -213,6 +213,11 @@ func (j *joint) survey(ctx context.Context) (err error) {
 		m.taken = map[string][]string{}
 	}
 	for _, j.current = range j.members {
+		if err := j.current.followLabels(ctx, j.tx, j.current.output); err != nil {
+			return err
+		}
+	}
+	for _, j.current = range j.members {
 		if j.current.rekeys, err = j.current.beginRekey(ctx, j.tx); err != nil {
 			return err
 		}

@@ -137,7 +137,7 @@ func (m *member) deletedKeys() (map[string]bool, error) {
 			}
 			continue
 		}
-		if key := m.keyText(r); key != "" && !deleted[key] {
+		if key := m.keyText(r); key != "" && !deleted[key] && !m.relabeling.skips(r) {
 			deleted[key] = true
 			size += int64(len(key)) + keyOverhead
 		}

@@ -135,7 +135,7 @@ func (l *keyLog) own() (from string, args []any) {
 
 func (l *keyLog) countWaiting(ctx context.Context) (n int64, err error) {
 	from, args := l.own()
-	err = l.sink.db.QueryRowContext(ctx, "SELECT count(*)"+from+" AND stored_key <> '' AND record <> ''", args...).Scan(&n)
+	err = l.sink.queryValue(ctx, &n, "SELECT count(*)"+from+" AND stored_key <> '' AND record <> ''", args...)
 	return n, err
 }
 

@@ -75,7 +75,19 @@ func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*d
 	if there, err := s.exists(short); err != nil || !there {
 		return err
 	}
-	rows, err := s.db.QueryContext(ctx, "SELECT "+list(s.cfg.Columns, sqldb.QuoteColumn)+" FROM "+sqldb.Quote(cfg.Table)+" WHERE pipeline = "+s.db.Param(1)+
+	var q Queryer = s.db
+	if s.isPostgres() {
+		tx, err := s.begin(short)
+		if err != nil {
+			return s.failure(op, err)
+		}
+		defer tx.rollback() //nolint:errcheck // it only reads
+		if err := s.allowLongStatements(short, tx); err != nil {
+			return s.failure(op, err)
+		}
+		q = tx
+	}
+	rows, err := q.QueryContext(ctx, "SELECT "+list(s.cfg.Columns, sqldb.QuoteColumn)+" FROM "+sqldb.Quote(cfg.Table)+" WHERE pipeline = "+s.db.Param(1)+
 		` ORDER BY txid, source, topic, "partition", "offset", step, cause`, pipeline)
 	if err != nil {
 		return s.failure(op, err)

@@ -67,12 +67,17 @@ func postgresStatements(cfg *Config, columns []Column, source, condition string,
 	if anyOrder {
 		order = ""
 	}
-	gone, key := sqldb.QuoteColumn(Deleted), list(cfg.Key, sqldb.QuoteColumn)
-	last := "(SELECT DISTINCT ON (" + key + ") * FROM " + rows + " ORDER BY " + key + ", " + position + " DESC) AS r"
+	gone, last := sqldb.QuoteColumn(Deleted), postgresLastRows(cfg, rows)
 	return Statements{
 		Remove: "DELETE FROM " + table + " t USING " + last + " WHERE r." + gone + " AND " + condition + " AND " + same(cfg, columns),
 		Write:  insert + last + " WHERE r." + gone + " IS NOT TRUE AND " + condition + order + conflict(cfg, columns),
 	}
+}
+
+// postgresLastRows returns a subquery r with the last record of each key in a result of postgresRows.
+func postgresLastRows(cfg *Config, rows string) string {
+	key := list(cfg.Key, sqldb.QuoteColumn)
+	return "(SELECT DISTINCT ON (" + key + ") * FROM " + rows + " ORDER BY " + key + ", " + position + " DESC) AS r"
 }
 
 // arrays is a chunk of records as PostgreSQL array literals: one for each column and, if the sink has a key, one for

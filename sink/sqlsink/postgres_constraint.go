@@ -21,8 +21,9 @@ func (postgres) layout(ctx context.Context, q Queryer, cfg *Config) (l layout, e
 	coalesce(NOT bool_or(atthasdef OR attidentity <> ''), false)
 	AND EXISTS (SELECT FROM pg_class WHERE oid = to_regclass($1) AND relkind = 'r'
 		AND NOT (relhastriggers OR relhasrules OR relrowsecurity))
-	AND (SELECT count(*) = 1 FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion))
-FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(cfg.Table)).Scan(&l.types, &l.anyOrder)
+	AND (SELECT count(*) = 1 FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion)),
+	coalesce(row_security_active(to_regclass($1)), false)
+FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(cfg.Table)).Scan(&l.types, &l.anyOrder, &l.secured)
 	return l, err
 }
 

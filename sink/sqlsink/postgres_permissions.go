@@ -41,6 +41,9 @@ func (p *setupPlanner) grantPermissions(ctx context.Context) error {
 	if err := p.grantOnTable(ctx); err != nil {
 		return err
 	}
+	if err := p.grantPolicies(ctx); err != nil {
+		return err
+	}
 	if err := p.grantOnOwnTable(ctx, site.progress, p.sink.progressDefinition(), true, "SELECT", "INSERT", "UPDATE"); err != nil {
 		return err
 	}

@@ -67,10 +67,18 @@ func (m *member) deleteFormerKeys(ctx context.Context, tx *transaction, peers []
 	m.shape.times = former
 	defer func() { m.shape.times = current }()
 	sameKey := same(&m.cfg, m.shape.columns)
-	remove := "DELETE FROM " + Quote(m.cfg.Table) + " t USING " + m.recordsAsRows() + " WHERE " + sameKey +
-		" AND NOT EXISTS (SELECT FROM " + newKeysTable + " t WHERE " + sameKey + ")"
+	table := Quote(m.cfg.Table) + " t"
+	unused := m.recordsAsRows() + " WHERE " + sameKey + " AND NOT EXISTS (SELECT FROM " + newKeysTable + " t WHERE " + sameKey + ")"
+	remove := func(keys string) error {
+		if err := tx.exec(ctx, "DELETE FROM "+table+" USING "+unused, keys); err != nil {
+			return err
+		}
+		ctx, cancel := m.limit(ctx)
+		defer cancel()
+		return m.checkDeleted(ctx, tx, table+", "+unused, keys)
+	}
 	all := func(*sink.Record) bool { return true }
-	if err := m.keyChunks(all, func(keys string) error { return tx.exec(ctx, remove, keys) }); err != nil {
+	if err := m.keyChunks(all, remove); err != nil {
 		return err
 	}
 	return tx.exec(ctx, drop)

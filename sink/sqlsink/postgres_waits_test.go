@@ -76,6 +76,7 @@ CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sle
 	s.cfg.Timeout = 3 * time.Second
 	err := s.Prepare(t.Context(), output(1, `{"id":0}`))
 	expectTimeout(t, err, "writing the batch")
+	expectTimeout(t, err, "such as a trigger")
 	if strings.Contains(err.Error(), "pool") {
 		t.Errorf("the slot has a connection, but the error is: %v", err)
 	}

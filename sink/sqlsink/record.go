@@ -33,6 +33,7 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 		s.found[c.column] = c.apply(s.found[c.column])
 	}
 	respelled := s.respellYearZero()
+	relabeled := s.translateLabels(r.Value == nil)
 	for _, i := range s.shape.key {
 		if kind := s.found[i].Kind; kind == jsonscan.Missing || kind == jsonscan.Null {
 			return nil, fmt.Errorf("column %s is in the sink's key, and is null", s.cfg.Columns[i])
@@ -46,7 +47,7 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 			return nil, fmt.Errorf("column %s: %s", s.cfg.Columns[i], why)
 		}
 	}
-	if len(s.shape.nested) > 0 || len(s.shape.inlined) > 0 || len(s.shape.times) > 0 || respelled {
+	if len(s.shape.nested) > 0 || len(s.shape.inlined) > 0 || len(s.shape.times) > 0 || respelled || relabeled {
 		return s.withNestedBytes()
 	}
 	return object, nil
@@ -67,7 +68,7 @@ func (s *Sink) inOrder(tx *transaction, out *sink.Output) iter.Seq2[int, *sink.R
 		}
 		if !s.cfg.Upsert {
 			pass(func(*sink.Record) bool { return true })
-		} else if pass(func(r *sink.Record) bool { return r.Value == nil }) {
+		} else if pass(func(r *sink.Record) bool { return r.Value == nil && !s.relabeling.skips(r) }) {
 			pass(func(r *sink.Record) bool { return r.Value != nil })
 		}
 	}

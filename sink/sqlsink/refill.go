@@ -25,7 +25,7 @@ const windowStart = "window_start"
 func (s *Sink) Empty(ctx context.Context) (empty bool, err error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	err = s.db.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM "+sqldb.Quote(s.cfg.Table)+")").Scan(&empty)
+	err = s.queryValue(ctx, &empty, "SELECT NOT EXISTS (SELECT 1 FROM "+sqldb.Quote(s.cfg.Table)+")")
 	return empty, s.failure("looking for rows", err)
 }
 
@@ -33,7 +33,7 @@ func (s *Sink) Empty(ctx context.Context) (empty bool, err error) {
 func (s *Sink) CountRows(ctx context.Context) (n int64, err error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	err = s.db.QueryRowContext(ctx, "SELECT count(*) FROM "+sqldb.Quote(s.cfg.Table)).Scan(&n)
+	err = s.queryValue(ctx, &n, "SELECT count(*) FROM "+sqldb.Quote(s.cfg.Table))
 	return n, s.failure("counting rows", err)
 }
 
@@ -56,6 +56,9 @@ func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
 
 func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error {
 	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+		return err
+	}
+	if err := s.allowLongStatements(ctx, tx); err != nil {
 		return err
 	}
 	exec := func(statement string, args ...any) error {
@@ -88,15 +91,17 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	if err := f.flush(ctx); err != nil {
 		return err
 	}
-	gone := "DELETE FROM " + sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg, s.shape.columns) + ")"
-	var err error
-	if r.Keep == sink.NoTimestamp {
-		err = exec(gone)
-	} else {
-		err = exec(gone+" AND t."+sqldb.QuoteColumn(windowStart)+" >= "+s.dialect.Instant(1), time.Unix(0, r.Keep).UTC().Format("2006-01-02T15:04:05"))
+	gone := sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg, s.shape.columns) + ")"
+	var args []any
+	if r.Keep != sink.NoTimestamp {
+		gone += " AND t." + sqldb.QuoteColumn(windowStart) + " >= " + s.dialect.Instant(1)
+		args = append(args, time.Unix(0, r.Keep).UTC().Format("2006-01-02T15:04:05"))
 	}
-	if err != nil {
+	if err := exec("DELETE FROM "+gone, args...); err != nil {
 		return fmt.Errorf("removing rows that the state does not have: %w", err)
+	}
+	if err := s.checkDeleted(ctx, tx, gone, args...); err != nil {
+		return err
 	}
 	if err := f.retry(ctx); err != nil {
 		return err

@@ -17,6 +17,7 @@ type shape struct {
 	nested     []*bytesPaths // as columns, or empty; nil for a column without bytes inside its values
 	inlined    []int         // the columns among Config.Documents that take a document as any field, and not as text
 	times      []timeCast
+	labels     enumLabels // empty unless the table is a mirror in PostgreSQL
 	// styles has the styles of each column of the key, or nil for one that keeps all keys apart. It is empty unless the
 	// sink tracks spellings.
 	styles [][]style
@@ -51,6 +52,8 @@ type layout struct {
 	types string // changes with the type of any column
 	// anyOrder is set if the order in which rows with different keys are written has no effect.
 	anyOrder bool
+	// secured is set if row-level security applies to the sink's user.
+	secured bool
 }
 
 // columnar is a Dialect that can take records as one array per column.
@@ -136,6 +139,11 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 			return t, err
 		}
 	}
+	if s.isPostgres() && s.cfg.Upsert {
+		if t.labels, err = readLabels(ctx, q, t.columns); err != nil {
+			return t, err
+		}
+	}
 	t.inlined = s.cfg.inlinedDocuments(t.columns)
 	s.setStatements(&t)
 	if d, ok := s.dialect.(rounding); ok {
@@ -149,7 +157,7 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 
 func (s *Sink) setStatements(t *shape) {
 	t.statements = s.dialect.Statements(&s.cfg, t.columns)
-	if d, ok := s.dialect.(columnar); ok {
+	if d, ok := s.dialect.(columnar); ok && !t.layout.secured { // checkDeletedRecords takes JSON
 		t.arrays = d.arrayStatements(&s.cfg, t)
 	}
 }

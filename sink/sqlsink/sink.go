@@ -50,6 +50,8 @@ type Sink struct {
 	out      *sink.Output  // what is prepared
 	keys     keyLog        // valid if claimed
 
+	relabeling relabeling // of the output that is being written
+
 	earlier, later []*Sink // the pipeline's other SQL sinks, by whether they commit before this one
 	// readsOthers is set once the table's deferred triggers may have read a table with another sink's prepared rows.
 	readsOthers bool
@@ -258,7 +260,11 @@ func (s *Sink) abandon(op string, err error) error {
 	connected := s.tx != nil
 	s.drop()
 	if connected && errors.Is(err, context.DeadlineExceeded) { // a statement is slow, so no pooler is to blame
-		return s.db.Failure(op, err)
+		e := s.db.Failure(op, err)
+		if s.isPostgres() {
+			e.Remedy = sqldb.RemedySlowStatement
+		}
+		return e
 	}
 	return s.failure(op, err)
 }
@@ -301,6 +307,9 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink
 	}
 	s.tx = tx
 	if err := s.enter(ctx, tx); err != nil {
+		return nil, err
+	}
+	if err := s.followLabels(ctx, tx, out); err != nil {
 		return nil, err
 	}
 	if err := s.rekeyAlone(ctx, tx, out); err != nil {

@@ -45,7 +45,16 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 		stop()
 		return nil, err
 	}
-	return &transaction{Tx: tx, limit: s.cfg.Timeout, stop: stop}, nil
+	t := &transaction{Tx: tx, limit: s.cfg.Timeout, stop: stop}
+	if !s.isPostgres() {
+		return t, nil
+	}
+	if err := t.setLimits(ctx); err != nil {
+		t.rollback() //nolint:errcheck // the first failure is the one to report
+		return nil, err
+	}
+	go t.keepAlive(own, t.limit)
+	return t, nil
 }
 
 // commit's outcome is unknown if it fails.

@@ -89,6 +89,9 @@ func (s *Sink) attempt(ctx context.Context, tx *transaction, out *sink.Output, l
 	if s.describeKey(&now) != s.describeKey(&s.shape) {
 		return nil, errKeyAltered
 	}
+	if len(s.shape.labels) > 0 && !now.labels.equal(s.shape.labels) {
+		return nil, errLabelsAltered
+	}
 	s.shape = now
 	return (&search{Sink: s, tx: tx, most: limit, cause: cause}).run(ctx, out)
 }
@@ -101,7 +104,7 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 	}
 	flush := func() error {
 		statements, args, deletes := p.take()
-		return tx.apply(ctx, statements, deletes, args...)
+		return s.applyChunk(ctx, tx, statements, deletes, args...)
 	}
 	empty, compare := true, s.comparesAllSpellings()
 	for _, r := range s.inOrder(tx, out) {
@@ -201,7 +204,15 @@ func (c *chunk) text() string { return "[" + string(c.array) + "]" }
 
 // send has the database parse all records of a chunk and apply the first n.
 func (s *Sink) send(ctx context.Context, tx *transaction, c *chunk, n int) error {
-	return tx.apply(ctx, s.shape.statements, c.deletes, c.text(), n)
+	return s.applyChunk(ctx, tx, s.shape.statements, c.deletes, c.text(), n)
+}
+
+// applyChunk is transaction.apply for the sink's own table.
+func (s *Sink) applyChunk(ctx context.Context, tx *transaction, statements Statements, deletes bool, args ...any) error {
+	if err := tx.apply(ctx, statements, deletes, args...); err != nil || !deletes || !s.shape.layout.secured {
+		return err
+	}
+	return s.checkDeletedRecords(ctx, tx, args...)
 }
 
 // apply runs the statements for one chunk of records.

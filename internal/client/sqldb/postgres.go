@@ -243,7 +243,11 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 		return transient, batch.CodeStoreFull, "make room on the server's disk"
 	case "53300":
 		return transient, batch.CodeUnavailable, "raise the server's max_connections, or close connections"
-	case "55P03", "57014":
+	case "57014":
+		return transient, batch.CodeTimeout, RemedySlowStatement
+	case "25P03", "25P04":
+		return transient, batch.CodeUnavailable, "if this recurs, find out what pauses this process or its connection"
+	case "55P03":
 		return transient, batch.CodeTimeout, "find the session that holds the lock (pg_stat_activity, pg_locks), and terminate it"
 	case "2200H":
 		return permanent, batch.CodeConfiguration, "raise the sequence's limit with ALTER SEQUENCE, and widen its column if needed"
@@ -275,6 +279,10 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	}
 	return transient, batch.CodeUnavailable, "if this persists, check the server's log"
 }
+
+// RemedySlowStatement is the remedy for a statement that has reached a time limit or was canceled.
+const RemedySlowStatement = "check that the server answers, and see in pg_stat_activity what slows the statement, " +
+	"such as a trigger, a lock or the server's load"
 
 const remedyReadOnly = "connect to the primary server: this one is read-only"
 

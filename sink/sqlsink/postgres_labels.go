@@ -1,0 +1,223 @@
+package sqlsink
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// ALTER TYPE ... RENAME VALUE changes the rows of a mirror's table at once, and makes the old name invalid. The stream
+// follows later: it may still write the old name, and then one batch deletes the rows under that name and writes them under
+// the new one. So the sink records the name by which the stream knows each label, and translates it up to that batch.
+
+// enumLabels has the OIDs of labels, by the enum's name and their own.
+type enumLabels map[string]map[string]string
+
+func (l enumLabels) equal(other enumLabels) bool { return maps.EqualFunc(l, other, maps.Equal) }
+
+// errLabelsAltered is transient, because the next attempt reads the labels again.
+var errLabelsAltered = errors.New("the labels of an enum were altered while the batch was written")
+
+// readLabels returns the labels of those columns that are enums.
+func readLabels(ctx context.Context, q Queryer, columns []Column) (labels enumLabels, _ error) {
+	var types []string
+	for _, c := range columns {
+		types = append(types, c.BaseType())
+	}
+	var text string
+	err := q.QueryRowContext(ctx, `SELECT coalesce(json_object_agg(name, labels), '{}')::text FROM unnest($1::text[]) name,
+LATERAL (SELECT json_object_agg(enumlabel, oid::text) FROM pg_enum WHERE enumtypid = to_regtype(name)) e (labels)
+WHERE labels IS NOT NULL`, types).Scan(&text)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &labels)
+	}
+	return labels, err
+}
+
+// label is a name in an enum.
+type label struct{ enum, name string }
+
+// keyDigest stands for a key in a set, and takes less memory.
+type keyDigest [16]byte
+
+func digestOf(key []byte) keyDigest {
+	sum := sha256.Sum256(key)
+	return keyDigest(sum[:])
+}
+
+// relabeling says how the records of one output are translated.
+type relabeling struct {
+	renamed map[label]string   // the new names, by the old ones
+	used    map[label]bool     // the valid names that the output has; complete only if a label has been renamed
+	skipped map[keyDigest]bool // the deletions that are left out, by Record.Key
+}
+
+func (l *relabeling) skips(r *sink.Record) bool {
+	return r.Value == nil && len(l.skipped) > 0 && l.skipped[digestOf(r.Key)]
+}
+
+// foundLabel returns the value of a column in s.found, if that is an enum and not null.
+func (s *Sink) foundLabel(column int) (_ label, ok bool) {
+	enum := s.shape.columns[column].BaseType()
+	if s.shape.labels[enum] == nil {
+		return label{}, false
+	}
+	kind, name := spelled(s.found[column])
+	return label{enum, string(name)}, kind == "string"
+}
+
+// translateLabels replaces the old names in s.found, and reports whether there were any.
+func (s *Sink) translateLabels(deletes bool) (changed bool) {
+	if len(s.relabeling.renamed) == 0 {
+		return false
+	}
+	for i := range s.shape.columns {
+		old, isLabel := s.foundLabel(i)
+		name, isRenamed := s.relabeling.renamed[old]
+		if !isLabel || !isRenamed {
+			continue
+		}
+		if !deletes && s.relabeling.used[label{old.enum, name}] && slices.Contains(s.shape.key, i) {
+			continue // the stream has rows under both names, and one must not replace another
+		}
+		quoted := jsonText(name)
+		s.found[i] = jsonscan.Field{Kind: jsonscan.String, Raw: []byte(quoted[1 : len(quoted)-1]), Escaped: true}
+		changed = true
+	}
+	return changed
+}
+
+// followLabels sets s.relabeling for an output, and records the names that the stream has afterwards.
+func (s *Sink) followLabels(ctx context.Context, tx *transaction, out *sink.Output) error {
+	s.relabeling = relabeling{used: map[label]bool{}, skipped: map[keyDigest]bool{}}
+	if len(s.shape.labels) == 0 {
+		return nil
+	}
+	known, err := s.loadLabels(ctx, tx)
+	if err != nil {
+		return err
+	}
+	renamed, next := map[label]string{}, map[string]string{}
+	for enum, labels := range s.shape.labels { // order: maps are made
+		for name, oid := range labels { // order: likewise
+			next[oid] = name
+			if old, isKnown := known[oid]; isKnown && labels[old] == "" {
+				renamed[label{enum, old}] = name
+			}
+		}
+	}
+	if len(renamed) > 0 {
+		s.noteUsedLabels(out)
+	}
+	s.relabeling.renamed = renamed
+	for old, name := range renamed { // order: each has its own entry
+		if !s.relabeling.used[label{old.enum, name}] {
+			next[s.shape.labels[old.enum][name]] = old.name
+		}
+	}
+	if err := s.skipDeletions(out); err != nil || !s.keys.usable || maps.Equal(known, next) {
+		return err
+	}
+	entry := keyEntry{Pipeline: s.cfg.Pipeline, Sink: s.labelsEntry(), Record: jsonText(next)}
+	return tx.apply(ctx, s.keys.statements(), false, jsonText([]keyEntry{entry}), 1)
+}
+
+// labelsEntry takes the place of the sink's name in the row of keysTable that has the stream's names.
+func (s *Sink) labelsEntry() string { return "labels:" + s.cfg.Sink }
+
+// loadLabels updates s.shape.labels, and returns the stream's names by OID.
+func (s *Sink) loadLabels(ctx context.Context, tx *transaction) (known map[string]string, _ error) {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	labels, err := readLabels(ctx, tx, s.shape.columns)
+	if err != nil {
+		return nil, err
+	}
+	s.shape.labels = labels
+	if !s.keys.usable {
+		return nil, nil
+	}
+	from, _ := s.keys.own()
+	texts, err := sqldb.Texts(tx.QueryContext(ctx, "SELECT record"+from, s.cfg.Pipeline, s.labelsEntry()))
+	if err == nil && len(texts) > 0 {
+		err = json.Unmarshal([]byte(texts[0]), &known)
+	}
+	return known, err
+}
+
+// noteUsedLabels sets relabeling.used. No name is being translated yet.
+func (s *Sink) noteUsedLabels(out *sink.Output) {
+	for _, r := range out.All() {
+		if _, err := s.object(r); err != nil {
+			continue
+		}
+		for i := range s.shape.columns {
+			if l, ok := s.foundLabel(i); ok && s.shape.labels[l.enum][l.name] != "" {
+				s.relabeling.used[l] = true
+			}
+		}
+	}
+}
+
+// skipDeletions sets relabeling.skipped. No row has a key with an unknown label. A row that the output deletes under its old
+// name and writes under the new one is only updated, so that it keeps its other columns and the rows that refer to it.
+func (s *Sink) skipDeletions(out *sink.Output) error {
+	const bytesPerKey = 96 // in both maps
+	isEnum := func(column int) bool { return s.shape.labels[s.shape.columns[column].BaseType()] != nil }
+	if !slices.ContainsFunc(s.shape.key, isEnum) {
+		return out.Err()
+	}
+	isUnknown := func(column int) bool {
+		l, ok := s.foundLabel(column)
+		return ok && s.shape.labels[l.enum][l.name] == ""
+	}
+	skipped := s.relabeling.skipped
+	deleted := map[keyDigest]keyDigest{} // Record.Key, by the translated key
+	for _, r := range out.All() {
+		if r.Value != nil {
+			continue
+		}
+		switch _, err := s.object(r); {
+		case err != nil: // the write refuses it
+		case slices.ContainsFunc(s.shape.key, isUnknown):
+			skipped[digestOf(r.Key)] = true
+			s.warnOfUnknownLabel(r)
+		case len(s.relabeling.renamed) > 0:
+			deleted[digestOf([]byte(s.keyText(r)))] = digestOf(r.Key)
+		}
+		size := int64(len(deleted)+len(skipped)) * bytesPerKey
+		if out.Stream != nil && out.Stream.Room > 0 && size > out.Stream.Room {
+			return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "write",
+				fmt.Errorf("a label in the key of table %s was renamed, and the keys of its rows do not fit in memory", s.cfg.Table),
+				"raise memory_limit")
+		}
+	}
+	if len(deleted) == 0 {
+		return out.Err()
+	}
+	for _, r := range out.All() {
+		if r.Value == nil {
+			continue
+		}
+		if deletion, ok := deleted[digestOf([]byte(s.keyText(r)))]; ok {
+			skipped[deletion] = true
+		}
+	}
+	return out.Err()
+}
+
+func (s *Sink) warnOfUnknownLabel(r *sink.Record) {
+	if !s.rehearses {
+		s.keys.warn("a deletion matches no row, because its key has a label that the table's enum lacks", "key", string(r.Key),
+			"remedy", "if the label was renamed, delete the rows with its new name that the pipeline no longer has")
+	}
+}

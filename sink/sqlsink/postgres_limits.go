@@ -1,0 +1,72 @@
+package sqlsink
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// The timeouts of a role or a database are meant for the application, and a batch that exceeds one would exceed it in each
+// attempt. So each transaction sets its own. They end with it, which suits a pooler, and they are finite, so that the
+// server releases the locks of a process that is frozen or cut off.
+
+// longestTransaction limits a transaction, and the statements that take as long as their table is large.
+const longestTransaction = 24 * time.Hour
+
+func (s *Sink) isPostgres() bool {
+	_, is := s.dialect.(postgres)
+	return is
+}
+
+// setLimits replaces the timeouts of a transaction that has just begun. PostgreSQL has transaction_timeout from version 17
+// on, and restarts its timer only after it has been turned off.
+func (t *transaction) setLimits(ctx context.Context) error {
+	return t.exec(ctx, fmt.Sprintf(`SET LOCAL statement_timeout = %d; SET LOCAL lock_timeout = %d;
+SET LOCAL idle_in_transaction_session_timeout = %d;
+SELECT set_config('transaction_timeout', ms, true) FROM unnest(ARRAY['0', '%d']) ms
+WHERE current_setting('transaction_timeout', true) IS NOT NULL`,
+		asTimeout(t.limit), asTimeout(t.limit*2/3), asTimeout(t.limit*2), asTimeout(longestTransaction)))
+}
+
+// asTimeout returns the value of a setting, in milliseconds. Zero would turn it off.
+func asTimeout(d time.Duration) int64 { return max(1, min(d, longestTransaction).Milliseconds()) }
+
+// keepAlive keeps the transaction from counting as idle until ctx ends. A prepared batch waits for the other sinks, however
+// long they take.
+func (t *transaction) keepAlive(ctx context.Context, limit time.Duration) {
+	ticker := time.NewTicker(max(limit/3, time.Millisecond))
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		// An empty statement is valid in a failed transaction too. The driver refuses it while a result is being read, and the
+		// sink's next statement reports any other failure.
+		sending, cancel := context.WithTimeout(ctx, limit)
+		_, _ = t.ExecContext(sending, "-- waiting to commit")
+		cancel()
+	}
+}
+
+// allowLongStatements lifts the server's limit on the transaction's statements to longestTransaction.
+func (s *Sink) allowLongStatements(ctx context.Context, tx *transaction) error {
+	if !s.isPostgres() {
+		return nil
+	}
+	return tx.exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d", asTimeout(longestTransaction)))
+}
+
+// withOwnLimits runs statements that would need no transaction, but that may take longer than the role allows.
+func (s *Sink) withOwnLimits(ctx context.Context, f func(Queryer) error) error {
+	if !s.isPostgres() {
+		return f(s.db)
+	}
+	return s.in(ctx, func(tx *transaction) error { return f(tx) })
+}
+
+// queryValue is withOwnLimits for a query of one value.
+func (s *Sink) queryValue(ctx context.Context, into any, query string, args ...any) error {
+	return s.withOwnLimits(ctx, func(q Queryer) error { return q.QueryRowContext(ctx, query, args...).Scan(into) })
+}

@@ -1,0 +1,109 @@
+//go:build realsql
+
+package sqlsink
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// newWriter creates a user who may write the existing tables and create others.
+func (p place) newWriter(t *testing.T) (name string, as place) {
+	t.Helper()
+	name = strings.ReplaceAll(testenv.Unique("writer"), "-", "_")
+	admin := p.db(t)
+	p.exec(t, "CREATE ROLE "+name+" LOGIN PASSWORD 'hidden'")
+	t.Cleanup(func() {
+		_, err := admin.Exec("DROP OWNED BY " + name + " CASCADE; DROP ROLE " + name)
+		must(t, err)
+	})
+	p.exec(t, "GRANT ALL ON ALL TABLES IN SCHEMA public TO "+name+"; GRANT CREATE ON SCHEMA public TO "+name)
+	u, err := url.Parse(p.url)
+	must(t, err)
+	u.User = url.UserPassword(name, "hidden")
+	return name, place{url: u.String()}
+}
+
+const (
+	secure       = "ALTER TABLE t ENABLE ROW LEVEL SECURITY;"
+	allButDelete = `CREATE POLICY s ON t FOR SELECT USING (true); CREATE POLICY i ON t FOR INSERT WITH CHECK (true);
+CREATE POLICY u ON t FOR UPDATE USING (true);`
+)
+
+// deniedByPolicy checks the error of a sink, claims it again, and returns the remedy.
+func deniedByPolicy(t *testing.T, s *Sink, err error) string {
+	t.Helper()
+	if batch.CodeOf(err) != batch.CodeUnauthorized || !strings.Contains(err.Error(), "row-level security") {
+		t.Fatalf("got %v, want a denial by row-level security", err)
+	}
+	_, errClaim := s.Claim(t.Context(), 1)
+	must(t, errClaim)
+	return batch.RemedyOf(err)
+}
+
+func TestPoliciesCannotSwallowDeletions(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (k text PRIMARY KEY, v bigint)")
+	_, user := p.newWriter(t)
+	s := user.mirror(t)
+	deliver(t, s, output(1, `{"k":"a","v":1}`, `{"k":"b","v":2}`, `{"k":"c","v":3}`))
+
+	t.Log("without any policy, the user does not even see the row")
+	p.exec(t, secure)
+	out := output(2, "delete a", "delete absent")
+	deniedByPolicy(t, s, s.Prepare(t.Context(), out))
+
+	t.Log("the only policy for DELETE is another user's")
+	p.exec(t, allButDelete+"CREATE POLICY other ON t FOR DELETE TO CURRENT_USER USING (true)")
+	deniedByPolicy(t, s, s.Prepare(t.Context(), out))
+	p.exec(t, statementsIn(t, remedies(t, s.cfg)))
+	deliver(t, s, out)
+	p.expect(t, "SELECT k FROM t ORDER BY k", "b c")
+	if rest := remedies(t, s.cfg); rest != "" {
+		t.Errorf("doctor still advises: %s", rest)
+	}
+
+	t.Log("a policy allows only some rows")
+	p.exec(t, "CREATE POLICY few ON t AS RESTRICTIVE FOR DELETE USING (v > 2)")
+	deniedByPolicy(t, s, s.Prepare(t.Context(), output(3, "delete b", "delete c")))
+	deliver(t, s, output(3, "delete c"))
+
+	t.Log("a trigger may keep a row")
+	p.exec(t, `DROP POLICY few ON t;
+CREATE FUNCTION soft() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN UPDATE t SET v = 0 WHERE k = OLD.k; RETURN NULL; END';
+CREATE TRIGGER soft BEFORE DELETE ON t FOR EACH ROW EXECUTE FUNCTION soft()`)
+	deliver(t, s, output(4, "delete b"))
+	p.expect(t, "SELECT k || v FROM t", "b0")
+}
+
+func TestPoliciesCannotSwallowTheDeletionsOfARefill(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (k text PRIMARY KEY, v bigint); INSERT INTO t VALUES ('old', 1);"+secure+allButDelete)
+	_, user := p.newWriter(t)
+	s := user.opened(t, asState)
+	_, err := s.Claim(t.Context(), 1)
+	must(t, err)
+	empty := sink.Refill{Progress: s.progress, Keep: sink.NoTimestamp, Rows: func(func(*sink.Record, error) bool) {}}
+	p.exec(t, statementsIn(t, deniedByPolicy(t, s, s.Refill(t.Context(), empty))))
+	must(t, s.Refill(t.Context(), empty))
+	p.expect(t, "SELECT count(*) FROM t", "0")
+}
+
+func TestClaimEndsAnEarlierRunUnderAnotherRole(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (k text PRIMARY KEY, v bigint)")
+	owner, _ := p.newWriter(t)
+	login, user := p.newWriter(t)
+	p.exec(t, "GRANT "+owner+" TO "+login+"; ALTER ROLE "+login+" SET role = "+owner)
+	must(t, user.mirror(t).Prepare(t.Context(), output(1, `{"k":"a","v":1}`)))
+	deliver(t, user.mirror(t), output(1, `{"k":"a","v":2}`))
+	p.expect(t, "SELECT v FROM t", "2")
+}
