@@ -3,11 +3,13 @@ package backend
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/runtime/cluster"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/txstate"
@@ -32,16 +34,19 @@ func (b *Backend) IsStandby() bool { return run.IsStandby(b.h.Supervisor()) }
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 
 // CatchUp blocks until this process has committed everything that the sources hold now. Only the process that reads
-// them knows their ends, so a worker of a cluster asks its master.
+// them knows their ends, so a worker of a cluster asks its master. Only ctx limits the wait.
 func (b *Backend) CatchUp(ctx context.Context) error {
 	if run.MasterSummary(b.h.Supervisor()) == nil {
-		ends, err := b.freshness.Ends(ctx)
+		ends, err := b.freshness.AwaitEnds(ctx)
 		if err != nil {
 			return err
 		}
 		return b.freshness.Await(ctx, ends)
 	}
 	body, err := run.AskMaster(ctx, b.h.Supervisor(), reportEnds)
+	for errors.Is(err, cluster.ErrNoAnswer) { // the master may be waiting for a source
+		body, err = run.AskMaster(ctx, b.h.Supervisor(), reportEnds)
+	}
 	if err != nil {
 		return batch.NewError(batch.Transient, batch.CodeUnavailable, "ask", err, "retry when the cluster has a master")
 	}

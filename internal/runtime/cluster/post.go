@@ -190,6 +190,9 @@ func (p *post) broken(cause error) {
 	}
 }
 
+// ErrNoAnswer is in the error for a question that has not been answered in time.
+var ErrNoAnswer = errors.New("has not answered")
+
 // ask returns the answer of a slot or the master.
 func (p *post) ask(ctx context.Context, to int, about subject, request []byte) ([]byte, error) {
 	id, answered := rand.Uint64()|1, make(chan answer, 1)
@@ -229,7 +232,7 @@ func (p *post) ask(ctx context.Context, to int, about subject, request []byte) (
 		whom = fmt.Sprintf("slot %d", to)
 	}
 	return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
-		fmt.Errorf("%s has not answered within %s", whom, askLimit),
+		fmt.Errorf("%s %w within %s", whom, ErrNoAnswer, askLimit),
 		"retry when `tridentd status` shows a master and all slots as ready")
 }
 

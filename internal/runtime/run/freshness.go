@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -14,7 +15,8 @@ import (
 
 // Freshness lets readers wait for what the sources hold. It is safe for concurrent use.
 type Freshness struct {
-	s *Supervisor
+	s     *Supervisor
+	query func(limit time.Duration) (map[batch.Partition]int64, error)
 
 	mu     sync.Mutex // guards the fields below; a leaf
 	next   *endsQuery // for those who have arrived since the running query began; nil if nobody has
@@ -23,28 +25,71 @@ type Freshness struct {
 
 // endsQuery is one query of the sources. It serves everyone who has arrived before it began.
 type endsQuery struct {
-	done chan struct{}
-	ends map[batch.Partition]int64
-	err  error
+	limit time.Duration // the longest that one of them allows
+	done  chan struct{}
+	ends  map[batch.Partition]int64
+	err   error
 }
 
-// endsTimeout limits one query of the sources.
-const endsTimeout = 30 * time.Second
+// The bounds of the time limit for one query of the sources.
+const (
+	endsTimeout    = 30 * time.Second
+	maxEndsTimeout = 16 * time.Minute
+)
+
+// lateEnds is the failure of a query that has reached its time limit.
+type lateEnds struct{ error }
+
+func (e lateEnds) Unwrap() error { return e.error }
+
+// within runs a query of the sources with a time limit.
+func within(limit time.Duration, query func(context.Context) (map[batch.Partition]int64, error)) (map[batch.Partition]int64, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	ends, err := query(ctx)
+	if err != nil && ctx.Err() != nil {
+		return nil, lateEnds{batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+			fmt.Errorf("could not find out within %s what the sources hold: %w", limit, err),
+			"see in the leader's status whether a source is unreachable or lags")}
+	}
+	return ends, err
+}
 
 // NewFreshness returns the Freshness of a run.
-func NewFreshness(s *Supervisor) *Freshness { return &Freshness{s: s} }
+func NewFreshness(s *Supervisor) *Freshness {
+	f := &Freshness{s: s}
+	f.query = f.querySources
+	return f
+}
 
 var errNoSources = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 	errors.New("this process is not reading the sources, so it cannot tell what they hold"),
 	"ask the leader, or wait for a txid that the leader has shown")
 
 // Ends returns offsets that cover everything that the sources held when it was called. The caller must not modify them.
+// It fails if the sources do not answer in time.
 func (f *Freshness) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	return f.endsWithin(ctx, endsTimeout)
+}
+
+// AwaitEnds is Ends for a caller that has its own time limit, or wants none. A query is repeated, because its answer can get
+// lost. Each may take longer than the last, because a database answers only once its stream has caught up.
+func (f *Freshness) AwaitEnds(ctx context.Context) (map[batch.Partition]int64, error) {
+	for limit := endsTimeout; ; limit = min(2*limit, maxEndsTimeout) {
+		ends, err := f.endsWithin(ctx, limit)
+		if _, late := errors.AsType[lateEnds](err); !late {
+			return ends, err
+		}
+	}
+}
+
+func (f *Freshness) endsWithin(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error) {
 	f.mu.Lock()
 	if f.next == nil {
 		f.next = &endsQuery{done: make(chan struct{})}
 	}
 	q := f.next
+	q.limit = max(q.limit, limit)
 	if !f.asking {
 		f.asking = true
 		go f.ask()
@@ -68,23 +113,21 @@ func (f *Freshness) ask() {
 		if q == nil {
 			return
 		}
-		q.ends, q.err = f.query()
+		q.ends, q.err = f.query(q.limit)
 		close(q.done)
 	}
 }
 
-func (f *Freshness) query() (map[batch.Partition]int64, error) {
+func (f *Freshness) querySources(limit time.Duration) (map[batch.Partition]int64, error) {
 	for {
 		st, err := f.running(context.Background())
 		if err != nil && f.follows() {
-			return f.queryAsStandby()
+			return within(limit, f.queryAsStandby)
 		}
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
-		ends, err := st.exec.LiveEnds(ctx)
-		cancel()
+		ends, err := within(limit, st.exec.LiveEnds)
 		if closed := f.s.health.get().term.get().exec != st.exec; err == nil || !closed {
 			return ends, err
 		}

@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -26,13 +25,8 @@ func (f *Freshness) follows() bool {
 	return c.role == Standby && !c.ended && f.s.member == nil && f.s.cfg.Plan.Journal != nil
 }
 
-var errNoAnswer = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
-	errors.New("this standby could not find out in time what the sources hold"), "check the status of the leader")
-
 // queryAsStandby returns the ends of the sources that the leader has too. During a rollout, this process may have more.
-func (f *Freshness) queryAsStandby() (map[batch.Partition]int64, error) {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), endsTimeout, errNoAnswer)
-	defer cancel()
+func (f *Freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int64, error) {
 	stored, err := read(f.s.store, func(db *pebblestate.DB) (plan.Definition, error) {
 		p, known, err := db.Plan(ctx)
 		if err != nil {
