@@ -33,7 +33,7 @@ func (t columnType) as(declared sqltype.Type) sqltype.Type {
 
 // adoptionsOf returns those that a table needs.
 func adoptionsOf(t receiver.Table, r *relation) (all []receiver.Adoption) {
-	for _, name := range t.Columns {
+	for _, name := range declaredColumns(t) {
 		declared := t.Types[name]
 		is, exists := r.Types[name]
 		if !t.Follows || !declared.InSQL || !exists {

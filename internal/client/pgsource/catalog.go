@@ -102,7 +102,7 @@ type relation struct {
 	// Guards has the index.ID of each constraint that makes the declared key unique, sorted.
 	Guards []uint32 `json:"guards,omitempty"`
 
-	// Types has the types of Columns.
+	// Types has the types of Columns and of Generations.
 	Types       map[string]columnType `json:"types,omitempty"`
 	IsPartition bool                  `json:"is_partition,omitempty"`
 	Readable    bool                  `json:"readable,omitempty"`
@@ -113,6 +113,8 @@ type relation struct {
 	AllColumns  []string              `json:"all_columns,omitempty"`  // also those that are not declared
 	// PartitionedBy is empty unless the table is partitioned by one column, in the usual order of its type.
 	PartitionedBy string `json:"partitioned_by,omitempty"`
+	// Locked says that another session's lock has kept a generated column from being compared.
+	Locked bool `json:"-"`
 	// Generations has the generated columns, and Miscomputed says how those of the pipeline differ from them.
 	Generations map[string]generation `json:"generations,omitempty"`
 	Miscomputed map[string]string     `json:"-"`
@@ -174,6 +176,7 @@ func (r *relation) lasting() *relation {
 	kept := &relation{OID: r.OID, Kind: r.Kind, Published: r.Published, Listed: r.Listed, Columns: r.Columns, Guards: r.Guards}
 	kept.Publisher = r.Publisher
 	kept.Entry = r.Entry
+	kept.Generations = r.Generations
 	kept.PublicationRows = r.PublicationRows
 	for _, p := range r.Parts {
 		kept.Parts = append(kept.Parts, part{
@@ -250,10 +253,11 @@ func readCatalog(ctx context.Context, c *conn, publicationName string, tables []
 			continue
 		}
 		r.Guards = r.guardsOf(tables[i].Key)
-		r.setAside(tables[i])
-		if err := r.compareGenerated(ctx, c, tables[i]); err != nil {
+		if err := r.readExpressions(ctx, c, tables[i]); err != nil {
 			return nil, err
 		}
+		r.setAside(tables[i])
+		r.compareGenerated(tables[i])
 		if m := cat.Publication.member(r.OID); m != nil && !cat.Publication.reroutes(r) {
 			r.Publisher = cat.Publication.Owner
 			r.Listed = m.Entry != 0

@@ -1,5 +1,5 @@
 -- Describes the server, a publication and some tables as one document: see the type catalog. It takes no locks on the
--- tables, except on those with generated columns. The parameters are replaced as text.
+-- tables. The parameters are replaced as text.
 SELECT json_build_object(
   'synchronous', current_setting('synchronous_standby_names'),
   'census', json_build_object(
@@ -58,9 +58,7 @@ SELECT json_build_object(
           SELECT json_object_agg(a.attname, json_build_object(
             'number', a.attnum, 'type', a.atttypid::int8, 'version', a.xmin::text::int8, 'has_missing', a.atthasmissing,
             'modifier', a.atttypmod, 'labels', inside.labels, 'label_versions', inside.label_versions,
-            'fields', inside.fields, 'composites', inside.composites,
-            'generated', CASE WHEN a.attgenerated <> '' THEN (
-              SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum) END))
+            'fields', inside.fields, 'composites', inside.composites))
           FROM pg_attribute a
           -- The enums and the composite types that occur anywhere in the column's values.
           LEFT JOIN LATERAL (
@@ -86,7 +84,9 @@ SELECT json_build_object(
         'generations', (
           SELECT json_object_agg(a.attname, json_build_object(
             'oid', d.oid::int8, 'type', format_type(a.atttypid, a.atttypmod),
-            'names', (SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid)))
+            'names', (
+              SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute
+              WHERE attrelid = c.oid AND strpos(d.adbin::text, ':varattno ' || attnum || ' ') > 0)))
           FROM pg_attribute a JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
           WHERE a.attrelid = c.oid AND a.attgenerated <> ''),
         'types', (
@@ -122,7 +122,8 @@ SELECT json_build_object(
               'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid))
             FROM chain JOIN pg_type y USING (oid) ORDER BY depth DESC LIMIT 1))
           FROM pg_attribute a
-          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
+          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+            AND (a.attname = ANY (wanted.columns) OR a.attgenerated <> '')),
         'parts', (
           WITH RECURSIVE tree (oid, link, depth, top) AS (
             SELECT c.oid, 0::int8, 0, NULL::oid

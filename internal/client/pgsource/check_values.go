@@ -29,6 +29,9 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 	for _, w := range lossWarnings(t, r.Unusable) {
 		warn(batch.CodeColumnMissing, w.text, w.remedy.Spell(x.speller))
 	}
+	if r.Locked {
+		warn(doctor.CodeNotChecked, "its generated columns were not checked, because another session has locked it", "run doctor again")
+	}
 	if !x.needsCopy(t, r) || r.Adoptions != nil {
 		return
 	}

@@ -46,7 +46,9 @@ type conn struct {
 	application string
 	user        string
 	prepared    map[string]string     // see repeated
-	expressions map[generation]string // see expressionOf
+	expressions map[generation]string // see readExpressions
+	// storedExpressions has those that the state had when the session began.
+	storedExpressions map[generation]string
 }
 
 type purpose bool
@@ -74,6 +76,7 @@ func (d Database) connect(ctx context.Context, p purpose) (*conn, error) {
 		return nil, connectFailure(cfg, err)
 	}
 	c := &conn{PgConn: pg, application: cfg.RuntimeParams["application_name"], user: cfg.User, prepared: map[string]string{}}
+	c.expressions = map[generation]string{}
 	if err := c.adaptToVersion(ctx); err != nil {
 		c.close()
 		return nil, err

@@ -130,6 +130,9 @@ func (c *copier) copyRest(ctx context.Context, t *tableCopy) (err error) {
 			return err
 		}
 	}
+	if err := c.checkConverted(ctx, t); err != nil {
+		return err
+	}
 	return c.reader.exec(ctx, "unlock table "+t.Source, "ROLLBACK")
 }
 

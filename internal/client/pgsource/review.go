@@ -124,6 +124,7 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 	if err != nil {
 		return false, err
 	}
+	g = g.or(lockedGap(now))
 	if g.cause != "" {
 		known.note(g)
 		return true, nil

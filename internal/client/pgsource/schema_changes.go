@@ -41,6 +41,9 @@ func (d Database) healsOn(s *state, log serverLog) bool {
 
 // faultOf returns why a table cannot be read, or nil. refusal is why its adoptions have failed.
 func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refusal error) *receiver.Fault {
+	if last, has := s.state.Faults[t.Source]; has && now != nil && now.Locked { // its cause may still exist
+		return &last
+	}
 	needsCopy := s.state.Tables[t.Source] == nil
 	if faults := checkTable(afterAdoption(t, now), now, p, s.control.version, needsCopy).faults; faults != nil {
 		first := doctor.Of("table "+t.Source, faults[0])
@@ -58,17 +61,18 @@ func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refus
 		}
 	}
 	columns := outgrown(t, now)
-	if columns == nil || !needsCopy && typeLosses(t, now) == nil {
+	if columns == nil || !needsCopy && typeLosses(t, now) == nil && len(now.Miscomputed) == 0 {
 		return nil
 	}
 	cause := describeOutgrown(t, now, columns[0])
 	if refusal == nil {
 		return &receiver.Fault{Cause: cause + ", which the pipeline is adopting", Passing: true}
 	}
-	return &receiver.Fault{
-		Cause:  fmt.Sprintf("%s, which the pipeline cannot adopt: %v", cause, refusal),
-		Remedy: "declare the column as in the database and adapt what reads it, or undo the change",
+	remedy := "declare the column as in the database and adapt what reads it, or undo the change"
+	if now.Miscomputed[columns[0]] != "" {
+		remedy = "run " + recomputation(now, columns[0]) + "; if that is not enough, " + remedy
 	}
+	return &receiver.Fault{Cause: fmt.Sprintf("%s, which the pipeline cannot adopt: %v", cause, refusal), Remedy: remedy}
 }
 
 // checkCopyFits fails if a copy would have values that the running pipeline has to adopt a type for first.

@@ -135,6 +135,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return s.loginFailure(s.standbyFailure(err))
 	}
 	s.hasLoggedIn = true
+	s.control.storedExpressions = s.state.expressions()
 	found, sameLog, err := s.checkContinuity(ctx, log)
 	if err != nil {
 		return err

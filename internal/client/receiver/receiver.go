@@ -76,7 +76,7 @@ type Table struct {
 	Follows bool
 	// Unread says that only ad hoc queries can read it. Only SQL sets it.
 	Unread bool
-	// Types has the declared types, by column.
+	// Types has the declared types of Columns and Generated, by name.
 	Types map[string]Declared
 	// Generated has the columns that queries compute. They are not among Columns. Only SQL sets it.
 	Generated []Generated
@@ -109,6 +109,8 @@ type Generated struct {
 	Unread bool // no materialized view or sink reads it
 	// Matches reports whether the pipeline computes what an expression does for a column of a type. Both are SQL.
 	Matches func(expression, typeName string) bool
+	// Converted says that it has an adopted type, which rounds or writes values differently from the declared one.
+	Converted bool
 }
 
 // RemedyLost returns the remedy for a column of Table.LossRecord.

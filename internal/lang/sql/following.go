@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -30,10 +31,6 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 		table := &source.Table
 		columns, isRead := read[table.Source]
 		table.Unread = !isRead
-		table.Generated = slices.Clone(s.table(table.Source).Computed)
-		for i, g := range table.Generated {
-			table.Generated[i].Unread = !slices.Contains(columns, g.Name)
-		}
 		for _, c := range s.table(table.Source).Columns {
 			source.Layout += fmt.Sprintf("; %s %s", c.Name, s.layoutType(s.table(table.Source), c))
 			isKey := slices.Contains(table.Key, c.Name)
@@ -47,9 +44,31 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 			}
 			table.Types[c.Name] = declared
 		}
+		s.describeGenerated(pl, source, columns)
 	}
 	for _, a := range s.content.Adopted {
 		pl.Definition.Adopted = append(pl.Definition.Adopted, a.Adoption)
+	}
+}
+
+// describeGenerated is describeFollowing for the columns that queries compute. read names those that views and sinks read.
+func (s *script) describeGenerated(pl *plan.Plan, source *plan.Received, read []string) {
+	table := &source.Table
+	t := s.table(table.Source)
+	table.Generated = slices.Clone(t.Computed)
+	for i, c := range t.ComputedColumns {
+		g := &table.Generated[i]
+		g.Unread = !slices.Contains(read, c.Name)
+		declared := receiver.Declared{Type: c.Type, Spelling: c.Type.String(), InSQL: true, NotNull: c.NotNull, Unread: g.Unread}
+		if a := s.adopted(table.Source, c.Name); a != nil {
+			declared.Adopted = a.Type != a.Declared
+			g.Converted = storedType(t, a.Written) != storedType(t, c)
+			pl.Following.Edits[table.Source] = append(pl.Following.Edits[table.Source], s.editFor(a, c))
+		}
+		if g.Converted { // a copy checks the database's values
+			source.Layout += fmt.Sprintf("; %s %s", c.Name, c.Type)
+		}
+		table.Types[c.Name] = declared
 	}
 }
 
@@ -75,6 +94,9 @@ func (s *script) layoutType(t *sqlfile.Table, c sqlquery.Column) string {
 // editFor says how to declare a column so that it needs no adoption.
 func (s *script) editFor(a *sqlfile.Adopted, c sqlquery.Column) string {
 	declaration := parse.Identifier(c.Name) + " " + c.Type.String()
+	if c.IsGenerated() {
+		declaration += " GENERATED ALWAYS AS (…) STORED"
+	}
 	if c.NotNull && !slices.Contains(s.table(a.Source).Key, c.Name) {
 		declaration += " NOT NULL"
 	}

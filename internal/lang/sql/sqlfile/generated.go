@@ -36,6 +36,9 @@ func (r *reader) bindGenerated(t *Table) *Table {
 		t.Computed = append(t.Computed, receiver.Generated{Name: c.Name, Type: c.Type, Matches: r.matcherOf(inputs, t.Columns[i])})
 	}
 	r.Warnings = append(r.Warnings, t.Uncomputed...)
+	for _, g := range t.Computed {
+		t.ComputedColumns = append(t.ComputedColumns, t.Columns[slices.IndexFunc(t.Columns, isColumn(g.Name))])
+	}
 	source := *t
 	source.Relation = t.WithoutGenerated()
 	return &source

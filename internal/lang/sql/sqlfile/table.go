@@ -27,6 +27,8 @@ type Table struct {
 	Options []Option
 	// Computed has the generated columns that queries compute.
 	Computed []receiver.Generated
+	// ComputedColumns has their declarations, in the same order.
+	ComputedColumns []sqlquery.Column
 	// Uncomputed has a warning for each generated column whose expression is not supported.
 	Uncomputed []string
 

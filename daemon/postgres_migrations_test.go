@@ -1,0 +1,153 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+// This file has changes to a database that must not stall or harm a pipeline.
+
+// execOn returns a function that runs statements on one connection.
+func (r *replicated) execOn() func(statements string) {
+	c := r.session()
+	return func(statements string) {
+		r.t.Helper()
+		if _, err := c.Exec(r.t.Context(), statements); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+func TestPostgresReloadAddsATableDuringAWrite(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("it downloads PostgreSQL 16.8; set " + testenv.FullVar + "=1")
+	}
+	const added = "added (id int PRIMARY KEY)"
+	r := replicatedOn(t, testenv.PostgresRelease(t, "16.8", testenv.Set("wal_level", "logical")), createShop+"; CREATE TABLE "+added)
+	r.declareShop("")
+	stop := r.start()
+	defer stop()
+	r.follows()
+	writer := r.execOn()
+	writer("BEGIN; INSERT INTO added VALUES (1)")
+	r.declare("", []string{ordersTable, added}, "revenue", revenueByCustomer, "listed", "SELECT id FROM added")
+	reloaded := make(chan int, 1)
+	go func() {
+		code, _, _ := r.command("reload")
+		reloaded <- code
+	}()
+	r.untilTrue("SELECT count(*) = 2 FROM pg_publication_tables")
+	writer("COMMIT")
+	if code := <-reloaded; code != 0 {
+		t.Fatalf("reload exits with status %d", code)
+	}
+	r.follows()
+	r.sql("INSERT INTO added VALUES (2)", "DELETE FROM added WHERE id = 1")
+	r.follows()
+}
+
+func TestPostgresLoginActsAsTheOwner(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	owner := r.asUser("")
+	login := r.asUser("REPLICATION IN ROLE " + owner)
+	r.sql(fmt.Sprintf("ALTER TABLE orders OWNER TO %[1]s; GRANT CREATE ON DATABASE %[2]s TO %[1]s; ALTER ROLE %[3]s SET role = %[1]s",
+		owner, r.sql("SELECT current_database()"), login))
+	r.declareShop("")
+	r.catchesUp()
+	r.does("resync")
+	r.sql("UPDATE orders SET amount = 1")
+	r.catchesUp()
+	r.does("detach")
+	r.leavesNothing()
+}
+
+// withGeneratedColumns returns a stopped pipeline with a view of generated columns, and one of another table.
+func withGeneratedColumns(t *testing.T) *following {
+	t.Helper()
+	const (
+		ticks = "ticks (id serial PRIMARY KEY)"
+		lines = `lines (id int PRIMARY KEY, n bigint, note int, twice int GENERATED ALWAYS AS (n * 2) STORED,
+			gross numeric(14,1) GENERATED ALWAYS AS (n * 1.19) STORED, tag varchar(3) GENERATED ALWAYS AS (n::text) STORED,
+			unread int GENERATED ALWAYS AS (n + 1) STORED)`
+	)
+	f := &following{replicated: newReplicated(t, "CREATE TABLE "+ticks+"; CREATE TABLE "+lines+"; INSERT INTO lines VALUES (1, 7)")}
+	f.declare(followSchema+checkSoon, []string{ticks, lines},
+		"listed", "SELECT id, twice, gross::text, tag FROM lines", "ticked", "SELECT count(*) AS n FROM ticks")
+	f.catchesUp()
+	return f
+}
+
+func TestPostgresLockedGeneratedColumnsHoldUpNoOtherTable(t *testing.T) {
+	t.Parallel()
+	f := withGeneratedColumns(t)
+	migration := f.execOn()
+	f.sql("ALTER TABLE lines ADD more int, DROP note, ADD note int GENERATED ALWAYS AS (id) STORED")
+	migration("BEGIN; LOCK lines")
+	f.launch()
+	f.sql("INSERT INTO ticks DEFAULT VALUES")
+	f.answers("SELECT '<' || n || '>' FROM ticked", false, "<1>")
+	migration("UPDATE lines SET n = 8; COMMIT")
+	f.awaitNo(f.difference)
+	f.kill()
+	f.lacks(f.process.errs.String(), "copied")
+
+	t.Log("an expression that has changed is not trusted meanwhile")
+	f.sql("ALTER TABLE lines DROP twice, ADD twice int GENERATED ALWAYS AS (n * 3) STORED")
+	migration("BEGIN; LOCK lines")
+	f.launch()
+	f.sql("INSERT INTO ticks DEFAULT VALUES")
+	f.answers("SELECT '<' || n || '>' FROM ticked", false, "<2>")
+	f.tells(f.does("status"), "a generated column may have changed")
+	migration("COMMIT")
+	f.answers("TABLE listed", true, "GENERATED ALWAYS AS ((n * 3))")
+}
+
+func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
+	t.Parallel()
+	f := withGeneratedColumns(t)
+	f.launch()
+	f.sql("ALTER TABLE lines ALTER tag TYPE text; INSERT INTO lines VALUES (2, 12345)")
+	f.awaitNo(f.difference)
+	f.sql("ALTER TABLE lines ALTER unread TYPE bigint")
+	f.answers("SELECT pg_typeof(unread) || ':' || unread FROM lines", false, "bigint:12346")
+	f.sql("ALTER TABLE lines ALTER twice TYPE bigint, ALTER gross TYPE numeric(20,1); INSERT INTO lines VALUES (3, 1e15)")
+	f.awaitNo(f.difference)
+
+	t.Log("the database keeps 8.3 for 7 * 1.19 until the row is computed again")
+	const remedy = `UPDATE ONLY public.lines SET "gross" = DEFAULT`
+	f.suspends("ALTER TABLE lines ALTER gross TYPE numeric(24,3)", remedy)
+	f.sql(remedy)
+	f.awaitNo(f.difference)
+	f.tells(f.does("status"), "twice bigint GENERATED", "gross numeric(24,3) GENERATED")
+	f.kill()
+	f.copiesNothing()
+	f.does("replay", "--verify")
+}
+
+func TestPostgresRenamedLabelInTheKeyOfASink(t *testing.T) {
+	t.Parallel()
+	const query = "SELECT m, who, count(*) AS n FROM orders GROUP BY m, who"
+	f := newFollowing(t, checkSoon+
+		"CREATE TABLE by_mood WITH (connector = 'postgres', table = 'by_mood', create_table = true) AS "+query+";")
+	sinkDifference := func() string {
+		if got, want := f.answer("TABLE by_mood"), f.answer(query); !slices.Equal(got, want) {
+			return fmt.Sprintf("sink:\n got %v\nwant %v", got, want)
+		}
+		return ""
+	}
+	f.launch()
+	f.heals()
+	f.tells(f.sql("SELECT pg_typeof(m) FROM by_mood"), "mood")
+	f.heals("UPDATE orders SET who = 'c2' WHERE id = 2", "ALTER TYPE mood RENAME VALUE 'sad' TO 'low'; DELETE FROM orders WHERE id = 4")
+	f.awaitNo(sinkDifference)
+	f.kill()
+	f.sql("ALTER TYPE mood RENAME VALUE 'low' TO 'blue'; DELETE FROM orders WHERE id = 2")
+	f.launch()
+	f.awaitNo(sinkDifference)
+}
