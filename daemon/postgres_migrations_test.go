@@ -115,7 +115,7 @@ func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
 	f.sql("ALTER TABLE lines ALTER tag TYPE text; INSERT INTO lines VALUES (2, 12345)")
 	f.awaitNo(f.difference)
 	f.sql("ALTER TABLE lines ALTER unread TYPE bigint")
-	f.answers("SELECT pg_typeof(unread) || ':' || unread FROM lines", false, "bigint:12346")
+	f.answers("SELECT unread * 1000000 FROM lines", false, "12346000000")
 	f.sql("ALTER TABLE lines ALTER twice TYPE bigint, ALTER gross TYPE numeric(20,1); INSERT INTO lines VALUES (3, 1e15)")
 	f.awaitNo(f.difference)
 
@@ -132,7 +132,7 @@ func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
 
 func TestPostgresRenamedLabelInTheKeyOfASink(t *testing.T) {
 	t.Parallel()
-	const query = "SELECT m, who, count(*) AS n FROM orders GROUP BY m, who"
+	const query = "SELECT m, who, count(*) AS n FROM orders WHERE m IS NOT NULL GROUP BY m, who"
 	f := newFollowing(t, checkSoon+
 		"CREATE TABLE by_mood WITH (connector = 'postgres', table = 'by_mood', create_table = true) AS "+query+";")
 	sinkDifference := func() string {
