@@ -120,7 +120,7 @@ func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
 	f.awaitNo(f.difference)
 
 	t.Log("the database keeps 8.3 for 7 * 1.19 until the row is computed again")
-	const remedy = `UPDATE ONLY public.lines SET "gross" = DEFAULT`
+	const remedy = "UPDATE ONLY public.lines SET n = n"
 	f.suspends("ALTER TABLE lines ALTER gross TYPE numeric(24,3)", remedy)
 	f.sql(remedy)
 	f.awaitNo(f.difference)

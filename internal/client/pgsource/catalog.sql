@@ -84,10 +84,12 @@ SELECT json_build_object(
         'generations', (
           SELECT json_object_agg(a.attname, json_build_object(
             'oid', d.oid::int8, 'type', format_type(a.atttypid, a.atttypmod),
-            'names', (
-              SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute
-              WHERE attrelid = c.oid AND strpos(d.adbin::text, ':varattno ' || attnum || ' ') > 0)))
+            'names', inputs.names, 'input', inputs.updatable))
           FROM pg_attribute a JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
+          CROSS JOIN LATERAL (
+            SELECT string_agg(attname, ' ' ORDER BY attnum) AS names,
+              min(quote_ident(attname)) FILTER (WHERE attnum > 0 AND attidentity <> 'a') AS updatable
+            FROM pg_attribute WHERE attrelid = c.oid AND strpos(d.adbin::text, ':varattno ' || attnum || ' ') > 0) inputs
           WHERE a.attrelid = c.oid AND a.attgenerated <> ''),
         'types', (
           SELECT json_object_agg(a.attname, (

@@ -14,6 +14,7 @@ type generation struct {
 	OID   uint32 `json:"oid"` // in pg_attrdef, which gets a new row for each change
 	Type  string `json:"type"`
 	Names string `json:"names"` // of the columns that the expression reads, which its text depends on
+	Input string `json:"input"` // one of them that can be updated, as SQL; empty if there is none
 	// Expression is empty if the column is not declared, has just been changed, or is locked: see readExpressions.
 	Expression string `json:"expression,omitempty"`
 }

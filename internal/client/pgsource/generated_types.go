@@ -41,13 +41,16 @@ func (c *copier) checkConverted(ctx context.Context, t *tableCopy) error {
 		}
 		if row != nil {
 			return refusal(fmt.Errorf("the generated column %s of %s has values that were computed for its former type",
-				declared.Name, t.Name), "run "+recomputation(t.was, declared.Name))
+				declared.Name, t.Name), remedyRecompute(t.was, g))
 		}
 	}
 	return nil
 }
 
-// recomputation returns the statement that makes the database compute a generated column again.
-func recomputation(r *relation, column string) string {
-	return "UPDATE " + r.only() + " SET " + sqldb.QuoteColumn(column) + " = DEFAULT"
+// remedyRecompute says how to make the database compute a generated column again. Setting it to DEFAULT does not.
+func remedyRecompute(r *relation, g generation) string {
+	if g.Input == "" {
+		return "drop the column, and add it again"
+	}
+	return "run UPDATE " + r.only() + " SET " + g.Input + " = " + g.Input
 }

@@ -3,10 +3,13 @@
 package pgsource
 
 import (
+	"bytes"
 	"context"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -52,6 +55,8 @@ func addsTableDuringAWrite(t *testing.T, f *fixture) {
 	f.tables = both[:1]
 	f.catchUpAndStop()
 	f.tables = both
+	// The state is now that of an earlier release.
+	f.in.saved.State = bytes.Replace(f.in.saved.State, []byte(`"reconnects":true,`), nil, 1)
 	commit := f.begin("INSERT INTO b VALUES (3); INSERT INTO a VALUES (4)")
 	f.in.onAppend = func(int) error { // the snapshot has been taken
 		f.in.onAppend = nil
@@ -84,7 +89,13 @@ func TestAnAddedTableOnAServerThatCachesItAsUnpublished(t *testing.T) {
 	if !testenv.Full() {
 		t.Skip("it downloads PostgreSQL 16.8; set " + testenv.FullVar + "=1")
 	}
-	addsTableDuringAWrite(t, fixtureOn(t, testenv.PostgresRelease(t, "16.8", testenv.Set("wal_level", "logical")), 0))
+	f := fixtureOn(t, testenv.PostgresRelease(t, "16.8", testenv.Set("wal_level", "logical")), 0)
+	var log bytes.Buffer
+	f.env.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+	addsTableDuringAWrite(t, f)
+	if strings.Count(log.String(), "--dry-run") != 1 {
+		t.Errorf("the comparison is not advised once:\n%s", &log)
+	}
 }
 
 func TestWhichStoresAreAdvisedToCompare(t *testing.T) {

@@ -70,7 +70,7 @@ func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refus
 	}
 	remedy := "declare the column as in the database and adapt what reads it, or undo the change"
 	if now.Miscomputed[columns[0]] != "" {
-		remedy = "run " + recomputation(now, columns[0]) + "; if that is not enough, " + remedy
+		remedy = "have the database compute its values again if they are outdated; otherwise " + remedy
 	}
 	return &receiver.Fault{Cause: fmt.Sprintf("%s, which the pipeline cannot adopt: %v", cause, refusal), Remedy: remedy}
 }

@@ -30,7 +30,7 @@ type Receiver struct {
 	originals []receiver.Table
 
 	// Only Run uses these, with session.mu held if the session streams.
-	warned      map[warning]bool
+	warned      map[string]bool // by warning.text
 	hasLoggedIn bool
 	restarts    restarts
 	adopting    map[string][]receiver.Adoption // what has been requested, by source

@@ -55,7 +55,7 @@ func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receive
 func (d Database) newReceiver(env receiver.Env, tables []receiver.Table) *Receiver {
 	d.Poll = cmp.Or(max(d.Poll, 0), DefaultPoll)
 	return &Receiver{
-		db: d, env: env, tables: tables, originals: tables, syncs: newSyncs(), warned: map[warning]bool{},
+		db: d, env: env, tables: tables, originals: tables, syncs: newSyncs(), warned: map[string]bool{},
 		adopting: map[string][]receiver.Adoption{},
 	}
 }

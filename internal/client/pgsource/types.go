@@ -210,8 +210,8 @@ func typeWarnings(t receiver.Table, r *relation) []warning {
 // warnOnce logs the warnings that the run has not logged yet. The caller holds s.mu if the session streams.
 func (s *session) warnOnce(warnings []warning) {
 	for _, w := range warnings {
-		if !s.warned[w] {
-			s.warned[w] = true
+		if !s.warned[w.text] {
+			s.warned[w.text] = true
 			s.env.Logger.Warn(w.text, "remedy", w.remedy)
 		}
 	}
