@@ -41,7 +41,8 @@ func (f *fixture) catchUpAndStop() {
 	wait := f.runOnce(ctx)
 	err := f.Sync(ctx)
 	stop()
-	if ended := wait(); err != nil {
+	ended := wait()
+	if err != nil {
 		f.t.Fatal(err, ended)
 	}
 	f.until(func() bool {
