@@ -19,9 +19,9 @@ import (
 
 // QueryStream is a query that [Query] has declared.
 type QueryStream[A, R any] struct {
-	name    string
-	plan    *plan.Query
-	answers func() (*query.Answers, error)
+	name string
+	plan *plan.Query
+	gate func() (*query.Gate, error)
 }
 
 // Query declares a named query, like a DRPC stream in Trident. f builds the stream of answers from the stream of
@@ -34,12 +34,12 @@ type QueryStream[A, R any] struct {
 // A is a struct whose fields are the arguments, named as by codec.JSON. R follows the rules for the rows of
 // [PartitionPersist]. Call the query with [QueryStream.Ask], with the command query --call, or over HTTP.
 func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R]) *QueryStream[A, R] {
-	q := &QueryStream[A, R]{name: name, answers: sync.OnceValues(func() (*query.Answers, error) {
+	q := &QueryStream[A, R]{name: name, gate: sync.OnceValues(func() (*query.Gate, error) {
 		pl, err := p.runnable()
 		if err != nil {
 			return nil, err
 		}
-		return query.NewAnswers(pl), nil
+		return query.NewGate(pl, query.GateOptions{}), nil
 	})}
 	p.checkName("query", name)
 	if slices.ContainsFunc(p.queries, func(o *queryDef) bool { return o.plan.Name == name }) {
@@ -215,7 +215,11 @@ func (q *QueryStream[A, R]) Ask(ctx context.Context, h *Handle, args A, opts ...
 
 // AskSnapshot runs the query on a snapshot. clock is the timestamp of the snapshot's last batch.
 func (q *QueryStream[A, R]) AskSnapshot(ctx context.Context, snap *pebblestate.Snapshot, clock time.Time, args A) (Answer[R], error) {
-	answers, err := q.answers()
+	gate, err := q.gate()
+	if err != nil {
+		return Answer[R]{}, err
+	}
+	answers, err := gate.At(snap)
 	if err != nil {
 		return Answer[R]{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -90,27 +91,32 @@ type windowedKey interface {
 // a [Reader]. K is the type of the group's key, within [Windowed] or [Spanned] if the state has windows. V is as for
 // [NewReader]. Before the first commit the map is empty.
 func ReadState[K comparable, V any](ctx context.Context, h *Handle, name string) (map[K]V, batch.Txid, error) {
-	snap, err := h.Snapshot()
+	answers, snap, err := run.Read(h.run)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	rows, err := readAll[K, V](ctx, snap, name, h.schemas)
-	return rows, snap.Txid(), err
+	read := answers.Rewind(snap, name).Snapshot
+	rows, err := readAll[K, V](ctx, answers, read, name, h.schemas)
+	return rows, read.Txid(), h.spell(err)
 }
 
 // ReadSnapshot is like [ReadState], but reads from a snapshot. A snapshot from before the first commit does not know
 // the pipeline's states, so every name gives an empty map.
 func ReadSnapshot[K comparable, V any](ctx context.Context, snap *pebblestate.Snapshot, name string) (map[K]V, error) {
-	if snap.Txid() == 0 {
-		return map[K]V{}, query.Readable(ctx, snap, name)
+	answers, err := query.NewGate(nil, query.GateOptions{}).At(snap)
+	if err != nil {
+		return nil, err
 	}
-	return readAll[K, V](ctx, snap, name, nil)
+	if snap.Txid() == 0 {
+		return map[K]V{}, answers.Admit(ctx, snap, name)
+	}
+	return readAll[K, V](ctx, answers, snap, name, nil)
 }
 
 // readAll reads a state that is in the snapshot, or planned and not yet written.
 func readAll[K comparable, V any](
-	ctx context.Context, snap *pebblestate.Snapshot, name string, planned []state.Schema,
+	ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, name string, planned []state.Schema,
 ) (map[K]V, error) {
 	stored, err := snap.Schemas()
 	if err != nil {
@@ -128,7 +134,7 @@ func readAll[K comparable, V any](
 	if err != nil {
 		return nil, readError(name, err)
 	}
-	if err := query.Readable(ctx, snap, name); err != nil {
+	if err := answers.AdmitAs(ctx, snap, &schema); err != nil {
 		return nil, err
 	}
 	rows := map[K]V{}

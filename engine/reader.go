@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -195,12 +194,13 @@ func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Sna
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
 	}
-	snap, err := query.Loaded(run.PlanOf(r.h.run), snap, r.schema.Name)
+	answers, err := run.GateOf(r.h.run).At(snap)
 	if err != nil {
 		return err
 	}
-	if err := query.Readable(ctx, snap, r.schema.Name); err != nil {
-		return err
+	snap = answers.Rewind(snap, r.schema.Name).Snapshot
+	if err := answers.AdmitAs(ctx, snap, &r.schema); err != nil {
+		return r.h.spell(err)
 	}
 	return f(snap)
 }

@@ -39,7 +39,6 @@ type Handle struct {
 	run         *run.Supervisor
 	memoryLimit int64
 	schemas     []state.Schema
-	freshness   *run.Freshness
 	sql         func() query.SQL // for plain views; its queries share their limits
 }
 
@@ -78,9 +77,8 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	if h.run, err = run.Start(ctx, cfg); err != nil {
 		return nil, pl.Speller().Error(err)
 	}
-	h.freshness = run.NewFreshness(h.run)
 	h.sql = sync.OnceValue(func() query.SQL {
-		return query.NewSQL(query.NewAnswers(pl), query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memory.Limit)})
+		return query.NewSQL(run.GateOf(h.run).Own(), query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memory.Limit)})
 	})
 	return h, nil
 }
@@ -103,12 +101,10 @@ func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error {
 }
 
 // WaitCaughtUp blocks until everything that the sources held when it was called has committed. A read after it sees the
-// program's own earlier writes to a source. It fails if a source cannot be queried, and on a standby.
+// program's own earlier writes to a source. After an edit, it first waits until the store has this version of the
+// pipeline. It fails if a source cannot be queried, and on a standby that has no journal or whose leader has another version.
 func (h *Handle) WaitCaughtUp(ctx context.Context) error {
-	ends, err := h.freshness.Ends(ctx)
-	if err == nil {
-		err = h.freshness.Await(ctx, ends)
-	}
+	err := run.CatchUpAsOwn(ctx, h.run)
 	if err == nil {
 		err = run.AwaitResyncs(ctx, h.run)
 	}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math"
 	"strings"
 
@@ -19,6 +20,9 @@ import (
 // the states and updating streams of other pipelines. For a view that is computed on read, import package adhoc. While a
 // table that the view needs is being copied from its database, ReadView waits. A view that has been removed from the
 // pipeline is an error, even if its rows are still stored.
+//
+// After an edit, ReadView waits for an added view, but a changed one has the rows of its previous query until it is
+// filled. [Handle.WaitCaughtUp] waits for that.
 //
 // The result may take an eighth of the run's memory limit, or 16 MiB if that is more. A larger one is an error. The bound
 // applies to each call, and to an estimate of the size.
@@ -67,8 +71,8 @@ func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Tx
 	return w.rows, w.txid, nil
 }
 
-// whenLoaded calls read with the latest snapshot. While that fails with batch.CodeLoading, it waits for the next batch
-// and calls read again.
+// whenLoaded calls read with the latest snapshot. While that fails with batch.CodeLoading, it waits for the next batch,
+// or for the run's own version, and calls read again.
 func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebblestate.Snapshot) error) error {
 	var next batch.Txid
 	if run.PlanOf(h.run).StartsWithoutInput() { // its first batch writes the rows of totals
@@ -78,14 +82,20 @@ func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebb
 		if err := h.run.WaitFor(ctx, next); err != nil {
 			return err
 		}
-		p, snap, err := run.Read(h.run)
+		answers, snap, err := run.Read(h.run)
 		if err != nil {
 			return err
 		}
-		next = snap.Txid() + 1
-		err = read(query.NewAnswers(p), snap)
+		err = read(answers, snap)
 		snap.Close() //nolint:errcheck // it only reads
-		if batch.CodeOf(err) != batch.CodeLoading {
+		switch {
+		case errors.Is(err, query.ErrOtherVersion):
+			if err := run.AwaitOwnVersion(ctx, h.run); err != nil {
+				return err
+			}
+		case batch.CodeOf(err) == batch.CodeLoading:
+			next = snap.Txid() + 1
+		default:
 			return err
 		}
 	}

@@ -84,6 +84,9 @@ var errNotStored = errors.New("its rows are computed when they are read, so it h
 // bind finds the view, and matches its columns with T.
 func (f *follower[T]) bind(ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, name string) error {
 	if plainView(answers, name) != nil {
+		if plainView(run.GateOf(f.h.run).Own(), name) == nil { // an edit has materialized it
+			return answers.NotComputed(name)
+		}
 		return viewError(name, errNotStored, "declare it with CREATE MATERIALIZED VIEW")
 	}
 	t, err := findView(ctx, answers, snap, name)
@@ -114,7 +117,7 @@ func (f *follower[T]) deltaOf(ctx context.Context, u *run.Update) (Delta[string,
 func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], u *run.Update) error {
 	f.decoder.size = 0
 	snap := u.Snapshot
-	if err := f.bind(ctx, query.NewAnswers(run.PlanOfUpdate(u)), snap, f.schema.Name); err != nil {
+	if err := f.bind(ctx, run.AnswersOfUpdate(u), snap, f.schema.Name); err != nil {
 		return err
 	}
 	if err := query.CheckListable(ctx, snap, f.schema); err != nil {

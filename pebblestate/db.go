@@ -62,6 +62,7 @@ type DB struct {
 	// filedFormat is the version in the file FORMAT. writing guards it too.
 	filedFormat int
 	watches     []*writeWatch // writing guards them too
+	planWritten bool          // since the last version was published; writing guards it too
 	hosting     *hosting      // nil unless the store is staged
 
 	// manifested tells that Pebble has begun a MANIFEST since it was opened. It hasn't while it has flushed nothing, which is
@@ -216,7 +217,9 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	}()
 	v := &version{txid: txid, states: states, placement: db.rec.placement, format: db.rec.format}
 	old := db.current.Load()
-	v.number, v.layout = 1, layoutAfter(old, v)
+	v.number = 1
+	v.layout = layoutAfter(old, v, db.planWritten)
+	db.planWritten = false
 	if old != nil {
 		v.number = old.number + 1
 	}

@@ -173,6 +173,7 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool, replanned func()) erro
 		}
 		b = pebbleOf(db).NewBatch()
 		if setsPlan {
+			db.planWritten = true
 			if err := db.reload(); err != nil {
 				return err
 			}

@@ -107,6 +107,11 @@ func (db *DB) Plan(ctx context.Context) (p Plan, ok bool, err error) {
 		return p, false, err
 	}
 	defer db.release(v)
+	return db.planAt(v)
+}
+
+// planAt returns the plan that the states of a version belong to.
+func (db *DB) planAt(v *version) (p Plan, ok bool, err error) {
 	b, ok, err := db.read(v, keyPlan)
 	if err != nil || !ok {
 		return p, false, err
@@ -172,5 +177,6 @@ func (w *writer) putPlan(p *Plan) error {
 	if err := w.set(planKey(p.Sum), appendPlan(nil, p)); err != nil {
 		return err
 	}
+	w.db.planWritten = true
 	return w.set(keyPlan, enc.AppendUint64(nil, p.Sum))
 }

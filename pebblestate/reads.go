@@ -21,12 +21,12 @@ import (
 var layouts atomic.Uint64
 
 // LayoutOf returns a number that two snapshots share only if they have the same states, with the same schemas and in
-// the same place.
+// the same place, and the same stored plan.
 func LayoutOf(s *Snapshot) uint64 { return s.v.layout }
 
 // layoutAfter returns the layout of a version. old is the one before it, or nil.
-func layoutAfter(old, v *version) uint64 {
-	if old != nil && old.placement.Seeded == v.placement.Seeded && sameStates(old.states, v.states) {
+func layoutAfter(old, v *version, planWritten bool) uint64 {
+	if old != nil && !planWritten && old.placement.Seeded == v.placement.Seeded && sameStates(old.states, v.states) {
 		return old.layout
 	}
 	return layouts.Add(1)

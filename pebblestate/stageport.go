@@ -11,8 +11,15 @@ func init() {
 		NewWatch:      newWatch,
 		NewFillFile:   newFillFile,
 		StoreOf:       storeOf,
+		PlanOf:        planOf,
 	})
 }
 
 // storeOf returns the store of a snapshot.
 func storeOf(s *Snapshot) *DB { return s.db }
+
+// planOf returns the fields of the Plan that the states of a snapshot belong to. They are zero if none has been set.
+func planOf(s *Snapshot) (sum uint64, definition []byte, _ error) {
+	p, _, err := s.db.planAt(s.v)
+	return p.Sum, p.Definition, err
+}

@@ -94,6 +94,9 @@ type Traced = replay.Traced
 // o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed,
 // after o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far
 // Trace came.
+//
+// It skips the txids at which the state was incomplete, as while a table was suspended. The next complete txid has their
+// net change.
 func Trace(
 	ctx context.Context, p *engine.Pipeline, o Options, name string, key []byte, yield func(RowStep),
 ) (Traced, error) {

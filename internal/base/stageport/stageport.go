@@ -31,6 +31,7 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	NewWatch      func(DB) Watch[Snapshot]
 	NewFillFile   func(DB) (File, error)
 	StoreOf       func(Snapshot) DB
+	PlanOf        func(Snapshot) (sum uint64, definition []byte, _ error)
 }
 
 var registered any

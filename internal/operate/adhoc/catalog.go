@@ -33,6 +33,7 @@ type Catalog struct {
 	// Types are the enums, domains and opaque types that a query can name.
 	Types sqlexpr.Types
 
+	answers   *query.Answers
 	relations []*sqlquery.Relation      // of Tables and status
 	status    map[string]*execute.Table // see status.go
 	byName    map[string]*Table
@@ -95,6 +96,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	d := e.answers.Definition()
 	c := &Catalog{Locale: sqlfunc.Locale{Zone: d.TimeZone, Unicode: d.UnicodeCase}, byName: map[string]*Table{}}
 	c.Locale.Collation = d.Collation
+	c.answers = e.answers
 	c.outline = e.answers.Outline()
 	c.speller = e.answers.Speller()
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
@@ -112,10 +114,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.routines = declared.Routines
 		c.overrides = declared.Overrides
 		c.zoned = declared.Zoned
-		exists := func(name string) bool {
-			_, ok := snap.Schema(name)
-			return ok
-		}
+		exists := func(name string) bool { return e.answers.Has(snap, name) }
 		for _, view := range declared.PlainViews(c.relations, exists) {
 			if c.byName[view.Name] == nil { // the kept rows of a view that was materialized have the name until they are dropped
 				c.add(&Table{Relation: view})

@@ -1,6 +1,7 @@
 package adhoc
 
 import (
+	"context"
 	"math"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // compiled is a statement for one catalog.
@@ -32,6 +34,8 @@ type compiled struct {
 	named   []string            // the relations that its own text refers to
 	size    int64
 	sources []string // that those depend on
+	// derives says that it computes a plain view or a stream of the pipeline.
+	derives bool
 	// ofSession says that no other session may use it.
 	ofSession bool
 }
@@ -78,6 +82,7 @@ func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 // describe returns the statement without a plan.
 func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
 	q := &compiled{catalog: b.catalog, ofSession: b.volatile, notes: bound.Notes, named: bound.Reads}
+	q.derives = bound.ComputesViews
 	if b.explains {
 		q.columns, q.kinds = []Column{{"QUERY PLAN", sqlfunc.Text}}, []vec.Kind{vec.String}
 		return q
@@ -151,6 +156,7 @@ func (b *binding) table(q *compiled, name string) *execute.Table {
 	if t := b.catalog.byName[name]; t != nil {
 		q.tables = append(q.tables, t)
 		q.sources = append(q.sources, t.sources()...)
+		q.derives = q.derives || t.Stored.Stream != nil
 		return t.rows
 	}
 	if t := b.catalog.status[name]; t != nil {
@@ -185,4 +191,19 @@ func (q *compiled) warnings() (all []string, _ error) {
 	}
 	slices.Sort(all)
 	return all, nil
+}
+
+// admit returns the error that the statement gets instead of the rows of a snapshot, or nil.
+func (q *compiled) admit(ctx context.Context, snap *pebblestate.Snapshot) error {
+	for _, t := range q.tables {
+		stored := t.Stored.At(snap)
+		err := stored.CheckColumns(ctx, q.read[t.Name])
+		if err == nil && q.derives {
+			err = stored.CheckDerivable()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

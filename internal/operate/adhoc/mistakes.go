@@ -42,6 +42,11 @@ func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
 	var causes, hints []string
 	all = all[:min(len(all), maxMistakes)]
 	for _, m := range all {
+		if e, ok := errors.AsType[sqlquery.RelationError](m.Cause); ok {
+			if err := c.answers.CheckPending(e.Name); err != nil {
+				return err
+			}
+		}
 		c.explain(m)
 		line, column := file.Position(m.Offset)
 		causes = append(causes, fmt.Sprintf("line %d, column %d: %s", line, column, m.Msg))

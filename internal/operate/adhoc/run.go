@@ -51,11 +51,8 @@ func (e *Engine) run(
 	if s.explains && !s.analyzes {
 		return emitLines(q.explain(), emit)
 	}
-	for _, t := range q.tables {
-		stored := t.Stored.At(snap)
-		if err := stored.CheckColumns(ctx, q.read[t.Name]); err != nil {
-			return err
-		}
+	if err := q.admit(ctx, snap); err != nil {
+		return err
 	}
 	if err := staleness.FromContext(ctx).Check(q.sources); err != nil {
 		return err

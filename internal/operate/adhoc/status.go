@@ -43,6 +43,7 @@ type subject struct {
 	sources    []string
 	state      string   // the one with its rows; empty if there is none
 	reads      []*Table // the stored tables that a read of it needs
+	pending    error    // set if only the file of this process has it, and not the store's version
 }
 
 // addStatus adds both relations, unless the pipeline uses their names.
@@ -103,6 +104,11 @@ func (c *Catalog) viewSubjects(a *query.Answers) (all []subject) {
 			c.addInputs(&s, a)
 		}
 		all = append(all, s)
+	}
+	for _, r := range a.Pending() {
+		if r.Kind != plan.KindTable && c.outline.Relation(r.Name) == nil {
+			all = append(all, subject{name: r.Name, kind: string(r.Kind), pending: a.NotComputed(r.Name)})
+		}
 	}
 	return all
 }
@@ -203,13 +209,20 @@ func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pe
 	if s.isSource {
 		return report.Sources[s.name].Condition, ""
 	}
+	if s.pending != nil {
+		return staleness.Loading, s.pending.Error()
+	}
 	if cause, held := report.HeldSinks[s.name]; held {
 		return staleness.Held, cause
 	}
 	for _, t := range s.reads {
 		rewound := query.RewindTables(snap, t.Stored)
 		stored := t.Stored.At(rewound.Snapshot)
-		switch err := stored.Check(ctx); {
+		err := stored.Check(ctx)
+		if err == nil && t.Name != s.name {
+			err = stored.CheckDerivable()
+		}
+		switch {
 		case batch.CodeOf(err) == batch.CodeLoading:
 			return staleness.Loading, err.Error()
 		case err != nil:

@@ -35,7 +35,6 @@ type Backend struct {
 	log  hclog.Logger // of reloads; set with file
 
 	versions  versions
-	freshness *run.Freshness
 	staleness *run.Staleness
 	unwatch   func() // stops staleness
 	relayed   *relayed
@@ -65,7 +64,7 @@ var _ interface {
 
 // New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
 func New(h *engine.Handle, stop func()) *Backend {
-	b := &Backend{h: h, stop: stop, sampler: startSampler(h), freshness: run.NewFreshness(h.Supervisor())}
+	b := &Backend{h: h, stop: stop, sampler: startSampler(h)}
 	b.budget = query.NewBudget(h.MemoryLimit())
 	b.unwatch = b.watchStaleness()
 	run.ServeReports(h.Supervisor(), b.report)
@@ -163,6 +162,9 @@ func (b *Backend) Query(ctx context.Context, name string, keys []string, w serve
 	defer snap.Close() //nolint:errcheck // nothing was written
 	warning := b.File().Warning()
 	t, err := v.answers.Table(snap, name)
+	if errors.Is(err, query.ErrOtherVersion) {
+		return err
+	}
 	if err != nil {
 		return server.NotFound(withWarning(err, warning))
 	}
@@ -219,14 +221,14 @@ func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 	if warning := b.File().Warning(); warning != "" {
 		query.Warn(w, warning)
 	}
-	q, err := query.Named(v.target.Plan, c.Name)
+	q, err := query.Named(v.answers.Plan(), c.Name)
 	if err != nil {
 		return err
 	}
 	if err := reader.Check(v.answers.SourcesOf(q.States...)); err != nil {
 		return err
 	}
-	return call.Answer(atleast.With(ctx, c.AtLeast), snap, b.h.Entries, w)
+	return call.Answer(atleast.With(ctx, c.AtLeast), v.answers, snap, b.h.Entries, w)
 }
 
 // Stop implements server.Backend.

@@ -63,7 +63,7 @@ func (f *changeFeed) rebind(u *run.Update) error {
 	if err := f.checkColumns(u.Snapshot); err != nil {
 		return err
 	}
-	t, err := f.find(f.backend.versionOf(run.PlanOfUpdate(u)), f.ctx, u.Snapshot, f.view.schema.Name)
+	t, err := f.find(f.backend.versionOf(run.AnswersOfUpdate(u)), f.ctx, u.Snapshot, f.view.schema.Name)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
 	c.byState = map[string]pebblestate.Size{}
-	for _, schema := range compute.SchemasOf(b.current().target.Plan) {
+	for _, schema := range compute.SchemasOf(b.target().Plan) {
 		if size, err := snap.Size(ctx, schema.Name); err == nil {
 			c.byState[schema.Name] = size
 		}

@@ -43,7 +43,7 @@ func (b *Backend) readCulprit(ctx context.Context, failure error) (found *server
 	}
 	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	sources := openSources{plan: b.current().target.Plan, open: map[string]emitter.Emitter{}}
+	sources := openSources{plan: b.target().Plan, open: map[string]emitter.Emitter{}}
 	defer sources.close(ctx)
 	em, err := sources.get(ctx, e.Partition.Source)
 	if err != nil {

@@ -17,7 +17,6 @@ const (
 	reportSummary   = ""
 	reportGraph     = "graph"
 	reportCosts     = "costs"
-	reportEnds      = "ends" // of the sources, for a reader that waits for them
 	reportStaleness = "staleness"
 )
 
@@ -48,8 +47,6 @@ func (b *Backend) report(ctx context.Context, about string) ([]byte, error) {
 			s.Lag, s.BatchSeconds = latest.Lag, latest.BatchSeconds
 		}
 		return json.Marshal(s)
-	case reportEnds:
-		return b.reportEnds(ctx)
 	case reportStaleness:
 		return b.reportStaleness(ctx)
 	case reportCosts:

@@ -24,7 +24,7 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 	asking, cancel := context.WithTimeout(ctx, mirrorsTimeout)
 	defer cancel()
 	// The mirrors come first: they never lead the store, and must not seem to.
-	groups, keeper, errMirrors := datadir.Mirrored(asking, b.current().target)
+	groups, keeper, errMirrors := datadir.Mirrored(asking, b.target())
 	snap, errStore := b.h.Positions(ctx)
 	st := b.Status(ctx)
 	var errEnds error
@@ -49,7 +49,7 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 func (b *Backend) surveyEnds(ctx context.Context, at *txstate.Snapshot) ([]server.PartitionStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	lags, err := datadir.Lags(ctx, b.current().target, &datadir.Head{Txid: at.Txid, Epoch: at.Epoch, Positions: at.Positions})
+	lags, err := datadir.Lags(ctx, b.target(), &datadir.Head{Txid: at.Txid, Epoch: at.Epoch, Positions: at.Positions})
 	var ends []server.PartitionStatus
 	for _, l := range lags {
 		p := server.PartitionStatus{Source: l.Source, Topic: l.Topic, Partition: l.Number, End: l.End, LogEnd: l.End}
@@ -106,7 +106,7 @@ func OffsetsOf(
 // Findings implements server.Monitor.
 func (b *Backend) Findings(ctx context.Context) []server.Finding {
 	all := []server.Finding{}
-	for _, f := range datadir.ExamineRunning(ctx, b.current().target, new(b.Status(ctx)), doctorTimeout) {
+	for _, f := range datadir.ExamineRunning(ctx, b.target(), new(b.Status(ctx)), doctorTimeout) {
 		all = append(all, server.Finding{
 			Level: f.Level.String(), Subject: f.Subject, Code: f.Code, Text: f.Text, Remedy: f.Remedy,
 		})

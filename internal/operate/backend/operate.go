@@ -57,7 +57,7 @@ func (b *Backend) StandingBy() bool { return b.h.Supervisor().StandingBy() }
 
 // Savepoints implements server.Operator.
 func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {
-	place, err := b.current().target.Savepoints(ctx, "")
+	place, err := b.target().Savepoints(ctx, "")
 	if err != nil {
 		return server.Savepoints{}, err
 	}
@@ -75,12 +75,12 @@ func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {
 
 // CreateSavepoint implements server.Operator.
 func (b *Backend) CreateSavepoint(ctx context.Context, name string) (server.Savepoint, error) {
-	place, err := b.current().target.Savepoints(ctx, "")
+	place, err := b.target().Savepoints(ctx, "")
 	if err != nil {
 		return server.Savepoint{}, err
 	}
 	defer place.Close() //nolint:errcheck // every write has been acknowledged
-	info, err := datadir.CreateSavepoint(ctx, b.current().target, place, name)
+	info, err := datadir.CreateSavepoint(ctx, b.target(), place, name)
 	return savepointOf(&info), forClient(err)
 }
 

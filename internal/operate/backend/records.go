@@ -39,7 +39,7 @@ func (b *Backend) Records(
 	}
 	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	sources := openSources{plan: b.current().target.Plan, store: b.h.Snapshot, open: map[string]emitter.Emitter{}}
+	sources := openSources{plan: b.target().Plan, store: b.h.Snapshot, open: map[string]emitter.Emitter{}}
 	defer sources.close(ctx)
 	bytes := 0
 	full := func() bool {
@@ -159,7 +159,7 @@ func rejectedRow(row []value.Value) server.RejectedRow {
 
 // DeadLetters implements server.Auditor.
 func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (server.DeadLetters, error) {
-	dead := b.current().target.Plan.DeadLetters
+	dead := b.target().Plan.DeadLetters
 	out := server.DeadLetters{Configured: dead != nil, Rows: []server.RejectedRow{}}
 	if dead == nil {
 		return out, nil

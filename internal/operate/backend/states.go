@@ -56,7 +56,7 @@ func (v *version) findStored(ctx context.Context, snap *pebblestate.Snapshot, na
 	if err != nil || t.Stream == nil {
 		return t, err
 	}
-	if t, err = query.NewAnswers(nil).Table(snap, name); err != nil {
+	if t, err = v.answers.StoredTable(snap, name); err != nil {
 		return nil, forClient(usage.Errorf("the rows of %s are computed when they are read, so it has no recorded changes", phrase.Stream(name)))
 	}
 	return t, nil
@@ -111,7 +111,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 		}
 	}
 	if sel.Windows > 0 {
-		if err := v.NewestWindows(ctx, snap, sel.Windows); err != nil {
+		if err := v.NewestWindows(ctx, v.table.Snapshot(), sel.Windows); err != nil {
 			return err
 		}
 	}

@@ -16,8 +16,7 @@ import (
 
 // version is what the backend derives from one plan of the run. A reload gives the run another plan.
 type version struct {
-	target  *datadir.Target
-	replays *datadir.Target // the same pipeline, with less memory
+	replays *datadir.Target // the pipeline, with less memory
 	answers *query.Answers
 	queries *datadir.Queries
 	sql     query.SQL
@@ -30,11 +29,11 @@ type versions struct {
 	latest   atomic.Pointer[[2]*version] // the newest first; the other one may be nil
 }
 
-// find returns nil if there is none of the plan.
-func (vs *versions) find(p *plan.Plan) *version {
+// find returns nil if there is none for the answers.
+func (vs *versions) find(a *query.Answers) *version {
 	if latest := vs.latest.Load(); latest != nil {
 		for _, v := range latest {
-			if v != nil && v.target.Plan == p {
+			if v != nil && v.answers == a {
 				return v
 			}
 		}
@@ -42,37 +41,47 @@ func (vs *versions) find(p *plan.Plan) *version {
 	return nil
 }
 
-// current returns the version of the run's plan, for work that reads no snapshot.
-func (b *Backend) current() *version { return b.versionOf(run.PlanOf(b.h.Supervisor())) }
+// current returns the version that the store has or, while that is closed, the run's own. It is for work that reads no
+// snapshot.
+func (b *Backend) current() *version {
+	v, snap, err := b.read()
+	if err != nil {
+		return b.versionOf(run.GateOf(b.h.Supervisor()).Own())
+	}
+	snap.Close() //nolint:errcheck // nothing was written
+	return v
+}
+
+// target returns the pipeline that the process runs, or would run as the leader.
+func (b *Backend) target() *datadir.Target { return b.targetOf(run.PlanOf(b.h.Supervisor())) }
 
 // read returns a snapshot as of the last commit, and the version that its states belong to. The caller closes the snapshot.
 func (b *Backend) read() (*version, *pebblestate.Snapshot, error) {
-	p, snap, err := run.Read(b.h.Supervisor())
+	a, snap, err := run.Read(b.h.Supervisor())
 	if err != nil {
 		return nil, nil, err
 	}
-	return b.versionOf(p), snap, nil
+	return b.versionOf(a), snap, nil
 }
 
 // replayShare divides the run's memory limit for a replay in the same process.
 const replayShare = 8
 
-func (b *Backend) versionOf(p *plan.Plan) *version {
+func (b *Backend) versionOf(a *query.Answers) *version {
 	vs, h := &b.versions, b.h
-	if v := vs.find(p); v != nil {
+	if v := vs.find(a); v != nil {
 		return v
 	}
 	vs.creating.Lock()
 	defer vs.creating.Unlock()
-	if v := vs.find(p); v != nil {
+	if v := vs.find(a); v != nil {
 		return v
 	}
-	target := b.targetOf(p)
-	small, replays := *p, *target
+	small := *a.Plan()
 	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
-	replays.Plan, replays.MemoryLimit = &small, small.Memory
-	queries := datadir.NewQueries(p)
-	v := &version{target: target, replays: &replays, answers: queries.Answers(), queries: queries, catalog: catalogOf(p.Outline)}
+	replays := b.targetOf(&small)
+	replays.MemoryLimit = small.Memory
+	v := &version{replays: replays, answers: a, queries: datadir.NewQueries(a.Plan()), catalog: catalogOf(a.Outline())}
 	var previous *version
 	if latest := vs.latest.Load(); latest != nil {
 		previous = latest[0]

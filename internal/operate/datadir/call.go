@@ -21,14 +21,10 @@ import (
 // Queries answers the queries that a pipeline declares.
 type Queries struct {
 	plan *plan.Plan
-	exec *query.Answers
 }
 
 // NewQueries returns the queries of a plan.
-func NewQueries(pl *plan.Plan) *Queries { return &Queries{plan: pl, exec: query.NewAnswers(pl)} }
-
-// Answers returns the reader that the queries use, which keeps the static tables that it has built.
-func (qs *Queries) Answers() *query.Answers { return qs.exec }
+func NewQueries(pl *plan.Plan) *Queries { return &Queries{plan: pl} }
 
 // List describes the queries.
 func (qs *Queries) List() []server.QueryInfo {
@@ -44,7 +40,6 @@ func (qs *Queries) List() []server.QueryInfo {
 // Call is a query with decoded arguments.
 type Call struct {
 	request server.QueryCall
-	exec    *query.Answers
 	query   *plan.Query
 	args    any
 }
@@ -71,7 +66,7 @@ func (qs *Queries) Prepare(c server.QueryCall) (*Call, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Call{request: c, exec: qs.exec, query: q, args: args}, nil
+	return &Call{request: c, query: q, args: args}, nil
 }
 
 // Entries iterates over the ledger entries with txids in [from, to].
@@ -79,7 +74,9 @@ type Entries func(ctx context.Context, from, to batch.Txid) iter.Seq2[txstate.En
 
 // Answer evaluates the call on a snapshot and writes the result to w. The query sees the timestamp of the snapshot's
 // last batch, which Answer reads from entries.
-func (c *Call) Answer(ctx context.Context, snap *pebblestate.Snapshot, entries Entries, w server.RowWriter) error {
+func (c *Call) Answer(
+	ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, entries Entries, w server.RowWriter,
+) error {
 	var clock time.Time
 	if t := snap.Txid(); t > 0 {
 		for e, err := range entries(ctx, t, t) {
@@ -89,7 +86,7 @@ func (c *Call) Answer(ctx context.Context, snap *pebblestate.Snapshot, entries E
 			clock = e.Time
 		}
 	}
-	a, err := c.exec.Ask(ctx, c.query, c.args, snap, clock)
+	a, err := answers.Ask(ctx, c.query, c.args, snap, clock)
 	if err != nil {
 		return err
 	}
@@ -109,7 +106,9 @@ func (c *Call) Latest(ctx context.Context, t *Target, timeout time.Duration, w s
 		return client.Call(ctx, c.request, timeout, w) // the server enforces the timeout
 	}), func(db *pebblestate.DB) error {
 		return t.withRows(limited, db, func(db *pebblestate.DB) error {
-			return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return c.offline(limited, db, snap, w) })
+			return withSnapshot(db, func(snap *pebblestate.Snapshot) error {
+				return c.offline(limited, t.gate(limited, db), db, snap, w)
+			})
 		})
 	})
 	if errors.Is(err, context.DeadlineExceeded) && limited.Err() != nil {
@@ -120,14 +119,22 @@ func (c *Call) Latest(ctx context.Context, t *Target, timeout time.Duration, w s
 
 // AsOf writes the answer as of an earlier txid to w.
 func (c *Call) AsOf(ctx context.Context, t *Target, at Moment, w server.RowWriter) error {
-	return t.asOf(ctx, at, func(h *history, snap *pebblestate.Snapshot) error { return c.offline(ctx, h.db, snap, w) })
+	return t.asOf(ctx, at, func(h *history, snap *pebblestate.Snapshot) error {
+		return c.offline(ctx, h.gate, h.db, snap, w)
+	})
 }
 
-func (c *Call) offline(ctx context.Context, db ledgerReader, snap *pebblestate.Snapshot, w server.RowWriter) error {
+func (c *Call) offline(
+	ctx context.Context, gate *query.Gate, db ledgerReader, snap *pebblestate.Snapshot, w server.RowWriter,
+) error {
 	if err := checkReached(snap, c.request.AtLeast); err != nil {
 		return err
 	}
-	return c.Answer(ctx, snap, db.Store().Entries, w)
+	answers, err := gate.At(snap)
+	if err != nil {
+		return err
+	}
+	return c.Answer(ctx, answers, snap, db.Store().Entries, w)
 }
 
 // checkReached fails if the snapshot of a stopped pipeline is before a txid.

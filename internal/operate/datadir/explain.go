@@ -37,7 +37,11 @@ func Explain(ctx context.Context, t *Target, q server.ExplainQuery) (x server.Ex
 func (h *history) explain(
 	ctx context.Context, snap *pebblestate.Snapshot, q server.ExplainQuery,
 ) (x server.Explanation, _ error) {
-	table, err := h.answers(ctx, h.db).StoredTable(snap, q.State)
+	answers, err := h.gate.At(snap)
+	if err != nil {
+		return x, err
+	}
+	table, err := answers.StoredTable(snap, q.State)
 	if err != nil {
 		return x, server.NotFound(err)
 	}
@@ -49,7 +53,7 @@ func (h *history) explain(
 	if q.From > h.last {
 		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
 	}
-	if err := query.Readable(ctx, snap, schema.Name); err != nil {
+	if err := answers.AdmitRows(ctx, snap, schema.Name); err != nil {
 		return x, err
 	}
 	key, current, err := findRow(ctx, snap, schema, q)

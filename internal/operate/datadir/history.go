@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -24,6 +26,7 @@ type history struct {
 	*Target
 	place savepoint.Place
 	db    *pebblestate.DB // the current store
+	gate  *query.Gate     // for db and for the rebuilt stores
 	last  batch.Txid      // its last committed txid
 	tmp   string          // holds the rebuilt stores
 }
@@ -46,7 +49,8 @@ func (t *Target) withHistory(ctx context.Context, f func(*history) error) error 
 			return err
 		}
 		defer func() { err = errors.Join(err, remove()) }()
-		return f(&history{Target: t, place: place, db: db, last: snap.Txid, tmp: tmp})
+		gate := query.NewGate(t.Plan, query.GateOptions{Refusal: t.refusal(ctx, db), Replayed: true})
+		return f(&history{Target: t, place: place, db: db, gate: gate, last: snap.Txid, tmp: tmp})
 	})
 }
 
@@ -64,6 +68,17 @@ func (h *history) at(ctx context.Context, txid batch.Txid, f func(*pebblestate.S
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
 	return withSnapshot(db, f)
+}
+
+// refusedAt rewords the gate's refusal of an earlier txid, which no wait or repair will make readable. It returns other
+// errors as they are.
+func (h *history) refusedAt(txid batch.Txid, err error) error {
+	e, coded := errors.AsType[*batch.Error](err)
+	if !coded || txid == h.last || e.Code != batch.CodeLoading && e.Code != batch.CodeSuspended {
+		return err
+	}
+	return phrase.NewError(batch.Permanent, e.Code, e.Op, phrase.Errorf("at txid %d, %w", txid, e.Err),
+		phrase.Plain("choose an earlier or a later txid"))
 }
 
 // rebuild builds and opens the store as of txid.

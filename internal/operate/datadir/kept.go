@@ -23,11 +23,11 @@ const keptWrites = 100_000
 
 // keptState rebuilds one state from the ledger's kept changes, which needs neither the input nor the pipeline's code.
 type keptState struct {
-	from   *pebblestate.DB
-	plan   uint64 // the hash of from's current plan
-	schema state.Schema
-	db     *pebblestate.DB // its other states are not valid
-	at     batch.Txid      // of db
+	from    *pebblestate.DB
+	plan    uint64          // the hash of from's current plan
+	schemas []state.Schema  // of the state, and of those that say whether it is complete
+	db      *pebblestate.DB // its other states are not valid
+	at      batch.Txid      // of db
 }
 
 // withKept calls f with snapshots in which one state is as of two txids, from <= to. It returns errNotKept without
@@ -41,7 +41,7 @@ func (h *history) withKept(
 	}
 	k := &keptState{from: h.db, plan: current.Sum}
 	err = withSnapshot(h.db, func(snap *pebblestate.Snapshot) (err error) {
-		k.schema, err = query.Schema(snap, name)
+		k.schemas, err = h.withEvidence(snap, name)
 		return err
 	})
 	if query.MayFail(h.Plan, name) { // whether it could be read at those txids depends on other states
@@ -62,6 +62,11 @@ func (h *history) withKept(
 		return err
 	}
 	defer k.db.Close() //nolint:errcheck // it is thrown away
+	if k.at == 0 {     // a base has its own
+		if err := k.db.SetPlan(ctx, current); err != nil {
+			return err
+		}
+	}
 	if err := k.advance(ctx, from); err != nil {
 		return err
 	}
@@ -75,6 +80,22 @@ func (h *history) withKept(
 		}
 		return withSnapshot(later, func(now *pebblestate.Snapshot) error { return f(was, now) })
 	})
+}
+
+// withEvidence returns the schema of a state, followed by those of its query.Evidence.
+func (h *history) withEvidence(snap *pebblestate.Snapshot, name string) ([]state.Schema, error) {
+	answers, err := h.gate.At(snap)
+	if err != nil {
+		return nil, err
+	}
+	own, err := query.Schema(snap, name)
+	all := []state.Schema{own}
+	for _, e := range answers.Evidence(snap, name) {
+		if s, exists := snap.Schema(e.State); exists {
+			all = append(all, s)
+		}
+	}
+	return all, err
 }
 
 // advance applies the kept changes up to a txid.
@@ -97,9 +118,11 @@ func (k *keptState) advance(ctx context.Context, to batch.Txid) error {
 			return errNotKept
 		}
 		c := pebblestate.Commit{Entry: txstate.Entry{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time}}
-		c.Sets = slices.DeleteFunc(sets, func(s *state.WriteSet) bool { return s.State != k.schema.Name })
+		c.Sets = slices.DeleteFunc(sets, func(s *state.WriteSet) bool {
+			return !slices.ContainsFunc(k.schemas, func(own state.Schema) bool { return own.Name == s.State })
+		})
 		if len(commits) == 0 {
-			c.Schemas = []state.Schema{k.schema}
+			c.Schemas = k.schemas
 		}
 		for _, s := range e.States { // the sets share their memory with those of the other states
 			writes += s.Writes

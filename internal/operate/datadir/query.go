@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -23,17 +22,17 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 		return c.Query(ctx, name, keys, w)
 	}), func(db *pebblestate.DB) error {
 		t.warnIfEdited(ctx, db)
-		answers := t.answers(ctx, db)
+		gate := t.gate(ctx, db)
 		read := func(db *pebblestate.DB) error {
 			return withSnapshot(db, func(snap *pebblestate.Snapshot) error {
-				table, err := answers.Table(snap, name)
+				table, err := gate.Table(snap, name)
 				if err != nil {
 					return err
 				}
 				return table.Write(ctx, keys, w)
 			})
 		}
-		isStream := slices.ContainsFunc(answers.Streams(), func(s *plan.Stream) bool { return s.Schema.Name == name })
+		isStream := slices.ContainsFunc(gate.Own().Streams(), func(s *plan.Stream) bool { return s.Schema.Name == name })
 		if !isStream && !slices.Contains(db.Placement().States, name) {
 			return read(db)
 		}
@@ -64,19 +63,14 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 	}
 }
 
-// answers returns the reader of a store that no process has checked against the pipeline.
-func (t *Target) answers(ctx context.Context, db definition.Reader) *query.Answers {
-	typed, _ := definition.TypesOn(ctx, db, t.Plan) // Unchanged reports the error
-	a := query.NewAnswers(cmp.Or(typed, t.Plan))
-	a.Unchanged = sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
-	a.LastDeclared = func() (all []state.Schema, _ error) {
-		was, _, err := definition.Stored(ctx, db, plan.Definition{})
-		for _, s := range was.States {
-			all = append(all, s.Schema)
-		}
-		return all, err
-	}
-	return a
+// gate returns that of a store which no process has checked against the pipeline.
+func (t *Target) gate(ctx context.Context, db definition.Reader) *query.Gate {
+	return query.NewGate(t.Plan, query.GateOptions{Refusal: t.refusal(ctx, db)})
+}
+
+// refusal returns a query.GateOptions.Refusal.
+func (t *Target) refusal(ctx context.Context, db definition.Reader) func() error {
+	return sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
 }
 
 // Ledger calls emit for the committed entries with txids in [from, to]. If to is 0, there is no upper bound.

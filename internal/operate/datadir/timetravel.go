@@ -31,20 +31,32 @@ func (t *Target) asOf(ctx context.Context, at Moment, f func(*history, *pebblest
 				return err
 			}
 		}
-		return h.at(ctx, at.Txid, func(snap *pebblestate.Snapshot) error { return f(h, snap) })
+		return h.at(ctx, at.Txid, func(snap *pebblestate.Snapshot) error { return h.refusedAt(at.Txid, f(h, snap)) })
 	})
 }
 
-// QueryAsOf is like Query for an earlier txid. A state that was added later has no rows.
+// QueryAsOf is like Query for an earlier txid. A state that was added later has no rows, unless it is a table or a view in
+// SQL, which stands for all input.
 func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []string, w server.RowWriter) error {
 	return t.asOf(ctx, at, func(h *history, then *pebblestate.Snapshot) error {
-		if table, err := t.answers(ctx, h.db).Table(then, name); err == nil {
+		table, err := h.gate.Table(then, name)
+		if err == nil {
 			return table.Write(ctx, keys, w)
 		}
+		if t.Plan.IsSQL() && batch.CodeOf(err) != batch.CodeConfiguration {
+			return err
+		}
 		return withSnapshot(h.db, func(now *pebblestate.Snapshot) error {
-			table, err := t.answers(ctx, h.db).StoredTable(now, name)
+			answers, err := h.gate.At(now)
 			if err != nil {
 				return err
+			}
+			table, err := answers.StoredTable(now, name)
+			if err != nil {
+				return err
+			}
+			if table.SQL != nil && then.Txid() > 0 {
+				return answers.NotComputed(table.Schema.Name)
 			}
 			if _, err := query.Prefixes(table.Schema, table.Keys(keys)); err != nil {
 				return err
@@ -69,15 +81,14 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 		if to < o.From {
 			return usage.Errorf("txid %d is after txid %d", o.From, to)
 		}
-		answers := t.answers(ctx, h.db)
 		err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
-			return writeChanges(ctx, answers, was, now, o.State, w)
+			return h.writeChanges(ctx, was, now, o.State, w)
 		})
 		if !errors.Is(err, errNotKept) {
 			return err
 		}
 		return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
-			write := func(now *pebblestate.Snapshot) error { return writeChanges(ctx, answers, was, now, o.State, w) }
+			write := func(now *pebblestate.Snapshot) error { return h.writeChanges(ctx, was, now, o.State, w) }
 			if to == o.From {
 				return write(was)
 			}
@@ -86,15 +97,27 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 	})
 }
 
-func writeChanges(
-	ctx context.Context, a *query.Answers, was, now *pebblestate.Snapshot, name string, w server.RowWriter,
-) error {
-	if err := cmp.Or(query.Readable(ctx, was, name), query.Readable(ctx, now, name)); err != nil {
+// admit returns the answers for one side of a diff. It fails if the snapshot has the state, but not all its rows.
+func (h *history) admit(ctx context.Context, snap *pebblestate.Snapshot, name string) (*query.Answers, error) {
+	answers, err := h.gate.At(snap)
+	if _, exists := snap.Schema(name); err != nil || !exists {
+		return answers, err
+	}
+	return answers, h.refusedAt(snap.Txid(), answers.AdmitRows(ctx, snap, name))
+}
+
+func (h *history) writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w server.RowWriter) error {
+	earlier, err := h.admit(ctx, was, name)
+	if err != nil {
+		return err
+	}
+	later, err := h.admit(ctx, now, name)
+	if err != nil {
 		return err
 	}
 	before, after, err := replay.Schemas(was, now, name)
 	if err != nil {
-		_, unknown := a.StoredTable(now, name) // which knows the pipeline's file
+		_, unknown := later.StoredTable(now, name) // which knows the pipeline's file
 		return usage.IfConfiguration(cmp.Or(unknown, err))
 	}
 	n := len(after.Key)
@@ -106,8 +129,11 @@ func writeChanges(
 			head = append(head, c)
 		}
 	}
-	texts := []query.Texts{a.TextsOf(before), a.TextsOf(after)}
-	asText := texts[0] != nil && query.WantsText(w)
+	if _, existed := was.Schema(name); !existed {
+		earlier = later
+	}
+	texts := []query.Texts{earlier.TextsOf(before), later.TextsOf(after)}
+	asText := texts[0] != nil && texts[1] != nil && query.WantsText(w)
 	changes := replay.Changes
 	if asText {
 		changes = replay.ScaledChanges

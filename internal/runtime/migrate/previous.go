@@ -76,15 +76,13 @@ func keepsQueries(was, is *plan.Definition) bool {
 
 // compileStored compiles the script of db with the settings of p. It fails unless that gives the stored pipeline.
 func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script plan.Script) (*plan.Plan, error) {
-	previous, err := p.Versions.Compile(script)
+	previous, err := definition.CompileScript(p, script)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkReadsAlike(previous, p); err != nil {
 		return nil, err
 	}
-	previous.Name = p.Name
-	previous.RunSettings = p.RunSettings
 	if previous, err = definition.TypesOn(ctx, db, previous); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -28,17 +29,14 @@ import (
 // Answers answers the queries of a plan. An answer depends only on the arguments and on the txid of the snapshot that
 // it reads. It is safe for concurrent use.
 type Answers struct {
-	// Unchanged may be set before the first read. It fails if the plan cannot continue the store, so that the states of
-	// its operators do not mean what the plan says. A running pipeline has made that check.
-	Unchanged func() error
-	// LastDeclared may be set before the first read, and is used if there is no plan. It returns the states of the
-	// pipeline that last ran on the store.
-	LastDeclared func() ([]state.Schema, error)
+	gate *Gate
+	// These are the fields of a definition.Version. plan is never nil.
+	plan       *plan.Plan
+	stored     *plan.Definition
+	mismatches map[string]plandiff.Mismatch
 
-	plan     *plan.Plan
-	loadedAt atomic.Uint64 // a txid from which on all tables are loaded, or 0
-	// currentAt has, by source, a txid at which its table is not suspended.
-	currentAt []atomic.Uint64
+	replicas []*replicated // of plan and of stored
+	loaded   atomic.Pointer[loadedSince]
 
 	mu     sync.Mutex
 	tables map[string]builtTable // of static tables, the version that was asked last
@@ -49,11 +47,11 @@ type builtTable struct {
 	built  any
 }
 
-// NewAnswers prepares to answer the queries of p. Without a plan, only states can be read.
-func NewAnswers(p *plan.Plan) *Answers {
-	p = cmp.Or(p, new(plan.Plan))
-	return &Answers{plan: p, currentAt: make([]atomic.Uint64, len(p.Sources)), tables: map[string]builtTable{}}
-}
+// NewAnswers is for a caller that reads no rows, or has computed them with p itself. Any other needs a Gate.
+func NewAnswers(p *plan.Plan) *Answers { return NewGate(p, GateOptions{}).Own() }
+
+// Plan returns the plan that the answers come from. It is empty if the reader has none.
+func (a *Answers) Plan() *plan.Plan { return a.plan }
 
 // Named finds a query of a plan. The error for one that isn't there names those that are.
 func Named(p *plan.Plan, name string) (*plan.Query, error) {
@@ -96,18 +94,18 @@ func (a *Answer) Rows(emit func(row []value.Value) error) error {
 
 // Ask runs a query over a snapshot. clock is the Time of the snapshot's last batch.
 func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebblestate.Snapshot, clock time.Time) (_ *Answer, err error) {
+	if err := a.checkVersion(plandiff.OneSided, q.States); err != nil {
+		return nil, err
+	}
 	rewound := a.Rewind(snap, q.States...)
 	snap = rewound.Snapshot
-	if err := cmp.Or(a.CheckSuspended(snap, q.States...), atleast.Check(ctx, snap.Txid())); err != nil {
+	if err := cmp.Or(a.Admit(ctx, snap, q.States...), atleast.Check(ctx, snap.Txid())); err != nil {
 		return nil, err
 	}
 	r := &answering{
 		ctx: ctx, q: q, answer: &Answer{Txid: snap.Txid(), Query: q, Notices: rewound.Notices},
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
 		readers: map[string]state.Reader{}, snap: snap, memory: quota.Open(ctx),
-	}
-	if err := a.checkLoaded(snap); err != nil {
-		return nil, err
 	}
 	if a.plan.Choices.InitialSemantics {
 		r.legacy = plan.LegacyOf(txstate.SemanticsInitial)

@@ -10,6 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 // This file refuses the reads of declared columns whose values a table does not have.
@@ -33,9 +35,15 @@ func (t *Table) CheckStored(columns []string) error {
 
 // Check returns the error that a reader of whole rows gets instead of them, or nil.
 func (t *Table) Check(ctx context.Context) error {
-	return t.checkReading(ctx, func(column string) bool {
-		return slices.ContainsFunc(t.SQL, func(c plan.SQLColumn) bool { return c.Name == column })
-	})
+	return t.checkReading(ctx, allColumnsOf(t.snap, t.Schema.Name))
+}
+
+// allColumnsOf returns a function that reports whether a stored state has a column.
+func allColumnsOf(snap *pebblestate.Snapshot, name string) func(column string) bool {
+	return func(column string) bool {
+		schema, _ := snap.Schema(name)
+		return slices.ContainsFunc(Columns(schema), func(c state.Column) bool { return c.Name == column })
+	}
 }
 
 // CheckColumns is Check for a reader of some columns.
@@ -44,17 +52,24 @@ func (t *Table) CheckColumns(ctx context.Context, columns []string) error {
 }
 
 func (t *Table) checkReading(ctx context.Context, reads func(column string) bool) error {
-	sources := t.answers.plan.Sources
-	i := slices.IndexFunc(sources, func(s *plan.Source) bool { return s.Received != nil && s.Received.State == t.Schema.Name })
-	if err := t.checkRows(ctx); err != nil || i < 0 || !sources[i].Received.Table.Follows {
+	if err := t.checkRows(ctx); err != nil {
 		return err
 	}
-	lost, err := replica.Lost(ctx, t.snap.Get, sources[i].Received)
+	return t.answers.checkLost(ctx, t.snap, t.Schema.Name, reads)
+}
+
+// checkLost refuses the columns of a table that its database no longer delivers.
+func (a *Answers) checkLost(ctx context.Context, snap *pebblestate.Snapshot, table string, reads func(column string) bool) error {
+	i := slices.IndexFunc(a.replicas, func(r *replicated) bool { return r.State == table && r.Table.Follows })
+	if i < 0 {
+		return nil
+	}
+	lost, err := replica.Lost(ctx, snap.Get, a.replicas[i].Received)
 	for _, l := range lost {
 		if reads(l.Column) {
 			return phrase.NewError(batch.Permanent, batch.CodeColumnMissing, "query",
-				pgerror.Errorf(pgerror.UndefinedColumn, "column %s of %s cannot be read: %s", l.Column, t.Schema.Name, l.Cause),
-				receiver.RemedyLost(t.Schema.Name))
+				pgerror.Errorf(pgerror.UndefinedColumn, "column %s of %s cannot be read: %s", l.Column, table, l.Cause),
+				receiver.RemedyLost(table))
 		}
 	}
 	return err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/replica"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -22,62 +21,45 @@ func checkFirstLoad(ctx context.Context, snap *pebblestate.Snapshot) error {
 	return stillLoading("the pipeline", progress)
 }
 
-// Loaded returns the snapshot from which a state of a plan is read: see Answers.Rewind. It fails if the state needs rows
-// that have not been copied yet, or that are suspended.
-func Loaded(p *plan.Plan, snap *pebblestate.Snapshot, state string) (*pebblestate.Snapshot, error) {
-	if !slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.Received != nil }) {
-		return snap, nil
-	}
-	a := NewAnswers(p)
-	snap = a.Rewind(snap, state).Snapshot
-	return snap, cmp.Or(a.CheckSuspended(snap, state), a.checkLoaded(snap, state))
+// loadedSince says that all tables are loaded from a txid on. A migration can empty one, and then changes the layout.
+type loadedSince struct {
+	layout uint64
+	txid   batch.Txid
 }
 
 // checkLoaded fails if one of some states needs rows or columns of a table that have not been copied from its database
-// yet. Before the first batch, all states do. Without states it checks all tables.
-func (a *Answers) checkLoaded(snap *pebblestate.Snapshot, states ...string) error {
-	if at := a.loadedAt.Load(); at != 0 && uint64(snap.Txid()) >= at {
+// yet. Before the first batch, all states do.
+func (a *Answers) checkLoaded(ctx context.Context, snap *pebblestate.Snapshot, states []string) error {
+	layout := pebblestate.LayoutOf(snap)
+	if since := a.loaded.Load(); since != nil && since.layout == layout && snap.Txid() >= since.txid {
 		return nil
 	}
-	ctx, complete := context.Background(), true // the reads are local
-	for _, s := range a.plan.Sources {
-		if s.Received == nil {
-			continue
-		}
-		columns, loaded, err := replica.Unloaded(ctx, snap.Get, s.Received)
+	complete := true
+	for _, r := range a.replicas {
+		columns, loaded, err := replica.Unloaded(ctx, snap.Get, r.Received)
 		if err != nil {
 			return err
 		}
-		if len(columns) == 0 {
+		if loaded && len(columns) == 0 {
 			continue
 		}
 		complete = false
-		needs := func(state string) bool { return a.needs(state, s.Received, columns, loaded) }
-		if snap.Txid() > 0 && len(states) > 0 && !slices.ContainsFunc(states, needs) {
+		waits := func(state string) bool { return !loaded && r.feeds(state) || r.feedsFrom(columns, state) }
+		if snap.Txid() > 0 && !slices.ContainsFunc(states, waits) {
 			continue
 		}
 		progress, receives, err := inbox.Progress(ctx, snap)
 		if err != nil {
 			return err
 		}
-		if receives || snap.Txid() == 0 { // otherwise a test has supplied the rows
-			return stillLoading("table "+s.Received.State, progress)
+		if receives || snap.Txid() == 0 || a.gate.options.Replayed { // otherwise a test has supplied the rows
+			return stillLoading("table "+r.State, progress)
 		}
 	}
 	if complete {
-		a.loadedAt.Store(uint64(snap.Txid()))
+		a.loaded.Store(&loadedSince{layout, snap.Txid()})
 	}
 	return nil
-}
-
-// needs reports whether a state depends on a table that is not loaded, or else on some of its columns.
-func (a *Answers) needs(state string, source *plan.Received, columns []string, loaded bool) bool {
-	if source.Readers == nil {
-		d := a.plan.Definition.State(state)
-		return d != nil && slices.Contains(a.plan.Definition.SourcesOf(d.Paths), source.Table.Source)
-	}
-	used, reads := source.Readers[state]
-	return reads && (!loaded || slices.ContainsFunc(used, func(c string) bool { return slices.Contains(columns, c) }))
 }
 
 func stillLoading(subject, progress string) error {

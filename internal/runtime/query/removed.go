@@ -50,7 +50,7 @@ func (t *Table) CheckLive() error {
 		phrase.Of("add it to the pipeline again, or stop reading its rows; %s", t.dropRemedy()))
 }
 
-// explainRemoval returns the error of Readable. If the view has been removed while it was failing, it replaces the
+// explainRemoval returns the error of Admit. If the view has been removed while it was failing, it replaces the
 // remedy, because no correction of the row reaches that view.
 func (t *Table) explainRemoval(unreadable error) error {
 	failed, ok := errors.AsType[*failing.Error](unreadable)
@@ -73,11 +73,7 @@ func (t *Table) isRemoved() (bool, error) {
 	if t.Stream != nil || plan.IsEngineState(name) {
 		return false, nil
 	}
-	declared, err := t.answers.declared()
-	if err != nil || declared == nil {
-		return false, err
-	}
-	if slices.ContainsFunc(declared, func(s state.Schema) bool { return s.Name == name }) {
+	if t.planned || t.answers.declares(name) {
 		return false, nil
 	}
 	roles, err := rolesIn(t.store, t.Schema)
@@ -87,13 +83,11 @@ func (t *Table) isRemoved() (bool, error) {
 	return roles.Is(name, plan.RoleNamed), nil // the states of operators differ between the plans of one pipeline
 }
 
-// declared returns the states of the pipeline, or nil if they are not known.
-func (a *Answers) declared() ([]state.Schema, error) {
-	switch {
-	case len(a.plan.Sources) > 0:
-		return compute.SchemasOf(a.plan), nil
-	case a.LastDeclared != nil:
-		return a.LastDeclared()
+// declares reports whether both the reader's pipeline and the store's have a state, as far as they are known.
+func (a *Answers) declares(name string) bool {
+	if a.stored != nil && a.stored.State(name) == nil {
+		return false
 	}
-	return nil, nil
+	isNamed := func(s state.Schema) bool { return s.Name == name }
+	return len(a.plan.Sources) == 0 || slices.ContainsFunc(compute.SchemasOf(a.plan), isNamed)
 }

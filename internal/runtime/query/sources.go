@@ -3,6 +3,8 @@ package query
 import (
 	"slices"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // MaxStaleness returns that of the plan.
@@ -17,8 +19,9 @@ func (a *Answers) Sources() (all []string) {
 }
 
 // SourcesOf names the sources that some states depend on, also through the states that they look up.
-func (a *Answers) SourcesOf(states ...string) (sources []string) {
-	d := a.Definition()
+func (a *Answers) SourcesOf(states ...string) []string { return sourcesOf(a.Definition(), states...) }
+
+func sourcesOf(d *plan.Definition, states ...string) (sources []string) {
 	states = slices.Clone(states)
 	for i := 0; i < len(states); i++ {
 		def := d.State(states[i])

@@ -2,7 +2,6 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,20 +21,10 @@ import (
 // This file computes the rows of a stream. They look like those of a state of the kind "rows". The key of a row is that
 // of its operator, followed by the row's number within that key. In a merged stream, the number of the part comes first.
 
-// checkRows returns the error for a stream whose rows cannot be computed from the snapshot, for a new view that a migration
-// has yet to fill, and that of Readable.
+// checkRows returns the error of Admit, or that of a stream whose rows cannot be computed from the snapshot.
 func (t *Table) checkRows(ctx context.Context) error {
-	if t.planned && t.SQL != nil && t.answers.Unchanged != nil {
-		if err := t.answers.Unchanged(); err != nil {
-			return err
-		}
-	}
-	states := t.states()
-	if err := cmp.Or(t.answers.CheckSuspended(t.snap, states...), t.answers.checkLoaded(t.snap, states...)); err != nil {
-		return err
-	}
-	if t.Stream == nil {
-		return t.explainRemoval(Readable(ctx, t.snap, t.Schema.Name))
+	if err := t.answers.Admit(ctx, t.snap, t.states()...); err != nil || t.Stream == nil {
+		return t.explainRemoval(err)
 	}
 	if t.Stream.Unreadable != nil || t.snap.Txid() == 0 {
 		return t.Stream.Unreadable
@@ -60,10 +49,7 @@ func (t *Table) checkRows(ctx context.Context) error {
 			return refuse("an earlier release has written the state "+own.Name, phrase.Plain("run the pipeline once, which converts the store"))
 		}
 	}
-	if t.answers.Unchanged != nil {
-		return t.answers.Unchanged()
-	}
-	return nil
+	return t.CheckDerivable()
 }
 
 var errEnough = errors.New("the reader has stopped")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -65,29 +64,25 @@ func (t *Table) rewound() *Table {
 
 // suspension returns a suspended table that one of some states needs, preferring one that has a fault.
 func (a *Answers) suspension(snap *pebblestate.Snapshot, states []string) (table string, found *receiver.Suspension, _ error) {
-	for i, source := range a.plan.Sources {
-		if source.Received == nil || a.currentAt[i].Load() == uint64(snap.Txid()) || !a.reads(states, source.Received) {
+	for _, source := range a.replicas {
+		if source.currentAt.Load() == uint64(snap.Txid()) || !slices.ContainsFunc(states, source.feeds) {
 			continue
 		}
 		switch s, err := replica.SuspensionOf(context.Background(), snap.Get, source.Received); { // the read is local
 		case err != nil:
 			return "", nil, err
 		case s == nil:
-			a.currentAt[i].Store(uint64(snap.Txid()))
+			source.currentAt.Store(uint64(snap.Txid()))
 		case found == nil || s.Faulty && !found.Faulty:
-			table, found = source.Received.State, s
+			table, found = source.State, s
 		}
 	}
 	return table, found, nil
 }
 
-func (a *Answers) reads(states []string, source *plan.Received) bool {
-	return slices.ContainsFunc(states, func(state string) bool { return a.needs(state, source, nil, false) })
-}
-
-// CheckSuspended fails if one of some states needs a table that is suspended. The code is batch.CodeSuspended for a
+// checkSuspended fails if one of some states needs a table that is suspended. The code is batch.CodeSuspended for a
 // fault, and otherwise batch.CodeLoading.
-func (a *Answers) CheckSuspended(snap *pebblestate.Snapshot, states ...string) error {
+func (a *Answers) checkSuspended(snap *pebblestate.Snapshot, states []string) error {
 	table, s, err := a.suspension(snap, states)
 	switch {
 	case s == nil:
@@ -100,7 +95,6 @@ func (a *Answers) CheckSuspended(snap *pebblestate.Snapshot, states ...string) e
 }
 
 // MayBeSuspended reports whether a state needs a table of a database.
-func MayBeSuspended(p *plan.Plan, state string) bool {
-	a := Answers{plan: p}
-	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.Received != nil && a.reads([]string{state}, s.Received) })
+func (a *Answers) MayBeSuspended(state string) bool {
+	return slices.ContainsFunc(a.replicas, func(r *replicated) bool { return r.feeds(state) })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -67,7 +68,7 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 		if name := t.Schema.Name; !seen[name] {
 			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]
 			t.store = storeOf(snap)
-			t.Indexes = a.usableIndexes(name, stored)
+			t.Indexes = a.usableIndexes(snap, name)
 			all = append(all, &t)
 			seen[name] = true
 		}
@@ -76,7 +77,9 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 		add(Table{Schema: s.Schema, Stream: s})
 	}
 	for _, s := range stored {
-		add(Table{Schema: s})
+		if a.mismatches[s.Name] != plandiff.NotComputed { // otherwise the reader expects the columns of the plan
+			add(Table{Schema: s})
+		}
 	}
 	if len(a.plan.Sources) > 0 {
 		for _, s := range compute.SchemasOf(a.plan) {
@@ -86,16 +89,15 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	return all, err
 }
 
-// usableIndexes returns the indexes of a view that are among the stored states. It returns none if another plan has
-// written the store, because that may have left them behind.
-func (a *Answers) usableIndexes(view string, stored []state.Schema) []plan.Index {
-	all := a.plan.Indexes[view]
-	if len(all) == 0 || a.Unchanged != nil && a.Unchanged() != nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(x plan.Index) bool {
-		return !slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == x.State })
-	})
+// usableIndexes returns the indexes of a view that the snapshot has.
+func (a *Answers) usableIndexes(snap *pebblestate.Snapshot, view string) []plan.Index {
+	return slices.DeleteFunc(slices.Clone(a.plan.Indexes[view]), func(x plan.Index) bool { return !a.Has(snap, x.State) })
+}
+
+// Has reports whether a snapshot has a state of the plan, and not merely rows that another version has left under its name.
+func (a *Answers) Has(snap *pebblestate.Snapshot, state string) bool {
+	_, stored := snap.Schema(state)
+	return stored && a.mismatches[state] != plandiff.NotComputed
 }
 
 // Table returns a stream of the plan, or a state of the snapshot. The error for an unknown name lists the others.
@@ -113,6 +115,9 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 		case !t.planned:
 			have = append(have, t.Schema)
 		}
+	}
+	if err := cmp.Or(a.checkVersion(plandiff.AsStored, []string{name}), a.CheckPending(relname.Canonical(name))); err != nil {
+		return nil, err
 	}
 	return nil, a.unknown(snap, name, have)
 }
@@ -142,7 +147,7 @@ func (a *Answers) canonical(name string) string {
 // StoredTable is Table for a reader that needs stored rows, so it finds no stream.
 func (a *Answers) StoredTable(snap *pebblestate.Snapshot, name string) (*Table, error) {
 	if a.plan.Streams != nil {
-		a = NewAnswers(nil)
+		return NewGate(nil, a.gate.options).Table(snap, name)
 	}
 	return a.Table(snap, name)
 }
@@ -179,6 +184,9 @@ func (t *Table) IsSource() bool {
 
 // TimeZone returns that of a pipeline in SQL. It is empty for UTC.
 func (t *Table) TimeZone() string { return t.answers.Definition().TimeZone }
+
+// Snapshot returns the one that has the table's rows, which may have been rewound.
+func (t *Table) Snapshot() *pebblestate.Snapshot { return t.snap }
 
 // Txid is that of the table's snapshot.
 func (t *Table) Txid() batch.Txid { return t.snap.Txid() }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -34,6 +33,9 @@ type Traced struct {
 // o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed,
 // after o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far
 // Trace came.
+//
+// It skips the txids at which the state was incomplete, as while a table was suspended. The next complete txid has their
+// net change.
 func Trace(
 	ctx context.Context, p *plan.Plan, o Options, name string, key []byte, yield func(RowStep),
 ) (_ Traced, err error) {
@@ -51,8 +53,10 @@ func Trace(
 	}
 	defer func() { err = errors.Join(err, remove()) }()
 	r.o.Dir, r.plan.Ledger.Changes = filepath.Join(dir, "store"), false
-	t := &tracer{run: r, name: name, key: key, yield: yield, Traced: Traced{From: 1}}
-	err = t.trace(ctx)
+	t := &tracer{run: r, yield: yield, Traced: Traced{From: 1}}
+	if t.rows, err = rowsToTrace(p, o.Store, name, key); err == nil {
+		err = t.trace(ctx)
+	}
 	return t.Traced, err
 }
 
@@ -60,21 +64,13 @@ func Trace(
 type tracer struct {
 	*run
 	Traced
-	name  string
-	key   []byte
 	yield func(RowStep)
-	value []byte // as of To; nil if there is no row
-}
+	rows  []*tracedRow // that row, followed by the evidence for its state
 
-// rowWrite is one batch's write to the traced row. The drop of its window precedes the write.
-type rowWrite struct {
-	txid    batch.Txid
-	dropped bool
-	write   *state.Write
+	known   bool   // a txid has been found at which the state was complete
+	shown   []byte // the row's value at the last such txid
+	dropped bool   // the row's window has been dropped since
 }
-
-// replaces reports whether the result is independent of the previous value.
-func (w *rowWrite) replaces() bool { return w.dropped || w.write != nil && w.write.Op != state.Merge }
 
 func (t *tracer) trace(ctx context.Context) (err error) {
 	if err := t.beginNear(ctx); err != nil {
@@ -92,14 +88,15 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	value, ok, err := snap.Get(ctx, t.name, t.key)
-	if ok {
-		t.value = append([]byte{}, value...)
+	for _, row := range t.rows {
+		err = errors.Join(err, row.read(ctx, snap))
 	}
 	if err := errors.Join(err, snap.Close()); err != nil {
 		return err
 	}
-	t.From, t.To = t.base+1, t.base
+	if err := t.startAfter(ctx, t.base); err != nil {
+		return err
+	}
 	if t.base == t.o.To {
 		return nil
 	}
@@ -109,10 +106,9 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 	var failed error
 	t.wrote = func(txid batch.Txid, sets []*state.WriteSet) {
 		if failed == nil && txid > t.To { // the kept changes may have covered the first batches
-			var w rowWrite
-			w, failed = t.find(txid, sets)
-			if failed == nil {
-				failed = t.apply(w)
+			var writes []rowWrite
+			if writes, failed = t.find(sets); failed == nil {
+				failed = t.apply(ctx, txid, writes)
 			}
 		}
 	}
@@ -159,98 +155,123 @@ func (t *tracer) beginNear(ctx context.Context) error {
 
 // readKept traces the row through the kept changes, and reports whether no batch that it came to lacks them. It first
 // searches backward from Options.From for a write that replaces the value, and then proceeds in txid order, so that
-// what it has yielded is valid if it ends early.
+// what it has yielded is valid if it ends early. Evidence is rarely written, so a row that has some is traced from the base.
 func (t *tracer) readKept(ctx context.Context) (ok bool, err error) {
-	var writes []rowWrite
-	start := max(t.o.From, t.base+1)
-	for txid := start - 1; txid > t.base; txid-- {
-		w, ok, err := t.keptWrite(ctx, txid)
-		if !ok || err != nil {
-			return false, err
-		}
-		if w.replaces() {
-			if t.value, err = w.applyTo(nil); err != nil {
-				return false, err
-			}
-			t.From = txid + 1
-			break
-		}
-		if w.write != nil {
-			writes = append(writes, w)
-		}
-	}
-	for _, w := range slices.Backward(writes) {
-		if err := t.apply(w); err != nil {
+	if len(t.rows) == 1 {
+		if ok, err := t.searchBackward(ctx); !ok || err != nil {
 			return false, err
 		}
 	}
-	for t.To = start - 1; t.To < t.o.To; {
-		w, ok, err := t.keptWrite(ctx, t.To+1)
+	for t.To < t.o.To {
+		writes, ok, err := t.keptWrites(ctx, t.To+1)
 		if err != nil {
 			return true, err
 		}
 		if !ok {
 			return false, nil
 		}
-		if err := t.apply(w); err != nil {
+		if err := t.apply(ctx, t.To+1, writes); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// keptWrite returns a batch's write to the row. ok is false if the batch's changes were not kept.
-func (t *tracer) keptWrite(ctx context.Context, txid batch.Txid) (w rowWrite, ok bool, err error) {
+// searchBackward advances a row without evidence to the txid before Options.From.
+func (t *tracer) searchBackward(ctx context.Context) (ok bool, err error) {
+	type merge struct {
+		txid   batch.Txid
+		writes []rowWrite
+	}
+	var merges []merge
+	start := max(t.o.From, t.base+1)
+	for txid := start - 1; txid > t.base; txid-- {
+		writes, ok, err := t.keptWrites(ctx, txid)
+		if !ok || err != nil {
+			return false, err
+		}
+		if writes[0].replaces() {
+			if err := errors.Join(t.rows[0].apply(writes[0]), t.startAfter(ctx, txid)); err != nil {
+				return false, err
+			}
+			break
+		}
+		if writes[0].write != nil {
+			merges = append(merges, merge{txid, writes})
+		}
+	}
+	for _, m := range slices.Backward(merges) {
+		if err := t.apply(ctx, m.txid, m.writes); err != nil {
+			return false, err
+		}
+	}
+	t.To = start - 1
+	return true, nil
+}
+
+// keptWrites returns a batch's write to each row. ok is false if the batch's changes were not kept.
+func (t *tracer) keptWrites(ctx context.Context, txid batch.Txid) (_ []rowWrite, ok bool, err error) {
 	sets, ok, err := t.o.Store.Changes(ctx, txid)
 	if !ok && err == nil {
 		e := t.entry(ctx, txid)
 		ok = e != nil && NoBatch(e) != ""
 	}
-	write, failed := t.find(txid, sets)
-	return write, ok, errors.Join(err, failed, ctx.Err())
+	writes, failed := t.find(sets)
+	return writes, ok, errors.Join(err, failed, ctx.Err())
 }
 
-// find copies a batch's write to the row.
-func (t *tracer) find(txid batch.Txid, sets []*state.WriteSet) (rowWrite, error) {
-	w := rowWrite{txid: txid}
-	i := slices.IndexFunc(sets, func(s *state.WriteSet) bool { return s.State == t.name })
-	if i < 0 {
-		return w, nil
+// find copies a batch's write to each row.
+func (t *tracer) find(sets []*state.WriteSet) (writes []rowWrite, _ error) {
+	for _, row := range t.rows {
+		w, err := row.find(sets)
+		if err != nil {
+			return nil, err
+		}
+		writes = append(writes, w)
 	}
-	w.dropped = slices.ContainsFunc(sets[i].DropWindows, func(start []byte) bool { return bytes.HasPrefix(t.key, start) })
-	write, found, err := sets[i].Find(t.key)
-	if found {
-		w.write = &state.Write{Op: write.Op, Value: append([]byte{}, write.Value...)}
-	}
-	return w, err
+	return writes, nil
 }
 
-func (w *rowWrite) applyTo(value []byte) ([]byte, error) {
-	if w.dropped {
-		value = nil
-	}
-	switch {
-	case w.write == nil:
-		return value, nil
-	case w.write.Op == state.Delete:
-		return nil, nil
-	case w.write.Op == state.Merge && value != nil:
-		return agg.Merge(nil, value, w.write.Value)
-	case w.write.Op == state.Merge:
-		return agg.Folded(w.write.Value)
-	}
-	return w.write.Value, nil
+// startAfter makes the present values, which are those of a txid, the beginning of the trace.
+func (t *tracer) startAfter(ctx context.Context, txid batch.Txid) error {
+	complete, err := t.isComplete(ctx)
+	t.From = txid + 1
+	t.To = txid
+	t.known = complete || txid == 0
+	t.shown = t.rows[0].value
+	return err
 }
 
-// apply advances the value by one batch.
-func (t *tracer) apply(w rowWrite) error {
-	after, err := w.applyTo(t.value)
-	if err != nil {
+// isComplete reports whether the present evidence admits readers.
+func (t *tracer) isComplete(ctx context.Context) (bool, error) {
+	for _, row := range t.rows[1:] {
+		if ok, err := row.Admits(ctx, row.value); !ok || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// apply advances the values by one batch.
+func (t *tracer) apply(ctx context.Context, txid batch.Txid, writes []rowWrite) error {
+	for i, row := range t.rows {
+		if err := row.apply(writes[i]); err != nil {
+			return err
+		}
+	}
+	if !t.known {
+		return t.startAfter(ctx, txid)
+	}
+	t.To = txid
+	t.dropped = t.dropped || writes[0].dropped
+	if complete, err := t.isComplete(ctx); !complete {
 		return err
 	}
-	if (after == nil) != (t.value == nil) || !bytes.Equal(after, t.value) {
-		t.yield(RowStep{Txid: w.txid, Before: t.value, After: after, Expired: w.dropped && after == nil})
+	after := t.rows[0].value
+	if (after == nil) != (t.shown == nil) || !bytes.Equal(after, t.shown) {
+		t.yield(RowStep{Txid: txid, Before: t.shown, After: after, Expired: t.dropped && after == nil})
 	}
-	t.value, t.To = after, w.txid
+	t.shown = after
+	t.dropped = false
 	return nil
 }

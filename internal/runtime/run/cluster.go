@@ -178,6 +178,9 @@ func ServeReports(s *Supervisor, r Reporter) {
 }
 
 func (m *membership) report(ctx context.Context, about string) ([]byte, error) {
+	if about == reportEnds {
+		return m.s.freshness.report(ctx)
+	}
 	if r := m.reports.Load(); r != nil {
 		return (*r)(ctx, about)
 	}

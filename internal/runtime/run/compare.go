@@ -122,7 +122,7 @@ func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	if err != nil || c.fits != nil && c.fits.Sum == stored.Sum && bytes.Equal(c.fits.Definition, stored.Definition) {
 		return err
 	}
-	c.s.takeStoredTypes(ctx, db, true)
+	c.s.takeStoredTypes(ctx, db)
 	_, last := db.Ledger()
 	if err = checkSuperseded(ctx, c.s, db); err == nil {
 		err = examineTakeover(ctx, db, c.s.cfg.Plan)

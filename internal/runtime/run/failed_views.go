@@ -171,7 +171,7 @@ func readFailedViews(ctx context.Context, snap *pebblestate.Snapshot, names []st
 	ctx, cancel := context.WithTimeout(ctx, failedViewsTimeout)
 	defer cancel()
 	for _, name := range names {
-		err := query.Readable(ctx, snap, name)
+		err := query.Failure(ctx, snap, name)
 		if failed, ok := errors.AsType[*failing.Error](err); ok {
 			all = append(all, FailedView{Name: name, Rows: failed.Rows, Row: failed.Where, Cause: failed.Cause})
 		} else if err != nil {

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -37,11 +36,11 @@ type Update struct {
 	// Keys were written or deleted. They are sorted and distinct.
 	Keys [][]byte
 
-	plan *plan.Plan
+	answers *query.Answers
 }
 
-// PlanOfUpdate returns the plan that the states of an update's snapshot belong to. During a reload, PlanOf may differ.
-func PlanOfUpdate(u *Update) *plan.Plan { return u.plan }
+// AnswersOfUpdate returns the version that has computed an update's snapshot.
+func AnswersOfUpdate(u *Update) *query.Answers { return u.answers }
 
 // Watcher follows the committed changes of one state. Commits never wait for it. It is for one goroutine at a time.
 //
@@ -50,11 +49,11 @@ type Watcher struct {
 	o     WatchOptions
 	feed  *feed
 	store *Store
-	read  func() (*plan.Plan, *pebblestate.Snapshot, error)
-	// mayFail reports whether, under the current plan, a batch can make the state unreadable without changing it.
-	mayFail func() bool
-	wake    chan struct{}         // receives after each commit, and when the store closes
-	held    *pebblestate.Snapshot // of the last Update
+	read  func() (*query.Answers, *pebblestate.Snapshot, error)
+	// mayRefuse says that, under the plan of the last Update, a batch can make the state unreadable without changing it.
+	mayRefuse bool
+	wake      chan struct{}         // receives after each commit, and when the store closes
+	held      *pebblestate.Snapshot // of the last Update
 	// forReader says that NextReadable is used, and withheld that it has skipped changes during a suspension.
 	forReader, withheld bool
 
@@ -87,11 +86,7 @@ type feed struct {
 func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
 	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
-	w.read = func() (*plan.Plan, *pebblestate.Snapshot, error) { return Read(s) }
-	w.mayFail = func() bool {
-		p := PlanOf(s)
-		return query.MayFail(p, o.State) || w.forReader && query.MayBeSuspended(p, o.State)
-	}
+	w.read = func() (*query.Answers, *pebblestate.Snapshot, error) { return Read(s) }
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
 	s.feed.mu.Unlock()
@@ -206,7 +201,7 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 // term. Changes that have not been taken by then are not reported.
 func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	w.release()
-	changed := func() bool { return w.lost || len(w.pending) > 0 || w.seen > w.at && w.mayFail() }
+	changed := func() bool { return w.lost || len(w.pending) > 0 || w.seen > w.at && w.mayRefuse }
 	if err := w.await(ctx, changed); err != nil {
 		return nil, err
 	}
@@ -215,7 +210,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	reset := w.lost
 	w.lost = false
 	w.feed.mu.Unlock()
-	p, snap, err := w.read()
+	answers, snap, err := w.read()
 	if err == nil && !reset {
 		w.held = snap
 		// The store holds a batch slightly before it is published.
@@ -227,7 +222,8 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 		w.feed.mu.Unlock()
 		return nil, err
 	}
-	u := &Update{Snapshot: snap, Reset: reset || w.lost, plan: p}
+	u := &Update{Snapshot: snap, Reset: reset || w.lost, answers: answers}
+	w.mayRefuse = query.MayFail(answers.Plan(), w.o.State) || w.forReader && answers.MayBeSuspended(w.o.State)
 	w.held, w.at = snap, snap.Txid()
 	n := 0
 	for ; n < len(w.pending) && w.pending[n].txid <= w.at; n++ {
@@ -248,7 +244,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	return u, nil
 }
 
-// NextReadable is Next for a reader of results. It returns the error of query.Readable instead of an update, and skips
+// NextReadable is Next for a reader of results. It returns the error of Answers.Admit instead of an update, and skips
 // the empty updates that Next has for a view that can fail. While a table that the state needs is being resynced, the
 // first update is from before that, and later ones are withheld. A reset then makes up for them.
 func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
@@ -261,19 +257,15 @@ func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
 		}
 		u.Reset = u.Reset || w.withheld
 		changed := u.Reset || len(u.Keys)+len(u.Dropped) > 0
-		answers, latest := query.NewAnswers(u.plan), u.Snapshot
-		if first {
-			u.Snapshot = answers.Rewind(latest, w.o.State).Snapshot
-		}
-		err = answers.CheckSuspended(u.Snapshot, w.o.State)
-		if batch.CodeOf(err) == batch.CodeLoading {
+		latest := u.Snapshot
+		rewound := u.answers.Rewind(latest, w.o.State)
+		if rewound.Resyncing && (!first || rewound.Snapshot == latest) {
 			w.withheld = changed
 			continue
 		}
-		if err == nil { // the update has been taken, so the end of the caller's wait must not lose it
-			err = query.Readable(context.WithoutCancel(ctx), u.Snapshot, w.o.State)
-		}
-		if err != nil {
+		u.Snapshot = rewound.Snapshot
+		// The update has been taken, so the end of the caller's wait must not lose it.
+		if err := u.answers.AdmitRows(context.WithoutCancel(ctx), u.Snapshot, w.o.State); err != nil {
 			w.release()
 			return nil, err
 		}

@@ -127,7 +127,6 @@ func (s *Supervisor) followOnce(ctx context.Context, c *comparison) (err error) 
 		changed, err = db.Follow(ctx)
 	} else if db, err = s.store.openWith(ctx, pebblestate.OpenFollower); err == nil {
 		opened = true
-		s.followedTypes.active.Store(true)
 		s.store.enter(storeFollowing, db)
 		s.readers.begin()
 	}

@@ -11,10 +11,11 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/cluster"
 )
 
-// Freshness lets readers wait for what the sources hold. It is safe for concurrent use.
-type Freshness struct {
+// freshness lets readers wait for what the sources hold. It is safe for concurrent use.
+type freshness struct {
 	s     *Supervisor
 	query func(limit time.Duration) (map[batch.Partition]int64, error)
 
@@ -55,11 +56,30 @@ func within(limit time.Duration, query func(context.Context) (map[batch.Partitio
 	return ends, err
 }
 
-// NewFreshness returns the Freshness of a run.
-func NewFreshness(s *Supervisor) *Freshness {
-	f := &Freshness{s: s}
+// newFreshness returns the freshness of a run.
+func newFreshness(s *Supervisor) *freshness {
+	f := &freshness{s: s}
 	f.query = f.querySources
 	return f
+}
+
+// CatchUp blocks until the store of this process has everything that the sources hold now. Only ctx limits the wait.
+func CatchUp(ctx context.Context, s *Supervisor) error {
+	return s.freshness.catchUp(ctx, s.freshness.AwaitEnds)
+}
+
+// catchUp is CatchUp with a way to query the sources.
+func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
+	for f.hasMaster() {
+		if err := f.catchUpWithMaster(ctx); !errors.Is(err, cluster.ErrNoAnswer) { // it may be waiting for a source
+			return err
+		}
+	}
+	ends, err := findEnds(ctx)
+	if err != nil {
+		return err
+	}
+	return f.Await(ctx, ends)
 }
 
 var errNoSources = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
@@ -68,13 +88,13 @@ var errNoSources = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 
 // Ends returns offsets that cover everything that the sources held when it was called. The caller must not modify them.
 // It fails if the sources do not answer in time.
-func (f *Freshness) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+func (f *freshness) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	return f.endsWithin(ctx, endsTimeout)
 }
 
 // AwaitEnds is Ends for a caller that has its own time limit, or wants none. A query is repeated, because its answer can get
 // lost. Each may take longer than the last, because a database answers only once its stream has caught up.
-func (f *Freshness) AwaitEnds(ctx context.Context) (map[batch.Partition]int64, error) {
+func (f *freshness) AwaitEnds(ctx context.Context) (map[batch.Partition]int64, error) {
 	for limit := endsTimeout; ; limit = min(2*limit, maxEndsTimeout) {
 		ends, err := f.endsWithin(ctx, limit)
 		if _, late := errors.AsType[lateEnds](err); !late {
@@ -83,7 +103,7 @@ func (f *Freshness) AwaitEnds(ctx context.Context) (map[batch.Partition]int64, e
 	}
 }
 
-func (f *Freshness) endsWithin(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error) {
+func (f *freshness) endsWithin(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error) {
 	f.mu.Lock()
 	if f.next == nil {
 		f.next = &endsQuery{done: make(chan struct{})}
@@ -104,7 +124,7 @@ func (f *Freshness) endsWithin(ctx context.Context, limit time.Duration) (map[ba
 }
 
 // ask runs queries for as long as someone waits for one.
-func (f *Freshness) ask() {
+func (f *freshness) ask() {
 	for {
 		f.mu.Lock()
 		q := f.next
@@ -118,7 +138,7 @@ func (f *Freshness) ask() {
 	}
 }
 
-func (f *Freshness) querySources(limit time.Duration) (map[batch.Partition]int64, error) {
+func (f *freshness) querySources(limit time.Duration) (map[batch.Partition]int64, error) {
 	for {
 		st, err := f.running(context.Background())
 		if err != nil && f.follows() {
@@ -136,7 +156,7 @@ func (f *Freshness) querySources(limit time.Duration) (map[batch.Partition]int64
 
 // running returns the state of a term whose sources are open. It waits while they are being opened: at the start, after
 // a promotion, or in a reload.
-func (f *Freshness) running(ctx context.Context) (termState, error) {
+func (f *freshness) running(ctx context.Context) (termState, error) {
 	for {
 		c := f.s.health.get()
 		switch st := c.term.get(); {
@@ -160,7 +180,7 @@ func ofSources(p *plan.Plan, ends map[batch.Partition]int64) map[batch.Partition
 }
 
 // Await blocks until the run has committed up to the offsets that Ends has returned.
-func (f *Freshness) Await(ctx context.Context, ends map[batch.Partition]int64) error {
+func (f *freshness) Await(ctx context.Context, ends map[batch.Partition]int64) error {
 	// The answer can change without a commit: a term may end, or a source's transaction may turn out to be incomplete.
 	recheck := time.NewTicker(100 * time.Millisecond)
 	defer recheck.Stop()

@@ -20,13 +20,13 @@ import (
 // brought it there. So a client can read its own writes behind a load balancer.
 
 // follows reports whether the process is a standby with a journal.
-func (f *Freshness) follows() bool {
+func (f *freshness) follows() bool {
 	c := f.s.health.get()
 	return c.role == Standby && !c.ended && f.s.member == nil && f.s.cfg.Plan.Journal != nil
 }
 
 // queryAsStandby returns the ends of the sources that the leader has too. During a rollout, this process may have more.
-func (f *Freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int64, error) {
+func (f *freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int64, error) {
 	stored, err := read(f.s.store, func(db *pebblestate.DB) (plan.Definition, error) {
 		p, known, err := db.Plan(ctx)
 		if err != nil {
@@ -72,7 +72,7 @@ func (f *Freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int
 }
 
 // surveyEnds returns the ends of the partitions that have records which the store lacks.
-func (f *Freshness) surveyEnds(ctx context.Context, sources []*plan.Source) (map[batch.Partition]int64, error) {
+func (f *freshness) surveyEnds(ctx context.Context, sources []*plan.Source) (map[batch.Partition]int64, error) {
 	head, err := f.s.store.Positions(ctx)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (f *Freshness) surveyEnds(ctx context.Context, sources []*plan.Source) (map
 }
 
 // hasFollowed reports whether a standby's store has reached some ends.
-func (f *Freshness) hasFollowed(ctx context.Context, ends map[batch.Partition]int64) (bool, error) {
+func (f *freshness) hasFollowed(ctx context.Context, ends map[batch.Partition]int64) (bool, error) {
 	head, err := f.s.store.Positions(ctx)
 	if err != nil {
 		return false, err

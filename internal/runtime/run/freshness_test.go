@@ -11,15 +11,15 @@ import (
 	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
-// lagging returns a Freshness whose sources take five minutes for each answer.
-func lagging(failure error) *Freshness {
+// lagging returns a freshness whose sources take five minutes for each answer.
+func lagging(failure error) *freshness {
 	answer := func(ctx context.Context) (map[batch.Partition]int64, error) {
 		if err := delay.Sleep(ctx, 5*time.Minute); err != nil {
 			return nil, err
 		}
 		return map[batch.Partition]int64{{}: 7}, failure
 	}
-	return &Freshness{query: func(limit time.Duration) (map[batch.Partition]int64, error) { return within(limit, answer) }}
+	return &freshness{query: func(limit time.Duration) (map[batch.Partition]int64, error) { return within(limit, answer) }}
 }
 
 func TestOnlyTheReaderLimitsTheWaitForEnds(t *testing.T) {

@@ -22,6 +22,7 @@ type startingReload struct {
 
 	rivals    atomic.Int32                       // the reloads of other versions that are under way
 	interrupt atomic.Pointer[context.CancelFunc] // ends the current attempt; nil before the first
+	failure   atomic.Pointer[error]              // set if it has been given up
 }
 
 var errReplaced = errors.New("another version of the file has been reloaded")
@@ -40,8 +41,11 @@ func (r *startingReload) giveWayTo(p *plan.Plan) (resume func()) {
 }
 
 // hasSwitched reports whether any reload has replaced the previous version.
-func (r *startingReload) hasSwitched(s *Supervisor) bool {
-	return PlanOf(s).AsWritten() != r.previous.AsWritten()
+func (r *startingReload) hasSwitched(s *Supervisor) bool { return !r.isPrevious(PlanOf(s)) }
+
+// isPrevious reports whether p is the previous version, with any adopted types.
+func (r *startingReload) isPrevious(p *plan.Plan) bool {
+	return p.AsWritten() == r.previous.AsWritten()
 }
 
 // previousVersion returns the plan to begin with, or nil if that is the run's own.
@@ -92,7 +96,7 @@ func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan)
 	filling, cancel := context.WithCancelCause(leased)
 	r := &startingReload{own: PlanOf(s), previous: previous, cancel: cancel}
 	s.reloads.starting.Store(r)
-	s.usePlan(previous)
+	s.use(s.newVersion(previous))
 	s.health.update(func(c *condition) { c.tentative = true })
 	s.log.Info("applying the automatic migration; the previous version runs meanwhile")
 	s.showMigration(automaticMigration, "opening the previous version")
@@ -112,7 +116,7 @@ func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan)
 	if r.hasSwitched(s) {
 		return true, err
 	}
-	s.usePlan(r.own)
+	s.use(s.newVersion(r.own))
 	return false, err
 }
 
@@ -136,6 +140,7 @@ func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan str
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
+		r.failure.Store(&err)
 		t.failMigration(ctx, err)
 	}
 	if !ok {

@@ -257,7 +257,9 @@ func (t *term) suspend() {
 // reload migrates the store for a request, and makes its plan the current one if that succeeds. A failure belongs to the
 // request. reload returns false only if it cannot find out what the store holds, which ends the term.
 func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error) {
-	s, old := t.s, PlanOf(t.s)
+	s := t.s
+	old := s.version.Load()
+	next := s.newVersion(r.plan)
 	t.suspend()
 	s.health.setRetrying(nil)
 	closed := t.get().mirrors.status()
@@ -270,7 +272,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 		return false, err
 	}
 	_, before := db.Ledger()
-	s.version.Store(&version{plan: old, next: r.plan, nextFrom: before + 1})
+	s.version.Store(&version{plan: old.plan, gate: old.gate, next: next, nextFrom: before + 1})
 	result, failed := t.migrateFor(ctx, db, r)
 	db, ok, err = t.writableStore(ctx)
 	if !ok { // which resolves a write of unknown outcome
@@ -278,12 +280,12 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 	}
 	_, after := db.Ledger()
 	if failed != nil && after == before {
-		s.version.Store(&version{plan: old})
+		s.version.Store(old)
 		r.err = failed
 		close(r.decided)
 		return true, nil
 	}
-	s.usePlan(r.plan)
+	s.use(next)
 	s.health.update(func(c *condition) { c.tentative = false })
 	r.result.Changes = result.Changes
 	for _, text := range result.Warnings {

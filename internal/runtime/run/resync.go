@@ -61,12 +61,12 @@ func isResyncing(ctx context.Context, s *Supervisor) (at batch.Txid, _ bool, _ e
 	if PlanOf(s).DatabaseTables() == nil {
 		return 0, false, nil
 	}
-	p, snap, err := Read(s)
+	answers, snap, err := Read(s)
 	if err != nil {
 		return 0, false, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	for _, source := range slices.Concat(p.ReceivedByServer()...) {
+	for _, source := range slices.Concat(answers.Plan().ReceivedByServer()...) {
 		suspension, err := replica.SuspensionOf(ctx, snap.Get, source)
 		if err != nil {
 			return 0, false, err

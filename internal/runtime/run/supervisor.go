@@ -40,11 +40,11 @@ type Supervisor struct {
 	saver    *saver      // nil if no savepoints are scheduled
 	member   *membership // nil without a cluster
 
-	failedViews   failedViews
-	followedTypes followedTypes
+	failedViews failedViews
 
-	version   atomic.Pointer[version] // nil until the first reload
+	version   atomic.Pointer[version]
 	reloads   *reloads
+	freshness *freshness
 	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
 }
 
@@ -55,6 +55,8 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
 		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(),
 	}
+	s.version.Store(s.newVersion(cfg.Plan))
+	s.freshness = newFreshness(s)
 	role := Sole
 	if s.OpensLate() {
 		role = Standby
@@ -208,7 +210,7 @@ func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, 
 		}
 	}
 	if open, err := s.store.current(); err == nil {
-		s.takeStoredTypes(ctx, open, false)
+		s.takeStoredTypes(ctx, open)
 	}
 	if db != nil { // it has been promoted, and its watchers continue
 		before, _ := s.progress.get()

@@ -1,49 +1,88 @@
 package run
 
 import (
+	"context"
+	"slices"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// version is the plan of a run that has reloaded. It is immutable.
+// version is the plan of a run, with the gate of its readers. It is immutable.
 type version struct {
 	plan *plan.Plan
+	gate *query.Gate
 	// next is set while a reload changes the store. The store belongs to next from the txid nextFrom on, which no batch can
-	// have meanwhile.
-	next     *plan.Plan
+	// have meanwhile. That spares gate from compiling the new version once more.
+	next     *version
 	nextFrom batch.Txid
 }
 
-// usePlan makes a plan the current one.
-func (s *Supervisor) usePlan(p *plan.Plan) {
-	s.notices.Follow(p)
-	if s.metrics != nil {
-		s.metrics.reloaded(PlanOf(s), p)
+// newVersion returns the version of a plan. While the run is still on the previous version, its readers have its own.
+func (s *Supervisor) newVersion(p *plan.Plan) *version {
+	own := p
+	if r := s.reloads.starting.Load(); r != nil && r.isPrevious(p) {
+		own = r.own
 	}
-	s.version.Store(&version{plan: p})
+	return &version{plan: p, gate: query.NewGate(own, query.GateOptions{})}
 }
 
-// Read returns a snapshot as of the last commit, and the plan that its states belong to. The caller closes the snapshot.
-func Read(s *Supervisor) (*plan.Plan, *pebblestate.Snapshot, error) {
+// use makes a version the current one.
+func (s *Supervisor) use(v *version) {
+	s.notices.Follow(v.plan)
+	if s.metrics != nil {
+		s.metrics.reloaded(PlanOf(s), v.plan)
+	}
+	s.version.Store(v)
+}
+
+// takeStoredTypes gives a run the types that its store has adopted. It is for one that has not reloaded its file. It
+// leaves any error to the comparison of the pipeline with the stored one.
+func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
+	if s.cfg.Plan.Following.Retype == nil {
+		return
+	}
+	p, err := definition.TypesOn(ctx, db, s.cfg.Plan)
+	if err == nil && !slices.Equal(p.Definition.Adopted, PlanOf(s).Definition.Adopted) {
+		s.notices.Follow(p)
+		s.version.Store(s.newVersion(p))
+	}
+}
+
+// GateOf returns the gate for snapshots of a run's store.
+func GateOf(s *Supervisor) *query.Gate { return s.version.Load().gate }
+
+// Read returns a snapshot as of the last commit, and the version that has computed it. The caller closes the snapshot.
+func Read(s *Supervisor) (*query.Answers, *pebblestate.Snapshot, error) {
+	v, snap, err := s.snapshot()
+	if err != nil {
+		return nil, nil, err
+	}
+	answers, err := v.gate.At(snap)
+	if err != nil {
+		snap.Close() //nolint:errcheck // it only reads
+		return nil, nil, s.store.Explain(err)
+	}
+	return answers, snap, nil
+}
+
+// snapshot returns one as of the last commit, and the version that the run had then.
+func (s *Supervisor) snapshot() (*version, *pebblestate.Snapshot, error) {
 	for {
 		v := s.version.Load()
 		snap, err := s.store.Snapshot()
-		if err != nil {
-			return nil, nil, err
-		}
-		switch err := s.followTypes(snap.Txid()); {
+		switch {
 		case err != nil:
-			snap.Close() //nolint:errcheck // it only reads
 			return nil, nil, err
 		case s.version.Load() != v: // the snapshot may be of either version
 			snap.Close() //nolint:errcheck // it only reads
-		case v == nil:
-			return s.cfg.Plan, snap, nil
 		case v.next != nil && snap.Txid() >= v.nextFrom:
 			return v.next, snap, nil
 		default:
-			return v.plan, snap, nil
+			return v, snap, nil
 		}
 	}
 }

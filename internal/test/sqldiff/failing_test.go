@@ -40,7 +40,7 @@ func failingFile(plain string, views []view) string {
 
 // failureOf returns the error that a reader of a view gets, or nil.
 func failureOf(t *testing.T, snap *pebblestate.Snapshot, name string) *failing.Error {
-	err := query.Readable(t.Context(), snap, name)
+	err := query.Failure(t.Context(), snap, name)
 	failed, _ := errors.AsType[*failing.Error](err)
 	if err != nil && (failed == nil || batch.CodeOf(err) != batch.CodeViewFailed) {
 		t.Fatal(err)

@@ -21,6 +21,8 @@ type AdHoc struct {
 	Notes []string
 	// Reads names the tables and views that its own text refers to.
 	Reads []string
+	// ComputesViews says that it reads a view that is not stored.
+	ComputesViews bool
 }
 
 // Result is a column of an ad hoc query. Several may have the same name.
@@ -41,6 +43,7 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 	for _, c := range r.columns {
 		q.Results = append(q.Results, Result{c.Value, c.name})
 	}
+	q.ComputesViews = len(b.views) > 0
 	q.Rows, q.Order = b.sorted(r.node, r.order)
 	q.Reads = b.reads[nil]
 	return q

@@ -1,0 +1,135 @@
+package definition
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
+
+// Version is the version of a pipeline with which a snapshot is read.
+type Version struct {
+	// Plan has computed the snapshot, except for the states in Mismatches. It is nil if the reader has no pipeline.
+	Plan       *plan.Plan
+	Mismatches map[string]plandiff.Mismatch
+	// Stored is the snapshot's definition. It is nil if Plan describes all states, or if the snapshot has none.
+	Stored *plan.Definition
+}
+
+// VersionAt returns the version for a reader who has the pipeline own, which may be nil. If another version has computed
+// the snapshot, VersionAt compiles that from its stored statements. Where that is impossible, it returns own with the
+// states that differ.
+func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) (Version, error) {
+	sum, encoded, err := stores.PlanOf(snap)
+	if err != nil || encoded == nil {
+		return Version{Plan: own}, err
+	}
+	if own != nil && own.Following.Retype == nil && own.Sum() == sum {
+		return Version{Plan: own}, nil
+	}
+	was, err := Decode(encoded)
+	if err != nil {
+		return Version{}, undecodable(sum, err)
+	}
+	if own == nil {
+		return Version{Stored: &was}, nil
+	}
+	db := &pinned{Reader: stores.StoreOf(snap), plan: pebblestate.Plan{Sum: sum, Definition: encoded}, was: was}
+	own = db.withTypes(own)
+	mismatches := db.mismatches(ctx, own)
+	if len(mismatches) == 0 {
+		return Version{Plan: own}, nil
+	}
+	if stored := db.compile(ctx, own); stored != nil {
+		return Version{Plan: stored}, nil
+	}
+	return Version{Plan: own, Mismatches: mismatches, Stored: &was}, nil
+}
+
+// CompileScript compiles the statements of another version of p, with the settings and options of p.
+func CompileScript(p *plan.Plan, script plan.Script) (*plan.Plan, error) {
+	other, err := p.Versions.Compile(script)
+	if err != nil {
+		return nil, err
+	}
+	other.Name = p.Name
+	other.RunSettings = p.RunSettings
+	return other, nil
+}
+
+// pinned is a store with the definition of one of its snapshots, whatever it has stored since.
+type pinned struct {
+	Reader
+	plan pebblestate.Plan
+	was  plan.Definition // decoded from plan
+}
+
+func (db *pinned) Plan(context.Context) (pebblestate.Plan, bool, error) { return db.plan, true, nil }
+
+// withTypes returns p with the adopted types. If it does not fit those, it stays as it is, and its states differ.
+func (db *pinned) withTypes(p *plan.Plan) *plan.Plan {
+	if p.Following.Retype == nil || slices.Equal(p.Definition.Adopted, db.was.Adopted) {
+		return p
+	}
+	typed, err := p.WithTypes(db.was.Adopted)
+	if err != nil {
+		return p
+	}
+	return typed
+}
+
+// mismatches compares p with the stored definition.
+func (db *pinned) mismatches(ctx context.Context, p *plan.Plan) map[string]plandiff.Mismatch {
+	if p.Sum() == db.plan.Sum {
+		return nil
+	}
+	migrates := false
+	if p.Migration != nil {
+		_, applied := db.was.Migrations[p.Migration.Name]
+		migrates = !applied
+	}
+	all := plandiff.Mismatches(db.was, Of(p), migrates)
+	if len(all) == 0 {
+		return nil
+	}
+	// They may be due only to stored plans or to old meanings that the store keeps. Finding out takes a compilation.
+	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
+	if err != nil { // a run reports it, and a reader is merely refused more
+		return all
+	}
+	if continuing.Sum() == db.plan.Sum {
+		return nil
+	}
+	c, err := ChangeOf(ctx, db, continuing)
+	if err != nil {
+		return all
+	}
+	return plandiff.Mismatches(c.Was, c.Is, migrates)
+}
+
+// compile returns the stored version, or nil if the options and functions of own do not reproduce it.
+func (db *pinned) compile(ctx context.Context, own *plan.Plan) *plan.Plan {
+	if own.Versions.Compile == nil || db.was.Script == nil {
+		return nil
+	}
+	p, err := CompileScript(own, db.was.Script)
+	if err != nil {
+		return nil
+	}
+	p = db.withTypes(p)
+	// Other options of a source, such as another topic, do not change what the stored statements make of the stored rows.
+	for m := range maps.Values(db.mismatches(ctx, p)) { // order: any one decides
+		if m != plandiff.AsStored {
+			return nil
+		}
+	}
+	return p
+}

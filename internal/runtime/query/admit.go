@@ -1,0 +1,108 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Admit returns the error that a reader of some states gets instead of their rows, or nil. The snapshot must show that
+// this version has computed them, that the tables beneath them are loaded and not suspended, and that no row fails.
+// Every way of reading results calls it, on the snapshot that it reads.
+func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
+	if err := a.checkVersion(plandiff.AsStored, states); err != nil {
+		return err
+	}
+	if err := a.checkSuspended(snap, states); err != nil {
+		return err
+	}
+	if err := a.checkLoaded(ctx, snap, states); err != nil {
+		return err
+	}
+	if snap.Txid() == 0 {
+		return cmp.Or(checkFirstLoad(ctx, snap), a.checkTotals(states))
+	}
+	for _, name := range states {
+		if err := Failure(ctx, snap, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AdmitRows is Admit for a reader of all columns of a state.
+func (a *Answers) AdmitRows(ctx context.Context, snap *pebblestate.Snapshot, state string) error {
+	if err := a.Admit(ctx, snap, state); err != nil {
+		return err
+	}
+	return a.checkLost(ctx, snap, state, allColumnsOf(snap, state))
+}
+
+// AdmitAs is AdmitRows for a reader that decodes the rows by a schema of its own pipeline.
+func (a *Answers) AdmitAs(ctx context.Context, snap *pebblestate.Snapshot, own *state.Schema) error {
+	if a.fits(snap, own) {
+		return a.AdmitRows(ctx, snap, own.Name)
+	}
+	return a.NotComputed(own.Name)
+}
+
+// fits reports whether the store's version has a state in the form that a reader expects.
+func (a *Answers) fits(snap *pebblestate.Snapshot, own *state.Schema) bool {
+	if a == a.gate.own {
+		return true
+	}
+	isPlanned := a.Definition().State(own.Name) != nil
+	if !isPlanned && a.gate.own.Definition().State(own.Name) != nil { // any stored rows are left from a removed view
+		return false
+	}
+	stored, exists := snap.Schema(own.Name)
+	if !exists {
+		return true
+	}
+	order, ok := plandiff.Fit(&stored, own)
+	return ok && order == nil
+}
+
+// checkTotals is for a store without batches. It refuses the views that get a row from the first one, even without input.
+func (a *Answers) checkTotals(states []string) error {
+	for _, e := range a.plan.Exchanges {
+		if e.Total == nil || !e.Total.Eager {
+			continue
+		}
+		total := e.OwnState().Schema.Name
+		for _, name := range states {
+			d := a.Definition().State(name)
+			if d != nil && d.NeedsAllInput && (name == total || slices.Contains(d.Joins, total)) {
+				return stillLoading(a.plan.Outline.Label(name), "the first batch has not committed")
+			}
+		}
+	}
+	return nil
+}
+
+// Failure returns the error of a view that has a failing row, or nil. It has batch.CodeViewFailed, and wraps a
+// *failing.Error.
+func Failure(ctx context.Context, snap *pebblestate.Snapshot, name string) error {
+	failures, tracked := snap.Schema(plan.RoleFailures.Of(name))
+	if !tracked {
+		return nil
+	}
+	failed, ok, err := failing.ReadView(ctx, snap, failures)
+	if !ok {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeViewFailed, "view "+name, failed,
+		"correct or delete the row, or change the query")
+}
+
+// MayFail reports whether Failure can give an error for the named state.
+func MayFail(p *plan.Plan, name string) bool {
+	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Name == plan.RoleFailures.Of(name) })
+}

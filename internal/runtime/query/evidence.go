@@ -1,0 +1,48 @@
+package query
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/internal/op/failing"
+	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Evidence is a stored row by which Admit decides whether a state is complete. A reader of history has no snapshot of
+// each txid, and follows these rows instead.
+type Evidence struct {
+	State string
+	Key   []byte
+	// Admits reports whether the state can be read while the row has a value, which is nil if there is no row.
+	Admits func(ctx context.Context, value []byte) (bool, error)
+}
+
+// Evidence returns the rows that decide about a state, for as long as the plan stays that of the snapshot.
+func (a *Answers) Evidence(snap *pebblestate.Snapshot, state string) (all []Evidence) {
+	for _, r := range a.replicas {
+		if r.feeds(state) {
+			all = append(all, r.evidenceFor(state))
+		}
+	}
+	if failures, tracked := snap.Schema(plan.RoleFailures.Of(state)); tracked {
+		isAbsent := func(_ context.Context, value []byte) (bool, error) { return value == nil, nil }
+		for _, name := range failing.WithUpstream(failures) {
+			all = append(all, Evidence{State: name, Key: failing.Key, Admits: isAbsent})
+		}
+	}
+	return all
+}
+
+func (r *replicated) evidenceFor(state string) Evidence {
+	admits := func(ctx context.Context, value []byte) (bool, error) {
+		get := func(context.Context, string, []byte) ([]byte, bool, error) { return value, value != nil, nil }
+		columns, loaded, err := replica.Unloaded(ctx, get, r.Received)
+		if err != nil || !loaded || r.feedsFrom(columns, state) {
+			return false, err
+		}
+		suspension, err := replica.SuspensionOf(ctx, get, r.Received)
+		return suspension == nil, err
+	}
+	return Evidence{State: plan.RoleLoad.Of(r.State), Key: []byte{}, Admits: admits}
+}

@@ -1,0 +1,101 @@
+package query
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Gate is how every reader gets from a snapshot to its rows. At returns the version of the pipeline that has computed
+// the snapshot, and Answers.Admit says which of its states are complete. It is safe for concurrent use.
+type Gate struct {
+	options GateOptions
+	plan    *plan.Plan // the reader's; may be nil
+	own     *Answers   // of plan
+
+	opening sync.Mutex                // held while a version is compiled
+	latest  atomic.Pointer[[2]opened] // the newest first; readers use both while a change takes effect
+}
+
+// GateOptions are for the readers of a store that no run has open.
+type GateOptions struct {
+	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
+	// migration, so readers get it for a state that the store has not computed.
+	Refusal func() error
+	// Replayed says that the snapshots may come from a replay, whose store has no kept input of its own.
+	Replayed bool
+}
+
+// opened is the result of At for all snapshots of one pebblestate.LayoutOf.
+type opened struct {
+	layout  uint64
+	answers *Answers
+}
+
+// NewGate returns the gate for the readers of a pipeline. If p is nil, they can read only stored states.
+func NewGate(p *plan.Plan, o GateOptions) *Gate {
+	g := &Gate{options: o, plan: p}
+	g.own = g.answersOf(definition.Version{Plan: p})
+	g.latest.Store(new([2]opened))
+	return g
+}
+
+// Own returns the Answers of the reader's pipeline, for describing it. Rows must be read with those of At.
+func (g *Gate) Own() *Answers { return g.own }
+
+// At returns the Answers for a snapshot, and for those that Answers.Rewind finds through it.
+func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
+	if snap.Txid() == 0 { // any pipeline can continue it
+		return g.own, nil
+	}
+	layout := pebblestate.LayoutOf(snap)
+	if a := g.cached(layout); a != nil {
+		return a, nil
+	}
+	g.opening.Lock()
+	defer g.opening.Unlock()
+	if a := g.cached(layout); a != nil {
+		return a, nil
+	}
+	v, err := definition.VersionAt(context.Background(), snap, g.plan) // all readers share it, so none may cancel it
+	if err != nil {
+		return nil, err
+	}
+	a := g.own
+	if v.Plan != g.plan || v.Stored != nil {
+		a = g.answersOf(v)
+	}
+	g.latest.Store(&[2]opened{{layout, a}, g.latest.Load()[0]})
+	return a, nil
+}
+
+// Table is Answers.Table with the Answers for the snapshot.
+func (g *Gate) Table(snap *pebblestate.Snapshot, name string) (*Table, error) {
+	a, err := g.At(snap)
+	if err != nil {
+		return nil, err
+	}
+	return a.Table(snap, name)
+}
+
+func (g *Gate) cached(layout uint64) *Answers {
+	for _, o := range g.latest.Load() {
+		if o.layout == layout {
+			return o.answers
+		}
+	}
+	return nil
+}
+
+func (g *Gate) answersOf(v definition.Version) *Answers {
+	a := &Answers{gate: g, plan: v.Plan, stored: v.Stored, mismatches: v.Mismatches, tables: map[string]builtTable{}}
+	if a.plan == nil {
+		a.plan = new(plan.Plan)
+	}
+	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)
+	return a
+}

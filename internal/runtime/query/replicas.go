@@ -1,0 +1,63 @@
+package query
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// replicated is a table that is copied from a database. Its load state says whether it is complete.
+type replicated struct {
+	*plan.Received
+	definition *plan.Definition // that declares it
+	currentAt  atomic.Uint64    // a txid at which it is not suspended
+}
+
+// plannedReplicas returns the tables of a plan.
+func plannedReplicas(p *plan.Plan) (all []*replicated) {
+	for _, s := range p.Sources {
+		if s.Received != nil {
+			all = append(all, &replicated{Received: s.Received, definition: p.Definition})
+		}
+	}
+	return all
+}
+
+// storedReplicas returns the tables of a stored definition, which may be nil. That does not say which columns each view
+// reads, so a view needs all of them.
+func storedReplicas(d *plan.Definition) (all []*replicated) {
+	if d == nil {
+		return nil
+	}
+	for _, s := range d.States {
+		if d.Companion(s.Schema.Name, plan.RoleLoad) == nil || len(s.Paths) == 0 {
+			continue
+		}
+		r := &plan.Received{State: s.Schema.Name}
+		r.Table.Source = s.Paths[0].Source
+		r.Table.Follows = true // so it may have lost columns
+		for _, c := range s.Schema.Values {
+			r.Table.Columns = append(r.Table.Columns, c.Name)
+		}
+		all = append(all, &replicated{Received: r, definition: d})
+	}
+	return all
+}
+
+// feeds reports whether a state depends on the table.
+func (r *replicated) feeds(state string) bool {
+	if r.Readers == nil {
+		return slices.Contains(sourcesOf(r.definition, state), r.Table.Source)
+	}
+	_, reads := r.Readers[state]
+	return reads
+}
+
+// feedsFrom reports whether a state depends on one of some columns of the table.
+func (r *replicated) feedsFrom(columns []string, state string) bool {
+	if r.Readers == nil {
+		return len(columns) > 0 && r.feeds(state)
+	}
+	return slices.ContainsFunc(r.Readers[state], func(c string) bool { return slices.Contains(columns, c) })
+}

@@ -1,0 +1,93 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// A program that embeds a pipeline is written for its own version, so it can wait until the store has that.
+
+var errLeaderDiffers = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+	fmt.Errorf("this process is a standby, and %w", query.ErrOtherVersion), "retry when this version has taken over")
+
+// CatchUpAsOwn is AwaitOwnVersion followed by CatchUp, but fails if a source does not answer in time.
+// A worker also waits for its cluster to have a master.
+func CatchUpAsOwn(ctx context.Context, s *Supervisor) error {
+	const pause = 200 * time.Millisecond
+	for {
+		if err := AwaitOwnVersion(ctx, s); err != nil {
+			return err
+		}
+		err := s.freshness.catchUp(ctx, s.freshness.Ends)
+		if !errors.Is(err, errNoMaster) || !expires(pause, ctx.Done()) {
+			return err
+		}
+	}
+}
+
+// AwaitOwnVersion blocks until the store is open, and has what the run's own version computes. It fails if that takes
+// more than time: the start is failing, or the process is a standby whose leader has another version.
+func AwaitOwnVersion(ctx context.Context, s *Supervisor) error {
+	for {
+		if has, err := s.hasOwnVersion(ctx); has || err != nil {
+			return err
+		}
+		if !expires(stalledPoll, ctx.Done()) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (s *Supervisor) hasOwnVersion(ctx context.Context) (bool, error) {
+	c := s.health.get()
+	switch st := c.term.get(); {
+	case c.ended:
+		return false, cmp.Or[error](c.result.err, errNoSources)
+	case st.exec != nil:
+		return s.reloads.starting.Load().hasLeftPrevious(st.plan)
+	case s.member != nil:
+		return c.role == Standby && s.followsOwnVersion(ctx) == nil, nil
+	case s.StandingBy():
+		return true, s.followsOwnVersion(ctx)
+	case c.retrying.err != nil:
+		return false, errNoSources
+	}
+	return false, c.following.err
+}
+
+// hasLeftPrevious reports whether a running plan has replaced the previous version, and fails if none will. r may be nil.
+func (r *startingReload) hasLeftPrevious(running *plan.Plan) (bool, error) {
+	if r == nil || !r.isPrevious(running) {
+		return true, nil
+	}
+	if failure := r.failure.Load(); failure != nil {
+		return false, *failure
+	}
+	return false, nil
+}
+
+// followsOwnVersion fails unless a process that does not lead has a store with its own version.
+func (s *Supervisor) followsOwnVersion(ctx context.Context) error {
+	migrates, err := read(s.store, func(db *pebblestate.DB) (bool, error) { return definition.Pending(ctx, db, s.cfg.Plan) })
+	if err != nil {
+		return err
+	}
+	answers, snap, err := Read(s)
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	if migrates || !answers.IsOwn() {
+		return errLeaderDiffers
+	}
+	return nil
+}
