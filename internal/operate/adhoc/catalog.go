@@ -102,6 +102,9 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
 	c.plans.limit = int64(e.limits.Memory().Size()) / cacheShare
 	for _, inSnapshot := range all {
+		if r := c.outline.Relation(inSnapshot.Schema.Name); r != nil && r.IsComputed() {
+			continue // these rows are left from when the view was materialized
+		}
 		stored := new(inSnapshot.At(nil))
 		t := &Table{Relation: relationOf(stored), Stored: stored, warnings: sync.OnceValues(stored.Warnings)}
 		t.sources = sync.OnceValue(stored.Sources)
@@ -116,7 +119,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.zoned = declared.Zoned
 		exists := func(name string) bool { return e.answers.Has(snap, name) }
 		for _, view := range declared.PlainViews(c.relations, exists) {
-			if c.byName[view.Name] == nil { // the kept rows of a view that was materialized have the name until they are dropped
+			if c.byName[view.Name] == nil { // otherwise it reads a stream, and the rows from when it was materialized are kept
 				c.add(&Table{Relation: view})
 			}
 		}

@@ -120,6 +120,13 @@ func (h *history) writeChanges(ctx context.Context, was, now *pebblestate.Snapsh
 		_, unknown := later.StoredTable(now, name) // which knows the pipeline's file
 		return usage.IfConfiguration(cmp.Or(unknown, err))
 	}
+	if table, err := later.StoredTable(now, name); err == nil { // otherwise it has been dropped
+		warnings, err := table.Warnings()
+		if err != nil {
+			return err
+		}
+		query.Warn(w, warnings...)
+	}
 	n := len(after.Key)
 	values := [][]state.Column{query.Columns(before)[n:], query.Columns(after)[n:]}
 	head := append([]state.Column{{Name: "change", Type: "string"}}, query.Columns(after)[:n]...)

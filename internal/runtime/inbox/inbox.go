@@ -212,7 +212,8 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 			return err
 		}
 		was := in.note.Tables[table.Source]
-		emptied := len(unloaded) > 0 && l.committed > was.Since // by a migration
+		// A migration can empty a table whose pending records only continue it, as they do after the copy of a fill.
+		emptied := len(unloaded) > 0 && (l.committed > was.Since || !l.loadsFrom(was.Since))
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
 		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.committed
 		l.since = was.Since

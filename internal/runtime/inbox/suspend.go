@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/format/rowchange"
 	"github.com/tridentd/tridentd/internal/op/replica"
 )
 
@@ -20,6 +21,7 @@ import (
 type mark struct {
 	offset     int64
 	suspension *receiver.Suspension // nil if it ends
+	loads      bool                 // the record begins a whole copy
 }
 
 // The callers of the methods of lane hold Inbox.mu.
@@ -27,10 +29,17 @@ type mark struct {
 func (l *lane) findMarks(p *part) {
 	r := enc.NewReader(p.records)
 	for offset := p.start; offset < p.end(); offset++ {
-		if s, ok := replica.SuspensionAfter(r.Bytes()); ok {
-			l.marks = append(l.marks, mark{offset, s})
+		record := r.Bytes()
+		if s, ok := replica.SuspensionAfter(record); ok {
+			l.marks = append(l.marks, mark{offset: offset, suspension: s, loads: rowchange.Op(record[0]) == rowchange.Load})
 		}
 	}
+}
+
+// loadsFrom reports whether the pending records from an offset on begin with a whole copy.
+func (l *lane) loadsFrom(offset int64) bool {
+	first := slices.IndexFunc(l.marks, func(m mark) bool { return m.offset >= offset })
+	return first >= 0 && l.marks[first].loads
 }
 
 // suspensionAt returns the suspension that the records before an offset leave, or nil.

@@ -52,8 +52,9 @@ func newStandby(t *testing.T, onRead func() error) *Supervisor {
 	s := &Supervisor{
 		cfg: Config{Plan: &plan.Plan{Name: "p", RunSettings: plan.RunSettings{Journal: &plan.Journal{}}}, Dir: t.TempDir(), Standby: true},
 		log: hclog.NewNullLogger(), health: newHealth(Standby), progress: newProgress(), shutdown: newShutdown(),
-		trimmer: &trimmer{},
+		trimmer: &trimmer{}, reloads: newReloads(),
 	}
+	s.version.Store(s.newVersion(s.cfg.Plan))
 	s.notices = notice.New(notice.Config{Plan: s.cfg.Plan, Logger: s.log, Now: time.Now})
 	t.Cleanup(s.notices.Close)
 	s.store = newStore(&s.cfg, s.log)

@@ -11,12 +11,7 @@ import (
 // module use PlanOf and ProfileOf.
 
 // PlanOf returns the plan that a run was started with, or that its last reload has given it.
-func PlanOf(s *Supervisor) *plan.Plan {
-	if v := s.version.Load(); v != nil {
-		return v.plan
-	}
-	return s.cfg.Plan
-}
+func PlanOf(s *Supervisor) *plan.Plan { return s.version.Load().plan }
 
 // ProfileOf returns the totals of the batches that the current term has committed, or the last term of a run that has
 // ended. The caller must not modify the result.

@@ -1,0 +1,75 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
+)
+
+func TestPostgresRebuildAfterAColumnIsNoLongerStored(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	r.declareShop(storeUsed)
+	stop := r.start()
+	r.follows()
+	r.declare(storeUsed, []string{ordersTable}, "revenue", "SELECT customer, count(*) AS n FROM orders GROUP BY customer")
+	r.does("reload")
+	r.follows()
+	stop()
+	r.does("migrate", "--rebuild", "all")
+	r.catchesUp()
+}
+
+// Each transaction keeps the sum of both tables at 100, or raises it to 200.
+func TestPostgresNoReaderSeesHalfATransaction(t *testing.T) {
+	t.Parallel()
+	for _, changes := range []string{"keep", "digests"} {
+		t.Run("ledger.changes="+changes, func(t *testing.T) {
+			t.Parallel()
+			tables := []string{"a (id int PRIMARY KEY, n int)", "b (id int PRIMARY KEY, n int)"}
+			r := newReplicated(t, "CREATE TABLE "+tables[0]+"; CREATE TABLE "+tables[1]+
+				"; INSERT INTO a VALUES (1, 100); INSERT INTO b VALUES (1, 0)")
+			settings := checkOften + "SET connections.postgres.follow_schema = true; SET on_bad_record = 'stop';"
+			r.declare(settings+"SET ledger.changes = "+changes+";", tables,
+				"total", "SELECT id, max(a.n + b.n) AS n FROM a JOIN b USING (id) GROUP BY id")
+			h, stop := r.embed(engine.Options{})
+			wantCaughtUp(t, h, "total", 100)
+			before := fmt.Sprint(h.Status().Txid)
+
+			r.sql("ALTER TABLE a RENAME n TO m", "UPDATE a SET m = m - 7777; UPDATE b SET n = n + 7777")
+			wantCaughtUp(t, h, "b", 7777)
+			snap, err := h.Snapshot()
+			if err != nil {
+				t.Fatal(err)
+			}
+			during := fmt.Sprint(snap.Txid())
+			_, ofSnapshot := engine.ReadSnapshot[int, int](t.Context(), snap, "total")
+			_, _, ofState := engine.ReadState[int, int](t.Context(), h, "total")
+			if batch.CodeOf(ofSnapshot) != batch.CodeSuspended || batch.CodeOf(ofState) != batch.CodeSuspended {
+				t.Errorf("ReadSnapshot gives %v, and ReadState %v", ofSnapshot, ofState)
+			}
+			if err := snap.Close(); err != nil {
+				t.Fatal(err)
+			}
+			stop()
+			const suspended = "is suspended"
+			r.refusesRead(suspended, "diff", "total", before)
+			r.refusesRead(suspended, "explain", "total", "1")
+
+			r.sql("ALTER TABLE a RENAME m TO n; UPDATE b SET n = n + 100")
+			r.start()
+			r.awaitState("total", "1,200")
+			r.refusesRead("at txid "+during, "diff", "total", before, during)
+			r.refusesRead("at txid "+during, "diff", "total", during)
+			r.refusesRead("at txid "+during, "query", "total", "--at-txid", during)
+			r.tells(r.succeeds("diff", "total", before), "100", "200")
+			history := r.succeeds("explain", "total", "1")
+			r.tells(history, "100", "200")
+			r.lacks(history, "7877", "7977")
+		})
+	}
+}
