@@ -152,6 +152,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 		return err
 	}
 	defer resp.Body.Close()
+	readResponse(resp, w)
 	return readRows(resp.Body, w)
 }
 

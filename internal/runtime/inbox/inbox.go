@@ -213,7 +213,7 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		}
 		was := in.note.Tables[table.Source]
 		// A migration can empty a table whose pending records only continue it, as they do after the copy of a fill.
-		emptied := len(unloaded) > 0 && (l.committed > was.Since || !l.loadsFrom(was.Since))
+		emptied := len(unloaded) > 0 && (l.committed > was.Since || l.continuesFrom(was.Since))
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
 		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.committed
 		l.since = was.Since

@@ -36,10 +36,10 @@ func (l *lane) findMarks(p *part) {
 	}
 }
 
-// loadsFrom reports whether the pending records from an offset on begin with a whole copy.
-func (l *lane) loadsFrom(offset int64) bool {
+// continuesFrom reports whether the pending records from an offset on resume or suspend the table without loading it first.
+func (l *lane) continuesFrom(offset int64) bool {
 	first := slices.IndexFunc(l.marks, func(m mark) bool { return m.offset >= offset })
-	return first >= 0 && l.marks[first].loads
+	return first >= 0 && !l.marks[first].loads
 }
 
 // suspensionAt returns the suspension that the records before an offset leave, or nil.

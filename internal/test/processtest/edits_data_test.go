@@ -34,6 +34,7 @@ type dataset struct {
 	tables       map[string]transport
 	destinations map[string]*destination // by sink
 	events       int                     // published so far
+	changes      []rowChange             // of all tables, in the order of their transactions
 }
 
 // A transport is the way in which the rows of a table reach the pipeline.
@@ -129,6 +130,7 @@ func (d *dataset) write(rng *rand.Rand, table string, n int) {
 	var records []*kgo.Record
 	for range n {
 		id, op, row := d.changeRow(rng, table)
+		d.changes = append(d.changes, rowChange{table: table, id: id, row: row, deletes: op == "d"})
 		if d.tables[table] == changeEvents {
 			image := "after"
 			if op == "d" {
@@ -140,6 +142,7 @@ func (d *dataset) write(rng *rand.Rand, table string, n int) {
 		records = append(records, &kgo.Record{Topic: d.topic(table), Partition: int32(id % tablePartitions), Value: []byte(row)})
 	}
 	d.must(tx.Commit(ctx))
+	d.changes[len(d.changes)-1].commits = true
 	if d.tables[table] != replication {
 		d.must(d.client.ProduceSync(ctx, records...).FirstErr())
 	}

@@ -18,6 +18,7 @@ var editKinds = []editKind{
 	{"add a view", (*scenario).addView},
 	{"change a view", (*scenario).changeView},
 	{"add or remove a column of a view", (*scenario).widenView},
+	{"materialize a view, or make it plain", (*scenario).toggleView},
 	{"remove a view", func(s *scenario, f *sqlFile) { s.removeOne(f, f.where((*statement).isView)) }},
 	{"rebuild a view", (*scenario).rebuildView},
 	{"add, change or remove an index", (*scenario).changeIndex},
@@ -195,6 +196,15 @@ func (s *scenario) widenView(f *sqlFile) {
 	}
 	if st := pick(s.rng, views); !f.isRead(st.name + ".w") {
 		st.wide = !st.wide
+	}
+}
+
+func (s *scenario) toggleView(f *sqlFile) {
+	switch st := pick(s.rng, f.where((*statement).isView)); {
+	case st.kind == plainViewStatement:
+		st.kind = viewStatement
+	case len(f.all(viewStatement)) > 1:
+		st.kind = plainViewStatement
 	}
 }
 

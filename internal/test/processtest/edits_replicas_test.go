@@ -64,6 +64,7 @@ func (s *scenario) tearDown() {
 }
 
 func (s *scenario) install(r *replica, f *sqlFile) {
+	s.watch.addVersion(f)
 	s.must(os.WriteFile(r.file, []byte(f.String()), 0o644))
 }
 
@@ -81,6 +82,7 @@ func (s *scenario) start(r *replica, f *sqlFile) (refusal error) {
 		refusal = errors.New(s.reap(r, exitPermanent))
 		return nil
 	})
+	s.watch.readAll(r) // during a rollout, its file is not the version of its store
 	return refusal
 }
 

@@ -14,10 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-var (
-	editSeeds = flag.String("edits.seeds", "", "the seeds of TestRandomEdits, as FIRST-LAST; by default 0-2, or 0-299 in a full run")
-	editSteps = flag.Int("edits.steps", 8, "the number of steps for each seed of TestRandomEdits")
-)
+var editSteps = flag.Int("edits.steps", 8, "the number of steps for each seed of TestRandomEdits")
 
 // A mode is a way to deploy a pipeline. The seeds take turns with the modes.
 type mode string
@@ -30,34 +27,27 @@ const (
 
 var modes = []mode{alone, withStandby, onCluster}
 
-// firstSharingSeed is the first seed with scenario.sharesJoins.
-const firstSharingSeed = 240
-
 // TestRandomEdits interleaves writes, edits of the file, kills and takeovers. After each step, every view and sink must
-// equal PostgreSQL's answer, and a savepoint and a replay must work. A seed fixes the steps, but not their timing.
+// equal PostgreSQL's answer, and a savepoint and a replay must work. So must every answer that a process gives during a
+// step: see edits_moments_test.go. A seed fixes the steps, but not their timing.
 //
 // To extend it, add an entry to stepKinds, editKinds, shapes or checks.
 func TestRandomEdits(t *testing.T) {
 	t.Parallel()
-	first, last := 0, 2
+	seeds := len(modes)
 	if testenv.Full() {
-		last = 299
-	}
-	if *editSeeds != "" {
-		if _, err := fmt.Sscanf(*editSeeds, "%d-%d", &first, &last); err != nil || first < 0 || last < first {
-			t.Fatalf("-edits.seeds is %q, want FIRST-LAST", *editSeeds)
-		}
+		seeds = 300
 	}
 	kafka := testenv.Kafka(t)
 	database := testenv.Postgres(t).Database(t, testenv.CollationC)
-	edits := &tally{applied: map[string]int{}, refused: map[string]int{}}
+	edits := &tally{applied: map[string]int{}, refused: map[string]int{}, reads: map[string]int{}}
 	t.Cleanup(func() { edits.report(t) })
-	for seed := first; seed <= last; seed++ {
-		m := modes[seed%len(modes)]
+	for _, seed := range testenv.Seeds(t, seeds) {
+		m := modes[seed%uint64(len(modes))]
 		t.Run(fmt.Sprintf("%s-%d", m, seed), func(t *testing.T) {
 			t.Parallel()
-			s := &scenario{t: t, mode: m, rng: rand.New(rand.NewPCG(uint64(seed), 0)), edits: edits}
-			s.sharesJoins = seed >= firstSharingSeed
+			s := &scenario{t: t, mode: m, rng: rand.New(rand.NewPCG(seed, 0)), edits: edits}
+			s.sharesJoins = seed%5 == 0
 			s.data = newDataset(t, kafka, database)
 			s.run()
 		})
@@ -79,6 +69,7 @@ type scenario struct {
 	detours  int      // see reloadTwice
 	replicas []*replica
 	replayer *replica // has replayed the batches of this version; nil if none has yet
+	watch    *watch   // of the current step; nil between steps
 	step     effects  // of the current step
 }
 
@@ -103,7 +94,7 @@ func (s *scenario) run() {
 func (s *scenario) take(kind stepKind) {
 	s.t.Logf("step: %s", kind.name)
 	s.step = effects{}
-	kind.take(s)
+	s.watching(func() { kind.take(s) })
 	s.check()
 }
 
@@ -138,6 +129,17 @@ func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] 
 type tally struct {
 	mu               sync.Mutex
 	applied, refused map[string]int
+	reads            map[string]int // the answers that have been checked during steps, by reader
+}
+
+// addRead accepts nil.
+func (c *tally) addRead(reader string) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reads[reader]++
 }
 
 func (c *tally) add(kind string, applied bool) {
@@ -160,6 +162,10 @@ func (c *tally) report(t *testing.T) {
 		refused += c.refused[kind.name]
 	}
 	t.Logf("the edits:\n%s", strings.Join(lines, "\n"))
+	t.Logf("the answers during steps: %v", c.reads)
+	if len(c.reads) == 0 {
+		t.Error("every read during a step has failed")
+	}
 	if refused > max(applied, 2**editSteps) {
 		t.Errorf("%d of %d edits were refused", refused, applied+refused)
 	}
