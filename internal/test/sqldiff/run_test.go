@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"math/big"
 	"math/rand/v2"
 	"os"
@@ -41,16 +40,14 @@ func TestGenerated(t *testing.T) {
 		}
 	}
 	pg, all := newOracle(t), tally{}
-	for _, seed := range chosenSeeds(t, n) {
+	for seed := *first; seed < *first+n; seed++ { // fixed, because a random sample could fail the last check by chance
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			all.add(compare(t, pg, r, newViews(r, 10), seed%40 == 10))
 		})
 	}
 	t.Logf("%d queries, of which %d had rows and %d changed", all.views, all.filled, all.changed)
-	// Three fifths of the generator's views must change. The seeds vary, so a sample may lack three standard deviations.
-	least := 0.6*float64(all.views) - 1.5*math.Sqrt(float64(all.views))
-	if all.views >= 200 && float64(all.changed) < least {
+	if all.views >= 200 && 5*all.changed < 3*all.views {
 		t.Error("too few views change for the test to mean much")
 	}
 }
