@@ -152,8 +152,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 		return err
 	}
 	defer resp.Body.Close()
-	readResponse(resp, w)
-	return readRows(resp.Body, w)
+	return readResponse(resp, w)
 }
 
 // Explain returns the history of one row.

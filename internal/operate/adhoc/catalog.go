@@ -102,9 +102,6 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
 	c.plans.limit = int64(e.limits.Memory().Size()) / cacheShare
 	for _, inSnapshot := range all {
-		if r := c.outline.Relation(inSnapshot.Schema.Name); r != nil && r.IsComputed() {
-			continue // these rows are left from when the view was materialized
-		}
 		stored := new(inSnapshot.At(nil))
 		t := &Table{Relation: relationOf(stored), Stored: stored, warnings: sync.OnceValues(stored.Warnings)}
 		t.sources = sync.OnceValue(stored.Sources)

@@ -106,6 +106,20 @@ func (h *history) admit(ctx context.Context, snap *pebblestate.Snapshot, name st
 	return answers, h.refusedAt(snap.Txid(), answers.AdmitRows(ctx, snap, name))
 }
 
+// warnIfRemoved gives w the warning about rows that no longer change. It fails if their name now belongs to a plain view.
+func warnIfRemoved(answers *query.Answers, snap *pebblestate.Snapshot, name string, w server.RowWriter) error {
+	if _, exists := snap.Schema(name); !exists {
+		return nil
+	}
+	table, err := answers.StoredTable(snap, name)
+	if err != nil {
+		return err
+	}
+	warnings, err := table.Warnings()
+	query.Warn(w, warnings...)
+	return err
+}
+
 func (h *history) writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w server.RowWriter) error {
 	earlier, err := h.admit(ctx, was, name)
 	if err != nil {
@@ -120,12 +134,8 @@ func (h *history) writeChanges(ctx context.Context, was, now *pebblestate.Snapsh
 		_, unknown := later.StoredTable(now, name) // which knows the pipeline's file
 		return usage.IfConfiguration(cmp.Or(unknown, err))
 	}
-	if table, err := later.StoredTable(now, name); err == nil { // otherwise it has been dropped
-		warnings, err := table.Warnings()
-		if err != nil {
-			return err
-		}
-		query.Warn(w, warnings...)
+	if err := warnIfRemoved(later, now, name, w); err != nil {
+		return usage.IfConfiguration(err)
 	}
 	n := len(after.Key)
 	values := [][]state.Column{query.Columns(before)[n:], query.Columns(after)[n:]}

@@ -89,5 +89,9 @@ func (a *Answers) declares(name string) bool {
 		return false
 	}
 	isNamed := func(s state.Schema) bool { return s.Name == name }
-	return len(a.plan.Sources) == 0 || slices.ContainsFunc(compute.SchemasOf(a.plan), isNamed)
+	has := func(p *plan.Plan) bool {
+		return len(p.Sources) == 0 || slices.ContainsFunc(compute.SchemasOf(p), isNamed)
+	}
+	isStopped := a.gate.options.Refusal != nil // so the next run has the reader's pipeline
+	return has(a.plan) && (!isStopped || has(a.gate.own.plan))
 }

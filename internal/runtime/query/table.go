@@ -61,8 +61,10 @@ func (a *Answers) Streams() []*plan.Stream {
 func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	stored, err := snap.Schemas()
 	seen := map[string]bool{}
-	for _, name := range a.plan.Outline.ComputedOnRead() { // rows under that name are those of an earlier version
-		seen[name] = true
+	if o := a.Outline(); o != nil {
+		for _, r := range o.Relations {
+			seen[r.Name] = r.OnRead != "" || r.IsComputed() // rows under that name are those of an earlier version
+		}
 	}
 	add := func(t Table) {
 		if name := t.Schema.Name; !seen[name] {
