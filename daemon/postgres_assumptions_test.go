@@ -72,19 +72,83 @@ func TestPostgresNoticesANewInheritanceChild(t *testing.T) {
 	f.awaitNo(f.difference)
 }
 
+const (
+	addColumn = "ALTER TABLE orders ADD hidden int"
+	addChild  = "CREATE TABLE old () INHERITS (orders)"
+)
+
 // Such files have always run, and may mean what they say.
 func TestPostgresOnlyWarnsOfWhatAFileLeavesOut(t *testing.T) {
 	t.Parallel()
-	const change = "ALTER TABLE orders ADD hidden int; CREATE TABLE old () INHERITS (orders)"
-	for _, c := range []struct{ settings, before, after string }{{followSoon, change, ""}, {"", "", change}} {
-		r := newReplicated(t, createShop+";"+c.before)
-		r.declare(c.settings, []string{ordersTable}, "documents", wholeOrders)
-		r.run(0)
-		r.sql(c.after)
+	r := newReplicated(t, createShop+";"+addColumn+";"+addChild)
+	for _, settings := range []string{"", followSoon} {
+		r.declare(settings, []string{ordersTable}, "documents", wholeOrders)
 		for _, messages := range []string{r.run(0), r.examined(0)} {
 			r.tells(messages, "not declared (hidden)", "missing from view documents")
 		}
 		r.holds("--sql=SELECT count(*) FROM documents", "30")
+	}
+
+	r.declare("SET connections.postgres.complete = true;", []string{ordersTable}, "documents", wholeOrders)
+	r.tells(r.run(2), "not declared (hidden)", "missing from view documents")
+	r.replaceInFile("connector = 'postgres'", "connector = 'postgres', complete = false")
+	r.run(0)
+}
+
+func TestPostgresStopsForWhatAViewWouldMiss(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"VIEW", "MATERIALIZED VIEW"} {
+		r := newReplicated(t, createShop)
+		r.declare("CREATE "+kind+" documents AS "+wholeOrders+";", []string{ordersTable}, "own", "SELECT id FROM ONLY orders")
+		r.catchesUp()
+		r.sql(addColumn)
+		r.tells(r.run(2), "not declared (hidden)")
+		r.sql("ALTER TABLE orders DROP hidden", addChild)
+		r.tells(r.run(2), "missing from view documents")
+		r.sql("DROP TABLE old; DELETE FROM orders WHERE id = 1")
+		r.catchesUp()
+	}
+}
+
+func TestPostgresNoticesAColumnBetweenInitAndTheFirstRun(t *testing.T) {
+	t.Parallel()
+	f := &following{replicated: newReplicated(t, createShop+"; CREATE VIEW documents AS "+wholeOrders)}
+	f.initialize("--views")
+	f.views["documents"] = wholeOrders
+	f.sql(addColumn)
+	f.examined(1, "not declared (hidden)")
+	f.launch()
+	f.answers("TABLE documents", true, "not declared (hidden)")
+	f.replaceInFile("amount integer", "amount integer, hidden integer")
+	f.does("reload")
+	f.awaitNo(f.difference)
+}
+
+// No periodic check and no reader causes a review here, so the stream must notice the change.
+func TestPostgresSendsNoMisreadRowToASink(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ value, change string }{
+		{"to_jsonb(o)::text FROM orders o", addColumn + "; INSERT INTO orders VALUES (99, 'new', 1, 1)"},
+		{"((c).pairs[1]).b FROM boxes", swapField + "; INSERT INTO boxes VALUES (99, ROW(ARRAY[(3, 4)::pair]))"},
+	} {
+		r := newReplicated(t, createShop+";"+createBoxes)
+		sink := "CREATE TABLE sent WITH (connector = 'postgres', table = 'sent', create_table = true) AS SELECT id, " + c.value + ";"
+		r.declare(followSchema+checkNever+sink, []string{ordersTable, boxesTable})
+		r.replaceInFile("CREATE TABLE", boxTypes+"CREATE TABLE")
+		r.run(0)
+		f := &following{replicated: r}
+		f.launch()
+		has := func(id string) bool { return r.sql("SELECT count(*) FROM sent WHERE id = "+id) == "1" }
+		r.sql("INSERT INTO orders VALUES (98); INSERT INTO boxes VALUES (98)")
+		r.until("the stream has begun", func() bool { return has("98") })
+		r.sql(c.change)
+		r.until("the change has arrived", func() bool {
+			return has("99") || strings.Contains(f.process.errs.String(), "a table is suspended")
+		})
+		f.kill()
+		if has("99") {
+			t.Errorf("the sink has a wrong row after %s", c.change)
+		}
 	}
 }
 
@@ -122,4 +186,26 @@ func TestPostgresStopsForOtherFieldsOnlyIfAViewReadsThem(t *testing.T) {
 		r.sql(swapField)
 		r.tells(r.run(exit), "pair is (b integer, z integer)")
 	}
+}
+
+// Fields are found by position, so this file has the right rows.
+func TestPostgresRunsWithOtherNamesAndTypesForFields(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createBoxes)
+	r.declare(followSoon, []string{boxesTable}, "shown", "SELECT ((c).pairs[1]).b FROM boxes")
+	r.replaceInFile("CREATE TABLE", boxTypes+"CREATE TABLE")
+	r.replaceInFile("(a int, b int)", "(first text, b smallint)")
+	r.tells(r.catchesUp(), "pair is (a integer, b integer)")
+}
+
+func TestPostgresStopsForFieldsThatAPlainViewReads(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createBoxes)
+	r.declare("CREATE VIEW shown AS SELECT to_jsonb(c) FROM boxes;", []string{boxesTable}, "ids", "SELECT id FROM boxes")
+	r.replaceInFile("CREATE TABLE", boxTypes+"CREATE TABLE")
+	r.catchesUp()
+	r.sql("ALTER TYPE pair RENAME ATTRIBUTE b TO z")
+	r.tells(r.run(2), "pair is (a integer, z integer)")
+	r.sql("ALTER TYPE pair DROP ATTRIBUTE z, ADD ATTRIBUTE b text")
+	r.tells(r.run(2), "pair is (a integer, b text)")
 }

@@ -9,32 +9,35 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
-// A query can depend on what a table does not have: further columns if it reads whole rows, and inheritance children if
-// it does not say ONLY. A file may leave those out on purpose, so an assumption that has never been true gets only a
-// warning. Under follow_schema, one that ceases to be true suspends the table.
+// A query can depend on what a table does not have: further columns if it reads whole rows, inheritance children if it
+// does not say ONLY, and other names or types for the fields of a composite type. An assumption that ceases to be true
+// is a fault. One that has never been true gets only a warning, because a file may differ from its database on purpose,
+// unless the file says that it is complete.
 
 // The names of the assumptions in state.Assumed.
 const (
 	allColumns = "all_columns"
 	noChildren = "no_children"
+	sameFields = "same_fields"
 )
 
-// assumption is one that some queries make of a table.
+// assumption is one that queries can make of a table.
 type assumption struct {
-	name    string
-	readers receiver.Readers
-	broken  *warning // nil if it is true
+	name   string
+	made   bool
+	broken *warning // nil if it is true, or is not made
 }
 
 func assumptionsOf(t receiver.Table, r *relation) []assumption {
 	return []assumption{
-		{name: allColumns, readers: t.ReadWhole, broken: undeclaredColumns(t, r)},
-		{name: noChildren, readers: t.ReadWithChildren, broken: unreadChildren(t, r)},
+		{name: allColumns, made: t.ReadWhole != nil, broken: undeclaredColumns(t, r)},
+		{name: noChildren, made: t.ReadWithChildren != nil, broken: unreadChildren(t, r)},
+		{name: sameFields, made: readsFields(t), broken: otherFields(t, r)},
 	}
 }
 
 func undeclaredColumns(t receiver.Table, r *relation) *warning {
-	if t.ReadWhole.Queries == nil {
+	if t.ReadWhole == nil {
 		return nil
 	}
 	missing := slices.DeleteFunc(slices.Clone(r.AllColumns), func(name string) bool {
@@ -46,18 +49,18 @@ func undeclaredColumns(t receiver.Table, r *relation) *warning {
 	}
 	return &warning{
 		text: fmt.Sprintf("%s has columns that are not declared (%s), so its whole rows lack them in %s",
-			t.Name, strings.Join(missing, ", "), strings.Join(t.ReadWhole.Queries, ", ")),
+			t.Name, strings.Join(missing, ", "), strings.Join(t.ReadWhole, ", ")),
 		remedy: phrase.Plain("declare these columns, or take the row from a subquery that selects the wanted ones"),
 	}
 }
 
 func unreadChildren(t receiver.Table, r *relation) *warning {
-	if !r.Inherited || t.ReadWithChildren.Queries == nil {
+	if !r.Inherited || t.ReadWithChildren == nil {
 		return nil
 	}
 	return &warning{
 		text: fmt.Sprintf("%s has inheritance children, whose rows are missing from %s",
-			t.Name, strings.Join(t.ReadWithChildren.Queries, ", ")),
+			t.Name, strings.Join(t.ReadWithChildren, ", ")),
 		remedy: phrase.Plain("write ONLY before the table's name; to include the children, declare them and use UNION ALL"),
 	}
 }
@@ -69,33 +72,43 @@ func (s *state) noteAssumptions(t receiver.Table, r *relation) (changed bool) {
 	}
 	var names []string
 	for _, a := range assumptionsOf(t, r) {
-		if t.Follows && a.readers.Maintained && (a.broken == nil || s.enforces(t, a)) {
+		if a.made && (a.broken == nil || s.hasHeld(t, a)) {
 			names = append(names, a.name)
 		}
 	}
 	if slices.Equal(names, s.Assumed[t.Source]) {
 		return false
 	}
-	if s.Assumed == nil {
-		s.Assumed = map[string][]string{}
-	}
-	s.Assumed[t.Source] = names
+	s.setAssumed(t.Source, names)
 	return true
 }
 
-// enforces reports whether a table is suspended while an assumption is false.
-func (s *state) enforces(t receiver.Table, a assumption) bool {
-	return t.Follows && a.readers.Maintained && slices.Contains(s.Assumed[t.Source], a.name)
+func (s *state) setAssumed(source string, names []string) {
+	if s.Assumed == nil {
+		s.Assumed = map[string][]string{}
+	}
+	s.Assumed[source] = names
 }
 
-// brokenAssumption returns the fault for an assumption that has ceased to be true, or nil.
-func (s *state) brokenAssumption(t receiver.Table, r *relation) *receiver.Fault {
+func (s *state) hasHeld(t receiver.Table, a assumption) bool {
+	return slices.Contains(s.Assumed[t.Source], a.name)
+}
+
+// enforces reports whether it is a fault if an assumption is false.
+func (s *state) enforces(t receiver.Table, a assumption) bool { return t.Complete || s.hasHeld(t, a) }
+
+// checkTable is the function of that name, and also checks the assumptions. r and p may be nil.
+func (s *state) checkTable(t receiver.Table, r *relation, p *publication, version int, needsCopy bool) *tableCheck {
+	c := checkTable(t, r, p, version, needsCopy)
+	if c.faults != nil {
+		return c
+	}
 	for _, a := range assumptionsOf(t, r) {
 		if a.broken != nil && s.enforces(t, a) {
-			return &receiver.Fault{Cause: a.broken.text, Remedy: a.broken.remedy.String()}
+			c.refuse(a.broken.remedy.String(), "%s", a.broken.text)
 		}
 	}
-	return nil
+	return c
 }
 
 // assumptionWarnings describes the other assumptions that are false.

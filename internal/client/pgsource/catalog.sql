@@ -116,7 +116,7 @@ SELECT json_build_object(
                   'kind', kind, 'parts', parts::int8[],
                   'fields', (
                     SELECT json_agg(json_build_object('name', f.attname, 'oid', f.atttypid::int8, 'modifier', f.atttypmod,
-                      'type', format_type(f.atttypid, f.atttypmod)) ORDER BY f.attnum)
+                      'number', f.attnum, 'type', format_type(f.atttypid, f.atttypmod)) ORDER BY f.attnum)
                     FROM pg_type t JOIN pg_attribute f ON f.attrelid = t.typrelid
                     WHERE t.oid = nested.oid AND f.attnum > 0 AND NOT f.attisdropped),
                   'labels', (SELECT json_agg(enumlabel) FROM pg_enum WHERE enumtypid = nested.oid)))

@@ -3,7 +3,6 @@ package pgsource
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -333,7 +332,7 @@ func mayCreatePublication(ctx context.Context, c *conn) (bool, error) {
 // checkTable checks one table. r and p may be nil.
 func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relation, p *publication) error {
 	subject, needsCopy := "table "+t.Source, x.needsCopy(t, r)
-	faults := checkTable(t, r, p, x.control.version, needsCopy).faults
+	faults := x.state.checkTable(t, r, p, x.control.version, needsCopy).faults
 	for _, err := range faults {
 		f := doctor.Of(subject, err)
 		if t.Follows && t.Unread { // only ad hoc reads of it fail
@@ -346,9 +345,6 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	}
 	for _, w := range append(partitionWarnings(r), x.state.tableDifferences(t, r)...) {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
-	}
-	if fault := x.state.brokenAssumption(t, r); fault != nil {
-		return refusal(errors.New(fault.Cause), fault.Remedy)
 	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {
 		// A declaration with other columns is copied again anyway, and cannot be compared.

@@ -25,7 +25,11 @@ func (d Database) CheckTables(ctx context.Context, tables []receiver.Table, save
 		return err
 	}
 	x.tables = cat.afterAdoption(tables)
-	if faults := cat.faults(x.tables, x.control.version, func(receiver.Table) bool { return true }); faults != nil {
+	var faults []error
+	for i, t := range x.tables {
+		faults = append(faults, x.state.checkTable(t, cat.Tables[i], cat.Publication, x.control.version, true).faults...)
+	}
+	if faults != nil {
 		return together(faults)
 	}
 	return x.checkPublication(ctx, cat)

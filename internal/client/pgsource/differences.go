@@ -31,7 +31,7 @@ func (s *state) tableDifferences(t receiver.Table, r *relation) (all []warning) 
 			remedy: remedyPolicies,
 		})
 	}
-	return slices.Concat(all, s.assumptionWarnings(t, r), fieldWarnings(t, r))
+	return slices.Concat(all, s.assumptionWarnings(t, r), fieldWarnings(t, r, false))
 }
 
 // The callers of the following methods hold s.mu if the session streams.

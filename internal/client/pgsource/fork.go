@@ -118,6 +118,7 @@ func (f *fork) Join(original, own []byte, position uint64) ([]byte, error) {
 		}
 		known.Point = pgoutput.LSN(position)
 		joined.Tables[t.Source] = known
+		joined.setAssumed(t.Source, slices.Concat(joined.Assumed[t.Source], copied.Assumed[t.Source]))
 		delete(joined.Faults, t.Source)
 	}
 	return joined.encode(), nil

@@ -55,7 +55,7 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		if err := s.checkCopyFits(t, r); err != nil {
 			return err
 		}
-		if r.Inherited && t.ReadWithChildren.Queries == nil { // or else a review has named the queries
+		if r.Inherited && t.ReadWithChildren == nil { // or else a review has named the queries
 			s.env.Logger.Warn("a table has inheritance children, whose rows are not read with it; declare them as tables of their own",
 				"table", t.Source)
 		}

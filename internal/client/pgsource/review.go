@@ -87,7 +87,7 @@ func (s *session) reviewTable(ctx context.Context, t receiver.Table, now *relati
 		return r, nil
 	}
 	known := s.state.Tables[t.Source]
-	check := checkTable(t, now, cat.Publication, s.control.version, known == nil)
+	check := s.state.checkTable(t, now, cat.Publication, s.control.version, known == nil)
 	r.faults = check.faults
 	switch {
 	case known == nil:

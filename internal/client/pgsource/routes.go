@@ -74,7 +74,7 @@ func (d *decoder) awaitVisible(ctx context.Context) error {
 }
 
 func newRoute(table int, t receiver.Table, known *tracked, relation *announced) route {
-	r := route{table: table, point: known.Point}
+	r := route{table: table, point: known.Point, readsFields: readsFields(t)}
 	var identity []string
 	for _, c := range relation.columns {
 		if c.Key {
@@ -114,12 +114,14 @@ func (d *decoder) admit(ctx context.Context, r *route, relation *announced) erro
 		seen := known.Seen.Columns[sent.Name]
 		return sent.Type != seen.Type || sent.Modifier != seen.Modifier
 	}
-	if slices.ContainsFunc(r.cells, differs) {
+	table := d.tables[r.table]
+	isNew := func(c pgoutput.Column) bool { return !slices.Contains(known.latest.AllColumns, c.Name) }
+	widensWholeRows := table.ReadWhole != nil && slices.ContainsFunc(relation.columns, isNew)
+	if widensWholeRows || slices.ContainsFunc(r.cells, differs) {
 		if err := d.reviewCurrent(ctx); err != nil {
 			return err
 		}
 	}
-	table := d.tables[r.table]
 	for i, cell := range r.cells {
 		if known.Lost[table.Columns[i]] != "" {
 			continue

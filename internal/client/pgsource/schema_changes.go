@@ -45,12 +45,9 @@ func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refus
 		return &last
 	}
 	needsCopy := s.state.Tables[t.Source] == nil
-	if faults := checkTable(afterAdoption(t, now), now, p, s.control.version, needsCopy).faults; faults != nil {
+	if faults := s.state.checkTable(afterAdoption(t, now), now, p, s.control.version, needsCopy).faults; faults != nil {
 		first := doctor.Of("table "+t.Source, faults[0])
 		return &receiver.Fault{Cause: first.Text, Remedy: first.Remedy}
-	}
-	if fault := s.state.brokenAssumption(t, now); fault != nil {
-		return fault
 	}
 	mayPublish := s.db.Publication == "" && now.Owned && (p == nil || p.Owned)
 	statements := (&catalog{Publication: p, Tables: []*relation{now}}).toPublish(s.publicationName())

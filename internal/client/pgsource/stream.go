@@ -33,6 +33,10 @@ type decoder struct {
 	xid    uint32
 	wrote  bool
 
+	// See checkFields.
+	fieldsCheckedTo pgoutput.LSN
+	nextFieldCheck  time.Time
+
 	lastWrite time.Time // when a transaction last had a record
 	lastRead  time.Time // when all that had arrived was last read
 	change    rowchange.Change
@@ -54,6 +58,8 @@ type route struct {
 	point pgoutput.LSN // see tracked
 	cells []int        // for each declared column, its index in the relation; -1 if it is lost
 	keys  []bool       // for each declared column, whether it identifies the row
+	// readsFields says that views or sinks take its composite values apart.
+	readsFields bool
 	// mismatch says why the changes cannot be used, or is empty.
 	mismatch string
 	// admitted says that decoder.admit has checked the relation, and has set the fields below.
@@ -219,6 +225,11 @@ func (d *decoder) takeRow(ctx context.Context) error {
 		}
 		if !r.admitted {
 			if err := d.admit(ctx, r, relation); err != nil {
+				return err
+			}
+		}
+		if r.readsFields {
+			if err := d.checkFields(ctx); err != nil {
 				return err
 			}
 		}

@@ -5,26 +5,22 @@ import "github.com/tridentd/tridentd/internal/base/sqltype"
 // Assumptions are what the queries of a pipeline assume of a table and its database, besides the declared columns. Only
 // SQL sets them.
 type Assumptions struct {
-	// ReadWhole has the queries that read whole rows, as in to_jsonb(t).
-	ReadWhole Readers
+	// Complete says that the file leaves out nothing on purpose, so a false assumption is always a fault.
+	Complete bool
+	// ReadWhole has the queries that read whole rows, as in to_jsonb(t). Each is a label such as "view best".
+	ReadWhole []string
 	// ReadWithChildren has the queries that read the table without ONLY.
-	ReadWithChildren Readers
+	ReadWithChildren []string
 	// Composites has the declared composite types, by column. It has nil for any other type.
 	Composites map[string]*Composite
 	Locale     *Locale
-}
-
-// Readers are some queries.
-type Readers struct {
-	Queries    []string // such as "view best"
-	Maintained bool     // one of them is a materialized view or a sink
 }
 
 // Composite is the declaration of a composite type.
 type Composite struct {
 	Name       string
 	Fields     []Field
-	FieldsRead bool // a materialized view or a sink takes values of the type apart
+	FieldsRead bool // views or sinks read the column, and take values of the type apart
 }
 
 // Field is a field of a composite type.

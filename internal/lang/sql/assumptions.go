@@ -6,32 +6,51 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// assumers has the queries that make each assumption.
-type assumers map[sqlexpr.Assumption]receiver.Readers
+// completeOption sets receiver.Assumptions.Complete.
+const completeOption = "complete"
+
+// completeTables names the tables that have completeOption.
+func (s *script) completeTables(settings *setting.Node) (names []string) {
+	for _, t := range s.content.Tables {
+		if option := postgresOption(settings, t.Name, completeOption); option != nil && option.Bool {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// assumers has the labels of the queries that make each assumption.
+type assumers map[sqlexpr.Assumption][]string
 
 // describeAssumptions gives some tables what the queries assume of them, so that their source can check it.
 func (s *script) describeAssumptions(sources []*plan.Received) {
 	all := assumers{}
 	for _, name := range slices.Sorted(maps.Keys(s.content.Definitions)) {
-		_, isPlain := s.content.Declarations.Results[name]
 		label := s.labelOf(name)
 		for _, a := range s.content.Definitions[name].Bound.Assumptions {
-			all[a] = receiver.Readers{Queries: append(all[a].Queries, label), Maintained: all[a].Maintained || !isPlain}
+			all[a] = append(all[a], label)
 		}
 	}
+	read := algebra.ReadColumns(slices.Concat(s.maintainedTrees(), s.content.PlainTrees)...)
 	for _, source := range sources {
 		t := &source.Table
+		t.Complete = slices.Contains(s.complete, t.Source)
 		t.ReadWhole = all[sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.Source}]
 		t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]
 		t.Composites = map[string]*receiver.Composite{}
-		described := map[string]*receiver.Composite{}
 		for _, c := range s.table(t.Source).Columns {
-			t.Composites[c.Name] = s.describeComposite(c.Type, all, described)
+			var readers assumers
+			if slices.Contains(read[t.Source], c.Name) {
+				readers = all
+			}
+			t.Composites[c.Name] = s.describeComposite(c.Type, readers, map[string]*receiver.Composite{})
 		}
 	}
 }
@@ -47,7 +66,7 @@ func (s *script) describeComposite(t sqltype.Type, all assumers, described map[s
 	if known := described[name]; known != nil {
 		return known
 	}
-	c := &receiver.Composite{Name: name, FieldsRead: all[sqlexpr.Assumption{Kind: sqlexpr.SameFields, Of: name}].Maintained}
+	c := &receiver.Composite{Name: name, FieldsRead: all[sqlexpr.Assumption{Kind: sqlexpr.SameFields, Of: name}] != nil}
 	described[name] = c
 	for _, f := range declared.Fields {
 		inner := s.describeComposite(f.Type, all, described)

@@ -51,6 +51,7 @@ type script struct {
 	rebinding sync.Mutex
 
 	localeUses localeUses
+	complete   []string // see completeTables
 
 	layers layers
 	// These say how the views that have been planned so far differ from those of a new store, by name. A reader must plan
@@ -85,6 +86,7 @@ func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	if !s.Failed() && s.leaveOutUnused(settings) {
 		settings = s.settings(f.Env)
 	}
+	s.complete = s.completeTables(settings)
 	d, err := f.Declare(settings)
 	if err != nil {
 		return nil, nil, err

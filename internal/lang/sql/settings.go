@@ -31,7 +31,7 @@ func grammar() *setting.Field {
 		{Name: "max_staleness", Kind: setting.Duration, Doc: "The default of the readers' setting of that name."},
 	}})
 	allowAnyName(g)
-	allowStoreOption(g)
+	allowPostgresOptions(g)
 	source, sink := g.Child("sources").Item, g.Child("sinks").Item
 	source.NameInSQL = "table"
 	source.Child("decode").NameInSQL = "format"

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -19,24 +18,8 @@ const (
 	storeUsed   = "used"
 )
 
-// allowStoreOption adds the option to the connector postgres and to its connection. Only SQL has it.
-func allowStoreOption(g *setting.Field) {
-	for _, f := range []*setting.Field{g.Child("connections").Child("postgres"), g.Child("sources").Item.Child("postgres")} {
-		option := &setting.Field{Name: storeOption, Kind: setting.Enum, Enum: []string{"all", storeUsed}}
-		f.Fields = append(slices.Clip(f.Fields), option)
-	}
-}
-
 func storesOnlyUsed(settings *setting.Node, table string) bool {
-	own := settings.Get("sources").Get(table).Get("postgres")
-	if own == nil {
-		return false
-	}
-	option := own.Get(storeOption)
-	if own.Get("url") == nil {
-		option = cmp.Or(option, settings.Get("connections").Get("postgres").Get(storeOption))
-	}
-	return option.Str() == storeUsed
+	return postgresOption(settings, table, storeOption).Str() == storeUsed
 }
 
 // maintainedTrees returns those of the materialized views and the sinks, as they are written and as they are planned.

@@ -181,6 +181,8 @@ func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredVi
 	t.comment("When the database's schema changes, wider types are adopted, and only the views that need something that is\n" +
 		"gone give an error. Tables whose changes were missed are copied again.")
 	t.line("SET connections.postgres.follow_schema = true;")
+	t.comment("It is an error if a view would miss a column or an inheritance child that this file lacks.")
+	t.line("SET connections.postgres.complete = true;")
 	if f.views != nil {
 		t.comment("Only the tables and columns that views and sinks read are published, copied and stored.")
 		t.line("SET connections.postgres.store = 'used';")
