@@ -130,3 +130,15 @@ func TestPostgresHasTheCaseRulesOfICU(t *testing.T) {
 		}
 	}
 }
+
+func TestPostgresHasTheOrderOfICUWithoutItsCaseRules(t *testing.T) {
+	t.Parallel()
+	r := replicatedWith(t, "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
+	r.sql("CREATE TABLE "+visitsTable, "INSERT INTO visits VALUES (1, NULL, 'éße')")
+	r.declare("SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu';", []string{visitsTable},
+		"cased", `SELECT upper(who), upper(who COLLATE "de-x-icu") AS named FROM visits`)
+	r.examined(0, "SET lc_ctype = 'en_US.UTF-8'")
+	r.replaceInFile("C.UTF-8", "en_US.UTF-8")
+	r.lacks(r.catchesUp(), "case rules")
+	r.holds("--sql=SELECT upper(who) FROM visits", "ÉßE")
+}

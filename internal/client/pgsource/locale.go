@@ -128,13 +128,13 @@ func (r CaseRules) differenceFrom(file *receiver.Locale, collate string) (differ
 	case r.Unicode && !file.SetsCtype:
 		return "all letters have a case in the database, and only A to Z in the pipeline",
 			"write SET lc_ctype = 'C.UTF-8', or 'C' to keep these rows"
-	case !r.Unicode || !file.UnicodeCase:
+	case !r.Unicode || !file.UnicodeCase || file.LibcCase:
 	case r.Full && collate == "":
 		return "the capital of ß is SS in the database, and the pipeline lacks such case rules of ICU",
 			"SET lc_collate to the database's collation, such as 'en-US-x-icu', or to 'C' to keep these rows"
-	case !r.Full && hasICU: // init chooses that where a C library has the order of ICU
+	case !r.Full && hasICU:
 		return "the collation " + collate + " gives the pipeline the case rules of ICU, which the database lacks",
-			`write COLLATE "C.utf8" where these queries change or ignore case`
+			"write SET lc_ctype = 'en_US.UTF-8'"
 	}
 	return "", ""
 }

@@ -36,6 +36,8 @@ type Locale struct {
 	SetsZone, SetsCtype bool
 	// UnicodeCase says that letters beyond ASCII have a case.
 	UnicodeCase bool
+	// LibcCase says that the file has chosen the case rules of the C library, whatever its collation is.
+	LibcCase bool
 	// These describe the queries that read the table and depend on the setting. Their first call is costly.
 	ZoneReaders, CaseReaders func() []string
 }

@@ -169,6 +169,7 @@ func (l Locale) forArguments(args []Value) Locale {
 	if name := CollationOf(args...).Name; name != "" {
 		l.Collation = name
 		l.Unicode = name != collation.C
+		l.LibcCase = false
 	}
 	return l
 }

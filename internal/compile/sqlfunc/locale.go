@@ -20,6 +20,8 @@ type Locale struct {
 	// Unicode gives all letters a case and a class, as the lc_ctype C.UTF-8 does. Otherwise only A to Z have them.
 	// If Collation is one of ICU, the case rules are ICU's too.
 	Unicode bool
+	// LibcCase keeps the case rules of the C library although Collation is one of ICU.
+	LibcCase bool
 	// Collation orders the texts that have no other. If it is empty, all are ordered by code point, and none can have one.
 	Collation string
 	// AdHoc is set for the query of a reader, which must not build large values while it is bound. It changes no result.
@@ -56,6 +58,9 @@ func (l Locale) WithCtype(name string) (Locale, error) {
 		l.Unicode = false
 	case "c.utf-8", "c.utf8":
 		l.Unicode = true
+	case "en_us.utf-8", "en_us.utf8":
+		l.Unicode = true
+		l.LibcCase = true
 	default:
 		return l, mistake(pgerror.FeatureNotSupported, "write 'C.UTF-8', which gives all letters a case, or 'C'",
 			"the locale %.40q is not supported", name)

@@ -82,5 +82,5 @@ func beginsWithoutCase(word string) bool {
 // icuLanguage returns the language whose case rules apply. ok is false if those are not ICU's.
 func (l Locale) icuLanguage() (tag string, ok bool) {
 	tag, isICU := collation.Language(l.Collation)
-	return tag, isICU && (l.Corrector == nil || l.Corrector.Corrects(ICUCase))
+	return tag, isICU && !l.LibcCase && (l.Corrector == nil || l.Corrector.Corrects(ICUCase))
 }

@@ -79,6 +79,7 @@ func (s *script) describeLocale(sources []*plan.Received) {
 			SetsZone:    s.content.LocaleLines["timezone"] > 0,
 			SetsCtype:   s.content.LocaleLines["lc_ctype"] > 0,
 			UnicodeCase: s.content.Locale.Unicode,
+			LibcCase:    s.content.Locale.LibcCase,
 			ZoneReaders: func() []string { return s.readersAmong(s.localeUses.zone(), source.Table.Source) },
 			CaseReaders: func() []string { return s.readersAmong(s.localeUses.caseRules(), source.Table.Source) },
 		}

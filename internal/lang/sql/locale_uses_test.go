@@ -3,6 +3,7 @@ package sql
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/compile/lower"
@@ -65,6 +66,10 @@ func TestTheCaseRulesOfICUAreACorrection(t *testing.T) {
 		}
 		if lower.Fingerprint(earlier[0].Root) != stored || lower.Fingerprint(bound.Root) == stored {
 			t.Errorf("%s must have the stored digest only without the correction", expression)
+		}
+		ofLibc := strings.Replace(text, "C.UTF-8", "en_US.UTF-8", 1) + "SET lc_collate = 'de-x-icu'"
+		if lower.Fingerprint(readValid(t, ofLibc).Views[0].Bound.Root) != stored {
+			t.Errorf("%s must keep the stored digest under the case rules of the C library", expression)
 		}
 	}
 }

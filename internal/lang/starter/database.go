@@ -222,12 +222,16 @@ func (f *databaseFile) locale(t *text) {
 	} else {
 		t.comment("Its time zone " + s.TimeZone + " is not supported, so queries use UTC. Name a zone, as in SET timezone = 'Europe/Paris'.")
 	}
-	if s.Case.Unicode {
+	_, hasICU := collation.Language(s.Collation)
+	switch {
+	case s.Case.Unicode && hasICU && !s.Case.Full && !s.Case.Turkish: // some C libraries have only the order of ICU
+		t.line("SET lc_ctype = 'en_US.UTF-8';")
+		hasICU = false
+	case s.Case.Unicode:
 		t.line("SET lc_ctype = 'C.UTF-8';")
-	} else {
+	default:
 		t.line("SET lc_ctype = 'C';")
 	}
-	_, hasICU := collation.Language(s.Collation)
 	if s.Case.Unicode && s.Case.Full != hasICU {
 		t.line("-- A few letters, such as ß, have another capital than in the database.")
 	}

@@ -110,6 +110,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	}
 	if declared, ok := e.answers.Declarations().(*sqlquery.Declarations); ok {
 		declared.AddGenerated(c.relations)
+		c.Locale.LibcCase = declared.Locale.LibcCase
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		c.routines = declared.Routines
 		c.overrides = declared.Overrides

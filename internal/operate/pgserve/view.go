@@ -150,6 +150,7 @@ type binding struct {
 func (s *session) environment(v *view) *adhoc.Env {
 	o := pgcatalog.Options{Path: s.settings.path, Locale: s.settings.locale, ISOIntervals: s.settings.isoIntervals}
 	o.Locale.Collation = v.catalog.Source.Locale.Collation // a reload can change it
+	o.Locale.LibcCase = v.catalog.Source.Locale.LibcCase
 	if s.binding.catalog != v.catalog || !s.binding.options.Equal(o) {
 		s.binding = binding{v.catalog.Env(s.activity.Client, o, catalogSession{s}), v.catalog, o}
 	}
