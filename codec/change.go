@@ -14,7 +14,8 @@ type ChangeEvent[V any] struct {
 	KeyChange bool
 
 	// Table is the table's name, qualified by its database and schema. A truncate deletes only the rows whose last
-	// event had the same Table, or all rows if its own is empty.
+	// event had the same Table, or all rows if its own is empty. It leaves the rows of other servers, which Origin
+	// identifies.
 	Table string
 	// BinlogFile and BinlogOffset are the number of MySQL's binlog file and the position in it; 0 if they are unknown.
 	BinlogFile, BinlogOffset int64
@@ -28,7 +29,8 @@ type ChangeEvent[V any] struct {
 
 // ChangeOrigin holds the details by which engine.Capture orders and checks an event. The zero value means unknown.
 type ChangeOrigin struct {
-	// Position is the event's place in the database's commit order, in an encoding that is private to tridentd.
+	// Position is the event's server and its place in that server's commit order, in an encoding that is private to
+	// tridentd.
 	Position []byte
 	// Unlogged names the columns of a delete's Before that may hold a filler instead of the row's value.
 	Unlogged []string
@@ -38,6 +40,8 @@ type ChangeOrigin struct {
 	Unkeyed []string
 	// Flattened says that the event was only a row, so a tombstone may be the only sign of a delete.
 	Flattened bool
+	// Incremental marks a row of an incremental snapshot.
+	Incremental bool
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

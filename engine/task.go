@@ -269,7 +269,12 @@ type sourceTask[T any] struct {
 	skipTombstones bool
 }
 
-func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error { return t.start(tc) }
+func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error {
+	if d, ok := t.dec.(interface{ SetTopic(string) }); ok {
+		d.SetTopic(tc.Partition.Topic)
+	}
+	return t.start(tc)
+}
 
 func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 	if !t.header || !slices.Equal(t.fields, c.Fields) {

@@ -38,6 +38,7 @@ type Format[V any] struct {
 	registry  *schema.Registry // nil for JSON
 	options   debezium.Options
 	whole     debezium.Transactions
+	topic     string // see Topic
 
 	columns []debezium.Column
 	zeros   [][]byte // the JSON of each column's zero value
@@ -168,6 +169,24 @@ func (f Format[V]) Dropped(columns ...string) Format[V] {
 	return f
 }
 
+// Topic fills the string field for the given column with the topic of each event, or the path of its file, instead of
+// reading it from the event. Make it part of a table's key to keep the rows of several shards whose IDs overlap. Each
+// topic then counts as a server of its own, so a truncate deletes only the rows of its topic.
+func (f Format[V]) Topic(column string) Format[V] {
+	switch i := slices.Index(debezium.Names(f.columns), column); {
+	case f.err != nil:
+	case f.topic != "":
+		f.err = errors.New("debezium: Topic is set twice")
+	case i < 0 || f.columns[i].Kind != vec.String:
+		f.err = fmt.Errorf("debezium: Topic: %s has no string field for the column %s", reflect.TypeFor[V](), column)
+	default:
+		f.topic = column
+		f.columns = slices.Concat(f.columns[:i], f.columns[i+1:])
+		f.zeros = slices.Concat(f.zeros[:i], f.zeros[i+1:])
+	}
+	return f
+}
+
 // Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
 func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
 
@@ -190,7 +209,11 @@ func (f Format[V]) TransactionTimeout(d time.Duration) Format[V] { f.whole.Timeo
 
 // Describe implements codec.Decoder.
 func (f Format[V]) Describe() string {
-	return "debezium " + f.name + f.options.Describe() + " as " + codec.JSON[V]().Describe()
+	text := "debezium " + f.name + f.options.Describe()
+	if f.topic != "" {
+		text += " topic " + f.topic
+	}
+	return text + " as " + codec.JSON[V]().Describe()
 }
 
 // CSV implements codec.Decoder.
@@ -228,7 +251,7 @@ func (f Format[V]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 
 // New implements codec.Decoder.
 func (f Format[V]) New() codec.Decode[codec.ChangeEvent[V]] {
-	d := &decoder[V]{rows: codec.JSON[V]().New(), names: debezium.Names(f.columns), zeros: f.zeros}
+	d := &decoder[V]{rows: codec.JSON[V]().New(), names: debezium.Names(f.columns), zeros: f.zeros, topicColumn: f.topic}
 	d.events = debezium.NewDecoder(f.options, f.columns, f.newReader, &d.mem)
 	d.whole, d.whole.NewReader = f.whole, f.newReader
 	d.inspector = debezium.InspectJSON(f.options.Flattened)
@@ -249,7 +272,13 @@ type decoder[V any] struct {
 	whole  debezium.Transactions
 
 	inspector debezium.Inspector
+
+	topicColumn string // see Format.Topic
+	topic       string
 }
+
+// SetTopic is how package engine announces the topic of the records that follow.
+func (d *decoder[V]) SetTopic(topic string) { d.topic = topic }
 
 // ChangeDecoder is how package engine reaches the decoder of the events.
 func (d *decoder[V]) ChangeDecoder() *debezium.Decoder { return d.events }
@@ -267,7 +296,13 @@ func (d *decoder[V]) SourceTransactions() *debezium.Transactions {
 	return &d.whole
 }
 
-func (d *decoder[V]) Begin(fields []string) error { return d.rows.Begin(fields) }
+func (d *decoder[V]) Begin(fields []string) error {
+	if d.topicColumn != "" && d.topic == "" {
+		return batch.WithRemedy(errors.New("the topic of the events is unknown"),
+			"pass a debezium.Format with a Topic directly to engine.From")
+	}
+	return d.rows.Begin(fields)
+}
 
 func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	d.mem.Reset()
@@ -281,6 +316,10 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	}
 	into.Origin = codec.ChangeOrigin{Unlogged: d.namesOf(e.Unlogged), Unkeyed: d.namesOf(e.Unkeyed), Flattened: e.Flattened}
 	into.Origin.Unverified = e.Unverified
+	into.Origin.Incremental = e.Mark == debezium.Incremental
+	if d.topicColumn != "" {
+		e.Position = e.Position.InTopic(d.topic)
+	}
 	if e.Position != e.Position.Basic() {
 		into.Origin.Position = e.Position.Append(make([]byte, 0, 48))
 	}
@@ -318,8 +357,12 @@ func (d *decoder[V]) namesOf(columns []int) []string {
 func (d *decoder[V]) image(row []value.Value, missing func(column int) bool, into *codec.RowImage[V]) error {
 	doc := append(d.doc.Value[:0], '{')
 	into.Valid = true
+	if d.topicColumn != "" {
+		doc = append(value.AppendJSON(doc, value.StringOf(d.topicColumn)), ':')
+		doc = value.AppendJSON(doc, value.StringOf(d.topic))
+	}
 	for i, v := range row {
-		if i > 0 {
+		if len(doc) > 1 {
 			doc = append(doc, ',')
 		}
 		doc = append(value.AppendJSON(doc, value.StringOf(d.names[i])), ':')

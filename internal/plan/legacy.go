@@ -69,6 +69,13 @@ type Legacy struct {
 	// RunsUnreadUpdates passes an update of a database's row through all steps, whichever columns it has changed. That
 	// shows only in the count of filtered rows.
 	RunsUnreadUpdates bool
+
+	// Behaviours of versions 1 to 5.
+
+	// MergesServers takes the change events of all database servers for those of one log.
+	MergesServers bool
+	// IgnoresPartitionColumns reads no column from the directories NAME=VALUE in the path of a file.
+	IgnoresPartitionColumns bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -101,6 +108,10 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	if Predates(version, txstate.Semantics5) {
 		l.IgnoresTombstoneKeys = true
 		l.RunsUnreadUpdates = true
+	}
+	if Predates(version, txstate.Semantics6) {
+		l.MergesServers = true
+		l.IgnoresPartitionColumns = true
 	}
 	return l
 }

@@ -6,13 +6,16 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 )
 
+// Topic is the property that holds the topic of a record, or the path of its file.
+const Topic = "_topic"
+
 // Properties are the fields that every record has besides those of its value. Steps neither drop nor replace them.
 var Properties = []struct {
 	types.Field
 	Doc string // for the reference, in Markdown
 }{
 	{types.Field{Name: RecordKey, Type: types.Bytes}, "the record key, or null. With `decode_key`, its fields are `_key.NAME`"},
-	{types.Field{Name: "_topic", Type: types.String.NotNull()}, "the topic, or the file path as given"},
+	{types.Field{Name: Topic, Type: types.String.NotNull()}, "the topic, or the file path as given"},
 	{types.Field{Name: "_partition", Type: types.Int.NotNull()}, "the partition; 0 for a file"},
 	{types.Field{Name: "_offset", Type: types.Int.NotNull()}, "the offset; a file's records are numbered from 0"},
 	{types.Field{Name: "_timestamp", Type: types.Time}, "the record timestamp, or null"},

@@ -12,6 +12,9 @@ const longestWait = 60 * 60 * 1000
 // Precedes reports whether p is certainly before q. They may come from different keys and partitions. logStart is the
 // time at which the current log has started, as Progress.LogStart returns it, or 0.
 func Precedes(p, q Position, logStart int64) bool {
+	if !p.SameLog(q) {
+		return false
+	}
 	if !p.HasCommit() || !q.HasCommit() {
 		return precedesWithoutCommit(p, q)
 	}
@@ -55,6 +58,8 @@ type Change struct {
 func Superseded(c, last Change, arrival Arrival, logStart int64) bool {
 	p, q, snapshot := c.At, last.At, c.Op == OpSnapshot || last.Op == OpSnapshot
 	switch {
+	case !p.SameLog(q): // only the clocks of two servers can be compared
+		return !snapshot && p.Time != 0 && p.Time < q.Time
 	case p.HasCommit() && q.HasCommit():
 		// A change that is ahead in its own partition starts no new log, even if last has an earlier time.
 		overtaken := p.Time <= q.Time || arrival == Ahead && Precedes(p, q, logStart)
@@ -89,6 +94,11 @@ type Progress struct {
 	last     Position // the highest; that of a snapshot only until the first change
 	changed  int64    // the highest Time of a change
 	snapshot int64    // the highest Time of a snapshot, which comes from another clock
+}
+
+// LastChange returns the highest position of an event that is not part of a snapshot. ok is false if there is none.
+func (g Progress) LastChange() (_ Position, ok bool) {
+	return g.last, g.last.HasCommit() && !g.last.Snapshot
 }
 
 // Advance returns the progress after an event at p, and how the event has arrived.

@@ -26,6 +26,28 @@ type Position struct {
 	Step int64
 	// Snapshot marks a row that a snapshot has read after all commits before Commit.
 	Snapshot bool
+
+	// Log identifies the database server whose log the other fields refer to. It is a checksum of source.name, which is
+	// the connector's topic.prefix, and exists since semantics version 6.
+	Log int64
+}
+
+// SameLog reports whether p and q can be in the log of one server. Only then do they have an order.
+func (p Position) SameLog(q Position) bool { return p.Log == q.Log || p.Log == 0 || q.Log == 0 }
+
+// InTopic returns p for a table that keeps the rows of each topic apart, even if their servers have the same name.
+func (p Position) InTopic(topic string) Position {
+	p.Log += identify(topic)
+	return p
+}
+
+// IsUnknown reports whether nothing is known, except perhaps the Log.
+func (p Position) IsUnknown() bool { return p == Position{Log: p.Log} }
+
+// IsBasic reports whether p has only the fields of Basic, and perhaps the Log.
+func (p Position) IsBasic() bool {
+	p.Log = 0
+	return p == p.Basic()
 }
 
 // Basic returns the part of p that semantics versions 1 and 2 know.
@@ -45,6 +67,9 @@ func (p Position) SameSnapshot(q Position) bool {
 	if p.File == 0 {
 		p.Time = q.Time
 	}
+	if p.SameLog(q) {
+		p.Log = q.Log
+	}
 	return p == q
 }
 
@@ -54,12 +79,17 @@ func (p Position) Unique() bool { return p.LSN != 0 || p.Step != 0 }
 // Same reports whether p and q can belong to one event. A connector that repeats an event may report another Commit for
 // it in PostgreSQL, and a stored position may lack that field.
 func (p Position) Same(q Position) bool {
-	return p.Basic() == q.Basic() && (p.LSN != 0 || !p.HasCommit() || !q.HasCommit() || compare(p, q) == 0)
+	if !p.SameLog(q) || p.Basic() != q.Basic() {
+		return false
+	}
+	return p.LSN != 0 || !p.HasCommit() || !q.HasCommit() || compare(p, q) == 0
 }
 
 // SameTransaction reports whether p and q belong to one transaction, by the best evidence that both have.
 func (p Position) SameTransaction(q Position) bool {
 	switch {
+	case !p.SameLog(q):
+		return false
 	case p.Tx != 0 && q.Tx != 0:
 		return p.Tx == q.Tx && p.Server == q.Server
 	case p.HasCommit() && q.HasCommit():
@@ -87,12 +117,18 @@ func compare(p, q Position) int {
 	return cmp.Or(commits, changes, cmp.Compare(p.Step, q.Step))
 }
 
-// extended starts the stored form of a position that has more than the basic fields. No LSN is negative.
-const extended = -64
+// These tags start the optional parts of a stored position, which come before its LSN. No LSN is negative.
+const (
+	withLog  = -63
+	extended = -64 // the fields of semantics version 3
+)
 
 // Append appends the stored form of p. That of a basic position is the same in all semantics versions.
 func (p Position) Append(dst []byte) []byte {
-	if p != p.Basic() || p.LSN == extended {
+	if p.Log != 0 || p.LSN == withLog {
+		dst = enc.AppendVarint(enc.AppendVarint(dst, withLog), p.Log)
+	}
+	if !p.IsBasic() || p.LSN == extended {
 		for _, n := range [...]int64{extended, p.Commit[0], p.Commit[1], p.Tx, p.Server, p.Step} {
 			dst = enc.AppendVarint(dst, n)
 		}
@@ -105,6 +141,10 @@ func (p Position) Append(dst []byte) []byte {
 // ReadPosition reads what Append has written.
 func ReadPosition(r *enc.Reader) (p Position) {
 	p.LSN = r.Varint()
+	if p.LSN == withLog {
+		p.Log = r.Varint()
+		p.LSN = r.Varint()
+	}
 	if p.LSN == extended {
 		p.Commit = [2]int64{r.Varint(), r.Varint()}
 		p.Tx, p.Server, p.Step, p.Snapshot = r.Varint(), r.Varint(), r.Varint(), r.Bool()

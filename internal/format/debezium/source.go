@@ -12,6 +12,7 @@ import (
 // The indices of Source.
 const (
 	srcConnector = iota
+	srcName
 	srcTime
 	srcLSN
 	srcSequence
@@ -37,7 +38,7 @@ var SourceFields = [...]string{
 	srcConnector: "connector", srcTime: "ts_ms", srcLSN: "lsn", srcSequence: "sequence", srcTx: "txId", srcFile: "file",
 	srcPos: "pos", srcGTID: "gtid", srcCommitLSN: "commit_lsn", srcCommitSCN: "commit_scn", srcTxSeq: "txSeq",
 	srcOrd: "ord", srcWallTime: "wallTime", srcRow: "row", srcSnapshot: "snapshot", srcDB: "db", srcSchema: "schema",
-	srcTable: "table", srcCollection: "collection",
+	srcTable: "table", srcCollection: "collection", srcName: "name",
 }
 
 // Source holds the values of SourceFields.
@@ -85,9 +86,11 @@ func (s *Source) position(op Op) Position {
 		p.Commit = [2]int64{p.Time / 1000, s.int(srcOrd)}
 	}
 	if op == OpSnapshot && !p.HasCommit() {
-		return p.Basic()
+		p = p.Basic()
+	} else {
+		p.Snapshot = op == OpSnapshot
 	}
-	p.Snapshot = op == OpSnapshot
+	p.Log = identify(s.text(srcName))
 	return p
 }
 

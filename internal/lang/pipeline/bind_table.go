@@ -78,7 +78,11 @@ func (b *Binder) AddTableInput(l *rel.Latest, t *decl.Table, e *bind.Env, end re
 // checkCapturedKey checks the key of a table that follows a source of change events.
 func (b *Binder) checkCapturedKey(t *decl.Table) {
 	for _, x := range t.Key {
-		if name, ok := x.Parsed.Name(); !ok || catalog.IsProperty(name) || name == catalog.OpField {
+		name, ok := x.Parsed.Name()
+		if name == catalog.Topic && b.Decl.Source(t.From.Text).Decode.Changes != nil {
+			continue // it keeps the rows of several shards apart
+		}
+		if !ok || catalog.IsProperty(name) || name == catalog.OpField {
 			b.Add(x.Node.At, "name the columns of the primary key",
 				"the key of a table of change events consists of columns")
 		}

@@ -17,6 +17,7 @@ type ColumnSender struct {
 	Table        string
 	Keys, Values []*vec.Column // a table without a key has no Keys
 	KeyTexts     []string      // the columns of the key as the user has written them
+	Topic        *vec.Column   // the one of Keys that holds the topic; nil if there is none
 	RemoveReads  []*vec.Column // the columns that the condition for removing rows reads
 	// AppendKey appends row i of a column as column k of the table's key.
 	AppendKey func(dst []byte, k int, c *vec.Column, i int) []byte
@@ -53,7 +54,10 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Bloc
 		e := Event{
 			Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Flattened,
 			Origin: plan.Origin{Partition: tc.Partition, Offset: b.Records[i].Offset},
-			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified,
+			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Mark == debezium.Incremental,
+		}
+		if s.Topic != nil {
+			e.Position = e.Position.InTopic(tc.Partition.Topic)
 		}
 		switch {
 		case e.Op.Sets() && !takeFirst(&b.NewRows, i):
@@ -98,7 +102,7 @@ func (s *ColumnSender) sendRow(tc *plan.TaskContext, d *decode.Changes, i int32,
 		tc.Warn(UnkeyedWarning(s.Table, s.KeyTexts[k]))
 	}
 	e.Before, e.Unlogged = s.encodeOldRow(d, from), s.keyAmong(d, from.Unlogged) >= 0
-	if s.readOldKey(d, from.Before) && !slices.Equal(s.oldKey, s.key) {
+	if s.readOldKey(d, i) && !slices.Equal(s.oldKey, s.key) {
 		e.KeyChange = true
 		if err := s.Send(tc, e.DeleteOf(s.oldKey)); err != nil {
 			return err
@@ -174,17 +178,23 @@ func (s *ColumnSender) encodeValues(d *decode.Changes, old []value.Value) []byte
 	return s.oldRow
 }
 
-// readOldKey encodes the key in the image before an update as s.oldKey. It returns false if that image lacks the key.
-func (s *ColumnSender) readOldKey(d *decode.Changes, before []value.Value) bool {
+// readOldKey encodes the key in the image before the update in row i as s.oldKey. It returns false if that image lacks
+// the key.
+func (s *ColumnSender) readOldKey(d *decode.Changes, i int32) bool {
+	before := d.Events[i].Before
 	if before == nil {
 		return false
 	}
 	s.oldKey = s.oldKey[:0]
 	for k, c := range s.Keys {
-		if !s.convertOld(d, before, c) {
+		switch {
+		case c == s.Topic:
+			s.oldKey = s.AppendKey(s.oldKey, k, c, int(i))
+		case s.convertOld(d, before, c):
+			s.oldKey = s.AppendKey(s.oldKey, k, &s.before, 0)
+		default:
 			return false
 		}
-		s.oldKey = s.AppendKey(s.oldKey, k, &s.before, 0)
 	}
 	return true
 }

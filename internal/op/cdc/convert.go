@@ -34,7 +34,7 @@ func Convert(
 	r := enc.NewReader(old)
 	r.Varint() // the timer
 	c := converter{States: Schemas(table), put: put, frees: map[string][]int64{}, wake: plan.NoWake}
-	c.mover.truncated = readTruncates(r)
+	c.mover.truncated = readTablePositions(r)
 	r.Uvarint()
 	if r.Err() != nil { // the highest node number
 		return r.Err()

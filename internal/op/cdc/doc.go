@@ -7,6 +7,7 @@
 //   - An event that precedes the last one applied to its key is a duplicate.
 //   - A truncate deletes the rows of its table that it does not precede, and makes that table's events before it
 //     obsolete. One that names no table applies to all.
+//   - Each database server has its own log. Its positions and truncates do not concern the rows of another.
 //   - The delete of a key change passes the old row to the insert with the same position, which may lack unchanged
 //     values. If that insert comes first, it waits, and the later events of its key wait after it.
 //   - Within a transaction, a key can have several rows: see overlap.
@@ -35,7 +36,7 @@
 //   - The positions have a keyState for each row key, and a header for each shard. The header holds the shard's copy of
 //     the horizon, and a keyState that stands for those of all rows that have none. The rows of a snapshot share their
 //     position, so each of them costs one stored key, not two.
-//   - The log has one value: its timer, the start of the database's log, and the lanes.
+//   - The log has one value: its timer, the start of each server's log, the lanes, and the latest snapshots.
 //   - The moves have one value, with a copy of the horizon and the bounds of the expiry queue. Their nodes are the halves
 //     of key changes, by LSN, and the elements of that queue.
 package cdc

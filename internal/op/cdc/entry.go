@@ -61,7 +61,7 @@ func (k *keyState) isEmpty() bool { return !k.live && k.expires == 0 && len(k.wa
 
 // isCommon reports whether many rows are likely to have this very state.
 func (k *keyState) isCommon() bool {
-	return k.live && k.until == 0 && !k.overlaps && len(k.waiting) == 0 && (k.snapshot || k.position == debezium.Position{})
+	return k.live && k.until == 0 && !k.overlaps && len(k.waiting) == 0 && (k.snapshot || k.position.IsUnknown())
 }
 
 // last returns the last change that was applied. It does not tell inserts from updates.

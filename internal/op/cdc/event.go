@@ -39,6 +39,8 @@ type Event struct {
 	Unverified bool
 	// Flattened says that a tombstone need not follow a delete. Only such a tombstone may lack Key.
 	Flattened bool
+	// Incremental marks a row of an incremental snapshot. Only warnings depend on it.
+	Incremental bool
 
 	// Time is the event time of a new row, if the table needs it. For another event it is the fallback for Position.Time.
 	Time int64

@@ -1,7 +1,7 @@
 package cdc
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -10,46 +10,34 @@ import (
 
 // horizon is what all keys of a table must know about the database's log. It is immutable.
 type horizon struct {
-	logStart  int64                        // see debezium.Precedes
-	truncated map[string]debezium.Position // of the latest truncate, by table
+	logStarts logStarts
+	truncated tablePositions // of the latest truncates
 }
 
-func (h *horizon) precedes(p, q debezium.Position) bool { return debezium.Precedes(p, q, h.logStart) }
+func (h *horizon) precedes(p, q debezium.Position) bool {
+	return debezium.Precedes(p, q, h.logStarts.of(cmp.Or(p.Log, q.Log)))
+}
 
 // isTruncated reports whether a truncate that has been applied comes after a change.
 func (h *horizon) isTruncated(table string, p debezium.Position) bool {
-	return len(h.truncated) > 0 && (h.precedes(p, h.truncated[table]) || h.precedes(p, h.truncated[""]))
+	return len(h.truncated) > 0 && h.hasTruncate(table, func(at debezium.Position) bool { return h.precedes(p, at) })
 }
 
-func (h *horizon) append(b []byte) []byte {
-	b = enc.AppendUvarint(enc.AppendVarint(b, h.logStart), uint64(len(h.truncated)))
-	for _, table := range slices.Sorted(maps.Keys(h.truncated)) {
-		b = h.truncated[table].Append(enc.AppendString(b, table))
-	}
-	return b
+// hasTruncate reports whether one of the latest truncates of a table, or of all tables, has a matching position.
+func (h *horizon) hasTruncate(table string, matches func(debezium.Position) bool) bool {
+	return slices.ContainsFunc(h.truncated[table], matches) || slices.ContainsFunc(h.truncated[""], matches)
 }
 
-func readHorizon(r *enc.Reader) horizon {
-	return horizon{logStart: r.Varint(), truncated: readTruncates(r)}
-}
+func (h *horizon) append(b []byte) []byte { return h.truncated.append(h.logStarts.append(b)) }
 
-func readTruncates(r *enc.Reader) (truncated map[string]debezium.Position) {
-	for range r.Count(1) {
-		if truncated == nil {
-			truncated = map[string]debezium.Position{}
-		}
-		table := r.String()
-		truncated[table] = debezium.ReadPosition(r)
-	}
-	return truncated
-}
+func readHorizon(r *enc.Reader) horizon { return horizon{readLogStarts(r), readTablePositions(r)} }
 
 // notice is a truncate or the start of a new log. It comes before the event that has the same turn.
 type notice struct {
 	turn     turn
 	truncate bool
 	table    string            // of a truncate
-	at       debezium.Position // of a truncate; of a new log, only Time is set
+	at       debezium.Position // of a truncate; of a new log, only Time and Log are set
 	after    horizon           // set by timeline.add
 }
 
@@ -81,21 +69,20 @@ func (t *timeline) end() *horizon {
 func (t *timeline) add(delta []byte) (truncate bool, _ error) {
 	n, err := readNotice(delta)
 	n.after = *t.end()
-	switch h := &n.after; {
+	h := &n.after
+	switch latest, _ := h.truncated.of(n.table, n.at.Log); {
 	case !n.truncate:
-		h.logStart = n.at.Time
-	case !h.precedes(n.at, h.truncated[n.table]):
-		truncated := map[string]debezium.Position{}
-		maps.Copy(truncated, h.truncated)
-		truncated[n.table], h.truncated = n.at, truncated
+		h.logStarts = h.logStarts.with(n.at.Log, n.at.Time)
+	case !h.precedes(n.at, latest):
+		h.truncated = h.truncated.with(n.table, n.at)
 	}
 	t.notices = append(t.notices, n)
 	return n.truncate, err
 }
 
-// apply deletes the row of a key if the notice is a truncate that covers it.
-func (n *notice) apply(x *entry) {
-	if !n.truncate || !x.live || n.table != "" && n.table != x.table {
+// heed deletes the row of a key if the notice is a truncate that covers it.
+func (o *rules) heed(x *entry, n *notice) {
+	if !n.truncate || !x.live || n.table != "" && n.table != x.table || !n.at.SameLog(x.position) {
 		return
 	}
 	written := x.position
@@ -103,6 +90,7 @@ func (n *notice) apply(x *entry) {
 		written = x.versions[len(x.versions)-1].position
 	}
 	if !n.after.precedes(n.at, written) {
+		o.warnOfUnknownServer(x, n)
 		x.change(keyState{waiting: x.waiting}, step{time: Nanos(n.at.Time)})
 	}
 }

@@ -16,9 +16,10 @@ type counter struct {
 	context   *plan.KeyContext
 	truncates []notice // of the batch
 
-	tally tally
-	event Event
-	row   []byte // the row of the current key, if the batch has inserted it
+	tables tableIDs
+	tally  tally
+	event  Event
+	row    []byte // the row of the current key, if the batch has inserted it
 
 	key, val, out []byte
 }
@@ -108,8 +109,8 @@ func (o *counter) take(e *Event) error {
 	switch {
 	case e.Op != debezium.OpDelete:
 		o.row = e.Row
-		o.tally.insert(e.Table)
-	case o.tally.delete(e.Table):
+		o.tally.insert(o.tables.of(e))
+	case o.tally.delete(o.tables.of(e)):
 	case e.Unlogged:
 		return reject(o.context, o.name, e,
 			"the table has no primary key, and no row like the old row of the event, which may be incomplete", wholeRowsRemedy)

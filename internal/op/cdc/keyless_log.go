@@ -18,9 +18,10 @@ type keylessLog struct {
 	opstate.NoTimers
 	name  string
 	c     *plan.KeyContext
-	lanes map[string]*keylessLane // by database table
+	lanes map[string]*keylessLane // by the ID of the database table
 
-	out []byte
+	tables tableIDs
+	out    []byte
 }
 
 // Key implements plan.Operator.
@@ -50,7 +51,8 @@ func (o *keylessLog) receive(e *Event) error {
 	if err := r.Done(); err != nil {
 		return err
 	}
-	v := o.laneOf(e).take(e, &d)
+	id, l := o.laneOf(e)
+	v := l.take(e, &d)
 	if v.doubt != nil {
 		o.warn(e, v.doubt)
 	}
@@ -66,25 +68,39 @@ func (o *keylessLog) receive(e *Event) error {
 	case v.repeated:
 		return o.ignore(e, &d)
 	case v.replaces || e.Op == debezium.OpTruncate:
-		n := notice{turn: e.turn, truncate: true, table: e.Table}
-		o.out = n.append(enc.AppendBytes(o.out[:0], nil))
-		return o.c.Emit(o.out)
+		return o.truncate(e, id, o.tables.of(e))
 	}
 	return nil
 }
 
-// laneOf returns the lane of an event, and creates it for the first one of a table.
-func (o *keylessLog) laneOf(e *Event) *keylessLane {
-	l := o.lanes[e.Table]
-	if l != nil {
-		return l
+// truncate tells the counters to remove the rows that they have under the given IDs of tables.
+func (o *keylessLog) truncate(e *Event, tables ...string) error {
+	for _, table := range slices.Compact(tables) {
+		n := notice{turn: e.turn, truncate: true, table: table}
+		o.out = n.append(enc.AppendBytes(o.out[:0], nil))
+		if err := o.c.Emit(o.out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// laneOf returns the lane of an event, and creates it for the first one of a table. A lane that was stored without its
+// server keeps its ID, and belongs to the first server that continues it.
+func (o *keylessLog) laneOf(e *Event) (id string, _ *keylessLane) {
+	id = o.tables.of(e)
+	if l := o.lanes[id]; l != nil {
+		return id, l
+	}
+	if l := o.lanes[e.Table]; l != nil && e.Position.SameLog(l.snapshot) && e.Position.SameLog(l.highest.at) {
+		return e.Table, l
 	}
 	if len(o.lanes) > 0 {
 		o.warn(e, anotherTable)
 	}
-	l = &keylessLane{from: e.Origin.Partition}
-	o.lanes[strings.Clone(e.Table)] = l
-	return l
+	l := &keylessLane{from: e.Origin.Partition}
+	o.lanes[strings.Clone(id)] = l
+	return id, l
 }
 
 func (o *keylessLog) warn(e *Event, p *problem) {

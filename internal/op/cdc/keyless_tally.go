@@ -2,6 +2,8 @@ package cdc
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/mem"
@@ -11,8 +13,27 @@ import (
 type tally []share
 
 type share struct {
-	table  string // empty if it is unknown
+	table  string // see tableIDs; empty if it is unknown
 	copies int64
+}
+
+// tableIDs identifies database tables across servers. It caches the last ID, because events come in runs.
+type tableIDs struct {
+	table, id string
+	log       int64
+}
+
+// of returns the ID of an event's table. That is its name alone if the server is unknown.
+func (c *tableIDs) of(e *Event) string {
+	if e.Table == "" || e.Position.Log == 0 {
+		return e.Table
+	}
+	if e.Table != c.table || e.Position.Log != c.log {
+		c.table = strings.Clone(e.Table)
+		c.log = e.Position.Log
+		c.id = c.table + "\x00" + strconv.FormatInt(c.log, 36)
+	}
+	return c.id
 }
 
 func (t tally) copies() (n int64) {
@@ -34,8 +55,8 @@ func (t *tally) insert(table string) {
 	*t = append(*t, share{table, 1})
 }
 
-// delete removes a copy, and returns false if there is none. If the table has none, it has been renamed, and the copy
-// is that of another.
+// delete removes a copy, and returns false if there is none. If the table has none, it has been renamed or was stored
+// without its server, and the copy is that of the oldest share.
 func (t *tally) delete(table string) bool {
 	if len(*t) == 0 {
 		return false

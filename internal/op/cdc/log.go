@@ -29,10 +29,11 @@ type logReader struct {
 	out       []byte
 }
 
-// laneID names the events of one table in one partition.
+// laneID names the events of one table of one server in one partition.
 type laneID struct {
 	from  batch.Partition
 	table string
+	log   int64 // see debezium.Position.Log
 }
 
 // lane is the progress of those events.
@@ -44,19 +45,30 @@ type lane struct {
 
 // logValue is the stored value of the log.
 type logValue struct {
-	wake     int64 // when halves of key changes may expire
-	logStart int64 // see debezium.Precedes
-	lanes    map[laneID]*lane
+	wake      int64 // when halves of key changes may expire
+	logStarts logStarts
+	lanes     map[laneID]*lane
+	snapshots tablePositions // of the latest ones
 }
 
+// append appends the stored form. What semantics version 6 has added comes last, and only if there is any: the log of
+// each lane, and the snapshots.
 func (v *logValue) append(b []byte) []byte {
 	ids := slices.SortedFunc(maps.Keys(v.lanes), func(a, b laneID) int {
-		return cmp.Or(a.from.Compare(b.from), cmp.Compare(a.table, b.table))
+		return cmp.Or(a.from.Compare(b.from), cmp.Compare(a.table, b.table), cmp.Compare(a.log, b.log))
 	})
-	return enc.AppendList(enc.AppendVarint(enc.AppendVarint(b, v.wake), v.logStart), ids, func(b []byte, id laneID) []byte {
+	b = v.logStarts.append(enc.AppendVarint(b, v.wake))
+	b = enc.AppendList(b, ids, func(b []byte, id laneID) []byte {
 		l := v.lanes[id]
 		return enc.AppendBool(l.Append(enc.AppendString(appendPartition(b, id.from), id.table)), l.afterDelete)
 	})
+	if len(v.snapshots) == 0 && !slices.ContainsFunc(ids, func(id laneID) bool { return id.log != 0 }) {
+		return b
+	}
+	for _, id := range ids {
+		b = enc.AppendVarint(b, id.log)
+	}
+	return v.snapshots.append(b)
 }
 
 func (v *logValue) read(b []byte) error {
@@ -65,10 +77,21 @@ func (v *logValue) read(b []byte) error {
 		return nil
 	}
 	r := enc.NewReader(b)
-	v.wake, v.logStart = r.Varint(), r.Varint()
+	v.wake, v.logStarts = r.Varint(), readLogStarts(r)
+	var ids []laneID
+	var lanes []*lane
 	for range r.Count(1) {
-		id := laneID{readPartition(r), r.String()}
-		v.lanes[id] = &lane{debezium.ReadProgress(r), r.Bool()}
+		ids = append(ids, laneID{from: readPartition(r), table: r.String()})
+		lanes = append(lanes, &lane{debezium.ReadProgress(r), r.Bool()})
+	}
+	if len(r.Rest()) > 0 {
+		for i := range ids {
+			ids[i].log = r.Varint()
+		}
+		v.snapshots = readTablePositions(r)
+	}
+	for i, id := range ids {
+		v.lanes[id] = lanes[i]
 	}
 	return r.Done()
 }
@@ -121,6 +144,7 @@ func (o *logReader) receive(e *Event) error {
 				"key the table by the primary key, or set delete.tombstone.handling.mode=rewrite on the transform")
 		}
 	}
+	o.noteSnapshot(e)
 	if err := o.arrive(e); err != nil {
 		return err
 	}
@@ -140,7 +164,7 @@ func (o *logReader) receive(e *Event) error {
 	if err := o.request(e.Key); err != nil || e.Op != debezium.OpDelete {
 		return err
 	}
-	return o.follow(e.Position.LSN)
+	return o.follow(e.waiterIDs()...)
 }
 
 // to starts a message for the router.
@@ -156,27 +180,41 @@ func (o *logReader) laneOf(id laneID) *lane {
 	if o.progress == nil || id != o.lane {
 		o.lane, o.progress = id, o.lanes[id]
 		if o.progress == nil {
-			o.progress = new(lane)
-			o.lanes[id] = o.progress
+			o.progress = o.addLane(id)
 		}
 	}
 	return o.progress
 }
 
+// addLane adds a lane. That of a server continues from where its partition was before servers were known.
+func (o *logReader) addLane(id laneID) *lane {
+	l := new(lane)
+	if earlier := o.lanes[laneID{from: id.from, table: id.table}]; earlier != nil {
+		l.Progress = earlier.Progress
+	}
+	if id.log != 0 {
+		o.warnOfMergedServers(id)
+	}
+	o.lanes[id] = l
+	return l
+}
+
 // arrive advances the lane of an event, sets its arrival, and announces the start of a new log.
 func (o *logReader) arrive(e *Event) error {
-	if e.Position == e.Position.Basic() {
+	if e.Position.IsBasic() {
 		return nil
 	}
-	l := o.laneOf(laneID{e.Origin.Partition, e.Table})
+	log := e.Position.Log
+	l := o.laneOf(laneID{e.Origin.Partition, e.Table, log})
 	before := l.Progress
 	l.Progress, e.arrival = before.Advance(e.Position)
 	if e.arrival != debezium.NewLog {
 		return nil
 	}
-	o.logStart = before.LogStart(e.Position, o.logStart)
+	start := before.LogStart(e.Position, o.logStarts.of(log))
+	o.logStarts = o.logStarts.with(log, start)
 	o.c.Warn(newLogWarning(o.name, e))
-	return o.broadcast(&notice{turn: e.turn, at: debezium.Position{Time: o.logStart}})
+	return o.broadcast(&notice{turn: e.turn, at: debezium.Position{Time: start, Log: log}})
 }
 
 func newLogWarning(table string, e *Event) plan.Warning {

@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,7 +22,7 @@ import (
 //
 // The state has a row for each database table of a source. Events that lack a table's name or a position can be ordered
 // only within their topic or partition, so they have a row for each of these. A row lists a name and a sighting for
-// each column.
+// each column on each server, because the shards of a database are not altered at the same time.
 const columnsState = "_columns"
 
 // ChangeSource describes a source of change events for WatchColumns.
@@ -133,7 +134,10 @@ type report struct {
 // covers reports whether r makes it needless to report the columns of an event. A batch that is retried reads the
 // record of r again, so only later records are covered.
 func (r *report) covers(at *sighting, lacking []int) bool {
-	return r != nil && at.Offset > r.Offset && slices.Equal(lacking, r.lacking) && !r.follows(at)
+	if r == nil || r.position.Log != at.position.Log {
+		return false
+	}
+	return at.Offset > r.Offset && slices.Equal(lacking, r.lacking) && !r.follows(at)
 }
 
 // maxReportedPartitions bounds sightingTask.reported. Each file is a partition.
@@ -168,7 +172,7 @@ func (t *sightingTask) see(row debezium.RowColumns) {
 	if t.tc.Legacy.NullsLostColumns {
 		return
 	}
-	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, row.Position}
+	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, positionIn(t.tc, row.Position)}
 	if !t.tables[row.Table].covers(&at, row.Lacking) {
 		t.tables[row.Table] = &report{at, slices.Clone(row.Lacking)}
 		t.send(hasColumns, &at, row)
@@ -199,7 +203,7 @@ func (t *sightingTask) send(kind byte, at *sighting, row debezium.RowColumns) {
 func appendTableKey(b []byte, from batch.Partition, row *debezium.RowColumns) []byte {
 	const anyPartition = -1
 	topic, number := from.Topic, from.Number
-	if row.Position != (debezium.Position{}) {
+	if !row.Position.IsUnknown() {
 		number = anyPartition
 		if row.Table != "" {
 			topic = ""
@@ -207,6 +211,16 @@ func appendTableKey(b []byte, from batch.Partition, row *debezium.RowColumns) []
 	}
 	b = value.AppendKeyString(value.AppendKeyString(b, from.Source), row.Table)
 	return value.AppendKeyInt(value.AppendKeyString(b, topic), int64(number))
+}
+
+// serverColumn is a column on one server, or on any if log is 0.
+type serverColumn struct {
+	name string
+	log  int64 // see debezium.Position.Log
+}
+
+func (c serverColumn) compare(d serverColumn) int {
+	return cmp.Or(cmp.Compare(c.name, d.name), cmp.Compare(c.log, d.log))
 }
 
 // columnWatch is the operator of columnsState.
@@ -218,17 +232,18 @@ type columnWatch struct {
 // Key implements plan.Operator. It notes which columns the batch's events have before it looks at those that they
 // lack, so the order of the partitions does not matter.
 func (o *columnWatch) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
-	earliest := map[string]sighting{}
+	earliest := map[serverColumn]sighting{}
 	for r := enc.NewReader(old); len(r.Rest()) > 0; {
-		column := r.String()
-		earliest[column] = readSighting(r)
+		column, at := r.String(), readSighting(r)
+		earliest[serverColumn{column, at.position.Log}] = at
 		if err := r.Err(); err != nil {
 			return nil, false, err
 		}
 	}
 	err := eachColumn(deltas, func(kind byte, column string, at *sighting) error {
-		if first, ok := earliest[column]; kind == hasColumns && (!ok || first.follows(at)) {
-			earliest[column] = *at
+		id := serverColumn{column, at.position.Log}
+		if first, ok := earliest[id]; kind == hasColumns && (!ok || first.follows(at)) {
+			earliest[id] = *at
 		}
 		return nil
 	})
@@ -237,8 +252,11 @@ func (o *columnWatch) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_
 	}
 	warned := map[string]bool{}
 	err = eachColumn(deltas, func(kind byte, column string, at *sighting) error {
-		first, had := earliest[column]
-		switch lost := kind != hasColumns && had && at.follows(&first); {
+		hadOn := func(log int64) bool {
+			first, had := earliest[serverColumn{column, log}]
+			return had && at.follows(&first)
+		}
+		switch lost := kind != hasColumns && (hadOn(at.position.Log) || hadOn(0)); {
 		case lost && kind == schemaLacks:
 			return o.lostError(column, at)
 		case lost && !warned[column]:
@@ -248,9 +266,9 @@ func (o *columnWatch) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_
 		return nil
 	})
 	var val []byte
-	for _, column := range slices.Sorted(maps.Keys(earliest)) {
+	for _, column := range slices.SortedFunc(maps.Keys(earliest), serverColumn.compare) {
 		first := earliest[column]
-		val = first.append(enc.AppendString(val, column))
+		val = first.append(enc.AppendString(val, column.name))
 	}
 	return val, len(val) > 0, err
 }

@@ -107,7 +107,7 @@ func (o *mover) apply() error {
 	notices := o.notices
 	advance := func() {
 		for _, x := range o.entries { // order: the keys are independent
-			notices[0].apply(x)
+			o.heed(x, &notices[0])
 		}
 		o.horizon, notices = &notices[0].after, notices[1:]
 	}
@@ -132,6 +132,15 @@ func (o *mover) half(id nodeID) (*half, error) {
 		return h, nil
 	}
 	return loadHalf(o.c.Node, id)
+}
+
+// idOf returns the ID under which an event meets the other half of its key change, which has the given kind. If that
+// half was stored before semantics version 6, the ID is the LSN alone.
+func (o *mover) idOf(e *Event, other int64) (int64, error) {
+	if h, err := o.half(nodeID{other, e.Position.LSN}); h != nil || err != nil {
+		return e.Position.LSN, err
+	}
+	return e.moveID(), nil
 }
 
 // pop removes a half and returns it, or nil if there is none.
@@ -232,7 +241,7 @@ func (o *mover) sendOutcomes() error {
 		if err != nil {
 			return err
 		}
-		id := nodeID{nodeWaiter, waiting[0].Position.LSN}
+		id := nodeID{nodeWaiter, waiting[0].moveID()}
 		switch waiter, err := o.half(id); {
 		case err != nil:
 			return err

@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -28,6 +29,13 @@ func readMoverValue(b []byte) (moverValue, error) {
 	v := moverValue{readHorizon(r), r.Varint(), r.Varint()}
 	return v, r.Done()
 }
+
+// moveID identifies the key change that an event is half of. Two servers can use the same LSN, so the ID is the LSN
+// with the server mixed into its upper bits. It stands for the LSN in all of the mover's state.
+func (e *Event) moveID() int64 { return e.Position.LSN ^ e.Position.Log<<30 }
+
+// waiterIDs returns the IDs under which an insert may wait for the delete e. See mover.idOf.
+func (e *Event) waiterIDs() []int64 { return slices.Compact([]int64{e.moveID(), e.Position.LSN}) }
 
 // The kinds of nodes.
 const (
@@ -73,7 +81,7 @@ func readHalf(b []byte) (*half, error) {
 func freedBy(waiting []Event) (lsns []int64) {
 	for i := range waiting {
 		if e := &waiting[i]; e.Op == debezium.OpDelete && e.moves() {
-			lsns = append(lsns, e.Position.LSN)
+			lsns = append(lsns, e.waiterIDs()...)
 		}
 	}
 	return lsns

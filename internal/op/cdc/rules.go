@@ -24,8 +24,9 @@ type rules struct {
 	ttl      *plan.TTL
 	mover    *mover // nil in the table's operator, which applies no event that moves a row
 
-	hasArrays        bool // see warnOfLostArray
-	warnedUnverified bool // see warnOfUnverified
+	hasArrays bool // see warnOfLostArray
+	// These warnings can apply to every row. A batch shows only the first of each, so no further one is worded.
+	warned struct{ unverified, sharedKey, otherServer, unknownServer, snapshot bool }
 }
 
 // take applies an event other than a truncate, or makes it wait.
@@ -41,6 +42,7 @@ func (o *rules) take(x *entry, e *Event) error {
 		return nil
 	}
 	o.warnIfOvertaken(x, e)
+	o.warnOfSharedKey(x, e)
 	switch {
 	case o.obsolete(x, e):
 		o.warnOfLateSnapshot(e)
@@ -51,14 +53,18 @@ func (o *rules) take(x *entry, e *Event) error {
 	if e.Position.Snapshot && len(o.truncated) > 0 {
 		o.warnOfRowAfterTruncate(x, e)
 	}
+	o.warnIfReadAgain(x, e)
 	return o.set(x, e)
 }
 
 // obsolete reports whether an event is a duplicate, or comes before a truncate that has been applied. An event with the
 // key's own position is applied again, which changes nothing.
 func (o *rules) obsolete(x *entry, e *Event) bool {
-	return e.arrival != debezium.Reread && o.isTruncated(e.Table, e.Position) ||
-		!x.isEmpty() && debezium.Superseded(debezium.Change{Op: e.Op, At: e.Position}, x.last(), e.arrival, o.logStart)
+	if e.arrival != debezium.Reread && o.isTruncated(e.Table, e.Position) {
+		return true
+	}
+	change := debezium.Change{Op: e.Op, At: e.Position}
+	return !x.isEmpty() && debezium.Superseded(change, x.last(), e.arrival, o.logStarts.of(e.Position.Log))
 }
 
 // warnOfLateSnapshot warns if an obsolete event is a row that a snapshot may have read after a truncate.
@@ -66,7 +72,7 @@ func (o *rules) warnOfLateSnapshot(e *Event) {
 	late := func(truncate debezium.Position) bool {
 		return e.Position.Time > truncate.Time && o.precedes(e.Position, truncate)
 	}
-	if e.Position.Snapshot && (late(o.truncated[e.Table]) || late(o.truncated[""])) {
+	if e.Position.Snapshot && o.hasTruncate(e.Table, late) {
 		o.c.Warn(plan.Warning{
 			Subject: "table " + o.table + ", snapshot",
 			Text: "rows of a snapshot are ignored because their log position is before a truncate, although their time " +
@@ -118,7 +124,11 @@ func (o *rules) set(x *entry, e *Event) (err error) {
 	if e.moves() {
 		// Any other row that the key has is one that a truncate will delete.
 		applied := x.live && (e.Position.Same(x.position) || o.precedes(e.Position, x.position))
-		switch moved, err := o.mover.pop(nodeMoved, e.Position.LSN); {
+		id, err := o.mover.idOf(e, nodeMoved)
+		if err != nil {
+			return err
+		}
+		switch moved, err := o.mover.pop(nodeMoved, id); {
 		case err != nil:
 			return err
 		case applied || len(e.Unchanged) == 0:
@@ -126,7 +136,7 @@ func (o *rules) set(x *entry, e *Event) (err error) {
 			earlier = moved.content
 		default:
 			x.waiting = enc.AppendBytes(nil, e.append(nil))
-			o.mover.remember(nodeWaiter, e.Position.LSN, e.Key)
+			o.mover.remember(nodeWaiter, id, e.Key)
 			return nil
 		}
 	}
@@ -199,7 +209,11 @@ func (o *rules) handOver(e *Event, row []byte) error {
 	if e.Op != debezium.OpDelete || !e.moves() {
 		return nil
 	}
-	return o.mover.move(e.Position.LSN, row)
+	id, err := o.mover.idOf(e, nodeWaiter)
+	if err != nil {
+		return err
+	}
+	return o.mover.move(id, row)
 }
 
 // reject handles an event whose effect is not known.

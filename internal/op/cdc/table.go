@@ -74,17 +74,18 @@ func (o *table) apply(x *entry, key []byte, deltas [][]byte) error {
 		}
 		for ; len(notices) > 0 && notices[0].turn.compare(e.turn) <= 0; notices = notices[1:] {
 			o.horizon = &notices[0].after
-			notices[0].apply(x)
+			o.heed(x, &notices[0])
 		}
 		if err := o.take(x, e); err != nil {
 			return err
 		}
 	}
 	for i := range notices {
-		notices[i].apply(x)
+		o.heed(x, &notices[i])
 	}
 	for i := range o.notices {
 		o.warnIfRenamed(x, &o.notices[i])
+		o.warnOfOtherServer(x, &o.notices[i])
 	}
 	return nil
 }

@@ -35,13 +35,12 @@ func WarnOfHex(tc *plan.TaskContext, d *debezium.Decoder) {
 	}
 }
 
-// warnOfUnverified warns of a delete whose old row is not the stored one, and whose key may be a default. That can be
-// every delete of a source, and a batch shows only its first warning, so an operator does not word further ones.
+// warnOfUnverified warns of a delete whose old row is not the stored one, and whose key may be a default.
 func (o *rules) warnOfUnverified(e *Event) {
-	if o.warnedUnverified {
+	if o.warned.unverified {
 		return
 	}
-	o.warnedUnverified = true
+	o.warned.unverified = true
 	o.c.Warn(plan.Warning{
 		Subject: "table " + o.table + ", delete without a record key",
 		Text: fmt.Sprintf("the delete of %s has neither a schema, a record key nor the whole old row; if the table's key "+
@@ -55,7 +54,10 @@ func (o *rules) warnOfUnverified(e *Event) {
 // events in order, and nothing in them says whether the key is deferrable. A late delete matters only if it names a row
 // of the overlap.
 func (o *rules) warnIfOvertaken(x *entry, e *Event) {
-	if e.arrival != debezium.Ahead || x.snapshot || e.Position.File != 0 || !debezium.Overtaken(e.Position, x.position, o.logStart) {
+	if e.arrival != debezium.Ahead || x.snapshot || e.Position.File != 0 {
+		return
+	}
+	if !debezium.Overtaken(e.Position, x.position, o.logStarts.of(e.Position.Log)) {
 		return
 	}
 	if e.Op == debezium.OpDelete {
@@ -74,7 +76,8 @@ func (o *rules) warnIfOvertaken(x *entry, e *Event) {
 // warnOfRowAfterTruncate warns if an incremental snapshot has a row that no event has inserted since a truncate. The
 // connector holds a chunk of rows back for a while, and does not discard it at a truncate.
 func (o *rules) warnOfRowAfterTruncate(x *entry, e *Event) {
-	if _, truncated := o.truncated[e.Table]; truncated && !x.live && e.Position.LSN == 0 && o.ttl == nil {
+	truncated := slices.ContainsFunc(o.truncated[e.Table], e.Position.SameLog)
+	if truncated && !x.live && e.Position.LSN == 0 && o.ttl == nil {
 		o.c.Warn(plan.Warning{
 			Subject: "table " + o.table + ", snapshot after a truncate",
 			Text: fmt.Sprintf("a snapshot has the key %s, which no event has inserted since the last truncate; if an "+

@@ -53,15 +53,16 @@ const (
 	wireUnchanged
 	wireBefore
 	wirePartition // the turn does not imply it
-	wireOptions   // Time, Hidden and Unverified
+	wireOptions   // Time, Hidden, Unverified and Incremental
 )
 
 // Sender sends the events of one task to a table.
 type Sender struct {
 	Slot int // see Options.EventSlot
 
-	source int // the index of the range that the last event came from
-	buf    []byte
+	source   int // the index of the range that the last event came from
+	snapshot snapshotRun
+	buf      []byte
 }
 
 // Send sends an event, which it may modify. It fails if the batch is too large.
@@ -70,6 +71,7 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 	if !e.detailed {
 		e.Position, e.Before, e.Unlogged, e.Unverified, e.Flattened = e.Position.Basic(), nil, false, false, false
 	}
+	e.Position = positionIn(tc, e.Position)
 	table, log := tc.Out[s.Slot], tc.Out[s.Slot-beforeLog]
 	e.turn = turn{task: s.taskOf(tc), n: uint64(table.Len() + log.Len())}
 	if e.Op != debezium.OpTruncate && len(e.Key) > 0 {
@@ -78,11 +80,20 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 			return err
 		}
 	}
-	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position == e.Position.Basic() {
+	beginsSnapshot := s.snapshot.begins(e) && e.detailed
+	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot {
 		return nil
 	}
 	s.buf = e.appendDelta(s.buf[:0], tc.Batch, e.Key, false)
 	return log.Add(onlyKey, s.buf)
+}
+
+// positionIn returns a position without its server, if a task's batch does not know servers yet.
+func positionIn(tc *plan.TaskContext, p debezium.Position) debezium.Position {
+	if tc.Legacy.MergesServers {
+		p.Log = 0
+	}
+	return p
 }
 
 // taskOf returns a number that orders the tasks of a batch.
@@ -99,8 +110,9 @@ func (s *Sender) taskOf(tc *plan.TaskContext) uint64 {
 // appendDelta appends the event's delta. For the table, body is the row and images is set. For the log, it is the key.
 func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool) []byte {
 	implied := e.turn.task < uint64(len(of.Ranges)) && of.Ranges[e.turn.task].Partition == e.Origin.Partition
+	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental
 	flags := flag(wireKeyChange, e.KeyChange) | flag(wireDetailed, e.detailed) | flag(wireUnlogged, e.Unlogged) |
-		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, e.Time != 0 || e.Hidden || e.Unverified) |
+		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, hasOptions) |
 		flag(wireUnchanged, images && len(e.Unchanged) > 0) | flag(wireBefore, images && e.Before != nil)
 	b = enc.AppendVarint(e.turn.append(append(b, byte(e.Op), flags)), e.Origin.Offset)
 	b = enc.AppendBytes(enc.AppendString(e.Position.Append(b), e.Table), body)
@@ -115,6 +127,7 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 	}
 	if flags&wireOptions != 0 {
 		b = enc.AppendBool(enc.AppendBool(enc.AppendVarint(b, e.Time), e.Hidden), e.Unverified)
+		b = enc.AppendBool(b, e.Incremental)
 	}
 	if !implied {
 		b = appendPartition(b, e.Origin.Partition)
@@ -139,8 +152,10 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 		e.Before = r.Bytes()
 	}
 	e.Time, e.Hidden, e.Unverified = 0, false, false
+	e.Incremental = false
 	if flags&wireOptions != 0 {
 		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
+		e.Incremental = r.Bool()
 	}
 	switch {
 	case flags&wirePartition != 0:

@@ -32,7 +32,7 @@ func (p *Property) Set(i int, r *batch.Record, from *batch.Partition) error {
 	switch name {
 	case catalog.RecordKey:
 		return p.setBytes(i, r.Key)
-	case "_topic":
+	case catalog.Topic:
 		c.Str[i] = vec.Raw(from.Topic)
 	case "_partition":
 		c.Int[i] = int64(from.Number)

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -97,6 +98,9 @@ func newCapture(at site, d *stages.Step) *captureStep {
 		}
 		for _, k := range d.Input.KeyExprs { // the front end allows only plain columns
 			s.sender.Keys = append(s.sender.Keys, at.f.column(k.Column))
+			if at.t.stage.Scan.Columns.Find(k.Column).Name == catalog.Topic {
+				s.sender.Topic = at.f.column(k.Column)
+			}
 		}
 		if s.remove != nil {
 			s.sender.RemoveReads = at.f.columns(d.Input.Remove.Columns())

@@ -1,0 +1,83 @@
+package cdc
+
+import (
+	"fmt"
+
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+var keyByTopic = phrase.ByLanguage{
+	SQL:  "declare the column _topic text and add it to the PRIMARY KEY",
+	YAML: "add _topic to the table's key",
+	Go:   "fill a field with debezium.Format.Topic and add it to the table's key",
+}
+
+// warnOfSharedKey warns if an event meets a row of another server or database table, or is ignored because of a delete
+// there. That is right after a rename, and wrong for shards that number their rows independently.
+func (o *rules) warnOfSharedKey(x *entry, e *Event) {
+	otherServer := !e.Position.SameLog(x.position) && (x.live || e.Position.Time < x.position.Time)
+	otherTable := x.live && e.Table != x.table && e.Table != "" && x.table != ""
+	if o.warned.sharedKey || !otherServer && !otherTable {
+		return
+	}
+	o.warned.sharedKey = true
+	o.c.Warn(plan.Warning{
+		Subject: "table " + o.table + ", key of several shards",
+		Text: fmt.Sprintf("the key %s at offset %d of %v also has events from another server or database table; "+
+			"if those are of another row, the two overwrite each other", value.KeyText(e.Key), e.Origin.Offset, e.Origin.Partition),
+		Remedy: o.c.Speller.Sprintf("to keep the rows of each topic apart, %s", keyByTopic),
+	})
+}
+
+// warnOfOtherServer warns if a truncate spares an earlier row only because that has another server's name.
+func (o *rules) warnOfOtherServer(x *entry, n *notice) {
+	earlier := n.truncate && x.live && n.table == x.table && x.position.Time <= n.at.Time
+	if o.warned.otherServer || !earlier || n.at.SameLog(x.position) {
+		return
+	}
+	o.warned.otherServer = true
+	o.c.Warn(plan.Warning{
+		Subject: "table " + o.table + ", truncate on one server",
+		Text: "a truncate of " + n.table + " has left the rows of other servers; this is wrong only if one of them is " +
+			"the same server under an earlier source.name",
+		Remedy: "if the connector's topic.prefix has changed, rebuild this table from a new snapshot",
+	})
+}
+
+// warnOfUnknownServer warns if the truncate of one server deletes a row that may be of another.
+func (o *rules) warnOfUnknownServer(x *entry, n *notice) {
+	if o.warned.unknownServer || x.position.Log != 0 || n.at.Log == 0 {
+		return
+	}
+	o.warned.unknownServer = true
+	o.c.Warn(mergedServersWarning(o.c, o.table, "a truncate has deleted rows that an earlier release has stored "+
+		"without their server; this is wrong if the table has rows of several servers"))
+}
+
+// warnOfMergedServers warns if a new lane shows that a table which an earlier release has written has several servers.
+func (o *logReader) warnOfMergedServers(added laneID) {
+	var merged, several bool
+	for id, l := range o.lanes { // order: each flag is set if any lane matches
+		if id.table == added.table {
+			merged = merged || id.log == 0 && l.Progress != debezium.Progress{}
+			several = several || id.log != 0 && id.log != added.log
+		}
+	}
+	if merged && several {
+		o.c.Warn(mergedServersWarning(o.c, o.name, "the events come from several servers, which an earlier release "+
+			"has taken for one; a truncate on one of them may have deleted or hidden the rows of another"))
+	}
+}
+
+func mergedServersWarning(c *plan.KeyContext, table, text string) plan.Warning {
+	return plan.Warning{
+		Subject: "table " + table + ", rows of an earlier release",
+		Text:    text,
+		Remedy:  c.Speller.Sprintf("to restore such rows, %s", remedy.Migrate(cmdline.Rebuild.Set("all"))),
+	}
+}
