@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
 // CSV reads records of CSV text into the struct T, by the columns' names. A name that the header line lacks matches a
@@ -95,7 +96,8 @@ type csvDecode[T any] struct {
 	str     *structure
 	nulls   []string
 	columns int   // of the header line
-	at      []int // the column of each field
+	at      []int // the column of each field, or csvscan.Missing if it is one of inPath
+	inPath  hive.Columns
 	fields  [][]byte
 	texts   texts
 	scratch []byte
@@ -111,7 +113,7 @@ func (d *csvDecode[T]) Begin(columns []string) error {
 	header := csvscan.NewHeader(columns)
 	for _, name := range d.str.names {
 		i := header.Find(name)
-		if i == csvscan.Missing {
+		if i == csvscan.Missing && !d.inPath.Has(name) {
 			remedy := "add the column, or rename the field with a trident tag; for a file without a header line, use WithColumns"
 			if near, ok := names.Nearest(name, columns); ok {
 				remedy = fmt.Sprintf("did you mean %s? Set it with a trident tag", near)
@@ -145,7 +147,14 @@ func (d *csvDecode[T]) Decode(r *batch.Record, into *T) error {
 	}
 	v := reflect.ValueOf(into).Elem()
 	for i := range d.str.fields {
-		f, cell := &d.str.fields[i], d.fields[d.at[i]]
+		f := &d.str.fields[i]
+		if d.at[i] == csvscan.Missing {
+			if err := f.node.setFromPath(&d.texts, f.in(v), d.inPath.Find(d.str.names[i])); err != nil {
+				return err
+			}
+			continue
+		}
+		cell := d.fields[d.at[i]]
 		if err := d.set(f.node, d.kinds[i], f.in(v), cell, dialect); err != nil {
 			return csvscan.FieldError(d.str.names[i], cell, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
@@ -54,9 +55,10 @@ func (d *jsonDecoder[T]) New() Decode[T] {
 }
 
 type jsonDecode[T any] struct {
-	node  *node
-	check *jsonscan.Scanner // for a T without fields
-	state jsonState
+	node   *node
+	check  *jsonscan.Scanner // for a T without fields
+	state  jsonState
+	inPath hive.Columns
 }
 
 func (d *jsonDecode[T]) Begin([]string) error { return nil }
@@ -68,7 +70,7 @@ func (d *jsonDecode[T]) Decode(r *batch.Record, into *T) error {
 	doc, _ := schemaid.Trim(r.Value)
 	v := reflect.ValueOf(into).Elem()
 	if d.node.str != nil {
-		return d.state.object(d.node.str, v, doc)
+		return d.state.object(d.node.str, v, doc, d.inPath)
 	}
 	if err := d.check.Scan(doc, nil); err != nil {
 		return err
@@ -84,8 +86,8 @@ type jsonState struct {
 	texts    texts
 }
 
-// object fills a struct from an object's text.
-func (d *jsonState) object(s *structure, v reflect.Value, doc []byte) error {
+// object fills a struct from an object's text, and the fields that it lacks from inPath.
+func (d *jsonState) object(s *structure, v reflect.Value, doc []byte, inPath hive.Columns) error {
 	base := len(d.fields)
 	for range s.fields {
 		d.fields = append(d.fields, jsonscan.Field{})
@@ -99,6 +101,12 @@ func (d *jsonState) object(s *structure, v reflect.Value, doc []byte) error {
 		f := &s.fields[i]
 		if f.hidden && out[i].Kind == jsonscan.Missing { // EncodeJSON omits it
 			f.in(v).SetZero()
+			continue
+		}
+		if out[i].Kind == jsonscan.Missing && f.node.text != nil && inPath.Has(s.names[i]) {
+			if err := f.node.setFromPath(&d.texts, f.in(v), inPath.Find(s.names[i])); err != nil {
+				return err
+			}
 			continue
 		}
 		if err := d.set(f.node, f.in(v), out[i]); err != nil {

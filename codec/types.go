@@ -191,7 +191,7 @@ func (c *compiler) compileStruct(n *node, t reflect.Type, path string) error {
 		if f.Kind != jsonscan.Object {
 			return unexpected(f, "an object")
 		}
-		return d.object(s, v, f.Raw)
+		return d.object(s, v, f.Raw, nil)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file/container"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/op/schemadecode"
@@ -24,17 +25,10 @@ const maxSampledFiles = 8
 func sampleFiles(paths []string, p *starter.Pipeline) error {
 	var patterns, files []string
 	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			path = filepath.Join(path, "*")
+		path, matches, err := filesAt(path)
+		if err != nil {
+			return usage.Wrap(err)
 		}
-		matches, _ := filepath.Glob(path) // a malformed pattern matches nothing
-		if _, err := os.Stat(path); err == nil {
-			matches = []string{path}
-		}
-		matches = slices.DeleteFunc(matches, func(match string) bool {
-			info, err := os.Stat(match)
-			return err == nil && info.IsDir()
-		})
 		if len(matches) == 0 && resemblesDatabase.MatchString(path) {
 			return usage.Errorf("%s: no such file; for a database, pass a URL that begins with postgres://", path)
 		}
@@ -63,11 +57,63 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 		return usage.Errorf("%s is empty, so there is nothing to sample", files[0])
 	}
 	p.Decode.Name = samples[0].Decode
-	if isContainer(p.Decode.Name) {
-		return describeContainers(samples, p)
+	if !isContainer(p.Decode.Name) {
+		describeFiles(samples, p)
+	} else if err := describeContainers(samples, p); err != nil {
+		return err
 	}
-	describeFiles(samples, p)
+	if p.Changes == nil && p.Decode.Name != "string" {
+		addPartitionColumns(files, p)
+	}
 	return nil
+}
+
+// filesAt returns the files that an argument stands for, and the path by which a source reads them. A directory stands
+// for its own files or, if it has none, for all that are below it.
+func filesAt(arg string) (path string, files []string, _ error) {
+	info, err := os.Stat(arg)
+	switch {
+	case err != nil:
+		return arg, matchingFiles(arg), nil
+	case !info.IsDir():
+		return arg, []string{arg}, nil
+	}
+	path = filepath.Join(arg, "*")
+	if files = matchingFiles(path); len(files) > 0 {
+		return path, files, nil
+	}
+	files, err = hive.Files(arg)
+	return arg, files, err
+}
+
+func matchingFiles(pattern string) []string {
+	matches, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
+	return slices.DeleteFunc(matches, func(match string) bool {
+		info, err := os.Stat(match)
+		return err == nil && info.IsDir() || hive.Skips(pattern, match)
+	})
+}
+
+// addPartitionColumns adds the fields that the paths of all files have, unless the files have them too.
+func addPartitionColumns(files []string, p *starter.Pipeline) {
+	var paths []hive.Columns
+	for _, name := range files {
+		paths = append(paths, hive.ColumnsOf(relativeTo(p.File, name)))
+	}
+	for _, c := range paths[0] {
+		inFiles := slices.ContainsFunc(p.Fields, func(f *starter.Field) bool { return strings.EqualFold(f.Name, c.Name) })
+		if inFiles || slices.ContainsFunc(paths, func(all hive.Columns) bool { return !all.Has(c.Name) }) {
+			continue
+		}
+		var rows [][]string
+		for _, all := range paths {
+			if own := all.Find(c.Name); !own.IsNull(false) {
+				rows = append(rows, []string{own.Value})
+			}
+		}
+		fields, _ := starter.FromCSV([]string{c.Name}, rows, numbersOf(csvscan.Dialect{}))
+		p.Fields = append(p.Fields, fields...)
+	}
 }
 
 func isContainer(decode string) bool { return decode == "parquet" || decode == "avro" }

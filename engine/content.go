@@ -15,3 +15,10 @@ func expecting(src emitter.Source, decoder any) emitter.Source {
 	c.JSON, c.Columns, c.Numbers = dec.Content()
 	return s.Expect(c)
 }
+
+// isPartitioned reports whether a source reads files, and its decoder can take columns from their directories.
+func isPartitioned(src emitter.Source, decoder any) bool {
+	_, readsFiles := src.(emitter.Detecting)
+	dec, ok := decoder.(interface{ ReadsPartitionColumns() bool })
+	return readsFiles && ok && dec.ReadsPartitionColumns()
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -59,6 +60,7 @@ func buildTable[K comparable, V any](name string, parts []plan.StaticPart, dec c
 	table := map[K]*V{}
 	for _, part := range parts {
 		d := dec.New()
+		hive.Announce(d, plan.PartitionColumnsOf(&part))
 		if err := d.Begin(slices.Clone(part.Chunk.Fields)); err != nil {
 			return nil, badRow(name, part.Partition, batch.NoOffset, err)
 		}

@@ -82,6 +82,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 		Framing: framing,
 		Open:    func(env plan.Env) (emitter.Emitter, error) { return src.Open(id, framing, env) },
 	}}
+	def.plan.Partitioned = isPartitioned(src, dec)
 	def.plan.NewTask = func() plan.Task {
 		return &sourceTask[T]{chains: chains[T]{n: n}, dec: dec.New(), skipTombstones: def.skipTombstones}
 	}

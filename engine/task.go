@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -263,7 +264,8 @@ type sourceTask[T any] struct {
 	chains[T]
 	dec    codec.Decode[T]
 	fields []string
-	header bool // fields have been given to dec
+	header bool         // fields have been given to dec
+	inPath hive.Columns // those that dec was given last
 	v      T
 
 	skipTombstones bool
@@ -272,6 +274,11 @@ type sourceTask[T any] struct {
 func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error {
 	if d, ok := t.dec.(interface{ SetTopic(string) }); ok {
 		d.SetTopic(tc.Partition.Topic)
+	}
+	if !slices.Equal(t.inPath, tc.PartitionColumns) {
+		t.inPath = tc.PartitionColumns
+		t.header = false
+		hive.Announce(t.dec, t.inPath)
 	}
 	return t.start(tc)
 }

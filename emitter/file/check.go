@@ -31,9 +31,9 @@ func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 
 func checkGlob(dir, glob string) doctor.Finding {
 	f := doctor.Finding{Subject: "file " + glob, Text: "can be read"}
-	files, err := expand(dir, []string{glob})
+	files, err := expand(dir, []string{glob}, nil)
 	if err != nil {
-		return doctor.Of(f.Subject, configuration(err, "correct the pattern"))
+		return doctor.Of(f.Subject, err)
 	}
 	if len(files) == 0 {
 		f.Level, f.Code, f.Text = doctor.Warn, doctor.CodeNoMatch, "no file matches"

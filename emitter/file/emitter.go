@@ -30,6 +30,8 @@ type Emitter struct {
 	gathering atomic.Bool
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
+	// begun has the names of the files that earlier runs have read from. No pattern skips them. Open completes it.
+	begun map[string]bool
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -80,6 +82,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 	e := &Emitter{
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
+		begun: map[string]bool{},
 	}
 	e.work.L = &e.mu
 	e.cursors.most = r.files

@@ -128,7 +128,7 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 			"replace the file with an intact copy and start again; reading resumes after the committed records")
 	}
 	if _, ok := errors.AsType[*irregular](err); ok {
-		return permanent(batch.CodeConfiguration, err, "name files, or use a pattern such as dir/*.csv")
+		return permanent(batch.CodeConfiguration, err, "name files, a directory that holds only data, or a pattern such as dir/*.csv")
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -82,6 +82,10 @@ var defaults = tuning{
 // Paths returns a source of the named files. A name with *, ? or [ is a pattern as in filepath.Match; it may match
 // files that come later, or none. Relative names are relative to the pipeline's directory. The source's partitions are
 // named after the files, as they were given.
+//
+// A wildcard skips names that begin with a dot, and markers such as _temporary and _SUCCESS. A directory stands for all
+// files below it, except under names that begin with a dot or an underscore. codec.JSON, codec.CSV and container.Rows
+// read a field that a file lacks from a directory NAME=VALUE in its path.
 func Paths(globs ...string) Source { return Source{globs: slices.Clone(globs), tuning: defaults} }
 
 // WithFormat returns the source with explicit settings in place of detection. A file that was partly read keeps its

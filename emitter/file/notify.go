@@ -43,6 +43,9 @@ func newNotifier(e *Emitter) *notifier {
 		enabled: e.source.notify && fswatch.Available(),
 	}
 	for _, glob := range e.source.globs {
+		if isDataDirectory(e.dir, glob) {
+			glob = filepath.Join(glob, "*", "*", "*") // such as day, hour and file; what is deeper waits for a poll
+		}
 		n.patterns = append(n.patterns, ancestry(patternOf(e.dir, glob)))
 	}
 	if n.enabled {

@@ -5,14 +5,20 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Recorded implements emitter.Resuming.
 func (e *Emitter) Recorded(ranges []batch.Range) {
 	for _, r := range ranges {
 		e.recorded[r.Partition] = r.Identity
+		e.begun[r.Topic] = true
 	}
 }
 
@@ -55,6 +61,7 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 	if err != nil {
 		return err
 	}
+	e.warnOfUncommitted(files)
 	if len(files) == 0 {
 		e.log.Warn("no file matches", "paths", e.source.globs, "dir", e.dir)
 	}
@@ -79,11 +86,21 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 }
 
 func (e *Emitter) expand() ([]found, error) {
-	files, err := expand(e.dir, e.source.globs)
-	if err != nil {
-		return nil, configuration(err, "correct the pattern")
+	return expand(e.dir, e.source.globs, func(name string) bool { return e.begun[name] })
+}
+
+// warnOfUncommitted warns of files that are read although they may hold no committed data.
+func (e *Emitter) warnOfUncommitted(files []found) {
+	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 {
+		e.log.Warn("a hidden or uncommitted file is still read, because the store has a position in it", "path", files[i].name,
+			"remedy", phrase.Of("if its rows do not belong in the results, compute them again %s", cmdline.Run.With(cmdline.Fresh).By()))
 	}
-	return files, nil
+	for _, glob := range e.source.globs {
+		if _, err := os.Stat(filepath.Join(resolve(e.dir, glob), "_spark_metadata")); err == nil {
+			e.log.Warn("the log of Spark's streaming sink is ignored, so the files of unfinished and failed tasks are read too",
+				"path", glob, "remedy", "write the stream with foreachBatch, whose files appear only when they are committed")
+		}
+	}
 }
 
 // bind assigns each file to the partition with its name.
@@ -139,6 +156,7 @@ func (e *Emitter) restore(p batch.Position) error {
 	f.acked, f.planned, f.from, f.gone = p.Next, p.Next, p.Next, true
 	if p.Next > 0 {
 		f.mark = saved.at
+		e.begun[p.Topic] = true
 	}
 	return nil
 }

@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
 // location says where a file is.
@@ -22,10 +24,11 @@ type location struct {
 // found is a file that a source's paths name.
 type found struct {
 	location
-	named bool        // by its name and not by a pattern, so that it must exist
-	info  os.FileInfo // nil if it does not exist
-	kin   kinship
-	like  string // the log that its name resembles, if the paths do not name it
+	named   bool        // by its name and not by a pattern, so that it must exist
+	skipped bool        // see hive.Skips
+	info    os.FileInfo // nil if it does not exist
+	kin     kinship
+	like    string // the log that its name resembles, if the paths do not name it
 }
 
 const meta = "*?["
@@ -35,7 +38,8 @@ func checkPattern(g string) error {
 	case g == "":
 		return configuration(errors.New("an empty path"), "give each path a name")
 	case strings.Contains(g, "**"):
-		return configuration(fmt.Errorf("path %q: ** isn't supported", g), "write one pattern for each depth, such as dir/*/*.csv")
+		return configuration(fmt.Errorf("path %q: ** isn't supported", g),
+			"name the directory to read all files below it, or write one pattern for each depth, such as dir/*/*.csv")
 	}
 	if _, err := filepath.Match(g, ""); err != nil {
 		return configuration(fmt.Errorf("path %q: %w", g, err), `close the bracket, or write \[ for the character itself`)
@@ -43,54 +47,98 @@ func checkPattern(g string) error {
 	return nil
 }
 
-// expand returns the files that the globs name at present, in partition order.
-func expand(dir string, globs []string) ([]found, error) {
+// expand returns the files that the globs name at present, in partition order. Of those that a pattern skips, it returns
+// the ones for whose name keep is true. keep may be nil.
+func expand(dir string, globs []string, keep func(name string) bool) ([]found, error) {
 	var all []found
 	seen := map[string]bool{} // by path: a file that two globs name is one partition
-	add := func(f found) {
-		if !seen[f.path] {
-			seen[f.path] = true
-			all = append(all, f)
-		}
-	}
 	for _, g := range globs {
-		path := resolve(dir, g)
-		if _, err := os.Lstat(path); err == nil || !strings.ContainsAny(g, meta) {
-			info, _ := os.Stat(path) // check reports the error
-			add(found{location: location{filepath.ToSlash(filepath.Clean(g)), path}, named: true, info: info})
-			continue
-		}
-		matches, err := filepath.Glob(patternOf(dir, g))
+		files, err := filesOf(dir, g)
 		if err != nil {
 			return nil, err
 		}
-		for _, m := range matches {
-			if hidden(m) && !hidden(g) {
-				continue
+		for _, f := range files {
+			wanted := !f.skipped || keep != nil && keep(f.name)
+			if wanted && !seen[f.path] {
+				seen[f.path] = true
+				all = append(all, f)
 			}
-			info, err := os.Stat(m)
-			if err != nil || !info.Mode().IsRegular() {
-				continue
-			}
-			topic := m
-			if !filepath.IsAbs(g) {
-				if topic, err = filepath.Rel(filepath.Join(dir, "."), m); err != nil {
-					return nil, err
-				}
-			}
-			add(found{location: location{filepath.ToSlash(topic), m}, info: info})
 		}
 	}
 	sorting.Sort(all, func(a, b found) int { return strings.Compare(a.name, b.name) })
 	return all, nil
 }
 
-// matches reports whether the source's paths name a file, which need not exist.
+// filesOf returns the files of one of a source's paths, which is a directory, a file or a pattern.
+func filesOf(dir, glob string) ([]found, error) {
+	path := resolve(dir, glob)
+	if isDataDirectory(dir, glob) {
+		paths, err := hive.Files(path)
+		if err != nil {
+			return nil, listingError(err)
+		}
+		return regularFiles(dir, glob, paths)
+	}
+	if _, err := os.Lstat(path); err == nil || !strings.ContainsAny(glob, meta) {
+		info, _ := os.Stat(path) // check reports the error
+		return []found{{location: location{filepath.ToSlash(filepath.Clean(glob)), path}, named: true, info: info}}, nil
+	}
+	paths, err := filepath.Glob(patternOf(dir, glob))
+	if err != nil {
+		return nil, configuration(err, "correct the pattern")
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return hidden(path) && !hidden(glob) })
+	files, err := regularFiles(dir, glob, paths)
+	for i := range files {
+		files[i].skipped = hive.Skips(glob, files[i].path)
+	}
+	return files, err
+}
+
+// isDataDirectory reports whether a path names a directory other than the pipeline's own, which also holds the
+// pipeline's file and its store.
+func isDataDirectory(dir, glob string) bool {
+	info, err := os.Stat(resolve(dir, glob))
+	if err != nil || !info.IsDir() {
+		return false
+	}
+	own, err := os.Stat(resolve(dir, "."))
+	return err != nil || !os.SameFile(info, own)
+}
+
+// listingError classifies an error of hive.Files.
+func listingError(err error) error {
+	if _, ok := errors.AsType[*hive.LoggedError](err); ok {
+		return configuration(err, "export the table to plain files; if rows are only ever appended and its files are "+
+			"never compacted, name them with a pattern")
+	}
+	return location{}.classify("open", batch.Partition{}, batch.NoOffset, err)
+}
+
+// regularFiles describes the regular files among the paths that were found for a glob.
+func regularFiles(dir, glob string, paths []string) (files []found, _ error) {
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		name := path
+		if !filepath.IsAbs(glob) {
+			if name, err = filepath.Rel(filepath.Join(dir, "."), path); err != nil {
+				return nil, configuration(err, "correct the pattern")
+			}
+		}
+		files = append(files, found{location: location{filepath.ToSlash(name), path}, info: info})
+	}
+	return files, nil
+}
+
+// matches reports whether the source's paths cover a file, which need not exist and may be one that they skip.
 func (s Source) matches(name string) bool {
 	return slices.ContainsFunc(s.globs, func(glob string) bool {
 		glob, name := filepath.Clean(glob), filepath.FromSlash(name)
 		ok, _ := filepath.Match(glob, name) // Open has checked the patterns
-		return ok || glob == name
+		return ok || glob == name || strings.HasPrefix(name, glob+string(filepath.Separator))
 	})
 }
 

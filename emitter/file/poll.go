@@ -92,7 +92,7 @@ func (e *Emitter) discoverNow(ctx context.Context) error {
 func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	e.looking.Lock()
 	defer e.looking.Unlock()
-	if files, err = expand(e.dir, e.source.globs); err != nil {
+	if files, err = e.expand(); err != nil {
 		return files, false, err
 	}
 	if e.rotates() {

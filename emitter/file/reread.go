@@ -175,6 +175,8 @@ func (e *Emitter) readAgain(ctx context.Context, at location, form *identity, r 
 		remedy := "put the file back on the list"
 		if e.rotates() && form != nil && (form.at.bytes > 0 || form.head.bytes > 0) {
 			at, remedy = e.locateContent(ctx, r.Partition, form), "put the rotated file next to the log"
+		} else if at.path == "" {
+			at = e.locateSkipped(r.Topic)
 		}
 		if at.path == "" {
 			return at, cmp.Or(context.Cause(ctx), error(unreplayable(errors.New("the source doesn't read this file"), phrase.Plain(remedy)).At(r.Partition, r.Start)))
@@ -194,10 +196,18 @@ func (c *cursor) continues(form *identity) bool {
 	return form == nil || c.b.before.pos > 0 && (c.cut.complete || c.cut.form.encoding != "" || c.cut.info.Size() >= form.at.bytes)
 }
 
+// locateSkipped returns the file of a recorded range if the source's patterns now skip it, or the zero location.
+func (e *Emitter) locateSkipped(name string) location {
+	if path := resolve(e.dir, name); e.source.matches(name) && check(path) == nil {
+		return location{name, path}
+	}
+	return location{}
+}
+
 // locateContent returns the file of a rotated log that has the content of an identity, or the zero location.
 func (e *Emitter) locateContent(ctx context.Context, p batch.Partition, id *identity) location {
 	g := []*generation{{id: p, decoding: id.decoding(), head: id.head, mark: id.at}}
-	files, _ := expand(e.dir, e.source.globs) // Open has checked the patterns
+	files, _ := expand(e.dir, e.source.globs, func(string) bool { return true }) // Open has checked the patterns
 	for _, file := range e.withRotated(files) {
 		if same, _ := e.source.startsWith(ctx, file.path, g, (*generation).beginning); len(same) == 0 {
 			continue

@@ -304,7 +304,7 @@ func (s *search) isCopy(ctx context.Context, file *logFile, others []*logFile) b
 
 // stillTrue reports whether no file was renamed, replaced or truncated during the search.
 func (s *search) stillTrue(e *Emitter) bool {
-	files, err := expand(e.dir, s.globs)
+	files, err := e.expand()
 	now := map[string]os.FileInfo{}
 	for _, file := range e.withRotated(files) {
 		now[file.path] = file.info

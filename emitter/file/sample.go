@@ -89,7 +89,7 @@ func (s Source) Sample(path string) (Sample, error) {
 
 // Samples returns what detection finds in each file that the paths match now, relative to dir.
 func (s Source) Samples(dir string, framing emitter.Framing) ([]Sample, error) {
-	files, err := expand(dir, s.globs)
+	files, err := expand(dir, s.globs, nil)
 	r := s.reading(framing)
 	samples := make([]Sample, len(files))
 	for i, file := range files {

@@ -27,6 +27,10 @@ type Source struct {
 	Results *Exchange
 	// Fields lists the fields that the pipeline reads, for warnings about those that the records lack.
 	Fields Fields
+	// Partitioned says that the source reads files, in a format that can take columns from their directories.
+	Partitioned bool
+	// OptionalColumns lists the columns that a CSV file may lack.
+	OptionalColumns []string
 	// OnBad is the policy for the source's bad records.
 	OnBad OnBad
 	// LoadFirst makes the other sources wait until this one has been read up to the end that it had when it was first

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -72,6 +73,8 @@ type TaskContext struct {
 	Legacy Legacy
 	// Partition is the partition of a source task. It is zero in later stages.
 	Partition batch.Partition
+	// PartitionColumns are the values that the directories of a source task's file have for the columns that it lacks.
+	PartitionColumns hive.Columns
 	// Shard is the shard of a task in a later stage. It is negative in a shared task, which fails on a rejected row.
 	Shard int
 	// Stage is 0 in the source stage, and increases with the order of the later stages.

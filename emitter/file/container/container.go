@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
@@ -71,7 +72,8 @@ func unsupported(what, remedy string) error {
 
 // Rows decodes the rows of each file by the file's own schema. T is mapped by github.com/twmb/avro: fields by the tag
 // `avro:"name"`, a pointer for a nullable column, time.Time for dates and timestamps, and *big.Rat for decimals. It
-// needs only the wanted columns; a field that a file lacks stays zero, and a run warns if no file has it.
+// needs only the wanted columns. A field that a file lacks is read from a directory NAME=VALUE in its path. Otherwise
+// it stays zero, and a run warns if no file has it.
 func Rows[T any]() codec.Decoder[T] { return rows[T]{} }
 
 type rows[T any] struct{}
@@ -92,6 +94,9 @@ func (rows[T]) MissingColumns(header, columns []string) map[string]string {
 type rowDecoder[T any] struct {
 	schema *schemacodec.AvroResolution
 	opts   []avro.Opt
+
+	inPath   hive.Columns
+	fromPath []partitionField
 }
 
 func (d *rowDecoder[T]) Begin(header []string) error {
@@ -100,6 +105,7 @@ func (d *rowDecoder[T]) Begin(header []string) error {
 	}
 	s, err := schemacodec.ParseAvroWriter(header[0])
 	if err == nil {
+		d.fromPath = partitionFields(reflect.TypeFor[T](), s, d.inPath)
 		d.schema, err = schemacodec.ResolveAvro(s, s)
 	}
 	return err
@@ -107,5 +113,13 @@ func (d *rowDecoder[T]) Begin(header []string) error {
 
 func (d *rowDecoder[T]) Decode(r *batch.Record, into *T) error {
 	*into = *new(T) // the library would add to the maps of an earlier value
-	return d.schema.Decode(r.Value, into, d.opts...)
+	if err := d.schema.Decode(r.Value, into, d.opts...); err != nil {
+		return err
+	}
+	for _, f := range d.fromPath {
+		if err := f.set(reflect.ValueOf(into).Elem()); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -161,6 +162,22 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 	return slices.DeleteFunc(samples, func(s file.Sample) bool { return s.Columns == nil })
 }
 
+// Partitioned reports whether a source can take columns from the directories of its files.
+func (s *Source) Partitioned() bool {
+	return s.connector == "file" && slices.Contains([]string{"json", "csv", "avro", "parquet"}, s.Decode.Kind)
+}
+
+// withPartitionColumns returns the columns of a CSV file, followed by the declared ones that only its path has.
+func (in fileInput) withPartitionColumns(s file.Sample) []string {
+	columns, inPath := slices.Clip(s.Columns), hive.ColumnsOf(s.Name)
+	for _, name := range in.decode.content.Columns {
+		if inPath.Has(name) && csvscan.NewHeader(s.Columns).Find(name) == csvscan.Missing {
+			columns = append(columns, name)
+		}
+	}
+	return columns
+}
+
 // headerOf returns the columns that all files have, and the declared and optional ones that any has. It returns nil if
 // there is no file yet. A declared column that only some files have is left to the run, which names the file.
 func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
@@ -172,6 +189,7 @@ func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
 	files := map[string]int{} // by folded name: how many of the distinct headers have it
 	headers := 0
 	for _, s := range samples {
+		s.Columns = in.withPartitionColumns(s)
 		if slices.Equal(s.Columns, last) {
 			continue
 		}

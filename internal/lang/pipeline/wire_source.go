@@ -30,6 +30,8 @@ func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
 func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	src := p.planSource(s.Name, s.Input, s.Decode.Kind)
 	src.OnBad, src.Time, src.LoadFirst = s.OnBad, s.Time, s.Load
+	src.Partitioned = s.Partitioned()
+	src.OptionalColumns = s.Settings.Get("optional_columns").Texts()
 	src.Received = receivedOf(s)
 	src.Check = s.Decode.CheckRegistries(src.Check)
 	if s.Decode.Changes != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -23,8 +24,10 @@ type csvDecoder struct {
 	sql    []*sqlReader // as fields; nil for one without a SQL type
 	task   *Task        // nil for a static table
 	nulls  csvNulls
+	inPath hive.Columns // of the current file, which may lack them
 
-	at      []int // the column of each field in the header line; negative if an optional one is missing
+	at      []int    // the column of each field in the header line; negative if it is missing
+	lacking []string // the names of those fields
 	columns int
 	dropped error // the header line has columns that a sink would lose
 	unnamed []unnamedColumn
@@ -61,13 +64,14 @@ func (d *csvDecoder) Header(columns []string) error {
 	}
 	header := csvscan.NewHeader(columns)
 	d.columns, d.at = len(columns), d.at[:0]
+	d.lacking = d.lacking[:0]
 	for _, f := range d.fields {
 		i := header.Find(f.Name)
 		switch {
 		case i == csvscan.Twice:
 			return headerError(fmt.Errorf("the header line has the column %s twice", f.Name),
 				phrase.Plain("name each column once"))
-		case i == csvscan.Missing && !slices.Contains(d.format.Optional, f.Name):
+		case i == csvscan.Missing && !slices.Contains(d.format.Optional, f.Name) && !d.inPath.Has(f.Name):
 			remedy := phrase.Of("add the column to the file, or list it %s", phrase.Under(optionalColumns()))
 			if near, ok := names.Nearest(f.Name, columns); ok {
 				remedy = phrase.Of("write %s if that is meant; otherwise %s", csvscan.List([]string{near}), remedy)
@@ -76,12 +80,17 @@ func (d *csvDecoder) Header(columns []string) error {
 					remedy, phrase.Under(phrase.Option("columns")))
 			}
 			return headerError(fmt.Errorf("the header line has no column %s: %s", f.Name, csvscan.List(columns)), remedy)
+		case i == csvscan.Missing:
+			d.lacking = append(d.lacking, f.Name)
 		}
 		d.at = append(d.at, i)
 	}
 	d.dropped, d.unnamed = d.droppedBySink(columns), d.unnamedColumns(columns)
 	return nil
 }
+
+// Lacks implements lacker.
+func (d *csvDecoder) Lacks(field string) bool { return slices.Contains(d.lacking, field) }
 
 // unnamedColumns returns the columns that a sink of all fields leaves out because the pipeline does not name them.
 func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []unnamedColumn) {

@@ -18,9 +18,10 @@ import (
 
 // jsonDecoder decodes the needed fields of JSON documents.
 type jsonDecoder struct {
-	object jsonObject
-	value  jsonColumn // of the field "value"
-	mem    jsonMemory
+	object   jsonObject
+	value    jsonColumn // of the field "value"
+	mem      jsonMemory
+	isObject bool // the last record was one
 }
 
 // jsonColumn is the column of a field. The zero value stands for a field that is not needed.
@@ -113,10 +114,23 @@ func (d *jsonDecoder) Reset()                {}
 
 func (d *jsonDecoder) Decode(r *batch.Record, i int) error {
 	found, err := d.object.scan.Locate(r.Value)
+	d.isObject = err == nil
 	if err != nil {
 		return d.other(r.Value, i, err)
 	}
 	return d.object.set(r.Value, found, i, &d.mem)
+}
+
+// Lacks implements lacker. A field within an object is lacking only if the whole object is.
+func (d *jsonDecoder) Lacks(field string) bool {
+	if !d.isObject {
+		return field != "value"
+	}
+	missing := func(name string) bool {
+		return d.object.scan.Found()[slices.Index(d.object.names, name)].Kind == jsonscan.Missing
+	}
+	outer, _, nested := strings.Cut(field, ".")
+	return missing(field) && (!nested || missing(outer))
 }
 
 // set fills row i from the members that were found in doc. It handles the most common values itself.

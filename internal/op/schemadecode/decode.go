@@ -34,6 +34,7 @@ type decoder struct {
 	mem     *vec.Arena
 	current schemaReader            // without a registry
 	readers map[string]schemaReader // with one, by the record's schema ID and message index
+	lacking map[string]string       // the fields that the current file does not have
 }
 
 // schemaReader decodes the records of one writer schema.
@@ -73,6 +74,7 @@ func (d *decoder) Header(header []string) error {
 	writer, err := schemacodec.ParseAvroWriter(header[0])
 	if err == nil {
 		d.current = d.avro(writer)
+		d.lacking = writer.Missing(d.names())
 		err = d.current.err
 	}
 	if err != nil {
@@ -81,6 +83,19 @@ func (d *decoder) Header(header []string) error {
 			"make the pipeline's schema compatible with it, or remove the setting schema")
 	}
 	return nil
+}
+
+func (d *decoder) names() (all []string) {
+	for _, f := range d.fields {
+		all = append(all, f.Name)
+	}
+	return all
+}
+
+// Lacks reports whether the schema of the current file does not have a field. See decode.PartitionColumns.
+func (d *decoder) Lacks(field string) bool {
+	_, lacks := d.lacking[field]
+	return lacks
 }
 
 func (d *decoder) Reset() {}

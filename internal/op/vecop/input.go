@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/keycheck"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -38,6 +39,8 @@ type recordInput struct {
 
 	columns   []string // the header that the decoder was given last
 	hasHeader bool
+	inPath    hive.Columns // of the file with that header
+	fromPath  decode.PartitionColumns
 
 	tombstones     bool    // a record without a value deletes a row of a table
 	deleted        []int32 // those records of the block
@@ -117,11 +120,14 @@ func setFields(steps []*stages.Step) (names []string) {
 	return names
 }
 
-// header passes the column names of a chunk to the decoder if they have changed.
+// header passes the column names of a chunk, and the partition columns of its file, to the decoder if they have changed.
 func (in *recordInput) header(columns []string) error {
-	if in.hasHeader && slices.Equal(in.columns, columns) {
+	inPath := in.t.tc.PartitionColumns
+	if in.hasHeader && slices.Equal(in.columns, columns) && slices.Equal(in.inPath, inPath) {
 		return nil
 	}
+	in.inPath = inPath
+	in.fromPath = decode.NewPartitionColumns(in.decoder, in.fields, &in.mem, inPath)
 	in.columns = slices.Clone(columns)
 	err := in.decoder.Header(in.columns)
 	in.hasHeader = err == nil
@@ -192,6 +198,9 @@ func (in *recordInput) record(rec *batch.Record, i int) error {
 		if err = decode.Tagged(in.decoder, rec, i, err); err != nil {
 			return err
 		}
+	}
+	if err := in.fromPath.Fill(i); err != nil {
+		return err
 	}
 	if err := in.conformFields.Row(i); err != nil {
 		return err

@@ -48,11 +48,16 @@ func buildStaticTable(d *rel.Table, format *catalog.Format, parts []plan.StaticP
 			t.Keys = t.Columns[i]
 		}
 	}
-	decoder := decode.New(format, fields, new(vec.Arena), nil)
+	mem := new(vec.Arena)
+	decoder := decode.New(format, fields, mem, nil)
+	var fromPath decode.PartitionColumns
 	var key []byte
 	add := func(rec *batch.Record) error {
 		row, keys := t.index.Len(), t.Keys
 		if err := decoder.Decode(rec, row); err != nil {
+			return err
+		}
+		if err := fromPath.Fill(row); err != nil {
 			return err
 		}
 		if keys.IsNull(row) {
@@ -68,6 +73,7 @@ func buildStaticTable(d *rel.Table, format *catalog.Format, parts []plan.StaticP
 		if len(part.Chunk.Records) == 0 {
 			continue
 		}
+		fromPath = decode.NewPartitionColumns(decoder, fields, mem, plan.PartitionColumnsOf(&part))
 		if err := decoder.Header(part.Chunk.Fields); err != nil {
 			if e, ok := errors.AsType[*batch.Error](err); ok {
 				err = e.At(part.Partition, batch.NoOffset)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -85,6 +87,11 @@ func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]
 		d = d.text(p.Topic).word(uint64(p.Number)).word(uint64(got.Records)).word(got.Digest)
 		for _, f := range part.Fields {
 			d = d.text(f)
+		}
+		if _, isFile := em.(emitter.Locator); isFile && len(part.Records) > 0 && hive.ColumnsOf(p.Topic) != nil {
+			first := &part.Records[0]
+			first.Headers = append(first.Headers, batch.Header{Key: plan.PartitionColumnsHeader})
+			d = d.text(plan.PartitionColumnsHeader)
 		}
 		t.Parts = append(t.Parts, part)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -14,7 +15,7 @@ type Notices interface {
 	// Table is called with each static table when a run has loaded it.
 	Table(s *plan.Static, parts []plan.StaticPart)
 	// Read is called with the records that a source's task gets, in every attempt of a batch.
-	Read(source string, c *batch.Chunk)
+	Read(source string, c *batch.Chunk, inPath hive.Columns)
 	// Rejected is called for each rejected row of a committed batch. A row that comes from no single record is at the
 	// shard of its stage, without an offset.
 	Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool)

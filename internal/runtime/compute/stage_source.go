@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -220,6 +221,9 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 	w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.sources[source].spares
 	tc := s.beginTask(&w.frame, j, before, 0)
 	tc.Partition, tc.OnBad = r.Partition, src.OnBad
+	if s.plan.ReadsPartitionColumns(src) && !tc.Legacy.IgnoresPartitionColumns {
+		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
+	}
 	if src.Time != nil {
 		tc.Future = src.Time.Future
 		if tc.Future == 0 {
@@ -252,7 +256,7 @@ func (s *Stages) readRange(ctx context.Context, w *sourceWorker, r batch.Range) 
 	err = s.input(ctx, s.SourceAt[r.Source], r, func(c *batch.Chunk) error {
 		in.add(c.Records)
 		if s.cfg.Notices != nil && !tc.Careful {
-			s.cfg.Notices.Read(r.Source, c)
+			s.cfg.Notices.Read(r.Source, c, tc.PartitionColumns)
 		}
 		return runner.Process(c)
 	})

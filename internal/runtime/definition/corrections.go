@@ -44,6 +44,9 @@ func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 	if p, err = outdatedOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
+	if p, err = partitionColumnsOn(ctx, db, p, log); err != nil {
+		return nil, err
+	}
 	return recordKeysOn(ctx, db, p)
 }
 

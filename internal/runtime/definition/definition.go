@@ -38,6 +38,7 @@ func Of(p *plan.Plan) plan.Definition {
 	d := p.Define(schemas)
 	d.Logical, d.Producers = p.Logical, producers
 	d.Replicas = plan.ReplicasOf(p)
+	markPartitionColumns(&d, p)
 	cells := cellsOf(p)
 	for i := range d.States {
 		d.States[i].Cells = cells[d.States[i].Schema.Name]

@@ -123,7 +123,7 @@ func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblest
 }
 
 // resolveKeepingMisread is resolveFor, with the misread sources that the decisions do not correct left as they are.
-// So are the tables whose record keys have not been checked.
+// So are the tables whose record keys have not been checked, and the sources that ignore partition columns.
 func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	r, err := o.resolveFor(ctx, pl, db)
 	if err != nil {
@@ -138,6 +138,10 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 		}
 	}
 	kept, err := r.change.KeepingMisread(r.Resolution)
+	if err != nil {
+		return nil, err
+	}
+	kept, err = definition.KeepingNullPartitionColumns(ctx, db, kept, r.filledFromInput(), r.oldSourceNames())
 	if err != nil {
 		return nil, err
 	}

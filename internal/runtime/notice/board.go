@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -102,13 +103,15 @@ func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
 	fields.Hidden = nil // the rows of a table have no properties
 	w := newWatch(subject, fields, true, false, b.Warn)
 	for i := range parts {
-		w.read(&parts[i].Chunk)
+		w.read(&parts[i].Chunk, plan.PartitionColumnsOf(&parts[i]))
 	}
 	w.finish()
 }
 
 // Read checks the fields of a source's records.
-func (b *Board) Read(source string, c *batch.Chunk) { b.watches[source].read(c) }
+func (b *Board) Read(source string, c *batch.Chunk, inPath hive.Columns) {
+	b.watches[source].read(c, inPath)
+}
 
 // Close logs what has not been logged yet.
 func (b *Board) Close() {

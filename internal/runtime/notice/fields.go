@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -64,15 +65,16 @@ func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan
 	return w
 }
 
-func (w *watch) read(c *batch.Chunk) {
+func (w *watch) read(c *batch.Chunk, inPath hive.Columns) {
 	if w.ofKey != nil {
-		w.ofKey.read(c)
+		w.ofKey.read(c, nil)
 	}
 	if w.done.Load() || len(c.Records) == 0 {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.unseen = slices.DeleteFunc(w.unseen, inPath.Has)
 	if !w.begun {
 		w.begin(c)
 	}

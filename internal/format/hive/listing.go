@@ -1,0 +1,106 @@
+package hive
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// markers match the names under which writers keep uncommitted output and their own records. Each has an underscore.
+var markers = []string{
+	"_temporary", "_SUCCESS", "*._COPYING_", "*_$folder$", "__magic*", // Hadoop
+	"_tmp.*", "_task_tmp.*", // Hive
+	"_spark_metadata", "_started_[0-9]*", "_committed_[0-9]*", "_committed_vacuum*", "_delta_log", // Spark
+	"_metadata", "_common_metadata", // Parquet
+	"_manifest", // the file sink
+}
+
+func isMarker(name string) bool {
+	return strings.Contains(name, "_") && slices.ContainsFunc(markers, func(pattern string) bool {
+		ok, _ := filepath.Match(pattern, name) // the patterns are valid
+		return ok
+	})
+}
+
+// Skips reports whether a pattern leaves out a path that it matches, because a wildcard stands for a marker or for a
+// name that begins with a dot. A part of the pattern that itself begins with the dot or the underscore asks for such
+// names. The path may have further directories in front.
+func Skips(pattern, path string) bool {
+	pattern = filepath.Clean(pattern)
+	for ; pattern != filepath.Dir(pattern); pattern, path = filepath.Dir(pattern), filepath.Dir(path) {
+		part, name := filepath.Base(pattern), filepath.Base(path)
+		asked := part == name || part[0] == '.' || part[0] == '_'
+		if !asked && (name[0] == '.' || isMarker(name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// isHidden is Spark's rule for the entries of a table's directory.
+func isHidden(name string) bool {
+	return name[0] == '.' || name[0] == '_' && !strings.Contains(name, "=") || isMarker(name)
+}
+
+// LoggedError says that a directory has a log which decides which of its files are part of the table.
+type LoggedError struct {
+	Dir, Format string
+}
+
+func (e *LoggedError) Error() string {
+	return e.Dir + " is a table of " + e.Format + ", whose files include replaced and deleted rows"
+}
+
+// logs has the formats of such tables, by the name of the log.
+var logs = map[string]string{"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
+
+// Files returns the paths of the data files in a directory and below it. It follows symbolic links.
+func Files(dir string) ([]string, error) {
+	var l listing
+	err := l.add(dir, nil)
+	return l.files, err
+}
+
+type listing struct{ files []string }
+
+// add adds a file, or the files of a directory. What a writer removes meanwhile is left out.
+func (l *listing) add(path string, ancestors []os.FileInfo) error {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return unlessGone(err)
+	case info.Mode().IsRegular():
+		l.files = append(l.files, path)
+		return nil
+	case !info.IsDir(), slices.ContainsFunc(ancestors, func(a os.FileInfo) bool { return os.SameFile(a, info) }):
+		return nil
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return unlessGone(err)
+	}
+	for _, entry := range entries {
+		switch name := entry.Name(); {
+		case logs[name] != "":
+			return &LoggedError{path, logs[name]}
+		case isHidden(name):
+		case entry.Type().IsRegular():
+			l.files = append(l.files, filepath.Join(path, name))
+		default:
+			if err := l.add(filepath.Join(path, name), append(ancestors, info)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func unlessGone(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,113 @@
+package definition
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/hive"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// markPartitionColumns records in a definition which sources have the correction plan.PartitionColumns.
+func markPartitionColumns(d *plan.Definition, p *plan.Plan) {
+	d.Sources = slices.Clone(d.Sources)
+	for _, s := range p.Sources {
+		i := slices.IndexFunc(d.Sources, func(part plan.Part) bool { return part.Name == s.ID })
+		if i >= 0 && p.ReadsPartitionColumns(s) {
+			d.Sources[i].Settings = append(slices.Clip(d.Sources[i].Settings), plan.PartitionColumnsRead)
+		}
+	}
+}
+
+// partitionColumnsOn returns the plan in which the sources that have read null for a partition column keep doing so, and
+// logs how to migrate them.
+func partitionColumnsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	sources, was, err := ignoringPartitionColumns(ctx, db, p, nil)
+	if err != nil || len(sources) == 0 {
+		return p, err
+	}
+	var outdated []string
+	for _, id := range sources {
+		outdated = append(outdated, plan.OutdatedSource(id))
+	}
+	warnOfCorrections(log, []string{plan.PartitionColumns}, withDownstream(Of(p), &was, outdated))
+	return withoutPartitionColumns(p, sources)
+}
+
+// KeepingNullPartitionColumns is partitionColumnsOn for a migration. It corrects a source only if the migration keeps
+// none of the states that the source feeds. filled and oldNames are as for KeepingUncheckedKeys.
+func KeepingNullPartitionColumns(
+	ctx context.Context, db Reader, p *plan.Plan, filled []string, oldNames map[string]string,
+) (*plan.Plan, error) {
+	sources, _, err := ignoringPartitionColumns(ctx, db, p, oldNames)
+	if err != nil || len(sources) == 0 {
+		return p, err
+	}
+	is := Of(p)
+	var feedKept []string
+	for _, s := range is.States {
+		if !slices.Contains(filled, s.Schema.Name) && !slices.Contains(filled, is.Roles.Owner(s.Schema.Name)) {
+			feedKept = append(feedKept, is.SourcesOf(s.Paths)...)
+		}
+	}
+	return withoutPartitionColumns(p, slices.DeleteFunc(sources, func(id string) bool { return !slices.Contains(feedKept, id) }))
+}
+
+func withoutPartitionColumns(p *plan.Plan, sources []string) (*plan.Plan, error) {
+	choices := p.Choices
+	for _, id := range sources {
+		choices.Outdated = append(slices.Clip(choices.Outdated), plan.IgnoredPartitionColumns(id))
+	}
+	return p.Compile(choices)
+}
+
+// ignoringPartitionColumns returns the sources that may have left null in a state where a directory has a value. If
+// there are any, it also returns the stored definition.
+func ignoringPartitionColumns(
+	ctx context.Context, db Reader, p *plan.Plan, oldNames map[string]string,
+) (sources []string, was plan.Definition, _ error) {
+	if !slices.ContainsFunc(p.Sources, p.ReadsPartitionColumns) {
+		return nil, was, nil
+	}
+	files, err := partitionsRead(ctx, db)
+	if err != nil {
+		return nil, was, err
+	}
+	for _, s := range p.Sources {
+		nullable := slices.Concat(s.Fields.JSON, s.Fields.Columns, s.OptionalColumns)
+		hasValue := func(file batch.Partition) bool {
+			return file.Source == cmp.Or(oldNames[s.ID], s.ID) && slices.ContainsFunc(nullable, hive.ColumnsOf(file.Topic).Has)
+		}
+		if p.ReadsPartitionColumns(s) && slices.ContainsFunc(files, hasValue) {
+			sources = append(sources, s.ID)
+		}
+	}
+	if len(sources) == 0 {
+		return nil, was, nil
+	}
+	was, _, err = Stored(ctx, db, plan.Definition{})
+	return slices.DeleteFunc(sources, func(id string) bool {
+		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[id], id))
+		return !feeds || old.Setting(plan.PartitionColumnsRead.Name) != ""
+	}), was, err
+}
+
+// partitionsRead returns the partitions of which a committed or a recorded batch has records.
+func partitionsRead(ctx context.Context, db Reader) (read []batch.Partition, _ error) {
+	head, err := db.Store().Load(ctx)
+	for _, p := range head.Positions {
+		if p.Next > 0 {
+			read = append(read, p.Partition)
+		}
+	}
+	for _, e := range head.Recorded {
+		for _, r := range e.Ranges {
+			read = append(read, r.Partition)
+		}
+	}
+	return read, err
+}
