@@ -46,11 +46,25 @@ func MissingInFile(header, paths []string) map[string]string {
 func (s *AvroSchema) Missing(paths []string) map[string]string {
 	missing := map[string]string{}
 	for _, path := range paths {
-		if !s.Has(path) && s.root.field(path) < 0 { // the name of a Parquet column may contain dots
+		if !s.yields(path) && s.root.field(path) < 0 { // the name of a Parquet column may contain dots
 			missing[path] = s.root.similar(path)
 		}
 	}
 	return missing
+}
+
+// yields reports whether any record can give a path a value. Unlike Has, it looks into the branches of unions.
+func (s *AvroSchema) yields(path string) bool {
+	isWhole := func(t *avroType) bool { return !t.hasMembers() && t.kind != avroNull }
+	return path == wholeValue && slices.ContainsFunc(s.root.branches(), isWhole) || s.root.yields(path)
+}
+
+func (t *avroType) yields(path string) bool {
+	first, rest, nested := strings.Cut(path, ".")
+	return slices.ContainsFunc(t.branches(), func(b *avroType) bool {
+		hasFirst := b.kind == avroMap || b.field(first) >= 0
+		return hasFirst && (!nested || b.member(first).yields(rest))
+	})
 }
 
 // Missing returns the paths that the message lacks, each with a similar path that it has, or "".
@@ -75,15 +89,18 @@ func (m *ProtoMessage) Missing(paths []string) map[string]string {
 
 // similar returns a path in t that differs a little from one that t lacks, or "".
 func (t *avroType) similar(path string) string {
-	t = t.optional()
 	first, rest, nested := strings.Cut(path, ".")
-	if i := t.field(first); nested && i >= 0 {
-		if near := t.fields[i].typ.similar(rest); near != "" {
+	var known []string
+	for _, b := range t.branches() {
+		known = append(known, b.fieldNames()...)
+		if !nested || b.field(first) < 0 {
+			continue
+		}
+		if near := b.member(first).similar(rest); near != "" {
 			return first + "." + near
 		}
-		return ""
 	}
-	if near, ok := names.Nearest(first, t.fieldNames()); ok {
+	if near, ok := names.Nearest(first, known); ok && !slices.Contains(known, first) {
 		return near
 	}
 	return ""
