@@ -179,6 +179,13 @@ type Settings struct {
 type Windows struct {
 	Size, Slide time.Duration `json:",omitempty"`
 	Gap         time.Duration `json:",omitempty"`
+	// Zone, if set, aligns the windows to a local time. Their lengths then vary when the clocks change.
+	Zone string `json:",omitempty"`
+}
+
+// ShareEnds reports whether two windows can have the same end, as hopping ones do where the clocks skip an hour.
+func (w Windows) ShareEnds() bool {
+	return w.Zone != "" && w.Slide < w.Size
 }
 
 // Call is a call of a function of package aggfunc.

@@ -171,9 +171,9 @@ func (w Windows) String() string {
 	case w.Gap > 0:
 		return "sessions with gap " + w.Gap.String()
 	case w.Slide == w.Size:
-		return "windows " + w.Size.String()
+		return "windows " + w.Size.String() + clause("zone", w.Zone)
 	}
-	return "windows " + w.Size.String() + " every " + w.Slide.String()
+	return "windows " + w.Size.String() + " every " + w.Slide.String() + clause("zone", w.Zone)
 }
 
 func (p *printer) order(n *Node) string {

@@ -278,7 +278,9 @@ func (n *Node) deriveFacts(unfiltered bool) *facts {
 			f.keys = nil
 		}
 	case Window:
-		f.addEquality(n.Into[0].Ref(), n.Into[1].Ref(), n.Has)
+		if !n.Windows.ShareEnds() {
+			f.addEquality(n.Into[0].Ref(), n.Into[1].Ref(), n.Has)
+		}
 		if n.Windows.Slide != n.Windows.Size {
 			f.keys = product(f.keys, [][]ID{{n.Into[0].ID}})
 		}
@@ -287,7 +289,11 @@ func (n *Node) deriveFacts(unfiltered bool) *facts {
 	case Aggregate:
 		f.keys = [][]ID{n.Keys}
 		if bounds := n.Into[len(n.Calls):]; len(bounds) > 0 && n.Time == 0 {
-			f.keys = product(f.keys, [][]ID{{bounds[0].ID}, {bounds[1].ID}})
+			ofWindow := [][]ID{{bounds[0].ID}}
+			if !n.Windows.ShareEnds() {
+				ofWindow = append(ofWindow, []ID{bounds[1].ID})
+			}
+			f.keys = product(f.keys, ofWindow)
 		}
 	case Rank:
 		if n.Ranking == RowNumber && n.Limit == 1 {

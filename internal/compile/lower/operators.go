@@ -179,9 +179,9 @@ func shape(w algebra.Windows) window.Windows {
 	case w.Gap > 0:
 		return window.Session(w.Gap)
 	case w.Slide < w.Size:
-		return window.Sliding(w.Size, w.Slide)
+		return window.Sliding(w.Size, w.Slide).Zone(w.Zone)
 	}
-	return window.Tumbling(w.Size)
+	return window.Tumbling(w.Size).Zone(w.Zone)
 }
 
 // dedup is the DISTINCT of append-only rows, which stay append-only.

@@ -43,6 +43,9 @@ func aggregateByTime(root *node, columns *algebra.Columns) *node {
 		if len(bounds) == 0 || slices.ContainsFunc(algebra.ColumnsOf(n.Expressions()...), isBound) {
 			return n
 		}
+		if w.Windows.ShareEnds() && !slices.Contains(bounds, w.Into[0].ID) {
+			return n
+		}
 		a := n.On(in)
 		a.Keys, a.Windows, a.Into = keys, w.Windows, slices.Concat(n.Into, w.Into)
 		if w.Op == algebra.Session {

@@ -90,7 +90,7 @@ func lagOf(n *node, c id) (l lag, ok bool) {
 	case (n.IsStep() || n.Op == algebra.View) && defined < 0, n.Op == algebra.Aggregate && n.Time != 0 && defined < 0:
 		l, ok = lagOf(n.In[0], c)
 	case n.Op == algebra.Aggregate && n.Windows.Size > 0 && defined == len(n.Calls):
-		l, ok = lag{n.Windows.Size - 1, n.Windows.Size - 1}, true
+		l, ok = lag{n.Windows.Size - 1, n.Windows.Size - 1}, n.Windows.Zone == "" // otherwise the length varies
 	case n.Op == algebra.Aggregate && n.Windows.Size > 0 && defined > len(n.Calls):
 		l, ok = lag{-1, -1}, true
 	case n.Op == algebra.Rank && n.Closes != nil && c == n.Keys[0]:

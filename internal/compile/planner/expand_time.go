@@ -16,6 +16,9 @@ func expandTime(root *node, columns *algebra.Columns) *node {
 	return root.Rewrite(func(n *node) *node {
 		switch n.Op {
 		case algebra.Window:
+			if n.Windows.Zone != "" {
+				return expandLocalWindow(n)
+			}
 			return expandWindow(n)
 		case algebra.Session:
 			return expandSession(n, columns)
@@ -44,6 +47,18 @@ func expandWindow(n *node) *node {
 		return n
 	}
 	return algebra.Where(n, sqlfunc.Compare("<", at, end.Ref()))
+}
+
+// expandLocalWindow is expandWindow in a time zone. closeKeys needs windows of one length, so these are not marked.
+func expandLocalWindow(n *node) *node {
+	at, start, end := n.Exprs[0], n.Into[0], n.Into[1]
+	w := sqlfunc.LocalWindows{Zone: n.Windows.Zone, Size: n.Windows.Size, Slide: n.Windows.Slide}
+	in := algebra.Where(n.In[0], sqlfunc.NotNull(at))
+	starts := &node{Op: algebra.Project, In: []*node{in}, Exprs: []*expr{w.Start(at)}, Into: []algebra.Column{start}}
+	if w.Slide < w.Size {
+		starts.Op, starts.Exprs, starts.Distinct = algebra.Unnest, []*expr{w.Starts(at)}, true
+	}
+	return &node{Op: algebra.Project, In: []*node{starts}, Exprs: []*expr{w.End(start.Ref())}, Into: []algebra.Column{end}}
 }
 
 // expandSession marks each row that comes a gap or more after the previous one. A session starts at the latest mark.

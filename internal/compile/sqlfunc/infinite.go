@@ -20,7 +20,9 @@ var errInfinite = pgerror.New(pgerror.DatetimeFieldOverflow,
 var growingFields = []string{"year", "isoyear", "decade", "century", "millennium", "epoch"}
 
 // writtenNames has the names by which users call the helpers that fail for an infinite time.
-var writtenNames = map[string]string{"local_age": "age", "local_series": "generate_series"}
+var writtenNames = map[string]string{
+	"local_age": "age", "local_series": "generate_series", "local_window_starts": "hop with a time zone",
+}
 
 func init() {
 	finite := helper("isfinite(any) bool", pure1(func(s stamp) bool { return !s.IsInfinite() }))

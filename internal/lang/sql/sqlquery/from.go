@@ -380,14 +380,14 @@ func (s *scope) elementOf(set *sqlfunc.Set, position algebra.Column) *expr {
 	return into.Ref()
 }
 
-// timeWindows binds tumble(time, size) or hop(time, slide, size). It returns nil after a mistake.
+// timeWindows binds tumble(time, size [, zone]) or hop(time, slide, size [, zone]). It returns nil after a mistake.
 func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
-	at, usage := int(call.Location), "tumble(time, size)"
+	at, usage := int(call.Location), "tumble(time, size [, zone])"
 	want := 2
 	if name == "hop" {
-		usage, want = "hop(time, slide, size)", 3
+		usage, want = "hop(time, slide, size [, zone])", 3
 	}
-	if len(call.Args) != want {
+	if len(call.Args) != want && len(call.Args) != want+1 {
 		s.Errorf(pgerror.UndefinedFunction, at, "as in FROM clicks, tumble(at, interval '1 minute') w",
 			"write %s", usage)
 		return nil
@@ -400,7 +400,13 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	if t.Bad() || w.Size == 0 || w.Slide == 0 {
 		return nil
 	}
-	if err := window.Sliding(w.Size, w.Slide).Validate(); err != nil && !s.Parameters.Deferred() {
+	if len(call.Args) > want {
+		w.Zone = s.windowZone(call.Args[want], t, name)
+		if w.Zone == "" {
+			return nil
+		}
+	}
+	if err := window.Sliding(w.Size, w.Slide).Zone(w.Zone).Validate(); err != nil && !s.Parameters.Deferred() {
 		s.Errorf(pgerror.InvalidParameterValue, at, "write "+usage, "%v", err)
 		return nil
 	}
@@ -413,6 +419,32 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	}
 	s.steps.add(step)
 	return all
+}
+
+// windowZone binds the time zone of windows over the time t. It returns "" after a mistake.
+func (s *scope) windowZone(n *ast.Node, t sqlfunc.Value, function string) string {
+	const hint = "name a zone such as 'Europe/Berlin'"
+	at := s.offset(n)
+	v := s.value(n)
+	switch {
+	case v.Bad():
+		return ""
+	case !t.Type.Is(sqlfunc.Timestamptz):
+		s.Errorf(pgerror.UndefinedFunction, at, "leave the zone out, or convert the time with AT TIME ZONE",
+			"%s() with a time zone needs a timestamptz, this is %s", function, t.Type)
+		return ""
+	case s.Parameters.Defers(v):
+		return "UTC"
+	case !v.Type.Is(sqlfunc.Text) || v.X.Op != scalar.Constant || v.X.Value.IsNull():
+		s.Errorf(pgerror.InvalidParameterValue, at, hint, "the time zone of %s() must be a constant text", function)
+		return ""
+	}
+	zone := v.X.Value.Str()
+	if _, err := window.LoadZone(zone); err != nil {
+		s.Errorf(pgerror.InvalidParameterValue, at, hint, "%v", err)
+		return ""
+	}
+	return zone
 }
 
 // instant binds the time that a function of windows takes.
