@@ -281,7 +281,7 @@ func newKafkaSource(c connector.Config) (emitter.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Topics, cfg.Pattern = c.Get("topics").Texts(), c.Get("pattern").Text
+	cfg.Topics, cfg.Pattern = splitTopics(c.Get("topics").Texts()), c.Get("pattern").Text
 	if group := c.Get("group").Text; group != "off" {
 		cfg.Group = cmp.Or(group, connect.DefaultGroup(c.Pipeline))
 	}
@@ -305,6 +305,16 @@ func newKafkaSource(c connector.Config) (emitter.Source, error) {
 		src = src.NoMirror()
 	}
 	return kafkaSource{src, cfg}, probe.Close(context.Background())
+}
+
+// splitTopics lets one value, such as that of a variable, name several topics. No topic's name has a comma.
+func splitTopics(values []string) (topics []string) {
+	for _, v := range values {
+		for topic := range strings.SplitSeq(v, ",") {
+			topics = append(topics, strings.TrimSpace(topic))
+		}
+	}
+	return topics
 }
 
 // atKafkaSetting positions an error at the setting that it is about, in the first root that has it.

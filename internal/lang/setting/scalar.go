@@ -105,13 +105,10 @@ func parseScalar(n *Node) (err error) {
 			return fmt.Errorf("%d is below %d", n.Int, f.Min)
 		}
 	case Bool:
-		switch n.Text {
-		case "true":
-			n.Bool = true
-		case "false":
-		default:
-			return fmt.Errorf("%q is neither true nor false", n.Text)
+		if n.Bool, err = ParseBool(n.Text); err != nil {
+			return err
 		}
+		n.Text = strconv.FormatBool(n.Bool) // so that the spelling reaches no plan and no digest
 	case Duration:
 		if n.Duration, err = ParseDuration(n.Text); err != nil {
 			return err
@@ -143,6 +140,17 @@ func parseScalar(n *Node) (err error) {
 	case String, List, Map, Object, Data:
 	}
 	return nil
+}
+
+// ParseBool reads the spellings that YAML 1.1 and 1.2 have for true and false, in any case.
+func ParseBool(s string) (bool, error) {
+	switch strings.ToLower(s) {
+	case "true", "yes", "y", "on":
+		return true, nil
+	case "false", "no", "n", "off":
+		return false, nil
+	}
+	return false, fmt.Errorf("%q is neither true nor false", s)
 }
 
 // belowMinimum is the error for a duration or a size that is less than least, which the user would write as text.

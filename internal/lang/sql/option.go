@@ -166,14 +166,19 @@ func (o *option) splitValues() (all []sqlfile.Literal) {
 	return all
 }
 
-// splitNames splits a list at its commas, unless it has a variable, whose default may have one.
-func splitNames(list string) []string {
-	if strings.Contains(list, "${") {
-		return []string{list}
+// splitNames splits a list at its commas, except for those in the default of a variable.
+func splitNames(list string) (names []string) {
+	start, inVariable := 0, false
+	for i, r := range list {
+		switch {
+		case strings.HasPrefix(list[i:], "${"):
+			inVariable = true
+		case r == '}':
+			inVariable = false
+		case r == ',' && !inVariable:
+			names = append(names, strings.TrimSpace(list[start:i]))
+			start = i + 1
+		}
 	}
-	names := strings.Split(list, ",")
-	for i, name := range names {
-		names[i] = strings.TrimSpace(name)
-	}
-	return names
+	return append(names, strings.TrimSpace(list[start:]))
 }

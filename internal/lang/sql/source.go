@@ -143,7 +143,8 @@ func describeChanges(entry *option, t *sqlfile.Table, at int) {
 func (s *script) checkKeyless(t *sqlfile.Table, table *option) {
 	const hint = "declare the table's PRIMARY KEY; to read the events themselves, add the column _op text"
 	for _, o := range t.Options {
-		flattens := o.Path[len(o.Path)-1] == "flattened" && o.Values[0].Text != "false"
+		on, err := setting.ParseBool(o.Values[0].Text)
+		flattens := o.Path[len(o.Path)-1] == "flattened" && (on || err != nil) // a variable may be true
 		if flattens {
 			s.Add(s.pos(o.At), hint, "%s has no primary key, so it needs whole old rows, which flattened events lack", t.Name)
 		} else if table.find(o.Path[0]) != nil && o.Path[0] != "fields" && o.Path[0] != "from" {
