@@ -3,6 +3,7 @@ package schemacodec
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math/big"
 	"strings"
 	"testing"
@@ -196,6 +197,24 @@ func TestAvroFields(t *testing.T) {
 	for path, want := range map[string]bool{"id": true, "labels.any": true, "customer.referrer.referrer.name": true, "customer.age": false, "idd": false, "id.x": false} {
 		if s.Has(path) != want {
 			t.Errorf("%s: %v", path, !want)
+		}
+	}
+}
+
+func TestFieldsThatNoBranchOfAUnionHas(t *testing.T) {
+	const events = `{"type":"record","name":"Paid","fields":[{"name":"amount","type":"long"}]},
+		{"type":"record","name":"Shipped","fields":[{"name":"parcels","type":"long"}]}`
+	for _, c := range []struct{ schema, paths, want string }{
+		{`["null",` + events + `]`, "amount parcels parcel value amount.x", "map[amount.x: parcel:parcels value:]"},
+		{`["string",` + events + `]`, "amount value", "map[]"},
+		{`[{"type":"map","values":"long"},` + events + `]`, "any any.x", "map[any.x:]"},
+		{
+			`{"type":"record","name":"Envelope","fields":[{"name":"body","type":[` + events + `]}]}`,
+			"body body.parcels body.amont body.Paid.amount", "map[body.Paid.amount: body.amont:body.amount]",
+		},
+	} {
+		if got := fmt.Sprint(mustAvro(t, c.schema).Missing(strings.Fields(c.paths))); got != c.want {
+			t.Errorf("%s: %s, want %s", c.paths, got, c.want)
 		}
 	}
 }

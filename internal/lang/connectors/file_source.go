@@ -17,7 +17,7 @@ func FileSourceSettings() []connector.Setting {
 	return []connector.Setting{
 		{
 			Name: "paths", Kind: connector.List, Required: true, Item: texts, Example: "paths: [data/*.csv.gz]",
-			Doc: "Files or glob patterns. See [files.md](files.md).",
+			Doc: "Files, directories or glob patterns. See [files.md](files.md).",
 		},
 		choice("compression", "The compression.", "none", "gzip", "zstd", "bzip2", "lz4"),
 		{Name: "encoding", Kind: connector.String, Default: "UTF-8 or UTF-16", Doc: "For example `windows-1252`."},

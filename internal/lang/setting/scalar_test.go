@@ -49,3 +49,22 @@ func TestAValueBelowTheMinimumNamesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestBooleans(t *testing.T) {
+	for want, spellings := range map[string][]string{
+		"true":  {"true", "True", "TRUE", "yes", "Yes", "Y", "on", "ON"},
+		"false": {"false", "False", "FALSE", "no", "NO", "n", "off", "Off"},
+	} {
+		for _, text := range spellings {
+			n := Node{Field: &Field{Kind: Bool}, Text: text}
+			if err := parseScalar(&n); err != nil || n.Text != want || n.Bool != (want == "true") {
+				t.Errorf("%s: %s, %t, %v", text, n.Text, n.Bool, err)
+			}
+		}
+	}
+	for _, text := range []string{"", "maybe", "2", "ture"} {
+		if got, err := ParseBool(text); err == nil {
+			t.Errorf("%q is taken for %t", text, got)
+		}
+	}
+}

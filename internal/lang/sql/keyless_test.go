@@ -244,3 +244,23 @@ func TestTableWithoutKeyRunsOnSlots(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestTableWithoutKeyOnTwoServers(t *testing.T) {
+	on := func(server, op, tag string, lsn int) string {
+		return strings.Replace(change(op, "", tag, lsn), `"source":{`, `"source":{"name":"`+server+`",`, 1)
+	}
+	east := []string{on("east", "r", "a", 950), on("east", "c", "b", 1001)}
+	west := []string{on("west", "r", "a", 150), on("west", "t", "", 201), on("west", "c", "b", 301)}
+	if got := usesAfter(t, enginetest.Input{"tags/0": east, "tags/1": west}); got != "map[a:1 b:2]" {
+		t.Errorf("two servers: %s", got)
+	}
+	// Earlier releases have stored rows as if their events had no name.
+	unnamed := enginetest.Input{"tags": {change("c", "", "a", 101)}}
+	repeated := enginetest.Input{"tags": {on("west", "c", "a", 101), on("west", "c", "a", 102)}}
+	if got := usesAfter(t, unnamed, repeated); got != "map[a:2]" {
+		t.Errorf("a repetition of a row without a server: %s", got)
+	}
+	if got := usesAfter(t, unnamed, repeated, enginetest.Input{"tags": west[1:]}); got != "map[b:1]" {
+		t.Errorf("a truncate of rows with and without a server: %s", got)
+	}
+}

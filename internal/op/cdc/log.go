@@ -114,6 +114,7 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 			return nil, false, err
 		}
 	}
+	o.warnOfMergedServers()
 	if o.wake != plan.NoWake && o.wake <= c.Now {
 		if err := o.expire(); err != nil {
 			return nil, false, err
@@ -191,9 +192,6 @@ func (o *logReader) addLane(id laneID) *lane {
 	l := new(lane)
 	if earlier := o.lanes[laneID{from: id.from, table: id.table}]; earlier != nil {
 		l.Progress = earlier.Progress
-	}
-	if id.log != 0 {
-		o.warnOfMergedServers(id)
 	}
 	o.lanes[id] = l
 	return l

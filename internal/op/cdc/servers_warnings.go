@@ -59,14 +59,18 @@ func (o *rules) warnOfUnknownServer(x *entry, n *notice) {
 		"without their server; this is wrong if the table has rows of several servers"))
 }
 
-// warnOfMergedServers warns if a new lane shows that a table which an earlier release has written has several servers.
-func (o *logReader) warnOfMergedServers(added laneID) {
+// warnOfMergedServers warns if the lanes show that a table which an earlier release has written has several servers.
+// A rebuild removes that release's lanes, and so ends the warning.
+func (o *logReader) warnOfMergedServers() {
 	var merged, several bool
-	for id, l := range o.lanes { // order: each flag is set if any lane matches
-		if id.table == added.table {
-			merged = merged || id.log == 0 && l.Progress != debezium.Progress{}
-			several = several || id.log != 0 && id.log != added.log
+	var seen int64
+	for id, l := range o.lanes { // order: neither flag depends on it
+		if id.log == 0 {
+			merged = merged || l.Progress != debezium.Progress{}
+			continue
 		}
+		several = several || seen != 0 && seen != id.log
+		seen = id.log
 	}
 	if merged && several {
 		o.c.Warn(mergedServersWarning(o.c, o.name, "the events come from several servers, which an earlier release "+

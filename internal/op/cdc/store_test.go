@@ -36,6 +36,7 @@ type store struct {
 	states    map[string]rowMap
 	timers    map[string]map[string]int64
 	now       int64
+	semantics txstate.Semantics // of the detailed batches
 	warnings  []plan.Warning
 	rejected  []string
 
@@ -65,6 +66,7 @@ func (x *store) apply(detailed bool, events ...Event) {
 	x.t.Helper()
 	tc := &plan.TaskContext{Batch: &batch.Batch{Time: time.Unix(0, x.now)}, Stage: 1, State: func(name string) state.Reader { return x.states[name] }}
 	x.task, x.writes = tc, nil
+	tc.Legacy = plan.LegacyOf(x.semantics)
 	if !detailed {
 		tc.Legacy = plan.LegacyOf(txstate.SemanticsStableDigests)
 	}

@@ -1,0 +1,96 @@
+package file
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+)
+
+// tree returns a directory with the named files. Each has its name as its only line.
+func tree(t *testing.T, names ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		appendFile(t, path, name+"\n")
+	}
+	return dir
+}
+
+func TestHiddenNamesAndMarkers(t *testing.T) {
+	dir := tree(t, "t/_SUCCESS", "t/top", "t/d=1/a", "t/d=1/.a.crc", "t/d=1/_committed_71", "t/d=1/b._COPYING_", "t/_k=1/a",
+		"t/_old/a", "t/.staging/a", "t/_temporary/a", "t/_temporary/0/a", "t/_manifest/out/1.json", "delta/_delta_log/0.json")
+	if err := os.Symlink("..", filepath.Join(dir, "t/_k=1/loop")); err != nil {
+		t.Fatal(err)
+	}
+	for glob, want := range map[string]string{
+		"t/":             "t/_k=1/a t/d=1/a t/top",
+		"t/*":            "t/top",
+		"t/*/*":          "t/_k=1/a t/_old/a t/d=1/a",
+		"t/*/[0o]*/*":    "",
+		"t/.*/*":         "t/.staging/a",
+		"t/_t*/*":        "t/_temporary/a",
+		"t/_temporary/*": "t/_temporary/a",
+		"t/_temporary":   "t/_temporary/0/a t/_temporary/a",
+		"t/_SUCCESS":     "t/_SUCCESS",
+	} {
+		files, err := expand(dir, []string{glob}, nil)
+		var names []string
+		for _, f := range files {
+			names = append(names, f.name)
+		}
+		if got := strings.Join(names, " "); err != nil || got != want {
+			t.Errorf("%s: %s, %v; want %s", glob, got, err, want)
+		}
+	}
+	_, err := expand(dir, []string{"delta"}, nil)
+	wantError(t, err, batch.CodeConfiguration, "Delta Lake")
+}
+
+func TestADirectoryIsReadOnceItIsCommitted(t *testing.T) {
+	dir := tree(t, "t/_temporary/d=1/a")
+	r := mustBegin(t, open(t, dir, emitter.Lines, "t"), nil)
+	defer r.close()
+	if got := r.em.Partitions(); len(got) > 0 {
+		t.Fatalf("before the commit: %v", got)
+	}
+	if err := os.Rename(filepath.Join(dir, "t/_temporary/d=1"), filepath.Join(dir, "t/d=1")); err != nil {
+		t.Fatal(err)
+	}
+	r.until("new file", func() bool {
+		r.admit(r.em.Discovered())
+		return len(r.at) > 0
+	})
+	r.want(part("t/d=1/a"), "t/_temporary/d=1/a")
+}
+
+func TestASkippedFileThatHasBeenReadResumesAndReplays(t *testing.T) {
+	const name = "_temporary/a"
+	dir := tree(t, name, "_temporary/b")
+	earlier := mustBegin(t, open(t, dir, emitter.Lines, name), nil)
+	earlier.want(part(name), name)
+	earlier.close()
+	appendFile(t, filepath.Join(dir, name), "more\n")
+
+	resumed := mustBegin(t, open(t, dir, emitter.Lines, "*/*"), earlier.at)
+	defer resumed.close()
+	resumed.want(part(name), "more")
+	if got := resumed.em.Partitions(); len(got) != 1 {
+		t.Errorf("the partitions are %v", got)
+	}
+
+	replay := mustBegin(t, open(t, dir, emitter.Lines, "*/*"), nil)
+	defer replay.close()
+	recorded := batch.Range{Partition: part(name), End: 1, Identity: earlier.at[part(name)].Identity}
+	if got, _ := replay.read(recorded); !slices.Equal(got, []string{name}) {
+		t.Errorf("a replay reads %q", got)
+	}
+}

@@ -1,0 +1,122 @@
+package yaml_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine/enginetest"
+)
+
+// onServer returns the source of an event of the table documents, in a transaction of its own.
+func onServer(name string, lsn, time int) string {
+	return fmt.Sprintf(`"name":%q,"db":"shop","table":"documents",%s`, name, postgresAt(lsn-1, lsn, time))
+}
+
+// readOn returns a row of a snapshot.
+func readOn(name string, id int, mark string, lsn, time int) string {
+	return eventAt("r", id, "read", fmt.Sprintf(
+		`"name":%q,"db":"shop","table":"documents","snapshot":%q,"sequence":"[null,\"%d\"]","lsn":%[3]d,"ts_ms":%d`,
+		name, mark, lsn, time))
+}
+
+func TestServersHaveTheirOwnLogs(t *testing.T) {
+	const unchanged = "__debezium_unavailable_value"
+	keyChange := batch.Header{Key: "__debezium.newkey", Value: []byte("{}")}
+	moving := func(server string, id int) []string {
+		return []string{
+			eventAt("c", id, server, onServer(server, 10, 1)),
+			eventAt("d", id, server, onServer(server, 20, 2), keyChange),
+			eventAt("c", id+10, unchanged, onServer(server, 20, 2), keyChange),
+		}
+	}
+	for name, tc := range map[string]struct {
+		east, west []string
+		want       string
+	}{
+		"a truncate": {
+			[]string{readOn("east", 1, "last", 10, 1), eventAt("c", 3, "e", onServer("east", 20, 9))},
+			[]string{readOn("west", 2, "last", 70, 2), eventAt("t", 0, "", onServer("west", 80, 3))},
+			"map[1:read 3:e]",
+		},
+		"a new log on one server, and a repetition on the other": {
+			[]string{eventAt("c", 1, "a", onServer("east", 50, 1)), eventAt("u", 1, "b", onServer("east", 10, 5))},
+			[]string{eventAt("t", 0, "", onServer("west", 80, 4)), eventAt("c", 2, "w", onServer("west", 70, 3))},
+			"map[1:b]",
+		},
+		"key changes with the same LSN": {moving("east", 1), moving("west", 2), "map[11:east 12:west]"},
+		"a renamed connector": {
+			[]string{eventAt("c", 1, "a", onServer("old", 10, 1)), eventAt("u", 1, "b", onServer("old", 20, 2))},
+			[]string{eventAt("u", 1, "c", onServer("new", 30, 3)), eventAt("u", 1, "d", onServer("new", 40, 4))},
+			"map[1:d]",
+		},
+	} {
+		var alternating []string
+		for i := range tc.east {
+			alternating = append(alternating, tc.west[i], tc.east[i])
+		}
+		for order, in := range map[string][]enginetest.Input{
+			"one batch":     {{"events/0": tc.east, "events/1": tc.west}},
+			"west first":    {{"events/1": tc.west}, {"events/0": tc.east}},
+			"one partition": oneByOne("events", alternating...),
+		} {
+			for front, f := range frontEnds(t) {
+				if got := f.bodies(t, in...); got != tc.want {
+					t.Errorf("%s in %s, %s: %s, want %s", name, front, order, got, tc.want)
+				}
+			}
+		}
+	}
+}
+
+func TestWarningsOfServersAndSnapshots(t *testing.T) {
+	const again = "belongs to a new snapshot"
+	first := []string{readOn("east", 1, "first", 10, 1), readOn("east", 2, "last", 10, 2)}
+	insert := eventAt("c", 3, "read", onServer("east", 20, 3))
+	incremental := func(id, lsn int) string {
+		return eventAt("r", id, "read", `"snapshot":"incremental",`+onServer("east", lsn, lsn))
+	}
+	for name, tc := range map[string]struct {
+		events []string
+		want   string
+	}{
+		"a first snapshot":                     {append(first[:2:2], insert), ""},
+		"that is delivered twice":              {slices.Concat(first, first), ""},
+		"and one of another server":            {append(first[:2:2], readOn("west", 7, "last", 90, 9)), ""},
+		"a first incremental snapshot":         {[]string{insert, incremental(3, 30), incremental(4, 40)}, ""},
+		"a second snapshot":                    {append(first[:2:2], readOn("east", 1, "last", 90, 9)), again},
+		"with none of the stored keys":         {append(first[:2:2], readOn("east", 7, "last", 90, 9)), again},
+		"with the same position":               {append(first[:2:2], readOn("east", 1, "last", 10, 9)), again},
+		"that is incremental":                  {append(first[:2:2], incremental(1, 30)), again},
+		"a snapshot after nothing but changes": {[]string{insert, readOn("east", 7, "last", 90, 9)}, again},
+		"one key on two servers":               {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, "overwrite each other"},
+	} {
+		for front, f := range frontEnds(t) {
+			expectWarning(t, name+" in "+front, f.build(), tc.want, tc.events...)
+		}
+	}
+	for front, f := range frontEnds(t) {
+		in := enginetest.Input{"events": append(first[:2:2], readOn("east", 7, "last", 90, 9))}
+		if got := f.bodies(t, in); got != "map[1:read 2:read 7:read]" {
+			t.Errorf("%s: after a second snapshot the table is %s", front, got)
+		}
+		if got := warningsOf(t, f.build(), in); !strings.Contains(got, again) {
+			t.Errorf("%s: the warnings of two snapshots in one batch are %q", front, got)
+		}
+		if got := warningsOf(t, f.build(), enginetest.Input{"events/0": {insert}, "events/1": first}); got != "" {
+			t.Errorf("%s: the warnings of a change that overtakes the first snapshot are %q", front, got)
+		}
+	}
+}
+
+func TestServersGainAColumnAtDifferentTimes(t *testing.T) {
+	with := eventAt("c", 1, "a", onServer("east", 10, 1))
+	without := func(server string) string {
+		return `{"op":"c","after":{"id":2,"owner":"o"},"source":{` + onServer(server, 20, 2) + `}}`
+	}
+	build := parsed(t, documentsYAML)
+	expectWarning(t, "another server", build(), "", with, without("west"))
+	expectWarning(t, "the same server", build(), "lacks this column", with, without("east"))
+}

@@ -1,0 +1,63 @@
+package cdc
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+const east, west = 1, 2
+
+// on returns an event as a server sends it to its own partition.
+func on(server int32, e Event) Event {
+	e.Position.Log = int64(server)
+	e.Origin.Partition.Number = server
+	return e
+}
+
+func (x *store) expectWarning(text string) {
+	x.t.Helper()
+	if !slices.ContainsFunc(x.warnings, func(w plan.Warning) bool { return strings.Contains(w.Text, text) }) {
+		x.t.Errorf("the warnings are %q, want %q", x.warnings, text)
+	}
+	x.warnings = nil
+}
+
+func TestServersOfSemanticsVersion5(t *testing.T) {
+	x := newStore(t)
+	x.semantics = txstate.Semantics5
+	x.apply(true, on(east, change(debezium.OpInsert, 1, 2, "a", "1")), on(west, change(debezium.OpTruncate, 3, 4, "", "")))
+	x.expect("map[]")
+	insert := on(west, change(debezium.OpInsert, 5, 6, "b", "1"))
+	x.apply(true, insert, on(west, change(debezium.OpUpdate, 7, 8, "b", "2")))
+
+	x.semantics = txstate.Semantics6
+	x.apply(true, insert, on(east, change(debezium.OpInsert, 9, 10, "c", "1")))
+	x.expect("map[b:2 c:1]")
+	x.expectWarning("an earlier release has taken for one")
+	x.apply(true, on(west, change(debezium.OpTruncate, 11, 12, "", "")))
+	x.expect("map[c:1]")
+	x.expectWarning("stored without their server")
+}
+
+func TestKeyChangeAcrossTheUpgradeToServers(t *testing.T) {
+	row := string(value.AppendBinary(nil, value.StringOf("large")))
+	remove := on(east, change(debezium.OpDelete, 3, 4, "a", ""))
+	remove.KeyChange = true
+	insert := on(east, change(debezium.OpInsert, 3, 4, "b", string(value.AppendBinary(nil, value.NullValue()))))
+	insert.KeyChange = true
+	insert.Unchanged = []int{0}
+	for _, halves := range [][2]Event{{remove, insert}, {insert, remove}} {
+		x := newStore(t)
+		x.semantics = txstate.Semantics5
+		x.apply(true, on(east, change(debezium.OpInsert, 1, 2, "a", row)), halves[0])
+		x.semantics = txstate.Semantics6
+		x.apply(true, halves[1])
+		x.expect("map[b:" + row + "]")
+	}
+}
