@@ -141,6 +141,8 @@ type Event struct {
 	Flattened bool   // see Options
 	Mark      Mark   // of a row that a snapshot has read
 	Number    int64  // of the row among those at its position in a binlog, from 1; 0 if it is unknown
+	// Incremental marks a row of an incremental snapshot. Those of PostgreSQL are recognized even without their Mark.
+	Incremental bool
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -275,6 +277,7 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	e.Position, e.Table, e.Number = source.position(e.Op), d.table, source.number()
 	if e.Op == OpSnapshot {
 		e.Mark = marks[source.text(srcSnapshot)]
+		e.Incremental = e.Mark == Incremental || source.text(srcSequence) != "" && e.Position.LSN == 0
 	}
 	e.KeyChange = slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
 		return h.Key == "__debezium.newkey" || h.Key == "__debezium.oldkey"

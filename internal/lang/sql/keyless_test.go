@@ -255,9 +255,9 @@ func TestTableWithoutKeyOnTwoServers(t *testing.T) {
 		t.Errorf("two servers: %s", got)
 	}
 	// Earlier releases have stored rows as if their events had no name.
-	unnamed := enginetest.Input{"tags": {change("c", "", "a", 101)}}
-	repeated := enginetest.Input{"tags": {on("west", "c", "a", 101), on("west", "c", "a", 102)}}
-	if got := usesAfter(t, unnamed, repeated); got != "map[a:2]" {
+	unnamed := enginetest.Input{"tags": {change("c", "", "a", 101), change("c", "", "a", 102)}}
+	repeated := enginetest.Input{"tags": {on("west", "c", "a", 101), on("west", "c", "a", 102), on("west", "c", "a", 103)}}
+	if got := usesAfter(t, unnamed, repeated); got != "map[a:3]" {
 		t.Errorf("a repetition of a row without a server: %s", got)
 	}
 	if got := usesAfter(t, unnamed, repeated, enginetest.Input{"tags": west[1:]}); got != "map[b:1]" {

@@ -54,7 +54,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Bloc
 		e := Event{
 			Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Flattened,
 			Origin: plan.Origin{Partition: tc.Partition, Offset: b.Records[i].Offset},
-			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Mark == debezium.Incremental,
+			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Incremental,
 		}
 		if s.Topic != nil {
 			e.Position = e.Position.InTopic(tc.Partition.Topic)

@@ -20,7 +20,7 @@ func on(server int32, e Event) Event {
 	return e
 }
 
-func (x *store) expectWarning(text string) {
+func (x *store) takeWarning(text string) {
 	x.t.Helper()
 	if !slices.ContainsFunc(x.warnings, func(w plan.Warning) bool { return strings.Contains(w.Text, text) }) {
 		x.t.Errorf("the warnings are %q, want %q", x.warnings, text)
@@ -39,10 +39,10 @@ func TestServersOfSemanticsVersion5(t *testing.T) {
 	x.semantics = txstate.Semantics6
 	x.apply(true, insert, on(east, change(debezium.OpInsert, 9, 10, "c", "1")))
 	x.expect("map[b:2 c:1]")
-	x.expectWarning("an earlier release has taken for one")
+	x.takeWarning("an earlier release has taken for one")
 	x.apply(true, on(west, change(debezium.OpTruncate, 11, 12, "", "")))
 	x.expect("map[c:1]")
-	x.expectWarning("stored without their server")
+	x.takeWarning("stored without their server")
 }
 
 func TestKeyChangeAcrossTheUpgradeToServers(t *testing.T) {

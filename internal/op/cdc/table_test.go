@@ -120,6 +120,7 @@ func TestSnapshotAfterARestoreToBeforeATruncate(t *testing.T) {
 	x := newStore(t)
 	insert, read := change(debezium.OpInsert, 850, 851, "a", "old"), change(debezium.OpSnapshot, 890, 0, "a", "restored")
 	insert.Origin.Partition.Number, read.Origin.Partition.Number, read.Position.Snapshot = 1, 1, true
+	read.Incremental = true // as the decoder marks a row that has a commit position and no LSN
 	read.Position.Time += 10 * minute
 	x.apply(true, insert, change(debezium.OpTruncate, 900, 901, "", ""), read)
 	x.expect("map[]")
