@@ -79,7 +79,8 @@ func filesAt(arg string) (path string, files []string, _ error) {
 		return arg, []string{arg}, nil
 	}
 	path = filepath.Join(arg, "*")
-	if files = matchingFiles(path); len(files) > 0 {
+	files = matchingFiles(path)
+	if len(files) > 0 {
 		return path, files, nil
 	}
 	files, err = hive.Files(arg)

@@ -74,6 +74,8 @@ type Legacy struct {
 
 	// MergesServers takes the change events of all database servers for those of one log.
 	MergesServers bool
+	// ForgetsSnapshots does not store which snapshots a table of change events has had.
+	ForgetsSnapshots bool
 	// IgnoresPartitionColumns reads no column from the directories NAME=VALUE in the path of a file.
 	IgnoresPartitionColumns bool
 }
@@ -111,6 +113,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	}
 	if Predates(version, txstate.Semantics6) {
 		l.MergesServers = true
+		l.ForgetsSnapshots = true
 		l.IgnoresPartitionColumns = true
 	}
 	return l

@@ -156,7 +156,7 @@ func (x *store) operate(e *plan.Exchange, next plan.StageTask, deltas map[string
 		}
 	}
 	c := &plan.KeyContext{
-		Batch: x.task.Batch, Shard: x.task.Shard, Now: x.now, OnBad: plan.Skip, State: x.task.State,
+		Batch: x.task.Batch, Shard: x.task.Shard, Now: x.now, OnBad: plan.Skip, State: x.task.State, Legacy: x.task.Legacy,
 		Output: tableRows{x, visit}, Node: x.states[name].read,
 		Emit:    func(row []byte) error { return next.Row(nil, row) },
 		PutNode: func(key, val []byte) { x.write(name, key, val) },

@@ -80,7 +80,7 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 			return err
 		}
 	}
-	beginsSnapshot := s.snapshot.begins(e) && e.detailed
+	beginsSnapshot := s.snapshot.begins(e) && !tc.Legacy.ForgetsSnapshots
 	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot {
 		return nil
 	}
