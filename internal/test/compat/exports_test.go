@@ -22,7 +22,9 @@ func exportProblems(t *testing.T, before, after []byte, list string) (problems [
 			reasons[name] = reason
 		}
 	}
-	for _, change := range compareStubs(t, before, after) {
+	changes := compareStubs(t, before, after)
+	slices.Sort(changes)
+	for _, change := range slices.Compact(changes) { // a method of a generic type is reported for each instantiation
 		name, added := strings.CutSuffix(strings.TrimPrefix(change, "- "), ": added")
 		if !added || isStubArtifact(name) {
 			continue
