@@ -92,15 +92,19 @@ type shopDatabase struct {
 // newShopDatabase returns a database whose next order follows lastOrder, and the snapshot of its other tables.
 func newShopDatabase(lastOrder int64) (db *shopDatabase, snapshot []rowChange) {
 	db = &shopDatabase{lastOrder: lastOrder}
+	op := "r"
+	if lastOrder > 0 {
+		op = "u" // a demo that resumes resets the rows, because a second snapshot would cause a warning
+	}
 	for i, first := range shopFirstNames {
 		for j, last := range shopLastNames {
 			c := customerRow{int64(len(db.customers) + 1), first + " " + last, shopHomes[(i+j)%len(shopHomes)]}
 			db.customers = append(db.customers, c)
-			snapshot = append(snapshot, rowChange{Op: "r", After: c, topic: customersTopic, id: c.ID})
+			snapshot = append(snapshot, rowChange{Op: op, After: c, topic: customersTopic, id: c.ID})
 		}
 	}
 	for _, p := range shopProducts {
-		snapshot = append(snapshot, rowChange{Op: "r", After: p, topic: productsTopic, id: p.ID})
+		snapshot = append(snapshot, rowChange{Op: op, After: p, topic: productsTopic, id: p.ID})
 	}
 	return db, snapshot
 }
