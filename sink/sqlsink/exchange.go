@@ -224,6 +224,8 @@ func (s *search) reinsert(ctx context.Context, d exchanging, rows []*row) (writt
 	if err := s.tx.exec(ctx, "SAVEPOINT "+beforePiece); err != nil { // it hides the outer one
 		return nil, err
 	}
+	s.tx.reinserts = true
+	defer func() { s.tx.reinserts = false }()
 	deletions := make([]*row, len(rows))
 	for i, r := range rows {
 		object, err := s.deletion([]byte(r.key))

@@ -1,7 +1,9 @@
 package sqlsink
 
 import (
+	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 
@@ -10,26 +12,34 @@ import (
 )
 
 // Row-level security makes an INSERT or an upsert fail, but a DELETE only skips the rows that no policy allows. So where it
-// applies to the sink's user, the sink checks that the rows are gone.
+// applies to the sink's user, the sink checks that it sees the rows, and afterwards that no policy has kept one.
 
 // policies describes what decides the deletions of the user in a table with row-level security.
 type policies struct {
-	user             string // as SQL
-	active           bool   // row-level security applies to the user
-	selects, deletes bool   // a permissive policy for that command applies to the user
-	// intercepted is set if a trigger or a rule may keep a row deliberately, as for a soft deletion.
-	intercepted bool
+	user   string // as SQL
+	active bool   // row-level security applies to the user
+	// selects and deletes are the conditions for the rows that the command reaches, as SQL. One is empty if no permissive
+	// policy applies.
+	selects, deletes string
 }
 
+// allRows is the condition of a command that the policies do not limit.
+const allRows = "true"
+
 func readPolicies(ctx context.Context, q Queryer, table string) (p policies, err error) {
-	err = q.QueryRowContext(ctx, `SELECT quote_ident(current_user), coalesce(row_security_active(to_regclass($1)), false),
-	coalesce(bool_or(polcmd IN ('r', '*')), false), coalesce(bool_or(polcmd IN ('d', '*')), false),
-	EXISTS (SELECT FROM pg_trigger WHERE tgrelid = to_regclass($1) AND tgenabled IN ('O', 'A')
-		AND tgtype & 11 = 11) -- BEFORE DELETE, FOR EACH ROW
-	OR EXISTS (SELECT FROM pg_rewrite WHERE ev_class = to_regclass($1) AND ev_type = '4' AND is_instead)
-FROM pg_policy WHERE polrelid = to_regclass($1) AND polpermissive AND polqual IS NOT NULL
-AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE WHEN r = 0 THEN true ELSE pg_has_role(r, 'USAGE') END)`,
-		sqldb.Quote(table)).Scan(&p.user, &p.active, &p.selects, &p.deletes, &p.intercepted)
+	err = q.QueryRowContext(ctx, `WITH conditions AS (
+	SELECT command,
+		CASE WHEN bool_or(polpermissive AND qual = 'true') THEN 'true'
+			ELSE '(' || string_agg(qual, ' OR ') FILTER (WHERE polpermissive) || ')' END
+		|| coalesce(string_agg(' AND ' || qual, '') FILTER (WHERE NOT polpermissive AND qual <> 'true'), '') AS condition
+	FROM pg_policy, pg_get_expr(polqual, polrelid) qual, unnest(ARRAY['r', 'd']) command
+	WHERE polrelid = to_regclass($1) AND polcmd::text IN (command, '*')
+		AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE WHEN r = 0 THEN true ELSE pg_has_role(r, 'USAGE') END)
+	GROUP BY command)
+SELECT quote_ident(current_user), coalesce(row_security_active(to_regclass($1)), false),
+	coalesce((SELECT condition FROM conditions WHERE command = 'r'), ''),
+	coalesce((SELECT condition FROM conditions WHERE command = 'd'), '')`,
+		sqldb.Quote(table)).Scan(&p.user, &p.active, &p.selects, &p.deletes)
 	return p, err
 }
 
@@ -39,10 +49,10 @@ func (p policies) missing(table string) (statements []string) {
 		name := sqldb.QuoteColumn("tridentd " + command + " by " + p.user)
 		statements = append(statements, fmt.Sprintf("CREATE POLICY %s ON %s FOR %s TO %s USING (true)", name, table, command, p.user))
 	}
-	if !p.selects {
+	if p.selects == "" {
 		create("SELECT")
 	}
-	if !p.deletes {
+	if p.deletes == "" {
 		create("DELETE")
 	}
 	return statements
@@ -68,36 +78,74 @@ func (p *setupPlanner) grantPolicies(ctx context.Context) error {
 	return nil
 }
 
+// policyError is transient, like a missing permission, so the run continues once the policies are corrected.
+func (s *Sink) policyError(p policies, cause, remedy string) error {
+	if statements := p.missing(sqldb.Quote(s.cfg.Table)); statements != nil {
+		remedy = "run in " + s.db.Place + " as an administrator: " + script(statements)
+	}
+	return batch.NewError(batch.Transient, batch.CodeUnauthorized, "write", errors.New(cause), remedy)
+}
+
 // checkDeleted fails if row-level security has kept a DELETE from some of its rows. rows is what follows FROM in a query
-// for them. Like a missing permission, the error is transient, so the run continues once there is a policy.
+// for them, where the table is t. A row that the policies allow may remain, because a trigger can keep it deliberately.
 func (s *Sink) checkDeleted(ctx context.Context, tx *transaction, rows string, args ...any) error {
 	if !s.shape.layout.secured {
 		return nil
 	}
-	var remain bool
-	if err := tx.QueryRowContext(ctx, "SELECT EXISTS (SELECT FROM "+rows+")", args...).Scan(&remain); err != nil {
-		return err
-	}
 	found, err := readPolicies(ctx, tx, s.cfg.Table)
-	if err != nil {
+	if err != nil || !found.active {
 		return err
 	}
-	keptDeliberately := found.deletes && found.intercepted
-	if !found.active || found.selects && (!remain || keptDeliberately) {
+	qualified := func(name string) string { return "t." + sqldb.QuoteColumn(name) }
+	query := fmt.Sprintf("SELECT EXISTS (SELECT FROM %s WHERE (%s) IN (SELECT %s FROM %s) AND (%s) IS NOT TRUE)",
+		sqldb.Quote(s.cfg.Table), list(s.cfg.Key, sqldb.QuoteColumn), list(s.cfg.Key, qualified), rows, cmp.Or(found.deletes, "false"))
+	var remain, denied bool
+	err = tx.QueryRowContext(ctx, "SELECT EXISTS (SELECT FROM "+rows+")", args...).Scan(&remain)
+	if err == nil && remain { // only then, because the user may lack permissions to evaluate the policies
+		err = tx.QueryRowContext(ctx, query, args...).Scan(&denied)
+	}
+	if err != nil || !denied && found.selects != "" {
+		return err
+	}
+	return s.policyError(found, found.denial(s.cfg.Table),
+		"change the table's policies for DELETE so that they allow all rows that the sink writes")
+}
+
+// deletions returns what follows FROM in a query for the records r that Statements.Remove applies.
+func (s *Sink) deletions() string {
+	return postgresLastRows(&s.cfg, s.recordsAsRows()) + " WHERE r." + sqldb.QuoteColumn(Deleted) + " AND r." + position + " <= $2"
+}
+
+// checkVisible fails if a deletion finds no row while the policies can hide one. The user cannot tell a hidden row from an
+// absent one. It takes the parameters of Statements.Remove.
+func (s *Sink) checkVisible(ctx context.Context, tx *transaction, args ...any) error {
+	if tx.reinserts { // the write fails for a hidden row
 		return nil
 	}
-	remedy := "change the table's policies for DELETE so that they allow all rows that the sink writes"
-	if statements := found.missing(sqldb.Quote(s.cfg.Table)); statements != nil {
-		remedy = "run in " + s.db.Place + " as an administrator: " + script(statements)
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	found, err := readPolicies(ctx, tx, s.cfg.Table)
+	if err != nil || !found.active || found.selects == allRows {
+		return err
 	}
-	return batch.NewError(batch.Transient, batch.CodeUnauthorized, "write", errors.New(found.denial(s.cfg.Table)), remedy)
+	query := fmt.Sprintf("SELECT ROW(%s)::text FROM %s AND NOT EXISTS (SELECT FROM %s t WHERE %s) LIMIT 1",
+		list(s.cfg.Key, sqldb.QuoteColumn), s.deletions(), sqldb.Quote(s.cfg.Table), same(&s.cfg, s.shape.columns))
+	var key string
+	switch err := tx.QueryRowContext(ctx, query, args...).Scan(&key); {
+	case errors.Is(err, sql.ErrNoRows):
+		return nil
+	case err != nil:
+		return err
+	}
+	return s.policyError(found,
+		fmt.Sprintf("the row %s of table %s must be deleted, but row-level security may hide it from user %s", key, s.cfg.Table, found.user),
+		"give that user a policy FOR SELECT USING (true), and exempt it from restrictive ones")
 }
 
 // checkDeletedRecords is checkDeleted for Statements.Remove, and takes its parameters.
 func (s *Sink) checkDeletedRecords(ctx context.Context, tx *transaction, args ...any) error {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	rows := sqldb.Quote(s.cfg.Table) + " t, " + postgresLastRows(&s.cfg, s.recordsAsRows()) +
-		" WHERE r." + sqldb.QuoteColumn(Deleted) + " AND r." + position + " <= $2 AND " + same(&s.cfg, s.shape.columns)
+	rows := sqldb.Quote(s.cfg.Table) + " t, " + s.deletions() + " AND " + same(&s.cfg, s.shape.columns)
 	return s.checkDeleted(ctx, tx, rows, args...)
 }

@@ -80,6 +80,33 @@ CREATE FUNCTION soft() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN UPDATE t SET v
 CREATE TRIGGER soft BEFORE DELETE ON t FOR EACH ROW EXECUTE FUNCTION soft()`)
 	deliver(t, s, output(4, "delete b"))
 	p.expect(t, "SELECT k || v FROM t", "b0")
+
+	t.Log("but it does not fire for a row that a policy excludes")
+	p.exec(t, "UPDATE t SET v = 1; CREATE POLICY few ON t AS RESTRICTIVE FOR DELETE USING (EXISTS (SELECT WHERE t.v > 2))")
+	deniedByPolicy(t, s, s.Prepare(t.Context(), output(5, "delete b")))
+}
+
+func TestPoliciesCannotHideARowFromItsDeletion(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (k text PRIMARY KEY, v bigint UNIQUE, archived bool DEFAULT false);"+secure+
+		"CREATE POLICY recent ON t USING (NOT archived); CREATE POLICY d ON t FOR DELETE USING (true)")
+	_, user := p.newWriter(t)
+	s := user.mirror(t)
+	deliver(t, s, output(1, `{"k":"a","v":1}`, `{"k":"b","v":2}`))
+	deliver(t, s, output(2, "delete a"))
+
+	t.Log("duplicates remain bad records")
+	if causes := screen(t, s, `{"k":"c","v":2}`, `{"k":"d","v":2}`); causes[0] == "" || causes[1] == "" {
+		t.Errorf("refusals: %v", causes)
+	}
+
+	p.exec(t, "UPDATE t SET archived = true")
+	out := output(4, "delete b")
+	deniedByPolicy(t, s, s.Prepare(t.Context(), out))
+	p.exec(t, "CREATE POLICY s ON t FOR SELECT USING (true)")
+	deliver(t, s, out)
+	p.expect(t, "SELECT count(*) FROM t", "0")
 }
 
 func TestPoliciesCannotSwallowTheDeletionsOfARefill(t *testing.T) {

@@ -16,6 +16,8 @@ type transaction struct {
 	stop  context.CancelFunc
 	// unchecked is set if a deferred constraint can still fail the commit.
 	unchecked bool
+	// reinserts is set while rows are deleted only to be written again.
+	reinserts bool
 
 	// These are set if several sinks share the transaction.
 	joint           *joint

@@ -209,7 +209,13 @@ func (s *Sink) send(ctx context.Context, tx *transaction, c *chunk, n int) error
 
 // applyChunk is transaction.apply for the sink's own table.
 func (s *Sink) applyChunk(ctx context.Context, tx *transaction, statements Statements, deletes bool, args ...any) error {
-	if err := tx.apply(ctx, statements, deletes, args...); err != nil || !deletes || !s.shape.layout.secured {
+	if !deletes || !s.shape.layout.secured {
+		return tx.apply(ctx, statements, deletes, args...)
+	}
+	if err := s.checkVisible(ctx, tx, args...); err != nil {
+		return err
+	}
+	if err := tx.apply(ctx, statements, deletes, args...); err != nil {
 		return err
 	}
 	return s.checkDeletedRecords(ctx, tx, args...)
