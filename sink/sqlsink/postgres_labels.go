@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -18,6 +17,7 @@ import (
 // ALTER TYPE ... RENAME VALUE changes the rows of a mirror's table at once, and makes the old name invalid. The stream
 // follows later: it may still write the old name, and then one batch deletes the rows under that name and writes them under
 // the new one. So the sink records the name by which the stream knows each label, and translates it up to that batch.
+// The table refuses any other unknown name, also in a deletion, whose row may exist under a new name.
 
 // enumLabels has the OIDs of labels, by the enum's name and their own.
 type enumLabels map[string]map[string]string
@@ -106,52 +106,43 @@ func (s *Sink) followLabels(ctx context.Context, tx *transaction, out *sink.Outp
 	if err != nil {
 		return err
 	}
-	renamed, next := map[label]string{}, map[string]string{}
+	if err := s.checkReusedNames(ctx, tx, known); err != nil {
+		return err
+	}
+	renamed, outdated := map[label]string{}, map[label]string{}
+	next := streamNames{}
 	for enum, labels := range s.shape.labels { // order: maps are made
 		for name, oid := range labels { // order: likewise
-			next[oid] = name
-			if old, isKnown := known[oid]; isKnown && labels[old] == "" {
-				renamed[label{enum, old}] = name
+			was, isKnown := known[oid]
+			next[oid] = streamName{Name: name, Former: was.Former}
+			if was.Former != "" && labels[was.Former] == "" {
+				outdated[label{enum, was.Former}] = name
+			}
+			if isKnown && labels[was.Name] == "" {
+				renamed[label{enum, was.Name}] = name
 			}
 		}
 	}
 	if len(renamed) > 0 {
 		s.noteUsedLabels(out)
 	}
-	s.relabeling.renamed = renamed
 	for old, name := range renamed { // order: each has its own entry
-		if !s.relabeling.used[label{old.enum, name}] {
-			next[s.shape.labels[old.enum][name]] = old.name
+		oid := s.shape.labels[old.enum][name]
+		next[oid] = known[oid]
+		if s.relabeling.used[label{old.enum, name}] {
+			next[oid] = streamName{Name: name, Former: old.name}
 		}
 	}
-	if err := s.skipDeletions(out); err != nil || !s.keys.usable || maps.Equal(known, next) {
+	maps.Copy(outdated, renamed)
+	deleted, err := s.outdatedDeletions(out, outdated)
+	if err != nil {
 		return err
 	}
-	entry := keyEntry{Pipeline: s.cfg.Pipeline, Sink: s.labelsEntry(), Record: jsonText(next)}
-	return tx.apply(ctx, s.keys.statements(), false, jsonText([]keyEntry{entry}), 1)
-}
-
-// labelsEntry takes the place of the sink's name in the row of keysTable that has the stream's names.
-func (s *Sink) labelsEntry() string { return "labels:" + s.cfg.Sink }
-
-// loadLabels updates s.shape.labels, and returns the stream's names by OID.
-func (s *Sink) loadLabels(ctx context.Context, tx *transaction) (known map[string]string, _ error) {
-	ctx, cancel := s.limit(ctx)
-	defer cancel()
-	labels, err := readLabels(ctx, tx, s.shape.columns)
-	if err != nil {
-		return nil, err
+	s.relabeling.renamed = renamed
+	if err := s.skipDeletions(out, deleted); err != nil || maps.Equal(known, next) {
+		return err
 	}
-	s.shape.labels = labels
-	if !s.keys.usable {
-		return nil, nil
-	}
-	from, _ := s.keys.own()
-	texts, err := sqldb.Texts(tx.QueryContext(ctx, "SELECT record"+from, s.cfg.Pipeline, s.labelsEntry()))
-	if err == nil && len(texts) > 0 {
-		err = json.Unmarshal([]byte(texts[0]), &known)
-	}
-	return known, err
+	return s.saveStreamNames(ctx, tx, next)
 }
 
 // noteUsedLabels sets relabeling.used. No name is being translated yet.
@@ -168,56 +159,51 @@ func (s *Sink) noteUsedLabels(out *sink.Output) {
 	}
 }
 
-// skipDeletions sets relabeling.skipped. No row has a key with an unknown label. A row that the output deletes under its old
-// name and writes under the new one is only updated, so that it keeps its other columns and the rows that refer to it.
-func (s *Sink) skipDeletions(out *sink.Output) error {
-	const bytesPerKey = 96 // in both maps
-	isEnum := func(column int) bool { return s.shape.labels[s.shape.columns[column].BaseType()] != nil }
-	if !slices.ContainsFunc(s.shape.key, isEnum) {
-		return out.Err()
+// outdatedDeletions returns Record.Key of the deletions with an outdated name, by their translated keys. No name is being
+// translated yet.
+func (s *Sink) outdatedDeletions(out *sink.Output, outdated map[label]string) (map[keyDigest]keyDigest, error) {
+	const bytesPerKey = 96 // here and in relabeling.skipped
+	deleted := map[keyDigest]keyDigest{}
+	if len(outdated) == 0 {
+		return deleted, nil
 	}
-	isUnknown := func(column int) bool {
-		l, ok := s.foundLabel(column)
-		return ok && s.shape.labels[l.enum][l.name] == ""
+	isOutdated := func(column int) bool {
+		l, isLabel := s.foundLabel(column)
+		_, is := outdated[l]
+		return isLabel && is
 	}
-	skipped := s.relabeling.skipped
-	deleted := map[keyDigest]keyDigest{} // Record.Key, by the translated key
 	for _, r := range out.All() {
 		if r.Value != nil {
 			continue
 		}
-		switch _, err := s.object(r); {
-		case err != nil: // the write refuses it
-		case slices.ContainsFunc(s.shape.key, isUnknown):
-			skipped[digestOf(r.Key)] = true
-			s.warnOfUnknownLabel(r)
-		case len(s.relabeling.renamed) > 0:
-			deleted[digestOf([]byte(s.keyText(r)))] = digestOf(r.Key)
+		if _, err := s.object(r); err != nil || !slices.ContainsFunc(s.shape.key, isOutdated) {
+			continue
 		}
-		size := int64(len(deleted)+len(skipped)) * bytesPerKey
-		if out.Stream != nil && out.Stream.Room > 0 && size > out.Stream.Room {
-			return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "write",
+		s.relabeling.renamed = outdated
+		deleted[digestOf([]byte(s.keyText(r)))] = digestOf(r.Key)
+		s.relabeling.renamed = nil
+		if out.Stream != nil && out.Stream.Room > 0 && int64(len(deleted))*bytesPerKey > out.Stream.Room {
+			return nil, batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "write",
 				fmt.Errorf("a label in the key of table %s was renamed, and the keys of its rows do not fit in memory", s.cfg.Table),
 				"raise memory_limit")
 		}
 	}
+	return deleted, out.Err()
+}
+
+// skipDeletions sets relabeling.skipped. A row that the output deletes under its old name and writes under the new one is
+// only updated, so that it keeps its other columns and the rows that refer to it.
+func (s *Sink) skipDeletions(out *sink.Output, deleted map[keyDigest]keyDigest) error {
 	if len(deleted) == 0 {
-		return out.Err()
+		return nil
 	}
 	for _, r := range out.All() {
 		if r.Value == nil {
 			continue
 		}
 		if deletion, ok := deleted[digestOf([]byte(s.keyText(r)))]; ok {
-			skipped[deletion] = true
+			s.relabeling.skipped[deletion] = true
 		}
 	}
 	return out.Err()
-}
-
-func (s *Sink) warnOfUnknownLabel(r *sink.Record) {
-	if !s.rehearses {
-		s.keys.warn("a deletion matches no row, because its key has a label that the table's enum lacks", "key", string(r.Key),
-			"remedy", "if the label was renamed, delete the rows with its new name that the pipeline no longer has")
-	}
 }

@@ -192,6 +192,9 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		if err := s.noteUsedTable(ctx, tx); err != nil {
 			return err
 		}
+		if err := s.noteFirstNames(ctx, tx, shape.labels); err != nil {
+			return err
+		}
 		if p, err = s.read(ctx, tx); err == nil && p.Epoch != epoch {
 			err = s.deposed(p.Epoch, epoch)
 		}
