@@ -5,6 +5,7 @@ package daemon_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -128,6 +129,37 @@ func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
 	f.kill()
 	f.copiesNothing()
 	f.does("replay", "--verify")
+}
+
+func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
+	t.Parallel()
+	const remedy = "UPDATE ONLY public.lines SET n = n"
+	table := func(scale int) string {
+		return fmt.Sprintf("lines (id int PRIMARY KEY, n int, gross numeric(14,%d) GENERATED ALWAYS AS (n * 1.1913) STORED)", scale)
+	}
+	f := &following{replicated: newReplicated(t, "CREATE TABLE "+table(1)+"; INSERT INTO lines VALUES (1, 7)")}
+	widen := func(scale int) {
+		f.sql(fmt.Sprintf("ALTER TABLE lines ALTER gross TYPE numeric(14,%d)", scale))
+		f.declare(checkSoon, []string{table(scale)}, "listed", "SELECT id, gross::text FROM lines")
+	}
+	t.Log("before the first run")
+	widen(2)
+	f.tells(f.run(2), remedy)
+	f.sql(remedy)
+	f.catchesUp()
+
+	t.Log("between two runs")
+	widen(3)
+	f.launch()
+	f.until("status has the remedy", func() bool {
+		_, out, _ := f.command("status")
+		return strings.Contains(out, remedy)
+	})
+	f.answers("TABLE listed", true, "generated column gross")
+	f.sql(remedy)
+	f.awaitNo(f.difference)
+	f.kill()
+	f.copiesNothing()
 }
 
 func TestPostgresRenamedLabelInTheKeyOfASink(t *testing.T) {

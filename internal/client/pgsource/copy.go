@@ -122,6 +122,9 @@ func (c *copier) copyRest(ctx context.Context, t *tableCopy) (err error) {
 	if err := c.adapt(ctx, t); err != nil {
 		return err
 	}
+	if err := c.checkConverted(ctx, t); err != nil {
+		return err
+	}
 	for len(t.pieces) > 0 {
 		if err := c.emitRows(ctx, t, t.pieces[0]); err != nil {
 			return err
@@ -129,9 +132,6 @@ func (c *copier) copyRest(ctx context.Context, t *tableCopy) (err error) {
 		if err := t.finishPiece(ctx, c.reader); err != nil {
 			return err
 		}
-	}
-	if err := c.checkConverted(ctx, t); err != nil {
-		return err
 	}
 	return c.reader.exec(ctx, "unlock table "+t.Source, "ROLLBACK")
 }

@@ -18,6 +18,8 @@ type tableCopy struct {
 	was    *relation // as the snapshot has it
 	known  *tracked
 	pieces []*piece // that are not finished
+
+	valuesChecked bool // by checkConverted
 }
 
 // piece is the rows that one query reads: those of one partition with a range, or else all others. The query names the

@@ -10,8 +10,8 @@ import (
 )
 
 // ALTER TYPE converts the stored values of a generated column, and does not compute them again. After a change from
-// numeric(8,1) to numeric(10,3), an old row can have 8.300 where the expression gives 8.330. So such a type is adopted with
-// a copy, which checks that the database has what the pipeline will compute.
+// numeric(8,1) to numeric(10,3), an old row can have 8.300 where the expression gives 8.330. So such a type needs a
+// copy, which checks that the database has what the pipeline will compute, whether it is adopted or declared in the file.
 
 // declaredColumns returns the columns that are replicated, and then those that are computed.
 func declaredColumns(t receiver.Table) []string {
@@ -22,12 +22,30 @@ func declaredColumns(t receiver.Table) []string {
 	return names
 }
 
-// checkConverted fails if a generated column with an adopted type has a value that its expression does not give. The reader
-// has locked the table.
+// conversionGap is the gap of a table with a suspect generated column that has been altered or declared since its copy.
+func conversionGap(t receiver.Table, was, is *relation) gap {
+	for _, declared := range t.Generated {
+		old, existed := was.Generations[declared.Name]
+		now := is.Generations[declared.Name]
+		isComputed := now.Expression != "" && is.Unusable[declared.Name] == ""
+		isChecked := old.OID == now.OID && old.Expression != ""
+		if existed && now.Suspect && isComputed && !isChecked {
+			return doubtful("its generated column %s may have values that were computed for another type", declared.Name)
+		}
+	}
+	return gap{}
+}
+
+// checkConverted fails if a generated column that may have had another type has a value that its expression does not give.
+// The reader has locked the table.
 func (c *copier) checkConverted(ctx context.Context, t *tableCopy) error {
+	if t.valuesChecked {
+		return nil
+	}
 	for _, declared := range t.Generated {
 		g, exists := t.was.Generations[declared.Name]
-		if !declared.Converted || !exists || t.was.Unusable[declared.Name] != "" {
+		mayDiffer := declared.Converted || g.Suspect
+		if !mayDiffer || !exists || t.was.Unusable[declared.Name] != "" {
 			continue
 		}
 		if g.Expression == "" {
@@ -40,10 +58,11 @@ func (c *copier) checkConverted(ctx context.Context, t *tableCopy) error {
 			return err
 		}
 		if row != nil {
-			return refusal(fmt.Errorf("the generated column %s of %s has values that were computed for its former type",
+			return refusal(fmt.Errorf("the generated column %s of %s has values that differ from its expression, as after ALTER TYPE",
 				declared.Name, t.Name), remedyRecompute(t.was, g))
 		}
 	}
+	t.valuesChecked = true
 	return nil
 }
 

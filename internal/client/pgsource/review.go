@@ -125,6 +125,7 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 		return false, err
 	}
 	g = g.or(lockedGap(now))
+	g = g.or(conversionGap(t, known.Seen, now))
 	if g.cause != "" {
 		known.note(g)
 		return true, nil
