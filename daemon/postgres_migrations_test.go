@@ -5,7 +5,6 @@ package daemon_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -150,15 +149,17 @@ func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
 
 	t.Log("between two runs")
 	widen(3)
-	f.launch()
-	f.until("status has the remedy", func() bool {
-		_, out, _ := f.command("status")
-		return strings.Contains(out, remedy)
-	})
-	f.answers("TABLE listed", true, "generated column gross")
+	f.does("migrate")
+	f.tells(f.run(2), remedy)
 	f.sql(remedy)
-	f.awaitNo(f.difference)
-	f.kill()
+	f.catchesUp()
+
+	t.Log("the type was narrower for a while")
+	f.sql("ALTER TABLE lines ALTER gross TYPE numeric(14,0)")
+	widen(3)
+	f.tells(f.run(2), remedy)
+	f.sql(remedy)
+	f.catchesUp()
 	f.copiesNothing()
 }
 

@@ -138,7 +138,8 @@ func (s *Sink) checkVisible(ctx context.Context, tx *transaction, args ...any) e
 		return err
 	}
 	return s.policyError(found,
-		fmt.Sprintf("the row %s of table %s must be deleted, but row-level security may hide it from user %s", key, s.cfg.Table, found.user),
+		fmt.Sprintf("the row %s of table %s must be deleted, but row-level security may hide it from user %s",
+			key, s.cfg.Table, found.user),
 		"give that user a policy FOR SELECT USING (true), and exempt it from restrictive ones")
 }
 

@@ -19,7 +19,7 @@ func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 	for _, sources := range p.ReceivedByServer() {
 		n := notes[sources[0].Server.Name()]
 		inspector, ok := sources[0].Server.(receiver.Inspector)
-		changed := slices.DeleteFunc(sources, func(s *plan.Received) bool { return n.Tables[s.Table.Source].Layout == layoutOf(s) })
+		changed := slices.DeleteFunc(sources, func(s *plan.Received) bool { return n.Tables[s.Table.Source].suits(s) })
 		if !ok || len(changed) == 0 {
 			continue
 		}
@@ -28,4 +28,23 @@ func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 		}
 	}
 	return nil
+}
+
+func declarationOf(s *plan.Received, since int64) declared {
+	d := declared{Layout: layoutOf(s), Since: since, Generated: map[string]string{}}
+	for _, g := range s.Table.Generated {
+		d.Generated[g.Name] = g.Type.String()
+	}
+	return d
+}
+
+// suits reports whether a source can use the rows that were copied for a declaration. A generated column is not stored, but
+// only a copy checks that the database's values are those that another type gives.
+func (d declared) suits(s *plan.Received) bool {
+	isRetyped := func(g receiver.Generated) bool {
+		was, isKnown := d.Generated[g.Name]
+		canHaveMoreDigits := !g.Type.IsString() && !g.Type.IsInt()
+		return isKnown && canHaveMoreDigits && was != g.Type.String()
+	}
+	return d.Layout == layoutOf(s) && !slices.ContainsFunc(s.Table.Generated, isRetyped)
 }

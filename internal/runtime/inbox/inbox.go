@@ -203,7 +203,6 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 	tables := map[string]declared{}
 	for _, l := range in.lanes {
 		table := l.source.Table
-		layout := layoutOf(l.source)
 		unloaded, _, err := replica.Unloaded(ctx, snap.Get, l.source)
 		if err != nil {
 			return err
@@ -217,10 +216,10 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
 		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.committed
 		l.since = was.Since
-		if was.Layout != layout || emptied || superseded {
+		if !was.suits(l.source) || emptied || superseded {
 			l.since = l.end
 		}
-		tables[table.Source] = declared{Layout: layout, Since: l.since}
+		tables[table.Source] = declarationOf(l.source, l.since)
 	}
 	in.note.Tables = tables
 	return nil

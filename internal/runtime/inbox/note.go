@@ -36,6 +36,8 @@ type note struct {
 type declared struct {
 	Layout string `json:"layout"`
 	Since  int64  `json:"since"`
+	// Generated has the types of the generated columns, by name. Earlier releases did not store it.
+	Generated map[string]string `json:"generated,omitempty"`
 }
 
 func (n *note) encode() []byte {

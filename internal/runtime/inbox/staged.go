@@ -47,7 +47,7 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 	copied := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool {
 		l := in.byPart[s.Partition()]
 		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error it has all columns
-		return l != nil && layoutOf(l.source) == layoutOf(s) && len(lost) == 0
+		return l != nil && declarationOf(l.source, 0).suits(s) && len(lost) == 0
 	})
 	if len(copied) == 0 || in.Holding() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
 		return nil, nil

@@ -110,7 +110,7 @@ func VerifyStopped(ctx context.Context, db *pebblestate.DB, env receiver.Env, so
 	if err != nil {
 		return Verified{}, err
 	}
-	if notes[source.Server.Name()].Tables[source.Table.Source].Layout != layoutOf(source) {
+	if !notes[source.Server.Name()].Tables[source.Table.Source].suits(source) {
 		return Verified{}, batch.NewError(batch.Permanent, batch.CodePlanChanged, "compare",
 			errors.New("table "+source.Table.Source+" has not been copied as it is declared now"), "run the pipeline first")
 	}
