@@ -137,9 +137,10 @@ func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
 		return fmt.Sprintf("lines (id int PRIMARY KEY, n int, gross numeric(14,%d) GENERATED ALWAYS AS (n * 1.1913) STORED)", scale)
 	}
 	f := &following{replicated: newReplicated(t, "CREATE TABLE "+table(1)+"; INSERT INTO lines VALUES (1, 7)")}
+	settings := checkSoon
 	widen := func(scale int) {
 		f.sql(fmt.Sprintf("ALTER TABLE lines ALTER gross TYPE numeric(14,%d)", scale))
-		f.declare(checkSoon, []string{table(scale)}, "listed", "SELECT id, gross::text FROM lines")
+		f.declare(settings, []string{table(scale)}, "listed", "SELECT id, gross::text FROM lines")
 	}
 	t.Log("before the first run")
 	widen(2)
@@ -161,6 +162,16 @@ func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
 	f.sql(remedy)
 	f.catchesUp()
 	f.copiesNothing()
+
+	t.Log("under follow_schema the run continues, and the view fails until the resync has succeeded")
+	settings += followSchema
+	widen(4)
+	f.does("migrate")
+	f.launch()
+	f.answers("TABLE listed", true, remedy)
+	f.answers("TABLE listed", true, "could not be read for a while")
+	f.sql(remedy)
+	f.awaitNo(f.difference)
 }
 
 func TestPostgresRenamedLabelInTheKeyOfASink(t *testing.T) {

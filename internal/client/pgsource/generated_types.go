@@ -2,8 +2,10 @@ package pgsource
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -58,12 +60,31 @@ func (c *copier) checkConverted(ctx context.Context, t *tableCopy) error {
 			return err
 		}
 		if row != nil {
-			return refusal(fmt.Errorf("the generated column %s of %s has values that differ from its expression, as after ALTER TYPE",
-				declared.Name, t.Name), remedyRecompute(t.was, g))
+			return c.refuseValues(t.Table, receiver.Fault{
+				Cause: fmt.Sprintf("the generated column %s of %s has values that differ from its expression, as after ALTER TYPE",
+					declared.Name, t.Name),
+				Remedy: remedyRecompute(t.was, g),
+			})
 		}
 	}
 	t.valuesChecked = true
 	return nil
+}
+
+// copyFault is a fault that only a copy can find. It lasts long enough to suspend its table, whose resync then checks again.
+type copyFault struct {
+	receiver.Fault
+	until time.Time
+}
+
+// refuseValues ends a copy. Under follow_schema that must not end the run, so the next session suspends the table.
+func (c *copier) refuseValues(t receiver.Table, f receiver.Fault) error {
+	const lasts = 5 * time.Second
+	if !t.Follows || c.forked || c.whole {
+		return refusal(errors.New(f.Cause), f.Remedy)
+	}
+	c.copyFaults[t.Source] = copyFault{Fault: f, until: time.Now().Add(lasts)}
+	return errStartAgain
 }
 
 // remedyRecompute says how to make the database compute a generated column again. Setting it to DEFAULT does not.

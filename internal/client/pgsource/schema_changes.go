@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
@@ -43,6 +44,9 @@ func (d Database) healsOn(s *state, log serverLog) bool {
 func (s *session) faultOf(t receiver.Table, now *relation, p *publication, refusal error) *receiver.Fault {
 	if last, has := s.state.Faults[t.Source]; has && now != nil && now.Locked { // its cause may still exist
 		return &last
+	}
+	if found := s.copyFaults[t.Source]; time.Now().Before(found.until) {
+		return &found.Fault
 	}
 	needsCopy := s.state.Tables[t.Source] == nil
 	if faults := s.state.checkTable(afterAdoption(t, now), now, p, s.control.version, needsCopy).faults; faults != nil {

@@ -34,6 +34,7 @@ type Receiver struct {
 	hasLoggedIn bool
 	restarts    restarts
 	adopting    map[string][]receiver.Adoption // what has been requested, by source
+	copyFaults  map[string]copyFault           // by source
 	lockedOut   time.Time                      // when a change of the publication has last waited for a lock in vain
 
 	statusMu sync.Mutex // a leaf

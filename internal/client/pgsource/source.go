@@ -56,7 +56,7 @@ func (d Database) newReceiver(env receiver.Env, tables []receiver.Table) *Receiv
 	d.Poll = cmp.Or(max(d.Poll, 0), DefaultPoll)
 	return &Receiver{
 		db: d, env: env, tables: tables, originals: tables, syncs: newSyncs(), warned: map[string]bool{},
-		adopting: map[string][]receiver.Adoption{},
+		adopting: map[string][]receiver.Adoption{}, copyFaults: map[string]copyFault{},
 	}
 }
 
