@@ -125,6 +125,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.left()
 	r.followViews()
 	r.compareSinks()
+	r.followTotals()
 	r.followSharedTables()
 	if err := r.check(); err != nil {
 		return nil, err

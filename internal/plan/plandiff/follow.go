@@ -120,6 +120,30 @@ func (r *resolver) followViews() {
 	}
 }
 
+// followTotals also fills the new views and sinks that could begin empty, but share an aggregate without groups with a
+// filled one. The fill gives that aggregate its row even without input, and no batch would pass that row on to them.
+func (r *resolver) followTotals() {
+	isFilledTotal := func(name string) bool {
+		s := r.is.State(name)
+		return s != nil && len(s.Schema.Key) == 0 && r.roles.Is(name, plan.RoleOperator) && r.remade(name)
+	}
+	wouldLackRow := func(s plan.StateDefinition) bool {
+		name := s.Schema.Name
+		if !s.NeedsAllInput || r.roles.IsOperator(name) || r.was.State(name) != nil || r.holds(name) {
+			return false
+		}
+		beginsEmpty := !r.asked(name) && !r.filled(name) && !wouldMiss(&r.was, &r.is, &s)
+		return beginsEmpty && slices.ContainsFunc(s.Joins, isFilledTotal)
+	}
+	for { // each one can have further totals
+		i := slices.IndexFunc(r.is.States, wouldLackRow)
+		if i < 0 {
+			return
+		}
+		r.d.Fill = append(slices.Clip(r.d.Fill), r.is.States[i].Schema.Name)
+	}
+}
+
 // invalidated lists the states that a difference makes wrong, and those whose failing rows are no longer kept as they
 // were.
 func (r *resolver) invalidated() (states []string) {
