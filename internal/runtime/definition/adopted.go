@@ -25,22 +25,27 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if err != nil {
 		return nil, undecodable(have.Sum, err)
 	}
-	roles, err := RecordedRoles(ctx, db)
+	adopted, err := adoptionsOf(ctx, db, &was, p)
 	if err != nil {
 		return nil, err
 	}
-	if roles == nil {
-		was.Adopted = append(was.Adopted, storedGenerations(&was, p)...)
-	}
-	if len(was.Adopted) == 0 {
+	if len(adopted) == 0 {
 		return p, nil
 	}
-	if p, err = p.WithTypes(was.Adopted); err != nil {
+	if p, err = p.WithTypes(adopted); err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("the file does not fit the types that the store has adopted from the database: %w", err),
 			"declare the columns as the database has them, and correct the query")
 	}
 	return p, nil
+}
+
+// adoptionsOf returns the adoptions that a store's definition records or implies.
+func adoptionsOf(ctx context.Context, db Reader, was *plan.Definition, p *plan.Plan) ([]receiver.Adoption, error) {
+	if roles, err := RecordedRoles(ctx, db); roles != nil || err != nil {
+		return was.Adopted, err
+	}
+	return slices.Concat(was.Adopted, storedGenerations(was, p.AsWritten())), nil
 }
 
 // storedGenerations returns an adoption for each generated column whose values a store of d8447103 has. That release

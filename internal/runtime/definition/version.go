@@ -43,7 +43,7 @@ func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) 
 		return Version{Stored: &was}, nil
 	}
 	db := &pinned{Reader: stores.StoreOf(snap), plan: pebblestate.Plan{Sum: sum, Definition: encoded}, was: was}
-	own = db.withTypes(own)
+	own = db.withTypes(ctx, own)
 	mismatches := db.mismatches(ctx, own)
 	if len(mismatches) == 0 {
 		return Version{Plan: own}, nil
@@ -75,11 +75,15 @@ type pinned struct {
 func (db *pinned) Plan(context.Context) (pebblestate.Plan, bool, error) { return db.plan, true, nil }
 
 // withTypes returns p with the adopted types. If it does not fit those, it stays as it is, and its states differ.
-func (db *pinned) withTypes(p *plan.Plan) *plan.Plan {
-	if p.Following.Retype == nil || slices.Equal(p.Definition.Adopted, db.was.Adopted) {
+func (db *pinned) withTypes(ctx context.Context, p *plan.Plan) *plan.Plan {
+	if p.Following.Retype == nil {
 		return p
 	}
-	typed, err := p.WithTypes(db.was.Adopted)
+	adopted, err := adoptionsOf(ctx, db, &db.was, p)
+	if err != nil || slices.Equal(p.Definition.Adopted, adopted) {
+		return p
+	}
+	typed, err := p.WithTypes(adopted)
 	if err != nil {
 		return p
 	}
@@ -124,7 +128,7 @@ func (db *pinned) compile(ctx context.Context, own *plan.Plan) *plan.Plan {
 	if err != nil {
 		return nil
 	}
-	p = db.withTypes(p)
+	p = db.withTypes(ctx, p)
 	// Other options of a source, such as another topic, do not change what the stored statements make of the stored rows.
 	for m := range maps.Values(db.mismatches(ctx, p)) { // order: any one decides
 		if m != plandiff.AsStored {
