@@ -102,7 +102,8 @@ func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error {
 
 // WaitCaughtUp blocks until everything that the sources held when it was called has committed. A read after it sees the
 // program's own earlier writes to a source. After an edit, it first waits until the store has this version of the
-// pipeline. It fails if a source cannot be queried, and on a standby that has no journal or whose leader has another version.
+// pipeline. It fails if a source cannot be queried, and on a standby that has no journal or whose leader has another
+// version. A worker of a cluster keeps asking its master until ctx ends.
 func (h *Handle) WaitCaughtUp(ctx context.Context) error {
 	err := run.CatchUpAsOwn(ctx, h.run)
 	if err == nil {
