@@ -115,7 +115,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.routines = declared.Routines
 		c.overrides = declared.Overrides
 		c.zoned = declared.Zoned
-		exists := func(name string) bool { return e.answers.Has(snap, name) }
+		exists := func(name string) bool { return !e.answers.Omits(snap, name) }
 		for _, view := range declared.PlainViews(c.relations, exists) {
 			if c.byName[view.Name] == nil { // otherwise it reads a stream, and the rows from when it was materialized are kept
 				c.add(&Table{Relation: view})

@@ -14,8 +14,8 @@ import (
 )
 
 // Admit returns the error that a reader of some states gets instead of their rows, or nil. The snapshot must show that
-// this version has computed them, that the tables beneath them are loaded and not suspended, and that no row fails.
-// Every way of reading results calls it, on the snapshot that it reads.
+// this version has computed them, that the tables beneath them are loaded and not suspended, that no row fails, and
+// that their totals have rows. Every way of reading results calls it, on the snapshot that it reads.
 func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
 	if err := a.checkVersion(plandiff.AsStored, states); err != nil {
 		return err
@@ -27,14 +27,14 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 		return err
 	}
 	if snap.Txid() == 0 {
-		return cmp.Or(checkFirstLoad(ctx, snap), a.checkTotals(states))
+		return cmp.Or(checkFirstLoad(ctx, snap), a.checkTotals(ctx, snap, states))
 	}
 	for _, name := range states {
 		if err := Failure(ctx, snap, name); err != nil {
 			return err
 		}
 	}
-	return nil
+	return a.checkTotals(ctx, snap, states)
 }
 
 // AdmitRows is Admit for a reader of all columns of a state.
@@ -68,23 +68,6 @@ func (a *Answers) fits(snap *pebblestate.Snapshot, own *state.Schema) bool {
 	}
 	order, ok := plandiff.Fit(&stored, own)
 	return ok && order == nil
-}
-
-// checkTotals is for a store without batches. It refuses the views that get a row from the first one, even without input.
-func (a *Answers) checkTotals(states []string) error {
-	for _, e := range a.plan.Exchanges {
-		if e.Total == nil || !e.Total.Eager {
-			continue
-		}
-		total := e.OwnState().Schema.Name
-		for _, name := range states {
-			d := a.Definition().State(name)
-			if d != nil && d.NeedsAllInput && (name == total || slices.Contains(d.Joins, total)) {
-				return stillLoading(a.plan.Outline.Label(name), "the first batch has not committed")
-			}
-		}
-	}
-	return nil
 }
 
 // Failure returns the error of a view that has a failing row, or nil. It has batch.CodeViewFailed, and wraps a

@@ -36,7 +36,8 @@ type Answers struct {
 	mismatches map[string]plandiff.Mismatch
 
 	replicas []*replicated // of plan and of stored
-	loaded   atomic.Pointer[loadedSince]
+	loaded   atomic.Pointer[completeSince]
+	totals   func() map[string][]*total
 
 	mu     sync.Mutex
 	tables map[string]builtTable // of static tables, the version that was asked last

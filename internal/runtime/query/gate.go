@@ -97,5 +97,6 @@ func (g *Gate) answersOf(v definition.Version) *Answers {
 		a.plan = new(plan.Plan)
 	}
 	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)
+	a.totals = sync.OnceValue(func() map[string][]*total { return totalsByView(a.plan) })
 	return a
 }

@@ -21,17 +21,25 @@ func checkFirstLoad(ctx context.Context, snap *pebblestate.Snapshot) error {
 	return stillLoading("the pipeline", progress)
 }
 
-// loadedSince says that all tables are loaded from a txid on. A migration can empty one, and then changes the layout.
-type loadedSince struct {
+// completeSince says that something is complete from a txid on. A migration can empty it, and then changes the layout.
+type completeSince struct {
 	layout uint64
 	txid   batch.Txid
+}
+
+func completeAt(snap *pebblestate.Snapshot) *completeSince {
+	return &completeSince{layout: pebblestate.LayoutOf(snap), txid: snap.Txid()}
+}
+
+// covers reports whether it is complete in a snapshot. c may be nil.
+func (c *completeSince) covers(snap *pebblestate.Snapshot) bool {
+	return c != nil && c.layout == pebblestate.LayoutOf(snap) && snap.Txid() >= c.txid
 }
 
 // checkLoaded fails if one of some states needs rows or columns of a table that have not been copied from its database
 // yet. Before the first batch, all states do.
 func (a *Answers) checkLoaded(ctx context.Context, snap *pebblestate.Snapshot, states []string) error {
-	layout := pebblestate.LayoutOf(snap)
-	if since := a.loaded.Load(); since != nil && since.layout == layout && snap.Txid() >= since.txid {
+	if a.loaded.Load().covers(snap) {
 		return nil
 	}
 	complete := true
@@ -57,7 +65,7 @@ func (a *Answers) checkLoaded(ctx context.Context, snap *pebblestate.Snapshot, s
 		}
 	}
 	if complete {
-		a.loaded.Store(&loadedSince{layout, snap.Txid()})
+		a.loaded.Store(completeAt(snap))
 	}
 	return nil
 }

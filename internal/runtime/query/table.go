@@ -91,15 +91,19 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	return all, err
 }
 
-// usableIndexes returns the indexes of a view that the snapshot has.
+// usableIndexes returns the indexes of a view that the snapshot has, as the plan defines them.
 func (a *Answers) usableIndexes(snap *pebblestate.Snapshot, view string) []plan.Index {
-	return slices.DeleteFunc(slices.Clone(a.plan.Indexes[view]), func(x plan.Index) bool { return !a.Has(snap, x.State) })
+	return slices.DeleteFunc(slices.Clone(a.plan.Indexes[view]), func(x plan.Index) bool {
+		_, stored := snap.Schema(x.State)
+		return !stored || a.mismatches[x.State] == plandiff.NotComputed
+	})
 }
 
-// Has reports whether a snapshot has a state of the plan, and not merely rows that another version has left under its name.
-func (a *Answers) Has(snap *pebblestate.Snapshot, state string) bool {
+// Omits reports whether the store runs this version without a state of the plan, as the stored plans of earlier releases
+// do. That is not so for a state that awaits a migration: a read that needs it must be refused.
+func (a *Answers) Omits(snap *pebblestate.Snapshot, state string) bool {
 	_, stored := snap.Schema(state)
-	return stored && a.mismatches[state] != plandiff.NotComputed
+	return !stored && a.mismatches[state] != plandiff.NotComputed
 }
 
 // Table returns a stream of the plan, or a state of the snapshot. The error for an unknown name lists the others.
