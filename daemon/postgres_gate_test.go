@@ -73,3 +73,16 @@ func TestPostgresNoReaderSeesHalfATransaction(t *testing.T) {
 		})
 	}
 }
+
+func TestPostgresFirstTableOfAStoreIsLoadingUntilItIsCopied(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop)
+	r.put("notes.csv", "id\n1\n")
+	const notes = "CREATE TABLE notes (id int PRIMARY KEY) WITH (connector = 'file', paths = 'notes.csv', format = 'csv');"
+	r.declare(notes, nil, "noted", "TABLE notes")
+	r.run(0)
+	r.declare(notes, []string{ordersTable}, "noted", "SELECT id FROM notes UNION SELECT id FROM orders")
+	r.does("migrate")
+	r.refusesRead("table orders is still loading", "query", "noted")
+	r.refusesRead("table orders is still loading", "query", "--sql", "TABLE orders")
+}

@@ -49,8 +49,7 @@ func (t *Target) withHistory(ctx context.Context, f func(*history) error) error 
 			return err
 		}
 		defer func() { err = errors.Join(err, remove()) }()
-		gate := query.NewGate(t.Plan, query.GateOptions{Refusal: t.refusal(ctx, db), Replayed: true})
-		return f(&history{Target: t, place: place, db: db, gate: gate, last: snap.Txid, tmp: tmp})
+		return f(&history{Target: t, place: place, db: db, gate: t.gate(ctx, db), last: snap.Txid, tmp: tmp})
 	})
 }
 

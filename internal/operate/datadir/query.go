@@ -65,12 +65,8 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 
 // gate returns that of a store which no process has checked against the pipeline.
 func (t *Target) gate(ctx context.Context, db definition.Reader) *query.Gate {
-	return query.NewGate(t.Plan, query.GateOptions{Refusal: t.refusal(ctx, db)})
-}
-
-// refusal returns a query.GateOptions.Refusal.
-func (t *Target) refusal(ctx context.Context, db definition.Reader) func() error {
-	return sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
+	refusal := sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
+	return query.NewGate(t.Plan, query.GateOptions{Refusal: refusal})
 }
 
 // Ledger calls emit for the committed entries with txids in [from, to]. If to is 0, there is no upper bound.

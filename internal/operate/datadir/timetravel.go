@@ -58,6 +58,11 @@ func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []st
 			if table.SQL != nil && then.Txid() > 0 {
 				return answers.NotComputed(table.Schema.Name)
 			}
+			if table.SQL != nil { // it is empty before the first batch, unless it is computed from a total
+				if err := answers.Admit(ctx, then, table.Schema.Name); err != nil {
+					return err
+				}
+			}
 			if _, err := query.Prefixes(table.Schema, table.Keys(keys)); err != nil {
 				return err
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -132,9 +133,16 @@ func OpenStore(ctx context.Context, pl *plan.Plan, fs vfs.FS) (*pebblestate.DB, 
 	})
 }
 
-// OpenMemory makes an empty store of a pipeline in memory.
+// OpenMemory makes an empty store of a pipeline in memory, whose results can be read.
 func OpenMemory(ctx context.Context, pl *plan.Plan) (*pebblestate.DB, error) {
-	return OpenStore(ctx, pl, vfs.NewMem())
+	db, err := OpenStore(ctx, pl, vfs.NewMem())
+	if err != nil {
+		return nil, err
+	}
+	if err := inbox.MarkSupplied(ctx, db, pl); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
 }
 
 // Build creates a new pipeline, so that any state held by its functions is reset.

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -28,6 +29,8 @@ type note struct {
 	Tables map[string]declared `json:"tables,omitempty"`
 	// Progress describes the copying of tables, for readers.
 	Progress string `json:"progress,omitempty"`
+	// Supplied is set only in the store of a test: see MarkSupplied.
+	Supplied bool `json:"supplied,omitempty"`
 	// Answer is the last answer to a standby's mark.
 	Answer markAnswer `json:"answer,omitzero"`
 }
@@ -63,14 +66,36 @@ func corrupt(name string, err error) error {
 	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("the kept input of %s: %w", name, err), remedy.Restore)
 }
 
-// Progress returns what the store last noted about the copying of tables, which may be empty. used is false if the
-// store has never had an inbox.
-func Progress(ctx context.Context, snap *pebblestate.Snapshot) (progress string, used bool, _ error) {
+// Loading is what a store has noted about the copying of tables.
+type Loading struct {
+	// Progress is the last description of it, and may be empty.
+	Progress string
+	// Begun says that the store has had an inbox.
+	Begun bool
+	// Supplied says that no table will be copied: see MarkSupplied.
+	Supplied bool
+}
+
+// LoadingOf returns that of a snapshot.
+func LoadingOf(ctx context.Context, snap *pebblestate.Snapshot) (l Loading, _ error) {
 	notes, err := readNotes(ctx, snap)
-	for _, n := range notes { // order: a maximum
-		progress = max(progress, n.Progress)
+	for _, n := range notes { // order: maxima
+		l.Progress = max(l.Progress, n.Progress)
+		l.Begun = l.Begun || !n.Supplied
+		l.Supplied = l.Supplied || n.Supplied
 	}
-	return progress, len(notes) > 0, err
+	return l, err
+}
+
+// MarkSupplied notes that a test supplies the rows of a plan's replicated tables, so that readers need not wait for a load.
+func MarkSupplied(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
+	n := note{Supplied: true}
+	for _, sources := range p.ReceivedByServer() {
+		if err := db.WriteInput(ctx, pebblestate.Input{Log: sources[0].Server.Name(), Note: n.encode()}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // SavedBy returns what a store has for its receivers, by the names of their servers. Saved.Load has only the tables

@@ -25,6 +25,12 @@ func (a *Answers) Evidence(snap *pebblestate.Snapshot, state string) (all []Evid
 			all = append(all, r.evidenceFor(state))
 		}
 	}
+	isPresent := func(_ context.Context, value []byte) (bool, error) { return value != nil, nil }
+	for _, t := range a.totals()[state] {
+		if _, exists := snap.Schema(t.state); exists && t.state != state {
+			all = append(all, Evidence{State: t.state, Key: t.key, Admits: isPresent})
+		}
+	}
 	if failures, tracked := snap.Schema(plan.RoleFailures.Of(state)); tracked {
 		isAbsent := func(_ context.Context, value []byte) (bool, error) { return value == nil, nil }
 		for _, name := range failing.WithUpstream(failures) {

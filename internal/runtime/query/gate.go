@@ -26,8 +26,6 @@ type GateOptions struct {
 	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
 	// migration, so readers get it for a state that the store has not computed.
 	Refusal func() error
-	// Replayed says that the snapshots may come from a replay, whose store has no kept input of its own.
-	Replayed bool
 }
 
 // opened is the result of At for all snapshots of one pebblestate.LayoutOf.

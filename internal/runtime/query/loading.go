@@ -14,11 +14,11 @@ import (
 
 // checkFirstLoad fails for a store without batches if a run has begun to copy tables into it. It needs no plan.
 func checkFirstLoad(ctx context.Context, snap *pebblestate.Snapshot) error {
-	progress, receives, err := inbox.Progress(ctx, snap)
-	if err != nil || !receives {
+	loading, err := inbox.LoadingOf(ctx, snap)
+	if err != nil || !loading.Begun {
 		return err
 	}
-	return stillLoading("the pipeline", progress)
+	return stillLoading("the pipeline", loading.Progress)
 }
 
 // completeSince says that something is complete from a txid on. A migration can empty it, and then changes the layout.
@@ -56,12 +56,12 @@ func (a *Answers) checkLoaded(ctx context.Context, snap *pebblestate.Snapshot, s
 		if snap.Txid() > 0 && !slices.ContainsFunc(states, waits) {
 			continue
 		}
-		progress, receives, err := inbox.Progress(ctx, snap)
+		loading, err := inbox.LoadingOf(ctx, snap)
 		if err != nil {
 			return err
 		}
-		if receives || snap.Txid() == 0 || a.gate.options.Replayed { // otherwise a test has supplied the rows
-			return stillLoading("table "+r.State, progress)
+		if !loading.Supplied || snap.Txid() == 0 {
+			return stillLoading("table "+r.State, loading.Progress)
 		}
 	}
 	if complete {

@@ -37,9 +37,6 @@ func totalsByView(p *plan.Plan) map[string][]*total {
 
 // checkTotals refuses the views over a total that has no row yet.
 func (a *Answers) checkTotals(ctx context.Context, snap *pebblestate.Snapshot, states []string) error {
-	if a.gate.options.Replayed && snap.Txid() > 0 { // a store from kept changes lacks the states of operators
-		return nil
-	}
 	for _, view := range states {
 		for _, t := range a.totals()[view] {
 			switch pending, err := t.isPending(ctx, snap, view); {

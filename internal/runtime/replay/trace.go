@@ -107,7 +107,8 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 	t.wrote = func(txid batch.Txid, sets []*state.WriteSet) {
 		if failed == nil && txid > t.To { // the kept changes may have covered the first batches
 			var writes []rowWrite
-			if writes, failed = t.find(sets); failed == nil {
+			writes, failed = t.find(sets)
+			if failed == nil {
 				failed = t.apply(ctx, txid, writes)
 			}
 		}
