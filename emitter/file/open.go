@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
 // Recorded implements emitter.Resuming.
@@ -96,11 +97,26 @@ func (e *Emitter) warnOfUncommitted(files []found) {
 			"remedy", phrase.Of("if its rows do not belong in the results, compute them again %s", cmdline.Run.With(cmdline.Fresh).By()))
 	}
 	for _, glob := range e.source.globs {
-		if _, err := os.Stat(filepath.Join(resolve(e.dir, glob), "_spark_metadata")); err == nil {
-			e.log.Warn("the log of Spark's streaming sink is ignored, so the files of unfinished and failed tasks are read too",
-				"path", glob, "remedy", "write the stream with foreachBatch, whose files appear only when they are committed")
+		if log := ignoredLog(e.dir, glob); log != "" {
+			e.log.Warn("the path bypasses the log of a table, so replaced and uncommitted files are read too", "path", glob, "log", log,
+				"remedy", "for Spark's streaming sink, name the table's own directory; export other tables to plain files")
 		}
 	}
+}
+
+// ignoredLog returns the log of a table of which a path selects only some files, or "".
+func ignoredLog(dir, glob string) string {
+	selects := false
+	for glob = filepath.Clean(glob); glob != filepath.Dir(glob); glob = filepath.Dir(glob) {
+		if !strings.ContainsAny(glob, meta) && !strings.Contains(filepath.Base(glob), "=") {
+			break
+		}
+		selects = true
+	}
+	if !selects {
+		return ""
+	}
+	return hive.LogOf(resolve(dir, glob))
 }
 
 // bind assigns each file to the partition with its name.

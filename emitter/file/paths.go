@@ -108,7 +108,7 @@ func isDataDirectory(dir, glob string) bool {
 
 // listingError classifies an error of hive.Files.
 func listingError(err error) error {
-	if _, ok := errors.AsType[*hive.LoggedError](err); ok {
+	if errors.Is(err, hive.ErrLog) {
 		return configuration(err, "export the table to plain files; if rows are only ever appended and its files are "+
 			"never compacted, name them with a pattern")
 	}

@@ -94,3 +94,27 @@ func TestASkippedFileThatHasBeenReadResumesAndReplays(t *testing.T) {
 		t.Errorf("a replay reads %q", got)
 	}
 }
+
+func TestOnlyCommittedFilesOfAStreamingSinkAreRead(t *testing.T) {
+	dir := tree(t, "lake/plain", "lake/t/d=1/a", "lake/t/d=1/failed", "lake/t/d=2/b", "lake/t/_spark_metadata/.11.tmp",
+		"lake/t/_spark_metadata/8")
+	log := filepath.Join(dir, "lake/t/_spark_metadata")
+	appendFile(t, filepath.Join(log, "9.compact"), "v1\n"+`{"path":"file:///moved/d=1/a","action":"add"}`)
+	appendFile(t, filepath.Join(log, "10"), "v1\n"+`{"path":"file:///moved/d=2/b","action":"add"}`)
+	files, err := expand(dir, []string{"lake"}, nil)
+	var names []string
+	for _, f := range files {
+		names = append(names, f.name)
+	}
+	if got := strings.Join(names, " "); err != nil || got != "lake/plain lake/t/d=1/a lake/t/d=2/b" {
+		t.Errorf("the files are %s, %v", got, err)
+	}
+	for glob, want := range map[string]string{"lake/t": "", "lake/*": "", "lake/t/*/*": log, "lake/t/d=1/": log} {
+		if got := ignoredLog(dir, glob); got != want {
+			t.Errorf("%s ignores the log %q, want %q", glob, got, want)
+		}
+	}
+	appendFile(t, filepath.Join(log, "11"), "v2")
+	_, err = expand(dir, []string{"lake"}, nil)
+	wantError(t, err, batch.CodeConfiguration, "does not begin with v1")
+}

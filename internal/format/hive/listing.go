@@ -2,6 +2,7 @@ package hive
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,7 +14,7 @@ import (
 var markers = []string{
 	"_temporary", "_SUCCESS", "*._COPYING_", "*_$folder$", "__magic*", // Hadoop
 	"_tmp.*", "_task_tmp.*", // Hive
-	"_spark_metadata", "_started_[0-9]*", "_committed_[0-9]*", "_committed_vacuum*", "_delta_log", // Spark
+	streamLog, "_started_[0-9]*", "_committed_[0-9]*", "_committed_vacuum*", "_delta_log", // Spark
 	"_metadata", "_common_metadata", // Parquet
 	"_manifest", // the file sink
 }
@@ -45,16 +46,11 @@ func isHidden(name string) bool {
 	return name[0] == '.' || name[0] == '_' && !strings.Contains(name, "=") || isMarker(name)
 }
 
-// LoggedError says that a directory has a log which decides which of its files are part of the table.
-type LoggedError struct {
-	Dir, Format string
-}
+// ErrLog says that a directory has a log which decides which of its files are part of the table, and which Files cannot
+// read.
+var ErrLog = errors.New("without the table's log, replaced and uncommitted files would be read too")
 
-func (e *LoggedError) Error() string {
-	return e.Dir + " is a table of " + e.Format + ", whose files include replaced and deleted rows"
-}
-
-// logs has the formats of such tables, by the name of the log.
+// logs has the formats whose logs are not supported, by the name of the log.
 var logs = map[string]string{"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
 
 // Files returns the paths of the data files in a directory and below it. It follows symbolic links.
@@ -82,10 +78,13 @@ func (l *listing) add(path string, ancestors []os.FileInfo) error {
 	if err != nil {
 		return unlessGone(err)
 	}
+	first, streamed := len(l.files), false
 	for _, entry := range entries {
 		switch name := entry.Name(); {
 		case logs[name] != "":
-			return &LoggedError{path, logs[name]}
+			return fmt.Errorf("%s is a table of %s: %w", path, logs[name], ErrLog)
+		case name == streamLog:
+			streamed = true
 		case isHidden(name):
 		case entry.Type().IsRegular():
 			l.files = append(l.files, filepath.Join(path, name))
@@ -95,7 +94,18 @@ func (l *listing) add(path string, ancestors []os.FileInfo) error {
 			}
 		}
 	}
+	if streamed {
+		return l.dropUncommitted(first, filepath.Join(path, streamLog))
+	}
 	return nil
+}
+
+// dropUncommitted removes the files from an index on, unless the log of a streaming sink lists them.
+func (l *listing) dropUncommitted(first int, log string) error {
+	committed, err := committedNames(log)
+	kept := slices.DeleteFunc(l.files[first:], func(file string) bool { return !committed[filepath.Base(file)] })
+	l.files = l.files[:first+len(kept)]
+	return err
 }
 
 func unlessGone(err error) error {
