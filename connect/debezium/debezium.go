@@ -187,6 +187,13 @@ func (f Format[V]) Topic(column string) Format[V] {
 	return f
 }
 
+// OneServer says that all events come from one database server, although the connector's topic.prefix has changed.
+// Otherwise each prefix has its own log positions, truncates and transactions.
+func (f Format[V]) OneServer() Format[V] {
+	f.options.OneServer = true
+	return f
+}
+
 // Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
 func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
 

@@ -35,6 +35,8 @@ type Options struct {
 	// Binary is the connector's binary.handling.mode, one of BinaryModes. If it is empty, text is read as base64, and
 	// Decoder.HexLike reports the text that may be hexadecimal.
 	Binary string
+	// OneServer says that all events come from one server, even if their source.name differs.
+	OneServer bool
 
 	// Renamed lists the other names of some columns. They are read, in order, from an event that lacks the column.
 	Renamed map[string][]string
@@ -58,6 +60,9 @@ func (o Options) Describe() (text string) {
 	}
 	if o.Flattened {
 		text += " flattened"
+	}
+	if o.OneServer {
+		text += " one server"
 	}
 	if o.Binary != "" && o.Binary != "base64" { // base64 gives the same values as the default
 		text += " binary " + o.Binary
@@ -167,6 +172,7 @@ type Decoder struct {
 	direct      *direct // nil unless the events are JSON and not flattened
 	documents   *documents
 	flattened   bool
+	oneServer   bool
 	mem         *vec.Arena
 	placeholder placeholder
 	keys        schemaid.Keys
@@ -191,6 +197,7 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	}
 	d := &Decoder{columns: columns, documents: newDocuments(columns, newReader, mem), flattened: o.Flattened, mem: mem}
 	d.renamed, d.dropped = o.Renamed, o.Dropped
+	d.oneServer = o.OneServer
 	newReader = withRenamed(newReader, o.Renamed)
 	if o.Flattened {
 		d.reader = newFlatReader(columns, newReader, mem)
@@ -275,6 +282,9 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 		d.table = string(d.buf)
 	}
 	e.Position, e.Table, e.Number = source.position(e.Op), d.table, source.number()
+	if d.oneServer {
+		e.Position.Log = 0
+	}
 	if e.Op == OpSnapshot {
 		e.Mark = marks[source.text(srcSnapshot)]
 		e.Incremental = e.Mark == Incremental || source.text(srcSequence) != "" && e.Position.LSN == 0

@@ -62,6 +62,10 @@ func debeziumField() *setting.Field {
 				Doc: "The connector's `unavailable.value.placeholder`.",
 			},
 			{
+				Name: "one_server", Kind: setting.Bool, Default: "false",
+				Doc: "Whether all events come from one server, although the connector's `topic.prefix` has changed.",
+			},
+			{
 				Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
 				Doc: "The source that reads the connector's transaction topic. Batches then end at commits.",
 			},
@@ -86,6 +90,9 @@ func (b *reader) readDebezium(s *Source, dir string) {
 	d.Changes.TextDecimals, d.Changes.Binary = n.Has("decimals"), n.Get("binary").Str()
 	if flattened := n.Get("flattened"); flattened != nil {
 		d.Changes.Flattened = flattened.Bool
+	}
+	if one := n.Get("one_server"); one != nil {
+		d.Changes.OneServer = one.Bool
 	}
 	if scales := n.Get("scales"); scales != nil {
 		d.Changes.Scales = map[string]int{}

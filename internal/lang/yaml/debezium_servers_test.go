@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/engine/enginetest"
 )
 
@@ -119,4 +120,23 @@ func TestServersGainAColumnAtDifferentTimes(t *testing.T) {
 	build := parsed(t, documentsYAML)
 	expectWarning(t, "another server", build(), "", with, without("west"))
 	expectWarning(t, "the same server", build(), "lacks this column", with, without("east"))
+}
+
+func TestTruncateAfterANewTopicPrefix(t *testing.T) {
+	insert := `{"op":"c","after":{"id":1,"c":"a"},"source":{` + onServer("old", 10, 1) + `}}`
+	truncate := `{"op":"t","source":{` + onServer("new", 20, 2) + `}}`
+	format := debezium.JSON[rowWithC[string]]()
+	for _, events := range [][]string{{insert, truncate}, {truncate, insert}} {
+		for front, p := range tableOfC(t, format, "", "string", "text") {
+			expectWarning(t, front, p, "has left the rows of other servers", events...)
+		}
+		for front, p := range tableOfC(t, format.OneServer(), "one_server: true", "string", "text") {
+			expectWarning(t, front+" with one server", p, "", events...)
+		}
+		f := frontEnds(t)["yaml"]
+		f.build = parsed(t, strings.Replace(documentsYAML, "debezium", "{debezium: {one_server: true}}", 1))
+		if got := f.bodies(t, oneByOne("events", events...)...); got != "map[]" {
+			t.Errorf("with one server, the table is %s", got)
+		}
+	}
 }

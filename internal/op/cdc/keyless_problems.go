@@ -38,7 +38,8 @@ var (
 	anotherTable = &problem{
 		"several tables", "is from another database table or server than earlier ones; the rows of all are kept, " +
 			"also by a truncate or a snapshot of one",
-		"if the table or the connector's topic.prefix has been renamed, rebuild this one from a new snapshot",
+		"if the table has been renamed, rebuild this one from a new snapshot; if only the connector's topic.prefix has " +
+			"changed, set one_server = true, and rebuild",
 	}
 	noPosition = &problem{
 		"no position", "has no log position; if a restarted connector repeats such events, they count twice",

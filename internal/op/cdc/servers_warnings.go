@@ -17,6 +17,10 @@ var keyByTopic = phrase.ByLanguage{
 	Go:   "fill a field with debezium.Format.Topic and add it to the table's key",
 }
 
+// RenamedServerRemedy is the advice for events that seem to come from several servers.
+var RenamedServerRemedy = phrase.Of("if only the connector's topic.prefix has changed, %s, and rebuild",
+	phrase.Set(phrase.Option("one_server").Where("on the source").InGo("debezium.Format.OneServer")))
+
 // warnOfSharedKey warns if an event meets a row of another server or database table, or is ignored because of a delete
 // there. That is right after a rename, and wrong for shards that number their rows independently.
 func (o *rules) warnOfSharedKey(x *entry, e *Event) {
@@ -30,22 +34,24 @@ func (o *rules) warnOfSharedKey(x *entry, e *Event) {
 		Subject: "table " + o.table + ", key of several shards",
 		Text: fmt.Sprintf("the key %s at offset %d of %v also has events from another server or database table; "+
 			"if those are of another row, the two overwrite each other", value.KeyText(e.Key), e.Origin.Offset, e.Origin.Partition),
-		Remedy: o.c.Speller.Sprintf("to keep the rows of each topic apart, %s", keyByTopic),
+		Remedy: o.c.Speller.Sprintf("to keep the rows of each topic apart, %s; %s", keyByTopic, RenamedServerRemedy),
 	})
 }
 
 // warnOfOtherServer warns if a truncate spares an earlier row only because that has another server's name.
-func (o *rules) warnOfOtherServer(x *entry, n *notice) {
-	earlier := n.truncate && x.live && n.table == x.table && x.position.Time <= n.at.Time
-	if o.warned.otherServer || !earlier || n.at.SameLog(x.position) {
+func (o *rules) warnOfOtherServer(x *entry) {
+	spares := func(truncate debezium.Position) bool {
+		return !truncate.SameLog(x.position) && x.position.Time <= truncate.Time
+	}
+	if o.warned.otherServer || !x.live || !o.hasTruncate(x.table, spares) {
 		return
 	}
 	o.warned.otherServer = true
 	o.c.Warn(plan.Warning{
 		Subject: "table " + o.table + ", truncate on one server",
-		Text: "a truncate of " + n.table + " has left the rows of other servers; this is wrong only if one of them is " +
+		Text: "a truncate has left the rows of other servers; this is wrong only if one of them is " +
 			"the same server under an earlier source.name",
-		Remedy: "if the connector's topic.prefix has changed, rebuild this table from a new snapshot",
+		Remedy: RenamedServerRemedy.Spell(o.c.Speller),
 	})
 }
 

@@ -85,8 +85,9 @@ func (o *table) apply(x *entry, key []byte, deltas [][]byte) error {
 	}
 	for i := range o.notices {
 		o.warnIfRenamed(x, &o.notices[i])
-		o.warnOfOtherServer(x, &o.notices[i])
 	}
+	o.horizon = o.end()
+	o.warnOfOtherServer(x)
 	return nil
 }
 
