@@ -191,6 +191,7 @@ func (f Format[V]) Topic(column string) Format[V] {
 // Otherwise each prefix has its own log positions, truncates and transactions.
 func (f Format[V]) OneServer() Format[V] {
 	f.options.OneServer = true
+	f.whole.OneServer = true
 	return f
 }
 

@@ -17,6 +17,7 @@ type Transactions struct {
 	Tables []string
 	// Timeout is how long to wait for the rest of a transaction before it is applied in part; 0 for indefinitely.
 	Timeout   time.Duration
+	OneServer bool // see Options
 	NewReader NewReader
 }
 
@@ -25,6 +26,9 @@ type Membership struct {
 	ID    string // empty if it belongs to none
 	Order int64  // its number in the transaction, from 1; 0 if it is unknown
 	Table string // the qualified name; empty if it is unknown
+
+	Server string // source.name; empty if it is unknown
+	Global bool   // the ID is a GTID, which no other server uses
 }
 
 // Commit is the record that ends a transaction in the transaction topic.
@@ -82,6 +86,8 @@ func (t *TransactionReader) Event(r *batch.Record) (m Membership, _ error) {
 	}
 	t.table = source.appendTable(t.table[:0])
 	m.Table = vec.Text(t.table)
+	m.Server = textOf(member(origin, SourceFields[srcName]))
+	m.Global = textOf(member(origin, SourceFields[srcGTID])) != ""
 	if block.Kind() != value.Object || operations[textOf(op)] == OpSnapshot {
 		return m, nil
 	}

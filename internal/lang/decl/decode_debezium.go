@@ -174,6 +174,7 @@ func (d *Decode) Transactions() *debezium.Transactions {
 	n := d.Settings
 	t := &debezium.Transactions{
 		Commits: n.Get("transactions").Str(), Tables: n.Get("tables").Texts(), NewReader: d.changeReader(),
+		OneServer: d.Changes.OneServer,
 	}
 	if timeout := n.Get("transaction_timeout"); timeout != nil {
 		t.Timeout = timeout.Duration

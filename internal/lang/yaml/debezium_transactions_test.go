@@ -78,7 +78,7 @@ type bank struct {
 
 func newBank(t *testing.T) *bank {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1),
-		kfake.SeedTopics(1, "bank.transaction", "bank.public.checking", "bank.public.savings"))
+		kfake.SeedTopics(1, "bank.transaction", "west.transaction", "routed", "bank.public.checking", "bank.public.savings"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func newBank(t *testing.T) *bank {
 func transfer(n int) []*kgo.Record {
 	event := func(table string, order, balance int) *kgo.Record {
 		return &kgo.Record{Topic: "bank.public." + table, Value: fmt.Appendf(nil, `{"op":"u","after":{"id":1,"balance":%d},`+
-			`"source":{"db":"d","schema":"public","table":%q,"lsn":%d},"transaction":{"id":"%d:%[3]d","total_order":%[5]d}}`,
+			`"source":{"name":"bank","db":"d","schema":"public","table":%q,"lsn":%d},"transaction":{"id":"%d:%[3]d","total_order":%[5]d}}`,
 			balance, table, 10*n+order, n, order)}
 	}
 	return []*kgo.Record{event("checking", 1, 50-n), event("savings", 2, 50+n), {
@@ -158,6 +158,63 @@ func TestSourceTransactionsAreAppliedWhole(t *testing.T) {
 			b.expect(4, build(b), slices.Concat(transfer(3)[1:], transfer(4), fifth[:2])...)
 			b.expect(5, build(b), fifth[2])
 		})
+	}
+}
+
+// transferInWest is transfer for another account on another server, which uses the same transaction IDs.
+func transferInWest(n int) []*kgo.Record {
+	toWest := strings.NewReplacer(`"bank"`, `"west"`, `"id":1,`, `"id":2,`)
+	records := transfer(n)
+	for _, r := range records {
+		r.Value = []byte(toWest.Replace(string(r.Value)))
+	}
+	records[2].Topic = "west.transaction"
+	return records
+}
+
+// withCommitsIn returns the bank's pipeline with other topics of commits.
+func (b *bank) withCommitsIn(topics, settings string) *engine.Pipeline {
+	text := fmt.Sprintf(bankYAML, b.broker, settings, filepath.Join(b.dir, "out"))
+	return parsed(b.t, strings.Replace(text, "bank.transaction", topics, 1))()
+}
+
+func TestServersWithTheSameTransactionIDs(t *testing.T) {
+	t.Parallel()
+	b, first, second := newBank(t), transferInWest(1), transferInWest(2)
+	for i, step := range []struct {
+		records []*kgo.Record
+		total   string
+	}{
+		{slices.Concat(transfer(1), transfer(2)), "100"},
+		{first[2:], "100"}, // a commit comes before any event of its server
+		{first[:1], "100"},
+		{slices.Concat(first[1:2], second[:1]), "200"},
+		{slices.Concat(second[1:], transfer(3), transferInWest(3)[:1]), "200"},
+	} {
+		rows, err := b.run(b.withCommitsIn("bank.transaction, west.transaction", ""), step.records...)
+		if err != nil || len(rows) == 0 || !strings.HasPrefix(rows[len(rows)-1], `{"total":`+step.total+",") {
+			t.Fatalf("step %d: %v, error %v; want a total of %s", i, rows, err, step.total)
+		}
+	}
+}
+
+func TestCommitsOfSeveralServersInOneTopic(t *testing.T) {
+	t.Parallel()
+	records := func() []*kgo.Record {
+		all := slices.Concat(transfer(1), transferInWest(2))
+		all[2].Topic = "routed"
+		all[5].Topic = "routed"
+		return all
+	}
+	b := newBank(t)
+	_, err := b.run(b.withCommitsIn("routed", ""), records()...)
+	if batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(batch.RemedyOf(err), "one_server") {
+		t.Errorf("the run ends with %v", err)
+	}
+	b = newBank(t)
+	rows, err := b.run(b.withCommitsIn("routed", ", one_server: true"), records()...)
+	if err != nil || !slices.Contains(rows, `{"total":200,"most":52}`) {
+		t.Errorf("with the remedy: %v, error %v", rows, err)
 	}
 }
 

@@ -25,7 +25,8 @@ type Config struct {
 	Emitters []emitter.Emitter // of all the pipeline's sources
 	// Cursor returns the offset at which a partition's next range starts.
 	Cursor func(batch.Partition) int64
-	// Tables are, by source, the database tables that earlier runs have seen. Learn makes another one durable.
+	// Tables are, by source, the database tables that earlier runs have seen. Under the source of the commits, it
+	// has the names of the servers instead. Learn makes another one durable.
 	Tables map[string][]string
 	Learn  func(ctx context.Context, source string, n int, table string) error
 	// MaxBytes bounds the records of one transaction, which are all in memory at once.
@@ -34,8 +35,8 @@ type Config struct {
 	Speller  phrase.Speller
 }
 
-// Group chooses the ranges of the sources of one plan.Transactions. Choose, LeaveOut, Stale and Reset must not be
-// called concurrently. The other methods may be called at any time.
+// Group chooses the ranges of the sources of one plan.Transactions. Choose, FoundServer, LeaveOut, Stale and Reset must
+// not be called concurrently. The other methods may be called at any time.
 type Group struct {
 	cfg     Config
 	members []*source // the last one has the commits
@@ -44,7 +45,8 @@ type Group struct {
 
 	valid      bool
 	partitions map[batch.Partition]*partition
-	open       map[string]*transaction
+	servers    servers
+	open       map[key]*transaction
 	applied    idSet
 	now        time.Time
 	since      time.Time // when the latest wait began; zero if a transaction has been complete since
@@ -70,11 +72,15 @@ func NewGroup(cfg Config) *Group {
 		s.seen = slices.Clone(cfg.Tables[em.ID()])
 		g.sources = append(g.sources, s)
 		g.timeout = max(g.timeout, t.Timeout)
+		g.servers.one = g.servers.one || t.OneServer
 		commits.reader = cmp.Or(commits.reader, s.reader)
 	}
 	g.sources = append(g.sources, commits)
 	commits.commits = true
 	g.members = g.sources
+	if !g.servers.one {
+		g.servers.names = slices.Clone(cfg.Tables[cfg.Commits])
+	}
 	return g
 }
 
@@ -97,7 +103,8 @@ func (g *Group) Has(source string) bool {
 	return source == g.cfg.Commits || g.cfg.Sources[source] != nil
 }
 
-// Stale reports whether Reset must be called, because the cursors are not where the group has left them.
+// Stale reports whether Reset must be called, because the cursors are not where the group has left them, or
+// because it has found another server.
 func (g *Group) Stale() bool {
 	for id, p := range g.partitions { // order: whether there is one
 		g.valid = g.valid && p.from == g.cfg.Cursor(id)
@@ -107,14 +114,19 @@ func (g *Group) Stale() bool {
 
 // Reset starts again from the cursors, which must all be committed. applied yields the stored commits.
 func (g *Group) Reset(applied iter.Seq2[cdc.AppliedCommit, error]) error {
-	g.partitions, g.open, g.applied = map[batch.Partition]*partition{}, map[string]*transaction{}, idSet{}
+	g.partitions, g.open, g.applied = map[batch.Partition]*partition{}, map[key]*transaction{}, idSet{}
+	g.servers.haveTopics = false
 	g.list()
+	g.servers.changed = false
 	for c, err := range applied {
 		if err != nil {
 			return err
 		}
-		if p := g.partitions[c.Partition]; p == nil || c.Offset < p.from { // the offsets may have been reset
-			g.applied.load(c.ID)
+		switch p := g.partitions[c.Partition]; {
+		case p == nil:
+			g.applied.load(hashOn(g.servers.ofTopic(c.Partition.Topic), c.ID))
+		case c.Offset < p.from: // the offsets may have been reset
+			g.applied.load(hashOn(p.server, c.ID))
 		}
 	}
 	g.valid = true
@@ -131,6 +143,9 @@ func (g *Group) list() {
 				from := g.cfg.Cursor(id)
 				p = &partition{id: id, source: s, from: from, scanned: from}
 				g.partitions[id] = p
+				if s.commits {
+					g.servers.assign(p)
+				}
 			}
 			s.partitions = append(s.partitions, p)
 		}
@@ -151,7 +166,7 @@ func (g *Group) commits() []*partition { return g.sources[len(g.sources)-1].part
 
 // Choose returns the group's ranges for a batch with the given timestamp. Whole transactions may exceed the limit.
 func (g *Group) Choose(ctx context.Context, limit emitter.Limit, now time.Time) (ranges []batch.Range, err error) {
-	defer func() { g.valid = err == nil }()
+	defer func() { g.valid = err == nil && !g.servers.changed }()
 	if len(g.sources) == 0 {
 		return nil, nil
 	}
@@ -159,6 +174,13 @@ func (g *Group) Choose(ctx context.Context, limit emitter.Limit, now time.Time) 
 	g.list()
 	for more := true; more; {
 		if more, err = g.scan(ctx, limit); err != nil {
+			return nil, err
+		}
+		if g.servers.changed {
+			g.publish(nil)
+			return nil, nil
+		}
+		if err := g.checkServers(); err != nil {
 			return nil, err
 		}
 		g.advance(limit)
@@ -242,8 +264,8 @@ func (g *Group) unread(t *transaction) *partition {
 // finish takes the events of a transaction that nothing holds back, and makes its other records free.
 func (g *Group) finish(t *transaction) {
 	t.done = true
-	delete(g.open, t.id)
-	g.applied.add(cdc.HashID(t.id))
+	delete(g.open, t.key)
+	g.applied.add(t.hash())
 	for _, part := range t.parts {
 		part.take(part.last)
 	}
@@ -384,6 +406,9 @@ func (g *Group) hopeless(t *transaction) string {
 
 // describe says what a transaction waits for.
 func (g *Group) describe(t *transaction) string {
+	if !t.ended && t.server != "" {
+		return fmt.Sprintf("its commit has not arrived in source %s, in a topic such as %s.transaction", g.cfg.Commits, t.server)
+	}
 	if !t.ended {
 		return fmt.Sprintf("its commit has not arrived in source %s", g.cfg.Commits)
 	}

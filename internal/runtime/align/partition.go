@@ -54,6 +54,7 @@ func (s *source) carriers(table string) []*partition {
 type partition struct {
 	id     batch.Partition
 	source *source
+	server string // of a partition of commits: see servers.ofTopic
 
 	from              int64 // the cursor
 	taken, takenBytes int64 // the records after it that the next range has

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/op/cdc"
 )
 
 // minWindow is how many records of a partition are read ahead even if batches are smaller.
@@ -81,7 +80,7 @@ func (g *Group) note(ctx context.Context, p *partition, r *batch.Record) (err er
 
 func (g *Group) noteCommit(p *partition, r *batch.Record) (*transaction, error) {
 	c, err := p.source.reader.Commit(r)
-	t := g.transaction(c.ID)
+	t := g.transaction(key{p.server, c.ID})
 	if t != nil && !t.ended {
 		t.ended, t.counts = true, c.Counts
 		t.extend(p, r.Offset)
@@ -95,7 +94,10 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 	if err != nil || m.Table == "" {
 		return nil, err
 	}
-	t, known := g.transaction(m.ID), slices.Index(s.seen, m.Table)
+	if err := g.noteServer(ctx, m); err != nil {
+		return nil, err
+	}
+	t, known := g.transaction(g.servers.keyOf(m)), slices.Index(s.seen, m.Table)
 	if known < 0 {
 		if t == nil && m.ID != "" && !s.reads(m.Table) {
 			g.cfg.Logger.Warn("a source transaction has been applied without its events for a table, because nothing showed "+
@@ -114,12 +116,12 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 	return t, nil
 }
 
-// transaction returns the open transaction with an ID, or nil if the ID is empty or has been applied.
-func (g *Group) transaction(id string) *transaction {
-	t := g.open[id]
-	if t == nil && id != "" && !g.applied.has(cdc.HashID(id)) {
-		t = &transaction{id: strings.Clone(id), seen: g.now}
-		g.open[t.id] = t
+// transaction returns the open transaction with a key, or nil if its ID is empty or has been applied.
+func (g *Group) transaction(k key) *transaction {
+	t := g.open[k]
+	if t == nil && k.id != "" && !g.applied.has(k.hash()) {
+		t = &transaction{key: key{strings.Clone(k.server), strings.Clone(k.id)}, seen: g.now}
+		g.open[t.key] = t
 	}
 	return t
 }

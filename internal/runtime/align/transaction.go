@@ -14,7 +14,7 @@ import (
 
 // transaction is what has been seen of a transaction that no batch has yet.
 type transaction struct {
-	id     string
+	key
 	seen   time.Time        // the timestamp of the batch that first saw it
 	ended  bool             // its commit has been seen
 	counts []debezium.Count // of that commit

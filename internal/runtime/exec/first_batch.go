@@ -116,6 +116,9 @@ func (p *planner) waitsForFirstTransaction(b *batch.Batch) bool {
 	if b.Txid != p.firstBatch.after+1 {
 		return false
 	}
+	if slices.ContainsFunc(p.groups, (*align.Group).FoundServer) {
+		return true
+	}
 	for _, em := range p.sources.emitters {
 		heldBack := slices.ContainsFunc(p.groups, func(g *align.Group) bool {
 			reason, _ := g.Waits()

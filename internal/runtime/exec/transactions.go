@@ -24,7 +24,8 @@ func (p *planner) aligner() Aligner { return Aligner{p} }
 // transactionBatches is how many times the bytes in flight one source transaction may have.
 const transactionBatches = 8
 
-// tableMark is the position whose Identity names the nth database table that a source has had events of.
+// tableMark is the position whose Identity names the nth database table that a source has had events of. For a
+// source of commits, it names a server.
 func tableMark(source string, n int) batch.Partition {
 	return batch.Partition{Source: source, Number: int32(-1 - n)}
 }
@@ -110,6 +111,9 @@ func (p Aligner) chooseAligned(ctx context.Context, b *batch.Batch, limit emitte
 		ranges, err := g.Choose(ctx, limit, b.Time)
 		if err != nil {
 			return err
+		}
+		if g.FoundServer() {
+			p.sources.signal()
 		}
 		for _, r := range ranges {
 			p.active[p.program.SourceAt[r.Source]]++
