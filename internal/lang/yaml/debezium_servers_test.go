@@ -93,6 +93,10 @@ func TestWarningsOfServersAndSnapshots(t *testing.T) {
 		"that is incremental":                  {append(first[:2:2], incremental(1, 30)), again},
 		"a snapshot after nothing but changes": {[]string{insert, readOn("east", 7, "last", 90, 9)}, again},
 		"one key on two servers":               {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, "overwrite each other"},
+		"a row that moves to another server": {
+			[]string{insert, eventAt("d", 3, "read", onServer("east", 30, 4)), eventAt("c", 3, "w", onServer("west", 5, 5))},
+			"overwrite each other",
+		},
 	} {
 		for front, f := range frontEnds(t) {
 			expectWarning(t, name+" in "+front, f.build(), tc.want, tc.events...)

@@ -21,10 +21,10 @@ var keyByTopic = phrase.ByLanguage{
 var RenamedServerRemedy = phrase.Of("if only the connector's topic.prefix has changed, %s, and rebuild",
 	phrase.Set(phrase.Option("one_server").Where("on the source").InGo("debezium.Format.OneServer")))
 
-// warnOfSharedKey warns if an event meets a row of another server or database table, or is ignored because of a delete
-// there. That is right after a rename, and wrong for shards that number their rows independently.
+// warnOfSharedKey warns if an event meets a row of another server or database table, or a delete of another server, whose
+// tombstone may still follow. That is right after a rename, and wrong for shards that share keys.
 func (o *rules) warnOfSharedKey(x *entry, e *Event) {
-	otherServer := !e.Position.SameLog(x.position) && (x.live || e.Position.Time < x.position.Time)
+	otherServer := !e.Position.SameLog(x.position)
 	otherTable := x.live && e.Table != x.table && e.Table != "" && x.table != ""
 	if o.warned.sharedKey || !otherServer && !otherTable {
 		return
