@@ -32,7 +32,7 @@ type changed struct {
 // misreadAdvice is added to the advice about a file that an earlier release has read. Such a release may have taken
 // the fingerprint of wrong records, which cannot be told from a change of the file.
 var misreadAdvice = phrase.Of("if it is an unchanged Parquet file with LZ4 compression, the earlier release misread it "+
-	"and its results are wrong: compute them again %s", cmdline.Run.With(cmdline.Fresh).By())
+	"and its results are wrong; to compute them again, %s", cmdline.StartOver)
 
 func (c *changed) Error() string {
 	switch {

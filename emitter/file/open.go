@@ -94,7 +94,7 @@ func (e *Emitter) expand() ([]found, error) {
 func (e *Emitter) warnOfUncommitted(files []found) {
 	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 {
 		e.log.Warn("a hidden or uncommitted file is still read, because the store has a position in it", "path", files[i].name,
-			"remedy", phrase.Of("if its rows do not belong in the results, compute them again %s", cmdline.Run.With(cmdline.Fresh).By()))
+			"remedy", phrase.Of("if its rows do not belong in the results, %s", cmdline.StartOver))
 	}
 	for _, glob := range e.source.globs {
 		if log := ignoredLog(e.dir, glob); log != "" {

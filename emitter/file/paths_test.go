@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 )
@@ -80,8 +82,14 @@ func TestASkippedFileThatHasBeenReadResumesAndReplays(t *testing.T) {
 	earlier.close()
 	appendFile(t, filepath.Join(dir, name), "more\n")
 
-	resumed := mustBegin(t, open(t, dir, emitter.Lines, "*/*"), earlier.at)
+	var log strings.Builder
+	em := open(t, dir, emitter.Lines, "*/*")
+	em.log = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+	resumed := mustBegin(t, em, earlier.at)
 	defer resumed.close()
+	if !strings.Contains(log.String(), "--start-over") {
+		t.Errorf("the warnings are %q", log.String())
+	}
 	resumed.want(part(name), "more")
 	if got := resumed.em.Partitions(); len(got) != 1 {
 		t.Errorf("the partitions are %v", got)
