@@ -121,7 +121,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	}
 	r.alterTables()
 	stale := r.emptyReplicas()
-	r.out.Differences = append(Compare(r.was, r.is), stale...)
+	r.out.Differences = slices.Concat(Compare(r.was, r.is), stale, r.renamedWithOtherOperators())
 	r.left()
 	r.followViews()
 	r.compareSinks()

@@ -66,6 +66,9 @@ func (r *resolver) followRenames() {
 			to = append(to, is...)
 		}
 		for i, old := range from {
+			if r.roles.IsOperator(old) && r.roles.Owner(old) != owner { // its name says what it computes
+				continue
+			}
 			if old != to[i] && r.holds(old) && !r.leaves(old) && r.is.State(to[i]) != nil && !r.goesOn(old) && !r.goesOn(to[i]) {
 				r.d.Rename[old] = to[i]
 			}
@@ -73,6 +76,24 @@ func (r *resolver) followRenames() {
 	}
 	r.followUnusedCompanions(said)
 	r.dropOrphans(said)
+}
+
+// renamedWithOtherOperators returns a difference for each renamed view in SQL whose rows come from other operators than
+// before. Those may not have failed on the same rows.
+func (r *resolver) renamedWithOtherOperators() (all []Difference) {
+	operators := func(d *plan.Definition, view string) []string {
+		return slices.DeleteFunc(slices.Sorted(slices.Values(joinsOf(d, view))), func(name string) bool {
+			isShared := slices.ContainsFunc(d.JoinIndexes, func(x plan.JoinIndex) bool { return x.State == name })
+			return isShared || !r.roles.Is(name, plan.RoleOperator)
+		})
+	}
+	for _, name := range slices.Sorted(maps.Values(r.d.Rename)) {
+		isKnown := r.is.Query(name) != nil && len(r.was.State(name).Paths) > 0
+		if isKnown && !slices.Equal(operators(&r.was, name), operators(&r.is, name)) {
+			all = append(all, Difference{Kind: State, Name: name, Aspect: computedDifferently, Need: Rebuild, States: []string{name}})
+		}
+	}
+	return all
 }
 
 // followUnusedCompanions renames those companions of the renamed states that the pipeline no longer uses, such as the
