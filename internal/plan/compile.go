@@ -19,7 +19,8 @@ type Choices struct {
 	// of the pipeline follows the current version. See Correction.Outdated.
 	Outdated []string
 	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
-	// changed keeps its stored plan, because its states belong to that plan. The Definition.Layers follow them.
+	// changed keeps its stored plan, because its states belong to that plan. For the exception, see OutlivedPlan. The
+	// Definition.Layers follow them.
 	QueryPlans []QueryPlan
 	// Joins says where the store has the rows of the joins of those queries.
 	Joins JoinLayout

@@ -31,6 +31,8 @@ type Definition struct {
 	Flows []Flow `json:"flows,omitempty"`
 	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.
 	Queries []QueryPlan `json:"queries,omitempty"`
+	// Outlived lists the Choices.QueryPlans that Queries has replaced although their queries are the same. It is not stored.
+	Outlived []OutlivedPlan `json:"-"`
 	// JoinIndexes are the indexes that the joins of those queries share, sorted by name. See Choices.Joins.
 	JoinIndexes []JoinIndex `json:"join_indexes,omitempty"`
 	// Layers are the plans of the large views that Queries refer to. They have no Name, and their Query is a digest of
@@ -127,11 +129,13 @@ type QueryPlan struct {
 	Query string `json:"query"`
 	// Plan is the encoded tree of package algebra.
 	Plan json.RawMessage `json:"plan"`
+	// Kept is set if the plan stays although it is an OutlivedPlan.
+	Kept Keeping `json:"outlived,omitempty"`
 }
 
 // Equal reports whether both are the same plan of the same query.
 func (q QueryPlan) Equal(o QueryPlan) bool {
-	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan)
+	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan) && q.Kept == o.Kept
 }
 
 // Flow describes a stream or a sink. Stored states stay valid when it changes, but old batches no longer replay

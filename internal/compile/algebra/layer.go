@@ -122,3 +122,31 @@ func (l *Layer) eventTime(lookups bool) ID {
 	type key bool
 	return Derive(l, key(lookups), func() ID { return l.Root.eventTime(lookups) })
 }
+
+// IsMaterialized reports whether a node of a plan is the View of stored rows, unlike that of a shared subtree or of a plain
+// layer.
+func (n *Node) IsMaterialized() bool { return n.Op == View && n.Columns[1] != nil }
+
+// MaterializedViews returns the plans of the materialized views that a plan reads, as it has them. It does not look for
+// further ones in those.
+func MaterializedViews(root *Node) (all []*Node) {
+	seen := map[*Layer]bool{}
+	var visit func(n, root *Node)
+	visit = func(n, root *Node) {
+		switch {
+		case n.Op == Reference && !seen[n.Layer]:
+			seen[n.Layer] = true
+			visit(n.Layer.Root, n.Layer.Root)
+		case n.IsMaterialized():
+			all = append(all, n.On(slices.Concat(n.In[:1], root.In[1:])...))
+		default:
+			for _, in := range n.In {
+				visit(in, root)
+			}
+		}
+	}
+	for _, in := range root.In {
+		visit(in, root)
+	}
+	return all
+}

@@ -66,7 +66,7 @@ func (s *script) Bind(b *pipeline.Binder) {
 // addQuery adds a view or a sink to the plan.
 func (s *script) addQuery(l *lower.Lowerer, q *query) {
 	b := s.binder
-	q.result = l.Query(planner.RefuseTimeMargins(q.root), q.columnNames(), q.label())
+	q.result = l.Query(planner.RefuseTimeMargins(q.root), q.columnNames(), q.stepLabel())
 	if q.sink {
 		q.target = b.Decl.Sinks[slices.IndexFunc(b.Decl.Sinks, func(d *decl.Sink) bool { return d.Name == q.Name })]
 	} else {

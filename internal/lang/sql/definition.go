@@ -2,8 +2,10 @@ package sql
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/stored"
@@ -15,6 +17,7 @@ func (s *script) Define(d *plan.Definition) {
 	d.TimeZone, d.UnicodeCase = s.content.Locale.Zone, s.content.Locale.Unicode
 	d.Collation = s.content.Locale.Collation
 	d.SinkTables = map[string]string{}
+	d.Outlived = s.outlived
 	d.Parts = s.parts
 	d.JoinIndexes = s.shared
 	d.Layers = s.storedLayers()
@@ -39,6 +42,10 @@ func (s *script) Define(d *plan.Definition) {
 			d.Sinks = append(d.Sinks, s.defineSink(d, q))
 		}
 	}
+	for _, q := range s.stopped {
+		d.Queries = append(d.Queries, q.chosen)
+	}
+	sorting.Sort(d.Queries, func(a, b plan.QueryPlan) int { return strings.Compare(a.Name, b.Name) })
 	s.defineIndexes(d)
 	for i := range d.States {
 		d.States[i].NeedsAllInput = true

@@ -71,7 +71,7 @@ func (s *script) bindingToPlan(q *query) *sqlquery.Query {
 func (s *script) plansAt(q *query, age algebra.Age) iter.Seq[*algebra.Node] {
 	return func(yield func(*algebra.Node) bool) {
 		for bound := range q.Bound.Bindings {
-			if root, err := s.planTree(bound.Root, bound.IDs, age); err == nil && !yield(root) {
+			if root, err := s.planTree(bound.Root, bound.IDs.Fork(), age); err == nil && !yield(root) {
 				return
 			}
 		}
@@ -79,23 +79,23 @@ func (s *script) plansAt(q *query, age algebra.Age) iter.Seq[*algebra.Node] {
 }
 
 // retracePlan plans a query at rising ages until it arrives at the stored plan. It returns that age, or else the oldest.
-// It adds the expressions that it has met to spellings.
-func (s *script) retracePlan(q *query, stored *algebra.Node, spellings lower.Spellings) algebra.Age {
+// It also returns the plans that it has tried.
+func (s *script) retracePlan(q *query, stored *algebra.Node) (_ algebra.Age, tried []*algebra.Node) {
 	wanted := lower.Fingerprint(stored)
 	for age := range algebra.OldestAge + 1 {
 		for root := range s.plansAt(q, age) {
-			spellings.Add(root)
+			tried = append(tried, root)
 			if lower.Fingerprint(root) == wanted {
-				return age
+				return age, tried
 			}
 		}
 	}
-	return algebra.OldestAge
+	return algebra.OldestAge, tried
 }
 
 // Correct implements pipeline.Computation.
 func (s *script) Correct(pl *plan.Plan) {
-	for _, q := range s.queries {
+	for _, q := range slices.Concat(s.queries, s.stopped) {
 		pl.QueryHistory = append(pl.QueryHistory, q.history)
 	}
 	s.describeValues(pl)

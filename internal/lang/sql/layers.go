@@ -14,7 +14,8 @@ import (
 )
 
 // A stored plan refers to its layers by their content, and not by the names of their views. So it computes the same
-// after such a view has been renamed, extended or rebuilt, just as a plan with a copy does.
+// after such a view has been renamed, extended or rebuilt, just as a plan with a copy does. See outlived.go for
+// when it is replaced.
 
 // layers holds the plans of the algebra.Layers of a file.
 type layers struct {

@@ -60,6 +60,10 @@ type script struct {
 	lacking    map[string][]string // corrections
 	withCopies map[string]bool     // see keepCopies
 
+	surveyor lower.Surveyor
+	outlived []plan.OutlivedPlan // see plan.Definition.Outlived
+	stopped  []*query            // those with plan.KeptStopped, which are not among queries
+
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
 	maxStaleness  time.Duration
 
@@ -148,6 +152,12 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 		s.add(&query{Query: q, sink: i >= len(s.content.Views)}, kept.QueryPlans)
 	}
 	slices.SortFunc(s.queries, func(a, b *query) int { return strings.Compare(a.Name, b.Name) })
+	for _, q := range s.queries {
+		if q.isStopped() {
+			s.stopped = append(s.stopped, q)
+		}
+	}
+	s.queries = slices.DeleteFunc(s.queries, (*query).isStopped)
 	return s
 }
 
@@ -179,13 +189,20 @@ func (s *script) add(q *query, chosen []plan.QueryPlan) {
 
 // plan gives a query its stored plan, or else a new one. It returns the error of the planner.
 func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
+	written := q.Bound
 	q.history = s.historyOf(q)
 	s.keepCopies(q, chosen)
 	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
 	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
 		q.chosen = chosen[i]
-		s.loadPlan(q)
-		return nil
+		outlived := s.loadPlan(q)
+		if outlived == nil {
+			return nil
+		}
+		s.outlived = append(s.outlived, *outlived)
+		q.Bound = written
+		delete(s.withCopies, q.Name)
+		return s.plan(q, nil)
 	}
 	bound := s.bindingToPlan(q)
 	if bound != q.Bound {
@@ -204,8 +221,11 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	return nil
 }
 
-// loadPlan gives a query the stored plan that has been chosen for it.
-func (s *script) loadPlan(q *query) {
+// loadPlan gives a query the stored plan that has been chosen for it, unless that is outlived.
+func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
+	if q.isStopped() {
+		return nil
+	}
 	var fresh []*algebra.Node
 	hasLayers := algebra.HasLayers(q.chosen.Plan)
 	if hasLayers {
@@ -215,18 +235,26 @@ func (s *script) loadPlan(q *query) {
 	if err != nil {
 		s.Add(s.pos(q.At), "run the build that has written the store",
 			"this build cannot run the stored plan of %s: %v", q.Name, err)
-		return
+		return nil
+	}
+	var age algebra.Age
+	if !hasLayers { // no earlier release had them
+		age, fresh = s.retracePlan(q, root)
+	}
+	if q.chosen.Kept == "" {
+		if outlived := s.outlivedPlan(q, root, fresh); outlived != nil {
+			return outlived
+		}
+	}
+	if age > 0 {
+		s.ages[q.Name] = age
 	}
 	spellings := lower.Spellings{}
 	for _, tree := range fresh {
 		spellings.Add(tree)
 	}
-	if !hasLayers { // no earlier release had them
-		if age := s.retracePlan(q, root, spellings); age > 0 {
-			s.ages[q.Name] = age
-		}
-	}
 	q.root = spellings.Restore(root)
+	return nil
 }
 
 // planTree plans a bound query or layer with the rules of an age, whether or not it has a stored plan.
@@ -272,6 +300,16 @@ func (q *query) label() string {
 	}
 	return "view " + q.Name
 }
+
+// stepLabel names the query in the errors of its expressions.
+func (q *query) stepLabel() string {
+	if q.chosen.Kept == plan.KeptRunning {
+		return q.label() + " (whose stored plan is out of date until you rebuild it)"
+	}
+	return q.label()
+}
+
+func (q *query) isStopped() bool { return q.chosen.Kept == plan.KeptStopped }
 
 func (q *query) columnNames() (all []string) {
 	for _, c := range q.Bound.Columns {

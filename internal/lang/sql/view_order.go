@@ -18,7 +18,7 @@ import (
 // keys, a copy that does gets the index instead. The stored plan of an earlier release gets neither, so that its store
 // needs no migration.
 func (s *script) keepOrder(view *query, chosen []plan.QueryPlan) {
-	if view.root == nil { // a mistake has been reported
+	if view.root == nil { // a mistake has been reported, or it is stopped
 		return
 	}
 	order := sqlquery.ViewOrder{Columns: view.Bound.Columns, Keys: view.Bound.Order}

@@ -51,7 +51,7 @@ func (c *Change) isAutomatic(given plandiff.Decisions) bool {
 // mayFill reports whether the state of an open difference can be filled without losing anything. A table may be the only
 // copy of its rows. So may a view of a stream that the new query no longer reads.
 func (c *Change) mayFill(d *plandiff.Difference) bool {
-	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) {
+	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) || c.awaitsRebuild(d.Name) {
 		return false
 	}
 	if d.Sink == "" && c.replacesKeptRows(c.Is.Roles.Owner(d.Name)) {
@@ -105,8 +105,13 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 		return d
 	}
 	d.Drop = slices.Clone(d.Drop)
+	// The operators of a stopped view can have the only copy of a stream's rows.
+	keepsOperators := slices.ContainsFunc(c.Is.Queries, func(q plan.QueryPlan) bool { return q.Kept == plan.KeptStopped })
 	for _, s := range c.Stored {
 		name := s.Name
+		if keepsOperators && c.Was.Roles.IsOperator(name) {
+			continue
+		}
 		leaves := r.OldName(name) != name
 		if plan.IsEngineState(name) || leaves || c.Was.Roles.IsCompanion(name) || c.Is.State(name) != nil {
 			continue

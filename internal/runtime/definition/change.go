@@ -29,6 +29,9 @@ type Change struct {
 	HasCommitted bool
 	// Misread lists the sources that are outdated by plan.ColumnTypes.
 	Misread []*plan.Misread
+
+	hasRecorded bool // a batch is recorded but not committed; it is set only in SQL
+	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be healed
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
@@ -49,6 +52,8 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 		return c, err
 	}
 	c.addReturningSources(head.Positions)
+	c.hasRecorded = len(head.Recorded) > 0
+	c.invalidateReplanned()
 	return c, nil
 }
 

@@ -40,23 +40,34 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 	if err := c.warnOfOutdatedQueries(log); err != nil {
 		return nil, err
 	}
+	c.continues = true
 	kept, err := c.keepingQueries(nil)
 	if err != nil || kept == p {
 		return kept, err
 	}
+	outlivedIn(kept.Definition).warn(log)
 	return kept, c.warnOfFailingPlans(ctx, db, kept, log)
 }
 
-// keepingQueries returns the plan with the stored plans of its queries, except those that are rebuilt.
+// keepingQueries returns the plan with the stored plans of its queries, except those that are rebuilt or outlived.
 func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 	rebuilt = slices.Concat(plandiff.ShortNames(&c.Is, rebuilt), plandiff.PartsOf(&c.Is, rebuilt))
 	choices := c.Plan.Choices
 	choices.QueryPlans = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
 		return slices.Contains(rebuilt, q.Name)
 	})
+	for i, q := range choices.QueryPlans {
+		if q.Kept != plan.KeptStopped { // the file may fit the plan again, but a stopped one has missed input
+			choices.QueryPlans[i].Kept = ""
+		}
+	}
 	choices.Joins = c.joinLayout(rebuilt)
 	choices.QueryPlans = append(choices.QueryPlans, c.Was.Layers...)
-	return c.Plan.Compile(choices)
+	p, err := c.Plan.Compile(choices)
+	if err != nil {
+		return nil, err
+	}
+	return c.keepingInherited(p, choices)
 }
 
 // keepingCurrentQueries is keepingQueries without the stored plans that a correction has outdated.

@@ -42,7 +42,7 @@ func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bo
 			return false, err
 		}
 		if !edited {
-			return false, definition.Check(ctx, db, p)
+			return healsAtStart(ctx, p, db)
 		}
 	}
 	r, err := Options{Automatic: p.AutoMigration}.check(ctx, p, db)
@@ -50,6 +50,15 @@ func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bo
 		return declared, err
 	}
 	return slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return !s.ByItself() }), nil
+}
+
+// healsAtStart is AtStart for a pipeline that asks for no migration. It still needs one to replace outlived plans.
+func healsAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
+	if err := definition.Check(ctx, db, p); err != nil {
+		return false, err
+	}
+	healing, err := definition.HealingOf(ctx, db, p)
+	return healing == definition.HealNow, err
 }
 
 // followsEdit reports whether p migrates automatically, and is not the pipeline that has committed to db.

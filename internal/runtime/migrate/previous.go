@@ -92,6 +92,9 @@ func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script
 	if err := definition.Check(ctx, db, previous); err != nil {
 		return nil, err
 	}
+	if healing, err := definition.HealingOf(ctx, db, previous); healing != definition.NoHealing || err != nil {
+		return nil, cmp.Or(err, errors.New("the previous version has stored plans that are out of date"))
+	}
 	return previous, nil
 }
 

@@ -75,6 +75,9 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 		if pl, err = definition.Continuing(ctx, db, pl, hclog.NewNullLogger()); err != nil {
 			return nil, err
 		}
+		if pl, err = definition.Healed(ctx, db, pl); err != nil {
+			return nil, err
+		}
 		return o.resolveFor(ctx, pl, db)
 	}
 	decided := o
@@ -177,6 +180,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		return nil, err
 	}
 	all := r.decisions
+	if c.HasCommitted {
+		all = c.WithReplanned(all)
+	}
 	if o.Automatic && c.HasCommitted {
 		all = c.WithDrops(c.WithFills(all))
 	}

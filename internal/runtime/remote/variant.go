@@ -18,7 +18,10 @@ func jobHead(p *plan.Plan) []byte {
 	b = enc.AppendList(b, p.Choices.Joins.Indexes, appendJoinIndex)
 	b = enc.AppendList(b, p.Choices.Joins.Private, enc.AppendString)
 	return enc.AppendList(b, p.Choices.QueryPlans, func(b []byte, q plan.QueryPlan) []byte {
-		return enc.AppendString(enc.AppendString(enc.AppendString(b, q.Name), q.Query), string(q.Plan))
+		for _, field := range []string{q.Name, q.Query, string(q.Plan), string(q.Kept)} {
+			b = enc.AppendString(b, field)
+		}
+		return b
 	})
 }
 
@@ -29,7 +32,7 @@ func readChoices(in *enc.Reader) plan.Choices {
 		Outdated: enc.ReadList(in, (*enc.Reader).String),
 		Joins:    plan.JoinLayout{Indexes: enc.ReadList(in, readJoinIndex), Private: enc.ReadList(in, (*enc.Reader).String)},
 		QueryPlans: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
-			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String())}
+			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String()), Kept: plan.Keeping(in.String())}
 		}),
 	}
 }

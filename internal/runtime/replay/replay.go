@@ -122,7 +122,7 @@ func newRun(p *plan.Plan, o Options) *run {
 
 // followStore switches to the plan that continues the store, which may keep the meaning of an earlier release.
 func (r *run) followStore(ctx context.Context) (err error) {
-	if r.plan, err = definition.PlanOn(ctx, r.o.Store, r.plan, hclog.NewNullLogger()); err == nil {
+	if r.plan, err = definition.ReplayPlanOn(ctx, r.o.Store, r.plan); err == nil {
 		r.sum = r.plan.Sum()
 	}
 	return err
