@@ -17,6 +17,9 @@ import (
 // this version has computed them, that the tables beneath them are loaded and not suspended, that no row fails, and
 // that their totals have rows. Every way of reading results calls it, on the snapshot that it reads.
 func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
+	if err := a.outlived.Check(states); err != nil {
+		return err
+	}
 	if err := a.checkVersion(plandiff.AsStored, states); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -35,6 +36,7 @@ type Answers struct {
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
 
+	outlived definition.Outlived
 	replicas []*replicated // of plan and of stored
 	loaded   atomic.Pointer[completeSince]
 	totals   func() map[string][]*total

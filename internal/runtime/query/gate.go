@@ -63,9 +63,14 @@ func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 	if err != nil {
 		return nil, err
 	}
+	outlived, err := definition.OutlivedAt(context.Background(), snap, v.Plan)
+	if err != nil {
+		return nil, err
+	}
 	a := g.own
-	if v.Plan != g.plan || v.Stored != nil {
+	if v.Plan != g.plan || v.Stored != nil || len(outlived) > 0 {
 		a = g.answersOf(v)
+		a.outlived = outlived
 	}
 	g.latest.Store(&[2]opened{{layout, a}, g.latest.Load()[0]})
 	return a, nil

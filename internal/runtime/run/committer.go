@@ -28,6 +28,10 @@ type committer struct {
 	zones   *zoneWatch    // nil if the plan needs none
 	durable atomic.Uint64 // the last txid that the store has confirmed
 	small   atomic.Uint64 // the txid that was planned last, if that is a cluster's small batch; otherwise 0
+
+	// drainAfter sets these.
+	last  batch.Txid
+	drain func()
 }
 
 func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch.Txid) *committer {
@@ -36,9 +40,20 @@ func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch
 	return c
 }
 
-// held reports whether no new batch may begin: during a pause, while a fill catches up, and while a cluster changes to
-// another version.
-func (c *committer) held() bool { return c.paused.Load() || c.slowing.Load() || c.member.leaving() }
+// drainAfter lets no new batch begin, and drains r once a recorded one has committed. r must not be running yet.
+func (c *committer) drainAfter(last batch.Txid, r *runner.Runner) {
+	c.last = last
+	c.drain = r.Drain
+	if c.durable.Load() == uint64(last) {
+		r.Drain()
+	}
+}
+
+// held reports whether no new batch may begin: during a pause, while a fill catches up, while a cluster changes to
+// another version, and after drainAfter.
+func (c *committer) held() bool {
+	return c.paused.Load() || c.slowing.Load() || c.member.leaving() || c.drain != nil
+}
 
 // Due reports no time during a pause. The runner asks again after the planning that Resume causes.
 func (c *committer) Due() time.Time {
@@ -101,6 +116,9 @@ func (c *committer) Reopen(ctx context.Context) (batch.Txid, error) {
 func (c *committer) Success(b *batch.Batch) {
 	c.assertDurable(b.Txid)
 	c.Executor.Success(b)
+	if b.Txid == c.last {
+		c.drain()
+	}
 	if c.small.Load() == uint64(b.Txid) {
 		c.Wake()
 	}

@@ -30,6 +30,7 @@ const (
 // migration to a reload, and return the version that is to run until then.
 func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan, ok bool, err error) {
 	s := t.s
+	t.onlyRecorded = false
 	lead := sync.OnceFunc(func() {
 		if t.lease == nil {
 			return
@@ -69,7 +70,12 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		if migrates && previous == nil {
 			return t.migrate(ctx, db)
 		}
-		return nil
+		if previous != nil || !hasRecorded(ctx, db) {
+			return nil
+		}
+		healing, err := definition.HealingOf(ctx, db, s.cfg.Plan)
+		t.onlyRecorded = healing == definition.HealAfterRecorded
+		return err
 	})
 	return previous, ok, err
 }

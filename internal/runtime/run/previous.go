@@ -68,6 +68,11 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 	if !ok {
 		return err
 	}
+	if t.onlyRecorded {
+		if ok, err := t.commitRecorded(ctx, leased); !ok {
+			return err
+		}
+	}
 	if previous != nil {
 		switched, err := t.runFromPrevious(ctx, leased, previous)
 		if switched || t.isEnding(leased) {
@@ -75,18 +80,34 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 		}
 		// The edit may be the cure for that failure.
 		s.log.Warn("the previous version cannot continue, so no batch runs until the store has been changed", "error", err)
-		t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, false })
-		s.health.update(func(c *condition) {
-			c.closing = failure{}
-			c.tentative = false
-		})
-		t.retrier.reloading = nil
+		t.forgetRunner()
 		if _, ok, err := t.prepare(leased, false); !ok {
 			return err
 		}
 	}
 	defer t.serveAdoptions(leased)()
 	return t.connectAndReload(ctx, leased)
+}
+
+// commitRecorded commits the recorded batches, and then prepares the store again: see definition.HealAfterRecorded. It
+// returns false if the term ends.
+func (t *term) commitRecorded(ctx, leased context.Context) (ok bool, _ error) {
+	if err := t.connectAndReload(ctx, leased); err != nil || t.isEnding(leased) {
+		return false, err
+	}
+	t.forgetRunner()
+	_, ok, err := t.prepare(leased, false)
+	return ok, err
+}
+
+// forgetRunner lets a term whose runner has stopped prepare the store again.
+func (t *term) forgetRunner() {
+	t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, false })
+	t.s.health.update(func(c *condition) {
+		c.closing = failure{}
+		c.tentative = false
+	})
+	t.retrier.reloading = nil
 }
 
 // runFromPrevious is connectAndReload, beginning with the previous version. Unless it has switched to another, the run

@@ -117,6 +117,10 @@ func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB)
 	if !migrates && p.AutoMigration {
 		migrates, _ = definition.Differs(ctx, db, p)
 	}
+	if !migrates {
+		healing, _ := definition.HealingOf(ctx, db, p)
+		migrates = healing == definition.HealNow
+	}
 	if !migrates || hasRecorded(ctx, db) {
 		return nil
 	}

@@ -43,6 +43,8 @@ type term struct {
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
 	// undelivered is the error with which a bounded run ends, because it has caught up while a sink is held.
 	undelivered error
+	// onlyRecorded makes the runner stop after the recorded batches. Only the term's goroutine uses it.
+	onlyRecorded bool
 
 	mu  sync.Mutex // guards now; a leaf
 	now termState
@@ -165,6 +167,9 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	if t.onlyRecorded {
+		c.drainAfter(snap.Txid+batch.Txid(len(snap.Recorded)), r)
 	}
 	s.progress.resume(&snap) // before Status reports the term as ready
 	t.connected = true
@@ -335,7 +340,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	if isClosed(t.abandoned) { // before abandon could see the runner
 		r.Stop()
 	}
-	if s.cfg.UntilCaughtUp {
+	if s.cfg.UntilCaughtUp && !t.onlyRecorded {
 		// Batches do not wait for the ends: an unreachable partition delays only the end of the run.
 		asking, cancel := context.WithCancel(ctx)
 		asked := make(chan error, 1)
