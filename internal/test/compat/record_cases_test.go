@@ -16,6 +16,8 @@ import (
 // TestRecordCases records a store for each archive in testdata/cases, which has these files:
 //
 //	p.sql          the pipeline; a file sink writes to out, and a SQLite sink to the table result in out.db
+//	before-N.sql   earlier versions, which run in turn before the store is migrated to p.sql; optional
+//	unreadable     the views that later releases refuse until they are rebuilt; optional
 //	sqlite.sql     the statement that creates that table, if there is such a sink
 //	in/FILE        the input of the committed batches
 //	recorded/FILE  what in/FILE grows by for a batch that stays recorded and uncommitted; optional
@@ -32,7 +34,7 @@ func TestRecordCases(t *testing.T) {
 			t.Parallel()
 			r := newRecorder(t)
 			r.runCase(txtar.Parse(readFile(t, file)))
-			r.finish(name, func() {})
+			r.finish(name, r.expectUnreadable)
 		})
 	}
 }
@@ -45,15 +47,31 @@ func isEarlierFault(name string) bool {
 	})
 }
 
+// expectUnreadable replaces the stored rows of the views in the file unreadable by their error.
+func (r *recorder) expectUnreadable() {
+	views, err := os.ReadFile(r.path("unreadable"))
+	if err != nil {
+		return
+	}
+	r.Failing = map[string]string{}
+	for view := range strings.FieldsSeq(string(views)) {
+		r.Failing[view] = "--rebuild " + view
+		delete(r.Stored, "state "+view)
+	}
+}
+
 func (r *recorder) runCase(archive *txtar.Archive) {
 	r.Program, r.Pipeline = "tridentd", "p.sql"
 	var recorded []txtar.File
+	var earlier [][]byte
 	for _, f := range archive.Files {
 		input := "in/" + path.Base(f.Name)
 		switch {
 		case f.Name == "sqlite.sql":
 			r.execSQLite(string(f.Data))
 			r.also("sqlite result")
+		case strings.HasPrefix(f.Name, "before-"):
+			earlier = append(earlier, f.Data)
 		case path.Dir(f.Name) == "recorded":
 			recorded = append(recorded, txtar.File{Name: input, Data: f.Data})
 		case path.Dir(f.Name) == moreDir:
@@ -66,7 +84,13 @@ func (r *recorder) runCase(archive *txtar.Archive) {
 	if strings.Contains(string(readFile(r.t, r.path(r.Pipeline))), "dir = 'out'") {
 		r.also("files out")
 	}
-	r.do(runLine)
+	for i, text := range append(earlier, readFile(r.t, r.path(r.Pipeline))) {
+		writeFile(r.t, r.path(r.Pipeline), text)
+		if i > 0 {
+			r.do("migrate PIPELINE")
+		}
+		r.do(runLine)
+	}
 	for _, f := range recorded {
 		r.leaveRecorded(f.Name, f.Data, "result")
 	}

@@ -9,4 +9,8 @@
 //	go test -tags realsql ./internal/test/sqldiff -run Logic -v -logic '/dir/select*.test'  # files of sqllogictest
 //	go test -tags realsql ./internal/test/sqldiff -run MovingBounds -seeds 500              # the clock and subqueries as bounds
 //	go test -tags realsql ./internal/test/sqldiff -run Reloads -seeds 100                   # edits of a running pipeline, and kills
+//
+// TestEditedEqualsNew needs no server. It compares a pipeline after random edits with a new store:
+//
+//	TRIDENTD_TEST_SEEDS=1,2000 go test -tags realsql ./internal/test/sqldiff -run EditedEqualsNew -timeout 0
 package sqldiff
