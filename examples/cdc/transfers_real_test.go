@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +86,7 @@ func TestTransfersNeverChangeTheTotal(t *testing.T) {
 				pipeline.restart()
 			}
 			if n == 100 && round%2 == 0 { // it repeats the events since it last stored its offsets
+				awaitStreamOffset(debezium)
 				debezium.restart()
 			}
 		}
@@ -92,5 +95,20 @@ func TestTransfersNeverChangeTheTotal(t *testing.T) {
 	}
 	if wrong := target.text("SELECT coalesce(string_agg(total::text, ' '), '') FROM totals WHERE total <> 0"); wrong != "" {
 		t.Errorf("these totals were published: %s", wrong)
+	}
+}
+
+// awaitStreamOffset waits until Debezium has stored a position after its snapshot. Without one, a restart takes a new
+// snapshot, and never sends the commit of the transaction that it had begun to send.
+func awaitStreamOffset(debezium *process) {
+	dir := debezium.args[slices.Index(debezium.args, "--dir")+1]
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		offsets, err := os.ReadFile(filepath.Join(dir, "offsets"))
+		if strings.Contains(string(offsets), "lsn_commit") {
+			return
+		}
+		if time.Now().After(deadline) {
+			debezium.t.Fatalf("Debezium has stored the offsets %q: %v", offsets, err)
+		}
 	}
 }
