@@ -17,7 +17,7 @@ import (
 // freshness lets readers wait for what the sources hold. It is safe for concurrent use.
 type freshness struct {
 	s     *Supervisor
-	query func(limit time.Duration) (map[batch.Partition]int64, error)
+	query func(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error)
 
 	mu     sync.Mutex // guards the fields below; a leaf
 	next   *endsQuery // for those who have arrived since the running query began; nil if nobody has
@@ -26,10 +26,12 @@ type freshness struct {
 
 // endsQuery is one query of the sources. It serves everyone who has arrived before it began.
 type endsQuery struct {
-	limit time.Duration // the longest that one of them allows
-	done  chan struct{}
-	ends  map[batch.Partition]int64
-	err   error
+	limit   time.Duration      // the longest that one of them allows
+	readers int                // those who still wait; guarded by freshness.mu
+	cancel  context.CancelFunc // nil until it begins; guarded by freshness.mu
+	done    chan struct{}
+	ends    map[batch.Partition]int64
+	err     error
 }
 
 // The bounds of the time limit for one query of the sources.
@@ -44,8 +46,10 @@ type lateEnds struct{ error }
 func (e lateEnds) Unwrap() error { return e.error }
 
 // within runs a query of the sources with a time limit.
-func within(limit time.Duration, query func(context.Context) (map[batch.Partition]int64, error)) (map[batch.Partition]int64, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+func within(
+	ctx context.Context, limit time.Duration, query func(context.Context) (map[batch.Partition]int64, error),
+) (map[batch.Partition]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	ends, err := query(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -110,6 +114,7 @@ func (f *freshness) endsWithin(ctx context.Context, limit time.Duration) (map[ba
 	}
 	q := f.next
 	q.limit = max(q.limit, limit)
+	q.readers++
 	if !f.asking {
 		f.asking = true
 		go f.ask()
@@ -119,7 +124,22 @@ func (f *freshness) endsWithin(ctx context.Context, limit time.Duration) (map[ba
 	case <-q.done:
 		return q.ends, q.err
 	case <-ctx.Done():
+		f.leave(q)
 		return nil, ctx.Err()
+	}
+}
+
+// leave ends a reader's wait. A query that nobody waits for is canceled, because later readers would queue behind it.
+func (f *freshness) leave(q *endsQuery) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	q.readers--
+	switch {
+	case q.readers > 0:
+	case q == f.next:
+		f.next = nil
+	default:
+		q.cancel()
 	}
 }
 
@@ -129,25 +149,29 @@ func (f *freshness) ask() {
 		f.mu.Lock()
 		q := f.next
 		f.next, f.asking = nil, q != nil
-		f.mu.Unlock()
 		if q == nil {
+			f.mu.Unlock()
 			return
 		}
-		q.ends, q.err = f.query(q.limit)
+		ctx, cancel := context.WithCancel(context.Background())
+		q.cancel = cancel
+		f.mu.Unlock()
+		q.ends, q.err = f.query(ctx, q.limit)
+		cancel()
 		close(q.done)
 	}
 }
 
-func (f *freshness) querySources(limit time.Duration) (map[batch.Partition]int64, error) {
+func (f *freshness) querySources(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error) {
 	for {
-		st, err := f.running(context.Background())
+		st, err := f.running(ctx)
 		if err != nil && f.follows() {
-			return within(limit, f.queryAsStandby)
+			return within(ctx, limit, f.queryAsStandby)
 		}
 		if err != nil {
 			return nil, err
 		}
-		ends, err := within(limit, st.exec.LiveEnds)
+		ends, err := within(ctx, limit, st.exec.LiveEnds)
 		if closed := f.s.health.get().term.get().exec != st.exec; err == nil || !closed {
 			return ends, err
 		}

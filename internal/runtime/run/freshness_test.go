@@ -19,7 +19,9 @@ func lagging(failure error) *freshness {
 		}
 		return map[batch.Partition]int64{{}: 7}, failure
 	}
-	return &freshness{query: func(limit time.Duration) (map[batch.Partition]int64, error) { return within(limit, answer) }}
+	return &freshness{query: func(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error) {
+		return within(ctx, limit, answer)
+	}}
 }
 
 func TestOnlyTheReaderLimitsTheWaitForEnds(t *testing.T) {
@@ -39,6 +41,27 @@ func TestOnlyTheReaderLimitsTheWaitForEnds(t *testing.T) {
 		refused := errors.New("refused")
 		if _, err := lagging(refused).AwaitEnds(t.Context()); !errors.Is(err, refused) {
 			t.Errorf("a source that fails: %v", err)
+		}
+	})
+}
+
+func TestAQueryOfEndsLastsOnlyWhileAReaderWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := lagging(nil)
+		giveUpAfter := func(patience time.Duration) {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			if _, err := f.endsWithin(ctx, maxEndsTimeout); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("after %s: %v", patience, err)
+			}
+		}
+		began := time.Now()
+		go giveUpAfter(time.Minute)
+		synctest.Wait()
+		giveUpAfter(time.Second)        // before its query begins
+		go giveUpAfter(2 * time.Minute) // it shares the query below
+		if _, err := f.endsWithin(t.Context(), maxEndsTimeout); err != nil || time.Since(began) != 6*time.Minute {
+			t.Errorf("the last reader gets %v after %s", err, time.Since(began))
 		}
 	})
 }
