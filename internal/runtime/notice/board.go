@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -87,6 +88,13 @@ func (b *Board) Warn(w plan.Warning) {
 	if !known {
 		b.cfg.Logger.Warn(w.Subject+": "+w.Text, "remedy", w.Remedy)
 	}
+}
+
+// Logger returns a logger for which statuslog.Warn calls Warn.
+func (b *Board) Logger(log hclog.Logger) hclog.Logger {
+	return statuslog.Attach(log, func(w statuslog.Warning) {
+		b.Warn(plan.Warning{Subject: w.Subject, Text: w.Text, Remedy: w.Remedy.Spell(b.plan.Load().Speller())})
+	})
 }
 
 // Table checks a static table.

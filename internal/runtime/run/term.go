@@ -195,7 +195,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, snap txstate.Snapshot, err error) {
 	s := t.s
 	cfg := exec.Config{
-		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
+		Logger: s.notices.Logger(s.log), Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Reopened: t.reopen, Check: s.cfg.CheckDeterminism, Bounded: s.cfg.UntilCaughtUp,
 		Hooks:    exec.Hooks{OnWrites: t.written, OnCommit: t.committed, OnHeld: t.drainIfCaughtUp},
 		Delivery: s.cfg.Delivery,
