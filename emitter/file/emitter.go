@@ -44,6 +44,7 @@ type Emitter struct {
 	seen      map[string]os.FileInfo     // by path: the files that were not read at the last poll
 	unsettled bool                       // as search.unsettled, of the last search
 	history   []os.FileInfo              // as search.before
+	stale     staleRows
 
 	mu       sync.Mutex
 	work     sync.Cond // on mu: a worker may find something to do

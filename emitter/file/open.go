@@ -5,14 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
 // Recorded implements emitter.Resuming.
@@ -62,7 +56,8 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 	if err != nil {
 		return err
 	}
-	e.warnOfUncommitted(files)
+	e.warnOfIgnoredLogs()
+	e.warnOfStaleRows(files)
 	if len(files) == 0 {
 		e.log.Warn("no file matches", "paths", e.source.globs, "dir", e.dir)
 	}
@@ -88,35 +83,6 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 
 func (e *Emitter) expand() ([]found, error) {
 	return expand(e.dir, e.source.globs, func(name string) bool { return e.begun[name] })
-}
-
-// warnOfUncommitted warns of files that are read although they may hold no committed data.
-func (e *Emitter) warnOfUncommitted(files []found) {
-	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 {
-		e.log.Warn("a hidden or uncommitted file is still read, because the store has a position in it", "path", files[i].name,
-			"remedy", phrase.Of("if its rows do not belong in the results, %s", cmdline.StartOver))
-	}
-	for _, glob := range e.source.globs {
-		if log := ignoredLog(e.dir, glob); log != "" {
-			e.log.Warn("the path bypasses the log of a table, so replaced and uncommitted files are read too", "path", glob, "log", log,
-				"remedy", "for Spark's streaming sink, name the table's own directory; export other tables to plain files")
-		}
-	}
-}
-
-// ignoredLog returns the log of a table of which a path selects only some files, or "".
-func ignoredLog(dir, glob string) string {
-	selects := false
-	for glob = filepath.Clean(glob); glob != filepath.Dir(glob); glob = filepath.Dir(glob) {
-		if !strings.ContainsAny(glob, meta) && !strings.Contains(filepath.Base(glob), "=") {
-			break
-		}
-		selects = true
-	}
-	if !selects {
-		return ""
-	}
-	return hive.LogOf(resolve(dir, glob))
 }
 
 // bind assigns each file to the partition with its name.

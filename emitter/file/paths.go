@@ -25,7 +25,7 @@ type location struct {
 type found struct {
 	location
 	named   bool        // by its name and not by a pattern, so that it must exist
-	skipped bool        // see hive.Skips
+	skipped bool        // see hive.Skips and hive.Uncommitted
 	info    os.FileInfo // nil if it does not exist
 	kin     kinship
 	like    string // the log that its name resembles, if the paths do not name it
@@ -90,7 +90,7 @@ func filesOf(dir, glob string) ([]found, error) {
 	paths = slices.DeleteFunc(paths, func(path string) bool { return hidden(path) && !hidden(glob) })
 	files, err := regularFiles(dir, glob, paths)
 	for i := range files {
-		files[i].skipped = hive.Skips(glob, files[i].path)
+		files[i].skipped = files[i].skipped || hive.Skips(glob, files[i].path)
 	}
 	return files, err
 }
@@ -106,7 +106,7 @@ func isDataDirectory(dir, glob string) bool {
 	return err != nil || !os.SameFile(info, own)
 }
 
-// listingError classifies an error of hive.Files.
+// listingError classifies an error of package hive.
 func listingError(err error) error {
 	if errors.Is(err, hive.ErrLog) {
 		return configuration(err, "export the table to plain files; if rows are only ever appended and its files are "+
@@ -117,6 +117,10 @@ func listingError(err error) error {
 
 // regularFiles describes the regular files among the paths that were found for a glob.
 func regularFiles(dir, glob string, paths []string) (files []found, _ error) {
+	uncommitted, err := hive.Uncommitted(paths)
+	if err != nil {
+		return nil, listingError(err)
+	}
 	for _, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil || !info.Mode().IsRegular() {
@@ -128,7 +132,7 @@ func regularFiles(dir, glob string, paths []string) (files []found, _ error) {
 				return nil, configuration(err, "correct the pattern")
 			}
 		}
-		files = append(files, found{location: location{filepath.ToSlash(name), path}, info: info})
+		files = append(files, found{location: location{filepath.ToSlash(name), path}, skipped: uncommitted[path], info: info})
 	}
 	return files, nil
 }

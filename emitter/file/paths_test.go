@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
 )
 
 // tree returns a directory with the named files. Each has its name as its only line.
@@ -125,4 +126,85 @@ func TestOnlyCommittedFilesOfAStreamingSinkAreRead(t *testing.T) {
 	appendFile(t, filepath.Join(log, "11"), "v2")
 	_, err = expand(dir, []string{"lake"}, nil)
 	wantError(t, err, batch.CodeConfiguration, "does not begin with v1")
+}
+
+func TestOnlyCommittedFilesOfJobsAreRead(t *testing.T) {
+	dir := tree(t, "t/p-tid-1-vacuumed", "t/p-tid-1-replaced", "t/_started_2", "t/p-tid-2-a", "t/p-tid-2-failed",
+		"t/_started_3", "t/p-tid-3-a")
+	want := func(want string) {
+		t.Helper()
+		for _, glob := range []string{"t", "t/p*"} {
+			files, err := expand(dir, []string{glob}, nil)
+			var names []string
+			for _, f := range files {
+				names = append(names, strings.TrimPrefix(f.name, "t/p-tid-"))
+			}
+			if got := strings.Join(names, " "); err != nil || got != want {
+				t.Errorf("%s: %s, %v; want %s", glob, got, err, want)
+			}
+		}
+	}
+	appendFile(t, filepath.Join(dir, "t/_committed_2"), `{"added":["p-tid-2-a"],`)
+	want("1-replaced 1-vacuumed")
+	appendFile(t, filepath.Join(dir, "t/_committed_2"), `"removed":["p-tid-1-replaced"]}`)
+	want("1-vacuumed 2-a")
+	appendFile(t, filepath.Join(dir, "t/_committed_3"), "v2")
+	_, err := expand(dir, []string{"t"}, nil)
+	wantError(t, err, batch.CodeConfiguration, "_committed_3")
+}
+
+func TestIcebergTablesAreDetected(t *testing.T) {
+	dir := tree(t, "t/metadata/00001-ab.metadata.json", "t/data/d=1/a", "plain/metadata/a.json", "plain/data/a")
+	_, err := expand(dir, []string{"t"}, nil)
+	wantError(t, err, batch.CodeConfiguration, "Iceberg")
+	for glob, want := range map[string]bool{"t/data": true, "t/data/*/*": true, "t/*/*/*": true, "plain/data/*": false} {
+		if got := ignoredLog(dir, glob); (got != "") != want {
+			t.Errorf("%s ignores the log %q", glob, got)
+		}
+	}
+	if files, err := expand(dir, []string{"plain"}, nil); err != nil || len(files) != 2 {
+		t.Errorf("an ordinary directory has %v, %v", files, err)
+	}
+}
+
+func TestAnOverwriteGetsAWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		removed, added string
+		warnings       int
+	}{
+		"a partition":          {"d=1/a d=1/b", "d=1/part-0", 1},
+		"the table":            {"d=1/a d=1/b d=2/a", "c _SUCCESS", 1},
+		"the oldest file":      {"d=1/a", "d=1/part-0 _SUCCESS", 0},
+		"the oldest partition": {"d=1/a d=1/b", "d=2/part-0 _SUCCESS", 0},
+		"files of no job":      {"d=1/a d=1/b d=2/a", "d=1/c", 0},
+	} {
+		files := []string{"t/d=1/a", "t/d=1/b", "t/d=2/a"}
+		dir := tree(t, files...)
+		warnings := make(chan statuslog.Warning, 8)
+		watched := func() *Emitter {
+			em := open(t, dir, emitter.Lines, "t")
+			em.log = statuslog.Attach(em.log, func(w statuslog.Warning) { warnings <- w })
+			return em
+		}
+		em := watched()
+		r := mustBegin(t, em, nil)
+		for _, file := range files {
+			r.want(part(file), file)
+		}
+		for file := range strings.FieldsSeq(c.removed) {
+			if err := os.Remove(filepath.Join(dir, "t", file)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for file := range strings.FieldsSeq(c.added) {
+			appendFile(t, filepath.Join(dir, "t", file), "row\n")
+			em.pollOnce()
+		}
+		r.close()
+		running := len(warnings)
+		mustBegin(t, watched(), r.at).close()
+		if resumed := len(warnings) - running; running != c.warnings || resumed != c.warnings {
+			t.Errorf("%s: %d warnings in a run and %d between two, want %d", name, running, resumed, c.warnings)
+		}
+	}
 }

@@ -95,6 +95,7 @@ func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	if files, err = e.expand(); err != nil {
 		return files, false, err
 	}
+	e.warnOfStaleRows(files)
 	if e.rotates() {
 		files = e.withRotated(files)
 		settled, err = e.follow(e.ctx, files, when)

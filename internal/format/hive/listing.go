@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -51,7 +52,26 @@ func isHidden(name string) bool {
 var ErrLog = errors.New("without the table's log, replaced and uncommitted files would be read too")
 
 // logs has the formats whose logs are not supported, by the name of the log.
-var logs = map[string]string{"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
+var logs = map[string]string{"_delta_log": "Delta Lake", ".hoodie": "Hudi", icebergLog: "Iceberg"}
+
+// The directories of an Iceberg table.
+const (
+	icebergLog  = "metadata"
+	icebergData = "data"
+)
+
+// hasLog reports whether a directory has the named log. Iceberg's has an ordinary name, so its content decides.
+func hasLog(dir, name string) bool {
+	log := filepath.Join(dir, name)
+	if name != icebergLog {
+		_, err := os.Stat(log)
+		return err == nil
+	}
+	entries, _ := os.ReadDir(log) // what cannot be listed is no log
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return icebergVersion.MatchString(e.Name()) })
+}
+
+var icebergVersion = regexp.MustCompile(`^v?\d.*\.metadata\.json(\.gz)?$`)
 
 // Files returns the paths of the data files in a directory and below it. It follows symbolic links.
 func Files(dir string) ([]string, error) {
@@ -81,7 +101,7 @@ func (l *listing) add(path string, ancestors []os.FileInfo) error {
 	first, streamed := len(l.files), false
 	for _, entry := range entries {
 		switch name := entry.Name(); {
-		case logs[name] != "":
+		case logs[name] != "" && hasLog(path, name):
 			return fmt.Errorf("%s is a table of %s: %w", path, logs[name], ErrLog)
 		case name == streamLog:
 			streamed = true

@@ -68,10 +68,15 @@ func addCommitted(names map[string]bool, file string) error {
 // LogOf returns the log that decides which files of a directory belong to its table, or "".
 func LogOf(dir string) string {
 	for _, name := range append(slices.Sorted(maps.Keys(logs)), streamLog) {
-		log := filepath.Join(dir, name)
-		if _, err := os.Stat(log); err == nil {
-			return log
+		if hasLog(dir, name) {
+			return filepath.Join(dir, name)
 		}
 	}
 	return ""
+}
+
+// IsPart reports whether a directory holds only a part of a table, so that the log and the markers are further up.
+func IsPart(dir string) bool {
+	name := filepath.Base(dir)
+	return strings.Contains(name, "=") || name == icebergData && hasLog(filepath.Dir(dir), icebergLog)
 }

@@ -1,0 +1,99 @@
+package file
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/format/hive"
+)
+
+// A source never retracts the rows of a file. This file warns where they may not be part of their table.
+
+// staleRows is the state of those warnings.
+type staleRows struct {
+	replacement       string // the latest result of findReplacement; its job may not have written _SUCCESS yet
+	warnedOfSkipped   bool
+	warnedOfOverwrite bool
+}
+
+func (e *Emitter) warn(about, text string, remedy phrase.Phrase) {
+	statuslog.Warn(e.log, statuslog.Warning{Subject: "source " + e.id + ", " + about, Text: text, Remedy: remedy})
+}
+
+// warnOfStaleRows takes the present files, before the new ones among them are added.
+func (e *Emitter) warnOfStaleRows(files []found) {
+	s := &e.stale
+	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 && !s.warnedOfSkipped {
+		s.warnedOfSkipped = true
+		e.warn("skipped file", files[i].name+" is hidden, uncommitted or replaced, but is still read, because the store has "+
+			"a position in it", phrase.Of("if its rows do not belong in the results, %s", cmdline.StartOver))
+	}
+	if s.warnedOfOverwrite || e.rotates() {
+		return
+	}
+	if path := e.findReplacement(files); path != "" {
+		s.replacement = path
+	}
+	if s.replacement != "" && hive.IsJobOutput(s.replacement) {
+		s.warnedOfOverwrite = true
+		e.warn("overwritten directory", "files that have been read are gone, and new ones such as "+s.replacement+
+			" have taken their place; the results have the rows of both",
+			phrase.Of("if the new rows replace the old ones, let the job only append, and %s", cmdline.StartOver))
+	}
+}
+
+// findReplacement returns a new file in a table or partition directory that has lost all files that were read from it,
+// or "". Removing only the oldest files is no overwrite.
+func (e *Emitter) findReplacement(files []found) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !slices.ContainsFunc(files, e.isNew) {
+		return ""
+	}
+	present := infosByPath(files)
+	lost, kept := map[string]bool{}, map[string]bool{}
+	for _, f := range e.parts { // order: sets are made
+		for _, dir := range hive.DirsOf(f.path) {
+			if present[f.path] != nil {
+				kept[dir] = true
+			} else if f.planned > 0 || f.next > 0 {
+				lost[dir] = true
+			}
+		}
+	}
+	isEmptied := func(dir string) bool { return lost[dir] && !kept[dir] }
+	for _, file := range files {
+		if e.isNew(file) && slices.ContainsFunc(hive.DirsOf(file.path), isEmptied) {
+			return file.path
+		}
+	}
+	return ""
+}
+
+func (e *Emitter) warnOfIgnoredLogs() {
+	for _, glob := range e.source.globs {
+		if log := ignoredLog(e.dir, glob); log != "" {
+			e.warn("path "+glob, "it bypasses the table's log "+log+", so replaced and uncommitted files are read too",
+				phrase.Plain("for Spark's streaming sink, name the table's own directory; export other tables to plain files"))
+		}
+	}
+}
+
+// ignoredLog returns the log of a table of which a path selects only some files, or "".
+func ignoredLog(dir, glob string) string {
+	selects := false
+	for glob = filepath.Clean(glob); glob != filepath.Dir(glob); glob = filepath.Dir(glob) {
+		if !strings.ContainsAny(glob, meta) && !hive.IsPart(resolve(dir, glob)) {
+			break
+		}
+		selects = true
+	}
+	if !selects {
+		return ""
+	}
+	return hive.LogOf(resolve(dir, glob))
+}

@@ -1,0 +1,119 @@
+package hive
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// On Databricks, a job N writes its files in place, with -tid-N- in their names. In each directory, it first creates
+// _started_N. To commit, it creates _committed_N, which lists the files that it has added and those that they replace.
+
+var (
+	jobFile   = regexp.MustCompile(`-tid-(\d+)-`)
+	jobMarker = regexp.MustCompile(`^_(started|committed)_(\d+)$`)
+)
+
+// Uncommitted returns those of some files that a job has not committed, or that a later job has replaced.
+func Uncommitted(paths []string) (map[string]bool, error) {
+	byDir := map[string]*jobs{}
+	for _, path := range paths {
+		dir, name := filepath.Split(path)
+		if byDir[dir] != nil || !jobFile.MatchString(name) {
+			continue
+		}
+		byDir[dir] = &jobs{marked: map[string]bool{}, added: map[string]bool{}, removed: map[string]bool{}}
+		if err := byDir[dir].read(filepath.Clean(dir)); err != nil {
+			return nil, err
+		}
+	}
+	uncommitted := map[string]bool{}
+	for _, path := range paths {
+		if dir, name := filepath.Split(path); byDir[dir] != nil && byDir[dir].excludes(name) {
+			uncommitted[path] = true
+		}
+	}
+	return uncommitted, nil
+}
+
+// jobs is what the markers of one directory say.
+type jobs struct {
+	marked         map[string]bool // by job. Old markers are removed, so the files of any other job are committed
+	added, removed map[string]bool // by the name of the file
+}
+
+func (j *jobs) excludes(name string) bool {
+	job := jobFile.FindStringSubmatch(name)
+	return j.removed[name] || job != nil && j.marked[job[1]] && !j.added[name]
+}
+
+func (j *jobs) read(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return unlessGone(err)
+	}
+	for _, entry := range entries {
+		marker := jobMarker.FindStringSubmatch(entry.Name())
+		if marker == nil {
+			continue
+		}
+		j.marked[marker[2]] = true
+		if marker[1] != "committed" {
+			continue
+		}
+		if err := j.readCommit(filepath.Join(dir, entry.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (j *jobs) readCommit(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return unlessGone(err)
+	}
+	var commit struct {
+		Added   []string `json:"added"`
+		Removed []string `json:"removed"`
+	}
+	err = json.NewDecoder(bytes.NewReader(text)).Decode(&commit)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // it is being written
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w: %w", path, err, ErrLog)
+	}
+	for _, name := range commit.Added {
+		j.added[name] = true
+	}
+	for _, name := range commit.Removed {
+		j.removed[name] = true
+	}
+	return nil
+}
+
+// DirsOf returns the directory of a file, and those above it up to that of its table.
+func DirsOf(file string) []string {
+	dir := filepath.Dir(file)
+	if strings.Contains(filepath.Base(dir), "=") {
+		return append([]string{dir}, DirsOf(dir)...)
+	}
+	return []string{dir}
+}
+
+// IsJobOutput reports whether a file is named as by Spark or Hadoop, or is in a table with their marker of success.
+func IsJobOutput(file string) bool {
+	if strings.HasPrefix(filepath.Base(file), "part-") {
+		return true
+	}
+	dirs := DirsOf(file)
+	_, err := os.Stat(filepath.Join(dirs[len(dirs)-1], "_SUCCESS"))
+	return err == nil
+}
