@@ -42,6 +42,8 @@ type ChangeOrigin struct {
 	Flattened bool
 	// Incremental marks a row of an incremental snapshot.
 	Incremental bool
+	// OneServer says that the events of all topics are known to come from one database server.
+	OneServer bool
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

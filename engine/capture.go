@@ -130,6 +130,7 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	e := cdc.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Origin.Flattened}
 	e.Position, e.Origin = positionOf(&from), plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	e.Incremental = from.Origin.Incremental
+	e.OneServer = from.Origin.OneServer
 	if c.timed {
 		e.Time = rc.time
 	}

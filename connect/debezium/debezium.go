@@ -325,6 +325,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	into.Origin = codec.ChangeOrigin{Unlogged: d.namesOf(e.Unlogged), Unkeyed: d.namesOf(e.Unkeyed), Flattened: e.Flattened}
 	into.Origin.Unverified = e.Unverified
 	into.Origin.Incremental = e.Incremental
+	into.Origin.OneServer = e.OneServer
 	if d.topicColumn != "" {
 		e.Position = e.Position.InTopic(d.topic)
 	}

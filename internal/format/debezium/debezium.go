@@ -148,6 +148,7 @@ type Event struct {
 	Number    int64  // of the row among those at its position in a binlog, from 1; 0 if it is unknown
 	// Incremental marks a row of an incremental snapshot. Those of PostgreSQL are recognized even without their Mark.
 	Incremental bool
+	OneServer   bool // see Options
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -282,6 +283,7 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 		d.table = string(d.buf)
 	}
 	e.Position, e.Table, e.Number = source.position(e.Op), d.table, source.number()
+	e.OneServer = d.oneServer
 	if d.oneServer {
 		e.Position.Log = 0
 	}

@@ -24,6 +24,10 @@ type logReader struct {
 	lane     laneID
 	progress *lane
 
+	// topics has a topic of the batch for each table and server. Its keys have no partition.
+	topics map[laneID]string
+	noted  laneID // by noteTopic, last
+
 	requested map[string]bool // the keys that are fetched
 	followed  map[int64]bool  // the LSNs whose waiters are among them
 	out       []byte
@@ -102,6 +106,8 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		return nil, false, err
 	}
 	o.c, o.progress, o.requested, o.followed = c, nil, map[string]bool{}, map[int64]bool{}
+	o.topics = map[laneID]string{}
+	o.noted = laneID{}
 	var e Event
 	for _, d := range deltas {
 		r := enc.NewReader(d)
@@ -115,6 +121,7 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		}
 	}
 	o.warnOfMergedServers()
+	o.warnOfSeveralTopics()
 	if o.wake != plan.NoWake && o.wake <= c.Now {
 		if err := o.expire(); err != nil {
 			return nil, false, err
@@ -146,6 +153,7 @@ func (o *logReader) receive(e *Event) error {
 		}
 	}
 	o.noteSnapshot(e)
+	o.noteTopic(e)
 	if err := o.arrive(e); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -17,9 +18,48 @@ var keyByTopic = phrase.ByLanguage{
 	Go:   "fill a field with debezium.Format.Topic and add it to the table's key",
 }
 
-// RenamedServerRemedy is the advice for events that seem to come from several servers.
-var RenamedServerRemedy = phrase.Of("if only the connector's topic.prefix has changed, %s, and rebuild",
-	phrase.Set(phrase.Option("one_server").Where("on the source").InGo("debezium.Format.OneServer")))
+var setOneServer = phrase.Set(phrase.Option("one_server").Where("on the source").InGo("debezium.Format.OneServer"))
+
+var (
+	// RenamedServerRemedy is the advice for events that seem to come from several servers.
+	RenamedServerRemedy = phrase.Of("if only the connector's topic.prefix has changed, %s, and rebuild", setOneServer)
+	// OneServerRemedy is the advice for topics that may belong to several servers.
+	OneServerRemedy = phrase.Of("if they come from one server, %s", setOneServer)
+)
+
+// noteTopic remembers that an event's topic has its table and server, even if its position needs no lane.
+func (o *logReader) noteTopic(e *Event) {
+	id := laneID{e.Origin.Partition, e.Table, e.Position.Log}
+	if id == o.noted || e.Op == debezium.OpTombstone || o.c.Legacy.MergesServers {
+		return
+	}
+	o.noted = id
+	o.laneOf(id)
+	if !e.OneServer {
+		o.topics[laneID{table: id.table, log: id.log}] = id.from.Topic
+	}
+}
+
+// warnOfSeveralTopics warns if nothing but their topics tells some events apart. They may come from shards whose
+// source.name is equal or absent.
+func (o *logReader) warnOfSeveralTopics() {
+	var pairs []string
+	for id := range o.lanes { // order: the minimum is taken
+		topic, ok := o.topics[laneID{table: id.table, log: id.log}]
+		if ok && topic != id.from.Topic {
+			pairs = append(pairs, id.from.Topic+" and "+topic)
+		}
+	}
+	if pairs == nil {
+		return
+	}
+	o.c.Warn(plan.Warning{
+		Subject: "table " + o.name + ", several topics",
+		Text: "no source.name tells the events of " + slices.Min(pairs) + " apart; if those are shards, they overwrite " +
+			"and truncate each other's rows",
+		Remedy: o.c.Speller.Sprintf("to keep their rows apart, %s; %s", keyByTopic, OneServerRemedy),
+	})
+}
 
 // warnOfSharedKey warns if an event meets a row of another server or database table, or a delete of another server, whose
 // tombstone may still follow. That is right after a rename, and wrong for shards that share keys.

@@ -53,7 +53,7 @@ const (
 	wireUnchanged
 	wireBefore
 	wirePartition // the turn does not imply it
-	wireOptions   // Time, Hidden, Unverified and Incremental
+	wireOptions   // Time, Hidden, Unverified, Incremental and OneServer
 )
 
 // Sender sends the events of one task to a table.
@@ -62,6 +62,7 @@ type Sender struct {
 
 	source   int // the index of the range that the last event came from
 	snapshot snapshotRun
+	lane     laneID // of the task's last event that has one
 	buf      []byte
 }
 
@@ -81,11 +82,25 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 		}
 	}
 	beginsSnapshot := s.snapshot.begins(e) && !tc.Legacy.ForgetsSnapshots
-	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot {
+	beginsLane := s.beginsLane(e) && !tc.Legacy.MergesServers
+	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot && !beginsLane {
 		return nil
 	}
 	s.buf = e.appendDelta(s.buf[:0], tc.Batch, e.Key, false)
 	return log.Add(onlyKey, s.buf)
+}
+
+// beginsLane reports whether an event is in another lane than the task's previous one. The log must know all lanes.
+func (s *Sender) beginsLane(e *Event) bool {
+	if e.turn.n == 0 {
+		s.lane = laneID{}
+	}
+	id := laneID{e.Origin.Partition, e.Table, e.Position.Log}
+	if e.Op == debezium.OpTombstone || id == s.lane {
+		return false
+	}
+	s.lane = id
+	return true
 }
 
 // positionIn returns a position without its server, if a task's batch does not know servers yet.
@@ -110,7 +125,7 @@ func (s *Sender) taskOf(tc *plan.TaskContext) uint64 {
 // appendDelta appends the event's delta. For the table, body is the row and images is set. For the log, it is the key.
 func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool) []byte {
 	implied := e.turn.task < uint64(len(of.Ranges)) && of.Ranges[e.turn.task].Partition == e.Origin.Partition
-	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental
+	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer
 	flags := flag(wireKeyChange, e.KeyChange) | flag(wireDetailed, e.detailed) | flag(wireUnlogged, e.Unlogged) |
 		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, hasOptions) |
 		flag(wireUnchanged, images && len(e.Unchanged) > 0) | flag(wireBefore, images && e.Before != nil)
@@ -128,6 +143,7 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 	if flags&wireOptions != 0 {
 		b = enc.AppendBool(enc.AppendBool(enc.AppendVarint(b, e.Time), e.Hidden), e.Unverified)
 		b = enc.AppendBool(b, e.Incremental)
+		b = enc.AppendBool(b, e.OneServer)
 	}
 	if !implied {
 		b = appendPartition(b, e.Origin.Partition)
@@ -153,9 +169,11 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	}
 	e.Time, e.Hidden, e.Unverified = 0, false, false
 	e.Incremental = false
+	e.OneServer = false
 	if flags&wireOptions != 0 {
 		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
 		e.Incremental = r.Bool()
+		e.OneServer = r.Bool()
 	}
 	switch {
 	case flags&wirePartition != 0:

@@ -59,6 +59,7 @@ type Group struct {
 // NewGroup returns a group, which is stale.
 func NewGroup(cfg Config) *Group {
 	g := &Group{cfg: cfg}
+	g.servers.topics = map[stream]string{}
 	commits := new(source)
 	for _, em := range cfg.Emitters {
 		if em.ID() == cfg.Commits {
@@ -183,6 +184,7 @@ func (g *Group) Choose(ctx context.Context, limit emitter.Limit, now time.Time) 
 		if err := g.checkServers(); err != nil {
 			return nil, err
 		}
+		g.noteTopicsOfCommits()
 		g.advance(limit)
 		var planned bool
 		ranges, planned = g.cut()

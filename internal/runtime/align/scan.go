@@ -97,6 +97,7 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 	if err := g.noteServer(ctx, m); err != nil {
 		return nil, err
 	}
+	g.noteTopic(stream{m.Server, m.Table}, p.id.Topic)
 	t, known := g.transaction(g.servers.keyOf(m)), slices.Index(s.seen, m.Table)
 	if known < 0 {
 		if t == nil && m.ID != "" && !s.reads(m.Table) {

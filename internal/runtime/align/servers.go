@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 )
@@ -22,7 +23,13 @@ type servers struct {
 	haveTopics bool     // a topic of commits is named after one of them
 	localIDs   bool     // an event has had an ID that another server can use too
 	changed    bool     // since the last Reset, so records may have been assigned to the wrong server
+
+	topics map[stream]string // the first one of each in this run
+	warned bool              // by noteTopic
 }
+
+// stream identifies the events of one table of a server, or its commits if the table is empty.
+type stream struct{ server, table string }
 
 // key identifies a transaction across servers.
 type key struct{ server, id string }
@@ -77,6 +84,37 @@ func (g *Group) noteServer(ctx context.Context, m debezium.Membership) error {
 	s.names = append(s.names, name)
 	s.changed = true
 	return nil
+}
+
+// noteTopic warns if a stream is in two topics, which may be those of shards whose source.name is equal or absent.
+func (g *Group) noteTopic(of stream, topic string) {
+	s := &g.servers
+	if s.one || s.warned {
+		return
+	}
+	first, known := s.topics[of]
+	if !known {
+		s.topics[stream{strings.Clone(of.server), strings.Clone(of.table)}] = topic
+	}
+	if !known || first == topic || !s.localIDs {
+		return
+	}
+	s.warned = true
+	statuslog.Warn(g.cfg.Logger, statuslog.Warning{
+		Subject: "source " + g.cfg.Commits + ", transaction IDs",
+		Text: "no source.name tells the transactions of " + first + " and " + topic + " apart; if those are shards, " +
+			"transactions with equal IDs can be applied in part",
+		Remedy: phrase.Of("give each connector its own topic.prefix, and keep source.name in its events; %s", cdc.OneServerRemedy),
+	})
+}
+
+// noteTopicsOfCommits calls noteTopic for them, except for those whose server has had no event yet.
+func (g *Group) noteTopicsOfCommits() {
+	for _, p := range g.commits() {
+		if g.servers.localIDs && (p.server != "" || !g.servers.haveTopics) {
+			g.noteTopic(stream{server: p.server}, p.id.Topic)
+		}
+	}
 }
 
 // FoundServer reports whether Choose has returned nothing only because it has found another server. After a Reset, it
