@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -140,7 +142,29 @@ func (s *Sink) checkVisible(ctx context.Context, tx *transaction, args ...any) e
 	return s.policyError(found,
 		fmt.Sprintf("the row %s of table %s must be deleted, but row-level security may hide it from user %s",
 			key, s.cfg.Table, found.user),
-		"give that user a policy FOR SELECT USING (true), and exempt it from restrictive ones")
+		remedyShowAll)
+}
+
+const remedyShowAll = "give that user a policy FOR SELECT USING (true), and exempt it from restrictive ones"
+
+// warnOfHiddenRows warns if the policies can hide rows that a refill or a rekey should delete. Neither knows whether there
+// are any, so an error would also stop a sink whose rows are all visible.
+func (s *Sink) warnOfHiddenRows(ctx context.Context, tx *transaction, rows string) error {
+	if !s.shape.layout.secured {
+		return nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	found, err := readPolicies(ctx, tx, s.cfg.Table)
+	if err != nil || !found.active || found.selects == allRows {
+		return err
+	}
+	statuslog.Warn(s.cfg.Logger, statuslog.Warning{
+		Subject: "table " + s.cfg.Table + ", hidden rows",
+		Text:    rows + " remain if row-level security hides them from user " + found.user,
+		Remedy:  phrase.Plain("have an administrator delete any such rows; then " + remedyShowAll),
+	})
+	return nil
 }
 
 // checkDeletedRecords is checkDeleted for Statements.Remove, and takes its parameters.

@@ -4,10 +4,13 @@ package sqlsink
 
 import (
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -121,6 +124,32 @@ func TestPoliciesCannotSwallowTheDeletionsOfARefill(t *testing.T) {
 	p.exec(t, statementsIn(t, deniedByPolicy(t, s, s.Refill(t.Context(), empty))))
 	must(t, s.Refill(t.Context(), empty))
 	p.expect(t, "SELECT count(*) FROM t", "0")
+}
+
+func TestARefillAndARekeyWarnOfHiddenRows(t *testing.T) {
+	t.Parallel()
+	for condition, want := range map[string]int{"true": 0, "v > 0": 1} {
+		p := server(t)
+		p.exec(t, "CREATE TABLE t (k timestamp PRIMARY KEY, v bigint); INSERT INTO t VALUES ('2026-01-01 01:00', 0);"+secure+
+			"CREATE POLICY few ON t USING ("+condition+")")
+		_, user := p.newWriter(t)
+		s := user.mirror(t)
+		warnings := 0
+		s.cfg.Logger = statuslog.Attach(s.cfg.Logger, func(statuslog.Warning) { warnings++ })
+		check := func(step string) {
+			p.expect(t, "SELECT count(*) FROM t WHERE v = 0", strconv.Itoa(want))
+			if warnings != want {
+				t.Errorf("%s under the policy %s: %d warnings, want %d", step, condition, warnings, want)
+			}
+			warnings = 0
+		}
+		abilities{s}.Rekey(sinkport.Form{Zone: "Europe/Paris", Types: map[string]sinkport.Type{"k": {Postgres: "timestamptz"}}}, 1)
+		deliver(t, s, output(1, `{"k":"2026-01-01T00:00:00Z","v":1}`))
+		check("a rekey")
+		empty := sink.Refill{Progress: s.progress, Keep: sink.NoTimestamp, Rows: func(func(*sink.Record, error) bool) {}}
+		must(t, s.Refill(t.Context(), empty))
+		check("a refill")
+	}
 }
 
 func TestClaimEndsAnEarlierRunUnderAnotherRole(t *testing.T) {

@@ -81,6 +81,9 @@ func (m *member) deleteFormerKeys(ctx context.Context, tx *transaction, peers []
 	if err := m.keyChunks(all, remove); err != nil {
 		return err
 	}
+	if err := m.warnOfHiddenRows(ctx, tx, "rows with the keys from before the migration"); err != nil {
+		return err
+	}
 	return tx.exec(ctx, drop)
 }
 

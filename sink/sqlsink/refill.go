@@ -103,6 +103,9 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	if err := s.checkDeleted(ctx, tx, gone, args...); err != nil {
 		return err
 	}
+	if err := s.warnOfHiddenRows(ctx, tx, "rows that the state does not have"); err != nil {
+		return err
+	}
 	if err := f.retry(ctx); err != nil {
 		return err
 	}
