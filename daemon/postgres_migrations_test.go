@@ -130,6 +130,30 @@ func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
 	f.does("replay", "--verify")
 }
 
+// The database has 8.5 for 8.46, which becomes 9 as an integer. Computed again it is 8, which stays 8 as a text.
+func TestPostgresChecksAGeneratedColumnOfAnyNewType(t *testing.T) {
+	t.Parallel()
+	const remedy = "UPDATE ONLY public.lines SET n = n"
+	table := func(typ string) string {
+		return "lines (id int PRIMARY KEY, n int, gross " + typ + " GENERATED ALWAYS AS (n * 4.23) STORED)"
+	}
+	f := &following{replicated: newReplicated(t, "CREATE TABLE "+table("numeric(8,1)")+"; INSERT INTO lines VALUES (1, 2)")}
+	declare := func(typ string) {
+		f.declare(checkSoon, []string{table(typ)}, "listed", "SELECT id, gross::text FROM lines")
+	}
+	declare("numeric(8,1)")
+	f.catchesUp()
+	for _, typ := range []string{"int", "text"} {
+		f.sql("ALTER TABLE lines ALTER gross TYPE " + typ)
+		declare(typ)
+		f.does("migrate")
+		f.answers("TABLE listed", true, "still loading")
+		f.tells(f.run(2), remedy)
+		f.sql(remedy)
+		f.catchesUp()
+	}
+}
+
 func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
 	t.Parallel()
 	const remedy = "UPDATE ONLY public.lines SET n = n"
@@ -151,7 +175,11 @@ func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
 	t.Log("between two runs")
 	widen(3)
 	f.does("migrate")
-	f.tells(f.run(2), remedy)
+	for range 2 {
+		f.answers("TABLE listed", true, "still loading")
+		f.answers("SELECT gross FROM lines", true, "still loading")
+		f.tells(f.run(2), remedy)
+	}
 	f.sql(remedy)
 	f.catchesUp()
 

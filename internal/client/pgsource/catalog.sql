@@ -86,8 +86,7 @@ SELECT json_build_object(
             'oid', d.oid::int8, 'type', format_type(a.atttypid, a.atttypmod),
             'names', inputs.names, 'input', inputs.updatable,
             -- The row of the system column ctid is as old as the table.
-            'suspect', NOT d.xmin = (SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1)
-              AND a.atttypid <> ALL ('{bool,int2,int4,int8,text,varchar}'::regtype[])))
+            'suspect', NOT d.xmin = (SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1)))
           FROM pg_attribute a JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
           CROSS JOIN LATERAL (
             SELECT string_agg(attname, ' ' ORDER BY attnum) AS names,

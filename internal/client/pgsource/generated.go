@@ -15,8 +15,7 @@ type generation struct {
 	Type  string `json:"type"`
 	Names string `json:"names"` // of the columns that the expression reads, which its text depends on
 	Input string `json:"input"` // one of them that can be updated, as SQL; empty if there is none
-	// Suspect says that the column was added or altered after its table was created, and that its type can be one with
-	// more digits than an earlier one: see generated_types.go.
+	// Suspect says that the column was added or altered after its table was created: see generated_types.go.
 	Suspect bool `json:"suspect,omitempty"`
 	// Expression is empty if the column is not declared, has just been changed, or is locked: see readExpressions.
 	Expression string `json:"expression,omitempty"`

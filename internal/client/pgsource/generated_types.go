@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
@@ -30,12 +31,18 @@ func conversionGap(t receiver.Table, was, is *relation) gap {
 		old, existed := was.Generations[declared.Name]
 		now := is.Generations[declared.Name]
 		isComputed := now.Expression != "" && is.Unusable[declared.Name] == ""
-		isChecked := old.OID == now.OID && old.Expression != ""
+		isSame := old.OID == now.OID || isResized(was.Types[declared.Name].as(declared.Type), is.Types[declared.Name].as(declared.Type))
+		isChecked := isSame && old.Expression != ""
 		if existed && now.Suspect && isComputed && !isChecked {
 			return doubtful("its generated column %s may have values that were computed for another type", declared.Name)
 		}
 	}
 	return gap{}
+}
+
+// isResized reports whether an integer or a text has got another size, which changes none of its values.
+func isResized(was, is sqltype.Type) bool {
+	return was != is && (was.IsInt() && is.IsInt() || was.Is(sqltype.Text) && is.Is(sqltype.Text))
 }
 
 // checkConverted fails if a generated column that may have had another type has a value that its expression does not give.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -33,7 +34,7 @@ func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 func declarationOf(s *plan.Received, since int64) declared {
 	d := declared{Layout: layoutOf(s), Since: since, Generated: map[string]string{}}
 	for _, g := range s.Table.Generated {
-		d.Generated[g.Name] = g.Type.String()
+		d.Generated[g.Name] = conversionOf(g.Type)
 	}
 	return d
 }
@@ -41,10 +42,44 @@ func declarationOf(s *plan.Received, since int64) declared {
 // suits reports whether a source can use the rows that were copied for a declaration. A generated column is not stored, but
 // only a copy checks that the database's values are those that another type gives.
 func (d declared) suits(s *plan.Received) bool {
-	isRetyped := func(g receiver.Generated) bool {
-		was, isKnown := d.Generated[g.Name]
-		canHaveMoreDigits := !g.Type.IsString() && !g.Type.IsInt()
-		return isKnown && canHaveMoreDigits && was != g.Type.String()
+	return d.Layout == layoutOf(s) && !slices.ContainsFunc(s.Table.Generated, d.isRetyped)
+}
+
+// conversionOf returns a text that two types share if they give a generated column the same values, as far as those fit.
+func conversionOf(t sqltype.Type) string {
+	switch {
+	case t.IsInt():
+		return "integer"
+	case t.Is(sqltype.Text):
+		return "text"
 	}
-	return d.Layout == layoutOf(s) && !slices.ContainsFunc(s.Table.Generated, isRetyped)
+	return t.String()
+}
+
+func (d declared) isRetyped(g receiver.Generated) bool {
+	was, isKnown := d.Generated[g.Name]
+	return isKnown && was != conversionOf(g.Type)
+}
+
+// needsCheck reports whether a source may compute other generated values than the declaration has.
+func (d declared) needsCheck(s *plan.Received) bool {
+	return slices.ContainsFunc(s.Table.Generated, func(g receiver.Generated) bool {
+		isOnlyWider := s.Table.Types[g.Name].Adopted && !g.Converted
+		return d.isRetyped(g) && !isOnlyWider
+	})
+}
+
+// AwaitsCheck reports whether a source has a generated column with a new type, and the snapshot lacks the copy that
+// compares its values with the database's.
+func AwaitsCheck(ctx context.Context, snap *pebblestate.Snapshot, s *plan.Received) (bool, error) {
+	if len(s.Table.Generated) == 0 {
+		return false, nil
+	}
+	notes, err := readNotes(ctx, snap)
+	if err != nil {
+		return false, err
+	}
+	read, err := snap.InputRead(ctx, s.Server.Name())
+	d := notes[s.Server.Name()].Tables[s.Table.Source]
+	return d.needsCheck(s) || read < d.CheckedAt, err
 }

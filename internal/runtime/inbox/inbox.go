@@ -219,7 +219,14 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		if !was.suits(l.source) || emptied || superseded {
 			l.since = l.end
 		}
-		tables[table.Source] = declarationOf(l.source, l.since)
+		is := declarationOf(l.source, l.since)
+		switch {
+		case was.needsCheck(l.source):
+			is.CheckedAt = in.whole + 1 // the first batch that reads a new segment has the whole copy
+		case l.committed <= was.Since:
+			is.CheckedAt = was.CheckedAt
+		}
+		tables[table.Source] = is
 	}
 	in.note.Tables = tables
 	return nil

@@ -39,8 +39,10 @@ type note struct {
 type declared struct {
 	Layout string `json:"layout"`
 	Since  int64  `json:"since"`
-	// Generated has the types of the generated columns, by name. Earlier releases did not store it.
+	// Generated has conversionOf for the generated columns, by name. Earlier releases did not store it.
 	Generated map[string]string `json:"generated,omitempty"`
+	// CheckedAt is the number of segments that the batches must have read before those columns can be read: see AwaitsCheck.
+	CheckedAt uint64 `json:"checked_at,omitempty"`
 }
 
 func (n *note) encode() []byte {

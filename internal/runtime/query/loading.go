@@ -48,6 +48,11 @@ func (a *Answers) checkLoaded(ctx context.Context, snap *pebblestate.Snapshot, s
 		if err != nil {
 			return err
 		}
+		unchecked, err := inbox.AwaitsCheck(ctx, snap, r.Received)
+		if err != nil {
+			return err
+		}
+		loaded = loaded && !unchecked
 		if loaded && len(columns) == 0 {
 			continue
 		}
