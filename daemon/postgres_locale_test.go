@@ -117,7 +117,9 @@ func TestPostgresHasTheCaseRulesOfICU(t *testing.T) {
 			w ILIKE ANY (ARRAY['%ος.', loud]) AS any_alike, upper(w COLLATE "C") AS plain FROM words`)
 	r.initialize("--views")
 	r.views["cased"] = "TABLE cased"
-	r.lacks(r.catchesUp(), "can differ")
+	log := r.catchesUp()
+	r.lacks(log, "can differ")
+	r.tells(log, "approximates ICU for initcap", "texts of view cased")
 
 	r.start(anyPostgresPort)
 	ours, theirs := r.job.session(), r.session()
@@ -129,6 +131,35 @@ func TestPostgresHasTheCaseRulesOfICU(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestPostgresHasTheCitextAndTheClassesOfItsProvider(t *testing.T) {
+	t.Parallel()
+	check := func(t *testing.T, provider, columns string) {
+		r := replicatedWith(t, testenv.CollationC, provider)
+		r.sql(`CREATE EXTENSION citext; CREATE TABLE words (id serial PRIMARY KEY, w text, c citext);
+			INSERT INTO words (w, c) SELECT w, w
+				FROM unnest('{ΟΔΟΣ,οδος,οδοσ,İ,i,I,ı,ßa ﬁn,SS,o''neil a_b 1ST,a@b:c}'::text[]) w;
+			INSERT INTO words (w) SELECT string_agg(chr(n), '') FROM generate_series(1, 1800) n
+				WHERE n <> 661 AND n NOT BETWEEN 867 AND 879; -- their classes depend on the version of Unicode
+			CREATE VIEW grouped AS SELECT min(id), count(*) FROM words GROUP BY c;
+			CREATE VIEW cased AS SELECT id, c = 'οδος' AS equal, w ~* '^(οδος|i|ß)' AS matches,
+				` + columns + ` FROM words WHERE id < 12;
+			CREATE VIEW classes AS SELECT id, k, md5(regexp_replace(w, '[[:' || k || ':]]', '', 'g'))
+				FROM words, unnest('{alpha,alnum,word,digit,space,upper,lower}'::text[]) k`)
+		r.initialize("--views")
+		for _, view := range []string{"grouped", "cased", "classes"} {
+			r.views[view] = "TABLE " + view
+		}
+		r.lacks(r.catchesUp(), "can differ", "approximates")
+	}
+	t.Run("icu", func(t *testing.T) { check(t, icuEnglish, "upper(w)") })
+	t.Run("builtin", func(t *testing.T) {
+		if newReplicated(t, "").sql("SELECT count(*) FROM pg_collation WHERE collname = 'pg_unicode_fast'") == "0" {
+			t.Skip("pg_unicode_fast needs PostgreSQL 18")
+		}
+		check(t, "LOCALE_PROVIDER builtin BUILTIN_LOCALE 'PG_UNICODE_FAST'", "upper(w), lower(w), initcap(w)")
+	})
 }
 
 func TestPostgresHasTheOrderOfICUWithoutItsCaseRules(t *testing.T) {

@@ -13,8 +13,9 @@ import (
 
 // These collations order texts by code point. Under C, only A to Z have a case.
 const (
-	C        = "C"
-	CUnicode = "C.utf8"
+	C           = "C"
+	CUnicode    = "C.utf8"
+	UnicodeFast = "pg_unicode_fast" // it can map one letter to several, as ICU does
 )
 
 // The endings of the names under which PostgreSQL lists the collations of each library.
@@ -25,7 +26,7 @@ const (
 
 var aliases = map[string]string{
 	"C": C, "POSIX": C, "ucs_basic": C,
-	"C.utf8": CUnicode, "C.UTF-8": CUnicode, "pg_c_utf8": CUnicode, "pg_unicode_fast": CUnicode,
+	"C.utf8": CUnicode, "C.UTF-8": CUnicode, "pg_c_utf8": CUnicode, UnicodeFast: UnicodeFast, "PG_UNICODE_FAST": UnicodeFast,
 	"unicode": "und" + ICUSuffix,
 }
 
@@ -55,10 +56,15 @@ func isLanguage(tag string) bool {
 }
 
 // IsLinguistic reports whether a collation has another order than that of the code points. An empty name has not.
-func IsLinguistic(name string) bool { return name != "" && name != C && name != CUnicode }
+func IsLinguistic(name string) bool {
+	return name != "" && name != C && name != CUnicode && name != UnicodeFast
+}
 
 // Language returns the language tag of a linguistic collation, such as en-US, and whether the collation is one of ICU.
 func Language(name string) (tag string, isICU bool) {
 	tag, isICU = strings.CutSuffix(name, ICUSuffix)
 	return strings.ReplaceAll(strings.TrimSuffix(tag, libcSuffix), "_", "-"), isICU
 }
+
+// HasFullCase reports whether the case rules of a collation can map one letter to several, as ß to SS.
+func HasFullCase(name string) bool { return name == UnicodeFast || strings.HasSuffix(name, ICUSuffix) }

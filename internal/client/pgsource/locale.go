@@ -74,7 +74,19 @@ func (d Database) localeWarnings(ctx context.Context, c *conn, tables []receiver
 		return nil, nil
 	}
 	ofCase, err := caseWarnings(ctx, c, tables)
-	return append(d.zoneWarnings(ctx, tables), ofCase...), err
+	return slices.Concat(d.zoneWarnings(ctx, tables), ofCase, icuWarnings(tables)), err
+}
+
+func icuWarnings(tables []receiver.Table) []warning {
+	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.Approximate() })
+	if queries == "" {
+		return nil
+	}
+	return []warning{{
+		text: "the pipeline only approximates ICU for initcap after @ or :, for upper in Greek and for lower in Lithuanian, " +
+			"so a few texts of " + queries + " may not equal the database's",
+		remedy: phrase.Plain(`if that matters, give the argument COLLATE "C.utf8", in the database too`),
+	}}
 }
 
 func (d Database) zoneWarnings(ctx context.Context, tables []receiver.Table) []warning {
@@ -123,16 +135,20 @@ func caseWarnings(ctx context.Context, c *conn, tables []receiver.Table) ([]warn
 
 // differenceFrom says how the rules differ from those of a file, unless that has chosen others. collate is its lc_collate.
 func (r CaseRules) differenceFrom(file *receiver.Locale, collate string) (difference, remedy string) {
-	_, hasICU := collation.Language(collate)
+	isFull := collation.HasFullCase(collate)
 	switch {
 	case r.Unicode && !file.SetsCtype:
 		return "all letters have a case in the database, and only A to Z in the pipeline",
 			"write SET lc_ctype = 'C.UTF-8', or 'C' to keep these rows"
 	case !r.Unicode || !file.UnicodeCase || file.LibcCase:
-	case r.Full && collate == "":
+	case r.Full && !isFull:
 		return "the capital of ß is SS in the database, and the pipeline lacks such case rules of ICU",
-			"SET lc_collate to the database's collation, such as 'en-US-x-icu', or to 'C' to keep these rows"
-	case !r.Full && hasICU:
+			"SET lc_collate to the database's collation, such as 'en-US-x-icu' or 'pg_unicode_fast', " +
+				"or lc_ctype to 'en_US.UTF-8' to keep these rows"
+	case r.Turkish && !isFull:
+		return "the capital of i is İ in the database, and I in the pipeline",
+			"give those texts the collation tr-x-icu, or SET lc_ctype = 'en_US.UTF-8' to keep these rows"
+	case !r.Full && isFull:
 		return "the collation " + collate + " gives the pipeline the case rules of ICU, which the database lacks",
 			"write SET lc_ctype = 'en_US.UTF-8'"
 	}

@@ -40,4 +40,6 @@ type Locale struct {
 	LibcCase bool
 	// These describe the queries that read the table and depend on the setting. Their first call is costly.
 	ZoneReaders, CaseReaders func() []string
+	// Approximate describes those that use a case rule of ICU which the pipeline does not have exactly.
+	Approximate func() []string
 }

@@ -59,6 +59,10 @@ func (l Locale) Keyed(v Value) Value {
 		v.normal = hstoreOrder
 	case isCitext(t) && l.Unicode:
 		v.normal = unicodeFolded
+		if tag, ok := l.icuLanguage(); ok {
+			v.normal = icuFolded
+			v.language = tag
+		}
 	case isCitext(t):
 		v.normal = folded
 	}
@@ -80,7 +84,7 @@ func (v Value) IsEqualityKey() bool { return v.normal == nil && v.Type.IsEqualit
 func (v Value) normalized() Value {
 	t := v.normal.result
 	t.Array = v.Type.Array
-	return Value{X: v.normal.typed("", t, v.X), Type: t}
+	return Value{X: v.normal.typed(v.language, t, v.X), Type: t}
 }
 
 // Comparand returns a value that needs no Keyed, and is equal and ordered as v is.
@@ -92,6 +96,7 @@ func (v Value) Comparand() Value {
 	v.X = plain.X
 	v.Type = plain.Type
 	v.normal = nil
+	v.language = ""
 	return v
 }
 

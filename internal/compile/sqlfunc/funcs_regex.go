@@ -70,8 +70,12 @@ func regexFunction(signature string, valid regexCheck, run regexRun) *function {
 	return f
 }
 
-// unicodeRegex is the parameter of a call under Locale.Unicode.
-const unicodeRegex = "unicode"
+// The parameter of a call under Locale.Unicode says whose rules apply.
+const (
+	unicodeRegex     = "unicode" // the C library's
+	icuRegex         = "icu"
+	unicodeFastRegex = "unicode_fast"
+)
 
 // regexHelper defines a function whose second argument is a pattern, and whose last holds the flags.
 func regexHelper(signature string, valid regexCheck, run regexRun) *function {
@@ -86,7 +90,7 @@ func regexHelper(signature string, valid regexCheck, run regexRun) *function {
 				})
 				return err
 			}
-			return compiled(regexCompiler(call.Name == unicodeRegex, admit), func(compile func(string) (*regex, error)) kernel {
+			return compiled(regexCompiler(call.Name, admit), func(compile func(string) (*regex, error)) kernel {
 				return fnN(func(args []value.Value) (_ value.Value, err error) {
 					if fixed && re != nil {
 						err = valid(re, args)
@@ -108,10 +112,11 @@ func regexHelper(signature string, valid regexCheck, run regexRun) *function {
 			}
 			return err
 		}
-		if err := checkRegex(regexCompiler(l.Unicode, admit), valid, args); err != nil || !l.Unicode {
+		rules := l.regexRules(args[1])
+		if err := checkRegex(regexCompiler(rules, admit), valid, args); err != nil || !l.Unicode {
 			return Value{}, err
 		}
-		return Value{X: f.typed(unicodeRegex, f.result, exprs(args)...), Type: f.result}, nil
+		return Value{X: f.typed(rules, f.result, exprs(args)...), Type: f.result}, nil
 	}
 	return f
 }

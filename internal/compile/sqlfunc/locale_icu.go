@@ -2,6 +2,7 @@ package sqlfunc
 
 import (
 	"regexp"
+	"strings"
 	"sync"
 	"unicode"
 
@@ -9,10 +10,13 @@ import (
 	"golang.org/x/text/language"
 
 	"github.com/tridentd/tridentd/internal/base/collation"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
 // This file has the case rules of ICU's collations. They can map one letter to several, as ß to SS. They also depend on
-// the neighbouring letters, as for the Greek final sigma, and on the language.
+// the neighbouring letters, as for the Greek final sigma, and on the language. The collation pg_unicode_fast has
+// nearly the same rules, so its name can stand in the place of a language.
 
 // ICUCase names the correction that has introduced these rules. Before it, all collations had those of the C library.
 const ICUCase = "icu-case"
@@ -29,12 +33,57 @@ var (
 )
 
 // casers has the rules of one language. It is not safe for concurrent use.
-type casers struct{ lower, upper, title cases.Caser }
+type casers struct {
+	lower, upper, title cases.Caser
+	word                func() *regexp.Regexp
+}
 
 func newCasers(name string) (*casers, error) {
+	word := icuWord
+	if name == collation.UnicodeFast {
+		name = "und"
+		word = alphanumericWord
+	}
 	tag, err := language.Parse(name)
-	return &casers{lower: cases.Lower(tag), upper: cases.Upper(tag), title: cases.Title(tag)}, err
+	return &casers{lower: cases.Lower(tag), upper: cases.Upper(tag), title: cases.Title(tag), word: word}, err
 }
+
+// icuFolded is the Value.normal of a citext. Its parameter is the language.
+var icuFolded = helper("icu_folded(any) text", perCall(func(call *scalar.Expr) kernel {
+	return compiled(newCasers, func(compile func(string) (*casers, error)) kernel {
+		return normalizing(func(text string) (value.Value, error) {
+			c, err := compile(call.Name)
+			if err != nil {
+				return value.Value{}, err
+			}
+			return value.StringOf(c.lower.String(text)), nil
+		})
+	})
+}))
+
+// ApproximatesICU reports whether an expression has a call that is known to differ from ICU's for some texts.
+func ApproximatesICU(e *scalar.Expr) bool {
+	for x := range e.Nodes() {
+		if x.Func != icuInitcap.scalar && x.Func != icuUpper.scalar && x.Func != icuLower.scalar {
+			continue
+		}
+		tag, _ := Value{X: x.Args[1], Type: Text}.known()
+		base, _, _ := strings.Cut(tag.Str(), "-")
+		switch {
+		case x.Func == icuInitcap.scalar && base != collation.UnicodeFast,
+			x.Func == icuUpper.scalar && base == "el",
+			x.Func == icuLower.scalar && base == "lt":
+			return true
+		}
+	}
+	return false
+}
+
+// alphanumericWord matches a word of pg_unicode_fast.
+var alphanumericWord = sync.OnceValue(func() *regexp.Regexp {
+	ranges, _ := rangesOf(unicodeFastRegex, "[:alnum:]")
+	return regexp.MustCompile("[" + ranges + "]+")
+})
 
 // caseKernel converts its first argument by the rules of the language that the second one names.
 func caseKernel(convert func(*casers, string) string) kernel {
@@ -62,7 +111,7 @@ var icuWord = sync.OnceValue(func() *regexp.Regexp {
 // initcap capitalizes each word, unless that begins with a digit or a letter without case. cases.Title alone would
 // write 1St.
 func (c *casers) initcap(text string) string {
-	return icuWord().ReplaceAllStringFunc(text, func(word string) string {
+	return c.word().ReplaceAllStringFunc(text, func(word string) string {
 		if beginsWithoutCase(word) {
 			return c.lower.String(word)
 		}
@@ -82,5 +131,48 @@ func beginsWithoutCase(word string) bool {
 // icuLanguage returns the language whose case rules apply. ok is false if those are not ICU's.
 func (l Locale) icuLanguage() (tag string, ok bool) {
 	tag, isICU := collation.Language(l.Collation)
+	if l.Collation == collation.UnicodeFast {
+		tag = l.Collation
+		isICU = true
+	}
 	return tag, isICU && !l.LibcCase && (l.Corrector == nil || l.Corrector.Corrects(ICUCase))
 }
+
+// otherClasses has the classes of regular expressions that differ from unicodeClasses, by the rules of a call.
+var otherClasses = map[string]map[string]func(rune) bool{
+	icuRegex: {
+		"alnum": func(r rune) bool { return unicode.In(r, unicode.Letter, unicode.Nd) },
+		"alpha": unicode.IsLetter,
+		"word":  func(r rune) bool { return unicode.In(r, unicode.Letter, unicode.Nd) || r == '_' },
+		"digit": unicode.IsDigit,
+		"lower": unicode.IsLower,
+		"upper": unicode.IsUpper,
+		"space": func(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f },
+	},
+	unicodeFastRegex: {
+		"alpha": func(r rune) bool { return isUnicodeAlphanumeric(r) && !unicode.IsDigit(r) },
+		"digit": unicode.IsDigit,
+		"lower": func(r rune) bool { return unicode.In(r, unicode.Lower, unicode.Other_Lowercase) },
+		"upper": func(r rune) bool { return unicode.In(r, unicode.Upper, unicode.Other_Uppercase) },
+		"space": unicode.IsSpace,
+	},
+}
+
+// regexRules returns the parameter of a call with a pattern. The libraries ignore case alike, and differ only in classes.
+func (l Locale) regexRules(pattern Value) string {
+	if !l.Unicode {
+		return ""
+	}
+	if text, ok := pattern.known(); ok && (text.IsNull() || !anyClass.MatchString(text.Str())) {
+		return unicodeRegex
+	}
+	switch tag, ok := l.icuLanguage(); {
+	case !ok:
+		return unicodeRegex
+	case tag == collation.UnicodeFast:
+		return unicodeFastRegex
+	}
+	return icuRegex
+}
+
+var anyClass = regexp.MustCompile(`\\[dswDSW]|\[:`)

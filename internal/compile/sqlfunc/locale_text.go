@@ -64,18 +64,21 @@ var unicodeClasses = map[string]func(rune) bool{
 	"graph": nil, "print": nil, "punct": nil,
 }
 
-// unicodeRanges caches the results of rangesOf, by class.
+// unicodeRanges caches the results of rangesOf, by its arguments.
 var unicodeRanges sync.Map
 
 // rangesOf writes the members of a class such as [:alpha:] or [:^word:] as ranges for a bracket expression. A class that
 // Locale.Unicode does not extend stays as it is. ok is false if the class is not supported.
-func rangesOf(class string) (ranges string, ok bool) {
+func rangesOf(rules, class string) (ranges string, ok bool) {
 	name, negated := strings.CutPrefix(strings.Trim(class, "[:]"), "^")
 	member, extended := unicodeClasses[name]
+	if other := otherClasses[rules][name]; other != nil {
+		member = other
+	}
 	if member == nil {
 		return class, !extended
 	}
-	if known, ok := unicodeRanges.Load(class); ok {
+	if known, ok := unicodeRanges.Load(rules + class); ok {
 		return known.(string), true
 	}
 	var text []byte
@@ -89,7 +92,7 @@ func rangesOf(class string) (ranges string, ok bool) {
 		}
 		text = fmt.Appendf(text, `\x{%x}-\x{%x}`, first, r)
 	}
-	unicodeRanges.Store(class, string(text))
+	unicodeRanges.Store(rules+class, string(text))
 	return string(text), true
 }
 

@@ -34,9 +34,9 @@ const maxPattern = 10_000
 // maxUnicodeClasses limits the size of a translation, in which such a class has hundreds of ranges.
 const maxUnicodeClasses = 100
 
-// regexCompiler returns compileRegex for the given Locale.Unicode.
-func regexCompiler(unicode bool, admit func(translated string) error) func(string) (*regex, error) {
-	return func(text string) (*regex, error) { return compileRegex(text, unicode, admit) }
+// regexCompiler returns compileRegex for a result of Locale.regexRules.
+func regexCompiler(rules string, admit func(translated string) error) func(string) (*regex, error) {
+	return func(text string) (*regex, error) { return compileRegex(text, rules, admit) }
 }
 
 // programBytes estimates the memory that it takes to compile a translated pattern. It fails if that is too much for an
@@ -55,7 +55,7 @@ func programBytes(translated string) (int, error) {
 }
 
 // compileRegex takes the flags, a space, and the pattern. admit may refuse the translation before it is compiled.
-func compileRegex(text string, unicode bool, admit func(translated string) error) (*regex, error) {
+func compileRegex(text, rules string, admit func(translated string) error) (*regex, error) {
 	flags, pattern, _ := strings.Cut(text, " ")
 	if strings.Trim(flags, "gic") != "" {
 		return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
@@ -65,7 +65,8 @@ func compileRegex(text string, unicode bool, admit func(translated string) error
 		return nil, pgerror.Errorf(pgerror.ProgramLimitExceeded,
 			"the regular expression is longer than %d bytes", maxPattern)
 	}
-	t := translator{rest: pattern, unicode: unicode, fold: strings.LastIndexByte(flags, 'i') > strings.LastIndexByte(flags, 'c')}
+	t := translator{rest: pattern, rules: rules, fold: strings.LastIndexByte(flags, 'i') > strings.LastIndexByte(flags, 'c')}
+	t.unicode = rules == unicodeRegex || otherClasses[rules] != nil
 	if rest, ok := strings.CutPrefix(pattern, "(?i)"); ok {
 		t.rest, t.fold = rest, true
 	}
@@ -110,6 +111,7 @@ func (re *regex) extracts(groups bool) error {
 
 type translator struct {
 	rest          string
+	rules         string // see Locale.regexRules
 	fold, unicode bool
 	classes       int // that Locale.Unicode has extended
 	depth         int
@@ -277,7 +279,7 @@ func (t *translator) class(class string) string {
 	if !t.unicode {
 		return class
 	}
-	ranges, ok := rangesOf(class)
+	ranges, ok := rangesOf(t.rules, class)
 	t.classes++
 	switch {
 	case !ok:

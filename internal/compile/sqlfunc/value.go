@@ -29,6 +29,8 @@ type Value struct {
 
 	// normal, if set, converts the value to what it is compared by: see Locale.Keyed.
 	normal *function
+	// language is the parameter of normal, if that needs one.
+	language string
 	// order, if set, is the linguistic collation that its Key follows: see Locale.collated.
 	order string
 }

@@ -20,6 +20,7 @@ import (
 // the trees are compared. That happens on the first call, with trees that nothing else uses.
 type localeUses struct {
 	zone, caseRules func() []string
+	approximate     func() []string // see sqlfunc.ApproximatesICU
 }
 
 func newLocaleUses(source sqlfile.Source, own sqlfunc.Locale) localeUses {
@@ -37,7 +38,24 @@ func newLocaleUses(source sqlfile.Source, own sqlfunc.Locale) localeUses {
 	}
 	otherCase := own
 	otherCase.Unicode = !own.Unicode
-	return localeUses{zone: changedUnder(otherZone), caseRules: changedUnder(otherCase)}
+	approximate := sync.OnceValue(func() []string {
+		if own.Collation == "" { // no text can have a collation of ICU
+			return nil
+		}
+		queries := source.Read(nil).Definitions
+		isExact := func(name string) bool { return !approximatesICU(queries[name].Bound.Root) }
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(queries)), isExact)
+	})
+	return localeUses{zone: changedUnder(otherZone), caseRules: changedUnder(otherCase), approximate: approximate}
+}
+
+func approximatesICU(root *algebra.Node) bool {
+	type key struct{}
+	inNode := func(n *algebra.Node) bool { return slices.ContainsFunc(n.Expressions(), sqlfunc.ApproximatesICU) }
+	inLayer := func(n *algebra.Node) bool {
+		return algebra.Derive(n.Layer, key{}, func() bool { return approximatesICU(n.Layer.Root) })
+	}
+	return root.Contains(inNode) || slices.ContainsFunc(root.References(), inLayer)
 }
 
 // queryDigests identifies what each valid query of a file computes, by name.
@@ -82,6 +100,7 @@ func (s *script) describeLocale(sources []*plan.Received) {
 			LibcCase:    s.content.Locale.LibcCase,
 			ZoneReaders: func() []string { return s.readersAmong(s.localeUses.zone(), source.Table.Source) },
 			CaseReaders: func() []string { return s.readersAmong(s.localeUses.caseRules(), source.Table.Source) },
+			Approximate: func() []string { return s.readersAmong(s.localeUses.approximate(), source.Table.Source) },
 		}
 	}
 }

@@ -56,7 +56,11 @@ func TestWhichQueriesDependOnTheLocale(t *testing.T) {
 
 // Earlier releases gave ICU's collations the case rules of the C library. Their stores know a query by that digest.
 func TestTheCaseRulesOfICUAreACorrection(t *testing.T) {
-	for _, expression := range []string{"lower(s)", "initcap(s)", "upper('ß')", "loud", "s ILIKE 'a%'", "s ILIKE ANY (ARRAY[s])"} {
+	for _, expression := range []string{
+		"lower(s)", "initcap(s)", "upper('ß')", "loud", "s ILIKE 'a%'", "s ILIKE ANY (ARRAY[s])",
+		"s::citext = 'a'", "s::citext IN ('a', 'b')", "nullif(s::citext, 'a')", "count(DISTINCT s::citext)", "DISTINCT s::citext",
+		`s ~ '\s'`, `regexp_matches(s, '\d')`, `regexp_split_to_table(s, '\s')`, `s SIMILAR TO '\d'`,
+	} {
 		text := "SET lc_ctype = 'C.UTF-8';" + localeTable + "CREATE MATERIALIZED VIEW v AS SELECT " + expression + " FROM t;"
 		stored := lower.Fingerprint(readValid(t, text).Views[0].Bound.Root)
 		bound := readValid(t, text+"SET lc_collate = 'de-x-icu'").Views[0].Bound

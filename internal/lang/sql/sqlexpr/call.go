@@ -181,7 +181,7 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	}
 	b.checkOperator(name, at, args...)
 	b.noteOperator(name, args...)
-	v, err := b.correctedLocale().Call(name, args...)
+	v, err := b.CorrectedLocale().Call(name, args...)
 	if err != nil && !sqlfunc.IsComparison(name) && b.refusesFeature(name, at, args...) {
 		return sqlfunc.Value{}
 	}
@@ -378,7 +378,7 @@ func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 	if !b.isPlain(call) || anyBad(args...) {
 		return nil
 	}
-	set, err := b.Locale.NewSet(name, args...)
+	set, err := b.CorrectedLocale().NewSet(name, args...)
 	if b.report(at, err) || b.checked(sqlfunc.Value{X: set.List}, at).Bad() {
 		return nil
 	}
@@ -424,7 +424,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 	b.noteAggregate(c, strings.HasSuffix(c.Name, "_agg"))
 	c.ChecksOverflow = func() bool { return b.Corrects(FloatOverflow) }
 	c.ChecksInfinity = func() bool { return b.Corrects(InfiniteCount) }
-	a, err := b.Locale.NewAggregate(c)
+	a, err := b.CorrectedLocale().NewAggregate(c)
 	b.report(at, err)
 	return a
 }

@@ -19,7 +19,7 @@ const (
 	GroupingAliases = "grouping-aliases"
 	// HstoreJSON makes the functions that build JSON convert an hstore to an object.
 	HstoreJSON = "hstore-json"
-	// ICUCase gives lower, upper, initcap and ILIKE the case rules of ICU under its collations.
+	// ICUCase gives lower, upper, initcap, ILIKE, citext and regular expressions the rules of ICU under its collations.
 	ICUCase = sqlfunc.ICUCase
 	// InfiniteCount makes count(extract(...)) evaluate its argument, which can fail for an infinite time.
 	InfiniteCount = "infinite-count"
@@ -51,8 +51,8 @@ func (b *Binder) Corrects(name string) bool {
 	return true
 }
 
-// correctedLocale returns the Locale for a call, to which only the Binder's corrections apply.
-func (b *Binder) correctedLocale() sqlfunc.Locale {
+// CorrectedLocale returns the Locale for a call, to which only the Binder's corrections apply.
+func (b *Binder) CorrectedLocale() sqlfunc.Locale {
 	l := b.Locale
 	l.Corrector = b
 	return l

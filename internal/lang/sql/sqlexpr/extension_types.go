@@ -41,7 +41,7 @@ func (b *Binder) besideHstore(v sqlfunc.Value, other sqlfunc.Type, at int) sqlfu
 func (b *Binder) keyed(values []sqlfunc.Value) []sqlfunc.Value {
 	all := make([]sqlfunc.Value, len(values))
 	for i, v := range values {
-		all[i] = b.Locale.Keyed(v)
+		all[i] = b.CorrectedLocale().Keyed(v)
 	}
 	return all
 }

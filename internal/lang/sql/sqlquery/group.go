@@ -211,7 +211,7 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, express
 		expression = targets[i].node
 	} else {
 		expression = n
-		v := g.Locale.Keyed(g.rows.value(n))
+		v := g.CorrectedLocale().Keyed(g.rows.value(n))
 		i = slices.IndexFunc(targets, func(t *target) bool { return same(g.twins[t], v) })
 		if i < 0 || !g.Corrects(sqlexpr.GroupingAliases) {
 			return g.key(v, sqlexpr.ColumnName(n)), n
@@ -221,9 +221,9 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, express
 	switch twin := g.twins[t]; {
 	case t.key != nil:
 	case !twin.Bad() && g.Corrects(sqlexpr.GroupingAliases):
-		t.key = g.newKey(g.Locale.Keyed(twin), t.name)
+		t.key = g.newKey(g.CorrectedLocale().Keyed(twin), t.name)
 	default:
-		t.key = g.key(g.Locale.Keyed(g.typed(t.bind(g.rows), t.at)), t.name)
+		t.key = g.key(g.CorrectedLocale().Keyed(g.typed(t.bind(g.rows), t.at)), t.name)
 	}
 	return t.key, expression
 }

@@ -97,7 +97,8 @@ func (s *scope) arraySubquery(link *ast.SubLink) sqlfunc.Value {
 	if s.failed() {
 		return sqlfunc.Value{}
 	}
-	list, err := s.Locale.NewAggregate(sqlfunc.AggregateCall{Name: "array_agg", Args: []sqlfunc.Value{element}, Order: sortKeysOf(r.order)})
+	call := sqlfunc.AggregateCall{Name: "array_agg", Args: []sqlfunc.Value{element}, Order: sortKeysOf(r.order)}
+	list, err := s.CorrectedLocale().NewAggregate(call)
 	if err != nil {
 		return s.Errorf(pgerror.CodeOf(err), at, "", "%v", err)
 	}
