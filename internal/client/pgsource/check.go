@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -302,7 +301,7 @@ func (x *examination) checkPublication(ctx context.Context, all *catalog) error 
 	if len(cat.Tables) == 0 || cat.toPublish(name) == nil {
 		return nil
 	}
-	remedy := "have an administrator run: " + strings.Join(cat.toPublish(name), "; ") + ";"
+	remedy := "have an administrator run: " + Script(cat.toPublish(name))
 	if x.db.Publication != "" {
 		return refusal(cat.unpublished(name), remedy)
 	}

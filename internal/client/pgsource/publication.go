@@ -27,21 +27,40 @@ func (cat *catalog) toPublish(name string) (statements []string) {
 			missing = append(missing, r.only())
 		}
 	}
-	p, quoted, tables := cat.Publication, sqldb.QuoteColumn(name), strings.Join(missing, ", ")
-	if p == nil && missing == nil {
-		return []string{"CREATE PUBLICATION " + quoted}
-	}
-	if p == nil {
-		return []string{"CREATE PUBLICATION " + quoted + " FOR TABLE " + tables}
+	quoted := sqldb.QuoteColumn(name)
+	if cat.Publication == nil {
+		return CreatePublication(quoted, missing)
 	}
 	if cat.needsOtherOptions() {
 		statements = append(statements,
 			"ALTER PUBLICATION "+quoted+" SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = false)")
 	}
-	if missing != nil {
-		statements = append(statements, "ALTER PUBLICATION "+quoted+" ADD TABLE "+tables)
+	return append(statements, addTables(quoted, missing)...)
+}
+
+// CreatePublication returns the statements that create a publication, one for each table. The names are SQL.
+func CreatePublication(name string, tables []string) []string {
+	create := "CREATE PUBLICATION " + name
+	if len(tables) == 0 {
+		return []string{create}
+	}
+	return append([]string{create + " FOR TABLE " + tables[0]}, addTables(name, tables[1:])...)
+}
+
+func addTables(publication string, tables []string) (statements []string) {
+	for _, table := range tables {
+		statements = append(statements, "ALTER PUBLICATION "+publication+" ADD TABLE "+table)
 	}
 	return statements
+}
+
+// Script joins statements for an administrator. Each has its own transaction, as in publishEach, even if a client sends
+// them all in one message.
+func Script(statements []string) string {
+	if len(statements) == 1 {
+		return statements[0] + ";"
+	}
+	return "BEGIN; " + strings.Join(statements, "; COMMIT; BEGIN; ") + "; COMMIT;"
 }
 
 // needsOtherOptions reports whether the options of the publication, which exists, do not suit the tables.
@@ -63,10 +82,10 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 		s.warnOnce(partitionWarnings(r))
 	}
 	name := s.publicationName()
-	statements := strings.Join(cat.toPublish(name), "; ")
-	remedy := "have an administrator run: " + statements + ";"
+	statements := cat.toPublish(name)
+	remedy := "have an administrator run: " + Script(statements)
 	switch {
-	case statements == "", s.db.Publication != "" && len(cat.Tables) == 0:
+	case statements == nil, s.db.Publication != "" && len(cat.Tables) == 0:
 	case s.db.Publication != "":
 		return refusal(cat.unpublished(name), remedy)
 	default:

@@ -4,6 +4,7 @@ package pgsource
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -33,5 +34,22 @@ func TestPublishingHoldsNoLockWhileItWaits(t *testing.T) {
 		})
 		stop()
 		_ = wait() // it has been canceled
+	}
+}
+
+func TestTheAdministratorsScriptHoldsNoLockWhileItWaits(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	commit := f.begin("LOCK b IN SHARE MODE")
+	administer := f.begin("COMMIT")
+	var running sync.WaitGroup
+	running.Go(func() { administer(Script(CreatePublication("p", []string{"a", "b"}))) })
+	f.until(func() bool {
+		return f.sql("SELECT count(*) FROM pg_locks WHERE relation = 'b'::regclass AND NOT granted") == "1"
+	})
+	commit("LOCK a NOWAIT")
+	running.Wait()
+	if got := f.sql("SELECT count(*) FROM pg_publication_tables WHERE pubname = 'p'"); got != "2" {
+		t.Errorf("%s tables are published", got)
 	}
 }

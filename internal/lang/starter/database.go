@@ -150,7 +150,7 @@ func (f *databaseFile) commands(tables []*declaredTable) []string {
 	}
 }
 
-// publication returns the statement that an administrator must run, or "" if the pipeline can publish the tables.
+// publication returns the statements that an administrator must run, or "" if the pipeline can publish the tables.
 func (f *databaseFile) publication(tables []*declaredTable) string {
 	members, mayPublish := []string{}, f.Schema.MayPublish
 	for _, t := range tables {
@@ -160,7 +160,7 @@ func (f *databaseFile) publication(tables []*declaredTable) string {
 	if mayPublish {
 		return ""
 	}
-	return "CREATE PUBLICATION " + parse.Identifier(f.publicationName()) + " FOR TABLE " + strings.Join(members, ", ") + ";"
+	return pgsource.Script(pgsource.CreatePublication(parse.Identifier(f.publicationName()), members))
 }
 
 func (f *databaseFile) publicationName() string { return f.Name[:min(len(f.Name), maxIdentifier)] }
@@ -222,23 +222,27 @@ func (f *databaseFile) locale(t *text) {
 	} else {
 		t.comment("Its time zone " + s.TimeZone + " is not supported, so queries use UTC. Name a zone, as in SET timezone = 'Europe/Paris'.")
 	}
-	_, hasICU := collation.Language(s.Collation)
+	collate := s.Collation
+	if s.Case.Full && !collation.IsLinguistic(collate) {
+		collate = collation.UnicodeFast
+	}
+	isFull := collation.HasFullCase(collate)
 	switch {
-	case s.Case.Unicode && hasICU && !s.Case.Full && !s.Case.Turkish: // some C libraries have only the order of ICU
+	case s.Case.Unicode && isFull && !s.Case.Full && !s.Case.Turkish: // some C libraries have only the order of ICU
 		t.line("SET lc_ctype = 'en_US.UTF-8';")
-		hasICU = false
+		isFull = false
 	case s.Case.Unicode:
 		t.line("SET lc_ctype = 'C.UTF-8';")
 	default:
 		t.line("SET lc_ctype = 'C';")
 	}
-	if s.Case.Unicode && s.Case.Full != hasICU {
+	if s.Case.Unicode && s.Case.Full != isFull {
 		t.line("-- A few letters, such as ß, have another capital than in the database.")
 	}
-	if s.Case.Turkish && !hasICU {
+	if s.Case.Turkish && !isFull {
 		t.line("-- Unlike in the database, the capital of i is I.")
 	}
-	t.line("SET lc_collate = %s;", sqldb.Literal(s.Collation))
+	t.line("SET lc_collate = %s;", sqldb.Literal(collate))
 	if s.OrderDiffers {
 		t.line("-- The database orders some texts differently. doctor names the views whose rows can differ for that.")
 	}
