@@ -9,6 +9,9 @@ type QueryHistory struct {
 	// corrections that have changed it since. Such a store keeps its stored plan, and so its old meaning, until a migration
 	// rebuilds it.
 	Earlier func(stored QueryPlan) (lacking []string, ok bool)
+	// Outlives, if set, reports whether a plan that a store has for this query under another name would be an
+	// OutlivedPlan. layers are that store's Definition.Layers.
+	Outlives func(stored QueryPlan, layers []QueryPlan) bool
 	// Mistake, if set, is one that earlier releases accepted. Only a store that has the query already may run it.
 	Mistake error
 	// Reason has the cause and the remedy of Mistake, without its position.

@@ -96,7 +96,11 @@ func (s *script) retracePlan(q *query, stored *algebra.Node) (_ algebra.Age, tri
 // Correct implements pipeline.Computation.
 func (s *script) Correct(pl *plan.Plan) {
 	for _, q := range slices.Concat(s.queries, s.stopped) {
-		pl.QueryHistory = append(pl.QueryHistory, q.history)
+		h := q.history
+		if q.root != nil {
+			h.Outlives = s.outlives(q)
+		}
+		pl.QueryHistory = append(pl.QueryHistory, h)
 	}
 	s.describeValues(pl)
 	s.describeFollowing(pl)

@@ -18,7 +18,7 @@ import (
 // outlivedPlan returns nil if a query can keep its stored plan. fresh has the plans that it could get from this build.
 func (s *script) outlivedPlan(q *query, stored *algebra.Node, fresh []*algebra.Node) *plan.OutlivedPlan {
 	views := algebra.MaterializedViews(stored)
-	if len(fresh) == 0 || len(views)+len(q.Bound.Views) == 0 || isEncodedAs(fresh[0], q) {
+	if len(views)+len(q.Bound.Views) == 0 {
 		return nil
 	}
 	work := s.surveyor.Query(stored)
@@ -43,6 +43,17 @@ func (s *script) outlivedPlan(q *query, stored *algebra.Node, fresh []*algebra.N
 		return nil
 	}
 	return o
+}
+
+// outlives returns plan.QueryHistory.Outlives.
+func (s *script) outlives(q *query) func(plan.QueryPlan, []plan.QueryPlan) bool {
+	return func(stored plan.QueryPlan, layers []plan.QueryPlan) bool {
+		s.rebinding.Lock()
+		defer s.rebinding.Unlock()
+		decoder := &script{functions: s.functions, layers: newLayers(layers)}
+		root, err := decoder.decodePlan(stored.Plan, nil)
+		return err != nil || s.outlivedPlan(q, root, []*algebra.Node{q.root}) != nil
+	}
 }
 
 // viewNames lists the materialized views in a plan, at any depth.

@@ -47,7 +47,7 @@ type script struct {
 	onRead    map[string]string   // the plan.Relation.OnRead of the other materialized views
 	parts     map[string][]string // the plan.Relation.Parts of each view
 
-	// rebinding guards the bound trees once the file has been read, because plan.QueryHistory.Earlier works on them.
+	// rebinding guards the trees and the surveyor once the file has been read, because plan.QueryHistory works on them.
 	rebinding sync.Mutex
 
 	localeUses localeUses
@@ -241,7 +241,7 @@ func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
 	if !hasLayers { // no earlier release had them
 		age, fresh = s.retracePlan(q, root)
 	}
-	if q.chosen.Kept == "" {
+	if q.chosen.Kept == "" && len(fresh) > 0 && !isEncodedAs(fresh[0], q) {
 		if outlived := s.outlivedPlan(q, root, fresh); outlived != nil {
 			return outlived
 		}

@@ -121,7 +121,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	}
 	r.alterTables()
 	stale := r.emptyReplicas()
-	r.out.Differences = slices.Concat(Compare(r.was, r.is), stale, r.renamedWithOtherOperators())
+	r.out.Differences = slices.Concat(Compare(r.was, r.is), stale, r.renamedWithOtherRows())
 	r.left()
 	r.followViews()
 	r.compareSinks()

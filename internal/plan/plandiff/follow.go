@@ -78,9 +78,9 @@ func (r *resolver) followRenames() {
 	r.dropOrphans(said)
 }
 
-// renamedWithOtherOperators returns a difference for each renamed view in SQL whose rows come from other operators than
-// before. Those may not have failed on the same rows.
-func (r *resolver) renamedWithOtherOperators() (all []Difference) {
+// renamedWithOtherRows returns a difference for each renamed view in SQL that cannot keep its rows. Either they have
+// missed input, or they come from other operators, which may not have failed on the same rows.
+func (r *resolver) renamedWithOtherRows() (all []Difference) {
 	operators := func(d *plan.Definition, view string) []string {
 		return slices.DeleteFunc(slices.Sorted(slices.Values(joinsOf(d, view))), func(name string) bool {
 			isShared := slices.ContainsFunc(d.JoinIndexes, func(x plan.JoinIndex) bool { return x.State == name })
@@ -88,10 +88,19 @@ func (r *resolver) renamedWithOtherOperators() (all []Difference) {
 		})
 	}
 	for _, name := range slices.Sorted(maps.Values(r.d.Rename)) {
-		isKnown := r.is.Query(name) != nil && len(r.was.State(name).Paths) > 0
-		if isKnown && !slices.Equal(operators(&r.was, name), operators(&r.is, name)) {
-			all = append(all, Difference{Kind: State, Name: name, Aspect: computedDifferently, Need: Rebuild, States: []string{name}})
+		d := Difference{Kind: State, Name: name, Need: Rebuild, States: []string{name}}
+		switch {
+		case r.is.Query(name) == nil:
+			continue
+		case len(r.was.State(name).Paths) == 0:
+			d.Aspect = "back again"
+			d.Means = "it would get the rows of a view that is no longer updated"
+		case !slices.Equal(operators(&r.was, name), operators(&r.is, name)):
+			d.Aspect = computedDifferently
+		default:
+			continue
 		}
+		all = append(all, d)
 	}
 	return all
 }

@@ -116,16 +116,34 @@ func (c *Change) replanned() (all []plan.OutlivedPlan) {
 	return all
 }
 
-// invalidateReplanned makes the stored rows of the replanned queries differ from the new ones, as if their texts had
-// changed. The plans may not have failed on the same rows.
+// invalidateReplanned makes the stored rows of outlived plans differ from those of their replacements, as if their
+// queries had changed. The plans may not have failed on the same rows.
 func (c *Change) invalidateReplanned() {
-	for _, o := range c.replanned() {
-		if was := stateOfQuery(&c.Was, o.Name); was != nil {
+	invalidate := func(query string) {
+		if was := stateOfQuery(&c.Was, query); was != nil {
 			for i := range was.Paths {
 				was.Paths[i].Steps = []string{"an outlived plan"}
 			}
 		}
 	}
+	for _, o := range c.replanned() {
+		invalidate(o.Name)
+	}
+	for _, q := range c.Was.Queries {
+		if c.isOutlivedIfRenamed(q) {
+			invalidate(q.Name)
+		}
+	}
+}
+
+// isOutlivedIfRenamed reports whether the file has a stored query under a new name, and its plan does not fit there.
+func (c *Change) isOutlivedIfRenamed(stored plan.QueryPlan) bool {
+	return slices.ContainsFunc(c.Plan.QueryHistory, func(h plan.QueryHistory) bool {
+		if h.Query != stored.Query || h.Outlives == nil || slices.ContainsFunc(c.Was.Queries, h.Matches) {
+			return false
+		}
+		return !c.Plan.HasQuery(stored) && h.Outlives(stored, c.Was.Layers)
+	})
 }
 
 // WithReplanned adds to the given decisions those that fill the replanned queries. A user who rebuilds a view then need
