@@ -33,6 +33,8 @@ type Definition struct {
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Outlived lists the Choices.QueryPlans that Queries has replaced although their queries are the same. It is not stored.
 	Outlived []OutlivedPlan `json:"-"`
+	// SinkOperators names the states of the operators before each sink in SQL. It is not stored.
+	SinkOperators map[string][]string `json:"-"`
 	// JoinIndexes are the indexes that the joins of those queries share, sorted by name. See Choices.Joins.
 	JoinIndexes []JoinIndex `json:"join_indexes,omitempty"`
 	// Layers are the plans of the large views that Queries refer to. They have no Name, and their Query is a digest of

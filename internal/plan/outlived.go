@@ -16,6 +16,8 @@ type OutlivedPlan struct {
 	StoredViews []string
 	// OfStream says that it reads a table whose rows are not stored.
 	OfStream bool
+	// HasOperators says that it has a join, an aggregate or another step that stores rows.
+	HasOperators bool
 	// CanFail says that it can fail on rows that the query accepts.
 	CanFail bool
 	// CannotRun says that it reads a column which is gone, or is decoded as another type.
@@ -28,7 +30,7 @@ type Keeping string
 const (
 	// KeptRunning is for a plan that gives the right rows or an error.
 	KeptRunning Keeping = "running"
-	// KeptUnreadable is for a plan that runs, but may have skipped rows that its query accepts.
+	// KeptUnreadable is for a plan that runs, but may have skipped rows that its query accepts. Its sink is held.
 	KeptUnreadable Keeping = "unreadable"
 	// KeptStopped is for a plan that cannot run. The store has its rows as it has those of a removed view.
 	KeptStopped Keeping = "stopped"

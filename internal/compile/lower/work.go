@@ -22,6 +22,8 @@ type Item struct {
 	CanFail bool
 	// OfStream says that a table without stored rows feeds it.
 	OfStream bool
+	// HasState says that it is a relation whose operator stores rows, other than a table.
+	HasState bool
 	// Table and Column are set for the column of a table, before or after its conversion. Decoded is its type before
 	// that.
 	Table, Column string
@@ -132,7 +134,11 @@ func (v *survey) addRows(c *class) {
 	if n.Op == algebra.Reference {
 		return
 	}
-	v.work[c.digest] = Item{CanFail: n.Op != algebra.Table && canFail(n.Exprs...), OfStream: ofStream}
+	v.work[c.digest] = Item{
+		CanFail:  n.Op != algebra.Table && canFail(n.Exprs...),
+		OfStream: ofStream,
+		HasState: !slices.Contains([]algebra.Op{algebra.Table, algebra.Filter, algebra.Unnest, algebra.Union}, n.Op),
+	}
 	for side, in := range c.in {
 		v.addColumns(in, operands(c, side))
 	}

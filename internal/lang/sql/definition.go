@@ -17,6 +17,7 @@ func (s *script) Define(d *plan.Definition) {
 	d.TimeZone, d.UnicodeCase = s.content.Locale.Zone, s.content.Locale.Unicode
 	d.Collation = s.content.Locale.Collation
 	d.SinkTables = map[string]string{}
+	d.SinkOperators = map[string][]string{}
 	d.Outlived = s.outlived
 	d.Parts = s.parts
 	d.JoinIndexes = s.shared
@@ -86,6 +87,7 @@ func (s *script) defineSink(d *plan.Definition, q *query) plan.QuerySink {
 	if n := q.target.Settings.Get("table"); n != nil {
 		d.SinkTables[q.Name] = q.target.Connector + " " + relname.Canonical(n.Text)
 	}
+	d.SinkOperators[q.Name] = s.statesOf(s.operatorsOf(q))
 	if q.changes == nil {
 		return def
 	}

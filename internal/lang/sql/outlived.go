@@ -29,9 +29,10 @@ func (s *script) outlivedPlan(q *query, stored *algebra.Node, fresh []*algebra.N
 	}
 	o := &plan.OutlivedPlan{
 		Name: q.Name, Views: q.Bound.Views, StoredViews: viewNames(stored),
-		OfStream:  work.Has(isOfStream),
-		CanFail:   obsolete.Has(canFail) || len(undeclared) > 0,
-		CannotRun: undeclared.Has(s.isGone),
+		OfStream:     work.Has(isOfStream),
+		HasOperators: work.Has(hasState),
+		CanFail:      obsolete.Has(canFail) || len(undeclared) > 0,
+		CannotRun:    undeclared.Has(s.isGone),
 	}
 	differs, matters := len(obsolete) > 0, canFail
 	if o.OfStream { // a new plan needs the input again, which may be gone
@@ -74,6 +75,7 @@ func viewNames(root *algebra.Node) (names []string) {
 }
 
 func canFail(item lower.Item) bool    { return item.CanFail }
+func hasState(item lower.Item) bool   { return item.HasState }
 func isOfStream(item lower.Item) bool { return item.OfStream }
 
 // isEncodedAs reports whether a new plan is exactly the one that has been chosen for a query.

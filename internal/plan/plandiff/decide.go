@@ -29,7 +29,7 @@ type Decisions struct {
 	Drop            []string          // states that nothing changes any more, to be removed with their rows
 
 	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
-	// before them as they are.
+	// before them as they are. It can also name a sink that appends: see replanAppendingSinks.
 	Fill []string
 	// Recopy settles any change of a plan.Replica in SQL, by copying it again.
 	Recopy bool
@@ -114,6 +114,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r := &resolver{was: was, is: is, roles: roles, stored: stored, d: d, out: &Resolution{Roles: roles}}
 	r.followParts()
 	r.followSinks()
+	r.replanAppendingSinks()
 	r.followDrops()
 	r.followRenames()
 	if err := r.renames(); err != nil {

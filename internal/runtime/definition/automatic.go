@@ -42,6 +42,9 @@ func (c *Change) isAutomatic(given plandiff.Decisions) bool {
 	if !c.Plan.IsSQL() || given.Any() {
 		return false
 	}
+	if slices.ContainsFunc(c.Is.Sinks, func(s plan.QuerySink) bool { return c.awaitsRebuild(s.State) }) {
+		return false
+	}
 	own := *c
 	own.Is = Of(c.Plan)
 	r := own.settled(own.WithFills(given))

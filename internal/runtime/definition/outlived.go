@@ -3,6 +3,7 @@ package definition
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
@@ -65,7 +66,7 @@ func (c *Change) editsViewsOf(o plan.OutlivedPlan, kept []plan.QueryPlan) bool {
 
 // keeping says how to keep an inherited plan. It returns "" if the plan is replaced, as it is in replanned.
 func (c *Change) keeping(replanned *plan.Plan, o plan.OutlivedPlan) plan.Keeping {
-	heals := fillsFromTables(replanned, o)
+	heals := c.storesNothing(o) || fillsFromTables(replanned, o)
 	mustEnd := o.CannotRun && !heals && !c.hasRecorded
 	skipsRows := slices.ContainsFunc(c.Plan.Sources, func(s *plan.Source) bool { return s.OnBad != plan.Stop })
 	switch {
@@ -79,6 +80,12 @@ func (c *Change) keeping(replanned *plan.Plan, o plan.OutlivedPlan) plan.Keeping
 		return plan.KeptUnreadable
 	}
 	return plan.KeptRunning
+}
+
+// storesNothing reports whether an outlived plan is that of a sink which appends its rows and has no operator.
+func (c *Change) storesNothing(o plan.OutlivedPlan) bool {
+	sink := c.Is.Sink(o.Name)
+	return sink != nil && sink.State == "" && !o.HasOperators
 }
 
 // fillsFromTables reports whether p can compute the view or sink of an outlived plan from stored tables alone.
@@ -152,6 +159,9 @@ func (c *Change) WithReplanned(d plandiff.Decisions) plandiff.Decisions {
 	for _, o := range c.replanned() {
 		if s := stateOfQuery(&c.Is, o.Name); s != nil && !d.FromInput && !c.awaitsRebuild(s.Schema.Name) {
 			d.Fill = append(slices.Clip(d.Fill), s.Schema.Name)
+		}
+		if c.storesNothing(o) { // the plan's text may stay the same, so the ledger must record the change
+			d.Fill = append(slices.Clip(d.Fill), o.Name)
 		}
 	}
 	return d
@@ -281,6 +291,18 @@ func (o Outlived) Check(states []string) error {
 	return nil
 }
 
+// OutlivedSinks returns the error for each sink of p that must be held, because an outlived plan may have skipped rows.
+func OutlivedSinks(p *plan.Plan) map[string]error {
+	all, outlived := map[string]error{}, outlivedIn(p.Definition)
+	for _, q := range outlived {
+		if sink := p.Definition.Sink(q.Name); sink != nil && sink.State != "" && q.Kept == plan.KeptUnreadable {
+			all[q.Name] = phrase.NewError(batch.Permanent, batch.CodePlanChanged, "",
+				fmt.Errorf("sink %s is held, because %w", q.Name, errOutlived), outlived.remedy())
+		}
+	}
+	return all
+}
+
 func (o Outlived) remedy() phrase.Phrase {
 	var m plan.Migration
 	for _, q := range o {
@@ -292,7 +314,7 @@ func (o Outlived) remedy() phrase.Phrase {
 func (o Outlived) warn(log hclog.Logger) {
 	effects := map[plan.Keeping]string{
 		plan.KeptRunning:    "it can fail on other rows than its query",
-		plan.KeptUnreadable: "it may lack rows, and cannot be read",
+		plan.KeptUnreadable: "it may lack rows, so a view cannot be read, and a sink is held unless it appends",
 		plan.KeptStopped:    "it keeps its rows, but is not updated and cannot be read",
 	}
 	for _, q := range o {

@@ -100,9 +100,12 @@ func (h *sinkHolds) failureOf(sink string, after *compute.Carry) *failing.Error 
 	return nil
 }
 
-// isHeldByFailure reports whether the query of a sink fails after some batch, or that of a sink which is tied to it.
+// isHeldByFailure reports whether the query of a sink fails after some batch or has an outlived plan, or that of a
+// sink which is tied to it.
 func (h *sinkHolds) isHeldByFailure(sink string, after *compute.Carry) bool {
-	return slices.ContainsFunc(h.groups[sink], func(tied string) bool { return h.failureOf(tied, after) != nil })
+	return slices.ContainsFunc(h.groups[sink], func(tied string) bool {
+		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil
+	})
 }
 
 // foreseen is the failure of a sink's query in an attempt that has been dropped for it.
@@ -147,13 +150,17 @@ func (x *Executor) checkFailingSinks(res *compute.Result) (err error) {
 	return err
 }
 
-// FailingSink returns an error if the last commit has left a sink without its rows, because its query fails.
+// FailingSink returns an error if the last commit has left a sink without its rows, because its query fails or has an
+// outlived plan.
 func (x *Executor) FailingSink(ctx context.Context) error {
 	if err := x.planner.loadFailures(ctx); err != nil {
 		return x.located(err, 0)
 	}
 	head, _ := x.line.state()
 	for _, s := range x.planner.holds.sinks {
+		if err := x.planner.holds.outlived[s.Name]; err != nil {
+			return x.located(err, 0)
+		}
 		if failed := x.planner.holds.failureOf(s.Name, &head.Carry); failed != nil {
 			return x.located(failingSinkError(s.Name, failed), 0)
 		}

@@ -35,6 +35,7 @@ type sinkHolds struct {
 	// correction of those, so that a refused row holds the sink.
 	widened  map[string]bool
 	failures map[string][]string // see failing.OfSink; only for the sinks that have any
+	outlived map[string]error    // see definition.OutlivedSinks
 
 	// rerun is the last txid that has been planned again. It runs even without data, because only a commit ends a failure.
 	rerun atomic.Uint64
@@ -72,6 +73,7 @@ func (p *planner) whyIncomplete(source string, ranges []batch.Range) string {
 func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error {
 	h := &p.holds
 	h.sinks = p.plan.StoredSinks()
+	h.outlived = definition.OutlivedSinks(p.plan)
 	histories, err := definition.SinkHistories(ctx, p.db())
 	if err != nil {
 		return err
@@ -131,6 +133,9 @@ func (p *planner) decideHolds(ranges []batch.Range, now time.Time) {
 	var failed []string
 	for _, s := range h.sinks {
 		cause := h.whyPaused(s.Name, now)
+		if h.outlived[s.Name] != nil {
+			cause = "its stored plan is out of date until you rebuild it"
+		}
 		for i := 0; i < len(s.Sources) && cause == ""; i++ {
 			cause = p.whyIncomplete(s.Sources[i], ranges)
 		}
