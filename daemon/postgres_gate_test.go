@@ -86,3 +86,35 @@ func TestPostgresFirstTableOfAStoreIsLoadingUntilItIsCopied(t *testing.T) {
 	r.refusesRead("table orders is still loading", "query", "noted")
 	r.refusesRead("table orders is still loading", "query", "--sql", "TABLE orders")
 }
+
+func TestPostgresViewRemovedDuringASuspensionStaysUnreadable(t *testing.T) {
+	t.Parallel()
+	tables := []string{"a (id int PRIMARY KEY, n int)", "b (id int PRIMARY KEY, n int)"}
+	r := newReplicated(t, "CREATE TABLE "+tables[0]+"; CREATE TABLE "+tables[1]+
+		"; INSERT INTO a VALUES (1, 100); INSERT INTO b VALUES (1, 0)")
+	const (
+		settings = checkOften + "SET connections.postgres.follow_schema = true; SET on_bad_record = 'stop';"
+		total    = "SELECT id, max(a.n + b.n) AS n FROM a JOIN b USING (id) GROUP BY id"
+	)
+	r.declare(settings, tables, "total", total, "removed", total, "unaffected", "TABLE b")
+	h, stop := r.embed(engine.Options{})
+	wantCaughtUp(t, h, "total", 100)
+	r.sql("ALTER TABLE a RENAME n TO m", "UPDATE a SET m = m - 7777; UPDATE b SET n = n + 7777")
+	wantCaughtUp(t, h, "b", 7777)
+	stop()
+
+	r.declare(settings, tables, "total", total)
+	r.sql("ALTER TABLE a RENAME m TO n; UPDATE b SET n = n + 100")
+	stopAgain := r.start()
+	r.awaitState("total", "1,200")
+	r.refusesRead("incomplete when it was removed", "query", "removed")
+	r.awaitState("unaffected", "1,7777")
+	stopAgain()
+
+	r.addView("added", "TABLE a")
+	r.does("migrate")
+	r.refusesRead("incomplete when it was removed", "query", "removed")
+	r.addView("removed", total)
+	r.does("migrate")
+	r.awaitState("removed", "1,200")
+}

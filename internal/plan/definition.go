@@ -75,6 +75,8 @@ type Definition struct {
 	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
 	// Migrations, it belongs to the store.
 	RemovedViews map[string]string `json:"removed_views,omitempty"`
+	// IncompleteViews names those of RemovedViews that could not be read when they were removed.
+	IncompleteViews []string `json:"incomplete_views,omitempty"`
 	// Split names the states that a cluster of an earlier release has continued without their rows, until they are
 	// rebuilt. It belongs to the store too.
 	Split []string `json:"split,omitempty"`

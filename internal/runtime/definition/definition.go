@@ -69,6 +69,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
 	d.Collation = was.Collation
+	d.IncompleteViews = was.IncompleteViews
 	d.Split = was.Split
 	d.Script = was.Script
 	d.Adopted = was.Adopted
@@ -182,6 +183,9 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	everyState := func(string) bool { return true }
 	c.Is.Migrations = c.Was.Migrations
 	c.Is.RemovedViews = c.RemovedViews(everyState)
+	if c.Is.IncompleteViews, err = c.IncompleteViews(ctx, db, everyState); err != nil {
+		return nil, err
+	}
 	c.Is.SinkHistories = c.Was.SinkHistories
 	c.Is.Split = c.Was.Split
 	c.Is.Script = a.Plan.Script()

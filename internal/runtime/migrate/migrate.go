@@ -293,9 +293,9 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 func (m *migration) edits(r *resolution) Edits {
 	is, copies := r.change.Is, &r.copies
 	is.Migrations = r.change.Applied()
-	stays := func(name string) bool { return r.OldName(name) == name }
-	is.RemovedViews = r.change.RemovedViews(stays)
-	is.Roles = r.change.RolesAfter(stays).With(r.RenamedRoles())
+	is.RemovedViews = r.change.RemovedViews(r.stays)
+	is.IncompleteViews = r.incomplete
+	is.Roles = r.change.RolesAfter(r.stays).With(r.RenamedRoles())
 	is.SinkHistories = r.histories
 	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)

@@ -34,6 +34,8 @@ type resolution struct {
 	warnings   []string                    // about what the change leaves outside the store
 	// suspended names the sources whose tables are suspended.
 	suspended []string
+	// incomplete is plan.Definition.IncompleteViews after the change.
+	incomplete []string
 
 	given     []compute.Given             // as Plan.Sinks
 	histories map[string]plan.SinkHistory // of the sinks, after the change
@@ -243,12 +245,18 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err := c.MigrateFailures(ctx, db, r.Resolution, r.decisions); err != nil {
 		return nil, err
 	}
+	if r.incomplete, err = c.IncompleteViews(ctx, db, r.stays); err != nil {
+		return nil, err
+	}
 	if copies.imported, err = beginsWithImport(ctx, db); err != nil {
 		return nil, err
 	}
 	r.copies, err = copies.edits()
 	return r, err
 }
+
+// stays reports whether the change leaves the rows that are stored under a name.
+func (r *resolution) stays(name string) bool { return r.OldName(name) == name }
 
 // filledFrom says where the rows of a state come from that is filled without the input.
 func (r *resolution) filledFrom(name string) string {

@@ -23,6 +23,9 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 	if err := a.checkVersion(plandiff.AsStored, states); err != nil {
 		return err
 	}
+	if err := a.checkRemovedIncomplete(states); err != nil {
+		return err
+	}
 	if err := a.checkSuspended(snap, states); err != nil {
 		return err
 	}

@@ -36,10 +36,11 @@ type Answers struct {
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
 
-	outlived definition.Outlived
-	replicas []*replicated // of plan and of stored
-	loaded   atomic.Pointer[completeSince]
-	totals   func() map[string][]*total
+	outlived   definition.Outlived
+	incomplete []string      // see plan.Definition.IncompleteViews
+	replicas   []*replicated // of plan and of stored
+	loaded     atomic.Pointer[completeSince]
+	totals     func() map[string][]*total
 
 	mu     sync.Mutex
 	tables map[string]builtTable // of static tables, the version that was asked last

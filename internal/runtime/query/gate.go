@@ -67,10 +67,15 @@ func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 	if err != nil {
 		return nil, err
 	}
+	incomplete, err := definition.IncompleteAt(snap, v.Plan)
+	if err != nil {
+		return nil, err
+	}
 	a := g.own
-	if v.Plan != g.plan || v.Stored != nil || len(outlived) > 0 {
+	if v.Plan != g.plan || v.Stored != nil || len(outlived)+len(incomplete) > 0 {
 		a = g.answersOf(v)
 		a.outlived = outlived
+		a.incomplete = incomplete
 	}
 	g.latest.Store(&[2]opened{{layout, a}, g.latest.Load()[0]})
 	return a, nil

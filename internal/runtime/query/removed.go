@@ -36,7 +36,7 @@ func (t *Table) Warnings() ([]string, error) {
 		return t.notices, err
 	}
 	warning := t.answers.Speller().Sprintf("%s is no longer in the pipeline, so its rows are not up to date; %s",
-		t.Schema.Name, t.dropRemedy())
+		t.Schema.Name, dropRemedy(t.Schema.Name))
 	return []string{warning}, nil
 }
 
@@ -47,7 +47,7 @@ func (t *Table) CheckLive() error {
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "view "+t.Schema.Name,
 		errors.New("it is no longer in the pipeline, so its rows are not up to date"),
-		phrase.Of("add it to the pipeline again, or stop reading its rows; %s", t.dropRemedy()))
+		phrase.Of("add it to the pipeline again, or stop reading its rows; %s", dropRemedy(t.Schema.Name)))
 }
 
 // explainRemoval returns the error of Admit. If the view has been removed while it was failing, it replaces the
@@ -61,11 +61,23 @@ func (t *Table) explainRemoval(unreadable error) error {
 		return cmp.Or(err, unreadable)
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeViewFailed, "view "+t.Schema.Name, failed,
-		phrase.Of("the view is no longer in the pipeline, so its rows are not up to date; %s", t.dropRemedy()))
+		phrase.Of("the view is no longer in the pipeline, so its rows are not up to date; %s", dropRemedy(t.Schema.Name)))
 }
 
-func (t *Table) dropRemedy() phrase.Phrase {
-	return phrase.Of("to delete them, %s", cmdline.Migrate.With(cmdline.Drop.Set(t.Schema.Name)).Run())
+// checkRemovedIncomplete fails for a view that could not be read when it was removed.
+func (a *Answers) checkRemovedIncomplete(states []string) error {
+	for _, name := range a.incomplete {
+		if slices.Contains(states, name) {
+			return phrase.NewError(batch.Permanent, batch.CodeViewFailed, "view "+name,
+				errors.New("it is no longer in the pipeline, and its rows were incomplete when it was removed"),
+				phrase.Of("add it to the pipeline again, or stop reading its rows; %s", dropRemedy(name)))
+		}
+	}
+	return nil
+}
+
+func dropRemedy(name string) phrase.Phrase {
+	return phrase.Of("to delete them, %s", cmdline.Migrate.With(cmdline.Drop.Set(name)).Run())
 }
 
 func (t *Table) isRemoved() (bool, error) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 // replicated is a table that is copied from a database. Its load state says whether it is complete.
@@ -30,16 +31,7 @@ func storedReplicas(d *plan.Definition) (all []*replicated) {
 	if d == nil {
 		return nil
 	}
-	for _, s := range d.States {
-		if d.Companion(s.Schema.Name, plan.RoleLoad) == nil || len(s.Paths) == 0 {
-			continue
-		}
-		r := &plan.Received{State: s.Schema.Name}
-		r.Table.Source = s.Paths[0].Source
-		r.Table.Follows = true // so it may have lost columns
-		for _, c := range s.Schema.Values {
-			r.Table.Columns = append(r.Table.Columns, c.Name)
-		}
+	for _, r := range definition.StoredReplicas(d) {
 		all = append(all, &replicated{Received: r, definition: d})
 	}
 	return all
