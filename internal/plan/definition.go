@@ -133,13 +133,13 @@ type QueryPlan struct {
 	Query string `json:"query"`
 	// Plan is the encoded tree of package algebra.
 	Plan json.RawMessage `json:"plan"`
-	// Kept is set if the plan stays although it is an OutlivedPlan.
-	Kept Keeping `json:"outlived,omitempty"`
+
+	keeping Keeping // not exported, because a released type exposes QueryPlan
 }
 
 // Equal reports whether both are the same plan of the same query.
 func (q QueryPlan) Equal(o QueryPlan) bool {
-	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan) && q.Kept == o.Kept
+	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan) && q.keeping == o.keeping
 }
 
 // Flow describes a stream or a sink. Stored states stay valid when it changes, but old batches no longer replay

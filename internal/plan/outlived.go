@@ -36,6 +36,12 @@ const (
 	KeptStopped Keeping = "stopped"
 )
 
+// KeepingOf returns "" unless a plan stays although it is an OutlivedPlan.
+func KeepingOf(q QueryPlan) Keeping { return q.keeping }
+
+// SetKeeping sets what KeepingOf returns.
+func SetKeeping(q *QueryPlan, k Keeping) { q.keeping = k }
+
 // Query returns the element of Queries with a name, or nil.
 func (d *Definition) Query(name string) *QueryPlan {
 	if i := slices.IndexFunc(d.Queries, func(q QueryPlan) bool { return q.Name == name }); i >= 0 {

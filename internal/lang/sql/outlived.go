@@ -116,7 +116,7 @@ func (s *script) lacksWork(stored lower.Work, fresh *algebra.Node, matters func(
 // one.
 func (s *script) currentPlan(view string) *algebra.Node {
 	for _, q := range s.queries {
-		if q.Name == view && q.chosen.Kept == "" {
+		if q.Name == view && plan.KeepingOf(q.chosen) == "" {
 			return q.root
 		}
 	}

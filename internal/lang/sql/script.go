@@ -241,7 +241,7 @@ func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
 	if !hasLayers { // no earlier release had them
 		age, fresh = s.retracePlan(q, root)
 	}
-	if q.chosen.Kept == "" && len(fresh) > 0 && !isEncodedAs(fresh[0], q) {
+	if plan.KeepingOf(q.chosen) == "" && len(fresh) > 0 && !isEncodedAs(fresh[0], q) {
 		if outlived := s.outlivedPlan(q, root, fresh); outlived != nil {
 			return outlived
 		}
@@ -303,13 +303,13 @@ func (q *query) label() string {
 
 // stepLabel names the query in the errors of its expressions.
 func (q *query) stepLabel() string {
-	if q.chosen.Kept == plan.KeptRunning {
+	if plan.KeepingOf(q.chosen) == plan.KeptRunning {
 		return q.label() + " (whose stored plan is out of date until you rebuild it)"
 	}
 	return q.label()
 }
 
-func (q *query) isStopped() bool { return q.chosen.Kept == plan.KeptStopped }
+func (q *query) isStopped() bool { return plan.KeepingOf(q.chosen) == plan.KeptStopped }
 
 func (q *query) columnNames() (all []string) {
 	for _, c := range q.Bound.Columns {

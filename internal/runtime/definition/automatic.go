@@ -109,7 +109,8 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 	}
 	d.Drop = slices.Clone(d.Drop)
 	// The operators of a stopped view can have the only copy of a stream's rows.
-	keepsOperators := slices.ContainsFunc(c.Is.Queries, func(q plan.QueryPlan) bool { return q.Kept == plan.KeptStopped })
+	isStopped := func(q plan.QueryPlan) bool { return plan.KeepingOf(q) == plan.KeptStopped }
+	keepsOperators := slices.ContainsFunc(c.Is.Queries, isStopped)
 	for _, s := range c.Stored {
 		name := s.Name
 		if keepsOperators && c.Was.Roles.IsOperator(name) {

@@ -50,7 +50,7 @@ func (c *Change) isIncomplete(ctx context.Context, db Reader, name string) (bool
 	if view == nil {
 		return slices.Contains(c.Was.IncompleteViews, name), nil
 	}
-	if q := c.Was.Query(name); q != nil && q.Kept == plan.KeptUnreadable {
+	if q := c.Was.Query(name); q != nil && plan.KeepingOf(*q) == plan.KeptUnreadable {
 		return true, nil
 	}
 	snap, err := db.Snapshot()

@@ -31,7 +31,7 @@ func (c *Change) keepingInherited(p *plan.Plan, choices plan.Choices) (*plan.Pla
 	for _, o := range p.Definition.Outlived {
 		i := slices.IndexFunc(choices.QueryPlans, func(q plan.QueryPlan) bool { return q.Name == o.Name })
 		if i >= 0 && c.isInherited(o, choices.QueryPlans) {
-			choices.QueryPlans[i].Kept = c.keeping(p, o)
+			plan.SetKeeping(&choices.QueryPlans[i], c.keeping(p, o))
 		}
 	}
 	return p.Compile(choices)
@@ -76,7 +76,7 @@ func (c *Change) keeping(replanned *plan.Plan, o plan.OutlivedPlan) plan.Keeping
 		return ""
 	case mustEnd:
 		return plan.KeptStopped
-	case o.CannotRun, o.CanFail && skipsRows, c.Was.Query(o.Name).Kept == plan.KeptUnreadable:
+	case o.CannotRun, o.CanFail && skipsRows, plan.KeepingOf(*c.Was.Query(o.Name)) == plan.KeptUnreadable:
 		return plan.KeptUnreadable
 	}
 	return plan.KeptRunning
@@ -173,7 +173,7 @@ func (c *Change) awaitsRebuild(name string) bool {
 	return slices.ContainsFunc(c.replanned(), func(o plan.OutlivedPlan) bool {
 		s := stateOfQuery(&c.Is, o.Name)
 		isOwn := s != nil && s.Schema.Name == c.Is.Roles.Owner(name)
-		return isOwn && o.OfStream && (c.Was.Query(o.Name).Kept != "" || !c.editsViewsOf(o, c.Is.Queries))
+		return isOwn && o.OfStream && (plan.KeepingOf(*c.Was.Query(o.Name)) != "" || !c.editsViewsOf(o, c.Is.Queries))
 	})
 }
 
@@ -199,8 +199,9 @@ func ReplayPlanOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, err
 	choices := p.Choices
 	choices.QueryPlans = slices.Clone(choices.QueryPlans)
 	for i, q := range choices.QueryPlans {
-		if stored := was.Query(q.Name); q.Kept == plan.KeptStopped && stored != nil && stored.Kept != q.Kept {
-			choices.QueryPlans[i].Kept = plan.KeptUnreadable
+		stored := was.Query(q.Name)
+		if plan.KeepingOf(q) == plan.KeptStopped && stored != nil && plan.KeepingOf(*stored) != plan.KeptStopped {
+			plan.SetKeeping(&choices.QueryPlans[i], plan.KeptUnreadable)
 		}
 	}
 	if p, err = p.Compile(choices); err != nil {
@@ -255,7 +256,7 @@ func outlivedIn(d *plan.Definition) Outlived {
 	if d == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(d.Queries), func(q plan.QueryPlan) bool { return q.Kept == "" })
+	return slices.DeleteFunc(slices.Clone(d.Queries), func(q plan.QueryPlan) bool { return plan.KeepingOf(q) == "" })
 }
 
 // OutlivedAt returns those of a snapshot. p is Version.Plan. A reader without a pipeline gets none, so that it can dump
@@ -284,7 +285,7 @@ func OutlivedAt(ctx context.Context, snap *pebblestate.Snapshot, p *plan.Plan) (
 // Check returns the error for a reader of some states, if an outlived plan may have left one of them incomplete.
 func (o Outlived) Check(states []string) error {
 	for _, q := range o {
-		if q.Kept != plan.KeptRunning && slices.Contains(states, q.Name) {
+		if plan.KeepingOf(q) != plan.KeptRunning && slices.Contains(states, q.Name) {
 			return phrase.NewError(batch.Permanent, batch.CodeViewFailed, "view "+q.Name, errOutlived, o.remedy())
 		}
 	}
@@ -295,7 +296,7 @@ func (o Outlived) Check(states []string) error {
 func OutlivedSinks(p *plan.Plan) map[string]error {
 	all, outlived := map[string]error{}, outlivedIn(p.Definition)
 	for _, q := range outlived {
-		if sink := p.Definition.Sink(q.Name); sink != nil && sink.State != "" && q.Kept == plan.KeptUnreadable {
+		if sink := p.Definition.Sink(q.Name); sink != nil && sink.State != "" && plan.KeepingOf(q) == plan.KeptUnreadable {
 			all[q.Name] = phrase.NewError(batch.Permanent, batch.CodePlanChanged, "",
 				fmt.Errorf("sink %s is held, because %w", q.Name, errOutlived), outlived.remedy())
 		}
@@ -319,6 +320,6 @@ func (o Outlived) warn(log hclog.Logger) {
 	}
 	for _, q := range o {
 		log.Warn("a query must be rebuilt, because "+errOutlived.Error(),
-			"query", q.Name, "effect", effects[q.Kept], "remedy", o.remedy())
+			"query", q.Name, "effect", effects[plan.KeepingOf(q)], "remedy", o.remedy())
 	}
 }

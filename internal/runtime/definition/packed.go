@@ -19,6 +19,8 @@ const maxListed = 128
 type unpacked struct {
 	plan.Definition
 	Roles plan.Roles `json:"roles,omitempty"`
+	// Keepings has plan.KeepingOf for the queries that have one, by their names.
+	Keepings map[string]plan.Keeping `json:"outlived,omitempty"`
 }
 
 // packed is the stored form of any other. J is that of each plan.StateDefinition.Joins.
@@ -44,7 +46,10 @@ func marshal(d plan.Definition) ([]byte, error) {
 		longestFirst = append(longestFirst, i)
 	}
 	slices.SortStableFunc(longestFirst, func(a, b int) int { return len(d.States[b].Joins) - len(d.States[a].Joins) })
-	whole := unpacked{Definition: d, Roles: d.Roles}
+	whole := unpacked{Definition: d, Roles: d.Roles, Keepings: map[string]plan.Keeping{}}
+	for _, q := range outlivedIn(&d) {
+		whole.Keepings[q.Name] = plan.KeepingOf(q)
+	}
 	if len(d.States) == 0 || len(d.States[longestFirst[0]].Joins) <= maxListed {
 		return json.Marshal(whole)
 	}
@@ -96,6 +101,9 @@ func unmarshal(stored []byte) (plan.Definition, error) {
 	}
 	d := p.Definition
 	d.Roles = p.Roles
+	for i, q := range d.Queries {
+		plan.SetKeeping(&d.Queries[i], p.Keepings[q.Name])
+	}
 	for _, s := range p.States {
 		def := s.StateDefinition
 		if def.Joins, err = unpack(s.Joins, p.JoinNames); err != nil {

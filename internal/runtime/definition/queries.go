@@ -57,8 +57,8 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 		return slices.Contains(rebuilt, q.Name)
 	})
 	for i, q := range choices.QueryPlans {
-		if q.Kept != plan.KeptStopped { // the file may fit the plan again, but a stopped one has missed input
-			choices.QueryPlans[i].Kept = ""
+		if plan.KeepingOf(q) != plan.KeptStopped { // the file may fit the plan again, but a stopped one has missed input
+			plan.SetKeeping(&choices.QueryPlans[i], "")
 		}
 	}
 	choices.Joins = c.joinLayout(rebuilt)

@@ -18,7 +18,7 @@ func jobHead(p *plan.Plan) []byte {
 	b = enc.AppendList(b, p.Choices.Joins.Indexes, appendJoinIndex)
 	b = enc.AppendList(b, p.Choices.Joins.Private, enc.AppendString)
 	return enc.AppendList(b, p.Choices.QueryPlans, func(b []byte, q plan.QueryPlan) []byte {
-		for _, field := range []string{q.Name, q.Query, string(q.Plan), string(q.Kept)} {
+		for _, field := range []string{q.Name, q.Query, string(q.Plan), string(plan.KeepingOf(q))} {
 			b = enc.AppendString(b, field)
 		}
 		return b
@@ -32,7 +32,9 @@ func readChoices(in *enc.Reader) plan.Choices {
 		Outdated: enc.ReadList(in, (*enc.Reader).String),
 		Joins:    plan.JoinLayout{Indexes: enc.ReadList(in, readJoinIndex), Private: enc.ReadList(in, (*enc.Reader).String)},
 		QueryPlans: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
-			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String()), Kept: plan.Keeping(in.String())}
+			q := plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String())}
+			plan.SetKeeping(&q, plan.Keeping(in.String()))
+			return q
 		}),
 	}
 }

@@ -74,7 +74,7 @@ func (p *editedPipeline) adoptWithStoredPlans() {
 	was, _, err := definition.Stored(ctx, db, plan.Definition{})
 	p.files.must(err)
 	for i := range was.Queries {
-		was.Queries[i].Kept = plan.KeptRunning
+		plan.SetKeeping(&was.Queries[i], plan.KeptRunning)
 	}
 	edited, err := released.Unwrap(p.saved.Plan())
 	p.files.must(err)
@@ -86,7 +86,7 @@ func (p *editedPipeline) adoptWithStoredPlans() {
 	is.Script = edited.Script()
 	is.Queries = slices.Clone(is.Queries)
 	for i := range is.Queries {
-		is.Queries[i].Kept = ""
+		plan.SetKeeping(&is.Queries[i], "")
 	}
 	p.files.must(db.SetPlan(ctx, definition.PlanFor(edited.Sum(), is)))
 }
