@@ -124,6 +124,21 @@ func TestPostgresNoticesAColumnBetweenInitAndTheFirstRun(t *testing.T) {
 	f.awaitNo(f.difference)
 }
 
+func TestPostgresReloadCorrectsATableBeforeTheSlotExists(t *testing.T) {
+	t.Parallel()
+	f := &following{replicated: replicatedOn(t, ownLogicalServer(t), createShop+"; CREATE VIEW documents AS "+wholeOrders)}
+	f.initialize("--views")
+	f.views["documents"] = wholeOrders
+	f.sql(addColumn)
+	release := f.blockSnapshots()
+	f.launch()
+	f.answers("TABLE documents", true, "not declared (hidden)")
+	f.replaceInFile("amount integer", "amount integer, hidden integer")
+	f.does("reload")
+	release()
+	f.awaitNo(f.difference)
+}
+
 // No periodic check and no reader causes a review here, so the stream must notice the change.
 func TestPostgresSendsNoMisreadRowToASink(t *testing.T) {
 	t.Parallel()

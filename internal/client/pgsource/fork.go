@@ -72,6 +72,9 @@ func (s *session) prepareFork(ctx context.Context, original *state) (snapshot, e
 		Slot: original.Slot, Started: true, System: log.system, Database: log.database, Timeline: log.timeline,
 		Tables: map[string]*tracked{},
 	}
+	if !original.Started { // its slot may be waiting for a long transaction
+		return snapshot{}, batch.NewError(batch.Transient, batch.CodeUnavailable, "copy", receiver.ErrNotSubscribed, "")
+	}
 	if !original.readsSameLog(&s.state) {
 		return snapshot{}, errOtherLog
 	}

@@ -7,6 +7,7 @@ package receiver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -167,6 +168,10 @@ type Receiver interface {
 	// saved. It does no I/O, and is safe for concurrent use.
 	Fork(state []byte, tables []Table) Fork
 }
+
+// ErrNotSubscribed is in the error of a Fork whose original has not begun to follow the server, so that there is no position
+// at which the two could meet.
+var ErrNotSubscribed = errors.New("the pipeline has not begun to follow the server's changes")
 
 // Fork copies tables and then follows their changes, while the receiver that it comes from continues. Their positions
 // are comparable. Its Run may be called once, commits all copies before the first change, and leaves nothing on the

@@ -256,6 +256,8 @@ func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.Tak
 			return take(source, chunk)
 		})
 		switch status := c.Status(); {
+		case errors.Is(err, receiver.ErrNotSubscribed):
+			return errNeedsLoad
 		case err != nil || aligned:
 			return err
 		case last:
