@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/server"
 )
 
 // PostgreSQL prints each of these differently from how it is written.
@@ -110,6 +112,7 @@ func TestPostgresGeneratedColumnThatIsOrdinary(t *testing.T) {
 			r.follows()
 			r.sql("ALTER TABLE t ALTER total DROP EXPRESSION", "UPDATE t SET total = 13 WHERE id = 2")
 			r.follows()
+			r.await("the source is open again", func(st *server.Status) bool { return len(st.Databases) > 0 })
 			r.tells(r.does("status"), "without GENERATED")
 		})
 	}

@@ -160,6 +160,7 @@ func replicatedTables(t *testing.T) *scenario {
 	for _, name := range tableNames {
 		s.data.createTable(name, replication)
 		s.data.exec("INSERT INTO " + name + " VALUES (100, 1, 2, 3)") // which no write deletes
+		s.data.changes = append(s.data.changes, rowChange{table: name, id: 100, row: `{"id":100,"k":1,"v":2,"w":3}`})
 		s.data.write(s.rng, name, 8)
 	}
 	s.file = s.emptyFile()

@@ -176,7 +176,7 @@ type rowChange struct {
 // tablesAt returns a WITH clause that has the replicated tables as of the first n changes, and the others as of some offsets.
 func (d *dataset) tablesAt(n int, positions []server.Position) string {
 	var tables []string
-	for _, name := range tableNames {
+	for name := range d.tables {
 		var unread [tablePartitions]int64
 		for _, p := range positions {
 			if p.Topic == d.topic(name) {

@@ -181,7 +181,7 @@ CREATE MATERIALIZED VIEW elements AS SELECT id, unnest(ARRAY[a, c]) AS n FROM t;
 				}
 				return append(all, fmt.Sprint(states))
 			}
-			got := outcome(txstate.CurrentSemantics)
+			got := outcome(txstate.Semantics5) // later versions also store which servers the events come from
 			for i, want := range outcome(txstate.Semantics4) {
 				if got[i] != want {
 					t.Fatalf("%s, %s:\n got %s\nwant %s", name, tc[0], got[i], want)
