@@ -60,10 +60,11 @@ const (
 type Sender struct {
 	Slot int // see Options.EventSlot
 
-	source   int // the index of the range that the last event came from
-	snapshot snapshotRun
-	lane     laneID // of the task's last event that has one
-	buf      []byte
+	source    int // the index of the range that the last event came from
+	snapshot  snapshotRun
+	lane      laneID // of the task's last event that has one
+	announces bool   // the task sends the first event of each lane to the log
+	buf       []byte
 }
 
 // Send sends an event, which it may modify. It fails if the batch is too large.
@@ -82,7 +83,7 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 		}
 	}
 	beginsSnapshot := s.snapshot.begins(e) && !tc.Legacy.ForgetsSnapshots
-	beginsLane := s.beginsLane(e) && !tc.Legacy.MergesServers
+	beginsLane := s.beginsLane(tc, e) && !tc.Legacy.MergesServers
 	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot && !beginsLane {
 		return nil
 	}
@@ -90,17 +91,26 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 	return log.Add(onlyKey, s.buf)
 }
 
-// beginsLane reports whether an event is in another lane than the task's previous one. The log must know all lanes.
-func (s *Sender) beginsLane(e *Event) bool {
+// beginsLane reports whether an event is in another lane than the task's previous one, and the log should learn of that.
+func (s *Sender) beginsLane(tc *plan.TaskContext, e *Event) bool {
 	if e.turn.n == 0 {
+		s.announces = mayShowAnotherTopic(tc.Batch, e.Origin.Partition)
 		s.lane = laneID{}
 	}
 	id := laneID{e.Origin.Partition, e.Table, e.Position.Log}
-	if e.Op == debezium.OpTombstone || id == s.lane {
+	if !s.announces || e.Op == debezium.OpTombstone || id == s.lane {
 		return false
 	}
 	s.lane = id
 	return true
+}
+
+// mayShowAnotherTopic reports whether a batch begins a partition, or reads further topics of its source. Other batches
+// leave the log alone, because visiting it costs a cluster a round trip.
+func mayShowAnotherTopic(b *batch.Batch, from batch.Partition) bool {
+	return slices.ContainsFunc(b.Ranges, func(r batch.Range) bool {
+		return r.Partition == from && r.Start == 0 || r.Source == from.Source && r.Topic != from.Topic
+	})
 }
 
 // positionIn returns a position without its server, if a task's batch does not know servers yet.

@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-
 	"github.com/tridentd/tridentd/internal/op/cdc"
 )
 
