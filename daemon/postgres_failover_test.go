@@ -122,16 +122,15 @@ func TestPostgresFailsOverWithItsSlot(t *testing.T) {
 	p := newServerPair(t, createApp)
 	f := &following{replicated: p.replicated}
 	p.sql("SELECT pg_create_physical_replication_slot('spare')")
-	p.startStandby(testenv.Set("primary_slot_name", "spare"), testenv.Set("hot_standby_feedback", "on"))
+	p.startStandby(testenv.Set("primary_slot_name", "spare"), testenv.Set("hot_standby_feedback", "on"),
+		testenv.Set("sync_replication_slots", "on"))
 	p.configure("synchronized_standby_slots = 'spare'")
 	f.write(checkSoon)
 	f.launch()
 	standby := (&replicated{job: p.job, url: p.spare.URL}).session() // its copy of the slot is temporary at first
 	p.until("the standby has the slot", func() bool {
 		f.heals("SELECT pg_log_standby_snapshot()")
-		results, err := standby.PgConn().Exec(t.Context(),
-			"SELECT pg_sync_replication_slots(); SELECT 1 FROM pg_replication_slots WHERE NOT temporary").ReadAll()
-		return err == nil && len(results[1].Rows) == 1 // it fails while the standby is behind the slot
+		return p.valueOn(standby, "SELECT count(*) FROM pg_replication_slots WHERE NOT temporary") == "1"
 	})
 	f.heals()
 	p.promote()
