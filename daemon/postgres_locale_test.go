@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,9 @@ const icuEnglish = "LOCALE_PROVIDER icu ICU_LOCALE 'en-US'"
 func replicatedWith(t *testing.T, options ...string) *replicated {
 	t.Helper()
 	r := new(*newReplicated(t, "")) // a copy, because the original cleans up its own database
+	if slices.Contains(options, icuEnglish) && r.sql("SELECT current_setting('server_version_num')::int < 150000") == "t" {
+		t.Skip("a database with ICU needs PostgreSQL 15")
+	}
 	r.url = r.server.Database(t, options...)
 	r.as = r.url
 	t.Cleanup(r.dropSlots)
@@ -165,6 +169,9 @@ func TestPostgresHasTheCitextAndTheClassesOfItsProvider(t *testing.T) {
 func TestPostgresHasTheOrderOfICUWithoutItsCaseRules(t *testing.T) {
 	t.Parallel()
 	r := replicatedWith(t, "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
+	if r.sql("SELECT count(*) FROM pg_collation WHERE collprovider = 'i'") == "0" {
+		t.Skip("the server was built without ICU")
+	}
 	r.sql("CREATE TABLE "+visitsTable, "INSERT INTO visits VALUES (1, NULL, 'éße')")
 	r.declare("SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu';", []string{visitsTable},
 		"cased", `SELECT upper(who), upper(who COLLATE "de-x-icu") AS named FROM visits`)
