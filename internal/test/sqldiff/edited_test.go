@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	supervisor "github.com/tridentd/tridentd/internal/runtime/run"
@@ -38,7 +39,11 @@ func TestEditedEqualsNew(t *testing.T) {
 				route := editRoutes[r.IntN(len(editRoutes))]
 				t.Log("by", route.name)
 				f.auto = route.auto
+				was := p.definition()
 				f = p.saveValid(func() layeredFile { return f.editedSeverally(r) })
+				if f.streams && leavesSource(was, p.definition()) {
+					route.apply = (*editedPipeline).rebuild
+				}
 				route.apply(p)
 				p.write(f, data, 3)
 				p.catchUp()
@@ -121,6 +126,37 @@ func (p *editedPipeline) pipeline() *engine.Pipeline {
 	pl, err := p.saved.Plan()
 	p.files.must(err)
 	return engine.Wrap(pl)
+}
+
+func (p *editedPipeline) definition() *plan.Definition {
+	pl, err := released.Unwrap(p.saved.Plan())
+	p.files.must(err)
+	return pl.Definition
+}
+
+// leavesSource reports whether an edit makes a state stop reading a source. That also happens if a view below it becomes
+// a plain one, whose unread columns the planner removes together with their inputs.
+func leavesSource(was, is *plan.Definition) bool {
+	for _, old := range was.States {
+		edited := is.State(old.Schema.Name)
+		if edited == nil {
+			continue
+		}
+		for _, source := range was.SourcesOf(old.Paths) {
+			if !slices.Contains(is.SourcesOf(edited.Paths), source) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rebuild makes the decision that a view needs to leave a stream.
+func (p *editedPipeline) rebuild() {
+	p.files.t.Log("a view leaves a stream, so the edit is confirmed by a rebuild")
+	p.stop()
+	p.files.must(p.migrate(admin.MigrateOptions{RebuildAll: true}))
+	p.start()
 }
 
 func (p *editedPipeline) start() {
