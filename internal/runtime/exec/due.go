@@ -31,7 +31,10 @@ func (p *planner) nextDue() time.Time {
 	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}
-	first := p.holds.nextRetry() // by the batch timestamp
+	first := int64(compute.Never) // by the batch timestamp
+	if retry := p.holds.now().NextRetry(); !retry.IsZero() {
+		first = retry.UnixNano()
+	}
 	for _, st := range p.program.Windowed {
 		if st.Clock == plan.ClockBatch {
 			first = min(first, head.FirstEnd(st))
@@ -87,7 +90,7 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 	if flying > 0 {
 		return false, nil
 	}
-	if p.needsFirstBatch() || p.holds.rerun.Load() == uint64(b.Txid) {
+	if p.needsFirstBatch() || p.holds.now().NeedsBatch(b.Txid) {
 		return true, nil
 	}
 	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due || !head.WaitsForWatermark(p.program) {

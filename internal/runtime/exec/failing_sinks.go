@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
 // Under fail_view, a sink is held while its query fails on a row, because the query's results lack that row. Holds are
@@ -103,29 +104,9 @@ func (h *sinkHolds) failureOf(sink string, after *compute.Carry) *failing.Error 
 // isHeldByFailure reports whether the query of a sink fails after some batch or has an outlived plan, or that of a
 // sink which is tied to it.
 func (h *sinkHolds) isHeldByFailure(sink string, after *compute.Carry) bool {
-	return slices.ContainsFunc(h.groups[sink], func(tied string) bool {
+	return slices.ContainsFunc(h.now().Group(sink), func(tied string) bool {
 		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil
 	})
-}
-
-// foreseen is the failure of a sink's query in an attempt that has been dropped for it.
-type foreseen struct {
-	txid batch.Txid
-	rows *failing.Error
-}
-
-// whyFailing says why the batches after head must hold a sink for its failing rows, or returns "".
-func (h *sinkHolds) whyFailing(sink string, head *compute.Head) string {
-	failed := h.failureOf(sink, &head.Carry)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if next := h.foreseen[sink]; next.txid > head.Txid {
-		failed = next.rows
-	}
-	if failed == nil {
-		return ""
-	}
-	return "its query fails: " + failed.Error()
 }
 
 // checkFailingSinks interrupts a batch that leaves a failing row for a sink which it does not hold.
@@ -142,9 +123,7 @@ func (x *Executor) checkFailingSinks(res *compute.Result) (err error) {
 		if !x.cfg.Delivery.Deliver { // a test, whose batches run only once
 			return failingSinkError(s.Name, failed)
 		}
-		h.mu.Lock()
-		h.foreseen[s.Name] = foreseen{txid: j.Txid, rows: failed}
-		h.mu.Unlock()
+		h.step(lifecycle.Foreseen{Txid: j.Txid, Sink: s.Name, Detail: failed.Error()})
 		err = x.runAgain(j.Txid, coordinator.ErrInterrupted)
 	}
 	return err

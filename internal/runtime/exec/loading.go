@@ -148,7 +148,7 @@ func (p *planner) waitsForLoading(source string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for first, ends := range p.loading { // order: whether there is one
-		if p.holds.isPaused(first) && !p.mustFollow(source, first) {
+		if p.holds.now().IsPaused(first) && !p.mustFollow(source, first) {
 			continue
 		}
 		for part, end := range ends { // order: whether there is one

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/align"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -100,6 +101,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	tables := p.tables.clone()
 	p.mu.Unlock()
 	p.sizing = (remote.Sizing{})
+	p.holds.step(lifecycle.Tick{Now: b.Time})
 	if !recorded {
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
 			return false, err
@@ -110,10 +112,10 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)
 		j.HeldSinks = rec.HeldSinks
 	} else if !recorded {
-		j.HeldSinks = p.holds.names()
+		j.HeldSinks = p.holds.now().Held()
 	} else if p.cfg.Delivery.Deliver { // the write of its record has failed
-		p.decideHolds(b.Ranges, b.Time)
-		j.HeldSinks = p.holds.names()
+		p.decideHolds(b.Ranges)
+		j.HeldSinks = p.holds.now().Held()
 	}
 	if err := p.remote.CheckDistributable(j); err != nil {
 		return false, err
@@ -125,8 +127,8 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		return false, err
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{}), committed: make(chan struct{})}
-	f.corrects = p.holds.begin(b.Txid, j.HeldSinks)
-	f.onTrial = p.onTrial(b)
+	f.trial = p.holds.now().Batch(b.Txid, j.HeldSinks, p.onTrial(b))
+	p.holds.step(lifecycle.Planned(f.trial))
 	f.fixed = recorded
 	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
@@ -194,8 +196,7 @@ func (p *planner) retire(f *flight) bool {
 	p.line.remove(f.job.Txid)
 	waiting := p.waiting
 	p.waiting = false
-	p.holds.finish(f.job.Txid, f.corrects)
-	p.holds.passed(f.onTrial)
+	p.holds.step(lifecycle.Committed(f.trial))
 	return waiting || len(f.job.HeldSinks) > 0 || p.program.Loads || len(p.groups) > 0
 }
 
@@ -253,7 +254,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 // choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if p.draining.Load() {
-		p.decideHolds(nil, b.Time)
+		p.decideHolds(nil)
 		ok, err := p.chooseDrain(ctx, b)
 		if ok && p.program.Timed {
 			p.chooseIdle(b)
@@ -271,7 +272,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if !ok || p.waitsForFirstInput(ctx, b) || p.filling(limit) {
 		return false, nil
 	}
-	if ok, err := p.aligner().resetGroups(ctx, b.Time); err != nil || !ok {
+	if ok, err := p.aligner().resetGroups(ctx); err != nil || !ok {
 		return false, err
 	}
 	p.chooseRanges(b, limit, records)
@@ -294,7 +295,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	}
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	p.noteBacklog(b)
-	p.decideHolds(b.Ranges, b.Time)
+	p.decideHolds(b.Ranges)
 	if len(b.Ranges) == 0 {
 		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {
 			return false, err
@@ -389,7 +390,7 @@ func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int6
 			p.active[i] = 0 // chooseAligned counts them
 			continue
 		}
-		if p.holds.whyPaused(em.ID(), b.Time) != "" || p.waitsForLoading(em.ID()) {
+		if p.holds.now().IsPaused(em.ID()) || p.waitsForLoading(em.ID()) {
 			continue
 		}
 		n := 0

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -50,11 +51,9 @@ type flight struct {
 	result *compute.Result // from Process until its memory is released
 	entry  *txstate.Entry  // set by Commit
 
-	screened []string // see forgetRefusals
-	// corrects names the sinks to which the batch is the first to write since a hold or a migration. It is fixed by Plan.
-	corrects []string
-	onTrial  []string // see planner.onTrial
-	fixed    bool     // it had its ranges before it was planned, and must keep them
+	screened []string        // see forgetRefusals
+	trial    lifecycle.Batch // fixed by Plan
+	fixed    bool            // it had its ranges before it was planned, and must keep them
 }
 
 // finish publishes the batch's result to its successors.

@@ -65,9 +65,9 @@ func (p Aligner) isAligned(source string) bool {
 
 // resetGroups resets the groups that are stale, and reports whether it could. That needs the commits of all earlier
 // batches, so it waits for those in flight.
-func (p Aligner) resetGroups(ctx context.Context, now time.Time) (bool, error) {
+func (p Aligner) resetGroups(ctx context.Context) (bool, error) {
 	for i, g := range p.groups {
-		g.LeaveOut(func(source string) bool { return p.holds.whyPaused(source, now) != "" })
+		g.LeaveOut(p.holds.now().IsPaused)
 		if !g.Stale() {
 			continue
 		}

@@ -3,13 +3,13 @@ package exec
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
 // Some rows cannot be checked before an edit takes effect: those of a file or a topic that it adds, and those that correct
@@ -31,18 +31,13 @@ func (p *planner) onTrial(b *batch.Batch) (sources []string) {
 	return sources
 }
 
-// isTrial reports whether a batch can be planned again if it fails on its rows.
-func (x *Executor) isTrial(f *flight) bool {
-	return len(f.onTrial)+len(f.corrects) > 0 && !x.cfg.Bounded && x.cfg.Delivery.Deliver
-}
-
 // sinksOnTrial names the sinks that read a batch's sources on trial.
 func (x *Executor) sinksOnTrial(f *flight) (names []string) {
-	if len(f.onTrial) == 0 {
+	if len(f.trial.Tables) == 0 {
 		return nil
 	}
 	for _, s := range x.plan.Definition.Sinks {
-		if slices.ContainsFunc(s.Sources, func(name string) bool { return slices.Contains(f.onTrial, name) }) {
+		if slices.ContainsFunc(s.Sources, func(name string) bool { return slices.Contains(f.trial.Tables, name) }) {
 			names = append(names, s.Name)
 		}
 	}
@@ -53,26 +48,24 @@ func (x *Executor) sinksOnTrial(f *flight) (names []string) {
 func (x *Executor) canAvoid(f *flight, sink string, failure error) bool {
 	ofRows := failsOnRows(failure) ||
 		sink != "" && batch.KindOf(failure) == batch.Permanent && batch.CodeOf(failure) == batch.CodeBatchTooLarge
-	return ofRows && x.isTrial(f) && (len(f.onTrial) > 0 || slices.Contains(f.corrects, sink))
+	return ofRows && f.trial.CanAvoid(sink)
 }
 
-// avoid holds the sink that has failed if the batch corrects it, and otherwise pauses the sources on trial.
+// avoid reports a failed batch to the machine, which holds the sink or pauses the sources on trial.
 func (x *Executor) avoid(f *flight, sink string, failure error) {
 	holds := &x.planner.holds
-	if slices.Contains(f.corrects, sink) {
-		if e, ok := errors.AsType[*batch.Error](failure); ok {
-			failure = e.Err
-		}
-		pause := holds.refuse(sink, "its destination refuses a row: "+failure.Error(), x.cfg.Now())
-		x.log.Error("the sink is held, because its destination refuses a row; views and unrelated sinks continue",
-			"sink", sink, "held", strings.Join(holds.groups[sink], ", "), "error", failure, "retry_in", pause,
-			"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
-		return
+	if e, ok := errors.AsType[*batch.Error](failure); ok && slices.Contains(f.trial.Sinks, sink) {
+		failure = e.Err // its remedy is for a run that has stopped
 	}
-	for _, source := range f.onTrial {
-		pause := holds.refuse(source, fmt.Sprintf("the added table %s is paused: %v", source, failure), x.cfg.Now())
+	for _, a := range holds.step(lifecycle.Failed{Batch: f.trial, Sink: sink, Detail: failure.Error(), Now: x.cfg.Now()}) {
+		if a.Cause.Kind == lifecycle.Refused {
+			x.log.Error("the sink is held, because its destination refuses a row; views and unrelated sinks continue",
+				"sink", sink, "held", strings.Join(holds.now().Group(sink), ", "), "error", failure, "retry_in", a.RetryIn,
+				"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
+			continue
+		}
 		x.log.Error("an added table is paused, because a batch fails with its rows; the other tables continue",
-			"table", source, "error", failure, "retry_in", pause,
+			"table", a.Name, "error", failure, "retry_in", a.RetryIn,
 			"remedy", "change the query or the destination so that it accepts the rows, or undo the change, and reload")
 	}
 }
@@ -133,7 +126,7 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 
 // runAgain returns the error that has a batch planned again at once. how is one of the coordinator's errors for that.
 func (x *Executor) runAgain(txid batch.Txid, how error) error {
-	x.planner.holds.rerun.Store(uint64(txid))
+	x.planner.holds.step(lifecycle.Dropped{Txid: txid})
 	return batch.NewError(batch.Transient, batch.CodeBadRecord, "", how, "")
 }
 

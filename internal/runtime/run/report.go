@@ -224,5 +224,9 @@ func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 			st.Warnings = append(slices.Clip(st.Warnings), "sink "+s.Name+" is held, because "+s.Held)
 		}
 	}
-	st.Warnings = slices.Concat(st.Warnings, x.Pauses())
+	for _, s := range p.Sources {
+		if cause := x.WhyPaused(s.ID); cause != "" {
+			st.Warnings = append(slices.Clip(st.Warnings), cause)
+		}
+	}
 }

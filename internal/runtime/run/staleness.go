@@ -106,7 +106,7 @@ func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness
 	behind := map[batch.Partition]*staleness.Marks{}
 	for i, em := range x.Emitters() {
 		source := sources[em.ID()]
-		source.Cause = cmp.Or(source.Cause, x.WhyHeld(em.ID()))
+		source.Cause = cmp.Or(source.Cause, x.WhyPaused(em.ID()))
 		seen, isDatabase := received[em.ID()]
 		applied := now
 		if !isDatabase {

@@ -1,0 +1,43 @@
+package lifecycle
+
+// Cause says why a sink is held or a table is paused. The zero value is no cause.
+type Cause struct {
+	Kind    Kind
+	Subject string // the table, view or other sink that Kind speaks of
+	Detail  string // the text of the error, if there is one
+}
+
+// Kind classifies causes.
+type Kind uint8
+
+// The kinds of causes. Cause.String explains each.
+const (
+	None Kind = iota
+	Outlived
+	Refused
+	TableAdded
+	TablePaused
+	TableSuspended
+	ViewSuspended
+	QueryFails
+	Rehearsed
+	Tied
+)
+
+func (c Cause) String() string {
+	text := [...]string{
+		Outlived:       "its stored plan is out of date until you rebuild it",
+		Refused:        "its destination refuses a row",
+		TableAdded:     "table " + c.Subject + " has been added and is still being read",
+		TablePaused:    "the added table " + c.Subject + " is paused",
+		TableSuspended: "table " + c.Subject + " is suspended",
+		ViewSuspended:  "view " + c.Subject + " is suspended",
+		QueryFails:     "its query fails",
+		Rehearsed:      "a reload is trying the rows that replace its own",
+		Tied:           "it shares a table or a foreign key with sink " + c.Subject + ", which is held",
+	}[c.Kind]
+	if c.Detail != "" {
+		text += ": " + c.Detail
+	}
+	return text
+}

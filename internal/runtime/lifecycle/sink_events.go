@@ -1,0 +1,47 @@
+package lifecycle
+
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Event is an input of Sinks.Step.
+type Event interface{ apply(*Sinks) []Action }
+
+type (
+	// Tick ends the pauses that are over.
+	Tick struct{ Now time.Time }
+	// Planning chooses the sinks that the next batch holds.
+	Planning struct {
+		Head  batch.Txid       // the last commit
+		Found map[string]Cause // what is wrong with tables and sinks after that batch, as far as is known
+	}
+	// Planned says that a batch is in flight. At a start, it describes the last committed batch.
+	Planned Batch
+	// Committed says that a batch has committed.
+	Committed Batch
+	// Failed says that a batch has failed on its rows and is not recorded. Batch.CanAvoid must be true.
+	Failed struct {
+		Batch  Batch
+		Sink   string // that has refused a row, or ""
+		Detail string
+		Now    time.Time
+	}
+	// Foreseen says that an attempt of a batch has left a row on which the query of a sink fails.
+	Foreseen struct {
+		Txid         batch.Txid
+		Sink, Detail string
+	}
+	// Dropped says that a batch is planned again.
+	Dropped struct{ Txid batch.Txid }
+	// Rehearsing names the sinks whose next version a reload is trying. It replaces the previous list.
+	Rehearsing []string
+)
+
+// Action holds a sink or pauses a table from the next batch on. Without a cause, it releases the sink.
+type Action struct {
+	Name    string
+	Cause   Cause
+	RetryIn time.Duration // zero unless it answers Failed
+}

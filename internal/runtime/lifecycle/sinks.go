@@ -1,0 +1,237 @@
+package lifecycle
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// The pause before refused rows are retried doubles between these limits.
+const (
+	firstPause = 2 * time.Second
+	maxPause   = 5 * time.Minute
+)
+
+// Sink describes a sink that can be held.
+type Sink struct {
+	Name    string
+	Tables  []string // that it reads
+	Ties    []string // the sinks that share a table or a foreign key with it
+	Guarded bool     // a refused row holds it in any batch, and not only in one that corrects it
+}
+
+// Sinks decides which sinks each batch holds, and which added tables are paused. A value never changes.
+type Sinks struct {
+	All   []Sink
+	Stops bool // no batch is on trial, so every refusal ends the run
+
+	states    map[string]state // of sinks and tables, which cannot have the same name
+	rehearsed []string
+	dropped   batch.Txid
+}
+
+type state struct {
+	hold     Cause      // of the next batch
+	lastHeld batch.Txid // 0 once a later batch has corrected the sink
+	foreseen Foreseen
+
+	refusal Cause // remains until a retry has committed
+	pause   time.Duration
+	retry   time.Time // zero once it has passed
+}
+
+// Batch is what the machine knows of a batch.
+type Batch struct {
+	Txid batch.Txid
+	Held []string
+	// Sinks and Tables are on trial: if the batch fails on their rows, it is planned again without those.
+	Sinks, Tables []string
+}
+
+// OnTrial reports whether the batch may be withdrawn. No later one may be recorded before it has committed.
+func (b Batch) OnTrial() bool { return len(b.Sinks)+len(b.Tables) > 0 }
+
+// CanAvoid reports whether the run continues if the batch fails on its rows. sink is the one that has failed, or "".
+func (b Batch) CanAvoid(sink string) bool { return len(b.Tables) > 0 || slices.Contains(b.Sinks, sink) }
+
+// Step returns the machine after an event, and what has to be done about that.
+func (m Sinks) Step(ev Event) (Sinks, []Action) {
+	states := map[string]state{}
+	maps.Copy(states, m.states)
+	m.states = states
+	actions := ev.apply(&m)
+	return m, actions
+}
+
+func (m *Sinks) update(name string, change func(*state)) {
+	s := m.states[name]
+	change(&s)
+	m.states[name] = s
+}
+
+func (ev Tick) apply(m *Sinks) []Action {
+	for name, s := range m.states { // order: each is independent
+		if !ev.Now.Before(s.retry) {
+			m.update(name, func(s *state) { s.retry = time.Time{} })
+		}
+	}
+	return nil
+}
+
+func (ev Planning) apply(m *Sinks) (actions []Action) {
+	causes := map[string]Cause{}
+	for _, sink := range m.All {
+		if cause := m.ownCause(sink, ev); cause.Kind != None {
+			causes[sink.Name] = cause
+			for _, tied := range m.Group(sink.Name) {
+				causes[tied] = cmp.Or(causes[tied], Cause{Kind: Tied, Subject: sink.Name})
+			}
+		}
+	}
+	for _, sink := range m.All {
+		was, is := m.states[sink.Name].hold, causes[sink.Name]
+		if was != is {
+			m.update(sink.Name, func(s *state) { s.hold = is })
+		}
+		if was.Kind != is.Kind || was.Subject != is.Subject {
+			actions = append(actions, Action{Name: sink.Name, Cause: is})
+		}
+	}
+	return actions
+}
+
+// ownCause returns the first cause that holds a sink, apart from its ties. An incomplete table can explain a failing query.
+func (m *Sinks) ownCause(sink Sink, ev Planning) (cause Cause) {
+	s, found := m.states[sink.Name], ev.Found[sink.Name]
+	switch {
+	case found.Kind == Outlived:
+		return found
+	case m.IsPaused(sink.Name):
+		return s.refusal
+	case s.foreseen.Txid > ev.Head:
+		found = Cause{Kind: QueryFails, Detail: s.foreseen.Detail}
+	case found.Kind == None && slices.Contains(m.rehearsed, sink.Name):
+		found.Kind = Rehearsed
+	}
+	for _, table := range sink.Tables {
+		cause = cmp.Or(cause, ev.Found[table])
+	}
+	return cmp.Or(cause, found)
+}
+
+func (ev Planned) apply(m *Sinks) []Action {
+	for _, name := range ev.Held {
+		m.update(name, func(s *state) { s.lastHeld = ev.Txid })
+	}
+	return nil
+}
+
+func (ev Committed) apply(m *Sinks) []Action {
+	for _, name := range slices.Concat(ev.Sinks, ev.Tables) {
+		// A later batch may have held or paused it already.
+		if s, known := m.states[name]; known && s.lastHeld <= ev.Txid && !m.IsPaused(name) {
+			m.states[name] = state{hold: s.hold, foreseen: s.foreseen}
+		}
+	}
+	return nil
+}
+
+func (ev Failed) apply(m *Sinks) (actions []Action) {
+	kind, names := TablePaused, ev.Batch.Tables
+	if slices.Contains(ev.Batch.Sinks, ev.Sink) {
+		kind, names = Refused, []string{ev.Sink}
+	}
+	for _, name := range names {
+		s := m.states[name]
+		s.refusal = Cause{Kind: kind, Subject: name, Detail: ev.Detail}
+		s.pause = min(max(2*s.pause, firstPause), maxPause)
+		s.retry = ev.Now.Add(s.pause)
+		m.states[name] = s
+		actions = append(actions, Action{Name: name, Cause: s.refusal, RetryIn: s.pause})
+	}
+	return actions
+}
+
+func (ev Dropped) apply(m *Sinks) []Action {
+	m.dropped = ev.Txid
+	return nil
+}
+
+func (ev Foreseen) apply(m *Sinks) []Action {
+	m.update(ev.Sink, func(s *state) { s.foreseen = ev })
+	return nil
+}
+
+func (ev Rehearsing) apply(m *Sinks) []Action {
+	m.rehearsed = ev
+	return nil
+}
+
+// Batch describes a batch that holds some sinks, and reads some added tables that are not complete yet.
+func (m Sinks) Batch(txid batch.Txid, held, added []string) Batch {
+	b := Batch{Txid: txid, Held: held}
+	if m.Stops {
+		return b
+	}
+	b.Tables = added
+	for _, s := range m.All {
+		if (s.Guarded || m.states[s.Name].lastHeld != 0) && !slices.Contains(held, s.Name) {
+			b.Sinks = append(b.Sinks, s.Name)
+		}
+	}
+	return b
+}
+
+// Group returns a sink and those that are tied to it, directly or not.
+func (m Sinks) Group(name string) []string {
+	group := []string{name}
+	for i := 0; i < len(group); i++ {
+		for _, s := range m.All {
+			if slices.Contains(s.Ties, group[i]) && !slices.Contains(group, s.Name) {
+				group = append(group, s.Name)
+			}
+		}
+	}
+	return group
+}
+
+// IsHeld reports whether the next batch holds a sink.
+func (m Sinks) IsHeld(name string) bool { return m.states[name].hold.Kind != None }
+
+// Held lists those sinks, sorted.
+func (m Sinks) Held() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.states)), func(name string) bool { return !m.IsHeld(name) })
+}
+
+// IsPaused reports whether a table or a sink waits for a retry.
+func (m Sinks) IsPaused(name string) bool { return !m.states[name].retry.IsZero() }
+
+// Why returns the cause that users see for a table, or for a sink that reads some tables.
+func (m Sinks) Why(name string, tables ...string) Cause {
+	cause := m.states[name].refusal
+	for _, table := range tables {
+		if m.states[table].refusal.Kind != None {
+			cause = cmp.Or(cause, Cause{Kind: TablePaused, Subject: table})
+		}
+	}
+	return cmp.Or(cause, m.states[name].hold)
+}
+
+// NeedsBatch reports whether a batch must run even without data, because only a commit ends a failure or a refusal.
+func (m Sinks) NeedsBatch(txid batch.Txid) bool {
+	retries := func(s Sink) bool { return m.Why(s.Name).Kind == Refused && !m.IsHeld(s.Name) }
+	return m.dropped == txid || slices.ContainsFunc(m.All, retries)
+}
+
+// NextRetry returns when the first pause ends, or the zero time.
+func (m Sinks) NextRetry() (first time.Time) {
+	for _, s := range m.states { // order: a minimum
+		if !s.retry.IsZero() && (first.IsZero() || s.retry.Before(first)) {
+			first = s.retry
+		}
+	}
+	return first
+}
