@@ -46,7 +46,11 @@ func (s *session) suspend(ctx context.Context, serving bool) error {
 		if known := s.state.Tables[t.Source]; known != nil && known.openRange() != nil {
 			all[t.Source] = known.openRange().suspension()
 		} else if f, has := s.state.Faults[t.Source]; has {
-			s.suspended[t.Source] = receiver.Suspension{Cause: f.Cause, Faulty: !f.Passing, Remedy: f.Remedy, Waits: f.Passing}
+			awaits := receiver.Fix
+			if f.Passing {
+				awaits = receiver.Adjustment
+			}
+			s.suspended[t.Source] = receiver.Suspension{Cause: f.Cause, Awaits: awaits, Remedy: f.Remedy}
 		} else if serving && s.needsCopy(t) {
 			s.suspended[t.Source] = receiver.Suspension{Cause: cmp.Or(s.state.Missed[t.Source], receiver.Requested)}
 		}
@@ -66,7 +70,7 @@ func (s *session) withoutFaulty(all *catalog) *catalog {
 	sound := *all
 	sound.Tables = nil
 	for i, t := range s.tables {
-		if !s.suspended[t.Source].Faulty {
+		if s.suspended[t.Source].Awaits != receiver.Fix {
 			sound.Tables = append(sound.Tables, all.Tables[i])
 		}
 	}

@@ -201,15 +201,25 @@ const Requested = "a resync was requested"
 
 // Suspension says why the stored rows of a table may differ from the server's.
 type Suspension struct {
-	Cause string
-	// Faulty says that the cause is a Fault, which has a Remedy. Otherwise a resync ends the suspension.
-	Faulty bool
-	Remedy string
-	// Waits says that the resync cannot begin yet.
-	Waits bool
+	Cause  string
+	Awaits Repair
+	Remedy string // of a Fault
 	// Range is empty, or an encoded Range. Only its rows then need the resync, and the receiver still follows the others.
 	Range string
 }
+
+// Repair is what has to happen next for a suspension to end.
+type Repair uint8
+
+// The repairs. A resync follows each of the others.
+const (
+	Resync     Repair = iota
+	Adjustment        // by the pipeline: see Fault.Passing
+	Fix               // by the user
+)
+
+// Faulty reports whether the suspension lasts until the user acts. s may be nil.
+func (s *Suspension) Faulty() bool { return s != nil && s.Awaits == Fix }
 
 // Inbox takes the records of a Receiver. One goroutine calls Append, Commit, Suspend and Wait. Any may call the
 // others.

@@ -76,7 +76,7 @@ func TestComparisonFindsExactlyTheDifferences(t *testing.T) {
 
 func TestASuspensionKeepsTheRows(t *testing.T) {
 	s := newStore(t, testTable(true))
-	want := receiver.Suspension{Cause: "it is gone", Faulty: true, Remedy: "create it"}
+	want := receiver.Suspension{Cause: "it is gone", Awaits: receiver.Fix, Remedy: "create it"}
 	var suspend rowchange.Change
 	s.check(suspend.Decode(SuspendRecord(want), 3))
 	get := func(ctx context.Context, _ string, key []byte) ([]byte, bool, error) { return s.load.Get(ctx, key) }

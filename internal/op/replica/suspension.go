@@ -12,9 +12,9 @@ import (
 // SuspendRecord returns the record that suspends a table.
 func SuspendRecord(s receiver.Suspension) []byte {
 	body := enc.AppendString(nil, s.Cause)
-	body = enc.AppendBool(body, s.Faulty)
+	body = enc.AppendBool(body, s.Faulty())
 	body = enc.AppendString(body, s.Remedy)
-	body = enc.AppendBool(body, s.Waits)
+	body = enc.AppendBool(body, s.Awaits == receiver.Adjustment)
 	body = enc.AppendString(body, s.Range)
 	return (&rowchange.Change{Op: rowchange.Suspend, Body: body}).Append(nil)
 }
@@ -50,6 +50,14 @@ func SuspensionOf(ctx context.Context, get Getter, source *plan.Received) (*rece
 
 func decodeSuspension(body []byte) (*receiver.Suspension, error) {
 	r := enc.NewReader(body)
-	s := &receiver.Suspension{Cause: r.String(), Faulty: r.Bool(), Remedy: r.String(), Waits: r.Bool(), Range: r.String()}
+	s := &receiver.Suspension{Cause: r.String()}
+	if r.Bool() {
+		s.Awaits = receiver.Fix
+	}
+	s.Remedy = r.String()
+	if r.Bool() {
+		s.Awaits = receiver.Adjustment
+	}
+	s.Range = r.String()
 	return s, r.Done()
 }

@@ -55,7 +55,7 @@ func (all inboxes) emitter(source string) emitter.Emitter {
 }
 
 // loading reports whether all batches wait for the copy of a table.
-func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Holding) }
+func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Blocked) }
 
 // chooseReceived returns the next ranges of the inboxes. ok is false if no batch may run yet.
 func (p *planner) chooseReceived(limit emitter.Limit) (ranges []batch.Range, ok bool) {

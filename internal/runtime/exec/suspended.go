@@ -8,12 +8,13 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
 // While a table is suspended, the others advance. What is computed from both is then no state that the database was in,
 // so it must neither leave the process nor stop it.
 
-// essentialSources names the tables whose suspension holds all batches, because they may meet another source on the way
+// essentialSources names the tables whose suspension blocks all batches, because they may meet another source on the way
 // to an external system that cannot be corrected afterwards.
 func essentialSources(p *plan.Plan) (sources []string) {
 	if p.IsSQL() {
@@ -54,7 +55,7 @@ func (all inboxes) postponed(b *batch.Batch, failure error) error {
 		return failure
 	}
 	for _, in := range all {
-		if in.HoldAfter(b.Ranges, failure) {
+		if in.Postpone(b.Ranges, failure) {
 			return batch.NewError(batch.Transient, batch.CodeSuspended, "process", errors.New(failure.Error()),
 				"none is needed yet: a table is suspended, and the batch runs again once that has been copied")
 		}
@@ -98,8 +99,7 @@ func (e *env) sourcesOf(exchange *plan.Exchange) []string {
 // suspends reports whether the table of a source is suspended, or about to be.
 func (all inboxes) suspends(source string) bool {
 	return slices.ContainsFunc(all, func(in *inbox.Inbox) bool {
-		_, suspended := in.Suspended()[source]
-		return suspended
+		return slices.ContainsFunc(in.States(), func(t lifecycle.TableState) bool { return t.Name == source && t.Suspension != nil })
 	})
 }
 

@@ -20,7 +20,7 @@ type span struct {
 
 // Choose returns the ranges of the next batch, which start at the given cursors. They end at the first consistent
 // checkpoint that reaches the limit, or else at the last. ok is false if the batch must not run, because it could not
-// load all tables that need it, or end a suspension that holds the batches.
+// load all tables that need it, or end a suspension that blocks the batches.
 //
 // A batch also ends where a table is suspended, so that the suspension commits even if no later batch can.
 func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limit) (ranges []batch.Range, ok bool) {
@@ -35,12 +35,12 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	unloaded := func(l *lane) bool { return spans[l].end <= l.since }
+	unloaded := func(l *lane) bool { return spans[l].end <= l.Since }
 	waits := func(l *lane) bool {
 		if s := spans[l]; s != nil {
-			return in.holds(l, s.end)
+			return in.tables.BlocksAt(l.Table, s.end)
 		}
-		return in.holds(l, l.committed)
+		return in.tables.BlocksAt(l.Table, l.Committed)
 	}
 	var records, bytes int64
 	complete := !slices.ContainsFunc(in.lanes, waits)
@@ -55,7 +55,7 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 			bytes += c.size
 		}
 		full := limit.Records > 0 && records >= limit.Records || limit.Bytes > 0 && bytes >= limit.Bytes
-		suspends := added > 0 && !waited && in.batchFailure == nil && in.suspends(c)
+		suspends := added > 0 && !waited && in.tables.Postponed == nil && in.suspends(c)
 		waited = slices.ContainsFunc(in.lanes, waits)
 		complete = suspends || !waited
 		if (full || suspends) && complete && c.ending == atConsistentCheckpoint && !slices.ContainsFunc(lanes, unloaded) {
@@ -78,21 +78,21 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 
 // uncommitted returns the number of segments up to the last consistent checkpoint, and the lanes of which they have
 // records that have not committed. ok is false, and there are no lanes, if they lack the load of a table, or
-// while a suspension holds the batches.
+// while a suspension blocks the batches.
 func (in *Inbox) uncommitted() (lanes []*lane, segments uint64, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.holder() != nil {
+	if in.tables.Blocked() {
 		return nil, 0, false
 	}
-	if !in.held {
+	if !in.inconsistent {
 		in.closeTail()
 	}
 	for _, l := range in.lanes {
-		if l.consistent <= l.since {
+		if l.consistent <= l.Since {
 			return nil, 0, false
 		}
-		if l.committed < l.consistent {
+		if l.Committed < l.consistent {
 			lanes = append(lanes, l)
 		}
 	}
@@ -100,13 +100,13 @@ func (in *Inbox) uncommitted() (lanes []*lane, segments uint64, ok bool) {
 }
 
 // extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out those
-// before lane.since.
+// before lane.Since.
 func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
 	for i := range c.parts {
 		p := &c.parts[i]
 		l := in.byPart[p.partition]
 		s := spans[l]
-		if s == nil || p.end() <= max(s.end, l.since) {
+		if s == nil || p.end() <= max(s.end, l.Since) {
 			continue
 		}
 		if !s.found {
@@ -159,12 +159,10 @@ func (in *Inbox) Committed(ranges []batch.Range) {
 	defer in.mu.Unlock()
 	for _, r := range ranges {
 		if l := in.byPart[r.Partition]; l != nil {
-			l.commit(r.End)
+			l.Commit(r.End)
 		}
 	}
-	if in.batchFailure != nil && in.holder() == nil {
-		in.batchFailure = nil
-	}
+	in.tables.Committed()
 	read := in.readBy(ranges)
 	for _, c := range read {
 		in.bytes -= c.size
@@ -181,8 +179,8 @@ func (in *Inbox) Committed(ranges []batch.Range) {
 func (in *Inbox) appliedPosition() uint64 {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	behind := func(l *lane) bool { return l.committed < l.whole }
-	if in.tail.records == 0 && !in.held && !slices.ContainsFunc(in.lanes, behind) {
+	behind := func(l *lane) bool { return l.Committed < l.Whole }
+	if in.tail.records == 0 && !in.inconsistent && !slices.ContainsFunc(in.lanes, behind) {
 		in.applied = in.position
 	}
 	return in.applied
@@ -221,7 +219,7 @@ func (in *Inbox) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 
 // endOf returns the offset of a table at the last consistent checkpoint. The caller holds in.mu.
 func (in *Inbox) endOf(table int) int64 {
-	if in.held {
+	if in.inconsistent {
 		return in.lanes[table].consistent
 	}
 	return in.lanes[table].consistent + in.tail.tables[table].count

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -120,7 +121,7 @@ func unreplayable(r batch.Range, cause error) error {
 
 // Emitter returns the emitter of one of the inbox's sources, or nil for another source.
 func (in *Inbox) Emitter(source string) emitter.Emitter {
-	table := slices.IndexFunc(in.lanes, func(l *lane) bool { return l.source.Table.Source == source })
+	table := slices.IndexFunc(in.lanes, func(l *lane) bool { return l.Name == source })
 	if table < 0 {
 		return nil
 	}
@@ -143,22 +144,22 @@ func (e *live) Status() []emitter.Status {
 	defer in.mu.Unlock()
 	l := in.lanes[e.table]
 	s := emitter.Status{
-		Partition: l.source.Partition(), Start: l.committed, End: in.endOf(e.table), LogEnd: l.end + in.tail.tables[e.table].count,
+		Partition: l.source.Partition(), Start: l.Committed, End: in.endOf(e.table), LogEnd: l.end + in.tail.tables[e.table].count,
 		Err: in.failure,
 	}
 	if s.Err == nil && blocked != "" {
 		s.Err = errors.New(blocked)
 	}
-	if s.Err == nil && in.waitsFor(l) {
-		s.Err = in.holdError(l)
+	if s.Err == nil && in.tables.Blocks(l.Table) {
+		s.Err = in.blockedError(l)
 	}
-	s.AtEnd = s.Err == nil && s.End == l.committed && l.committed > l.since
+	s.AtEnd = s.Err == nil && s.End == l.Committed && l.State().Load == lifecycle.Loaded
 	oldest := in.tail.first
 	// Of the segments of a large transaction, only the last has its time.
 	if i := slices.IndexFunc(in.pending, func(c *closed) bool { return !c.first.IsZero() }); i >= 0 {
 		oldest = in.pending[i].first
 	}
-	if s.End > l.committed && !oldest.IsZero() {
+	if s.End > l.Committed && !oldest.IsZero() {
 		s.Oldest = oldest.UnixMilli()
 	}
 	return []emitter.Status{s}

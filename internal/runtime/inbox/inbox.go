@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -29,7 +30,7 @@ type Config struct {
 	MaxRecords int64
 	// Spill is the memory budget of batches, of which a comparison takes a small part. Zero means no limit.
 	Spill int64
-	// Essential names the sources without which no batch may run. Their suspension holds the batches.
+	// Essential names the sources without which no batch may run. Their suspension blocks the batches.
 	Essential []string
 	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not
 	// block.
@@ -74,38 +75,30 @@ type Inbox struct {
 	// and those up to the last that ends at a consistent one.
 	segments, whole, consistent uint64
 
-	position   uint64 // of the latest checkpoint
-	held       bool   // records follow the last consistent checkpoint
-	bytes      int64  // of pending
-	aheadBytes int64  // of the segments in memory that no batch can read yet
-	note       note   // as the store has it
-	durable    uint64 // a position
-	durableAt  uint64 // the number of segments up to it
-	room       chan struct{}
-	failure    error // why the receiver does not receive at present
-	fatal      chan struct{}
+	position     uint64 // of the latest checkpoint
+	inconsistent bool   // records follow the last consistent checkpoint
+	bytes        int64  // of pending
+	aheadBytes   int64  // of the segments in memory that no batch can read yet
+	note         note   // as the store has it
+	durable      uint64 // a position
+	durableAt    uint64 // the number of segments up to it
+	room         chan struct{}
+	failure      error // why the receiver does not receive at present
+	fatal        chan struct{}
 
 	applied       uint64  // see appliedPosition
 	streaming     bool    // the current run of the receiver has reached a consistent checkpoint
 	resync        *resync // nil unless one is running
 	resyncFailure error   // of the last resync
-	batchFailure  error   // see HoldAfter
+	tables        lifecycle.Tables
 }
 
 // lane is one table's share of the log.
 type lane struct {
+	*lifecycle.Table
 	source *plan.Received
-	// since is the offset at which the table got its present columns, or was last to be copied again. No batch reads
-	// the records before it any more, and the first from there on is a load.
-	since int64
-	// These are offsets: of the next batch after the committed ones, and of the ends of the segments that are counted
-	// by Inbox.consistent, Inbox.whole and Inbox.segments.
-	committed, consistent, whole, end int64
-
-	essential bool // see Config
-	// suspension is that of the committed table, or nil. marks are the pending records that change it.
-	suspension *receiver.Suspension
-	marks      []mark
+	// These are the offsets of the ends of the segments that are counted by Inbox.consistent and Inbox.segments.
+	consistent, end int64
 }
 
 // closed is a segment that is pending.
@@ -131,13 +124,15 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	}
 	in.open.tables, in.tail.tables = make([]draftPart, len(cfg.Sources)), make([]draftPart, len(cfg.Sources))
 	for _, s := range cfg.Sources {
-		l := &lane{source: s, essential: slices.Contains(cfg.Essential, s.Table.Source)}
+		t := &lifecycle.Table{Name: s.Table.Source, Essential: slices.Contains(cfg.Essential, s.Table.Source), Unread: s.Table.Unread}
+		l := &lane{Table: t, source: s}
+		in.tables.All = append(in.tables.All, t)
 		in.lanes = append(in.lanes, l)
 		in.byPart[s.Partition()] = l
 	}
 	for _, at := range saved {
 		if l := in.byPart[at.Partition]; l != nil {
-			l.committed, l.consistent, l.whole, l.end = at.Next, at.Next, at.Next, at.Next
+			l.Committed, l.consistent, l.Whole, l.end = at.Next, at.Next, at.Next, at.Next
 		}
 	}
 	snap, err := cfg.DB().Snapshot()
@@ -193,7 +188,7 @@ func (in *Inbox) recover(ctx context.Context, snap *pebblestate.Snapshot) (incom
 	if in.whole < in.note.Segments && ctx.Err() == nil {
 		return false, corrupt(in.name, fmt.Errorf("segment %d is missing", in.whole))
 	}
-	in.held = in.whole > in.consistent
+	in.inconsistent = in.whole > in.consistent
 	in.durable, in.durableAt = in.position, in.whole
 	return incomplete, ctx.Err()
 }
@@ -207,23 +202,23 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		if err != nil {
 			return err
 		}
-		if l.suspension, err = replica.SuspensionOf(ctx, snap.Get, l.source); err != nil {
+		if l.Stored, err = replica.SuspensionOf(ctx, snap.Get, l.source); err != nil {
 			return err
 		}
 		was := in.note.Tables[table.Source]
 		// A migration can empty a table whose pending records only continue it, as they do after the copy of a fill.
-		emptied := len(unloaded) > 0 && (l.committed > was.Since || l.continuesFrom(was.Since))
+		emptied := len(unloaded) > 0 && (l.Committed > was.Since || l.ContinuesFrom(was.Since))
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
-		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.committed
-		l.since = was.Since
+		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.Committed
+		l.Since = was.Since
 		if !was.suits(l.source) || emptied || superseded {
-			l.since = l.end
+			l.Since = l.end
 		}
-		is := declarationOf(l.source, l.since)
+		is := declarationOf(l.source, l.Since)
 		switch {
 		case was.needsCheck(l.source):
 			is.CheckedAt = in.whole + 1 // the first batch that reads a new segment has the whole copy
-		case l.committed <= was.Since:
+		case l.Committed <= was.Since:
 			is.CheckedAt = was.CheckedAt
 		}
 		tables[table.Source] = is
@@ -259,7 +254,7 @@ func (in *Inbox) push(s segment, size int64) *closed {
 		in.consistent = in.segments
 	}
 	for _, l := range in.lanes {
-		l.whole = l.end
+		l.EndTransaction(l.end)
 		if s.ending == atConsistentCheckpoint {
 			l.consistent = l.end
 		}
@@ -278,8 +273,8 @@ func (in *Inbox) dropIncomplete() (stored bool) {
 		in.pending = in.pending[:last]
 	}
 	for _, l := range in.lanes {
-		l.end = l.whole
-		l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.offset >= l.whole })
+		l.end = l.Whole
+		l.EndTransaction(l.Whole)
 	}
 	return stored
 }
@@ -289,29 +284,6 @@ func (in *Inbox) Name() string { return in.name }
 
 // Status describes the receiver.
 func (in *Inbox) Status() receiver.Status { return in.receiver.Status() }
-
-// Sources names the sources of the server's tables.
-func (in *Inbox) Sources() (all []string) {
-	for _, l := range in.lanes {
-		all = append(all, l.source.Table.Source)
-	}
-	return all
-}
-
-// Unloaded names the sources that wait for the batch that loads them: those that have been copied, and the others.
-func (in *Inbox) Unloaded() (copied, waiting []string) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	for _, l := range in.lanes {
-		switch {
-		case l.whole <= l.since:
-			waiting = append(waiting, l.source.Table.Source)
-		case l.committed <= l.since:
-			copied = append(copied, l.source.Table.Source)
-		}
-	}
-	return copied, waiting
-}
 
 // Close stops the receiver. It returns when that has stopped or ctx is done.
 func (in *Inbox) Close(ctx context.Context) error {

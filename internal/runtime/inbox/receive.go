@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -109,12 +110,11 @@ func (w writer) Saved() receiver.Saved {
 	in.closeTail()
 	saved := receiver.Saved{State: in.note.State, Position: in.position, Load: slices.Clone(in.note.Load), Restored: in.note.Restored}
 	saved.Requested = len(saved.Load) > 0
-	unloaded := func(l *lane) bool { return l.whole <= l.since }
-	begun := func(l *lane) bool { return l.committed > 0 }
-	saved.Serving = slices.ContainsFunc(in.lanes, begun) && !slices.ContainsFunc(in.lanes, unloaded)
+	begun := func(l *lane) bool { return l.Committed > 0 }
+	saved.Serving = slices.ContainsFunc(in.lanes, begun) && in.tables.Reached(lifecycle.Copied)
 	for _, l := range in.lanes {
-		if s := l.logged(); unloaded(l) || s != nil && s.Range == "" {
-			saved.Load = append(saved.Load, l.source.Table.Source)
+		if s := l.Logged(); l.State().Load == lifecycle.Copying || s != nil && s.Range == "" {
+			saved.Load = append(saved.Load, l.Name)
 		}
 	}
 	return saved
@@ -145,8 +145,8 @@ func (w writer) Commit(ctx context.Context, at receiver.Checkpoint) error {
 		in.streaming = true
 		signal(in.resyncDue)
 	}
-	changes := in.open.records > 0 || in.segments > in.whole || in.held && at.Consistent
-	if changes && !at.Consistent && !in.held {
+	changes := in.open.records > 0 || in.segments > in.whole || in.inconsistent && at.Consistent
+	if changes && !at.Consistent && !in.inconsistent {
 		in.closeTail() // so that a batch can end before this transaction
 	}
 	in.position, in.failure = at.Position, nil
@@ -170,8 +170,8 @@ func (in *Inbox) addTransaction(at receiver.Checkpoint) {
 		in.tail.first = at.Time
 	}
 	in.tail.take(&in.open)
-	endsSegments := in.held && at.Consistent || in.segments > in.whole // the tail may be empty, and must still be closed
-	in.held = !at.Consistent
+	endsSegments := in.inconsistent && at.Consistent || in.segments > in.whole // the tail may be empty, and must still be closed
+	in.inconsistent = !at.Consistent
 	full := in.tail.bytes >= segmentBytes || in.cfg.MaxRecords > 0 && in.tail.records >= in.cfg.MaxRecords
 	if endsSegments || full {
 		in.closeDraft(&in.tail, in.tailEnding())
@@ -179,7 +179,7 @@ func (in *Inbox) addTransaction(at receiver.Checkpoint) {
 }
 
 func (in *Inbox) tailEnding() ending {
-	if in.held {
+	if in.inconsistent {
 		return atCheckpoint
 	}
 	return atConsistentCheckpoint
@@ -217,7 +217,7 @@ func (in *Inbox) isFullAhead() bool { return in.aheadBytes >= min(in.cfg.Buffer/
 func (w writer) Full() bool {
 	w.in.mu.Lock()
 	defer w.in.mu.Unlock()
-	return !w.in.held && w.in.bytes > w.in.cfg.Buffer
+	return !w.in.inconsistent && w.in.bytes > w.in.cfg.Buffer
 }
 
 func (w writer) Wait(ctx context.Context) error {

@@ -33,8 +33,8 @@ func (in *Inbox) RequestLoad(ctx context.Context, sources []string) error {
 		in.mu.Lock()
 		for _, l := range lanes {
 			in.resync.abandon(l)
-			if serving && l.logged() == nil {
-				suspended[l.source.Table.Source] = receiver.Suspension{Cause: receiver.Requested}
+			if serving && l.Logged() == nil {
+				suspended[l.Name] = receiver.Suspension{Cause: receiver.Requested}
 			}
 		}
 		in.mu.Unlock()
@@ -47,7 +47,7 @@ func (in *Inbox) RequestLoad(ctx context.Context, sources []string) error {
 
 // lanesOf returns the lanes of those of some sources that the inbox has.
 func (in *Inbox) lanesOf(sources []string) []*lane {
-	return slices.DeleteFunc(slices.Clone(in.lanes), func(l *lane) bool { return !slices.Contains(sources, l.source.Table.Source) })
+	return slices.DeleteFunc(slices.Clone(in.lanes), func(l *lane) bool { return !slices.Contains(sources, l.Name) })
 }
 
 // interrupt stops the receiver, calls do, and starts the receiver again. do may write to the log.

@@ -72,9 +72,9 @@ func (in *Inbox) resyncOnce(ctx context.Context) error {
 	in.mu.Lock()
 	in.closeTail()
 	for _, l := range in.lanes {
-		if s := l.logged(); in.streaming && s != nil && !s.Faulty && !s.Waits {
+		if in.streaming && l.NeedsResync() {
 			r.lanes = append(r.lanes, l)
-			r.ranges = append(r.ranges, s.Range)
+			r.ranges = append(r.ranges, l.Logged().Range)
 		}
 	}
 	in.resync = r
@@ -168,13 +168,13 @@ func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, w
 		return repairs.add(table, d.Repair)
 	})
 	if err == nil {
-		in.cfg.Logger.Info("a table is compared with its copy", "table", l.source.Table.Source, "equal", equal, "different", differing)
+		in.cfg.Logger.Info("a table is compared with its copy", "table", l.Name, "equal", equal, "different", differing)
 	}
 	return err
 }
 
 // awaitSettled waits until batches have applied all changes of a suspended table's rows. It returns false if they are
-// held, or take so long that they may be paused or failing. For a range it waits however long they take, because the
+// blocked, or take so long that they may be paused or failing. For a range it waits however long they take, because the
 // batch before it may be the load of the table.
 func (in *Inbox) awaitSettled(ctx context.Context, l *lane, inRange bool) (settled bool, err error) {
 	const patience = 10 * time.Second
@@ -182,13 +182,12 @@ func (in *Inbox) awaitSettled(ctx context.Context, l *lane, inRange bool) (settl
 	err = await(ctx, func() (bool, error) {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		resumes := slices.ContainsFunc(l.marks, func(m mark) bool { return m.suspension == nil })
-		settled = !resumes && l.whole-l.committed == int64(len(l.marks))
+		settled = l.IsSettled()
 		if inRange { // the changes after the last mark are outside the range
-			settled = len(l.marks) == 0
-			return settled || in.holder() != nil, nil
+			settled = !l.HasMarks()
+			return settled || in.tables.Blocked(), nil
 		}
-		return settled || in.holder() != nil || time.Since(began) > patience, nil // clock: either way, the table gets the same rows
+		return settled || in.tables.Blocked() || time.Since(began) > patience, nil // clock: either way, the table gets the same rows
 	})
 	return settled, err
 }
@@ -232,8 +231,8 @@ func (in *Inbox) resynced() (bool, error) {
 		return false, in.resyncFailure
 	}
 	return !slices.ContainsFunc(in.lanes, func(l *lane) bool {
-		s := l.suspensionAt(l.consistent)
-		return s != nil && !s.Faulty
+		s := l.At(l.consistent)
+		return s != nil && !s.Faulty()
 	}), nil
 }
 
@@ -243,8 +242,8 @@ func (in *Inbox) lastingFault(ctx context.Context) (fault error) {
 	in.mu.Lock()
 	position := in.position
 	for _, l := range in.lanes {
-		if s := l.logged(); s != nil && s.Faulty && !l.source.Table.Unread {
-			fault = cmp.Or(fault, FaultError(l.source.Table.Source, s))
+		if s := l.Logged(); s.Faulty() && !l.Unread {
+			fault = cmp.Or(fault, FaultError(l.Name, s))
 		}
 	}
 	in.mu.Unlock()
@@ -253,10 +252,10 @@ func (in *Inbox) lastingFault(ctx context.Context) (fault error) {
 	}
 	err := await(ctx, func() (bool, error) {
 		in.mu.Lock()
-		held := in.holder() != nil
-		marked := !slices.ContainsFunc(in.lanes, func(l *lane) bool { return len(l.marks) > 0 })
+		blocked := in.tables.Blocked()
+		marked := !slices.ContainsFunc(in.lanes, (*lane).HasMarks)
 		in.mu.Unlock()
-		return held || marked && in.appliedPosition() >= position, nil
+		return blocked || marked && in.appliedPosition() >= position, nil
 	})
 	return cmp.Or(err, fault)
 }

@@ -49,7 +49,7 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error it has all columns
 		return l != nil && declarationOf(l.source, 0).suits(s) && len(lost) == 0
 	})
-	if len(copied) == 0 || in.Holding() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
+	if len(copied) == 0 || in.Blocked() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
 		return nil, nil
 	}
 	f, err := in.startFork(copied)

@@ -1,7 +1,6 @@
 package inbox
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,63 +11,18 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
 	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
-// A suspension begins and ends with a record of the table. So it belongs to a range of txids, and restarts, standbys and
-// replays agree on it.
-
-// mark is a pending record that suspends a table, or that ends its suspension.
-type mark struct {
-	offset     int64
-	suspension *receiver.Suspension // nil if it ends
-	loads      bool                 // the record begins a whole copy
-}
-
-// The callers of the methods of lane hold Inbox.mu.
-
+// findMarks reports the records of a part that begin or end a suspension. The caller holds Inbox.mu.
 func (l *lane) findMarks(p *part) {
 	r := enc.NewReader(p.records)
 	for offset := p.start; offset < p.end(); offset++ {
 		record := r.Bytes()
 		if s, ok := replica.SuspensionAfter(record); ok {
-			l.marks = append(l.marks, mark{offset: offset, suspension: s, loads: rowchange.Op(record[0]) == rowchange.Load})
+			l.Log(lifecycle.Mark{Offset: offset, Suspension: s, Loads: rowchange.Op(record[0]) == rowchange.Load})
 		}
 	}
-}
-
-// continuesFrom reports whether the pending records from an offset on resume or suspend the table without loading it first.
-func (l *lane) continuesFrom(offset int64) bool {
-	first := slices.IndexFunc(l.marks, func(m mark) bool { return m.offset >= offset })
-	return first >= 0 && !l.marks[first].loads
-}
-
-// suspensionAt returns the suspension that the records before an offset leave, or nil.
-func (l *lane) suspensionAt(offset int64) *receiver.Suspension {
-	for _, m := range slices.Backward(l.marks) {
-		if m.offset < offset {
-			return m.suspension
-		}
-	}
-	return l.suspension
-}
-
-// logged returns the suspension at the last checkpoint, or nil.
-func (l *lane) logged() *receiver.Suspension { return l.suspensionAt(l.whole) }
-
-// mayBeSuspendedIn reports whether the table can be suspended at the end of a batch in flight.
-func (l *lane) mayBeSuspendedIn(ranges []batch.Range) bool {
-	for _, r := range ranges {
-		if r.Partition == l.source.Partition() {
-			return l.suspensionAt(r.End) != nil
-		}
-	}
-	return l.suspension != nil || slices.ContainsFunc(l.marks, func(m mark) bool { return m.suspension != nil })
-}
-
-func (l *lane) commit(end int64) {
-	l.committed = end
-	l.suspension = l.suspensionAt(end)
-	l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.offset < end })
 }
 
 func (w writer) Suspend(_ context.Context, tables map[string]receiver.Suspension) error {
@@ -78,10 +32,7 @@ func (w writer) Suspend(_ context.Context, tables map[string]receiver.Suspension
 	defer in.mu.Unlock()
 	in.closeTail()
 	for table, l := range in.lanes {
-		s, suspends := tables[l.source.Table.Source]
-		old := l.logged()
-		known := old != nil && l.whole > l.since && (*old == s || needsWholeCopy(old) && needsWholeCopy(&s))
-		if suspends && !known {
+		if s, suspends := tables[l.Name]; suspends && l.MustLog(s) {
 			in.tail.add(table, replica.SuspendRecord(s))
 			in.resync.abandon(l)
 		}
@@ -90,13 +41,11 @@ func (w writer) Suspend(_ context.Context, tables map[string]receiver.Suspension
 	return nil
 }
 
-func needsWholeCopy(s *receiver.Suspension) bool { return !s.Faulty && !s.Waits && s.Range == "" }
-
 // suspends reports whether a pending segment suspends a table. The caller holds in.mu.
 func (in *Inbox) suspends(c *closed) bool {
 	return slices.ContainsFunc(c.parts, func(p part) bool {
 		l := in.byPart[p.partition]
-		return l != nil && l.suspensionAt(p.end()) != nil && l.suspensionAt(p.start) != l.suspensionAt(p.end())
+		return l != nil && l.At(p.end()) != nil && l.At(p.start) != l.At(p.end())
 	})
 }
 
@@ -109,7 +58,7 @@ func (in *Inbox) SuspensionAt(p batch.Partition, offset int64) *receiver.Suspens
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return l.suspensionAt(offset)
+	return l.At(offset)
 }
 
 // Stale names the tables that are suspended without a fault once the next batches have committed the given ranges: those
@@ -117,19 +66,11 @@ func (in *Inbox) SuspensionAt(p batch.Partition, offset int64) *receiver.Suspens
 func (in *Inbox) Stale(ranges []batch.Range) (newly, still []string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	ends := in.endsOf(ranges)
 	for _, l := range in.lanes {
-		if l.suspension == nil && len(l.marks) == 0 {
-			continue
-		}
-		end := l.committed
-		for _, r := range ranges {
-			if r.Partition == l.source.Partition() {
-				end = max(end, r.End)
-			}
-		}
-		switch s := l.suspensionAt(end); {
-		case s == nil || s.Faulty:
-		case l.suspension == nil:
+		switch s := l.At(max(l.Committed, ends[l.Table])); {
+		case s == nil || s.Faulty():
+		case l.Stored == nil:
 			newly = append(newly, l.source.State)
 		default:
 			still = append(still, l.source.State)
@@ -138,68 +79,50 @@ func (in *Inbox) Stale(ranges []batch.Range) (newly, still []string) {
 	return newly, still
 }
 
-// Suspended returns the tables that are suspended or about to be, by source.
-func (in *Inbox) Suspended() map[string]receiver.Suspension {
+// States returns the state of each table.
+func (in *Inbox) States() (all []lifecycle.TableState) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	all := map[string]receiver.Suspension{}
 	for _, l := range in.lanes {
-		if s := cmp.Or(l.logged(), l.suspension); s != nil {
-			all[l.source.Table.Source] = *s
-		}
+		all = append(all, l.State())
 	}
 	return all
 }
 
-// HoldAfter is called when a batch with the given ranges has failed on its rows. If a table is suspended, the database
-// may never have had those rows together. HoldAfter then holds the batches until no table is, and returns true.
-func (in *Inbox) HoldAfter(ranges []batch.Range, failure error) bool {
+// Postpone is lifecycle.Tables.Failed for a batch with the given ranges.
+func (in *Inbox) Postpone(ranges []batch.Range, failure error) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	suspended := slices.ContainsFunc(in.lanes, func(l *lane) bool {
-		return !l.source.Table.Unread && (l.mayBeSuspendedIn(ranges) || l.logged() != nil)
-	})
-	if suspended {
-		in.batchFailure = failure
+	return in.tables.Failed(in.endsOf(ranges), failure)
+}
+
+// endsOf returns the offsets up to which consecutive ranges read the tables of the inbox.
+func (in *Inbox) endsOf(ranges []batch.Range) map[*lifecycle.Table]int64 {
+	ends := map[*lifecycle.Table]int64{}
+	for _, r := range ranges {
+		if l := in.byPart[r.Partition]; l != nil {
+			ends[l.Table] = r.End
+		}
 	}
-	return suspended
+	return ends
 }
 
-// holds reports whether a suspension keeps batches from running with a table at an offset. The caller holds in.mu.
-func (in *Inbox) holds(l *lane, offset int64) bool {
-	mayExplainFailure := in.batchFailure != nil && !l.source.Table.Unread
-	return (l.essential || mayExplainFailure) && l.suspensionAt(offset) != nil
-}
-
-// waitsFor reports whether no batch can run until a table has been copied. The caller holds in.mu.
-func (in *Inbox) waitsFor(l *lane) bool {
-	return in.holds(l, l.whole) && (l.suspension != nil || in.batchFailure != nil) && l.committed > l.since
-}
-
-// holder returns a lane that all batches wait for, or nil. The caller holds in.mu.
-func (in *Inbox) holder() *lane {
-	if i := slices.IndexFunc(in.lanes, in.waitsFor); i >= 0 {
-		return in.lanes[i]
-	}
-	return nil
-}
-
-// Holding reports whether all batches wait for a load, or for the end of a suspension.
-func (in *Inbox) Holding() bool {
+// Blocked reports whether all batches wait for a load, or for the end of a suspension.
+func (in *Inbox) Blocked() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return slices.ContainsFunc(in.lanes, func(l *lane) bool { return l.committed <= l.since || in.waitsFor(l) })
+	return !in.tables.Reached(lifecycle.Loaded) || in.tables.Blocked()
 }
 
-// holdError says why the batches wait for a lane. The caller holds in.mu.
-func (in *Inbox) holdError(l *lane) error {
+// blockedError says why the batches wait for a lane. The caller holds in.mu.
+func (in *Inbox) blockedError(l *lane) error {
 	reason := "a sink cannot take back rows that it gets meanwhile"
-	if in.batchFailure != nil {
-		reason = "a batch has failed meanwhile: " + in.batchFailure.Error()
+	if in.tables.Postponed != nil {
+		reason = "a batch has failed meanwhile: " + in.tables.Postponed.Error()
 	}
-	s := l.logged()
+	s := l.Logged()
 	return batch.NewError(batch.Transient, batch.CodeSuspended, "",
-		fmt.Errorf("all batches wait while table %s is suspended (%s), because %s", l.source.Table.Source, s.Cause, reason), s.Remedy)
+		fmt.Errorf("all batches wait while table %s is suspended (%s), because %s", l.Name, s.Cause, reason), s.Remedy)
 }
 
 // FaultError returns the error for whatever needs a table that is suspended for a fault.

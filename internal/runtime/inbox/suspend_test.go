@@ -49,10 +49,10 @@ func TestOtherTablesAdvanceDuringASuspension(t *testing.T) {
 	r.expect(r.Saved().Load, "")
 }
 
-func TestTheSuspensionOfAnEssentialTableHoldsBatches(t *testing.T) {
+func TestTheSuspensionOfAnEssentialTableBlocksBatches(t *testing.T) {
 	t.Parallel()
 	r := suspendedRig(t)
-	r.in.lanes[0].essential = true
+	r.in.lanes[0].Essential = true
 	r.expect(r.batch(0), suspendRecord)
 	r.expect(r.batch(0), "")
 	if r.in.Emitter("a").Status()[0].Err == nil {
@@ -62,16 +62,16 @@ func TestTheSuspensionOfAnEssentialTableHoldsBatches(t *testing.T) {
 	r.expect(r.batch(1), "U b2")
 }
 
-func TestAFailureDuringASuspensionHoldsBatches(t *testing.T) {
+func TestAFailureDuringASuspensionBlocksBatches(t *testing.T) {
 	t.Parallel()
 	r, failure := suspendedRig(t), errors.New("division by zero")
-	if !r.in.HoldAfter(nil, failure) {
+	if !r.in.Postpone(nil, failure) {
 		t.Fatal("the failure counts")
 	}
 	r.expect(r.batch(0), "")
 	r.resume()
 	r.expect(r.batch(1), suspendRecord+" U b2")
-	if r.in.HoldAfter(nil, failure) {
+	if r.in.Postpone(nil, failure) {
 		t.Error("a failure after the suspension does not count")
 	}
 }
@@ -80,8 +80,8 @@ func TestAFailureDuringASuspensionHoldsBatches(t *testing.T) {
 func TestATableThatNoViewReadsExplainsNoFailure(t *testing.T) {
 	t.Parallel()
 	r := suspendedRig(t)
-	r.in.lanes[0].source.Table.Unread = true
-	if r.in.HoldAfter(nil, errors.New("division by zero")) {
+	r.in.lanes[0].Unread = true
+	if r.in.Postpone(nil, errors.New("division by zero")) {
 		t.Error("the batches wait")
 	}
 }

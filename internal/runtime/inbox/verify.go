@@ -119,7 +119,7 @@ func VerifyStopped(ctx context.Context, db *pebblestate.DB, env receiver.Env, so
 	})
 }
 
-var errHolding = phrase.NewError(batch.Transient, batch.CodeLoading, "compare",
+var errBlocked = phrase.NewError(batch.Transient, batch.CodeLoading, "compare",
 	errors.New("the pipeline is waiting for the copy of a table"),
 	phrase.Of("try again later; %s shows the progress", cmdline.Status))
 
@@ -136,8 +136,8 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 	if err := await(ctx, func() (bool, error) { return in.areCurrent(lanes) }); err != nil {
 		return nil, err
 	}
-	if in.Holding() {
-		return nil, errHolding
+	if in.Blocked() {
+		return nil, errBlocked
 	}
 	f, err := in.startFork(sourcesOf(lanes))
 	if err != nil {
@@ -163,9 +163,9 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 	}
 	all := make([]Verified, len(lanes))
 	for table, l := range lanes {
-		if s, is := incomplete[l.source.Table.Source]; is {
+		if s, is := incomplete[l.Name]; is {
 			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "compare",
-				errors.New("table "+l.source.Table.Source+" has changed during the comparison: "+s.Cause), "try again")
+				errors.New("table "+l.Name+" has changed during the comparison: "+s.Cause), "try again")
 		}
 		if err := checkCurrent(ctx, snap, l.source); err != nil {
 			return nil, err
@@ -185,10 +185,10 @@ func (in *Inbox) areCurrent(lanes []*lane) (bool, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, l := range lanes {
-		switch s := cmp.Or(l.logged(), l.suspension); {
+		switch s := l.State().Suspension; {
 		case s == nil:
-		case s.Faulty && l.logged() != nil:
-			return false, FaultError(l.source.Table.Source, s)
+		case s.Faulty() && l.Logged() != nil:
+			return false, FaultError(l.Name, s)
 		case in.resync == nil:
 			return false, in.resyncFailure
 		default:

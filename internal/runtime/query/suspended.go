@@ -34,8 +34,8 @@ func (a *Answers) Rewind(snap *pebblestate.Snapshot, states ...string) Rewound {
 			return r
 		}
 		earlier := r.Snapshot.Retained(table, states...)
-		if s.Faulty || earlier == nil {
-			return Rewound{Snapshot: snap, Resyncing: r.Resyncing || !s.Faulty}
+		if s.Faulty() || earlier == nil {
+			return Rewound{Snapshot: snap, Resyncing: r.Resyncing || !s.Faulty()}
 		}
 		notice := fmt.Sprintf("the rows are those of txid %d, because table %s is being copied again: %s", earlier.Txid(), table, s.Cause)
 		r = Rewound{Snapshot: earlier, Resyncing: true, Notices: []string{notice}}
@@ -73,7 +73,7 @@ func (a *Answers) suspension(snap *pebblestate.Snapshot, states []string) (table
 			return "", nil, err
 		case s == nil:
 			source.currentAt.Store(uint64(snap.Txid()))
-		case found == nil || s.Faulty && !found.Faulty:
+		case found == nil || s.Faulty() && !found.Faulty():
 			table, found = source.State, s
 		}
 	}
@@ -87,7 +87,7 @@ func (a *Answers) checkSuspended(snap *pebblestate.Snapshot, states []string) er
 	switch {
 	case s == nil:
 		return err
-	case s.Faulty:
+	case s.Faulty():
 		return inbox.FaultError(table, s)
 	default:
 		return stillLoading("table "+table, "it is being copied again: "+s.Cause)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
 // DatabaseStatus describes a database whose tables are replicated. It is public API, like Status.
@@ -35,17 +35,16 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 	for _, in := range x.Inboxes() {
 		r := in.Status()
 		d := DatabaseStatus{
-			Name: in.Name(), Sources: in.Sources(), Slot: r.Subscription,
+			Name: in.Name(), Slot: r.Subscription,
 			Measured: r.Measured, LagBytes: r.LagBytes, Lag: r.Lag, RetainedBytes: r.RetainedBytes,
 		}
+		at, resyncing := d.addTables(in.States())
 		for _, source := range d.Sources {
 			d.Adopted = append(d.Adopted, p.Following.Edits[source]...)
 		}
 		for _, w := range r.Warnings {
 			d.Warnings = append(d.Warnings, w.Spell(p.Speller()))
 		}
-		copied, waiting := in.Unloaded()
-		resyncing := d.addSuspended(in.Suspended())
 		resync, failure := in.Resyncing()
 		r.Blocked = cmp.Or(r.Blocked, resync.Blocked)
 		r.Copy = cmp.Or(r.Copy, resync.Copy)
@@ -54,10 +53,10 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 			d.Loading = r.Blocked
 		case r.Copy != nil:
 			d.Loading, d.CopiedRows, d.ExpectedRows = r.Copy.String(), r.Copy.Rows, r.Copy.Expected
-		case waiting != nil:
-			d.Loading = "preparing to copy " + strings.Join(waiting, ", ")
-		case copied != nil:
-			d.Loading = "applying the copied rows of " + strings.Join(copied, ", ")
+		case at[lifecycle.Copying] != nil:
+			d.Loading = "preparing to copy " + strings.Join(at[lifecycle.Copying], ", ")
+		case at[lifecycle.Copied] != nil:
+			d.Loading = "applying the copied rows of " + strings.Join(at[lifecycle.Copied], ", ")
 		case resyncing != nil && failure != nil:
 			d.Loading = "the resync has failed, and is retried: " + failure.Error()
 		case resyncing != nil:
@@ -76,22 +75,23 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 	}
 }
 
-// addSuspended sets d.Suspended, and returns the tables that await a resync.
-func (d *DatabaseStatus) addSuspended(all map[string]receiver.Suspension) (resyncing []string) {
-	if len(all) == 0 {
-		return nil
-	}
-	d.Suspended = map[string]string{}
-	for _, source := range d.Sources {
-		switch s, is := all[source]; {
-		case s.Faulty:
-			d.Suspended[source] = s.Cause + "; " + s.Remedy
-		case is:
-			d.Suspended[source] = s.Cause
-			resyncing = append(resyncing, source)
+// addTables sets d.Sources and d.Suspended. It returns the tables at each step of a load, and those that await a resync.
+func (d *DatabaseStatus) addTables(all []lifecycle.TableState) (at [lifecycle.Loaded + 1][]string, resyncing []string) {
+	suspended := map[string]string{}
+	for _, t := range all {
+		d.Sources = append(d.Sources, t.Name)
+		at[t.Load] = append(at[t.Load], t.Name)
+		if s := t.Suspension; s.Faulty() {
+			suspended[t.Name] = s.Cause + "; " + s.Remedy
+		} else if s != nil {
+			suspended[t.Name] = s.Cause
+			resyncing = append(resyncing, t.Name)
 		}
 	}
-	return resyncing
+	if len(suspended) > 0 {
+		d.Suspended = suspended
+	}
+	return at, resyncing
 }
 
 // warnOfSlots says what a failure that ends the run does to the databases.

@@ -71,7 +71,7 @@ func isResyncing(ctx context.Context, s *Supervisor) (at batch.Txid, _ bool, _ e
 		if err != nil {
 			return 0, false, err
 		}
-		if suspension != nil && !suspension.Faulty {
+		if suspension != nil && !suspension.Faulty() {
 			return snap.Txid(), true, nil
 		}
 	}

@@ -2,7 +2,6 @@ package run
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
 // stalenessPoll is how often the ends of the sources are compared with the committed positions. That does no I/O.
@@ -152,22 +152,21 @@ func followPartition(marks *staleness.Marks, st emitter.Status, committed int64,
 func sampleDatabases(x *exec.Executor, sources map[string]staleness.Source) map[string]time.Time {
 	received := map[string]time.Time{}
 	for _, in := range x.Inboxes() {
-		status, suspended := in.Status(), in.Suspended()
-		copied, waiting := in.Unloaded()
-		for _, name := range in.Sources() {
-			source := sources[name]
-			received[name] = time.Time{}
-			switch suspension, isSuspended := suspended[name]; {
-			case isSuspended:
-				source.Condition, source.Cause = staleness.Suspended, suspension.Cause
-			case slices.Contains(copied, name) || slices.Contains(waiting, name):
+		status := in.Status()
+		for _, t := range in.States() {
+			source := sources[t.Name]
+			received[t.Name] = time.Time{}
+			switch {
+			case t.Suspension != nil:
+				source.Condition, source.Cause = staleness.Suspended, t.Suspension.Cause
+			case t.Load != lifecycle.Loaded:
 				source.Condition = staleness.Loading
 			case status.Withheld != "":
 				source.Condition, source.Cause = staleness.Unavailable, status.Withheld
 			default:
-				received[name] = status.Complete
+				received[t.Name] = status.Complete
 			}
-			sources[name] = source
+			sources[t.Name] = source
 		}
 	}
 	return received
