@@ -58,8 +58,8 @@ func (s abilities) Relation(other sink.Sink) sinkport.Relation {
 
 // joint is the transaction of several sinks.
 type joint struct {
-	members []*member // those that write, in the order of the pipeline
-	held    []*member // those whose tables have their output already
+	members   []*member // those that write, in the order of the pipeline
+	delivered []*member // those whose tables have their output already
 	// enter is called for each member when a transaction has begun.
 	enter func(s *Sink, ctx context.Context, tx *transaction) error
 
@@ -77,11 +77,11 @@ type joint struct {
 // member is a sink with its output for a batch.
 type member struct {
 	*Sink
-	index   int // among the arguments of newJoint
-	output  *sink.Output
-	pending bool            // see sinkport.Member
-	held    bool            // likewise
-	lacks   map[string]bool // if it is held: the keys of the rows that the table has refused
+	index     int // among the arguments of newJoint
+	output    *sink.Output
+	pending   bool            // see sinkport.Member
+	delivered bool            // likewise
+	lacks     map[string]bool // if it is delivered: the keys of the rows that the table has refused
 
 	// These are set in each transaction.
 	rekeys    bool                // it deletes its former keys
@@ -95,11 +95,11 @@ type member struct {
 func newJoint(members []sinkport.Member) *joint {
 	j := &joint{enter: (*Sink).enter}
 	for i, m := range members {
-		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out, pending: m.Pending, held: m.Held}
-		if m.Held {
+		next := &member{Sink: m.Sink.(*Sink), index: i, output: m.Out, pending: m.Pending, delivered: m.Delivered}
+		if m.Delivered {
 			next.index = 0 // its errors count as those of a member that writes
 			next.lacks = map[string]bool{}
-			j.held = append(j.held, next)
+			j.delivered = append(j.delivered, next)
 		} else {
 			j.members = append(j.members, next)
 		}
@@ -153,7 +153,7 @@ func (j *joint) write(ctx context.Context, limit int) ([]sink.Refusal, error) {
 			j.order, j.reuser = deletesFirst, j.current
 		case len(refused) > 0 && j.mayNeedOtherRows():
 			j.movesLast = true
-		case len(refused) > 0 && j.current.held:
+		case len(refused) > 0 && j.current.delivered:
 			if err := j.current.giveUp(refused, limit > 1); err != nil {
 				return nil, err
 			}
@@ -190,9 +190,9 @@ func (j *joint) begin(ctx context.Context) error {
 	return nil
 }
 
-// writer returns the current member or, if that is held, another one. A held member has no part in the transaction's end.
+// writer returns the current member or, if that is delivered, another one. A delivered member has no part in the transaction's end.
 func (j *joint) writer() *member {
-	if j.current.held {
+	if j.current.delivered {
 		return j.members[0]
 	}
 	return j.current
@@ -208,7 +208,7 @@ func (j *joint) setTransaction(tx *transaction) {
 
 // survey finds out what the order of the steps depends on.
 func (j *joint) survey(ctx context.Context) (err error) {
-	for _, m := range slices.Concat(j.members, j.held) {
+	for _, m := range slices.Concat(j.members, j.delivered) {
 		m.moved = map[string]bool{}
 		m.taken = map[string][]string{}
 	}
@@ -280,7 +280,7 @@ func (j *joint) rollback() error {
 		return nil
 	}
 	j.setTransaction(nil)
-	for _, m := range slices.Concat(j.members, j.held) {
+	for _, m := range slices.Concat(j.members, j.delivered) {
 		m.keys.idle = false // a second step takes the forms that the first has written for committed
 	}
 	return tx.rollback()

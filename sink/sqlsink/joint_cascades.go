@@ -18,7 +18,7 @@ var errChildrenFirst = errors.New("a deletion cascades to a row that the batch w
 
 // findCascades sets member.removes and member.cascades.
 func (j *joint) findCascades(ctx context.Context, m *member) (err error) {
-	if len(j.members)+len(j.held) == 1 && !m.cascadesToItself() {
+	if len(j.members)+len(j.delivered) == 1 && !m.cascadesToItself() {
 		return nil
 	}
 	m.removes = m.rekeys || hasDeletions(m.output)
@@ -41,8 +41,8 @@ func (j *joint) watch(ctx context.Context, st step) (all []watched, _ error) {
 	if !st.deletes || len(st.cascades) == 0 && !st.overflows {
 		return nil, nil
 	}
-	for _, m := range slices.Concat(j.members, j.held) {
-		writesLater := !m.held && j.awaits(m.Sink, true)
+	for _, m := range slices.Concat(j.members, j.delivered) {
+		writesLater := !m.delivered && j.awaits(m.Sink, true)
 		inReach := m.hasTableOf(st.member) || writesLater && len(m.shape.parents) > 0
 		if m == st.member {
 			inReach = writesLater && m.cascadesToItself()

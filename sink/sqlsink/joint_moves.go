@@ -15,7 +15,7 @@ import (
 
 // A row moves if one sink, the giver, deletes it and another, the taker, writes it in the same batch. The deletion is left
 // out, and the taker's update gives the columns that only the giver writes their defaults. A taker that has
-// the row already (sinkport.Member.Held) writes it again.
+// the row already (sinkport.Member.Delivered) writes it again.
 
 // findMoves sets member.moved of a giver, and adds to member.taken of its takers.
 func (j *joint) findMoves(giver *member) error {
@@ -54,7 +54,7 @@ func (j *joint) findMoves(giver *member) error {
 func (m *member) give(key string, takers []*member) {
 	m.moved[key] = true
 	for _, taker := range takers {
-		if _, listed := taker.taken[key]; taker.held && !listed {
+		if _, listed := taker.taken[key]; taker.delivered && !listed {
 			taker.taken[key] = nil
 		}
 	}
@@ -67,7 +67,7 @@ func (m *member) give(key string, takers []*member) {
 	}
 }
 
-// giveUp handles the rows of a held member that the table refuses. If bad records may be skipped, they have usually been
+// giveUp handles the rows of a delivered member that the table refuses. If bad records may be skipped, they have usually been
 // refused before, so the other sink's deletion applies.
 func (m *member) giveUp(refused []sink.Refusal, skips bool) error {
 	if !skips {
@@ -108,7 +108,7 @@ func (s *Sink) setResets(columns []string) {
 
 // peersOf returns the other members that write to the table of m by the same key.
 func (j *joint) peersOf(m *member) []*member {
-	return slices.DeleteFunc(slices.Concat(j.members, j.held), func(o *member) bool {
+	return slices.DeleteFunc(slices.Concat(j.members, j.delivered), func(o *member) bool {
 		return o.Sink == m.Sink || !m.hasRowsOf(o.Sink)
 	})
 }

@@ -31,7 +31,7 @@ func (st step) selects(r *sink.Record) bool {
 		key := st.keyText(r)
 		resets, taken := st.taken[key]
 		given := st.moved[key] && (r.Value == nil || !st.hasEachKeyOnce())
-		if given || st.held && !taken || !slices.Equal(resets, st.resets) {
+		if given || st.delivered && !taken || !slices.Equal(resets, st.resets) {
 			return false
 		}
 	}
@@ -61,7 +61,7 @@ func (j *joint) steps() []step {
 				after = append(after, step{member: m, deletes: true})
 			}
 		}
-		for _, m := range j.held {
+		for _, m := range j.delivered {
 			if m.hasTableOf(table[0]) {
 				moves = append(moves, m.moveSteps()...)
 			}
@@ -129,7 +129,7 @@ func (j *joint) mayNeedDeletes() bool {
 // mayNeedOtherRows reports whether the rows that were just refused have moved, and may depend on their sink's other rows.
 func (j *joint) mayNeedOtherRows() bool {
 	m := j.current
-	return !j.movesLast && (m.shape.competing || m.shape.interdependent) && (m.held || j.awaits(m.Sink, true))
+	return !j.movesLast && (m.shape.competing || m.shape.interdependent) && (m.delivered || j.awaits(m.Sink, true))
 }
 
 // awaits reports whether a remaining step of a sink could satisfy a foreign key that the current step has violated.

@@ -32,9 +32,9 @@ const (
 type Member struct {
 	Sink sink.Sink
 	Out  *sink.Output
-	// Held says that the destination has this output already. Only the rows that another member deletes are written
-	// again, and the progress stays. A sink can have several such members, next to one that is not held.
-	Held bool
+	// Delivered says that the destination has this output already. Only the rows that another member deletes are written
+	// again, and the progress stays. A sink can have several such members, next to one that is not delivered.
+	Delivered bool
 	// Pending says that a rehearsal lacks the rows of the sink, because they depend on input that has yet to be read.
 	Pending bool
 }

@@ -42,8 +42,8 @@ type Backend struct {
 	sizes     sizes
 	budget    *quota.Pool
 	verifier  verifier
-	held      atomic.Bool                   // Hold has been called
-	culprit   atomic.Pointer[server.Record] // the record that has stopped the run, once Hold has read it
+	stopped   atomic.Bool                   // ServeStopped has been called
+	culprit   atomic.Pointer[server.Record] // the record that has stopped the run, once ServeStopped has read it
 }
 
 var _ interface {
@@ -132,7 +132,7 @@ func (b *Backend) Status(context.Context) server.Status {
 	paused := b.h.Paused() // first, so that every batch that began before the pause is listed or has ended
 	st := StatusOf(b.sampler.replica.status(b.h))
 	st.Paused, st.Cluster = paused, clusterOf(b.h.Cluster())
-	st.Held = b.held.Load()
+	st.Held = b.stopped.Load()
 	if master := masterSummary(b.h); master != nil {
 		st.Cluster.MasterStatus = &master.Status
 	}

@@ -16,14 +16,14 @@ import (
 type Door struct {
 	log hclog.Logger
 
-	mu     sync.Mutex
-	srv    *server.Server // nil until it has been started
-	dir    string
-	late   bool // the store is opened when the run begins to lead or to follow
-	open   bool // the store is open
-	ever   bool // it has been open
-	held   bool // the run has ended, and its store is a copy
-	socket bool // the server has a socket
+	mu      sync.Mutex
+	srv     *server.Server // nil until it has been started
+	dir     string
+	late    bool // the store is opened when the run begins to lead or to follow
+	open    bool // the store is open
+	ever    bool // it has been open
+	stopped bool // the run has ended, and its store is a copy
+	socket  bool // the server has a socket
 }
 
 // NewDoor returns a door without a server.
@@ -37,12 +37,12 @@ func (d *Door) Serve(srv *server.Server, dir string, late bool) {
 	d.admit()
 }
 
-// Hold is called when the run has ended and left the data directory, whose socket may be another process's from now on.
+// ServeStopped is called when the run has ended and left the data directory, whose socket may be another process's from now on.
 // If ownsDir says that no other process is meant to use the directory, the socket is served until one does.
-func (d *Door) Hold(ownsDir bool) {
+func (d *Door) ServeStopped(ownsDir bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.held = true
+	d.stopped = true
 	if d.late && ownsDir && d.ever && !answers(d.dir) {
 		d.openSocket()
 	}
@@ -72,7 +72,7 @@ func (d *Door) EndReads() {
 		return
 	}
 	d.srv.EndReads()
-	if d.late && !d.held { // otherwise the socket reports the status until the server closes
+	if d.late && !d.stopped { // otherwise the socket reports the status until the server closes
 		d.closeSocket()
 	}
 }
@@ -83,7 +83,7 @@ func (d *Door) admit() {
 		return
 	}
 	d.srv.BeginReads()
-	if d.held || d.socket && answers(d.dir) {
+	if d.stopped || d.socket && answers(d.dir) {
 		return
 	}
 	d.openSocket()

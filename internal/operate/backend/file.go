@@ -19,7 +19,7 @@ import (
 type File struct {
 	path string // absolute
 	load func() (*plan.Plan, error)
-	// restart replaces a reload while the pipeline is held after a failure. It is nil at any other time.
+	// restart replaces a reload while the pipeline is stopped after a failure. It is nil at any other time.
 	restart atomic.Pointer[Restart]
 
 	reloading sync.Mutex // held during a reload; taken before mu

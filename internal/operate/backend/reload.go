@@ -38,8 +38,8 @@ func withWarning(err error, warning string) error {
 // fill of the earlier one.
 func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	f := b.file
-	if f.isHeld() {
-		return f.reloadHeld()
+	if f.isStopped() {
+		return f.reloadStopped()
 	}
 	if f == nil {
 		return server.Reload{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload",

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// Restart reads the file of a held pipeline again, and prepares the store for it. Unless it fails, the pipeline then
+// Restart reads the file of a stopped pipeline again, and prepares the store for it. Unless it fails, the pipeline then
 // starts again.
 type Restart func() (server.Reload, error)
 
@@ -18,11 +18,11 @@ func (f *File) OnReload(restart Restart) (undo func()) {
 	return func() { f.restart.Store(nil) }
 }
 
-// isHeld reports whether a reload restarts the pipeline. f may be nil.
-func (f *File) isHeld() bool { return f != nil && f.restart.Load() != nil }
+// isStopped reports whether a reload restarts the pipeline. f may be nil.
+func (f *File) isStopped() bool { return f != nil && f.restart.Load() != nil }
 
-// reloadHeld is the reload of a pipeline that has failed. f may be nil.
-func (f *File) reloadHeld() (server.Reload, error) {
+// reloadStopped is the reload of a pipeline that has failed. f may be nil.
+func (f *File) reloadStopped() (server.Reload, error) {
 	var restart *Restart
 	if f != nil {
 		f.reloading.Lock()
@@ -43,4 +43,4 @@ func (f *File) reloadHeld() (server.Reload, error) {
 func (b *Idle) File() *server.FileStatus { return b.file.status() }
 
 // Reload implements server.Reloader.
-func (b *Idle) Reload(context.Context) (server.Reload, error) { return b.file.reloadHeld() }
+func (b *Idle) Reload(context.Context) (server.Reload, error) { return b.file.reloadStopped() }

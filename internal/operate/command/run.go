@@ -187,7 +187,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	}
 }
 
-// runOnce starts the pipeline, and serves it until it ends. If it fails, is held, and is then reloaded, runOnce returns
+// runOnce starts the pipeline, and serves it until it ends. If it fails, keeps serving, and is then reloaded, runOnce returns
 // the version to start next.
 func (r *Runner) runOnce(
 	ctx context.Context, t *datadir.Target, s *Stopper, stderr io.Writer,
@@ -230,7 +230,7 @@ func (r *Runner) runOnce(
 		if starting.Err() != nil && errors.Is(err, context.Canceled) {
 			return nil, nil
 		}
-		return r.holdStart(ctx, t, s, runError(err))
+		return r.serveFailedStart(ctx, t, s, runError(err))
 	}
 	defer h.Supervisor().AddReader(door)() // for a standby that follows a journal
 	boundHeap(h.MemoryLimit())
@@ -258,8 +258,8 @@ func (r *Runner) runOnce(
 	err = h.Wait()
 	bar.stop()
 	if r.holds(err) {
-		door.Hold(t.Plan.Journal != nil && t.Plan.Cluster == nil)
-		next = r.hold(ctx, s, heldRun{target: t, server: serving, what: "stopped permanently", cause: err, backend: b})
+		door.ServeStopped(t.Plan.Journal != nil && t.Plan.Cluster == nil)
+		next = r.serveStopped(ctx, s, stoppedRun{target: t, server: serving, what: "stopped permanently", cause: err, backend: b})
 	}
 	closeServer(ctx, serving, log)
 	if door.WasOpened() { // otherwise the committed txid is unknown

@@ -69,7 +69,7 @@ func (w *watchedRows) Begin(txid batch.Txid, columns []state.Column) error {
 // askOrRead asks the process that runs in dir. If there is none, or it has closed the store, askOrRead calls read with
 // the store. An answer that breaks off is an error, because read would repeat its beginning.
 func askOrRead(ctx context.Context, dir string, ask question, read func(*pebblestate.DB) error) error {
-	return whileHeld(ctx, func() error {
+	return whileInUse(ctx, func() error {
 		var refusal error
 		client, err := server.Dial(dir)
 		switch {
@@ -98,8 +98,8 @@ func holdsNoStore(err error) bool {
 	return err != nil && !errors.Is(err, server.ErrNotFound) && batch.CodeOf(err) == batch.CodeUnavailable
 }
 
-// whileHeld repeats try for as long as it returns errStarted, up to startPatience.
-func whileHeld(ctx context.Context, try func() error) error {
+// whileInUse repeats try for as long as it returns errStarted, up to startPatience.
+func whileInUse(ctx context.Context, try func() error) error {
 	for deadline := time.Now().Add(startPatience); ; {
 		err := try()
 		if !errors.Is(err, errStarted) || time.Now().After(deadline) {
@@ -124,7 +124,7 @@ func openAfter(ctx context.Context, dir string, refusal error) (*pebblestate.DB,
 		// have failed and stay up.
 		closing := st.Stopping && !st.Failing || !st.Ready && time.Now().Before(deadline)
 		switch {
-		case err == nil, errors.Is(err, errStarted) && waited && st.Ready: // whileHeld then asks again
+		case err == nil, errors.Is(err, errStarted) && waited && st.Ready: // whileInUse then asks again
 			return db, err
 		case !closing || !errors.Is(err, errStarted):
 			return nil, refusal

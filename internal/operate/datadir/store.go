@@ -104,7 +104,7 @@ func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error
 
 // withLedger is withStore for an f that reads no rows of states.
 func (t *Target) withLedger(ctx context.Context, f func(db *pebblestate.DB) error) error {
-	return whileHeld(ctx, func() error { return t.withLedgerOnce(ctx, f) })
+	return whileInUse(ctx, func() error { return t.withLedgerOnce(ctx, f) })
 }
 
 func (t *Target) withLedgerOnce(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {

@@ -139,8 +139,8 @@ func rowOf(cols ...value.Value) []byte {
 	return b
 }
 
-// HeldBy is about how many bytes a processed batch keeps in memory.
-func (p *Program) HeldBy(res *Result) (n int64) {
+// MemoryOf is about how many bytes a processed batch keeps in memory.
+func (p *Program) MemoryOf(res *Result) (n int64) {
 	const perWrite = 56                                                                        // a state.Write
 	rows := len(res.Tasks) > len(res.Job.Ranges) || len(p.plan.Sinks)+len(p.plan.Persists) > 0 // they keep rows uncombined
 	for _, t := range res.SourceTasks() {

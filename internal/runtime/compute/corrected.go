@@ -13,7 +13,7 @@ import (
 // Copy returns a record with the same content.
 func (r *Record) Copy() *Record {
 	return &Record{
-		Entry: r.Clone(), Foreign: r.Foreign, Corrections: r.Corrections, PredatesOperators: r.PredatesOperators, HeldBy: r.HeldBy,
+		Entry: r.Clone(), Foreign: r.Foreign, Corrections: r.Corrections, PredatesOperators: r.PredatesOperators, DeliveredTo: r.DeliveredTo,
 	}
 }
 
@@ -47,9 +47,9 @@ func (r *Result) AcceptAsCorrected() bool {
 	return len(names) > 0
 }
 
-// isCorrectedAndHeldBy reports whether the store must note the batch for a sink even if it now has no rows for it.
-func (r *Result) isCorrectedAndHeldBy(sink string) bool {
-	return len(r.possibleCorrections()) > 0 && slices.Contains(r.Job.Record.HeldBy, sink)
+// isCorrectedAndDeliveredTo reports whether the store must note the batch for a sink even if it now has no rows for it.
+func (r *Result) isCorrectedAndDeliveredTo(sink string) bool {
+	return len(r.possibleCorrections()) > 0 && slices.Contains(r.Job.Record.DeliveredTo, sink)
 }
 
 // adoptSinkChain returns the chain to use for the batch's output to a sink.

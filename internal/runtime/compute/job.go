@@ -35,8 +35,8 @@ type Record struct {
 	Corrections []string
 	// PredatesOperators is set if an operator that computed the batch has been replaced since. See Job.Adopts.
 	PredatesOperators bool
-	// HeldBy names the sinks that had received the batch when this run began.
-	HeldBy []string
+	// DeliveredTo names the sinks that had received the batch when this run began.
+	DeliveredTo []string
 
 	group   sync.Once
 	grouped map[Outlet][]txstate.Refusal // see outlets

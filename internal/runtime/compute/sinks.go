@@ -172,7 +172,7 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 		switch adopted, ok := res.Job.adoptedSink(s.Name); {
 		case ok:
 			out.Chain, records = adopted.Chain, adopted.Records
-		case out.Count == 0 && !res.isCorrectedAndHeldBy(s.Name):
+		case out.Count == 0 && !res.isCorrectedAndDeliveredTo(s.Name):
 			continue
 		case s.Name == plan.DeadLettersSink:
 			out.Chain = p.lettersChain(res, before[i].Chain, out)

@@ -56,13 +56,13 @@ func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.L
 		}
 		t.recall(all[i], snap.Epoch)
 		t.inherit(all[i], histories[s.Name])
-		held, err := t.Progress(ctx)
+		reached, err := t.Progress(ctx)
 		if err = errors.Join(err, t.Close(ctx)); err != nil {
 			asked[i].Err = sinkError(s.Name, err)
 			continue
 		}
-		t.found(held)
-		asked[i].Progress, asked[i].Err = held, t.agrees(all[i], &snap, generationOf(db))
+		t.found(reached)
+		asked[i].Progress, asked[i].Err = reached, t.agrees(all[i], &snap, generationOf(db))
 	}
 	for _, o := range p.ExternalStates {
 		a := Asked{Sink: compute.OutsideName(o.Schema.Name), State: o.Schema.Name}

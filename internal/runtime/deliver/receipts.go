@@ -88,16 +88,16 @@ func missing(format string, args ...any) error {
 			behindRemedy))
 }
 
-// heldOf returns the txid of a slot's progress, or 0 if another generation has written it.
-func heldOf(p sink.Progress, generation uint64) batch.Txid {
+// reachedBy returns the txid of a slot's progress, or 0 if another generation has written it.
+func reachedBy(p sink.Progress, generation uint64) batch.Txid {
 	if p.Chain != dividedChain(generation) {
 		return 0
 	}
 	return p.Txid
 }
 
-func missingOutput(slot int, delivered, held batch.Txid) error {
-	return missing("slot %d has delivered txid %d, but its progress there is at txid %d", slot, delivered, held)
+func missingOutput(slot int, delivered, reached batch.Txid) error {
+	return missing("slot %d has delivered txid %d, but its progress there is at txid %d", slot, delivered, reached)
 }
 
 // lagging is a sink whose Progress may not show a commit that has just returned.
@@ -170,8 +170,8 @@ func (c *Targets) checkReceipts(ctx context.Context, of *plan.Sink, bySlot []Rec
 			return err
 		}
 		return inspect(ctx, s, func(p sink.Progress) error {
-			if held := heldOf(p, generation); held < delivered {
-				return missingOutput(slot, delivered, held)
+			if reached := reachedBy(p, generation); reached < delivered {
+				return missingOutput(slot, delivered, reached)
 			}
 			return nil
 		})

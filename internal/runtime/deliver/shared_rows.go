@@ -41,7 +41,7 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 					fmt.Errorf("it would delete a row that sink %s still has, and the two do not share a transaction", t.name),
 					"give all sinks of that database the same url, and start again"))
 			default:
-				tx.held = append(tx.held, sinkport.Member{Sink: t.Sink, Out: out, Held: true})
+				tx.delivered = append(tx.delivered, sinkport.Member{Sink: t.Sink, Out: out, Delivered: true})
 			}
 		}
 	}

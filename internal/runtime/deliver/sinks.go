@@ -367,8 +367,8 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 		"pipeline, drop it %s", cmdline.Abandon.By()))
 }
 
-// Holding names the sinks whose last batch is txid, as far as this run knows.
-func (c *Targets) Holding(txid batch.Txid) (names []string) {
+// DeliveredTo names the sinks whose last batch is txid, as far as this run knows.
+func (c *Targets) DeliveredTo(txid batch.Txid) (names []string) {
 	for _, t := range c.sinks {
 		if t.progress.Txid == txid && !isDivided(t.progress) {
 			names = append(names, t.name)

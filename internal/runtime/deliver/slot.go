@@ -135,12 +135,12 @@ func (s *Slot) claim(ctx context.Context, i int, outdated bool) (*slotTarget, er
 	if err := t.claim(ctx, s.epoch); err != nil {
 		return nil, err
 	}
-	held := heldOf(t.progress, s.cfg.Generation)
-	if held < t.delivered {
+	reached := reachedBy(t.progress, s.cfg.Generation)
+	if reached < t.delivered {
 		t.claimed = false
-		return nil, missingOutput(s.cfg.Slot, t.delivered, held)
+		return nil, missingOutput(s.cfg.Slot, t.delivered, reached)
 	}
-	t.delivered = held
+	t.delivered = reached
 	return t, nil
 }
 

@@ -15,7 +15,7 @@ import (
 type transaction struct {
 	deliveries []delivery
 	joiner     sinkport.Joiner // nil for a target that has its own transaction
-	held       []sinkport.Member
+	delivered  []sinkport.Member
 	prepared   sinkport.Prepared
 }
 
@@ -49,7 +49,7 @@ func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) (al
 			continue
 		}
 		if tx := shared[t.connection()]; tx != nil {
-			tx.held = append(tx.held, sinkport.Member{Sink: t.Sink, Out: out, Held: true})
+			tx.delivered = append(tx.delivered, sinkport.Member{Sink: t.Sink, Out: out, Delivered: true})
 		}
 	}
 	return all
@@ -95,7 +95,7 @@ func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened
 		for _, d := range tx.deliveries {
 			members = append(members, sinkport.Member{Sink: d.Sink, Out: d.out})
 		}
-		return tx.joiner.ScreenJointly(ctx, append(members, tx.held...), limit)
+		return tx.joiner.ScreenJointly(ctx, append(members, tx.delivered...), limit)
 	case first.screens():
 		refused, err := first.Sink.(sink.Screener).Screen(ctx, first.out, limit)
 		return sinkport.Screened{Prepared: first.Sink, Refused: refused}, err

@@ -91,9 +91,9 @@ type Limits struct {
 
 // Hooks observe an executor. Each may be nil, and none may block.
 type Hooks struct {
-	// OnHeld is called when sources have no batch, perhaps because they wait for the rest of a source transaction, and
+	// OnWaiting is called when sources have no batch, perhaps because they wait for the rest of a source transaction, and
 	// once the sinks that failing rows hold are known. Reached may then have changed.
-	OnHeld func()
+	OnWaiting func()
 	// OnPutOff is called when backpressure delays a batch.
 	OnPutOff func()
 	// OnChecked is called for each batch that passed the determinism check.

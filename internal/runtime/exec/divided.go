@@ -46,9 +46,9 @@ func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 		x.remote.LeaveToMaster(snap.Txid + 1)
 	}
 	for _, e := range snap.Recorded {
-		heldBy := x.committer.targets.Holding(e.Txid)
-		held := slices.ContainsFunc(x.plan.SlotSinks(), func(i int) bool { return slices.Contains(heldBy, x.plan.Sinks[i].Name) })
-		if held || plan.Predates(e.Semantics, txstate.CurrentSemantics) || len(e.Corrected) > 0 || convert.Predates(&e, x.plan) {
+		deliveredTo := x.committer.targets.DeliveredTo(e.Txid)
+		delivered := slices.ContainsFunc(x.plan.SlotSinks(), func(i int) bool { return slices.Contains(deliveredTo, x.plan.Sinks[i].Name) })
+		if delivered || plan.Predates(e.Semantics, txstate.CurrentSemantics) || len(e.Corrected) > 0 || convert.Predates(&e, x.plan) {
 			x.remote.LeaveToMaster(snap.Txid + batch.Txid(len(snap.Recorded)))
 		}
 	}

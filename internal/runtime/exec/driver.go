@@ -81,7 +81,7 @@ type driver struct {
 	raw    int64     // bytes of their records
 	// equal lie before those, and wait for their commit.
 	equal  []*batch.Batch
-	held   int64 // bytes that they hold
+	memory int64 // bytes that they hold
 	failed error // of a commit
 }
 
@@ -137,7 +137,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 			rec.Ranges, rec.Refusals, rec.Corrected, rec.PredatesOperators = nil, nil, nil, false
 		}
 		for _, s := range e.Sinks {
-			rec.HeldBy = append(rec.HeldBy, s.Sink)
+			rec.DeliveredTo = append(rec.DeliveredTo, s.Sink)
 		}
 		x.line.setRecord(rec)
 	}
@@ -206,9 +206,9 @@ func (d *driver) compare(ctx context.Context) error {
 	}
 	d.flying, d.raw = d.flying[1:], d.raw-d.weight(r.e)
 	d.equal = append(d.equal, r.b)
-	d.held += x.program.HeldBy(r.res)
+	d.memory += x.program.MemoryOf(r.res)
 	// An entry without a chain leaves the next one only the committed chain to go by. One that has spilled makes it wait.
-	if len(d.equal) < d.o.Together && !r.res.Spilled() && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.held, r.e) {
+	if len(d.equal) < d.o.Together && !r.res.Spilled() && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.memory, r.e) {
 		return nil
 	}
 	return d.commit(ctx)
@@ -226,7 +226,7 @@ func (d *driver) commit(ctx context.Context) error {
 	for _, b := range d.equal {
 		d.x.Success(b)
 	}
-	d.equal, d.held = nil, 0
+	d.equal, d.memory = nil, 0
 	return nil
 }
 

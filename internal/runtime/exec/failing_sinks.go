@@ -39,8 +39,8 @@ func (p *planner) loadFailures(ctx context.Context) error {
 		}
 	}
 	p.line.setFailing(all)
-	if p.cfg.Hooks.OnHeld != nil { // a bounded run may be waiting only for the changes of a held sink
-		p.cfg.Hooks.OnHeld()
+	if p.cfg.Hooks.OnWaiting != nil { // a bounded run may be waiting only for the changes of a held sink
+		p.cfg.Hooks.OnWaiting()
 	}
 	return nil
 }

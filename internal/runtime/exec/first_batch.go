@@ -120,11 +120,11 @@ func (p *planner) waitsForFirstTransaction(b *batch.Batch) bool {
 		return true
 	}
 	for _, em := range p.sources.emitters {
-		heldBack := slices.ContainsFunc(p.groups, func(g *align.Group) bool {
+		incomplete := slices.ContainsFunc(p.groups, func(g *align.Group) bool {
 			reason, _ := g.Waits()
 			return reason != "" && g.Has(em.ID())
 		})
-		if heldBack && slices.ContainsFunc(em.Status(), isFetching) {
+		if incomplete && slices.ContainsFunc(em.Status(), isFetching) {
 			return p.delayFirstBatch(b, em.ID())
 		}
 	}

@@ -135,17 +135,17 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 		return cmp.Or(a.from.Compare(b.from), a.partition.Compare(b.partition))
 	})
 	times := &watermark.Times{Marks: slices.Clone(c.Times.Marks)}
-	held, silent := p.heldBack(c.Times, all)
+	limits, silent := p.limitsOf(c.Times, all)
 	idle := make([]bool, len(p.plan.Sources))
 	for n := 0; n < len(all); {
 		at := all[n].from
 		for ; n < len(all) && all[n].from.Equal(at); n++ {
 			i := all[n].source
-			held[i] = held[i][1:]
-			if len(held[i]) > 0 && held[i][0] != txstate.NoTime && held[i][0] != math.MaxInt64 {
-				times.Marks[i] = max(times.Marks[i], held[i][0]-int64(p.plan.Sources[i].Time.Lateness))
+			limits[i] = limits[i][1:]
+			if len(limits[i]) > 0 && limits[i][0] != txstate.NoTime && limits[i][0] != math.MaxInt64 {
+				times.Marks[i] = max(times.Marks[i], limits[i][0]-int64(p.plan.Sources[i].Time.Lateness))
 			}
-			idle[i] = silent[i] && len(held[i]) == 1
+			idle[i] = silent[i] && len(limits[i]) == 1
 		}
 		times.Follow(p.plan, idle)
 		if c.MayBeDue(p.program, times) {
@@ -158,11 +158,11 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 	return again
 }
 
-// heldBack returns, for each source, the event time that bounds its watermark while none of its quiet partitions is
+// limitsOf returns, for each source, the event time that bounds its watermark while none of its quiet partitions is
 // idle, then once the first is, and so on. Once all are, that is the largest time of all. It is txstate.NoTime while a
 // partition has shown no time, and math.MaxInt64 if no partition has joined. silent holds the sources whose partitions
 // are all quiet.
-func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int64, silent map[int]bool) {
+func (p *planner) limitsOf(t *watermark.Times, all []quiet) (limits map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
 	left, most := map[int]int64{}, map[int]int64{}
 	isQuiet := map[batch.Partition]bool{}
@@ -196,7 +196,7 @@ func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int6
 			left[i] = txstate.NoTime
 		}
 	}
-	held, silent = map[int][]int64{}, map[int]bool{}
+	limits, silent = map[int][]int64{}, map[int]bool{}
 	for i, parts := range order { // order: each source by itself
 		least, ok := left[i]
 		steps := []int64{least}
@@ -212,7 +212,7 @@ func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int6
 			steps = append(steps, least)
 		}
 		slices.Reverse(steps)
-		held[i] = steps
+		limits[i] = steps
 	}
-	return held, silent
+	return limits, silent
 }

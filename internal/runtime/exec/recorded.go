@@ -71,12 +71,12 @@ func (c *recordCheck) matchesRecord(res *compute.Result) bool {
 
 func (c *recordCheck) warnOfCorrection(res *compute.Result) {
 	r := res.Job.Record
-	txid, heldBy := uint64(r.Txid), strings.Join(r.HeldBy, ", ")
+	txid, deliveredTo := uint64(r.Txid), strings.Join(r.DeliveredTo, ", ")
 	c.log.Warn("the batch was recorded by an older release, and this one corrects its result; "+
 		"sinks that already hold the batch keep the old rows, and the others receive the new ones",
-		"txid", txid, "corrections", strings.Join(res.Corrections, ", "), "held_by", heldBy)
+		"txid", txid, "corrections", strings.Join(res.Corrections, ", "), "held_by", deliveredTo)
 	readable := r.Counts.Rejected - res.Counts.Rejected
-	if readable <= 0 || heldBy == "" {
+	if readable <= 0 || deliveredTo == "" {
 		return
 	}
 	var ranges []string
@@ -85,7 +85,7 @@ func (c *recordCheck) warnOfCorrection(res *compute.Result) {
 	}
 	c.log.Warn("rows that the older release rejected are now accepted, so they are not listed as rejected, "+
 		"but the sinks that already hold the batch lack them",
-		"txid", txid, "rows", readable, "held_by", heldBy, "ranges", strings.Join(ranges, ", "))
+		"txid", txid, "rows", readable, "held_by", deliveredTo, "ranges", strings.Join(ranges, ", "))
 }
 
 // lastCorrections returns the corrections of the last committed batch, if recorded batches follow it.

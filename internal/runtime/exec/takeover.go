@@ -54,7 +54,7 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 		return r != nil && r.Foreign != nil
 	})
 	if r := x.line.record(snap.Txid + 1); r != nil {
-		r.HeldBy = c.targets.Holding(r.Txid)
+		r.DeliveredTo = c.targets.DeliveredTo(r.Txid)
 	}
 	leaveRecordedToMaster(x, &snap)
 	if err == nil {
@@ -82,7 +82,7 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 		if predatesCorrections(r) {
 			r.Corrections = definition.CorrectionsFor(x.plan, &e)
 		}
-		r.HeldBy = x.committer.targets.Holding(e.Txid)
+		r.DeliveredTo = x.committer.targets.DeliveredTo(e.Txid)
 		records[e.Txid] = r
 	}
 	x.check.corrections.Store(&applied)

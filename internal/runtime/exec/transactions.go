@@ -119,8 +119,8 @@ func (p Aligner) chooseAligned(ctx context.Context, b *batch.Batch, limit emitte
 			p.active[p.program.SourceAt[r.Source]]++
 		}
 		b.Ranges = append(b.Ranges, ranges...)
-		if len(ranges) == 0 && p.cfg.Hooks.OnHeld != nil {
-			p.cfg.Hooks.OnHeld()
+		if len(ranges) == 0 && p.cfg.Hooks.OnWaiting != nil {
+			p.cfg.Hooks.OnWaiting()
 		}
 	}
 	return nil
@@ -160,8 +160,8 @@ func (p Aligner) status(em emitter.Emitter) []emitter.Status {
 	return all
 }
 
-// Held returns why a partition's records have not been planned for some time, or nil.
-func (p Aligner) Held(part batch.Partition) error {
+// WhyWaiting returns why a partition's records have not been planned for some time, or nil.
+func (p Aligner) WhyWaiting(part batch.Partition) error {
 	for _, g := range p.groups {
 		if reason, since := g.Waits(); reason != "" && g.Holds(part) && p.cfg.Now().Sub(since) >= usualWait {
 			return errors.New(reason)
@@ -170,8 +170,8 @@ func (p Aligner) Held(part batch.Partition) error {
 	return nil
 }
 
-// WarnOfHeld logs the source transactions that a bounded run leaves for a later one.
-func (p Aligner) WarnOfHeld() {
+// WarnOfIncomplete logs the source transactions that a bounded run leaves for a later one.
+func (p Aligner) WarnOfIncomplete() {
 	for _, g := range p.groups {
 		if reason, _ := g.Waits(); reason != "" {
 			p.log.Warn("some records are left for the next run, which " + reason)

@@ -49,15 +49,15 @@ func (c *committer) drainAfter(last batch.Txid, r *runner.Runner) {
 	}
 }
 
-// held reports whether no new batch may begin: during a pause, while a fill catches up, while a cluster changes to
+// blocked reports whether no new batch may begin: during a pause, while a fill catches up, while a cluster changes to
 // another version, and after drainAfter.
-func (c *committer) held() bool {
+func (c *committer) blocked() bool {
 	return c.paused.Load() || c.slowing.Load() || c.member.leaving() || c.drain != nil
 }
 
 // Due reports no time during a pause. The runner asks again after the planning that Resume causes.
 func (c *committer) Due() time.Time {
-	if c.held() {
+	if c.blocked() {
 		return time.Time{}
 	}
 	return c.Executor.Due()
@@ -70,7 +70,7 @@ func (c *committer) Due() time.Time {
 // Several small batches in flight would only multiply the transactions, and delay each other.
 func (c *committer) Plan(ctx context.Context, b *batch.Batch, recorded bool) (bool, error) {
 	previous := uint64(b.Txid) - 1
-	if !recorded && (c.held() || c.small.Load() == previous && c.durable.Load() < previous) {
+	if !recorded && (c.blocked() || c.small.Load() == previous && c.durable.Load() < previous) {
 		return false, nil
 	}
 	if err := c.gates.beforePlan(ctx, b.Txid); err != nil {

@@ -53,7 +53,7 @@ type Watcher struct {
 	// mayRefuse says that, under the plan of the last Update, a batch can make the state unreadable without changing it.
 	mayRefuse bool
 	wake      chan struct{}         // receives after each commit, and when the store closes
-	held      *pebblestate.Snapshot // of the last Update
+	snap      *pebblestate.Snapshot // of the last Update
 	// forReader says that NextReadable is used, and withheld that it has skipped changes during a suspension.
 	forReader, withheld bool
 
@@ -212,7 +212,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	w.feed.mu.Unlock()
 	answers, snap, err := w.read()
 	if err == nil && !reset {
-		w.held = snap
+		w.snap = snap
 		// The store holds a batch slightly before it is published.
 		err = w.await(ctx, func() bool { return w.seen >= snap.Txid() })
 	}
@@ -224,7 +224,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	}
 	u := &Update{Snapshot: snap, Reset: reset || w.lost, answers: answers}
 	w.mayRefuse = query.MayFail(answers.Plan(), w.o.State) || w.forReader && answers.MayBeSuspended(w.o.State)
-	w.held, w.at = snap, snap.Txid()
+	w.snap, w.at = snap, snap.Txid()
 	n := 0
 	for ; n < len(w.pending) && w.pending[n].txid <= w.at; n++ {
 		w.bytes -= w.pending[n].bytes
@@ -300,9 +300,9 @@ func (w *Watcher) await(ctx context.Context, ready func() bool) error {
 }
 
 func (w *Watcher) release() {
-	if w.held != nil {
-		w.held.Close() //nolint:errcheck // it only reads
-		w.held = nil
+	if w.snap != nil {
+		w.snap.Close() //nolint:errcheck // it only reads
+		w.snap = nil
 	}
 }
 

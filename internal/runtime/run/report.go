@@ -205,7 +205,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 				st.Reasons = append(st.Reasons, pl.Speller().Sprintf("%s: %v", pl.NamePartition(s.Partition), s.Err))
 			}
 			if ps.Err == nil { // a lagging topic does not make the pipeline unready
-				ps.Err = x.Aligner.Held(s.Partition)
+				ps.Err = x.Aligner.WhyWaiting(s.Partition)
 			}
 			st.Partitions = append(st.Partitions, ps)
 		}

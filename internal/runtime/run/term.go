@@ -197,7 +197,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	cfg := exec.Config{
 		Logger: s.notices.Logger(s.log), Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Reopened: t.reopen, Check: s.cfg.CheckDeterminism, Bounded: s.cfg.UntilCaughtUp,
-		Hooks:    exec.Hooks{OnWrites: t.written, OnCommit: t.committed, OnHeld: t.drainIfCaughtUp},
+		Hooks:    exec.Hooks{OnWrites: t.written, OnCommit: t.committed, OnWaiting: t.drainIfCaughtUp},
 		Delivery: s.cfg.Delivery,
 	}
 	cfg.Delivery.Deliver = true
@@ -362,7 +362,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	err = r.Run(ctx)
 	if caughtUp() && !isClosed(s.shutdown.requested.c) {
 		t.compacts = s.store.committed() > before && (before > 0 || hasChangingTable(PlanOf(s)))
-		x.Aligner.WarnOfHeld()
+		x.Aligner.WarnOfIncomplete()
 		t.undelivered = x.FailingSink(ctx)
 		var open []exec.OpenWindows
 		open, err = x.StillOpen(ctx)

@@ -14,44 +14,44 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Hold serves the last committed data of a run that has failed, until ctx ends. The run must have ended.
+// ServeStopped serves the last committed data of a run that has failed, until ctx ends. The run must have ended.
 //
 // It reads a copy of the store, and takes no lock, so a standby can take over and commands can repair the data
 // directory. With a journal the copy follows it, and so stays current if another process continues.
-func Hold(ctx context.Context, s *Supervisor) {
+func ServeStopped(ctx context.Context, s *Supervisor) {
 	code := batch.CodeOf(s.Wait())
 	if code == batch.CodeStoreDamaged || code == batch.CodeStoreMissing {
 		return // what the store holds is not what has committed
 	}
 	// A worker with another plan is usually next to a running cluster, whose rows move on while they are gathered.
-	err := holdCopy(ctx, s, s.cfg.Plan.Cluster != nil && code != batch.CodePlanChanged)
+	err := serveCopy(ctx, s, s.cfg.Plan.Cluster != nil && code != batch.CodePlanChanged)
 	if err != nil && ctx.Err() == nil && code == batch.CodeStoreFull && s.cfg.Plan.Cluster == nil {
-		err = holdLinks(ctx, s)
+		err = serveLinks(ctx, s)
 	}
 	if err != nil && ctx.Err() == nil {
 		s.log.Warn("the committed data cannot be served", "error", err)
 	}
 }
 
-func holdCopy(ctx context.Context, s *Supervisor, gather bool) error {
+func serveCopy(ctx context.Context, s *Supervisor, gather bool) error {
 	c, err := s.store.newCopy()
 	if err != nil {
 		return err
 	}
 	defer c.remove()
-	h := &heldRun{s: s, copy: c}
+	h := &stoppedRun{s: s, copy: c}
 	defer h.withdraw()
 	return h.run(ctx, gather)
 }
 
-// holdLinks is for a disk that has no room for a copy that can be written.
-func holdLinks(ctx context.Context, s *Supervisor) error {
+// serveLinks is for a disk that has no room for a copy that can be written.
+func serveLinks(ctx context.Context, s *Supervisor) error {
 	c, err := s.store.newCopy()
 	if err != nil {
 		return err
 	}
 	defer c.remove()
-	h := &heldRun{s: s, copy: c}
+	h := &stoppedRun{s: s, copy: c}
 	defer h.withdraw()
 	open := func(ctx context.Context, o pebblestate.Options) (*pebblestate.DB, error) {
 		return openLinks(ctx, s.cfg.Dir, o)
@@ -63,13 +63,13 @@ func holdLinks(ctx context.Context, s *Supervisor) error {
 	return nil
 }
 
-// heldRun is one call of Hold.
-type heldRun struct {
+// stoppedRun is one call of ServeStopped.
+type stoppedRun struct {
 	s    *Supervisor
 	copy *storeCopy
 }
 
-func (h *heldRun) run(ctx context.Context, gather bool) error {
+func (h *stoppedRun) run(ctx context.Context, gather bool) error {
 	linkErr := h.copy.link(ctx, h.s.cfg.Dir)
 	if h.s.cfg.Plan.Journal == nil {
 		if linkErr != nil {
@@ -104,7 +104,7 @@ func (h *heldRun) run(ctx context.Context, gather bool) error {
 }
 
 // serveGathered serves a cluster's store with the rows of its slots, until another worker commits a batch.
-func (h *heldRun) serveGathered(ctx context.Context, journaled pebblestate.Options) error {
+func (h *stoppedRun) serveGathered(ctx context.Context, journaled pebblestate.Options) error {
 	if err := pebblestate.Pull(ctx, journaled); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (h *heldRun) serveGathered(ctx context.Context, journaled pebblestate.Optio
 }
 
 // follow keeps the copy at the end of the journal, until ctx ends or that fails permanently.
-func (h *heldRun) follow(ctx context.Context, journaled pebblestate.Options) error {
+func (h *stoppedRun) follow(ctx context.Context, journaled pebblestate.Options) error {
 	for pause := time.Duration(0); expires(pause, ctx.Done()); {
 		var err error
 		changed := false
@@ -164,7 +164,7 @@ func (h *heldRun) follow(ctx context.Context, journaled pebblestate.Options) err
 }
 
 // open opens the copy, and makes it the run's store.
-func (h *heldRun) open(
+func (h *stoppedRun) open(
 	ctx context.Context, open func(context.Context, pebblestate.Options) (*pebblestate.DB, error), o pebblestate.Options,
 ) (err error) {
 	if h.copy.db, err = open(ctx, o); err != nil {
@@ -175,7 +175,7 @@ func (h *heldRun) open(
 	return h.publish(ctx)
 }
 
-func (h *heldRun) publish(ctx context.Context) error {
+func (h *stoppedRun) publish(ctx context.Context) error {
 	snap, err := h.copy.db.Store().Load(ctx)
 	if err == nil {
 		h.s.progress.resume(&snap)
@@ -184,7 +184,7 @@ func (h *heldRun) publish(ctx context.Context) error {
 }
 
 // withdraw closes the copy, if it is open.
-func (h *heldRun) withdraw() {
+func (h *stoppedRun) withdraw() {
 	if h.copy.db != nil {
 		h.s.store.detach()
 		h.s.readers.end()

@@ -11,12 +11,12 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// Hold keeps serving the committed data of a run that has failed, until release is called. The run must have ended.
-func (b *Backend) Hold() (release func()) {
-	b.held.Store(true)
+// ServeStopped keeps serving the committed data of a run that has failed, until release is called. The run must have ended.
+func (b *Backend) ServeStopped() (release func()) {
+	b.stopped.Store(true)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { run.Hold(ctx, b.h.Supervisor()) })
+	running.Go(func() { run.ServeStopped(ctx, b.h.Supervisor()) })
 	running.Go(func() { b.culprit.Store(b.readCulprit(ctx, b.h.Wait())) })
 	return func() {
 		cancel()

@@ -32,8 +32,8 @@ func (r *Runner) holds(err error) bool {
 	return !slices.Contains([]batch.Code{batch.CodeStoreInUse, batch.CodeLockHeld, batch.CodeLockLost}, batch.CodeOf(err))
 }
 
-// holdStart is hold for a start that has failed with err, if --on-stop asks for that. Wrong flags still end the process.
-func (r *Runner) holdStart(ctx context.Context, t *datadir.Target, s *Stopper, err error) (*datadir.Target, error) {
+// serveFailedStart is serveStopped for a start that has failed with err, if --on-stop asks for that. Wrong flags still end the process.
+func (r *Runner) serveFailedStart(ctx context.Context, t *datadir.Target, s *Stopper, err error) (*datadir.Target, error) {
 	if !r.holds(err) || exitCode(err) == exitUsage {
 		return nil, err
 	}
@@ -57,12 +57,12 @@ func (r *Runner) holdStart(ctx context.Context, t *datadir.Target, s *Stopper, e
 	}
 	defer closeServer(ctx, srv, log)
 	defer sdnotify.Start(b.RunStatus, nil, s.asked, log)()
-	held := heldRun{target: t, server: srv, what: "failed permanently at startup", cause: err}
-	return r.hold(ctx, s, held), err
+	stopped := stoppedRun{target: t, server: srv, what: "failed permanently at startup", cause: err}
+	return r.serveStopped(ctx, s, stopped), err
 }
 
-// heldRun is a run that has failed.
-type heldRun struct {
+// stoppedRun is a run that has failed.
+type stoppedRun struct {
 	target  *datadir.Target
 	server  *server.Server
 	what    string // has happened, for the log
@@ -76,15 +76,15 @@ type restartResult struct {
 	err error
 }
 
-// hold serves a run that has failed. It returns nil at a shutdown, or the version that a reload is to start.
-func (r *Runner) hold(ctx context.Context, s *Stopper, h heldRun) *datadir.Target {
+// serveStopped serves a run that has failed. It returns nil at a shutdown, or the version that a reload is to start.
+func (r *Runner) serveStopped(ctx context.Context, s *Stopper, h stoppedRun) *datadir.Target {
 	requests, ended := make(chan chan<- restartResult), make(chan struct{})
 	defer close(ended)
 	if r.follower != nil {
 		defer r.follower.file.OnReload(func() (server.Reload, error) { return requestRestart(requests, ended) })()
 	}
 	if h.backend != nil {
-		defer h.backend.Hold()()
+		defer h.backend.ServeStopped()()
 	}
 	s.logger().Error(h.what+"; staying up until shut down or reloaded", "error", h.cause)
 	for {
@@ -97,7 +97,7 @@ func (r *Runner) hold(ctx context.Context, s *Stopper, h heldRun) *datadir.Targe
 		var result server.Reload
 		next, err := r.follower.reread(h.target)
 		if err == nil {
-			result, err = r.migrateHeld(ctx, s, next)
+			result, err = r.migrateStopped(ctx, s, next)
 		}
 		reply <- restartResult{result, err}
 		if err == nil {
@@ -139,8 +139,8 @@ func (f *follower) reread(old *datadir.Target) (*datadir.Target, error) {
 	return t, nil
 }
 
-// migrateHeld makes the changes that any reload makes. A process with peers changes the store only when it takes over.
-func (r *Runner) migrateHeld(ctx context.Context, s *Stopper, t *datadir.Target) (server.Reload, error) {
+// migrateStopped makes the changes that any reload makes. A process with peers changes the store only when it takes over.
+func (r *Runner) migrateStopped(ctx context.Context, s *Stopper, t *datadir.Target) (server.Reload, error) {
 	if r.standby || t.Plan.Cluster != nil {
 		return server.Reload{}, nil
 	}
@@ -171,7 +171,7 @@ const (
 	restartSilence = 5 * time.Minute
 )
 
-// awaitRestart waits for the outcome of reloading a held pipeline, whose failed run has the given start time.
+// awaitRestart waits for the outcome of reloading a stopped pipeline, whose failed run has the given start time.
 func awaitRestart(ctx context.Context, client *server.Client, failed time.Time) error {
 	answered, unready := time.Now(), time.Now()
 	for time.Since(unready) < restartProbation {
