@@ -3,7 +3,6 @@ package sqlsink
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 
@@ -116,33 +115,6 @@ func (s *Sink) checkDeleted(ctx context.Context, tx *transaction, rows string, a
 // deletions returns what follows FROM in a query for the records r that Statements.Remove applies.
 func (s *Sink) deletions() string {
 	return postgresLastRows(&s.cfg, s.recordsAsRows()) + " WHERE r." + sqldb.QuoteColumn(Deleted) + " AND r." + position + " <= $2"
-}
-
-// checkVisible fails if a deletion finds no row while the policies can hide one. The user cannot tell a hidden row from an
-// absent one. It takes the parameters of Statements.Remove.
-func (s *Sink) checkVisible(ctx context.Context, tx *transaction, args ...any) error {
-	if tx.reinserts { // the write fails for a hidden row
-		return nil
-	}
-	ctx, cancel := s.limit(ctx)
-	defer cancel()
-	found, err := readPolicies(ctx, tx, s.cfg.Table)
-	if err != nil || !found.active || found.selects == allRows {
-		return err
-	}
-	query := fmt.Sprintf("SELECT ROW(%s)::text FROM %s AND NOT EXISTS (SELECT FROM %s t WHERE %s) LIMIT 1",
-		list(s.cfg.Key, sqldb.QuoteColumn), s.deletions(), sqldb.Quote(s.cfg.Table), same(&s.cfg, s.shape.columns))
-	var key string
-	switch err := tx.QueryRowContext(ctx, query, args...).Scan(&key); {
-	case errors.Is(err, sql.ErrNoRows):
-		return nil
-	case err != nil:
-		return err
-	}
-	return s.policyError(found,
-		fmt.Sprintf("the row %s of table %s must be deleted, but row-level security may hide it from user %s",
-			key, s.cfg.Table, found.user),
-		remedyShowAll)
 }
 
 const remedyShowAll = "give that user a policy FOR SELECT USING (true), and exempt it from restrictive ones"

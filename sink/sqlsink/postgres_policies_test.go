@@ -112,6 +112,21 @@ func TestPoliciesCannotHideARowFromItsDeletion(t *testing.T) {
 	p.expect(t, "SELECT count(*) FROM t", "0")
 }
 
+func TestAnAbsentRowIsDeletedUnderAPartialPolicy(t *testing.T) {
+	t.Parallel()
+	for _, constraint := range []string{"NOT NULL", "UNIQUE"} {
+		p := server(t)
+		p.exec(t, "CREATE TABLE t (k text PRIMARY KEY, v bigint "+constraint+"); INSERT INTO t VALUES ('hidden', 0);"+secure+
+			"CREATE POLICY few ON t USING (v > 0)")
+		_, user := p.newWriter(t)
+		s := user.mirror(t)
+		deliver(t, s, output(1, "delete absent", `{"k":"a","v":1}`))
+		deliver(t, s, output(2, "delete absent", "delete other"))
+		deniedByPolicy(t, s, s.Prepare(t.Context(), output(3, "delete absent", "delete hidden")))
+		p.expect(t, "SELECT string_agg(k, ',' ORDER BY k) FROM t", "a,hidden")
+	}
+}
+
 func TestPoliciesCannotSwallowTheDeletionsOfARefill(t *testing.T) {
 	t.Parallel()
 	p := server(t)
