@@ -44,6 +44,8 @@ type ChangeOrigin struct {
 	Incremental bool
 	// OneServer says that the events of all topics are known to come from one database server.
 	OneServer bool
+	// Shards says that events with different names of servers are known to come from different servers.
+	Shards bool
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

@@ -131,6 +131,7 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	e.Position, e.Origin = positionOf(&from), plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	e.Incremental = from.Origin.Incremental
 	e.OneServer = from.Origin.OneServer
+	e.Shards = from.Origin.Shards
 	if c.timed {
 		e.Time = rc.time
 	}

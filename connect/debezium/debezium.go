@@ -195,6 +195,13 @@ func (f Format[V]) OneServer() Format[V] {
 	return f
 }
 
+// Shards says that each topic.prefix is another database server. Without it or OneServer, the run stops at a truncate
+// that may come from a renamed connector.
+func (f Format[V]) Shards() Format[V] {
+	f.options.Shards = true
+	return f
+}
+
 // Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
 func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
 
@@ -326,6 +333,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	into.Origin.Unverified = e.Unverified
 	into.Origin.Incremental = e.Incremental
 	into.Origin.OneServer = e.OneServer
+	into.Origin.Shards = e.Shards || d.topicColumn != ""
 	if d.topicColumn != "" {
 		e.Position = e.Position.InTopic(d.topic)
 	}

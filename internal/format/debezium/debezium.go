@@ -37,6 +37,8 @@ type Options struct {
 	Binary string
 	// OneServer says that all events come from one server, even if their source.name differs.
 	OneServer bool
+	// Shards says that each source.name is another server. It only prevents the error for events that leave this open.
+	Shards bool
 
 	// Renamed lists the other names of some columns. They are read, in order, from an event that lacks the column.
 	Renamed map[string][]string
@@ -44,7 +46,7 @@ type Options struct {
 	Dropped []string
 }
 
-// Describe returns the options that are set, for plan text. It leaves out Renamed and Dropped.
+// Describe returns the options that are set, for plan text. It leaves out Shards, Renamed and Dropped.
 func (o Options) Describe() (text string) {
 	if len(o.Scales) > 0 {
 		text += fmt.Sprint(" scales ", o.Scales) // sorted by key
@@ -149,6 +151,7 @@ type Event struct {
 	// Incremental marks a row of an incremental snapshot. Those of PostgreSQL are recognized even without their Mark.
 	Incremental bool
 	OneServer   bool // see Options
+	Shards      bool // see Options
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -174,6 +177,7 @@ type Decoder struct {
 	documents   *documents
 	flattened   bool
 	oneServer   bool
+	shards      bool
 	mem         *vec.Arena
 	placeholder placeholder
 	keys        schemaid.Keys
@@ -199,6 +203,7 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	d := &Decoder{columns: columns, documents: newDocuments(columns, newReader, mem), flattened: o.Flattened, mem: mem}
 	d.renamed, d.dropped = o.Renamed, o.Dropped
 	d.oneServer = o.OneServer
+	d.shards = o.Shards
 	newReader = withRenamed(newReader, o.Renamed)
 	if o.Flattened {
 		d.reader = newFlatReader(columns, newReader, mem)
@@ -284,6 +289,7 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	}
 	e.Position, e.Table, e.Number = source.position(e.Op), d.table, source.number()
 	e.OneServer = d.oneServer
+	e.Shards = d.shards
 	if d.oneServer {
 		e.Position.Log = 0
 	}

@@ -62,8 +62,8 @@ func debeziumField() *setting.Field {
 				Doc: "The connector's `unavailable.value.placeholder`.",
 			},
 			{
-				Name: "one_server", Kind: setting.Bool, Default: "false",
-				Doc: "Whether all events come from one server, although the connector's `topic.prefix` has changed.",
+				Name: "one_server", Kind: setting.Bool, Default: "none",
+				Doc: "Whether all events come from one server, although the connector's `topic.prefix` has changed. Set `false` for shards.",
 			},
 			{
 				Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
@@ -93,6 +93,7 @@ func (b *reader) readDebezium(s *Source, dir string) {
 	}
 	if one := n.Get("one_server"); one != nil {
 		d.Changes.OneServer = one.Bool
+		d.Changes.Shards = !one.Bool
 	}
 	if scales := n.Get("scales"); scales != nil {
 		d.Changes.Scales = map[string]int{}

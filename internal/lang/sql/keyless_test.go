@@ -38,7 +38,13 @@ func pipelineOf(t *testing.T, text string) *engine.Pipeline {
 // usesAfter returns the rows of the view uses as text, or the error.
 func usesAfter(t *testing.T, in ...enginetest.Input) string {
 	t.Helper()
-	r, err := enginetest.Try(t, pipelineOf(t, keylessFile), in...)
+	return usesIn(t, keylessFile, in...)
+}
+
+// usesIn is usesAfter for a variant of keylessFile.
+func usesIn(t *testing.T, file string, in ...enginetest.Input) string {
+	t.Helper()
+	r, err := enginetest.Try(t, pipelineOf(t, file), in...)
 	if err != nil {
 		return err.Error()
 	}
@@ -251,7 +257,8 @@ func TestTableWithoutKeyOnTwoServers(t *testing.T) {
 	}
 	east := []string{on("east", "r", "a", 950), on("east", "c", "b", 1001)}
 	west := []string{on("west", "r", "a", 150), on("west", "t", "", 201), on("west", "c", "b", 301)}
-	if got := usesAfter(t, enginetest.Input{"tags/0": east, "tags/1": west}); got != "map[a:1 b:2]" {
+	shards := strings.Replace(keylessFile, "'debezium'", "'debezium', one_server = false", 1)
+	if got := usesIn(t, shards, enginetest.Input{"tags/0": east, "tags/1": west}); got != "map[a:1 b:2]" {
 		t.Errorf("two servers: %s", got)
 	}
 	// Earlier releases have stored rows as if their events had no name.

@@ -93,6 +93,9 @@ func TestWarningsOfServersAndSnapshots(t *testing.T) {
 		"that is incremental":                  {append(first[:2:2], incremental(1, 30)), again},
 		"a snapshot after nothing but changes": {[]string{insert, readOn("east", 7, "last", 90, 9)}, again},
 		"one key on two servers":               {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, "overwrite each other"},
+		"one key in two databases with one name and topic": {
+			[]string{insert, eventAt("c", 3, "w", strings.Replace(onServer("east", 5, 4), "shop", "shop2", 1))}, "overwrite each other",
+		},
 		"a row that moves to another server": {
 			[]string{insert, eventAt("d", 3, "read", onServer("east", 30, 4)), eventAt("c", 3, "w", onServer("west", 5, 5))},
 			"overwrite each other",
@@ -131,7 +134,7 @@ func TestTruncateAfterANewTopicPrefix(t *testing.T) {
 	truncate := `{"op":"t","source":{` + onServer("new", 20, 2) + `}}`
 	format := debezium.JSON[rowWithC[string]]()
 	for _, events := range [][]string{{insert, truncate}, {truncate, insert}} {
-		for front, p := range tableOfC(t, format, "", "string", "text") {
+		for front, p := range tableOfC(t, format.Shards(), "one_server: false", "string", "text") {
 			expectWarning(t, front, p, "has left the rows of other servers", events...)
 		}
 		for front, p := range tableOfC(t, format.OneServer(), "one_server: true", "string", "text") {

@@ -55,7 +55,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Bloc
 			Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Flattened,
 			Origin: plan.Origin{Partition: tc.Partition, Offset: b.Records[i].Offset},
 			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Incremental,
-			OneServer: from.OneServer,
+			OneServer: from.OneServer, Shards: from.Shards || s.Topic != nil,
 		}
 		if s.Topic != nil {
 			e.Position = e.Position.InTopic(tc.Partition.Topic)

@@ -41,8 +41,8 @@ type Event struct {
 	Flattened bool
 	// Incremental marks a row of an incremental snapshot. Only warnings depend on it.
 	Incremental bool
-	// OneServer is debezium.Options.OneServer. Only warnings depend on it.
-	OneServer bool
+	// OneServer and Shards are those of debezium.Options. A topic in the key implies Shards.
+	OneServer, Shards bool
 
 	// Time is the event time of a new row, if the table needs it. For another event it is the fallback for Position.Time.
 	Time int64

@@ -20,6 +20,9 @@ type keylessLog struct {
 	c     *plan.KeyContext
 	lanes map[string]*keylessLane // by the ID of the database table
 
+	// latest caches latestLaneOf for a batch.
+	latest map[string]string
+
 	tables tableIDs
 	out    []byte
 }
@@ -27,6 +30,7 @@ type keylessLog struct {
 // Key implements plan.Operator.
 func (o *keylessLog) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	o.c = c
+	o.latest = map[string]string{}
 	if err := o.read(old); err != nil {
 		return nil, false, err
 	}
@@ -51,7 +55,11 @@ func (o *keylessLog) receive(e *Event) error {
 	if err := r.Done(); err != nil {
 		return err
 	}
+	known := len(o.lanes)
 	id, l := o.laneOf(e)
+	if err := o.checkServer(e, &d, id, len(o.lanes) > known); err != nil {
+		return err
+	}
 	v := l.take(e, &d)
 	if v.doubt != nil {
 		o.warn(e, v.doubt)
@@ -68,6 +76,9 @@ func (o *keylessLog) receive(e *Event) error {
 	case v.repeated:
 		return o.ignore(e, &d)
 	case v.replaces || e.Op == debezium.OpTruncate:
+		if e.OneServer {
+			return o.truncate(e, append(o.lanesOf(e.Table), e.Table)...)
+		}
 		return o.truncate(e, id, o.tables.of(e))
 	}
 	return nil
@@ -89,13 +100,16 @@ func (o *keylessLog) truncate(e *Event, tables ...string) error {
 // server keeps its ID, and belongs to the first server that continues it.
 func (o *keylessLog) laneOf(e *Event) (id string, _ *keylessLane) {
 	id = o.tables.of(e)
+	if e.OneServer {
+		id = o.latestLaneOf(e.Table)
+	}
 	if l := o.lanes[id]; l != nil {
 		return id, l
 	}
 	if l := o.lanes[e.Table]; l != nil && e.Position.SameLog(l.snapshot) && e.Position.SameLog(l.highest.at) {
 		return e.Table, l
 	}
-	if len(o.lanes) > 0 {
+	if len(o.lanes) > len(o.lanesOf(e.Table)) {
 		o.warn(e, anotherTable)
 	}
 	l := &keylessLane{from: e.Origin.Partition}

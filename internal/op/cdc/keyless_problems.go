@@ -36,10 +36,9 @@ var (
 // The reasons for a warning. Correct streams have such events too.
 var (
 	anotherTable = &problem{
-		"several tables", "is from another database table or server than earlier ones; the rows of all are kept, " +
+		"several tables", "is from another database table than earlier ones; the rows of all are kept, " +
 			"also by a truncate or a snapshot of one",
-		"if the table has been renamed, rebuild this one from a new snapshot; if only the connector's topic.prefix has " +
-			"changed, set one_server = true, and rebuild",
+		"if the table has been renamed, rebuild this one from a new snapshot",
 	}
 	noPosition = &problem{
 		"no position", "has no log position; if a restarted connector repeats such events, they count twice",

@@ -31,10 +31,13 @@ func (c *tableIDs) of(e *Event) string {
 	if e.Table != c.table || e.Position.Log != c.log {
 		c.table = strings.Clone(e.Table)
 		c.log = e.Position.Log
-		c.id = c.table + "\x00" + strconv.FormatInt(c.log, 36)
+		c.id = idPrefix(c.table) + strconv.FormatInt(c.log, 36)
 	}
 	return c.id
 }
+
+// idPrefix begins the IDs of a table on all known servers.
+func idPrefix(table string) string { return table + "\x00" }
 
 func (t tally) copies() (n int64) {
 	for _, s := range t {

@@ -109,6 +109,7 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	o.topics = map[laneID]string{}
 	o.noted = laneID{}
 	var e Event
+	var truncates []Event
 	for _, d := range deltas {
 		r := enc.NewReader(d)
 		e.readDelta(r, c.Batch, nil)
@@ -117,6 +118,14 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		}
 		e.Key, e.Row = e.Row, nil
 		if err := o.receive(&e); err != nil {
+			return nil, false, err
+		}
+		if e.Op == debezium.OpTruncate {
+			truncates = append(truncates, e)
+		}
+	}
+	for i := range truncates { // later events of the batch can show that the servers differ
+		if err := o.checkServer(&truncates[i]); err != nil {
 			return nil, false, err
 		}
 	}

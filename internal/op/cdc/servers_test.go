@@ -13,10 +13,11 @@ import (
 
 const east, west = 1, 2
 
-// on returns an event as a server sends it to its own partition.
+// on returns an event as a declared shard sends it to its own partition.
 func on(server int32, e Event) Event {
 	e.Position.Log = int64(server)
 	e.Origin.Partition.Number = server
+	e.Shards = true
 	return e
 }
 
@@ -60,4 +61,16 @@ func TestKeyChangeAcrossTheUpgradeToServers(t *testing.T) {
 		x.apply(true, halves[1])
 		x.expect("map[b:" + row + "]")
 	}
+}
+
+func TestTrimmedTopicsWithOneServerName(t *testing.T) {
+	x := newStore(t)
+	for _, topic := range []string{"east", "west"} {
+		e := change(debezium.OpInsert, 1, 2, topic, "1")
+		e.Position = e.Position.Basic()
+		e.Origin.Partition.Topic = topic
+		e.Origin.Offset = 100
+		x.apply(true, on(east, e))
+	}
+	x.takeWarning("tells the events of east and west apart")
 }

@@ -18,7 +18,7 @@ var keyByTopic = phrase.ByLanguage{
 	Go:   "fill a field with debezium.Format.Topic and add it to the table's key",
 }
 
-var setOneServer = phrase.Set(phrase.Option("one_server").Where("on the source").InGo("debezium.Format.OneServer"))
+var setOneServer = phrase.Set(phrase.Option("one_server", "true").Where("on the source").InGo("debezium.Format.OneServer"))
 
 var (
 	// RenamedServerRemedy is the advice for events that seem to come from several servers.

@@ -53,7 +53,7 @@ const (
 	wireUnchanged
 	wireBefore
 	wirePartition // the turn does not imply it
-	wireOptions   // Time, Hidden, Unverified, Incremental and OneServer
+	wireOptions   // Time, Hidden, Unverified, Incremental, OneServer and Shards
 )
 
 // Sender sends the events of one task to a table.
@@ -63,7 +63,7 @@ type Sender struct {
 	source    int // the index of the range that the last event came from
 	snapshot  snapshotRun
 	lane      laneID // of the task's last event that has one
-	announces bool   // the task sends the first event of each lane to the log
+	announces bool   // the task sends the first event of each lane to the log, even if it names no server
 	buf       []byte
 }
 
@@ -98,7 +98,8 @@ func (s *Sender) beginsLane(tc *plan.TaskContext, e *Event) bool {
 		s.lane = laneID{}
 	}
 	id := laneID{e.Origin.Partition, e.Table, e.Position.Log}
-	if !s.announces || e.Op == debezium.OpTombstone || id == s.lane {
+	named := e.Position.Log != 0
+	if !s.announces && !named || e.Op == debezium.OpTombstone || id == s.lane {
 		return false
 	}
 	s.lane = id
@@ -108,7 +109,8 @@ func (s *Sender) beginsLane(tc *plan.TaskContext, e *Event) bool {
 // mayShowAnotherTopic reports whether a batch begins a partition, or reads further topics of its source. Other batches
 // leave the log alone, because visiting it costs a cluster a round trip.
 func mayShowAnotherTopic(b *batch.Batch, from batch.Partition) bool {
-	return slices.ContainsFunc(b.Ranges, func(r batch.Range) bool {
+	joins := slices.ContainsFunc(b.Joined, func(p batch.Position) bool { return p.Partition == from })
+	return joins || slices.ContainsFunc(b.Ranges, func(r batch.Range) bool {
 		return r.Partition == from && r.Start == 0 || r.Source == from.Source && r.Topic != from.Topic
 	})
 }
@@ -135,7 +137,7 @@ func (s *Sender) taskOf(tc *plan.TaskContext) uint64 {
 // appendDelta appends the event's delta. For the table, body is the row and images is set. For the log, it is the key.
 func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool) []byte {
 	implied := e.turn.task < uint64(len(of.Ranges)) && of.Ranges[e.turn.task].Partition == e.Origin.Partition
-	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer
+	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer || e.Shards
 	flags := flag(wireKeyChange, e.KeyChange) | flag(wireDetailed, e.detailed) | flag(wireUnlogged, e.Unlogged) |
 		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, hasOptions) |
 		flag(wireUnchanged, images && len(e.Unchanged) > 0) | flag(wireBefore, images && e.Before != nil)
@@ -154,6 +156,7 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 		b = enc.AppendBool(enc.AppendBool(enc.AppendVarint(b, e.Time), e.Hidden), e.Unverified)
 		b = enc.AppendBool(b, e.Incremental)
 		b = enc.AppendBool(b, e.OneServer)
+		b = enc.AppendBool(b, e.Shards)
 	}
 	if !implied {
 		b = appendPartition(b, e.Origin.Partition)
@@ -180,10 +183,12 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	e.Time, e.Hidden, e.Unverified = 0, false, false
 	e.Incremental = false
 	e.OneServer = false
+	e.Shards = false
 	if flags&wireOptions != 0 {
 		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
 		e.Incremental = r.Bool()
 		e.OneServer = r.Bool()
+		e.Shards = r.Bool()
 	}
 	switch {
 	case flags&wirePartition != 0:
