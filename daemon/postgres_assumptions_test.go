@@ -77,6 +77,44 @@ const (
 	addChild  = "CREATE TABLE old () INHERITS (orders)"
 )
 
+// The stream shows nothing of a child, and no periodic check happens here.
+func TestPostgresShowsAFreshReaderANewInheritanceChild(t *testing.T) {
+	t.Parallel()
+	for _, read := range []string{"SET tridentd.read_after = 'now'; TABLE revenue", "REFRESH MATERIALIZED VIEW revenue"} {
+		r := loadedShop(t, followSchema+checkNever)
+		r.sql(addChild, "DROP TABLE old") // the next child does not change the parent's row in pg_class
+		r.start(anyPostgresPort)
+		reader := r.job.session()
+		if _, err := reader.Exec(t.Context(), read); err != nil {
+			t.Fatal(err)
+		}
+		r.sql(addChild, "INSERT INTO old VALUES (99, 'old', 1)")
+		if _, err := reader.Exec(t.Context(), read); err == nil || !strings.Contains(err.Error(), "inheritance children") {
+			t.Errorf("%s: got %v, want an error about the child", read, err)
+		}
+	}
+}
+
+func TestPostgresNoticesTheOrderOfColumns(t *testing.T) {
+	t.Parallel()
+	const table = "pairs (id int PRIMARY KEY, g int GENERATED ALWAYS AS (id + 1) STORED, a int, b int)"
+	r := newReplicated(t, "CREATE TABLE "+table+"; INSERT INTO pairs VALUES (1, DEFAULT, 3, 4)")
+	r.declare("SET migration.auto = true;", []string{table},
+		"listed", "SELECT json_agg(p)::text AS doc FROM pairs p",
+		"numbered", "SELECT to_jsonb(ROW(p.*))::text AS doc FROM pairs p",
+		"single", "SELECT row_to_json(p)::text AS doc FROM pairs p",
+		"sorted", "SELECT to_jsonb(p)::text AS doc FROM pairs p")
+	r.replaceInFile("a int, b int", "b int, a int")
+	for _, messages := range []string{r.run(0), r.examined(0)} {
+		r.tells(messages, "order (id, g, a, b)", "another in view listed, view numbered, view single")
+		r.lacks(messages, "view sorted")
+	}
+	r.replaceInFile("b int, a int", "a int, b int")
+	r.lacks(r.catchesUp(), "in the order")
+	r.sql("ALTER TABLE pairs DROP a, ADD a int")
+	r.tells(r.run(2), "order (id, g, b, a)")
+}
+
 // Such files have always run, and may mean what they say.
 func TestPostgresOnlyWarnsOfWhatAFileLeavesOut(t *testing.T) {
 	t.Parallel()

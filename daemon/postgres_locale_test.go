@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -109,11 +110,11 @@ func TestPostgresWarnsASessionInAnotherZone(t *testing.T) {
 	}
 }
 
-// The known differences are left out: see docs/reference/collation.md.
+// TestPostgresWarnsAQueryThatApproximatesICU has the known differences.
 func TestPostgresHasTheCaseRulesOfICU(t *testing.T) {
 	t.Parallel()
 	const words = "Straße|ßa ﬁn|ΟΔΟΣ ΟΔΟΣ.|Σ|ΑΣΑ|άλφα ή Μάιος|İSTANBUL ıi I|ǆa ŉ|ijs IJZER|Ìx|o'neil mc-DONALD|1st 2ND a1b|" +
-		"foo_bar _x|a.b a..b example.com|a:b|$x +y (z) 'q'|3.5kg 1,5m 1.a|中a文b|ÉCOLE d’été|привет МИР|"
+		"foo_bar _x|a.b a..b example.com|$x +y (z) 'q'|3.5kg 1,5m 1.a|中a文b|ÉCOLE d’été|привет МИР|"
 	r := replicatedWith(t, testenv.CollationC, icuEnglish)
 	r.sql(`CREATE TABLE words (id serial PRIMARY KEY, w text, loud text GENERATED ALWAYS AS (upper(w)) STORED);
 		INSERT INTO words (w) SELECT unnest(string_to_array($$` + words + `$$, '|'));
@@ -135,6 +136,93 @@ func TestPostgresHasTheCaseRulesOfICU(t *testing.T) {
 			}
 		}
 	}
+}
+
+// ICU 72 begins a word after a colon, and later versions do not. No one result is right, so every reader is warned.
+func TestPostgresWarnsAQueryThatApproximatesICU(t *testing.T) {
+	t.Parallel()
+	r := replicatedWith(t, testenv.CollationC, icuEnglish)
+	r.sql("CREATE TABLE "+visitsTable, "INSERT INTO visits VALUES (1, NULL, 'a:b')")
+	r.declare("SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu'; CREATE VIEW plain AS SELECT initcap(who) FROM visits;",
+		[]string{visitsTable}, "ids", "SELECT id FROM visits")
+	r.tells(r.catchesUp(), "texts of view plain")
+	for _, c := range []struct {
+		value, ours string
+		other       string // what some version of ICU gives instead, if any does
+	}{
+		{"initcap(who)", "A:B", "A:b"},
+		{"initcap('a:b')", "A:B", "A:b"},
+		{`upper('ή' COLLATE "el-x-icu")`, "Η", "Ή"},
+		{`lower('İ' COLLATE "lt-x-icu")`, "i\u0307\u0307", "i\u0307"},
+		{`initcap(who COLLATE "C")`, "A:B", ""},
+		{"upper(who) || lower(who)", "A:Ba:b", ""},
+	} {
+		query := "SELECT " + c.value + " FROM visits"
+		if theirs := r.sql("SELECT normalize((" + query + "))"); theirs != c.ours && theirs != c.other {
+			t.Errorf("%s is %+q in PostgreSQL, want %+q or %+q", c.value, theirs, c.ours, c.other)
+		}
+		_, out, warnings := r.command("query", "--sql", query)
+		r.tells(out, c.ours)
+		if strings.Contains(warnings, "approximates ICU") != (c.other != "") {
+			t.Errorf("%s has the warnings %q", c.value, warnings)
+		}
+	}
+	_, _, warnings := r.command("query", "--sql", "TABLE plain")
+	r.tells(warnings, "approximates ICU")
+}
+
+func TestPostgresWarnsOfTheCaseRulesOfAColumn(t *testing.T) {
+	t.Parallel()
+	const table = `words (id int PRIMARY KEY, a text COLLATE "C", b text COLLATE "tr-x-icu", c text, unread text COLLATE "C")`
+	const settings = "SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu';"
+	views := []string{"cased", "SELECT upper(a) a, upper(b) b, upper(c) c FROM words", "copied", "SELECT a FROM words"}
+	r := replicatedWith(t, testenv.CollationC, icuEnglish)
+	r.sql("CREATE TABLE "+table, "INSERT INTO words VALUES (1, 'éßi', 'éßi', 'éßi')")
+	r.declare(settings, []string{`words (id int PRIMARY KEY, a text, b text, c text COLLATE "C.utf8", unread text)`}, views...)
+	for _, messages := range []string{r.examined(0), r.run(0)} {
+		for _, name := range []string{"C", "tr-x-icu", "en-US"} {
+			r.tells(messages, "collation "+name+", and other case rules in the pipeline, so the rows of view cased can")
+		}
+		r.lacks(messages, "unread of public.words has the collation C, and other case")
+	}
+	r.declare(settings+"SET migration.auto = true;", []string{table}, views...)
+	r.lacks(r.catchesUp(), "case rules")
+}
+
+// Exactly those views are named whose rows the setting changes in PostgreSQL.
+func TestPostgresWarnsOfItsStylesOfText(t *testing.T) {
+	t.Parallel()
+	const table = "things (id int PRIMARY KEY, d date, at timestamptz, i interval, b bytea, f float8, r daterange)"
+	r := newReplicated(t, "CREATE TABLE "+table+
+		"; INSERT INTO things VALUES (1, '2026-02-01', now(), '3 days', 'ab', pi(), '[2026-02-01,)')")
+	var views []string
+	for i, value := range []string{
+		"d::text", "at::varchar", "'on ' || d", "concat(i, f)", "format('%s', at)", "array_to_string(ARRAY[d], ',')",
+		"ARRAY[i]::text", "to_jsonb(d)", "to_json(i)", "jsonb_agg(i)", "to_jsonb(things)", "r::text", "b::text",
+		"interval '1 day'::text", "to_char(d + i, 'YYYY')", "length(b || b)", "cardinality(ARRAY[d] || d)",
+	} {
+		views = append(views, fmt.Sprintf("v%02d", i), "SELECT ("+value+")::text AS x FROM things")
+	}
+	alter := "ALTER DATABASE " + r.sql("SELECT quote_ident(current_database())")
+	r.declare("", []string{table}, views...)
+	usual := r.session()
+	for _, setting := range []string{
+		"datestyle = 'ISO, DMY'", "intervalstyle = iso_8601", "bytea_output = escape", "extra_float_digits = 0", "datestyle = German",
+	} {
+		r.sql(alter+" RESET ALL", alter+" SET "+setting)
+		messages, changed := r.examined(0), r.session()
+		for name, query := range r.views {
+			differs := rowsOrCode(t, usual, query) != rowsOrCode(t, changed, query)
+			if strings.Contains(messages, "view "+name) != differs {
+				t.Errorf("with %s, %s has other rows: %t, but doctor says:\n%s", setting, query, differs, messages)
+			}
+		}
+	}
+	r.tells(r.run(0), "SET datestyle = 'ISO' to keep")
+	r.declare("SET datestyle = 'ISO';", []string{table}, views...)
+	r.lacks(r.run(0), "datestyle")
+	r.replaceInFile("'ISO'", "German")
+	r.tells(r.run(2), "only 'ISO' is supported")
 }
 
 func TestPostgresHasTheCitextAndTheClassesOfItsProvider(t *testing.T) {

@@ -9,16 +9,17 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
-// A query can depend on what a table does not have: further columns if it reads whole rows, inheritance children if it
-// does not say ONLY, and other names or types for the fields of a composite type. An assumption that ceases to be true
-// is a fault. One that has never been true gets only a warning, because a file may differ from its database on purpose,
-// unless the file says that it is complete.
+// A query can depend on what a table does not have: further columns or another order of them if it reads whole rows,
+// inheritance children if it does not say ONLY, and other names or types for the fields of a composite type. An
+// assumption that ceases to be true is a fault. One that has never been true gets only a warning, because a file may
+// differ from its database on purpose, unless the file says that it is complete.
 
 // The names of the assumptions in state.Assumed.
 const (
 	allColumns = "all_columns"
 	noChildren = "no_children"
 	sameFields = "same_fields"
+	sameOrder  = "same_order"
 )
 
 // assumption is one that queries can make of a table.
@@ -33,6 +34,7 @@ func assumptionsOf(t receiver.Table, r *relation) []assumption {
 		{name: allColumns, made: t.ReadWhole != nil, broken: undeclaredColumns(t, r)},
 		{name: noChildren, made: t.ReadWithChildren != nil, broken: unreadChildren(t, r)},
 		{name: sameFields, made: readsFields(t), broken: otherFields(t, r)},
+		{name: sameOrder, made: t.ReadInOrder != nil, broken: otherOrder(t, r)},
 	}
 }
 
@@ -51,6 +53,24 @@ func undeclaredColumns(t receiver.Table, r *relation) *warning {
 		text: fmt.Sprintf("%s has columns that are not declared (%s), so its whole rows lack them in %s",
 			t.Name, strings.Join(missing, ", "), strings.Join(t.ReadWhole, ", ")),
 		remedy: phrase.Plain("declare these columns, or take the row from a subquery that selects the wanted ones"),
+	}
+}
+
+func otherOrder(t receiver.Table, r *relation) *warning {
+	if t.ReadInOrder == nil {
+		return nil
+	}
+	among := func(names, others []string) []string {
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(others, name) })
+	}
+	order := among(r.AllColumns, t.Order)
+	if slices.Equal(order, among(t.Order, r.AllColumns)) {
+		return nil
+	}
+	return &warning{
+		text: fmt.Sprintf("%s has its columns in the order (%s), and its whole rows have another in %s",
+			t.Name, strings.Join(order, ", "), strings.Join(t.ReadInOrder, ", ")),
+		remedy: phrase.Plain("declare the columns in that order, or take the row from a subquery that lists them"),
 	}
 }
 

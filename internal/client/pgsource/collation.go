@@ -175,7 +175,8 @@ func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, ca
 			all = append(all, w)
 		}
 	}
-	return all, nil
+	ofCase, err := columnCaseWarnings(ctx, c, tables, collations[1:])
+	return append(all, ofCase...), err
 }
 
 // orderWarning says that the pipeline has another order. name is its collation, and is empty without SET lc_collate.

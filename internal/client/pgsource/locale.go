@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -22,7 +23,8 @@ type SessionSettings struct {
 	// SearchPath lists the schemas of the search path, as SQL. It may be empty.
 	SearchPath string
 
-	isUTC bool // under any name
+	isUTC  bool     // under any name
+	styles []string // the value of each of textStyles
 }
 
 // readSessionSettings asks a session of its own, because those of the source replace these settings.
@@ -41,11 +43,12 @@ func (d Database) readSessionSettings(ctx context.Context) (s SessionSettings, _
 	row, err := c.values(ctx, "read the settings", `SELECT
 	(SELECT pg_catalog.string_agg(pg_catalog.quote_ident(s), ', ') FROM pg_catalog.unnest(pg_catalog.current_schemas(false)) s),
 	(SELECT pg_catalog.bool_and(extract(timezone FROM t) OPERATOR(pg_catalog.=) 0)
-		FROM pg_catalog.generate_series('1970-01-01', pg_catalog.now(), '3 months') t)`, 2)
+		FROM pg_catalog.generate_series('1970-01-01', pg_catalog.now(), '3 months') t),
+	`+join(textStyles, textStyle.query), 2+len(textStyles))
 	if err != nil {
 		return s, err
 	}
-	return SessionSettings{TimeZone: pg.ParameterStatus("TimeZone"), SearchPath: row[0], isUTC: row[1] == "t"}, nil
+	return SessionSettings{TimeZone: pg.ParameterStatus("TimeZone"), SearchPath: row[0], isUTC: row[1] == "t", styles: row[2:]}, nil
 }
 
 // CaseRules describes what lower and upper do in a database.
@@ -55,12 +58,15 @@ type CaseRules struct {
 	Turkish bool // the capital of i is not I
 }
 
-func readCaseRules(ctx context.Context, c *conn) (CaseRules, error) {
+// readCaseRules takes the name of a collation as SQL.
+func readCaseRules(ctx context.Context, c *conn, collate string) (CaseRules, error) {
 	// 233 and 223 are é and ß in UTF-8 and in the usual encodings of one byte. The other encodings reject them.
-	row, err := c.values(ctx, "read the case rules", `SELECT upper(e) <> e OR lower(e) <> e, upper(s) = 'SS', upper('i') <> 'I'
+	const query = `SELECT ascii(upper(e COLLATE %[1]s)) <> ascii(lower(e COLLATE %[1]s)),
+		length(upper(s COLLATE %[1]s)) = 2, upper('i' COLLATE %[1]s) COLLATE "C" <> 'I'
 	FROM getdatabaseencoding() encoding,
 		LATERAL (SELECT encoding = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(encoding)) = 1) letters (known),
-		chr(CASE WHEN known THEN 233 ELSE 32 END) e, chr(CASE WHEN known THEN 223 ELSE 32 END) s`, 3)
+		chr(CASE WHEN known THEN 233 ELSE 32 END) e, chr(CASE WHEN known THEN 223 ELSE 32 END) s`
+	row, err := c.values(ctx, "read the case rules", fmt.Sprintf(query, collate), 3)
 	if err != nil {
 		return CaseRules{}, err
 	}
@@ -74,11 +80,12 @@ func (d Database) localeWarnings(ctx context.Context, c *conn, tables []receiver
 		return nil, nil
 	}
 	ofCase, err := caseWarnings(ctx, c, tables)
-	return slices.Concat(d.zoneWarnings(ctx, tables), ofCase, icuWarnings(tables)), err
+	settings := sync.OnceValues(func() (SessionSettings, error) { return d.readSessionSettings(ctx) })
+	return slices.Concat(zoneWarnings(tables, settings), styleWarnings(tables, settings), ofCase, icuWarnings(tables)), err
 }
 
 func icuWarnings(tables []receiver.Table) []warning {
-	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.Approximate() })
+	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.Approximate })
 	if queries == "" {
 		return nil
 	}
@@ -89,7 +96,7 @@ func icuWarnings(tables []receiver.Table) []warning {
 	}}
 }
 
-func (d Database) zoneWarnings(ctx context.Context, tables []receiver.Table) []warning {
+func zoneWarnings(tables []receiver.Table, readSettings func() (SessionSettings, error)) []warning {
 	if tables[0].Locale.SetsZone {
 		return nil
 	}
@@ -97,7 +104,7 @@ func (d Database) zoneWarnings(ctx context.Context, tables []receiver.Table) []w
 	if queries == "" {
 		return nil
 	}
-	settings, err := d.readSessionSettings(ctx)
+	settings, err := readSettings()
 	switch {
 	case err != nil: // the user may be allowed no further connection, which must not stop the run
 		return []warning{{
@@ -115,7 +122,7 @@ func (d Database) zoneWarnings(ctx context.Context, tables []receiver.Table) []w
 }
 
 func caseWarnings(ctx context.Context, c *conn, tables []receiver.Table) ([]warning, error) {
-	rules, err := readCaseRules(ctx, c)
+	rules, err := readCaseRules(ctx, c, defaultCollation)
 	if err != nil {
 		return nil, err
 	}

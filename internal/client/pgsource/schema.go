@@ -122,7 +122,7 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 	if s.SessionSettings, err = d.readSessionSettings(ctx); err != nil {
 		return nil, err
 	}
-	if s.Case, err = readCaseRules(ctx, c); err != nil {
+	if s.Case, err = readCaseRules(ctx, c, defaultCollation); err != nil {
 		return nil, err
 	}
 	if s.MayPublish, err = mayCreatePublication(ctx, c); err != nil {

@@ -9,6 +9,10 @@ type Assumptions struct {
 	Complete bool
 	// ReadWhole has the queries that read whole rows, as in to_jsonb(t). Each is a label such as "view best".
 	ReadWhole []string
+	// ReadInOrder has those that also depend on Order, which lists the declared columns.
+	ReadInOrder, Order []string
+	// ReadColumns has the columns that any query reads.
+	ReadColumns []string
 	// ReadWithChildren has the queries that read the table without ONLY.
 	ReadWithChildren []string
 	// Composites has the declared composite types, by column. It has nil for any other type.
@@ -41,5 +45,9 @@ type Locale struct {
 	// These describe the queries that read the table and depend on the setting. Their first call is costly.
 	ZoneReaders, CaseReaders func() []string
 	// Approximate describes those that use a case rule of ICU which the pipeline does not have exactly.
-	Approximate func() []string
+	Approximate []string
+	// CaseUsers describes those that use the case rules of any collation.
+	CaseUsers []string
+	// StyleReaders describes those that depend on a setting such as datestyle, unless the file sets it.
+	StyleReaders func(setting string) []string
 }

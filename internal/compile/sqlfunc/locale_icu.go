@@ -61,22 +61,21 @@ var icuFolded = helper("icu_folded(any) text", perCall(func(call *scalar.Expr) k
 	})
 }))
 
-// ApproximatesICU reports whether an expression has a call that is known to differ from ICU's for some texts.
-func ApproximatesICU(e *scalar.Expr) bool {
-	for x := range e.Nodes() {
-		if x.Func != icuInitcap.scalar && x.Func != icuUpper.scalar && x.Func != icuLower.scalar {
-			continue
-		}
-		tag, _ := Value{X: x.Args[1], Type: Text}.known()
-		base, _, _ := strings.Cut(tag.Str(), "-")
-		switch {
-		case x.Func == icuInitcap.scalar && base != collation.UnicodeFast,
-			x.Func == icuUpper.scalar && base == "el",
-			x.Func == icuLower.scalar && base == "lt":
-			return true
-		}
+// ApproximatesICU reports whether a function or an operator is known to differ from ICU's for some texts.
+func (l Locale) ApproximatesICU(name string, args ...Value) bool {
+	l = l.forArguments(args)
+	tag, isICU := collation.Language(l.Collation)
+	if !isICU || !l.Unicode || l.LibcCase {
+		return false
 	}
-	return false
+	base, _, _ := strings.Cut(tag, "-")
+	switch name {
+	case "upper":
+		return base == "el"
+	case "lower", "~~*", "!~~*":
+		return base == "lt"
+	}
+	return name == "initcap"
 }
 
 // alphanumericWord matches a word of pg_unicode_fast.

@@ -189,6 +189,11 @@ func castIn(zone *time.Location, v value.Value, to Type) (value.Value, error) {
 // writeAsText are the functions that write arguments of any type as text. Those of JSON write them in their own way.
 var writeAsText = []string{"concat", "concat_ws", "format", "array_to_string"}
 
+// WritesAsText reports whether a function or an operator writes its arguments as a cast to text does.
+func WritesAsText(name string, result Type) bool {
+	return slices.Contains(writeAsText, name) || name == "||" && result.IsString()
+}
+
 // spelled replaces each timestamptz that a function would write by its text in the zone.
 func (l Locale) spelled(name string, args []Value) []Value {
 	asJSON := strings.Contains(name, "json")

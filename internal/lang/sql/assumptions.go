@@ -44,6 +44,9 @@ func (s *script) describeAssumptions(sources []*plan.Received) {
 		t.Complete = slices.Contains(s.complete, t.Source)
 		t.ReadWhole = all[sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.Source}]
 		t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]
+		t.ReadInOrder = all[sqlexpr.Assumption{Kind: sqlexpr.SameOrder, Of: t.Source}]
+		t.Order = s.declaredOrder(t.Source)
+		t.ReadColumns = read[t.Source]
 		t.Composites = map[string]*receiver.Composite{}
 		for _, c := range s.table(t.Source).Columns {
 			var readers assumers
@@ -53,6 +56,19 @@ func (s *script) describeAssumptions(sources []*plan.Received) {
 			t.Composites[c.Name] = s.describeComposite(c.Type, readers, map[string]*receiver.Composite{})
 		}
 	}
+}
+
+// declaredOrder names the columns of a table as queries see them, including the generated ones.
+func (s *script) declaredOrder(table string) (names []string) {
+	for _, r := range s.content.Declarations.Relations {
+		if r.Name != table {
+			continue
+		}
+		for _, c := range r.Columns {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // describeComposite returns nil unless a type, or that of its elements, has declared fields. described has the results

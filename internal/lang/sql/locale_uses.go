@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -20,7 +21,6 @@ import (
 // the trees are compared. That happens on the first call, with trees that nothing else uses.
 type localeUses struct {
 	zone, caseRules func() []string
-	approximate     func() []string // see sqlfunc.ApproximatesICU
 }
 
 func newLocaleUses(source sqlfile.Source, own sqlfunc.Locale) localeUses {
@@ -38,24 +38,7 @@ func newLocaleUses(source sqlfile.Source, own sqlfunc.Locale) localeUses {
 	}
 	otherCase := own
 	otherCase.Unicode = !own.Unicode
-	approximate := sync.OnceValue(func() []string {
-		if own.Collation == "" { // no text can have a collation of ICU
-			return nil
-		}
-		queries := source.Read(nil).Definitions
-		isExact := func(name string) bool { return !approximatesICU(queries[name].Bound.Root) }
-		return slices.DeleteFunc(slices.Sorted(maps.Keys(queries)), isExact)
-	})
-	return localeUses{zone: changedUnder(otherZone), caseRules: changedUnder(otherCase), approximate: approximate}
-}
-
-func approximatesICU(root *algebra.Node) bool {
-	type key struct{}
-	inNode := func(n *algebra.Node) bool { return slices.ContainsFunc(n.Expressions(), sqlfunc.ApproximatesICU) }
-	inLayer := func(n *algebra.Node) bool {
-		return algebra.Derive(n.Layer, key{}, func() bool { return approximatesICU(n.Layer.Root) })
-	}
-	return root.Contains(inNode) || slices.ContainsFunc(root.References(), inLayer)
+	return localeUses{zone: changedUnder(otherZone), caseRules: changedUnder(otherCase)}
 }
 
 // queryDigests identifies what each valid query of a file computes, by name.
@@ -100,9 +83,28 @@ func (s *script) describeLocale(sources []*plan.Received) {
 			LibcCase:    s.content.Locale.LibcCase,
 			ZoneReaders: func() []string { return s.readersAmong(s.localeUses.zone(), source.Table.Source) },
 			CaseReaders: func() []string { return s.readersAmong(s.localeUses.caseRules(), source.Table.Source) },
-			Approximate: func() []string { return s.readersAmong(s.localeUses.approximate(), source.Table.Source) },
+			Approximate: s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.ExactICU}, source.Table.Source),
+			CaseUsers:   s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.SameCaseRules}, source.Table.Source),
+			StyleReaders: func(setting string) []string {
+				if s.content.LocaleLines[setting] > 0 {
+					return nil
+				}
+				return s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.DefaultStyle, Of: setting}, source.Table.Source)
+			},
 		}
 	}
+}
+
+// readersAssuming returns the labels of the queries that make an assumption and read a table.
+func (s *script) readersAssuming(a sqlexpr.Assumption, table string) []string {
+	var queries []string
+	for name, d := range s.content.Definitions { // order: sorted below
+		if slices.Contains(d.Bound.Assumptions, a) {
+			queries = append(queries, name)
+		}
+	}
+	slices.Sort(queries)
+	return s.readersAmong(queries, table)
 }
 
 // readersAmong returns the labels of those queries that read a table, also through views.

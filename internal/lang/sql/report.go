@@ -123,7 +123,7 @@ func (s *script) noteCollations() {
 		declared := &receiver.Collations{Default: s.content.Locale.Collation, Columns: map[string]string{}}
 		for _, c := range t.Columns {
 			if sqlfunc.IsCollatable(c.Type) {
-				declared.Columns[c.Name] = c.Collation
+				declared.Columns[c.Name] = s.content.Locale.Declared(sqlfunc.Value{Type: c.Type}, c.Collation).Collation.Name
 			}
 		}
 		byTable[t.Name] = declared

@@ -36,6 +36,8 @@ type compiled struct {
 	sources []string // that those depend on
 	// derives says that it computes a plain view or a stream of the pipeline.
 	derives bool
+	// approximatesICU says that its readers get icuWarning.
+	approximatesICU bool
 	// ofSession says that no other session may use it.
 	ofSession bool
 }
@@ -82,6 +84,7 @@ func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 // describe returns the statement without a plan.
 func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
 	q := &compiled{catalog: b.catalog, ofSession: b.volatile, notes: bound.Notes, named: bound.Reads}
+	q.approximatesICU = bound.ApproximatesICU
 	q.derives = bound.ComputesViews
 	if b.explains {
 		q.columns, q.kinds = []Column{{"QUERY PLAN", sqlfunc.Text}}, []vec.Kind{vec.String}
@@ -180,7 +183,10 @@ func sizeOf(n *algebra.Node) int64 {
 	return int64(size)
 }
 
-// warnings returns those of the tables that q reads, sorted.
+const icuWarning = "this query only approximates ICU for initcap after @ or :, for upper in Greek and for lower in " +
+	"Lithuanian, so a few texts may not equal PostgreSQL's"
+
+// warnings returns those of q and of the tables that it reads, sorted.
 func (q *compiled) warnings() (all []string, _ error) {
 	for _, t := range q.tables {
 		own, err := t.warnings()
@@ -188,6 +194,9 @@ func (q *compiled) warnings() (all []string, _ error) {
 			return nil, err
 		}
 		all = append(all, own...)
+	}
+	if q.approximatesICU {
+		all = append(all, icuWarning)
 	}
 	slices.Sort(all)
 	return all, nil

@@ -99,7 +99,7 @@ func (e *Engine) Cached(snap *pebblestate.Snapshot, text string, given []sqlfunc
 // Explains reports whether the statement is an EXPLAIN.
 func (p *Prepared) Explains() bool { return p.explains }
 
-// Warnings says what a reader should know about the tables of the statement.
+// Warnings says what a reader should know about the statement and its tables.
 func (p *Prepared) Warnings() ([]string, error) { return p.compiled.Load().warnings() }
 
 // in returns the same statement for another session. It takes nil.

@@ -6,7 +6,7 @@ import "slices"
 // tree does not show.
 type Assumption struct {
 	Kind AssumptionKind
-	Of   string // the name of a table or a type
+	Of   string // the name of a table, a type or a setting, if the kind has one
 }
 
 // AssumptionKind says what is assumed.
@@ -20,6 +20,14 @@ const (
 	NoChildren
 	// SameFields says that a composite type has the declared fields. The query finds them by their positions.
 	SameFields
+	// SameOrder says that a table has its columns in the declared order. The query shows that, as in to_json(t).
+	SameOrder
+	// DefaultStyle says that a setting such as datestyle has its default. The query writes a value as text.
+	DefaultStyle
+	// SameCaseRules says that the columns have the case rules of their declared collations.
+	SameCaseRules
+	// ExactICU says that no text meets a case rule of ICU that is only approximated.
+	ExactICU
 )
 
 // Assume notes assumptions of the query that is being bound.

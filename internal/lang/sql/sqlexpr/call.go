@@ -181,7 +181,11 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	}
 	b.checkOperator(name, at, args...)
 	b.noteOperator(name, args...)
+	b.assumeCaseRules(name, args...)
 	v, err := b.CorrectedLocale().Call(name, args...)
+	if sqlfunc.WritesAsText(name, v.Type) {
+		b.assumeStyles(args...)
+	}
 	if err != nil && !sqlfunc.IsComparison(name) && b.refusesFeature(name, at, args...) {
 		return sqlfunc.Value{}
 	}

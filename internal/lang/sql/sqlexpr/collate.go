@@ -50,6 +50,10 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 // usingCaseRules are the functions and operators whose results depend on lc_ctype, besides those named regexp_.
 var usingCaseRules = strings.Fields("lower upper initcap ~~* !~~* ~ ~* !~ !~*")
 
+func usesCaseRules(name string) bool {
+	return slices.Contains(usingCaseRules, name) || strings.HasPrefix(name, "regexp_")
+}
+
 // checkCaseRules reports a COLLATE "C" that would switch off the case rules of lc_ctype for a call or an operator.
 func (b *Binder) checkCaseRules(n *ast.Node) {
 	if !b.Locale.Unicode || b.Locale.Collation != "" {
@@ -59,7 +63,7 @@ func (b *Binder) checkCaseRules(n *ast.Node) {
 	if call := n.GetFuncCall(); call != nil {
 		name = FuncName(call)
 	}
-	if !slices.Contains(usingCaseRules, name) && !strings.HasPrefix(name, "regexp_") {
+	if !usesCaseRules(name) {
 		return
 	}
 	parse.Walk(n, func(inner *ast.Node) bool {

@@ -73,10 +73,12 @@ func (b *Binder) typedRow(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok boo
 	if !ok && n.GetRowExpr() == nil {
 		return row, false
 	}
+	b.assumeOrder(row)
 	for _, arg := range n.GetRowExpr().GetArgs() {
 		path := arg.GetColumnRef().GetFields()
 		switch inner, isRow := wholeRow(arg, s); {
 		case isRow && path[len(path)-1].GetAStar() != nil:
+			b.assumeOrder(inner)
 			row.Values = append(row.Values, inner.Values...)
 		case len(row.Values) < len(d.Fields):
 			row.Values = append(row.Values, b.rowAs(arg, d.Fields[len(row.Values)].Type, s))
@@ -156,6 +158,9 @@ func (b *Binder) hasFields(v sqlfunc.Value) bool {
 // jsonb. Other values stay as they are. A source can give any text for these types, and an invalid one becomes a string.
 func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Value {
 	b.checkCastToJSON(v, at)
+	if !v.Type.Elem().IsTime() { // JSON has its own format for those
+		b.assumeStyles(v)
+	}
 	isHstore := !v.Bad() && v.Type.Elem().Extension() == sqltype.Hstore && b.Corrects(HstoreJSON)
 	switch {
 	case !isHstore && !b.hasFields(v):

@@ -227,6 +227,7 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 	}
 	b.checkOperator(op, at, x, sqlfunc.Null(array.Type.Elem()))
 	b.noteOperator(op, x, array)
+	b.assumeCaseRules(op, x, array)
 	return b.at(at)(b.CorrectedLocale().Quantified(op, all, x, array))
 }
 

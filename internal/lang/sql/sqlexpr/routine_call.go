@@ -274,6 +274,9 @@ func (b *Binder) asSignature(in *invocation, v sqlfunc.Value, n *ast.TypeName, s
 	case sqlfunc.IsAssignable(v.Type, t):
 	case in.isPLpgSQL(): // which converts any value through its text
 		b.checkCast(CastType{Type: v.Type}, CastType{Type: t}, at)
+		if sqlfunc.IsCollatable(t) {
+			b.assumeStyles(v)
+		}
 		v = b.builtinCast(b.Locale.OutputText(v), t.Plain(), sqlfunc.Explicit, at)
 	default:
 		return b.Errorf(pgerror.InvalidFunctionDefinition, at, "add a cast", "%s is declared, but the value is %s", t, v.Type)

@@ -17,6 +17,15 @@ type Row struct {
 	Values []sqlfunc.Value
 	// Present is false where an outer join has found no row. It is nil if there always is one.
 	Present *scalar.Expr
+	// Table is empty unless this is the whole row of a table or a view.
+	Table string
+}
+
+// assumeOrder notes that a result depends on the order of a row's columns.
+func (b *Binder) assumeOrder(row Row) {
+	if row.Table != "" {
+		b.Assume(Assumption{Kind: SameOrder, Of: row.Table})
+	}
 }
 
 // RowScope is a Scope that has whole rows.
@@ -83,6 +92,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 		case !isRow:
 			row.Values = append(row.Values, known(b.bind(arg, s)))
 		case fields != nil && fields[len(fields)-1].GetAStar() != nil:
+			b.assumeOrder(inner)
 			row.Values = append(row.Values, inner.Values...)
 		default:
 			row.Values = append(row.Values, b.rowJSON(inner, t, false, position(arg)))
@@ -95,6 +105,9 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 }
 
 func (b *Binder) rowJSON(row Row, t sqlfunc.Type, breaks bool, at int) sqlfunc.Value {
+	if t == sqlfunc.JSON { // a jsonb sorts its members
+		b.assumeOrder(row)
+	}
 	members := make([]sqlfunc.Value, len(row.Values))
 	for i, v := range row.Values {
 		members[i] = b.Call("to_"+t.Name(), at, b.withObjects(v, t, at))

@@ -2,6 +2,7 @@ package sqlfile
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -12,6 +13,22 @@ var localeSetters = map[string]func(sqlfunc.Locale, string) (sqlfunc.Locale, err
 	"timezone":   sqlfunc.Locale.WithZone,
 	"lc_ctype":   sqlfunc.Locale.WithCtype,
 	"lc_collate": sqlfunc.Locale.WithCollate,
+
+	"datestyle":          onlyStyle("ISO"),
+	"intervalstyle":      onlyStyle("postgres"),
+	"bytea_output":       onlyStyle("hex"),
+	"extra_float_digits": onlyStyle("1"),
+}
+
+// onlyStyle is the setter of a setting that has one supported value. A file sets it to confirm that it wants that style,
+// whatever its database has.
+func onlyStyle(supported string) func(sqlfunc.Locale, string) (sqlfunc.Locale, error) {
+	return func(l sqlfunc.Locale, style string) (sqlfunc.Locale, error) {
+		if !strings.EqualFold(style, supported) {
+			return l, fmt.Errorf("only '%s' is supported; for another format, use to_char or encode in the query", supported)
+		}
+		return l, nil
+	}
 }
 
 // readLocale reads the SET statements of localeSetters. They hold for the whole file, wherever they stand.

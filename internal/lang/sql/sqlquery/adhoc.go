@@ -1,6 +1,8 @@
 package sqlquery
 
 import (
+	"slices"
+
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -21,6 +23,8 @@ type AdHoc struct {
 	Notes []string
 	// Reads names the tables and views that its own text refers to.
 	Reads []string
+	// ApproximatesICU says that it makes the assumption sqlexpr.ExactICU.
+	ApproximatesICU bool
 	// ComputesViews says that it reads a view that is not stored.
 	ComputesViews bool
 }
@@ -45,6 +49,7 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 	}
 	q.ComputesViews = len(b.views) > 0
 	q.Rows, q.Order = b.sorted(r.node, r.order)
+	q.ApproximatesICU = slices.Contains(b.Assumptions(), sqlexpr.Assumption{Kind: sqlexpr.ExactICU})
 	q.Reads = b.reads[nil]
 	return q
 }

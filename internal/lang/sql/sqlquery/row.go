@@ -49,6 +49,7 @@ func (s *scope) Row(ref *ast.ColumnRef) (row sqlexpr.Row, ok bool) {
 		}
 		it, at := items[0], int(ref.Location)
 		if it.table != nil {
+			row.Table = it.table.Name
 			s.Assume(sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: it.table.Name})
 		}
 		for _, e := range it.columns {

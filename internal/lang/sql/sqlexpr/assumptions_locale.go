@@ -1,0 +1,47 @@
+package sqlexpr
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// This file notes what calls and casts assume of a database's settings. A tree cannot show that, because its constants
+// have been folded.
+
+// rangesOfTimes are the opaque types whose texts contain dates.
+var rangesOfTimes = []string{"daterange", "tsrange", "tstzrange", "datemultirange", "tsmultirange", "tstzmultirange"}
+
+// assumeCaseRules notes whether a function or an operator depends on case rules.
+func (b *Binder) assumeCaseRules(name string, args ...sqlfunc.Value) {
+	if usesCaseRules(name) {
+		b.Assume(Assumption{Kind: SameCaseRules})
+	}
+	if b.Locale.ApproximatesICU(name, args...) {
+		b.Assume(Assumption{Kind: ExactICU})
+	}
+}
+
+// assumeStyles notes the settings that decide how PostgreSQL writes some values as text.
+func (b *Binder) assumeStyles(values ...sqlfunc.Value) {
+	types := sqlfunc.Types(values)
+	for i := 0; i < len(types); i++ { // the types of fields are appended
+		t := types[i].Elem()
+		switch {
+		case t.IsTime(), t.IsOpaque() && slices.Contains(rangesOfTimes, t.Name()):
+			b.Assume(Assumption{Kind: DefaultStyle, Of: "datestyle"})
+		case t.Is(sqlfunc.Interval):
+			b.Assume(Assumption{Kind: DefaultStyle, Of: "intervalstyle"})
+		case t.Is(sqlfunc.Bytea):
+			b.Assume(Assumption{Kind: DefaultStyle, Of: "bytea_output"})
+		case t.IsFloat():
+			b.Assume(Assumption{Kind: DefaultStyle, Of: "extra_float_digits"})
+		case b.composite(t) != nil:
+			for _, f := range b.composite(t).Fields {
+				if !slices.Contains(types, f.Type) {
+					types = append(types, f.Type)
+				}
+			}
+		}
+	}
+}
