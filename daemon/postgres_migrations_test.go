@@ -154,6 +154,31 @@ func TestPostgresChecksAGeneratedColumnOfAnyNewType(t *testing.T) {
 	}
 }
 
+// The migration computes 8.460, which the database never has.
+func TestPostgresHistoryHasOnlyCheckedGeneratedValues(t *testing.T) {
+	t.Parallel()
+	const table = "lines (id int PRIMARY KEY, n int, gross numeric(8,1) GENERATED ALWAYS AS (n * 4.23) STORED)"
+	r := newReplicated(t, "CREATE TABLE "+table+"; INSERT INTO lines VALUES (1, 2)")
+	r.declare("", []string{table}, "listed", "SELECT id, gross::text FROM lines")
+	r.catchesUp()
+	r.sql("ALTER TABLE lines ALTER gross TYPE numeric(10,3)")
+	r.replaceInFile("(8,1)", "(10,3)")
+	r.tells(r.does("migrate"), "txid 2")
+	for range 3 {
+		r.sql("UPDATE lines SET n = n + 1")
+		r.catchesUp()
+	}
+	for _, args := range [][]string{{"query", "listed", "--at-txid", "2"}, {"diff", "listed", "2"}} {
+		_, _, errs := r.command(args...)
+		r.tells(errs, "at txid 2, table lines is still loading")
+	}
+	r.tells(r.does("query", "listed", "--at-txid", "3"), "12.690")
+	r.tells(r.does("diff", "listed", "3", "4"), "12.690", "16.920")
+	changes := r.does("explain", "listed", "1")
+	r.tells(changes, "gross=12.690", "gross=21.150")
+	r.lacks(changes, "gross=8.460")
+}
+
 func TestPostgresChecksAGeneratedColumnThatTheFileWidens(t *testing.T) {
 	t.Parallel()
 	const remedy = "UPDATE ONLY public.lines SET n = n"

@@ -65,7 +65,7 @@ func (h *history) at(ctx context.Context, txid batch.Txid, f func(*pebblestate.S
 	if err != nil {
 		return err
 	}
-	defer db.Close() //nolint:errcheck // nothing was written
+	defer db.Close() //nolint:errcheck // it is thrown away
 	return withSnapshot(db, f)
 }
 
@@ -87,24 +87,38 @@ func (h *history) rebuild(ctx context.Context, txid batch.Txid) (*pebblestate.DB
 		o := pebblestate.Options{Dir: dir, Pipeline: h.Plan.Name, Shards: h.db.Shards(), CreateIfMissing: true}
 		return pebblestate.Open(ctx, o)
 	}
-	if err := h.build(ctx, txid, dir); err != nil && !h.trimmed(ctx, txid, dir) {
-		return nil, usage.IfConfiguration(err)
+	base, err := h.build(ctx, txid, dir)
+	if err != nil {
+		if !h.trimmed(ctx, txid, dir) {
+			return nil, usage.IfConfiguration(err)
+		}
+		return openOffline(ctx, dir)
 	}
-	return openOffline(ctx, dir)
+	if base == txid {
+		return openOffline(ctx, dir)
+	}
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: h.Plan.Name, CacheBytes: offlineCache})
+	if err != nil {
+		return nil, err
+	}
+	if err := h.markChecked(ctx, db, base, txid); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
 }
 
-// build creates the store as of txid in dir. If a copy of exactly that txid exists, build needs neither the input nor
-// the pipeline that produced it.
-func (h *history) build(ctx context.Context, txid batch.Txid, dir string) error {
+// build creates the store as of txid in dir, and returns the txid of the copy that it has begun with. If a copy of
+// exactly that txid exists, build needs neither the input nor the pipeline that produced it.
+func (h *history) build(ctx context.Context, txid batch.Txid, dir string) (batch.Txid, error) {
 	base, err := h.base(ctx, txid, dir)
 	if err != nil || base == txid {
-		return err
+		return base, err
 	}
 	_, err = replay.Verify(ctx, h.Plan, replay.Options{
 		Store: h.db, Dir: dir, Base: base > 0, To: txid, MemoryLimit: h.MemoryLimit,
 		SkipStates: h.db.Placement().Seeded, // see rollForward
 	})
-	return err
+	return base, err
 }
 
 // trimmed restores the store's newest savepoint of exactly txid to dir, if the ledger no longer reaches back to txid.

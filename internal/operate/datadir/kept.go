@@ -67,6 +67,9 @@ func (h *history) withKept(
 			return err
 		}
 	}
+	if tables, err := h.unchecked(ctx, k.db, name); err != nil || len(tables) > 0 { // no kept change shows the check
+		return errNotKept
+	}
 	if err := k.advance(ctx, from); err != nil {
 		return err
 	}

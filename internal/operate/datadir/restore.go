@@ -198,7 +198,7 @@ func (r *restore) replayInto(ctx context.Context, dir string, db *pebblestate.DB
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	if err := (&history{Target: &r.Target, place: r.o.Place, db: db}).build(ctx, to, dir); err != nil {
+	if _, err := (&history{Target: &r.Target, place: r.o.Place, db: db}).build(ctx, to, dir); err != nil {
 		return err
 	}
 	r.notef("the pipeline has changed since savepoint %s: txid %d is made from the last copy of the store up to it", r.from.Name, to)

@@ -2,10 +2,12 @@ package query
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -51,4 +53,23 @@ func (r *replicated) evidenceFor(state string) Evidence {
 		return suspension == nil, err
 	}
 	return Evidence{State: plan.RoleLoad.Of(r.State), Key: []byte{}, Admits: admits}
+}
+
+// Unchecked returns the tables for which inbox.AwaitsCheck is true, which no Evidence shows. If states are given, it
+// returns only the tables beneath those.
+func (g *Gate) Unchecked(ctx context.Context, snap *pebblestate.Snapshot, states ...string) (all []*plan.Received, _ error) {
+	a, err := g.At(snap)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range a.replicas {
+		awaits, err := inbox.AwaitsCheck(ctx, snap, r.Received)
+		if err != nil {
+			return nil, err
+		}
+		if awaits && (len(states) == 0 || slices.ContainsFunc(states, r.feeds)) {
+			all = append(all, r.Received)
+		}
+	}
+	return all, nil
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -55,7 +57,7 @@ func Trace(
 	r.o.Dir, r.plan.Ledger.Changes = filepath.Join(dir, "store"), false
 	t := &tracer{run: r, yield: yield, Traced: Traced{From: 1}}
 	if t.rows, err = rowsToTrace(p, o.Store, name, key); err == nil {
-		err = t.trace(ctx)
+		err = t.trace(ctx, query.NewGate(p, query.GateOptions{}))
 	}
 	return t.Traced, err
 }
@@ -66,13 +68,15 @@ type tracer struct {
 	Traced
 	yield func(RowStep)
 	rows  []*tracedRow // that row, followed by the evidence for its state
+	// unchecked has the tables beneath it that await the check of a generated column.
+	unchecked []*plan.Received
 
 	known   bool   // a txid has been found at which the state was complete
 	shown   []byte // the row's value at the last such txid
 	dropped bool   // the row's window has been dropped since
 }
 
-func (t *tracer) trace(ctx context.Context) (err error) {
+func (t *tracer) trace(ctx context.Context, gate *query.Gate) (err error) {
 	if err := t.beginNear(ctx); err != nil {
 		return err
 	}
@@ -88,6 +92,7 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	t.unchecked, err = gate.Unchecked(ctx, snap, t.rows[0].State)
 	for _, row := range t.rows {
 		err = errors.Join(err, row.read(ctx, snap))
 	}
@@ -250,7 +255,7 @@ func (t *tracer) isComplete(ctx context.Context) (bool, error) {
 			return false, err
 		}
 	}
-	return true, nil
+	return len(t.unchecked) == 0, nil
 }
 
 // apply advances the values by one batch.
@@ -260,6 +265,10 @@ func (t *tracer) apply(ctx context.Context, txid batch.Txid, writes []rowWrite) 
 			return err
 		}
 	}
+	t.unchecked = slices.DeleteFunc(t.unchecked, func(s *plan.Received) bool {
+		e := t.entry(ctx, txid)
+		return e != nil && inbox.EndsCheck(e.Ranges, s)
+	})
 	if !t.known {
 		return t.startAfter(ctx, txid)
 	}
